@@ -124,7 +124,7 @@ impl OutboxAdmin {
     /// Cancel safe: it only reads.
     pub async fn status(&self) -> Result<OutboxStatus, Error> {
         let (store, topics) = self.relay.checked_store()?;
-        let counted = store.counted_by_topic(topics).await?;
+        let counted = store.counted_by_topic(&topics).await?;
         // Of topics whose events are all delayed, the age is 0.
         let pending = counted.values().filter(|counted| counted.counts.pending > 0);
         let first = pending.min_by_key(|counted| counted.lowest.unwrap_or(i64::MAX));

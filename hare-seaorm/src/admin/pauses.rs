@@ -103,7 +103,7 @@ impl OutboxAdmin {
             topic: topic.to_owned(),
         };
         let is_any = store
-            .end_hold(ended, self.relay.operator().map(str::to_owned))
+            .end_hold(&ended, self.relay.operator().map(str::to_owned))
             .await?;
         if is_any {
             self.relay.wake_relays().await;
@@ -120,7 +120,7 @@ impl OutboxAdmin {
     pub async fn pauses(&self) -> Result<Vec<TopicPause>, Error> {
         let (store, _) = self.relay.checked_store()?;
         let holds = match store.name_in_operations().await? {
-            Some(outbox) => store.holds(outbox).await?,
+            Some(outbox) => store.holds(&outbox).await?,
             None => Vec::new(),
         };
         Ok(holds.into_iter().map(TopicPause::from).collect())
@@ -169,7 +169,7 @@ impl Pause<'_> {
             reason: self.reason,
             lasts: self.lasts,
         };
-        store.hold(outbox, new).await.map(drop)
+        store.hold(&outbox, &new).await.map(drop)
     }
 }
 

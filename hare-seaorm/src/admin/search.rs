@@ -13,8 +13,7 @@ use crate::store::dead_letters::{Failed, Selection};
 use crate::store::events::Wanted;
 use crate::store::operations::Action;
 use crate::store::search::{
-    self, End, Ended, Found, Kept, MOST_COUNTED, Minutes, Operation, Part, SameError, Sought, State,
-    Undelivered,
+    End, Ended, Found, Kept, MOST_COUNTED, Minutes, Operation, Part, SameError, Sought, State, Undelivered,
 };
 
 /// The most events that one call acts on.
@@ -65,7 +64,7 @@ impl OutboxAdmin {
     pub(crate) async fn search(&self, sought: &Sought, below: i64, limit: usize) -> Result<Page, Error> {
         let (store, _) = self.relay.checked_store()?;
         if self.fits_state(sought).await? {
-            let mut events = self.found(sought, Part::State { below }, limit + 1).await?;
+            let mut events = store.search(sought, Part::State { below }, limit + 1).await?;
             let is_more = events.len() > limit;
             events.truncate(limit);
             return Ok(Page {
@@ -74,12 +73,7 @@ impl OutboxAdmin {
                 is_cut: false,
             });
         }
-        let (lowest, highest) = store
-            .run("looking for the newest event", |store| async move {
-                let (db, names, _) = store.parts();
-                search::span(db, names).await
-            })
-            .await?;
+        let (lowest, highest) = store.span().await?;
         let began = Instant::now();
         let (mut below, mut step) = (below.min(highest.saturating_add(1)), FIRST_STEP);
         let longest = match sought.body {
@@ -91,7 +85,7 @@ impl OutboxAdmin {
             let from = below.saturating_sub(step).max(lowest);
             let left = limit + 1 - page.events.len();
             let part = Part::Sequences { from, below };
-            page.events.extend(self.found(sought, part, left).await?);
+            page.events.extend(store.search(sought, part, left).await?);
             if page.events.len() > limit {
                 page.events.truncate(limit);
                 page.next = page.events.last().map(|last| last.event.sequence);
@@ -116,28 +110,12 @@ impl OutboxAdmin {
         }
     }
 
-    async fn found(&self, sought: &Sought, part: Part, limit: usize) -> Result<Vec<Found>, Error> {
-        let (store, _) = self.relay.checked_store()?;
-        let sought = sought.clone();
-        store
-            .run("searching events", move |store| async move {
-                let (db, names, _) = store.parts();
-                search::found(db, names, &sought, part, limit).await
-            })
-            .await
-    }
-
     /// The ids of the events that are sought and failed, at most [`MOST_AT_ONCE`] and one.
     pub(crate) async fn failed(&self, sought: &Sought) -> Result<Vec<Uuid>, Error> {
         let (store, _) = self.relay.checked_store()?;
-        let sought = sought.clone();
-        store
-            .run("searching events", move |store| async move {
-                let (db, names, _) = store.parts();
-                let all = Part::State { below: i64::MAX };
-                search::ids(db, names, &sought, all, MOST_AT_ONCE + 1).await
-            })
-            .await
+
+        let all = Part::State { below: i64::MAX };
+        store.search_ids(sought, all, MOST_AT_ONCE + 1).await
     }
 
     /// Has events tried at once that failed, or deletes them if they are dead letters, and answers how many. `what` tells others which they were.
@@ -168,83 +146,62 @@ impl OutboxAdmin {
     /// How many events are pending: [`MOST_COUNTED`] and one, if there are more.
     pub(crate) async fn pending(&self) -> Result<u64, Error> {
         let (store, _) = self.relay.checked_store()?;
-        store
-            .run("counting the backlog", |store| async move {
-                let (db, names, _) = store.parts();
-                search::pending(db, names).await
-            })
-            .await
+        store.count_pending().await
     }
 
     /// What is not delivered, topic by topic, among the first of it.
     pub(crate) async fn undelivered(&self) -> Result<Vec<Undelivered>, Error> {
         let (store, _) = self.relay.checked_store()?;
-        store
-            .run("counting the backlog", |store| async move {
-                let (db, names, clock) = store.parts();
-                search::undelivered(db, names, clock).await
-            })
-            .await
+        store.undelivered().await
     }
 
     /// The event of this sequence.
     pub(crate) async fn at(&self, sequence: i64) -> Result<Option<ListedEvent>, Error> {
         let (store, _) = self.relay.checked_store()?;
-        let events = store.named_events(&Wanted::default(), vec![sequence]).await?;
+        let events = store.named_events(&Wanted::default(), &[sequence]).await?;
         Ok(events.into_iter().next())
     }
 
     /// What undelivered events failed with, the most frequent first.
     pub(crate) async fn errors(&self, limit: usize) -> Result<Vec<SameError>, Error> {
         let (store, _) = self.relay.checked_store()?;
-        store
-            .run("counting errors", move |store| async move {
-                let (db, names, _) = store.parts();
-                search::errors(db, names, limit).await
-            })
-            .await
+        store.errors(limit).await
     }
 
     /// The last hour, minute by minute.
     pub(crate) async fn past(&self) -> Result<Past, Error> {
         let (store, _) = self.relay.checked_store()?;
-        store
-            .run("counting events of the last hour", |store| async move {
-                let (db, names, clock) = store.parts();
-                let kept = search::kept(db, names, clock).await?;
-                let (lowest, highest) = search::span(db, names).await?;
-                let hour_ago = kept.now.timestamp() / 60 - 60;
-                let mut written = Minutes::new();
-                let (mut below, mut step) = (highest.saturating_add(1), FIRST_STEP);
-                let last = highest.saturating_sub_unsigned(LAST_WRITTEN).max(lowest);
-                let mut written_from = hour_ago;
-                while below > lowest {
-                    if below <= last {
-                        // The oldest minute may have more.
-                        let oldest = written.iter().map(|(minute, _)| *minute).min();
-                        written_from = oldest.map_or(hour_ago, |oldest| hour_ago.max(oldest + 1));
-                        break;
-                    }
-                    let from = below.saturating_sub(step).max(last);
-                    let counted = search::written(db, names, from, below).await?;
-                    // Sequences are given out nearly in the order of time.
-                    let is_older =
-                        !counted.is_empty() && counted.iter().all(|(minute, _)| *minute < hour_ago);
-                    written.extend(counted);
-                    if is_older {
-                        break;
-                    }
-                    (below, step) = (from, step * 2);
-                }
-                Ok(Past {
-                    kept,
-                    written,
-                    written_from,
-                    delivered: search::ended(db, names, clock, End::Delivered).await?,
-                    dead: search::ended(db, names, clock, End::Dead).await?,
-                })
-            })
-            .await
+        let kept = store.kept().await?;
+        let (lowest, highest) = store.span().await?;
+        let hour_ago = kept.now.timestamp() / 60 - 60;
+        let mut written = Minutes::new();
+        let (mut below, mut step) = (highest.saturating_add(1), FIRST_STEP);
+        let last = highest.saturating_sub_unsigned(LAST_WRITTEN).max(lowest);
+        let mut written_from = hour_ago;
+        while below > lowest {
+            if below <= last {
+                // The oldest minute may have more.
+                let oldest = written.iter().map(|(minute, _)| *minute).min();
+                written_from = oldest.map_or(hour_ago, |oldest| hour_ago.max(oldest + 1));
+                break;
+            }
+            let from = below.saturating_sub(step).max(last);
+            let counted = store.written(from, below).await?;
+            // Sequences are given out nearly in the order of time.
+            let is_older = !counted.is_empty() && counted.iter().all(|(minute, _)| *minute < hour_ago);
+            written.extend(counted);
+            if is_older {
+                break;
+            }
+            (below, step) = (from, step * 2);
+        }
+        Ok(Past {
+            kept,
+            written,
+            written_from,
+            delivered: store.ended(End::Delivered).await?,
+            dead: store.ended(End::Dead).await?,
+        })
     }
 
     /// What people did last, the newest first; `None` where the table that keeps it is missing.
@@ -253,11 +210,6 @@ impl OutboxAdmin {
         let Some(outbox) = store.name_in_operations().await? else {
             return Ok(None);
         };
-        store
-            .run("reading operations", move |store| async move {
-                let (db, _, _) = store.parts();
-                search::operations(db, &outbox).await.map(Some)
-            })
-            .await
+        store.operations(&outbox).await.map(Some)
     }
 }

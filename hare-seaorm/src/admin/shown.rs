@@ -84,7 +84,7 @@ impl OutboxAdmin {
     /// Cancel safe: it only reads.
     pub async fn show(&self, id: Uuid) -> Result<Option<ShownEvent>, Error> {
         let (store, _) = self.relay.checked_store()?;
-        let Some((event, now)) = store.find_event(id).await? else {
+        let Some((event, now)) = store.find_event::<outbox::Model>(id).await? else {
             return Ok(None);
         };
         let status = Status::of(&event);
@@ -99,7 +99,7 @@ impl OutboxAdmin {
         }
         let pauses = self.pauses().await?;
         let mut waits_for = WaitsFor::of(&event, now, &pauses);
-        let first = store.first_of_its_key(id).await?;
+        let first = store.first_of_its_key::<outbox::Model>(id).await?;
         if let Some(first) =
             first.filter(|first| status == Status::Pending && first.sequence < event.sequence)
         {

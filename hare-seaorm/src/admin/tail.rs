@@ -107,7 +107,7 @@ impl<'r> Tail<'r> {
         if asked.is_empty() {
             return Ok(Vec::new());
         }
-        let events = store.named_events(&wanted, asked).await?;
+        let events = store.named_events(&wanted, &asked).await?;
         position.told(&events);
         self.position = Some(position);
         Ok(events)

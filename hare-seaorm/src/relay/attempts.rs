@@ -21,10 +21,10 @@ impl<E: OutboxEntity> Runner<E> {
             .memory
             .attempts
             .0
-            .get_or_try_init(|| self.store.keeps_attempts());
+            .get_or_try_init(|| self.store.has_table_of_attempts("INSERT"));
         if matches!(are_kept.await, Ok(true)) {
             // It is only lost to who looks at the event later.
-            drop(self.store.add_attempts(self.options.name.clone(), failed).await);
+            drop(self.store.add_attempts(&self.options.name, &failed).await);
         }
     }
 }

@@ -6,18 +6,17 @@ use uuid::Uuid;
 
 use super::availability::{Allowance, Receiver};
 use super::options::RelayOptions;
-use super::store_access::Store;
 use super::suspects::ALONE_AT;
 use crate::error::Error;
-use crate::outbox::OutboxEntity;
 use crate::outbox::topics::TopicFilter;
+use crate::store::Store;
 use crate::store::claim::{Claimed, Narrowing, Request};
 
 /// The waits between tries where another session was in the way: a serialisation failure, a busy file.
 const WAITS: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(100)];
 
 /// Claims, again where that may help.
-pub(super) async fn claim<E: OutboxEntity>(store: &Store<E>, request: &Request) -> Result<Claimed, Error> {
+pub(super) async fn claim(store: &Store, request: &Request) -> Result<Claimed, Error> {
     for wait in WAITS {
         match store.claim(request).await {
             Err(error) if error.is_retryable() => tokio::time::sleep(wait).await,

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::OutboxRelay;
 use super::options::check;
-use super::store_access::Store;
 use crate::error::{ConfigError, Error};
 use crate::outbox::OutboxEntity;
+use crate::store::Store;
 use crate::store::cleanup::{Old, Over, Start};
 
 /// The most events deleted by one statement, unless it is told.
@@ -135,7 +135,7 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
     }
 
     /// Adds to `deleted` as it goes.
-    async fn delete(&mut self, store: &Store<E>, old: &Old, deleted: &mut u64) -> Result<(), Error> {
+    async fn delete(&mut self, store: &Store, old: &Old, deleted: &mut u64) -> Result<(), Error> {
         let mut start = Some(Start::Oldest);
         while let Some(from) = start {
             let batch = store.delete_old(old, from, self.batch_size).await?;

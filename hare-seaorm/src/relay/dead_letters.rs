@@ -7,10 +7,10 @@ use uuid::Uuid;
 
 use super::OutboxRelay;
 use super::options::check;
-use super::store_access::Store;
 use crate::error::{ConfigError, Error};
 use crate::outbox::topics::{TopicFilter, read_patterns};
 use crate::outbox::{DeadLetter, OutboxEntity};
+use crate::store::Store;
 use crate::store::dead_letters::{Failed, Place, Selection};
 use crate::store::operations::{Action, Done};
 use crate::wakeup::{OutboxWakeup, Signalled};
@@ -162,7 +162,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         };
         // It is done, whether it can be written down or not.
         if let Ok(Some(outbox)) = store.name_in_operations().await {
-            drop(store.note(outbox, done).await);
+            drop(store.note(&outbox, &done).await);
         }
     }
 
@@ -180,7 +180,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
                 Ok(places) => places,
                 Err(error) => break Err(error),
             };
-            match store.retry(failed, sequences(&places)).await {
+            match store.retry(failed, &sequences(&places)).await {
                 Ok(done) => retried += done,
                 Err(error) => break Err(error),
             }
@@ -203,7 +203,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
                 Ok(places) => places,
                 Err(error) => break Err(error),
             };
-            match store.remove_dead_letters(sequences(&places)).await {
+            match store.remove_dead_letters(&sequences(&places)).await {
                 Ok(done) => removed += done,
                 Err(error) => break Err(error),
             }
@@ -214,7 +214,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
     /// Has go on what waited behind `deleted` dead letters that are gone. Also if there is none: an earlier call may have deleted some and not have come
     /// to this.
-    pub(super) async fn go_on_behind(&self, store: &Store<E>, deleted: u64) -> Result<(), Error> {
+    pub(super) async fn go_on_behind(&self, store: &Store, deleted: u64) -> Result<(), Error> {
         let let_in = store.let_in_behind().await;
         if deleted > 0 || matches!(let_in, Ok(true)) {
             let outbox = self.wakeup.clone().unwrap_or_else(E::wakeup);
@@ -252,7 +252,7 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
         problems.extend(check("limit", &limit, 1..=LONGEST_PAGE));
         let selection = self.selection(filter, problems)?;
         let after = after.unwrap_or(i64::MIN);
-        self.store().list_dead_letters(selection, after, limit).await
+        self.store().list_dead_letters(&selection, after, limit).await
     }
 
     /// One dead letter, whole; `None` if there is none with this id among the relay's topics.
@@ -263,7 +263,7 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
     /// Cancel safe: it only reads.
     pub async fn show(&self, id: Uuid) -> Result<Option<E::Model>, Error> {
         let selection = self.selection(&DeadLetterFilter::all().ids([id]), Vec::new())?;
-        self.store().find_dead_letter(selection).await
+        self.store().find_dead_letter(&selection).await
     }
 
     /// Makes dead letters pending again, with all their attempts before them and due at once, and answers how many. The error
@@ -299,7 +299,7 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
         Ok(removed)
     }
 
-    fn store(&self) -> Store<E> {
+    fn store(&self) -> Store {
         self.relay.store()
     }
 
@@ -332,15 +332,15 @@ fn sequences(places: &[Place]) -> Vec<i64> {
 
 /// What is selected, batch by batch in order; each event is met once, so that one which fails again meanwhile does not keep
 /// this going. No async closure over it: the future of one is not known to be `Send`.
-struct Batches<'s, E: OutboxEntity> {
-    store: &'s Store<E>,
+struct Batches<'s> {
+    store: &'s Store,
     selection: Selection,
     /// The sequence to go on after; `None` after the last batch.
     after: Option<i64>,
 }
 
-impl<'s, E: OutboxEntity> Batches<'s, E> {
-    fn new(store: &'s Store<E>, selection: Selection) -> Self {
+impl<'s> Batches<'s> {
+    fn new(store: &'s Store, selection: Selection) -> Self {
         Self {
             store,
             selection,
@@ -353,8 +353,7 @@ impl<'s, E: OutboxEntity> Batches<'s, E> {
         let Some(after) = self.after else {
             return Ok(Vec::new());
         };
-        let selection = self.selection.clone();
-        let places = self.store.failed_places(selection, after, BATCH).await?;
+        let places = self.store.failed_places(&self.selection, after, BATCH).await?;
         let is_last = (places.len() as u64) < BATCH;
         self.after = places.last().filter(|_| !is_last).map(|place| place.sequence);
         Ok(places)

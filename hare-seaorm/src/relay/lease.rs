@@ -11,10 +11,9 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::store_access::Store;
 use crate::delivery::{Holder, Stop};
 use crate::logs::Chain;
-use crate::outbox::OutboxEntity;
+use crate::store::Store;
 use crate::store::clock::Clock;
 
 /// The events of one claim that are still held.
@@ -102,8 +101,8 @@ pub(super) struct Renewal {
 
 impl Renewal {
     /// `since`: from when on they are held, by this process's clock.
-    pub(super) fn start<E: OutboxEntity>(
-        store: Store<E>,
+    pub(super) fn start(
+        store: Store,
         token: Uuid,
         leases: Arc<Leases>,
         since: Instant,
@@ -128,14 +127,7 @@ impl Drop for Renewal {
     }
 }
 
-async fn renew<E: OutboxEntity>(
-    store: Store<E>,
-    token: Uuid,
-    leases: Arc<Leases>,
-    since: Instant,
-    lease: Duration,
-    over: Stop,
-) {
+async fn renew(store: Store, token: Uuid, leases: Arc<Leases>, since: Instant, lease: Duration, over: Stop) {
     let mut next = since + lease / 3;
     loop {
         tokio::select! {

@@ -8,10 +8,10 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
-use super::store_access::Store;
 use crate::json::JsonText;
 use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
+use crate::store::Store;
 
 /// The header that an event has when it is delivered again; its value is `true`.
 pub const REPLAY_HEADER: &str = "hare-outbox-replay";
@@ -39,14 +39,14 @@ pub(super) fn mark<E: OutboxEntity>(event: &mut E::Model, header: &str, value: O
 /// Has each of these events name the one before it. If that cannot be looked up they go without: it is about receivers that miss events, and
 /// those would come late.
 pub(super) async fn name_previous<'e, E: OutboxEntity>(
-    store: &Store<E>,
+    store: &Store,
     events: impl Iterator<Item = &'e mut E::Model>,
 ) where
     E::Model: 'e,
 {
     let events: Vec<&mut E::Model> = events.filter(|event| event.ordering_key().is_some()).collect();
     let sequences: Vec<i64> = events.iter().map(|event| event.sequence()).collect();
-    let previous: HashMap<i64, Uuid> = match store.previous(sequences).await {
+    let previous: HashMap<i64, Uuid> = match store.previous(&sequences).await {
         Ok(previous) => previous,
         Err(error) => {
             let outbox = store.outbox();

@@ -33,7 +33,6 @@ mod retry;
 mod run;
 mod serve;
 mod settle;
-mod store_access;
 mod suspects;
 mod telemetry;
 mod topics;
@@ -51,6 +50,7 @@ use crate::delivery::{OutboxDelivery, Stop};
 use crate::error::{ConfigError, Error};
 use crate::outbox::topics::TopicFilter;
 use crate::outbox::{self, Backlog, OutboxEntity};
+use crate::store::Store;
 use crate::store::clock::Clock;
 use crate::wakeup::{InProcessWakeup, OutboxWakeup};
 
@@ -66,7 +66,6 @@ pub use policy::DeadLetterPolicy;
 pub use replay::{Progress, Replay};
 pub use retention::Retention;
 use run::{Memory, Runner};
-pub(crate) use store_access::Store;
 
 /// Delivers the events of one outbox table.
 ///
@@ -267,11 +266,11 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// Cancel safe: it only reads.
     pub async fn backlog(&self) -> Result<Backlog, Error> {
         self.check_options()?;
-        self.store().backlog(self.options.topics.filter()).await
+        self.store().backlog(&self.options.topics.filter()).await
     }
 
-    fn store(&self) -> Store<E> {
-        Store::new(self.db.clone(), self.table.clone(), self.clock.clone())
+    fn store(&self) -> Store {
+        Store::new::<E>(self.db.clone(), self.table.clone(), self.clock.clone())
     }
 
     /// The same for an operator's tool: of a table that is known only by its name.
@@ -299,7 +298,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     }
 
     /// The table and the topics of this relay, for who only looks.
-    pub(crate) fn checked_store(&self) -> Result<(Store<E>, TopicFilter), ConfigError> {
+    pub(crate) fn checked_store(&self) -> Result<(Store, TopicFilter), ConfigError> {
         self.check_options()?;
         Ok((self.store(), self.options.topics.filter()))
     }

@@ -23,7 +23,7 @@ impl<E: OutboxEntity> Runner<E> {
     /// # Cancel safety
     /// Dropped, nothing is said.
     pub(super) async fn tell_of_leases(&self) {
-        let held = self.store.held(self.options.topics.filter()).await;
+        let held = self.store.leases_by_relay(&self.options.topics.filter()).await;
         let Some(held) = held.ok().filter(|held| !held.is_empty()) else {
             return;
         };
@@ -51,7 +51,7 @@ impl<E: OutboxEntity> Runner<E> {
         loop {
             clock.wait_until(next).await;
             let topics = self.options.topics.filter();
-            if matches!(self.store.keeps(topics, MANY).await, Ok(true)) {
+            if matches!(self.store.keeps(&topics, MANY).await, Ok(true)) {
                 let outbox = self.store.outbox();
                 tracing::warn!(
                     name: "hare.outbox_grows",

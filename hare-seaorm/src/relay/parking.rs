@@ -3,13 +3,13 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::{Mutex as Turn, OwnedMutexGuard};
+use tokio::sync::Mutex as Turn;
 use tokio::time::Instant;
 
-use super::store_access::Store;
+use crate::connection::uncut;
 use crate::delivery::Stop;
 use crate::error::Error;
-use crate::outbox::OutboxEntity;
+use crate::store::Store;
 use crate::store::waiting::Window;
 
 /// How often, or less so where looking takes more than a tenth of this. What is blocked in between is passed over by each claim. And how long it
@@ -24,9 +24,6 @@ const WINDOW: usize = 1_000;
 
 /// How many blocked events among them a claim may as well pass over: fewer cost less than their parking.
 const TOLERATED: usize = 200;
-
-/// How many parked events one statement looks at, for some that stand still.
-pub(super) const PART: usize = 1_000;
 
 /// The part of the time since the last look that may be spent on these: a tenth of a second where the relay is idle.
 const SHARE: u32 = 50;
@@ -65,8 +62,19 @@ impl Parking {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn turn(&self) -> OwnedMutexGuard<()> {
-        Arc::clone(&self.turns).lock_owned().await
+    /// Does a step in its turn and to its end, also if the caller is dropped.
+    async fn in_turn<T, F>(&self, store: &Store, step: impl FnOnce(Store) -> F) -> Result<T, Error>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, Error>> + Send + 'static,
+    {
+        let (turn, step) = (Arc::clone(&self.turns).lock_owned().await, step(store.clone()));
+        let done = uncut(async move {
+            let _turn = turn;
+            Ok(step.await)
+        });
+        done.await
+            .map_err(|error| Error::database("parking blocked events", error))?
     }
 
     /// Up to where a claim has looked; `None` is the end of the queue.
@@ -102,9 +110,9 @@ impl Parking {
     ///
     /// # Cancel safety
     /// Cancel safe: dropped half-way, the next time does the rest.
-    pub(super) async fn look_after<E: OutboxEntity>(
+    pub(super) async fn look_after(
         &self,
-        store: &Store<E>,
+        store: &Store,
         batch_size: usize,
         heads: Option<usize>,
         stop: &Stop,
@@ -121,11 +129,9 @@ impl Parking {
                 heads,
                 reached: look.reached,
             };
+            let park = move |store: Store| async move { store.park_blocked(window, TOLERATED).await };
             let until = began + INTERVAL;
-            while began < until
-                && !stop.is_requested()
-                && store.park_blocked(window, TOLERATED, self.turn().await).await?
-            {
+            while began < until && !stop.is_requested() && self.in_turn(store, park).await? {
                 began = clock.monotonic();
             }
         }
@@ -141,18 +147,14 @@ impl Parking {
 
     /// Looks through what is parked for what nothing stands before: the oldest each time, where the next event of a key that was just freed is most
     /// likely, then for so long from `after` on. Answers where to go on. Where nothing is parked, it is one statement.
-    async fn let_in<E: OutboxEntity>(
-        &self,
-        store: &Store<E>,
-        after: i64,
-        length: Duration,
-    ) -> Result<i64, Error> {
+    async fn let_in(&self, store: &Store, after: i64, length: Duration) -> Result<i64, Error> {
         let clock = store.clock();
         let until = clock.monotonic() + length;
-        let oldest = store.let_in_free(0, PART, self.turn().await).await?;
+        let from = |after| self.in_turn(store, move |store| async move { store.let_in_free(after).await });
+        let oldest = from(0).await?;
         let mut next = oldest.next.map(|next| next.max(after));
         while let Some(after) = next {
-            next = store.let_in_free(after, PART, self.turn().await).await?.next;
+            next = from(after).await?.next;
             if clock.monotonic() >= until {
                 break;
             }

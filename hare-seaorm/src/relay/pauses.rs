@@ -11,10 +11,10 @@ use uuid::Uuid;
 
 use super::OutboxRelay;
 use super::run::Runner;
-use super::store_access::Store;
 use crate::error::{ConfigError, Error};
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
+use crate::store::Store;
 use crate::store::operations::{Action, Ended, New};
 use crate::wakeup::Signalled;
 
@@ -82,7 +82,7 @@ impl<E: OutboxEntity> Runner<E> {
             known.trusted_until = Some(now + LOOK_EVERY);
             return Ok(());
         };
-        let holds = self.store.holds(outbox.clone()).await?;
+        let holds = self.store.holds(outbox).await?;
         known.topics = holds
             .iter()
             .filter_map(|hold| TopicPattern::parse(&hold.topic).ok())
@@ -117,7 +117,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 }
 
 /// Where an operation is to be written: the outbox's name there.
-pub(crate) async fn name_to_write<E: OutboxEntity>(store: &Store<E>) -> Result<String, Error> {
+pub(crate) async fn name_to_write(store: &Store) -> Result<String, Error> {
     let name = store.name_in_operations().await?;
     name.ok_or_else(|| {
         ConfigError::new(
@@ -131,7 +131,7 @@ pub(crate) async fn name_to_write<E: OutboxEntity>(store: &Store<E>) -> Result<S
 /// New events of some topics that wait for a replay.
 pub(super) struct HeldBack<'r, E: OutboxEntity> {
     relay: &'r OutboxRelay<E>,
-    store: Store<E>,
+    store: Store,
     ids: Vec<Uuid>,
 }
 
@@ -154,7 +154,7 @@ impl<'r, E: OutboxEntity> HeldBack<'r, E> {
                 reason: None,
                 lasts: Some(HOLD),
             };
-            held.ids.push(held.store.hold(outbox.clone(), new).await?);
+            held.ids.push(held.store.hold(&outbox, &new).await?);
         }
         Ok(held)
     }
@@ -163,7 +163,7 @@ impl<'r, E: OutboxEntity> HeldBack<'r, E> {
     pub(super) async fn until_quiet(&self) -> Result<(), Error> {
         const EVERY: Duration = Duration::from_millis(200);
         tokio::time::sleep(TRUSTED).await;
-        while self.store.are_held(self.relay.options.topics.filter()).await? {
+        while self.store.has_leases(&self.relay.options.topics.filter()).await? {
             tokio::time::sleep(EVERY).await;
         }
         Ok(())
@@ -204,7 +204,7 @@ impl<'r, E: OutboxEntity> HeldBack<'r, E> {
     /// Lets relays go on. Where it fails, they do in a minute.
     pub(super) async fn end(self) {
         for id in self.ids {
-            let _ = self.store.end_hold(Ended::One(id), None).await;
+            let _ = self.store.end_hold(&Ended::One(id), None).await;
         }
         self.relay.wake_relays().await;
     }

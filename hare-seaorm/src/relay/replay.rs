@@ -167,7 +167,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
         let mut delivered = 0;
         loop {
             let mut events = store
-                .delivered(self.past.clone(), self.relay.options.batch_size)
+                .delivered::<E::Model>(&self.past, self.relay.options.batch_size)
                 .await?;
             let Some(last) = events.last().map(OutboxEvent::sequence) else {
                 return Ok(delivered);
@@ -177,7 +177,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
                 mark::<E>(event, REPLAY_HEADER, Some(&true));
             }
             if self.relay.options.names_previous {
-                name_previous(&store, events.iter_mut()).await;
+                name_previous::<E>(&store, events.iter_mut()).await;
             }
             self.relay.deliver_again(events).await?;
             self.past.after = last;

@@ -12,11 +12,11 @@ use tokio::time::Instant;
 
 use super::cleanup::BATCH;
 use super::dead_letters::wake;
-use super::store_access::Store;
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
+use crate::store::Store;
 use crate::store::cleanup::{Old, Over, Start};
 use crate::wakeup::OutboxWakeup;
 
@@ -141,7 +141,7 @@ impl Retentions {
     /// Dropped, it ends; a batch that is under way is deleted.
     pub(super) async fn keep<E: OutboxEntity>(
         &self,
-        store: &Store<E>,
+        store: &Store,
         own: TopicFilter,
         relay: &Arc<dyn OutboxWakeup>,
     ) -> Infallible {
@@ -155,7 +155,7 @@ impl Retentions {
         loop {
             clock.wait_until(next).await;
             for sweep in &mut sweeps {
-                match sweep.run(store, relay).await {
+                match sweep.run::<E>(store, relay).await {
                     Ok(0) => {}
                     Ok(deleted) => {
                         tracing::debug!(name: "hare.old_events_deleted", outbox, deleted, "events were deleted after their retention");
@@ -191,7 +191,7 @@ impl Sweep {
     /// Deletes what has become old since the last time, and answers how many.
     async fn run<E: OutboxEntity>(
         &mut self,
-        store: &Store<E>,
+        store: &Store,
         relay: &Arc<dyn OutboxWakeup>,
     ) -> Result<u64, Error> {
         let began = store.clock().monotonic();

@@ -22,7 +22,6 @@ use super::pauses::{LOOK_EVERY, Pauses};
 use super::reach::Reach;
 use super::serve::Serving;
 use super::settle::Settled;
-use super::store_access::Store;
 use super::suspects::Suspects;
 use super::telemetry;
 use super::topics::concerns;
@@ -30,11 +29,12 @@ use crate::delivery::{DeliveryError, OutboxDelivery, Stop, Turns};
 use crate::logs::Chain;
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::TopicFilter;
+use crate::store::Store;
 use crate::wakeup::{OutboxWakeup, Signals};
 
 /// A relay with checked options.
 pub(super) struct Runner<E: OutboxEntity> {
-    pub(super) store: Store<E>,
+    pub(super) store: Store,
     pub(super) delivery: Arc<dyn OutboxDelivery<E::Model>>,
     pub(super) options: RelayOptions,
     pub(super) memory: Arc<Memory>,
@@ -63,7 +63,7 @@ pub(super) struct Memory {
 
 impl<E: OutboxEntity> Runner<E> {
     pub(super) fn new(
-        store: Store<E>,
+        store: Store,
         delivery: Arc<dyn OutboxDelivery<E::Model>>,
         options: RelayOptions,
         memory: Arc<Memory>,
@@ -100,7 +100,7 @@ impl<E: OutboxEntity> Runner<E> {
             biased;
             never = listening => match never {},
             never = listen(&*self.own_wakeup, outbox, db, &signals) => match never {},
-            never = beside(outbox, || retentions.keep(&self.store, self.options.topics.filter(), &self.own_wakeup).boxed()) => match never {},
+            never = beside(outbox, || retentions.keep::<E>(&self.store, self.options.topics.filter(), &self.own_wakeup).boxed()) => match never {},
             never = beside(outbox, || self.tell_of_growth().boxed()), if !retentions.delete_published() => match never {},
             never = beside(outbox, || self.measure().boxed()), if telemetry::IS_ON => match never {},
             () = self.poll_until(&stop, &signals) => {}
@@ -122,7 +122,7 @@ impl<E: OutboxEntity> Runner<E> {
         const EVERY: Duration = Duration::from_secs(30);
         loop {
             // A failure is the next poll's to tell.
-            if let Ok(backlog) = self.store.backlog(self.options.topics.filter()).await {
+            if let Ok(backlog) = self.store.backlog(&self.options.topics.filter()).await {
                 telemetry::counted(self.store.outbox(), &backlog);
             }
             tokio::time::sleep(EVERY).await;
@@ -246,7 +246,7 @@ impl<E: OutboxEntity> Runner<E> {
         let (topics, limit) = (self.options.topics.filter(), self.options.poll_interval);
         let now = self.store.clock().monotonic();
         // What cannot be asked for is found at the next poll.
-        let next = self.store.next_due(topics, *last_look, limit).await.ok()?;
+        let next = self.store.next_due(&topics, *last_look, limit).await.ok()?;
         *last_look = Some(next.looked_at);
         Some(now + next.after?.max(TOGETHER))
     }

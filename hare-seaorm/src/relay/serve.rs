@@ -394,7 +394,7 @@ impl<E: OutboxEntity> Runner<E> {
         };
         if options.names_previous {
             let claims = arranged.lanes.iter_mut().flatten();
-            name_previous(store, claims.map(|claim| &mut claim.event)).await;
+            name_previous::<E>(store, claims.map(|claim| &mut claim.event)).await;
         }
         let mut verdicts = deliver(&*self.delivery, arranged.lanes, &rules).await;
         renewal.end().await;
@@ -453,7 +453,7 @@ impl<E: OutboxEntity> Runner<E> {
         if reports.is_empty() {
             return;
         }
-        if let Err(error) = self.store.write_reports(column, reports).await {
+        if let Err(error) = self.store.write_reports(column, &reports).await {
             let outbox = self.store.outbox();
             tracing::warn!(name: "hare.reports_not_written", outbox, column, error = %Chain(&error), "what a delivery reports could not be written");
         }

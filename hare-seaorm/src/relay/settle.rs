@@ -20,13 +20,13 @@ use super::lane::Claim;
 use super::observer::{self, DeadLettered, Delivered, Released, Report};
 use super::policy::{DeadLetterPolicy, Policies};
 use super::retry::Backoff;
-use super::store_access::Store;
 use super::suspects::NEVER_SETTLED;
 use crate::delivery::{DeliveryError, LONGEST_ASKED};
 use crate::error::Error;
 use crate::logs::Chain;
+use crate::outbox::OutboxEvent;
 use crate::outbox::topics::TopicFilter;
-use crate::outbox::{OutboxEntity, OutboxEvent};
+use crate::store::Store;
 use crate::store::attempts::NewAttempt;
 use crate::store::claim::Unreadable;
 use crate::store::settle::Failure;
@@ -102,11 +102,11 @@ impl Settled {
 }
 
 /// Records everything that can be recorded, and answers what has failed too. `observed`: when the claim began, if reports are wanted.
-pub(super) async fn settle<E: OutboxEntity>(
-    store: &Store<E>,
+pub(super) async fn settle<M: OutboxEvent>(
+    store: &Store,
     token: Uuid,
-    verdicts: Verdicts<E::Model>,
-    undelivered: Undelivered<E::Model>,
+    verdicts: Verdicts<M>,
+    undelivered: Undelivered<M>,
     rules: OutcomeRules<'_>,
     observed: Option<Instant>,
 ) -> (Settled, Vec<NewAttempt>) {
@@ -117,7 +117,7 @@ pub(super) async fn settle<E: OutboxEntity>(
     let outbox = store.outbox();
     let since_claim = || observed.map(|began| store.clock().monotonic().saturating_duration_since(began));
 
-    let is_removed = |claim: &&Claim<E::Model>| {
+    let is_removed = |claim: &&Claim<M>| {
         rules
             .removed
             .iter()
@@ -218,11 +218,7 @@ pub(super) async fn settle<E: OutboxEntity>(
 
 /// Records deliveries; those of `removed` events by deleting them, which is one change fewer. But not where others of the batch are kept: a key
 /// may have both, and of two statements only the first may come to be. There all are published, and what is not kept is deleted afterwards.
-async fn record_deliveries<E: OutboxEntity>(
-    store: &Store<E>,
-    delivered: &[i64],
-    removed: &[i64],
-) -> Result<(), Error> {
+async fn record_deliveries(store: &Store, delivered: &[i64], removed: &[i64]) -> Result<(), Error> {
     let outbox = store.outbox();
     if removed.len() == delivered.len() {
         return persistently(outbox, || store.remove(removed).boxed()).await;

@@ -4,14 +4,14 @@
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::clock::Clock;
-use super::committed::committed;
-use super::sql::{CHUNK, Fragment, number, padded};
+use super::run::Store;
+use super::sql::{CHUNK, Fragment, number, padded, sql};
 use crate::connection::Conn;
-use crate::error::is_denied;
+use crate::error::{Error, is_denied};
 
 /// How long they are kept.
 const KEPT: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -42,10 +42,48 @@ pub struct FailedAttempt {
     pub error: String,
 }
 
-/// Whether there is a table for them. On PostgreSQL: one on which this role has the `right`.
-pub(crate) async fn has_table(db: &DatabaseConnection, right: &'static str) -> Result<bool, DbErr> {
-    let statement = table_statement(db.get_database_backend(), right);
-    Ok(committed(db).query_one_raw(statement).await?.is_some())
+impl Store {
+    /// Whether there is a table for them. On PostgreSQL: one on which this role has the `right`.
+    pub(crate) async fn has_table_of_attempts(&self, right: &'static str) -> Result<bool, Error> {
+        self.exists(
+            "looking for the table of failed attempts",
+            table_statement(self.backend(), right),
+        )
+        .await
+    }
+
+    /// Adds what has just failed, and deletes as many old ones.
+    pub(crate) async fn add_attempts(&self, relay: &str, attempts: &[NewAttempt]) -> Result<(), Error> {
+        const DURING: &str = "keeping failed attempts";
+        let (backend, clock) = (self.backend(), &self.clock);
+        for chunk in attempts.chunks(CHUNK) {
+            self.execute(DURING, add_statement(backend, clock, relay, chunk))
+                .await?;
+            self.execute(DURING, forget_statement(backend, clock)).await?;
+        }
+        Ok(())
+    }
+
+    /// Those of an event, the first one first; none where they may not be read.
+    pub(crate) async fn failed_attempts(&self, event_id: Uuid) -> Result<Vec<FailedAttempt>, Error> {
+        if !self.has_table_of_attempts("SELECT").await? {
+            return Ok(Vec::new());
+        }
+        let read = |row: &QueryResult| {
+            Ok(FailedAttempt {
+                number: row.try_get("", "attempt")?,
+                failed_at: row.try_get("", "failed_at")?,
+                relay: row.try_get("", "relay")?,
+                error: row.try_get("", "error")?,
+            })
+        };
+        let statement = of_statement(self.backend(), event_id);
+        match self.all("reading failed attempts", statement, read).await {
+            // MySQL lists a table to whoever has any right on it.
+            Err(Error::Database { source, .. }) if is_denied(&source) => Ok(Vec::new()),
+            attempts => attempts,
+        }
+    }
 }
 
 fn table_statement(backend: DbBackend, right: &'static str) -> Statement {
@@ -58,45 +96,24 @@ fn table_statement(backend: DbBackend, right: &'static str) -> Statement {
         }
         _ => "SELECT 1 AS one FROM sqlite_master WHERE type = 'table' AND name = 'hare_attempt'",
     };
-    Fragment::fill(template, &[("right", &Fragment::value(right))]).into_statement(backend)
-}
-
-/// Adds what has just failed, and deletes as many old ones.
-pub(crate) async fn add(
-    db: &DatabaseConnection,
-    clock: &Clock,
-    relay: &str,
-    attempts: &[NewAttempt],
-) -> Result<(), DbErr> {
-    let backend = db.get_database_backend();
-    for chunk in attempts.chunks(CHUNK) {
-        committed(db)
-            .execute_raw(add_statement(backend, clock, relay, chunk))
-            .await?;
-        committed(db)
-            .execute_raw(forget_statement(backend, clock))
-            .await?;
-    }
-    Ok(())
+    sql!(template, right = Fragment::value(right)).into_statement(backend)
 }
 
 fn add_statement(backend: DbBackend, clock: &Clock, relay: &str, attempts: &[NewAttempt]) -> Statement {
     let rows = attempts.iter().map(|attempt| {
-        Fragment::fill(
+        sql!(
             "({id}, {event}, {number}, {now}, {relay}, {error})",
-            &[
-                ("id", &Fragment::value(Uuid::now_v7())),
-                ("event", &Fragment::value(attempt.event_id)),
-                ("number", &Fragment::value(attempt.number)),
-                ("now", &clock.now(backend)),
-                ("relay", &Fragment::value(relay)),
-                ("error", &Fragment::value(attempt.error.as_str())),
-            ],
+            id = Fragment::value(Uuid::now_v7()),
+            event = Fragment::value(attempt.event_id),
+            number = Fragment::value(attempt.number),
+            now = clock.now(backend),
+            relay = Fragment::value(relay),
+            error = Fragment::value(attempt.error.as_str()),
         )
     });
-    Fragment::fill(
+    sql!(
         "INSERT INTO hare_attempt (id, event_id, attempt, failed_at, relay, error)\nVALUES {rows}",
-        &[("rows", &Fragment::joined(", ", rows))],
+        rows = Fragment::joined(", ", rows),
     )
     .into_statement(backend)
 }
@@ -111,12 +128,10 @@ fn forget_statement(backend: DbBackend, clock: &Clock) -> Statement {
              \n  SELECT id FROM hare_attempt WHERE failed_at < {before} ORDER BY failed_at LIMIT {limit})"
         }
     };
-    Fragment::fill(
+    sql!(
         template,
-        &[
-            ("before", &clock.before(backend, KEPT)),
-            ("limit", &number(FORGOTTEN)),
-        ],
+        before = clock.before(backend, KEPT),
+        limit = number(FORGOTTEN)
     )
     .into_statement(backend)
 }
@@ -134,40 +149,17 @@ pub(crate) async fn remove(conn: Conn<'_>, event_ids: &[Uuid]) -> Result<(), DbE
 }
 
 fn remove_statement(backend: DbBackend, event_ids: &[Uuid]) -> Statement {
-    Fragment::fill(
+    sql!(
         "DELETE FROM hare_attempt WHERE event_id IN ({events})",
-        &[("events", &padded(event_ids))],
+        events = padded(event_ids)
     )
     .into_statement(backend)
 }
 
-/// Those of an event, the first one first; none where they may not be read.
-pub(crate) async fn of(db: &DatabaseConnection, event_id: Uuid) -> Result<Vec<FailedAttempt>, DbErr> {
-    if !has_table(db, "SELECT").await? {
-        return Ok(Vec::new());
-    }
-    let statement = of_statement(db.get_database_backend(), event_id);
-    let rows = match committed(db).query_all_raw(statement).await {
-        // MySQL lists a table to whoever has any right on it.
-        Err(error) if is_denied(&error) => return Ok(Vec::new()),
-        rows => rows?,
-    };
-    rows.iter()
-        .map(|row| {
-            Ok(FailedAttempt {
-                number: row.try_get("", "attempt")?,
-                failed_at: row.try_get("", "failed_at")?,
-                relay: row.try_get("", "relay")?,
-                error: row.try_get("", "error")?,
-            })
-        })
-        .collect()
-}
-
 fn of_statement(backend: DbBackend, event_id: Uuid) -> Statement {
-    Fragment::fill(
+    sql!(
         "SELECT attempt, failed_at, relay, error FROM hare_attempt WHERE event_id = {event} ORDER BY failed_at, id",
-        &[("event", &Fragment::value(event_id))],
+        event = Fragment::value(event_id),
     )
     .into_statement(backend)
 }

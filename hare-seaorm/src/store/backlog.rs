@@ -2,38 +2,33 @@
 
 use std::time::Duration;
 
+use sea_orm::Statement;
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DatabaseConnection, DbErr, Statement};
 
 use super::clock::Clock;
-use super::committed::committed;
-use super::sql::{Fragment, no_primary};
+use super::run::{Store, count};
+use super::sql::{Fragment, no_primary, sql, statement};
 use super::table::TableNames;
 use super::topics::and_topics;
 use super::waiting::{due_since, has_been_due};
+use crate::error::Error;
 use crate::event::Backlog;
 use crate::event::topics::TopicFilter;
 
-/// Counts the events of these topics that are not published. Locks nothing.
-pub(crate) async fn backlog(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    topics: &TopicFilter,
-) -> Result<Backlog, DbErr> {
-    let row = committed(db)
-        .query_one_raw(statement(names, clock, topics))
-        .await?;
-    let row = row.ok_or_else(|| DbErr::RecordNotFound("the counts of the backlog".to_owned()))?;
-    let count =
-        |column| -> Result<u64, DbErr> { Ok(u64::try_from(row.try_get::<i64>("", column)?).unwrap_or(0)) };
-    let now: DateTimeUtc = row.try_get("", "hare_now")?;
-    let pending = count("pending")?;
-    Ok(Backlog {
-        pending,
-        oldest_pending_age: age(pending, row.try_get("", "oldest")?, now),
-        dead_lettered: count("dead_lettered")?,
-    })
+impl Store {
+    /// Counts the events of these topics that are not published. Locks nothing.
+    pub(crate) async fn backlog(&self, topics: &TopicFilter) -> Result<Backlog, Error> {
+        let statement = statement(&self.names, &self.clock, topics);
+        self.one("counting the backlog", statement, |row| {
+            let pending = count(row, "pending")?;
+            Ok(Backlog {
+                pending,
+                oldest_pending_age: age(pending, row.try_get("", "oldest")?, row.try_get("", "hare_now")?),
+                dead_lettered: count(row, "dead_lettered")?,
+            })
+        })
+        .await
+    }
 }
 
 /// How long something is due of which `oldest` is the first, if anything is pending.
@@ -48,32 +43,28 @@ pub(super) fn age(pending: u64, oldest: Option<DateTimeUtc>, now: DateTimeUtc) -
 fn statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Statement {
     let now = clock.now(names.backend);
     // The sequence in a form that no index fits: the primary key begins with what was published long ago.
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT (SELECT COUNT(*) {pending}) AS pending,\
          \n  (SELECT {since} {pending} AND {is_due} ORDER BY o.sequence + 0 LIMIT 1) AS oldest,\
          \n  (SELECT COUNT(*) {dead}) AS dead_lettered,\
          \n  {now} AS hare_now",
-        &[
-            ("pending", &events(names, "IS NULL", topics)),
-            ("dead", &events(names, "IS NOT NULL", topics)),
-            ("since", &due_since(names.backend, "o")),
-            ("is_due", &has_been_due(names.backend, &now, "o")),
-            ("now", &now),
-        ],
+        pending = events(names, "IS NULL", topics),
+        dead = events(names, "IS NOT NULL", topics),
+        since = due_since(names.backend, "o"),
+        is_due = has_been_due(names.backend, &now, "o"),
+        now,
     )
-    .into_statement(names.backend)
 }
 
 /// The unpublished rows of these topics that are, or are not, dead letters; in the words of the partial indexes.
 fn events(names: &TableNames, dead: &str, topics: &TopicFilter) -> Fragment {
-    Fragment::fill(
+    sql!(
         "FROM {table} AS o{hint} WHERE o.published_at IS NULL AND o.dead_lettered_at {dead}{topics}",
-        &[
-            ("table", &names.table),
-            ("hint", &no_primary(names.backend)),
-            ("dead", &Fragment::text(dead)),
-            ("topics", &and_topics(names.backend, "o.", topics)),
-        ],
+        table = names.table,
+        hint = no_primary(names.backend),
+        dead = Fragment::text(dead),
+        topics = and_topics(names.backend, "o.", topics),
     )
 }
 

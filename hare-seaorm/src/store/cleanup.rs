@@ -9,13 +9,14 @@
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DatabaseConnection, DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 
 use super::clock::{Clock, time_value};
-use super::committed::committed;
-use super::sql::{Fragment, no_primary, number, padded};
+use super::run::{Store, count, sequence};
+use super::sql::{Fragment, no_primary, number, padded, sql, statement};
 use super::table::TableNames;
 use super::topics::and_topics;
+use crate::error::Error;
 use crate::event::topics::TopicFilter;
 
 /// What is deleted.
@@ -50,43 +51,49 @@ pub(crate) struct Batch {
     pub(crate) next: Option<Start>,
 }
 
-/// Deletes at most `limit` of the oldest rows.
-pub(crate) async fn delete(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    old: &Old,
-    start: Start,
-    limit: u64,
-) -> Result<Batch, DbErr> {
-    if names.backend != DbBackend::MySql {
-        let deleted = committed(db)
-            .query_all_raw(delete_statement(names, clock, old, start, limit))
-            .await?;
-        return Ok(Batch {
-            deleted: deleted.len() as u64,
-            next: next(&deleted, start, limit),
-        });
+impl Store {
+    /// Deletes at most `limit` of the oldest rows.
+    pub(crate) async fn delete_old(&self, old: &Old, start: Start, limit: u64) -> Result<Batch, Error> {
+        const DURING: &str = "cleaning up";
+        let (names, clock) = (&self.names, &self.clock);
+        if names.backend != DbBackend::MySql {
+            let statement = delete_statement(names, clock, old, start, limit);
+            let deleted = self.rows(DURING, statement).await?;
+            return Ok(Batch {
+                deleted: deleted.len() as u64,
+                next: next(&deleted, start, limit),
+            });
+        }
+        // A DELETE that searched for its rows would lock all that it passes, gaps included, and wait for writers.
+        let statement = find_statement(names, clock, old, start, limit);
+        let rows = self.rows(DURING, statement).await?;
+        let found: Result<Vec<i64>, DbErr> = rows.iter().map(sequence).collect();
+        let found = found.map_err(|error| Error::database(DURING, error))?;
+        let deleted = match found.is_empty() {
+            true => 0,
+            false => {
+                self.execute(DURING, mysql_delete_statement(names, clock, old, &found))
+                    .await?
+            }
+        };
+        Ok(Batch {
+            deleted,
+            next: next(&rows, start, limit),
+        })
     }
-    // A DELETE that searched for its rows would lock all that it passes, gaps included, and wait for writers.
-    let rows = committed(db)
-        .query_all_raw(find_statement(names, clock, old, start, limit))
-        .await?;
-    let found = rows
-        .iter()
-        .map(|row| row.try_get("", "sequence"))
-        .collect::<Result<Vec<i64>, DbErr>>()?;
-    let deleted = match found.is_empty() {
-        true => 0,
-        false => committed(db)
-            .execute_raw(mysql_delete_statement(names, clock, old, &found))
-            .await?
-            .rows_affected(),
-    };
-    Ok(Batch {
-        deleted,
-        next: next(&rows, start, limit),
-    })
+
+    /// Counts what a cleanup would delete. Locks nothing.
+    pub(crate) async fn count_old(&self, old: &Old) -> Result<u64, Error> {
+        let statement = count_statement(&self.names, &self.clock, old);
+        self.one("counting old events", statement, |row| count(row, "old"))
+            .await
+    }
+
+    /// Whether at least `events` (one or more) delivered ones of these topics are kept. Locks nothing.
+    pub(crate) async fn keeps(&self, topics: &TopicFilter, events: u64) -> Result<bool, Error> {
+        let statement = keeps_statement(&self.names, topics, events);
+        self.exists("counting delivered events", statement).await
+    }
 }
 
 /// Where the batch after these rows begins: with the last of them, whose time others may share. A time that cannot be read is no
@@ -97,57 +104,24 @@ fn next(rows: &[QueryResult], start: Start, limit: u64) -> Option<Start> {
     (!is_last).then(|| times.max().map_or(start, Start::At))
 }
 
-/// Counts what a cleanup would delete. Locks nothing.
-pub(crate) async fn count(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    old: &Old,
-) -> Result<u64, DbErr> {
-    let row = committed(db)
-        .query_one_raw(count_statement(names, clock, old))
-        .await?;
-    let row = row.ok_or_else(|| DbErr::RecordNotFound("the count of old events".to_owned()))?;
-    Ok(u64::try_from(row.try_get::<i64>("", "old")?).unwrap_or(0))
-}
-
 fn count_statement(names: &TableNames, clock: &Clock, old: &Old) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT COUNT(*) AS old FROM {table} AS o\nWHERE {condition}",
-        &[
-            ("table", &names.table),
-            ("condition", &condition(names, clock, old)),
-        ],
+        condition = condition(names, clock, old),
     )
-    .into_statement(names.backend)
-}
-
-/// Whether at least `events` (one or more) delivered ones of these topics are kept. Locks nothing.
-pub(crate) async fn keeps(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    topics: &TopicFilter,
-    events: u64,
-) -> Result<bool, DbErr> {
-    let row = committed(db)
-        .query_one_raw(keeps_statement(names, topics, events))
-        .await?;
-    Ok(row.is_some())
 }
 
 fn keeps_statement(names: &TableNames, topics: &TopicFilter, events: u64) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT o.sequence FROM {table} AS o{hint}\
          \nWHERE o.published_at IS NOT NULL{topics}\
          \nORDER BY o.published_at LIMIT 1 OFFSET {before}",
-        &[
-            ("table", &names.table),
-            ("hint", &no_primary(names.backend)),
-            ("topics", &and_topics(names.backend, "o.", topics)),
-            ("before", &number(events.saturating_sub(1))),
-        ],
+        hint = no_primary(names.backend),
+        topics = and_topics(names.backend, "o.", topics),
+        before = number(events.saturating_sub(1)),
     )
-    .into_statement(names.backend)
 }
 
 /// Whether the row `of` is to go; in the words of the partial indexes.
@@ -162,12 +136,10 @@ fn condition(names: &TableNames, clock: &Clock, old: &Old) -> Fragment {
         .topics
         .iter()
         .map(|filter| and_topics(names.backend, "o.", filter));
-    Fragment::fill(
+    sql!(
         template,
-        &[
-            ("before", &clock.before(names.backend, old.older_than)),
-            ("topics", &Fragment::joined("", topics)),
-        ],
+        before = clock.before(names.backend, old.older_than),
+        topics = Fragment::joined("", topics),
     )
 }
 
@@ -186,20 +158,17 @@ fn find(names: &TableNames, clock: &Clock, old: &Old, start: Start, limit: u64, 
         Start::Ago(length) => Some(clock.before(names.backend, length)),
         Start::At(time) => Some(Fragment::value(time_value(names.backend, Some(time)))),
     };
-    let from =
-        from.map(|from| Fragment::fill(" AND o.{since} >= {from}", &[("since", &since), ("from", &from)]));
-    Fragment::fill(
+    let from = from.map(|from| sql!(" AND o.{since} >= {from}", since, from));
+    sql!(
         "SELECT {columns} FROM {table} AS o\
          \n  WHERE {condition}{from}\
          \n  ORDER BY o.{since} LIMIT {limit}",
-        &[
-            ("columns", &Fragment::text(columns)),
-            ("table", &names.table),
-            ("condition", &condition(names, clock, old)),
-            ("from", &from.unwrap_or_default()),
-            ("since", &since),
-            ("limit", &number(limit)),
-        ],
+        columns = Fragment::text(columns),
+        table = names.table,
+        condition = condition(names, clock, old),
+        from = from.unwrap_or_default(),
+        since,
+        limit = number(limit),
     )
 }
 
@@ -223,29 +192,23 @@ fn delete_statement(names: &TableNames, clock: &Clock, old: &Old, start: Start, 
         }
         _ => "DELETE FROM {table} WHERE sequence IN (\n  {find})\nRETURNING {since} AS since",
     };
-    Fragment::fill(
+    statement!(
+        names,
         template,
-        &[
-            ("table", &names.table),
-            ("find", &find(names, clock, old, start, limit, "o.sequence")),
-            ("since", &since(old.over)),
-        ],
+        find = find(names, clock, old, start, limit, "o.sequence"),
+        since = since(old.over),
     )
-    .into_statement(names.backend)
 }
 
 /// Deletes rows by their keys, if they are still to go. In the form for several tables, the only one with an index hint.
 fn mysql_delete_statement(names: &TableNames, clock: &Clock, old: &Old, sequences: &[i64]) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "DELETE o FROM {table} AS o FORCE INDEX (PRIMARY)\
          \nWHERE o.sequence IN ({sequences}) AND {condition}",
-        &[
-            ("table", &names.table),
-            ("sequences", &padded(sequences)),
-            ("condition", &condition(names, clock, old)),
-        ],
+        sequences = padded(sequences),
+        condition = condition(names, clock, old),
     )
-    .into_statement(names.backend)
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, Value};
 use tokio::time::Instant;
 
-use super::sql::Fragment;
+use super::sql::{Fragment, sql};
 
 /// What a relay takes for now: the database's clock, shifted only by a test.
 #[derive(Debug, Clone, Default)]
@@ -132,7 +132,7 @@ fn bare(backend: DbBackend) -> Fragment {
     match backend {
         DbBackend::Postgres => Fragment::text("now()"),
         DbBackend::MySql => Fragment::text("UTC_TIMESTAMP(6)"),
-        _ => Fragment::fill("strftime({time})", &[("time", &Fragment::text(SQLITE_TIME))]),
+        _ => sql!("strftime({time})", time = Fragment::text(SQLITE_TIME)),
     }
 }
 
@@ -143,24 +143,17 @@ fn plus(backend: DbBackend, offset: Option<Duration>, more: &Fragment) -> Fragme
         .chain([more.clone()]);
     match backend {
         DbBackend::Postgres => {
-            let spans = spans
-                .map(|span| Fragment::fill(" + ({span}) * interval '1 microsecond'", &[("span", &span)]));
-            Fragment::fill("(now(){spans})", &[("spans", &Fragment::joined("", spans))])
+            let spans = spans.map(|span| sql!(" + ({span}) * interval '1 microsecond'", span));
+            sql!("(now(){spans})", spans = Fragment::joined("", spans))
         }
         DbBackend::MySql => {
-            let spans =
-                spans.map(|span| Fragment::fill(" + INTERVAL ({span}) MICROSECOND", &[("span", &span)]));
-            Fragment::fill(
-                "(UTC_TIMESTAMP(6){spans})",
-                &[("spans", &Fragment::joined("", spans))],
-            )
+            let spans = spans.map(|span| sql!(" + INTERVAL ({span}) MICROSECOND", span));
+            sql!("(UTC_TIMESTAMP(6){spans})", spans = Fragment::joined("", spans))
         }
-        _ => Fragment::fill(
+        _ => sql!(
             "strftime({time}, {spans})",
-            &[
-                ("time", &Fragment::text(SQLITE_TIME)),
-                ("spans", &Fragment::joined(", ", spans)),
-            ],
+            time = Fragment::text(SQLITE_TIME),
+            spans = Fragment::joined(", ", spans),
         ),
     }
 }

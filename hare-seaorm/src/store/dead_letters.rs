@@ -4,16 +4,17 @@
 //! Invariant: nothing here touches a row that is in another state when the statement writes; each says so in its own condition,
 //! whatever an earlier read has seen. Rows are found without locks and changed by their keys.
 
-use sea_orm::{DatabaseConnection, DbBackend, DbErr, QueryResult, Statement, Value};
+use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::clock::Clock;
-use super::committed::committed;
+use super::run::{Store, model, sequence};
 use super::settle::delete;
-use super::sql::{Fragment, by_primary, number, of_found, padded};
+use super::sql::{Fragment, by_primary, number, of_found, padded, sql, statement};
 use super::table::TableNames;
 use super::topics::and_topics;
 use super::waiting::parked;
+use crate::error::Error;
 use crate::event::topics::TopicFilter;
 use crate::event::{DeadLetter, OutboxEvent};
 
@@ -49,21 +50,68 @@ pub(crate) struct Place {
     pub(crate) topic: String,
 }
 
-/// The first `limit` with a sequence above `after`, in order, without their bodies. Locks nothing.
-pub(crate) async fn list(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    selection: &Selection,
-    after: i64,
-    limit: u64,
-) -> Result<Vec<DeadLetter>, DbErr> {
-    if selection.is_empty() {
-        return Ok(Vec::new());
+impl Store {
+    /// The first `limit` with a sequence above `after`, in order, without their bodies. Locks nothing.
+    pub(crate) async fn list_dead_letters(
+        &self,
+        selection: &Selection,
+        after: i64,
+        limit: u64,
+    ) -> Result<Vec<DeadLetter>, Error> {
+        if selection.is_empty() {
+            return Ok(Vec::new());
+        }
+        let statement = list_statement(&self.names, selection, after, limit);
+        self.all("listing dead letters", statement, read).await
     }
-    let rows = committed(db)
-        .query_all_raw(list_statement(names, selection, after, limit))
-        .await?;
-    rows.iter().map(read).collect()
+
+    /// The one dead letter that a selection by its id names, whole. Locks nothing.
+    pub(crate) async fn find_dead_letter<M: OutboxEvent>(
+        &self,
+        selection: &Selection,
+    ) -> Result<Option<M>, Error> {
+        let statement = find_statement(&self.names, selection);
+        self.optional("reading a dead letter", statement, model).await
+    }
+
+    /// The first `limit` with a sequence above `after`, in order. Locks nothing.
+    pub(crate) async fn failed_places(
+        &self,
+        selection: &Selection,
+        after: i64,
+        limit: u64,
+    ) -> Result<Vec<Place>, Error> {
+        if selection.is_empty() {
+            return Ok(Vec::new());
+        }
+        let statement = places_statement(&self.names, &self.clock, selection, after, limit);
+        self.all("listing failed events", statement, |row| {
+            Ok(Place {
+                sequence: sequence(row)?,
+                topic: row.try_get("", "topic")?,
+            })
+        })
+        .await
+    }
+
+    /// Has the named events tried at once that have failed so, and answers how many. The error of the last failure stays.
+    ///
+    /// What waited keeps its count of attempts; a dead letter is pending again, as if it had not been tried. They are due from now on: with a due
+    /// time they are found by every claim, wherever it begins to look for others, and have not waited for their receiver yet, however old they are.
+    pub(crate) async fn retry(&self, failed: Failed, sequences: &[i64]) -> Result<u64, Error> {
+        let during = match failed {
+            Failed::ForGood => "retrying dead letters",
+            Failed::Waits => "retrying events",
+        };
+        let statement = retry_statement(&self.names, &self.clock, failed, sequences);
+        self.execute(during, statement).await
+    }
+
+    /// Deletes the named dead letters, and answers how many.
+    pub(crate) async fn remove_dead_letters(&self, sequences: &[i64]) -> Result<u64, Error> {
+        let statement = remove_statement(&self.names, sequences);
+        self.execute("removing dead letters", statement).await
+    }
 }
 
 fn read(row: &QueryResult) -> Result<DeadLetter, DbErr> {
@@ -86,53 +134,13 @@ fn list_statement(names: &TableNames, selection: &Selection, after: i64, limit: 
     page(names, &Clock::default(), COLUMNS, selection, after, limit).into_statement(names.backend)
 }
 
-/// The one dead letter that a selection by its id names, whole. Locks nothing.
-pub(crate) async fn find<M: OutboxEvent>(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    selection: &Selection,
-) -> Result<Option<M>, DbErr> {
-    let row = committed(db)
-        .query_one_raw(find_statement(names, selection))
-        .await?;
-    row.map(|row| M::from_query_result(&row, "")).transpose()
-}
-
 fn find_statement(names: &TableNames, selection: &Selection) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT {columns} FROM {table} AS o\nWHERE {selected}",
-        &[
-            ("columns", &names.columns(Some("o"))),
-            ("table", &names.table),
-            ("selected", &selected(names, &Clock::default(), selection)),
-        ],
+        columns = names.columns(Some("o")),
+        selected = selected(names, &Clock::default(), selection),
     )
-    .into_statement(names.backend)
-}
-
-/// The first `limit` with a sequence above `after`, in order. Locks nothing.
-pub(crate) async fn places(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    selection: &Selection,
-    after: i64,
-    limit: u64,
-) -> Result<Vec<Place>, DbErr> {
-    if selection.is_empty() {
-        return Ok(Vec::new());
-    }
-    let rows = committed(db)
-        .query_all_raw(places_statement(names, clock, selection, after, limit))
-        .await?;
-    rows.iter()
-        .map(|row| {
-            Ok(Place {
-                sequence: row.try_get("", "sequence")?,
-                topic: row.try_get("", "topic")?,
-            })
-        })
-        .collect()
 }
 
 fn places_statement(
@@ -145,23 +153,6 @@ fn places_statement(
     page(names, clock, "o.sequence, o.topic", selection, after, limit).into_statement(names.backend)
 }
 
-/// Has the named events tried at once that have failed so, and answers how many. The error of the last failure stays.
-///
-/// What waited keeps its count of attempts; a dead letter is pending again, as if it had not been tried. They are due from now on: with a due
-/// time they are found by every claim, wherever it begins to look for others, and have not waited for their receiver yet, however old they are.
-pub(crate) async fn retry(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    failed: Failed,
-    sequences: &[i64],
-) -> Result<u64, DbErr> {
-    let done = committed(db)
-        .execute_raw(retry_statement(names, clock, failed, sequences))
-        .await?;
-    Ok(done.rows_affected())
-}
-
 fn retry_statement(names: &TableNames, clock: &Clock, failed: Failed, sequences: &[i64]) -> Statement {
     let template = match failed {
         Failed::ForGood => {
@@ -169,50 +160,28 @@ fn retry_statement(names: &TableNames, clock: &Clock, failed: Failed, sequences:
         }
         Failed::Waits => "next_attempt_at = {now}",
     };
-    let fresh = Fragment::fill(
+    let fresh = sql!(
         template,
-        &[
-            ("now", &clock.now(names.backend)),
-            ("no", &Fragment::value(false)),
-        ],
+        now = clock.now(names.backend),
+        no = Fragment::value(false)
     );
-    Fragment::fill(
+    statement!(
+        names,
         "UPDATE {table}{hint} SET {fresh}\nWHERE {named}",
-        &[
-            ("table", &names.table),
-            ("hint", &by_primary(names.backend)),
-            ("fresh", &fresh),
-            ("named", &named(names.backend, clock, "", failed, sequences)),
-        ],
+        hint = by_primary(names.backend),
+        fresh,
+        named = named(names.backend, clock, "", failed, sequences),
     )
-    .into_statement(names.backend)
-}
-
-/// Deletes the named dead letters, and answers how many.
-pub(crate) async fn remove(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    sequences: &[i64],
-) -> Result<u64, DbErr> {
-    let done = committed(db)
-        .execute_raw(remove_statement(names, sequences))
-        .await?;
-    Ok(done.rows_affected())
 }
 
 fn remove_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     let (delete, of) = delete(names);
-    Fragment::fill(
+    statement!(
+        names,
         "{delete}\nWHERE {named}",
-        &[
-            ("delete", &delete),
-            (
-                "named",
-                &named(names.backend, &Clock::default(), of, Failed::ForGood, sequences),
-            ),
-        ],
+        delete,
+        named = named(names.backend, &Clock::default(), of, Failed::ForGood, sequences),
     )
-    .into_statement(names.backend)
 }
 
 /// Whether a row has failed so, now.
@@ -224,28 +193,21 @@ fn has_failed(backend: DbBackend, clock: &Clock, of: &str, failed: Failed) -> Fr
              AND {of}next_attempt_at > {now} AND {of}next_attempt_at <> {parked}"
         }
     };
-    Fragment::fill(
+    sql!(
         template,
-        &[
-            ("of", &Fragment::text(of)),
-            ("now", &clock.now(backend)),
-            ("parked", &parked(backend)),
-        ],
+        of = Fragment::text(of),
+        now = clock.now(backend),
+        parked = parked(backend)
     )
 }
 
 /// Whether a row is one of these and has failed so, now.
 fn named(backend: DbBackend, clock: &Clock, of: &str, failed: Failed, sequences: &[i64]) -> Fragment {
-    Fragment::fill(
+    sql!(
         "{of}sequence IN ({sequences}) AND {has_failed}",
-        &[
-            ("of", &Fragment::text(of)),
-            ("sequences", &padded(sequences)),
-            (
-                "has_failed",
-                &of_found(backend, &has_failed(backend, clock, of, failed)),
-            ),
-        ],
+        of = Fragment::text(of),
+        sequences = padded(sequences),
+        has_failed = of_found(backend, &has_failed(backend, clock, of, failed)),
     )
 }
 
@@ -258,17 +220,15 @@ fn page(
     limit: u64,
 ) -> Fragment {
     // The sequence in a form that no index fits: the primary key begins with what was published long ago.
-    Fragment::fill(
+    sql!(
         "SELECT {columns} FROM {table} AS o\
          \nWHERE {selected} AND o.sequence + 0 > {after}\
          \nORDER BY o.sequence + 0 LIMIT {limit}",
-        &[
-            ("columns", &Fragment::text(columns)),
-            ("table", &names.table),
-            ("selected", &selected(names, clock, selection)),
-            ("after", &Fragment::value(after)),
-            ("limit", &number(limit)),
-        ],
+        columns = Fragment::text(columns),
+        table = names.table,
+        selected = selected(names, clock, selection),
+        after = Fragment::value(after),
+        limit = number(limit),
     )
 }
 
@@ -279,26 +239,14 @@ fn selected(names: &TableNames, clock: &Clock, selection: &Selection) -> Fragmen
         .iter()
         .map(|filter| and_topics(names.backend, "o.", filter));
     let ids = match &selection.ids {
-        Some(ids) => {
-            let padding = ids.last().into_iter().cycle();
-            let ids = ids.iter().chain(padding).take(ids.len().next_power_of_two());
-            Fragment::fill(
-                " AND o.id IN ({ids})",
-                &[("ids", &Fragment::list(ids.copied().map(Value::from)))],
-            )
-        }
+        Some(ids) => sql!(" AND o.id IN ({ids})", ids = padded(ids)),
         None => Fragment::default(),
     };
-    Fragment::fill(
+    sql!(
         "{has_failed}{topics}{ids}",
-        &[
-            (
-                "has_failed",
-                &has_failed(names.backend, clock, "o.", selection.failed),
-            ),
-            ("topics", &Fragment::joined("", topics)),
-            ("ids", &ids),
-        ],
+        has_failed = has_failed(names.backend, clock, "o.", selection.failed),
+        topics = Fragment::joined("", topics),
+        ids,
     )
 }
 

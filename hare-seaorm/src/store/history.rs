@@ -11,7 +11,9 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::clock::Clock;
-use super::sql::{CHUNK, Fragment, by_primary, by_sequence, long_chunk, no_primary, number, padded};
+use super::sql::{
+    CHUNK, Fragment, by_primary, by_sequence, long_chunk, no_primary, number, padded, sql, statement,
+};
 use super::table::TableNames;
 use crate::connection::Conn;
 use crate::json::JsonText;
@@ -123,20 +125,17 @@ fn of_keys_statement(names: &TableNames, keys: &[String], after: i64, newest: bo
         DbBackend::MySql if newest => "\nLOCK IN SHARE MODE",
         _ => "",
     };
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT {columns} FROM {table} AS o{no_primary}\
          \nWHERE o.ordering_key IN ({keys}) AND o.sequence > {after}\
          \nORDER BY o.sequence{lock}",
-        &[
-            ("lock", &Fragment::text(lock)),
-            ("columns", &Fragment::text(COLUMNS)),
-            ("table", &names.table),
-            ("no_primary", &no_primary(names.backend)),
-            ("keys", &padded(keys)),
-            ("after", &Fragment::value(after)),
-        ],
+        lock = Fragment::text(lock),
+        columns = Fragment::text(COLUMNS),
+        no_primary = no_primary(names.backend),
+        keys = padded(keys),
+        after = Fragment::value(after),
     )
-    .into_statement(names.backend)
 }
 
 /// The events that have this header, and perhaps some more, in order. `value`: its JSON text.
@@ -168,21 +167,15 @@ fn with_header_statement(names: &TableNames, name: &str, value: &JsonText) -> St
         _ => {
             // As the library writes it.
             let header = format!("{}:{}", quoted(name), value.as_str());
-            Fragment::fill(
-                "INSTR(o.headers, {header}) > 0",
-                &[("header", &Fragment::value(header))],
-            )
+            sql!("INSTR(o.headers, {header}) > 0", header = Fragment::value(header))
         }
     };
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT {columns} FROM {table} AS o WHERE {condition} ORDER BY o.sequence",
-        &[
-            ("columns", &Fragment::text(COLUMNS)),
-            ("table", &names.table),
-            ("condition", &condition),
-        ],
+        columns = Fragment::text(COLUMNS),
+        condition,
     )
-    .into_statement(names.backend)
 }
 
 /// A text as PostgreSQL's SQL has it.
@@ -230,15 +223,12 @@ pub(crate) async fn bodies(
 }
 
 fn bodies_statement(names: &TableNames, sequences: &[i64]) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT o.sequence, o.id, o.payload, o.published_at FROM {table} AS o{by_primary} WHERE o.sequence IN ({sequences})",
-        &[
-            ("table", &names.table),
-            ("by_primary", &by_primary(names.backend)),
-            ("sequences", &padded(sequences)),
-        ],
+        by_primary = by_primary(names.backend),
+        sequences = padded(sequences),
     )
-    .into_statement(names.backend)
 }
 
 /// Gives these events other payloads, and takes out what receivers said of the old ones. Touches no other row.
@@ -266,16 +256,13 @@ fn rewrite_statement(names: &TableNames, payloads: &[(i64, String)]) -> Statemen
             "UPDATE {table}{by_primary} SET payload = {payloads}, last_error = NULL WHERE sequence IN ({sequences})"
         }
     };
-    Fragment::fill(
+    statement!(
+        names,
         template,
-        &[
-            ("table", &names.table),
-            ("by_primary", &by_primary(names.backend)),
-            ("payloads", &by_sequence(new)),
-            ("sequences", &padded(&sequences)),
-        ],
+        by_primary = by_primary(names.backend),
+        payloads = by_sequence(new),
+        sequences = padded(&sequences),
     )
-    .into_statement(names.backend)
 }
 
 /// The first `limit` events above a sequence, each with whether it was written longer ago than this.
@@ -296,17 +283,14 @@ pub(crate) async fn oldest(
 }
 
 fn oldest_statement(names: &TableNames, older_than: Duration, after: i64, limit: u64) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT o.sequence, o.created_at < {before} AS is_old FROM {table} AS o\
          \nWHERE o.sequence > {after} ORDER BY o.sequence LIMIT {limit}",
-        &[
-            ("before", &Clock::default().before(names.backend, older_than)),
-            ("table", &names.table),
-            ("after", &Fragment::value(after)),
-            ("limit", &number(limit)),
-        ],
+        before = Clock::default().before(names.backend, older_than),
+        after = Fragment::value(after),
+        limit = number(limit),
     )
-    .into_statement(names.backend)
 }
 
 /// Deletes these events, and answers how many were still there.
@@ -327,11 +311,7 @@ fn delete_statement(names: &TableNames, sequences: &[i64]) -> Statement {
         }
         _ => "DELETE FROM {table} WHERE sequence IN ({sequences})",
     };
-    Fragment::fill(
-        template,
-        &[("table", &names.table), ("sequences", &padded(sequences))],
-    )
-    .into_statement(names.backend)
+    statement!(names, template, sequences = padded(sequences))
 }
 
 #[cfg(test)]

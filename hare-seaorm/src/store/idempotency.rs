@@ -7,7 +7,7 @@ use sea_orm::{
 };
 
 use super::insert::{BIND_LIMIT, NewEvent};
-use super::sql::Fragment;
+use super::sql::{Fragment, sql};
 use crate::connection::Conn;
 use crate::event::OutboxEntity;
 
@@ -152,20 +152,15 @@ fn mysql_unique_keys(table: &impl EntityName, columns: &[&str]) -> SelectStateme
 fn sqlite_unique_keys(table: &impl EntityName, columns: &[&str]) -> Statement {
     let count = Fragment::value(i64::try_from(columns.len()).unwrap_or(i64::MAX));
     let of = [Some(table.table_name()), table.schema_name()];
-    Fragment::fill(
+    sql!(
         "SELECT k.name FROM pragma_index_list({of}) AS k\
          \nWHERE k.\"unique\" AND NOT k.partial\
          \n  AND (SELECT COUNT(*) FROM pragma_index_info(k.name)) = {count}\
          \n  AND (SELECT COUNT(*) FROM pragma_index_info(k.name) AS c WHERE c.name IN ({columns})) = {count}\
          \nLIMIT 1",
-        &[
-            ("of", &Fragment::list(of.into_iter().flatten().map(Value::from))),
-            ("count", &count),
-            (
-                "columns",
-                &Fragment::list(columns.iter().map(|column| Value::from(*column))),
-            ),
-        ],
+        of = Fragment::list(of.into_iter().flatten().map(Value::from)),
+        count,
+        columns = Fragment::list(columns.iter().map(|column| Value::from(*column))),
     )
     .into_statement(DbBackend::Sqlite)
 }

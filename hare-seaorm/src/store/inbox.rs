@@ -8,7 +8,7 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, SqlErr, Statement};
 
 use super::clock::{Clock, time_value};
-use super::sql::{Fragment, number, padded};
+use super::sql::{Fragment, number, padded, sql};
 use crate::connection::Conn;
 use crate::error::is_invisible_conflict;
 
@@ -69,14 +69,12 @@ fn remembers_statement(
     event_id: &str,
     written_at: DateTimeUtc,
 ) -> Statement {
-    Fragment::fill(
+    sql!(
         "SELECT EXISTS (SELECT 1 FROM hare_inbox AS i WHERE i.consumer = {consumer} AND i.event_id = {event_id}) AS this,\
          \n  EXISTS (SELECT 1 FROM hare_inbox AS i WHERE i.consumer = {consumer} AND i.processed_at < {written_at}) AS earlier",
-        &[
-            ("consumer", &Fragment::value(consumer)),
-            ("event_id", &Fragment::value(event_id)),
-            ("written_at", &Fragment::value(time_value(backend, Some(written_at)))),
-        ],
+        consumer = Fragment::value(consumer),
+        event_id = Fragment::value(event_id),
+        written_at = Fragment::value(time_value(backend, Some(written_at))),
     )
     .into_statement(backend)
 }
@@ -140,15 +138,13 @@ fn next(rows: &[QueryResult], limit: u64) -> Result<Option<DateTimeUtc>, DbErr> 
 fn condition(backend: DbBackend, old: Old<'_>) -> Fragment {
     let from = old.from.map(|from| {
         let from = Fragment::value(time_value(backend, Some(from)));
-        Fragment::fill(" AND i.processed_at >= {from}", &[("from", &from)])
+        sql!(" AND i.processed_at >= {from}", from)
     });
-    Fragment::fill(
+    sql!(
         "i.consumer = {consumer} AND i.processed_at < {before}{from}",
-        &[
-            ("consumer", &Fragment::value(old.consumer)),
-            ("before", &Clock::default().before(backend, old.older_than)),
-            ("from", &from.unwrap_or_default()),
-        ],
+        consumer = Fragment::value(old.consumer),
+        before = Clock::default().before(backend, old.older_than),
+        from = from.unwrap_or_default(),
     )
 }
 
@@ -192,13 +188,11 @@ fn delete_statement(backend: DbBackend, old: Old<'_>, limit: u64) -> Statement {
 
 /// In the form for several tables, the only one with an index hint.
 fn mysql_delete_statement(old: Old<'_>, ids: &[String]) -> Statement {
-    Fragment::fill(
+    sql!(
         "DELETE i FROM hare_inbox AS i FORCE INDEX (PRIMARY)\
          \nWHERE i.event_id IN ({ids}) AND {condition}",
-        &[
-            ("ids", &padded(ids)),
-            ("condition", &condition(DbBackend::MySql, old)),
-        ],
+        ids = padded(ids),
+        condition = condition(DbBackend::MySql, old),
     )
     .into_statement(DbBackend::MySql)
 }

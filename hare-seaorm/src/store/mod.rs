@@ -1,4 +1,6 @@
 //! The SQL of the outbox table, and of the inbox. One statement per function; nothing else in the crate writes these tables.
+//!
+//! What relays and operators run is a method of [`Store`], in the file of its subject. What runs in a caller's transaction takes that connection.
 
 /// Tests that keep what a function of the test module gives, the SQL of a file, as reviewed snapshots: one per database.
 #[cfg(test)]
@@ -29,7 +31,6 @@ pub(crate) mod backlog;
 pub(crate) mod claim;
 pub(crate) mod cleanup;
 pub(crate) mod clock;
-mod committed;
 pub(crate) mod dead_letters;
 pub(crate) mod events;
 pub(crate) mod format;
@@ -41,6 +42,7 @@ pub(crate) mod layout;
 pub(crate) mod leases;
 pub(crate) mod operations;
 pub(crate) mod report;
+mod run;
 #[cfg(feature = "dashboard")]
 pub(crate) mod search;
 pub(crate) mod settle;
@@ -49,3 +51,5 @@ pub(crate) mod status;
 pub(crate) mod table;
 pub(crate) mod topics;
 pub(crate) mod waiting;
+
+pub(crate) use run::Store;

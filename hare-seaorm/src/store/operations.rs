@@ -6,14 +6,14 @@
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DatabaseConnection, DbBackend, DbErr, QueryResult, Statement, Value};
+use sea_orm::{DbBackend, DbErr, QueryResult, Statement, Value};
 use uuid::Uuid;
 
 use super::clock::{Clock, no_span, span};
-use super::committed::committed;
-use super::sql::{Fragment, number};
+use super::run::Store;
+use super::sql::{Fragment, number, sql};
 use super::table::TableNames;
-use crate::error::is_denied;
+use crate::error::{Error, is_denied};
 
 /// What is done to an outbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,23 +51,55 @@ pub(crate) struct Hold {
     pub(crate) until: Option<DateTimeUtc>,
 }
 
-/// The name under which an outbox stands in the table; `None` if there is no such table, or it may not be read.
-pub(crate) async fn outbox_name(
-    db: &DatabaseConnection,
-    names: &TableNames,
-) -> Result<Option<String>, DbErr> {
-    let Some(row) = committed(db).query_one_raw(name_statement(names)).await? else {
-        return Ok(None);
-    };
-    // MySQL lists a table to whoever has any right on it.
-    if names.backend == DbBackend::MySql {
-        let look = Statement::from_string(names.backend, "SELECT 1 FROM hare_operation LIMIT 1");
-        match committed(db).query_one_raw(look).await {
-            Err(error) if is_denied(&error) => return Ok(None),
-            looked => looked?,
-        };
+impl Store {
+    /// The name under which an outbox stands in the table; `None` if there is no such table, or it may not be read.
+    pub(crate) async fn name_in_operations(&self) -> Result<Option<String>, Error> {
+        const DURING: &str = "looking for paused topics";
+        let read = |row: &QueryResult| row.try_get("", "outbox");
+        let name = self.optional(DURING, name_statement(&self.names), read).await?;
+        // MySQL lists a table to whoever has any right on it.
+        if name.is_some() && self.backend() == DbBackend::MySql {
+            let look = Statement::from_string(self.backend(), "SELECT 1 FROM hare_operation LIMIT 1");
+            match self.exists(DURING, look).await {
+                Err(Error::Database { source, .. }) if is_denied(&source) => return Ok(None),
+                looked => looked?,
+            };
+        }
+        Ok(name)
     }
-    row.try_get("", "outbox").map(Some)
+
+    /// Adds what holds from now on, for so long, or until somebody ends it.
+    pub(crate) async fn hold(&self, outbox: &str, new: &New) -> Result<Uuid, Error> {
+        let id = Uuid::now_v7();
+        let statement = begin_statement(self.backend(), &self.clock, outbox, id, new);
+        self.execute("pausing topics", statement).await.map(|_| id)
+    }
+
+    /// Has it hold for so long from now on; false if it has ended.
+    pub(crate) async fn prolong_hold(&self, id: Uuid, lasts: Duration) -> Result<bool, Error> {
+        let statement = prolong_statement(self.backend(), &self.clock, id, lasts);
+        Ok(self.execute("pausing topics", statement).await? > 0)
+    }
+
+    /// Ends what holds, and answers whether there was any.
+    pub(crate) async fn end_hold(&self, ended: &Ended, by: Option<String>) -> Result<bool, Error> {
+        let statement = end_statement(self.backend(), &self.clock, ended, by);
+        Ok(self.execute("resuming topics", statement).await? > 0)
+    }
+
+    /// Adds what was done.
+    pub(crate) async fn note(&self, outbox: &str, done: &Done) -> Result<(), Error> {
+        let statement = note_statement(self.backend(), &self.clock, outbox, Uuid::now_v7(), done);
+        self.execute("writing down an operation", statement)
+            .await
+            .map(drop)
+    }
+
+    /// What holds now, the oldest first.
+    pub(crate) async fn holds(&self, outbox: &str) -> Result<Vec<Hold>, Error> {
+        let statement = holds_statement(self.backend(), &self.clock, outbox);
+        self.all("looking for paused topics", statement, read).await
+    }
 }
 
 fn name_statement(names: &TableNames) -> Statement {
@@ -92,18 +124,6 @@ fn name_statement(names: &TableNames) -> Statement {
     Fragment::fill(template, &parts).into_statement(names.backend)
 }
 
-/// Adds what holds from now on, for so long, or until somebody ends it.
-pub(crate) async fn begin(
-    db: &DatabaseConnection,
-    clock: &Clock,
-    outbox: &str,
-    id: Uuid,
-    new: &New,
-) -> Result<(), DbErr> {
-    let statement = begin_statement(db.get_database_backend(), clock, outbox, id, new);
-    committed(db).execute_raw(statement).await.map(drop)
-}
-
 /// What is to hold.
 #[derive(Debug, Clone)]
 pub(crate) struct New {
@@ -115,18 +135,16 @@ pub(crate) struct New {
 }
 
 fn begin_statement(backend: DbBackend, clock: &Clock, outbox: &str, id: Uuid, new: &New) -> Statement {
-    Fragment::fill(
+    sql!(
         "INSERT INTO hare_operation (id, outbox, action, topic, operator, reason, holds_until)\
          \nVALUES ({id}, {outbox}, {action}, {topic}, {operator}, {reason}, {until})",
-        &[
-            ("id", &Fragment::value(id)),
-            ("outbox", &Fragment::value(outbox)),
-            ("action", &Fragment::value(new.action.name())),
-            ("topic", &Fragment::value(new.topic.as_str())),
-            ("operator", &Fragment::value(new.operator.clone())),
-            ("reason", &Fragment::value(new.reason.clone())),
-            ("until", &until(backend, clock, new.lasts)),
-        ],
+        id = Fragment::value(id),
+        outbox = Fragment::value(outbox),
+        action = Fragment::value(new.action.name()),
+        topic = Fragment::value(new.topic.as_str()),
+        operator = Fragment::value(new.operator.clone()),
+        reason = Fragment::value(new.reason.clone()),
+        until = until(backend, clock, new.lasts),
     )
     .into_statement(backend)
 }
@@ -136,26 +154,13 @@ fn until(backend: DbBackend, clock: &Clock, lasts: Option<Duration>) -> Fragment
     clock.after(backend, &Fragment::value(length))
 }
 
-/// Has it hold for so long from now on; false if it has ended.
-pub(crate) async fn prolong(
-    db: &DatabaseConnection,
-    clock: &Clock,
-    id: Uuid,
-    lasts: Duration,
-) -> Result<bool, DbErr> {
-    let statement = prolong_statement(db.get_database_backend(), clock, id, lasts);
-    Ok(committed(db).execute_raw(statement).await?.rows_affected() > 0)
-}
-
 fn prolong_statement(backend: DbBackend, clock: &Clock, id: Uuid, lasts: Duration) -> Statement {
-    Fragment::fill(
+    sql!(
         "UPDATE hare_operation SET holds_until = {until}\
          \nWHERE id = {id} AND ended_at IS NULL AND holds_until > {now}",
-        &[
-            ("until", &until(backend, clock, Some(lasts))),
-            ("id", &Fragment::value(id)),
-            ("now", &clock.now(backend)),
-        ],
+        until = until(backend, clock, Some(lasts)),
+        id = Fragment::value(id),
+        now = clock.now(backend),
     )
     .into_statement(backend)
 }
@@ -171,33 +176,22 @@ pub(crate) enum Ended {
     },
 }
 
-/// Ends what holds, and answers whether there was any.
-pub(crate) async fn end(
-    db: &DatabaseConnection,
-    clock: &Clock,
-    ended: &Ended,
-    by: Option<String>,
-) -> Result<bool, DbErr> {
-    let statement = end_statement(db.get_database_backend(), clock, ended, by);
-    Ok(committed(db).execute_raw(statement).await?.rows_affected() > 0)
-}
-
 fn end_statement(backend: DbBackend, clock: &Clock, ended: &Ended, by: Option<String>) -> Statement {
     let now = clock.now(backend);
     let which = match ended {
-        Ended::One(id) => Fragment::fill("id = {id}", &[("id", &Fragment::value(*id))]),
-        Ended::PausesOf { outbox, topic } => Fragment::fill(
+        Ended::One(id) => sql!("id = {id}", id = Fragment::value(*id)),
+        Ended::PausesOf { outbox, topic } => sql!(
             "outbox = {outbox} AND action = 'pause' AND topic = {topic}",
-            &[
-                ("outbox", &Fragment::value(outbox.as_str())),
-                ("topic", &Fragment::value(topic.as_str())),
-            ],
+            outbox = Fragment::value(outbox.as_str()),
+            topic = Fragment::value(topic.as_str()),
         ),
     };
-    Fragment::fill(
+    sql!(
         "UPDATE hare_operation SET ended_at = {now}, ended_by = {by}\
          \nWHERE {which} AND ended_at IS NULL AND (holds_until IS NULL OR holds_until > {now})",
-        &[("now", &now), ("by", &Fragment::value(by)), ("which", &which)],
+        now,
+        by = Fragment::value(by),
+        which,
     )
     .into_statement(backend)
 }
@@ -212,41 +206,20 @@ pub(crate) struct Done {
     pub(crate) events: u64,
 }
 
-/// Adds what was done.
-pub(crate) async fn note(
-    db: &DatabaseConnection,
-    clock: &Clock,
-    outbox: &str,
-    id: Uuid,
-    done: &Done,
-) -> Result<(), DbErr> {
-    let statement = note_statement(db.get_database_backend(), clock, outbox, id, done);
-    committed(db).execute_raw(statement).await.map(drop)
-}
-
 fn note_statement(backend: DbBackend, clock: &Clock, outbox: &str, id: Uuid, done: &Done) -> Statement {
     // It has ended, and so holds no topic.
-    Fragment::fill(
+    sql!(
         "INSERT INTO hare_operation (id, outbox, action, operator, reason, events, ended_at)\
          \nVALUES ({id}, {outbox}, {action}, {operator}, {what}, {events}, {now})",
-        &[
-            ("id", &Fragment::value(id)),
-            ("outbox", &Fragment::value(outbox)),
-            ("action", &Fragment::value(done.action.name())),
-            ("operator", &Fragment::value(done.operator.as_str())),
-            ("what", &Fragment::value(done.what.as_str())),
-            ("events", &number(done.events)),
-            ("now", &clock.now(backend)),
-        ],
+        id = Fragment::value(id),
+        outbox = Fragment::value(outbox),
+        action = Fragment::value(done.action.name()),
+        operator = Fragment::value(done.operator.as_str()),
+        what = Fragment::value(done.what.as_str()),
+        events = number(done.events),
+        now = clock.now(backend),
     )
     .into_statement(backend)
-}
-
-/// What holds now, the oldest first.
-pub(crate) async fn holds(db: &DatabaseConnection, clock: &Clock, outbox: &str) -> Result<Vec<Hold>, DbErr> {
-    let statement = holds_statement(db.get_database_backend(), clock, outbox);
-    let rows = committed(db).query_all_raw(statement).await?;
-    rows.iter().map(read).collect()
 }
 
 fn read(row: &QueryResult) -> Result<Hold, DbErr> {
@@ -262,12 +235,13 @@ fn read(row: &QueryResult) -> Result<Hold, DbErr> {
 }
 
 fn holds_statement(backend: DbBackend, clock: &Clock, outbox: &str) -> Statement {
-    Fragment::fill(
+    sql!(
         "SELECT topic, action, operator, reason, began_at, holds_until FROM hare_operation\
          \nWHERE outbox = {outbox} AND ended_at IS NULL AND (holds_until IS NULL OR holds_until > {now})\
          \n  AND topic IS NOT NULL\
          \nORDER BY began_at, id",
-        &[("outbox", &Fragment::value(outbox)), ("now", &clock.now(backend))],
+        outbox = Fragment::value(outbox),
+        now = clock.now(backend),
     )
     .into_statement(backend)
 }

@@ -1,26 +1,23 @@
 //! Reports: what a delivery tells of an attempt, kept in a column of an outbox of one's own.
 
-use sea_orm::{DatabaseConnection, DbErr, Statement, Value};
+use sea_orm::{Statement, Value};
 use serde_json::Value as Json;
 
-use super::committed::committed;
+use super::run::Store;
 use super::settle::update;
-use super::sql::{CHUNK, Fragment, by_sequence, padded};
+use super::sql::{CHUNK, by_sequence, padded, statement};
 use super::table::TableNames;
+use crate::error::Error;
 
-/// Writes each event's report in place of the one before. Touches the named rows, whatever became of them.
-pub(crate) async fn write(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    column: &str,
-    reports: &[(i64, Json)],
-) -> Result<(), DbErr> {
-    for chunk in reports.chunks(CHUNK) {
-        committed(db)
-            .execute_raw(write_statement(names, column, chunk))
-            .await?;
+impl Store {
+    /// Writes each event's report in place of the one before. Touches the named rows, whatever became of them.
+    pub(crate) async fn write_reports(&self, column: &str, reports: &[(i64, Json)]) -> Result<(), Error> {
+        for chunk in reports.chunks(CHUNK) {
+            let statement = write_statement(&self.names, column, chunk);
+            self.execute("writing reports of deliveries", statement).await?;
+        }
+        Ok(())
     }
-    Ok(())
 }
 
 fn write_statement(names: &TableNames, column: &str, reports: &[(i64, Json)]) -> Statement {
@@ -28,16 +25,14 @@ fn write_statement(names: &TableNames, column: &str, reports: &[(i64, Json)]) ->
     let values = reports
         .iter()
         .map(|(sequence, report)| (*sequence, Value::from(report.clone())));
-    Fragment::fill(
+    statement!(
+        names,
         "{update} {column} = {reports}\nWHERE sequence IN ({sequences})",
-        &[
-            ("update", &update(names)),
-            ("column", &names.column(column)),
-            ("reports", &by_sequence(values)),
-            ("sequences", &padded(&sequences)),
-        ],
+        update = update(names),
+        column = names.column(column),
+        reports = by_sequence(values),
+        sequences = padded(&sequences),
     )
-    .into_statement(names.backend)
 }
 
 #[cfg(test)]

@@ -4,16 +4,17 @@
 //! not delivered the first [`MOST_READ`], of everything else a range of sequences. Whoever asks says so where there may be more. Nothing here writes.
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DatabaseConnection, DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::clock::Clock;
-use super::committed::committed;
-use super::sql::{Fragment, fixed, no_primary, number};
+use super::events::{LISTED, listed};
+use super::run::{Store, count};
+use super::sql::{Fragment, fixed, no_primary, number, sql, statement};
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_ever};
 use super::waiting::{due_since, has_been_due};
-use crate::event::Status;
+use crate::error::Error;
 use crate::event::listed::ListedEvent;
 use crate::event::topics::TopicFilter;
 use crate::json::JsonText;
@@ -29,6 +30,8 @@ const OPERATIONS: usize = 100;
 
 /// The longest payload that a list takes along, in bytes.
 const LONGEST_PAYLOAD: usize = 16 * 1024;
+
+const LAST_HOUR: &str = "counting events of the last hour";
 
 /// What has become of an event, as far as a search can ask for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,47 +85,137 @@ pub(crate) struct Found {
     pub(crate) headers: Option<JsonText>,
 }
 
-/// The last `limit` of these events in a part of the table, the newest first.
-pub(crate) async fn found(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    sought: &Sought,
-    part: Part,
-    limit: usize,
-) -> Result<Vec<Found>, DbErr> {
-    let rows = committed(db)
-        .query_all_raw(found_statement(names, sought, part, limit))
-        .await?;
-    rows.iter().map(read).collect()
-}
+impl Store {
+    /// The last `limit` of these events in a part of the table, the newest first.
+    pub(crate) async fn search(
+        &self,
+        sought: &Sought,
+        part: Part,
+        limit: usize,
+    ) -> Result<Vec<Found>, Error> {
+        let statement = found_statement(&self.names, sought, part, limit);
+        self.all("searching events", statement, |row| {
+            Ok(Found {
+                event: listed(row)?,
+                headers: row.try_get("", "headers").ok(),
+            })
+        })
+        .await
+    }
 
-fn read(row: &QueryResult) -> Result<Found, DbErr> {
-    let published_at: Option<DateTimeUtc> = row.try_get("", "published_at")?;
-    let dead_lettered_at: Option<DateTimeUtc> = row.try_get("", "dead_lettered_at")?;
-    Ok(Found {
-        event: ListedEvent {
-            sequence: row.try_get("", "sequence")?,
-            id: row.try_get("", "id")?,
-            topic: row.try_get("", "topic")?,
-            ordering_key: row.try_get("", "ordering_key")?,
-            created_at: row.try_get("", "created_at")?,
-            status: match (published_at, dead_lettered_at) {
-                (Some(_), _) => Status::Published,
-                (None, Some(_)) => Status::DeadLettered,
-                (None, None) => Status::Pending,
-            },
-            attempts: row.try_get("", "attempts")?,
-            last_error: row.try_get("", "last_error")?,
-            // Null if it is too long; and one that is no JSON does not hide the rest.
-            payload: row.try_get("", "payload").ok(),
-        },
-        headers: row.try_get("", "headers").ok(),
-    })
+    /// The ids of the last `limit` of these events, the newest first.
+    pub(crate) async fn search_ids(
+        &self,
+        sought: &Sought,
+        part: Part,
+        limit: usize,
+    ) -> Result<Vec<Uuid>, Error> {
+        let statement = ids_statement(&self.names, sought, part, limit);
+        self.all("searching events", statement, |row| row.try_get("", "id"))
+            .await
+    }
+
+    /// How many events are pending: [`MOST_COUNTED`] and one, if there are more.
+    pub(crate) async fn count_pending(&self) -> Result<u64, Error> {
+        let statement = pending_statement(&self.names);
+        self.one("counting the backlog", statement, |row| count(row, "pending"))
+            .await
+    }
+
+    /// The lowest and the highest sequence, both 0 if there is none.
+    pub(crate) async fn span(&self) -> Result<(i64, i64), Error> {
+        let statement = span_statement(&self.names);
+        self.one("looking for the newest event", statement, |row| {
+            let get = |column| Ok::<_, DbErr>(row.try_get::<Option<i64>>("", column)?.unwrap_or(0));
+            Ok((get("lowest")?, get("highest")?))
+        })
+        .await
+    }
+
+    /// Counts what is not delivered, topic by topic; of the pending ones and of the dead letters [`MOST_READ`] and one.
+    pub(crate) async fn undelivered(&self) -> Result<Vec<Undelivered>, Error> {
+        let statement = undelivered_statement(&self.names, &self.clock);
+        self.all("counting the backlog", statement, |row| {
+            Ok(Undelivered {
+                topic: row.try_get("", "topic")?,
+                pending: count(row, "pending")?,
+                retrying: count(row, "retrying")?,
+                dead: count(row, "dead")?,
+                due_since: row.try_get("", "due_since")?,
+                first: row.try_get("", "first")?,
+            })
+        })
+        .await
+    }
+
+    /// The `limit` errors that most undelivered events failed with last; of as many events as [`undelivered`](Self::undelivered) looks at.
+    pub(crate) async fn errors(&self, limit: usize) -> Result<Vec<SameError>, Error> {
+        self.all("counting errors", errors_statement(&self.names, limit), |row| {
+            Ok(SameError {
+                error: row.try_get("", "error")?,
+                retrying: count(row, "retrying")?,
+                dead: count(row, "dead")?,
+                topic: row.try_get("", "topic")?,
+                topics: count(row, "topics")?,
+                retrying_topic: row
+                    .try_get::<Option<String>>("", "retrying_topic")?
+                    .unwrap_or_default(),
+                retrying_topics: count(row, "retrying_topics")?,
+            })
+        })
+        .await
+    }
+
+    /// Counts the events of these sequences by the minute that they were written in.
+    pub(crate) async fn written(&self, from: i64, below: i64) -> Result<Minutes, Error> {
+        let read = |row: &QueryResult| Ok((row.try_get("", "minute")?, count(row, "events")?));
+        self.all(LAST_HOUR, written_statement(&self.names, from, below), read)
+            .await
+    }
+
+    /// Counts the events that came to this end in the last hour by its minute; [`MOST_COUNTED`] and one, the last ones.
+    pub(crate) async fn ended(&self, end: End) -> Result<Vec<Ended>, Error> {
+        self.all(LAST_HOUR, ended_statement(&self.names, &self.clock, end), |row| {
+            Ok(Ended {
+                minute: row.try_get("", "minute")?,
+                events: count(row, "events")?,
+                due_since: row.try_get("", "due_since")?,
+            })
+        })
+        .await
+    }
+
+    pub(crate) async fn kept(&self) -> Result<Kept, Error> {
+        self.one(LAST_HOUR, kept_statement(&self.names, &self.clock), |row| {
+            Ok(Kept {
+                since: row.try_get("", "since")?,
+                now: row.try_get("", "hare_now")?,
+            })
+        })
+        .await
+    }
+
+    /// What was done last to the outbox of this name, the newest first.
+    pub(crate) async fn operations(&self, outbox: &str) -> Result<Vec<Operation>, Error> {
+        let statement = operations_statement(self.backend(), outbox);
+        self.all("reading operations", statement, |row| {
+            Ok(Operation {
+                action: row.try_get("", "action")?,
+                topic: row.try_get("", "topic")?,
+                operator: row.try_get("", "operator")?,
+                reason: row.try_get("", "reason")?,
+                events: row.try_get("", "events")?,
+                began_at: row.try_get("", "began_at")?,
+                holds_until: row.try_get("", "holds_until")?,
+                ended_at: row.try_get("", "ended_at")?,
+                ended_by: row.try_get("", "ended_by")?,
+            })
+        })
+        .await
+    }
 }
 
 fn found_statement(names: &TableNames, sought: &Sought, part: Part, limit: usize) -> Statement {
-    const COLUMNS: &str = "o.sequence, o.id, o.topic, o.ordering_key, o.created_at, o.attempts, o.last_error, o.published_at, \
-                           o.dead_lettered_at";
     let length = match names.backend {
         DbBackend::Postgres => "octet_length(o.{body}::text)",
         DbBackend::MySql => "length(o.{body})",
@@ -130,32 +223,16 @@ fn found_statement(names: &TableNames, sought: &Sought, part: Part, limit: usize
         _ => "length(CAST(o.{body} AS BLOB))",
     };
     let bodies = ["payload", "headers"].map(|body| {
-        let length = Fragment::fill(length, &[("body", &Fragment::text(body))]);
-        Fragment::fill(
+        let length = sql!(length, body = Fragment::text(body));
+        sql!(
             ", CASE WHEN {length} <= {longest} THEN o.{body} END AS {body}",
-            &[
-                ("length", &length),
-                ("longest", &fixed(LONGEST_PAYLOAD)),
-                ("body", &Fragment::text(body)),
-            ],
+            length,
+            longest = fixed(LONGEST_PAYLOAD),
+            body = Fragment::text(body),
         )
     });
-    let columns = Fragment::joined("", [Fragment::text(COLUMNS)].into_iter().chain(bodies));
+    let columns = Fragment::joined("", [Fragment::text(LISTED)].into_iter().chain(bodies));
     select(names, &columns, sought, part, limit)
-}
-
-/// The ids of the last `limit` of these events, the newest first.
-pub(crate) async fn ids(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    sought: &Sought,
-    part: Part,
-    limit: usize,
-) -> Result<Vec<Uuid>, DbErr> {
-    let rows = committed(db)
-        .query_all_raw(ids_statement(names, sought, part, limit))
-        .await?;
-    rows.iter().map(|row| row.try_get("", "id")).collect()
 }
 
 fn ids_statement(names: &TableNames, sought: &Sought, part: Part, limit: usize) -> Statement {
@@ -169,29 +246,27 @@ fn select(names: &TableNames, columns: &Fragment, sought: &Sought, part: Part, l
         Part::State { below } => (
             no_primary(backend),
             "o.sequence + 0",
-            Fragment::fill("o.sequence + 0 < {below}", &[("below", &Fragment::value(below))]),
+            sql!("o.sequence + 0 < {below}", below = Fragment::value(below)),
             and_topics(backend, "o.", &sought.topics),
         ),
         Part::Sequences { from, below } => (
             Fragment::default(),
             "o.sequence",
-            Fragment::fill(
+            sql!(
                 "o.sequence >= {from} AND o.sequence < {below}",
-                &[
-                    ("from", &Fragment::value(from)),
-                    ("below", &Fragment::value(below)),
-                ],
+                from = Fragment::value(from),
+                below = Fragment::value(below),
             ),
             and_topics_ever(backend, "o.", &sought.topics),
         ),
     };
     let state = sought
         .state
-        .map(|state| Fragment::fill(" AND {state}", &[("state", &state.condition())]));
+        .map(|state| sql!(" AND {state}", state = state.condition()));
     let key = sought
         .ordering_key
         .as_deref()
-        .map(|key| Fragment::fill(" AND o.ordering_key = {key}", &[("key", &Fragment::value(key))]));
+        .map(|key| sql!(" AND o.ordering_key = {key}", key = Fragment::value(key)));
     let text = sought.text.as_deref();
     let text = text.map(|text| contains(backend, &["o.topic", "o.ordering_key", "o.last_error"], text));
     let bodies = match backend {
@@ -205,23 +280,21 @@ fn select(names: &TableNames, columns: &Fragment, sought: &Sought, part: Part, l
     // The longest last: it is read of what fits the rest.
     let more = [state, key, text, body].into_iter().flatten();
     // The others are read of what is listed only.
-    Fragment::fill(
+    sql!(
         "SELECT {columns}\
          \nFROM (\
          \n  SELECT o.sequence FROM {table} AS o{hint}\
          \n  WHERE {bounds}{more}{topics}\
          \n  ORDER BY {sequence} DESC LIMIT {limit}\
          \n) AS p JOIN {table} AS o ON o.sequence = p.sequence ORDER BY p.sequence DESC",
-        &[
-            ("columns", columns),
-            ("table", &names.table),
-            ("hint", &hint),
-            ("bounds", &bounds),
-            ("more", &Fragment::joined("", more)),
-            ("topics", &topics),
-            ("sequence", &Fragment::text(sequence)),
-            ("limit", &number(limit)),
-        ],
+        columns,
+        table = names.table,
+        hint,
+        bounds,
+        more = Fragment::joined("", more),
+        topics,
+        sequence = Fragment::text(sequence),
+        limit = number(limit),
     )
     .into_statement(backend)
 }
@@ -234,50 +307,30 @@ fn contains(backend: DbBackend, columns: &[&str], text: &str) -> Fragment {
         _ => "instr(lower({column}), lower({text})) > 0",
     };
     let any = columns.iter().map(|column| {
-        Fragment::fill(
+        sql!(
             template,
-            &[
-                ("column", &Fragment::text(*column)),
-                ("text", &Fragment::value(text)),
-            ],
+            column = Fragment::text(*column),
+            text = Fragment::value(text)
         )
     });
-    Fragment::fill(" AND ({any})", &[("any", &Fragment::joined(" OR ", any))])
-}
-
-/// How many events are pending: [`MOST_COUNTED`] and one, if there are more.
-pub(crate) async fn pending(db: &DatabaseConnection, names: &TableNames) -> Result<u64, DbErr> {
-    let row = committed(db).query_one_raw(pending_statement(names)).await?;
-    row.map_or(Ok(0), |row| count(&row, "pending"))
+    sql!(" AND ({any})", any = Fragment::joined(" OR ", any))
 }
 
 fn pending_statement(names: &TableNames) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT COUNT(*) AS pending FROM (SELECT 1 AS one FROM {table} AS o{hint} WHERE {pending} LIMIT {limit}) AS p",
-        &[
-            ("table", &names.table),
-            ("hint", &no_primary(names.backend)),
-            ("pending", &State::Pending.condition()),
-            ("limit", &fixed(MOST_COUNTED + 1)),
-        ],
+        hint = no_primary(names.backend),
+        pending = State::Pending.condition(),
+        limit = fixed(MOST_COUNTED + 1),
     )
-    .into_statement(names.backend)
-}
-
-/// The lowest and the highest sequence, both 0 if there is none.
-pub(crate) async fn span(db: &DatabaseConnection, names: &TableNames) -> Result<(i64, i64), DbErr> {
-    let row = committed(db).query_one_raw(span_statement(names)).await?;
-    let Some(row) = row else { return Ok((0, 0)) };
-    let get = |column| Ok::<_, DbErr>(row.try_get::<Option<i64>>("", column)?.unwrap_or(0));
-    Ok((get("lowest")?, get("highest")?))
 }
 
 fn span_statement(names: &TableNames) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT (SELECT MIN(o.sequence) FROM {table} AS o) AS lowest, (SELECT MAX(o.sequence) FROM {table} AS o) AS highest",
-        &[("table", &names.table)],
     )
-    .into_statement(names.backend)
 }
 
 /// What of a topic is not delivered, among the events that are looked at.
@@ -293,72 +346,42 @@ pub(crate) struct Undelivered {
     pub(crate) first: Option<i64>,
 }
 
-/// Counts what is not delivered, topic by topic; of the pending ones and of the dead letters [`MOST_READ`] and one.
-pub(crate) async fn undelivered(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-) -> Result<Vec<Undelivered>, DbErr> {
-    let rows = committed(db)
-        .query_all_raw(undelivered_statement(names, clock))
-        .await?;
-    rows.iter()
-        .map(|row| {
-            Ok(Undelivered {
-                topic: row.try_get("", "topic")?,
-                pending: count(row, "pending")?,
-                retrying: count(row, "retrying")?,
-                dead: count(row, "dead")?,
-                due_since: row.try_get("", "due_since")?,
-                first: row.try_get("", "first")?,
-            })
-        })
-        .collect()
-}
-
-fn count(row: &QueryResult, column: &str) -> Result<u64, DbErr> {
-    Ok(u64::try_from(row.try_get::<i64>("", column)?).unwrap_or(0))
-}
-
 fn undelivered_statement(names: &TableNames, clock: &Clock) -> Statement {
     const COLUMNS: &str =
         "o.topic, o.attempts, o.dead_lettered_at, o.next_attempt_at, o.created_at, o.sequence";
     let now = clock.now(names.backend);
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT o.topic, COUNT(CASE WHEN o.dead_lettered_at IS NULL THEN 1 END) AS pending,\
          \n  COUNT(CASE WHEN o.dead_lettered_at IS NULL AND o.attempts > 0 THEN 1 END) AS retrying,\
          \n  COUNT(o.dead_lettered_at) AS dead,\
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN {since} END) AS due_since,\
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN o.sequence END) AS first\
          \nFROM {events} GROUP BY o.topic ORDER BY o.topic",
-        &[
-            ("is_due", &has_been_due(names.backend, &now, "o")),
-            ("since", &due_since(names.backend, "o")),
-            ("events", &part_of_undelivered(names, COLUMNS)),
-        ],
+        is_due = has_been_due(names.backend, &now, "o"),
+        since = due_since(names.backend, "o"),
+        events = part_of_undelivered(names, COLUMNS),
     )
-    .into_statement(names.backend)
 }
 
 /// The first pending events and the first dead letters, as a table `o` of these columns.
 fn part_of_undelivered(names: &TableNames, columns: &'static str) -> Fragment {
     let of = |state: State| {
-        Fragment::fill(
+        sql!(
             "SELECT p.* FROM (\
              \n    SELECT {columns} FROM {table} AS o{hint} WHERE {state} LIMIT {limit}\
              \n  ) AS p",
-            &[
-                ("columns", &Fragment::text(columns)),
-                ("table", &names.table),
-                ("hint", &no_primary(names.backend)),
-                ("state", &state.condition()),
-                ("limit", &fixed(MOST_READ + 1)),
-            ],
+            columns = Fragment::text(columns),
+            table = names.table,
+            hint = no_primary(names.backend),
+            state = state.condition(),
+            limit = fixed(MOST_READ + 1),
         )
     };
-    Fragment::fill(
+    sql!(
         "(\n  {pending}\n  UNION ALL\n  {dead}\n) AS o",
-        &[("pending", &of(State::Pending)), ("dead", &of(State::Dead))],
+        pending = of(State::Pending),
+        dead = of(State::Dead),
     )
 }
 
@@ -376,58 +399,24 @@ pub(crate) struct SameError {
     pub(crate) retrying_topics: u64,
 }
 
-/// The `limit` errors that most undelivered events failed with last; of as many events as [`undelivered`] looks at.
-pub(crate) async fn errors(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    limit: usize,
-) -> Result<Vec<SameError>, DbErr> {
-    let rows = committed(db)
-        .query_all_raw(errors_statement(names, limit))
-        .await?;
-    rows.iter()
-        .map(|row| {
-            Ok(SameError {
-                error: row.try_get("", "error")?,
-                retrying: count(row, "retrying")?,
-                dead: count(row, "dead")?,
-                topic: row.try_get("", "topic")?,
-                topics: count(row, "topics")?,
-                retrying_topic: row
-                    .try_get::<Option<String>>("", "retrying_topic")?
-                    .unwrap_or_default(),
-                retrying_topics: count(row, "retrying_topics")?,
-            })
-        })
-        .collect()
-}
-
 fn errors_statement(names: &TableNames, limit: usize) -> Statement {
     const COLUMNS: &str = "o.topic, o.attempts, o.dead_lettered_at, o.last_error";
     // A dead letter that is pending again has no attempts, and keeps its error.
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT o.last_error AS error, COUNT(CASE WHEN o.dead_lettered_at IS NULL THEN 1 END) AS retrying,\
          \n  COUNT(o.dead_lettered_at) AS dead, MIN(o.topic) AS topic, COUNT(DISTINCT o.topic) AS topics,\
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL THEN o.topic END) AS retrying_topic,\
          \n  COUNT(DISTINCT CASE WHEN o.dead_lettered_at IS NULL THEN o.topic END) AS retrying_topics\
          \nFROM {events} WHERE o.last_error IS NOT NULL AND (o.attempts > 0 OR o.dead_lettered_at IS NOT NULL)\
          \nGROUP BY o.last_error ORDER BY COUNT(*) DESC, o.last_error LIMIT {limit}",
-        &[
-            ("events", &part_of_undelivered(names, COLUMNS)),
-            ("limit", &number(limit)),
-        ],
+        events = part_of_undelivered(names, COLUMNS),
+        limit = number(limit),
     )
-    .into_statement(names.backend)
 }
 
 /// How many events there were in a minute, which is counted from 1970.
 pub(crate) type Minutes = Vec<(i64, u64)>;
-
-fn minutes(rows: &[QueryResult]) -> Result<Minutes, DbErr> {
-    rows.iter()
-        .map(|row| Ok((row.try_get("", "minute")?, count(row, "events")?)))
-        .collect()
-}
 
 fn minute(backend: DbBackend, column: &'static str) -> Fragment {
     let template = match backend {
@@ -435,34 +424,18 @@ fn minute(backend: DbBackend, column: &'static str) -> Fragment {
         DbBackend::MySql => "TIMESTAMPDIFF(MINUTE, '1970-01-01', o.{column})",
         _ => "strftime('%s', o.{column}) / 60",
     };
-    Fragment::fill(template, &[("column", &Fragment::text(column))])
-}
-
-/// Counts the events of these sequences by the minute that they were written in.
-pub(crate) async fn written(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    from: i64,
-    below: i64,
-) -> Result<Minutes, DbErr> {
-    let rows = committed(db)
-        .query_all_raw(written_statement(names, from, below))
-        .await?;
-    minutes(&rows)
+    sql!(template, column = Fragment::text(column))
 }
 
 fn written_statement(names: &TableNames, from: i64, below: i64) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT {minute} AS minute, COUNT(*) AS events FROM {table} AS o\
          \nWHERE o.sequence >= {from} AND o.sequence < {below} GROUP BY 1",
-        &[
-            ("minute", &minute(names.backend, "created_at")),
-            ("table", &names.table),
-            ("from", &Fragment::value(from)),
-            ("below", &Fragment::value(below)),
-        ],
+        minute = minute(names.backend, "created_at"),
+        from = Fragment::value(from),
+        below = Fragment::value(below),
     )
-    .into_statement(names.backend)
 }
 
 /// Which end an event has come to.
@@ -481,50 +454,26 @@ pub(crate) struct Ended {
     pub(crate) due_since: Option<DateTimeUtc>,
 }
 
-/// Counts the events that came to this end in the last hour by its minute; [`MOST_COUNTED`] and one, the last ones.
-pub(crate) async fn ended(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    end: End,
-) -> Result<Vec<Ended>, DbErr> {
-    let rows = committed(db)
-        .query_all_raw(ended_statement(names, clock, end))
-        .await?;
-    rows.iter()
-        .map(|row| {
-            Ok(Ended {
-                minute: row.try_get("", "minute")?,
-                events: count(row, "events")?,
-                due_since: row.try_get("", "due_since")?,
-            })
-        })
-        .collect()
-}
-
 fn ended_statement(names: &TableNames, clock: &Clock, end: End) -> Statement {
     const HOUR: std::time::Duration = std::time::Duration::from_secs(60 * 60);
     let (column, state) = match end {
         End::Delivered => ("published_at", State::Delivered),
         End::Dead => ("dead_lettered_at", State::Dead),
     };
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT {minute} AS minute, COUNT(*) AS events, MIN({due_since}) AS due_since FROM (\
          \n  SELECT o.{column}, o.created_at, o.next_attempt_at, o.attempts FROM {table} AS o{hint} WHERE {state} AND o.{column} >= {since}\
          \n  ORDER BY o.{column} DESC LIMIT {limit}\
          \n) AS o GROUP BY 1",
-        &[
-            ("minute", &minute(names.backend, column)),
-            ("due_since", &due_since(names.backend, "o")),
-            ("column", &Fragment::text(column)),
-            ("table", &names.table),
-            ("hint", &no_primary(names.backend)),
-            ("state", &state.condition()),
-            ("since", &clock.before(names.backend, HOUR)),
-            ("limit", &fixed(MOST_COUNTED + 1)),
-        ],
+        minute = minute(names.backend, column),
+        due_since = due_since(names.backend, "o"),
+        column = Fragment::text(column),
+        hint = no_primary(names.backend),
+        state = state.condition(),
+        since = clock.before(names.backend, HOUR),
+        limit = fixed(MOST_COUNTED + 1),
     )
-    .into_statement(names.backend)
 }
 
 /// How far back the table tells of deliveries.
@@ -536,27 +485,15 @@ pub(crate) struct Kept {
     pub(crate) now: DateTimeUtc,
 }
 
-pub(crate) async fn kept(db: &DatabaseConnection, names: &TableNames, clock: &Clock) -> Result<Kept, DbErr> {
-    let row = committed(db).query_one_raw(kept_statement(names, clock)).await?;
-    let row = row.ok_or_else(|| DbErr::RecordNotFound("the first delivery".to_owned()))?;
-    Ok(Kept {
-        since: row.try_get("", "since")?,
-        now: row.try_get("", "hare_now")?,
-    })
-}
-
 fn kept_statement(names: &TableNames, clock: &Clock) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT (\
          \n  SELECT o.published_at FROM {table} AS o{hint} WHERE o.published_at IS NOT NULL ORDER BY o.published_at LIMIT 1\
          \n) AS since, {now} AS hare_now",
-        &[
-            ("table", &names.table),
-            ("hint", &no_primary(names.backend)),
-            ("now", &clock.now(names.backend)),
-        ],
+        hint = no_primary(names.backend),
+        now = clock.now(names.backend),
     )
-    .into_statement(names.backend)
 }
 
 /// What somebody did to an outbox.
@@ -573,35 +510,12 @@ pub(crate) struct Operation {
     pub(crate) ended_by: Option<String>,
 }
 
-/// What was done last to the outbox of this name, the newest first.
-pub(crate) async fn operations(db: &DatabaseConnection, outbox: &str) -> Result<Vec<Operation>, DbErr> {
-    let statement = operations_statement(db.get_database_backend(), outbox);
-    let rows = committed(db).query_all_raw(statement).await?;
-    rows.iter()
-        .map(|row| {
-            Ok(Operation {
-                action: row.try_get("", "action")?,
-                topic: row.try_get("", "topic")?,
-                operator: row.try_get("", "operator")?,
-                reason: row.try_get("", "reason")?,
-                events: row.try_get("", "events")?,
-                began_at: row.try_get("", "began_at")?,
-                holds_until: row.try_get("", "holds_until")?,
-                ended_at: row.try_get("", "ended_at")?,
-                ended_by: row.try_get("", "ended_by")?,
-            })
-        })
-        .collect()
-}
-
 fn operations_statement(backend: DbBackend, outbox: &str) -> Statement {
-    Fragment::fill(
+    sql!(
         "SELECT action, topic, operator, reason, events, began_at, holds_until, ended_at, ended_by FROM hare_operation\
          \nWHERE outbox = {outbox} ORDER BY began_at DESC, id DESC LIMIT {limit}",
-        &[
-            ("outbox", &Fragment::value(outbox)),
-            ("limit", &fixed(OPERATIONS)),
-        ],
+        outbox = Fragment::value(outbox),
+        limit = fixed(OPERATIONS),
     )
     .into_statement(backend)
 }

@@ -13,14 +13,14 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr, IsolationLevel, Statement, Value};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, Value};
 use uuid::Uuid;
 
 use super::clock::{Clock, no_span, span};
-use super::committed::committed;
-use super::sql::{CHUNK, Fragment, by_primary, by_sequence, long_chunk, of_found, padded};
+use super::run::{Store, sequence};
+use super::sql::{CHUNK, Fragment, by_primary, by_sequence, long_chunk, of_found, padded, sql, statement};
 use super::table::TableNames;
-use crate::connection::in_own_transaction;
+use crate::error::Error;
 
 /// A failed delivery, as it is recorded.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,100 +37,107 @@ pub(crate) struct Failure {
 /// What every outcome clears.
 const NO_LEASE: &str = "lease_token = NULL, lease_until = NULL, leased_by = NULL";
 
-/// Records deliveries, in order. Touches the named rows that are not published yet, whoever holds them; a dead letter that was delivered
-/// after all is none any more.
-pub(crate) async fn publish(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    sequences: &[i64],
-) -> Result<(), DbErr> {
-    for chunk in sequences.chunks(long_chunk(names.backend)) {
-        committed(db)
-            .execute_raw(publish_statement(names, clock, chunk))
-            .await?;
+impl Store {
+    /// Records deliveries, in order. Touches the named rows that are not published yet, whoever holds them; a dead letter that was delivered
+    /// after all is none any more.
+    pub(crate) async fn publish(&self, sequences: &[i64]) -> Result<(), Error> {
+        let statement = |chunk: &[i64]| publish_statement(&self.names, &self.clock, chunk);
+        self.in_chunks("recording deliveries", sequences, statement).await
     }
-    Ok(())
-}
 
-/// Deletes events that were delivered and are not to be kept, in order.
-pub(crate) async fn remove(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    sequences: &[i64],
-) -> Result<(), DbErr> {
-    for chunk in sequences.chunks(long_chunk(names.backend)) {
-        committed(db).execute_raw(remove_statement(names, chunk)).await?;
+    /// Deletes events that were delivered and are not to be kept, in order.
+    pub(crate) async fn remove(&self, sequences: &[i64]) -> Result<(), Error> {
+        let statement = |chunk: &[i64]| remove_statement(&self.names, chunk);
+        self.in_chunks("recording deliveries", sequences, statement).await
     }
-    Ok(())
+
+    /// Records failed deliveries, and answers which of them were recorded: touches only rows held under `token` and unpublished.
+    pub(crate) async fn fail(&self, token: Uuid, failures: &[Failure]) -> Result<HashSet<i64>, Error> {
+        const DURING: &str = "recording failed deliveries";
+        let mut recorded = HashSet::new();
+        for chunk in failures.chunks(CHUNK) {
+            let fail = fail_statement(&self.names, &self.clock, token, chunk);
+            if self.backend() != DbBackend::MySql {
+                recorded.extend(self.all(DURING, fail, sequence).await?);
+                continue;
+            }
+            // Without RETURNING: what the lock shows as held is what the update then changes.
+            let all: Vec<i64> = chunk.iter().map(|failure| failure.sequence).collect();
+            let lock = held_statement(&self.names, token, &all, true);
+            let held = self.in_transaction(DURING, move |transaction| {
+                Box::pin(async move {
+                    let held = transaction.query_all_raw(lock).await?;
+                    if !held.is_empty() {
+                        transaction.execute_raw(fail).await?;
+                    }
+                    held.iter().map(sequence).collect::<Result<Vec<i64>, DbErr>>()
+                })
+            });
+            recorded.extend(held.await?);
+        }
+        Ok(recorded)
+    }
+
+    /// Gives events back undelivered. Touches only rows held under `token` and unpublished.
+    pub(crate) async fn release(&self, token: Uuid, sequences: &[i64]) -> Result<(), Error> {
+        let statement = |chunk: &[i64]| release_statement(&self.names, token, chunk, Claims::TakenBack);
+        self.in_chunks("giving events back", sequences, statement).await
+    }
+
+    /// The same, but the claim stays counted: for events that are to be claimed alone.
+    pub(crate) async fn set_aside(&self, token: Uuid, sequences: &[i64]) -> Result<(), Error> {
+        let statement = |chunk: &[i64]| release_statement(&self.names, token, chunk, Claims::Kept);
+        self.in_chunks("giving events back", sequences, statement).await
+    }
+
+    /// Pushes the lease to `lease` from now, and answers which rows are still held: only those under `token` and unpublished.
+    pub(crate) async fn renew(
+        &self,
+        token: Uuid,
+        lease: Duration,
+        sequences: &[i64],
+    ) -> Result<HashSet<i64>, Error> {
+        const DURING: &str = "renewing leases";
+        let mut held = HashSet::new();
+        for chunk in sequences.chunks(long_chunk(self.backend())) {
+            let statement = renew_statement(&self.names, &self.clock, token, lease, chunk);
+            if self.backend() != DbBackend::MySql {
+                held.extend(self.all(DURING, statement, sequence).await?);
+            } else if self.execute(DURING, statement).await? == chunk.len() as u64 {
+                // sqlx asks MySQL for the rows found, not those changed.
+                held.extend(chunk);
+            } else {
+                let statement = held_statement(&self.names, token, chunk, false);
+                held.extend(self.all(DURING, statement, sequence).await?);
+            }
+        }
+        Ok(held)
+    }
 }
 
 fn remove_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     let (delete, of) = delete(names);
-    Fragment::fill(
+    statement!(
+        names,
         "{delete} WHERE {of}sequence IN ({sequences})",
-        &[
-            ("delete", &delete),
-            ("of", &Fragment::text(of)),
-            ("sequences", &padded(sequences)),
-        ],
+        delete,
+        of = Fragment::text(of),
+        sequences = padded(sequences),
     )
-    .into_statement(names.backend)
 }
 
 fn publish_statement(names: &TableNames, clock: &Clock, sequences: &[i64]) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "{update} published_at = {now}, claims = 0, dead_lettered_at = NULL, releases_key = {no}, {no_lease}\
          \nWHERE sequence IN ({sequences}) AND {unpublished}",
-        &[
-            ("update", &update(names)),
-            ("now", &clock.now(names.backend)),
-            ("no", &Fragment::value(false)),
-            ("no_lease", &Fragment::text(NO_LEASE)),
-            ("sequences", &padded(sequences)),
-            ("unpublished", &unpublished(names.backend)),
-        ],
+        update = update(names),
+        now = clock.now(names.backend),
+        no = Fragment::value(false),
+        no_lease = Fragment::text(NO_LEASE),
+        sequences = padded(sequences),
+        unpublished = unpublished(names.backend),
     )
-    .into_statement(names.backend)
-}
-
-/// Records failed deliveries, and answers which of them were recorded: touches only rows held under `token` and unpublished.
-pub(crate) async fn fail(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    token: Uuid,
-    failures: &[Failure],
-) -> Result<HashSet<i64>, DbErr> {
-    let mut recorded = HashSet::new();
-    for chunk in failures.chunks(CHUNK) {
-        if names.backend != DbBackend::MySql {
-            let rows = committed(db)
-                .query_all_raw(fail_statement(names, clock, token, chunk))
-                .await?;
-            recorded.extend(sequences_of::<HashSet<i64>>(&rows)?);
-            continue;
-        }
-        // Without RETURNING: what the lock shows as held is what the update then changes.
-        let (names, clock, chunk) = (names.clone(), clock.clone(), chunk.to_vec());
-        let held = in_own_transaction(db, Some(IsolationLevel::ReadCommitted), move |transaction| {
-            Box::pin(async move {
-                let all: Vec<i64> = chunk.iter().map(|failure| failure.sequence).collect();
-                let rows = transaction
-                    .query_all_raw(held_statement(&names, token, &all, true))
-                    .await?;
-                let held: HashSet<i64> = sequences_of(&rows)?;
-                if !held.is_empty() {
-                    transaction
-                        .execute_raw(fail_statement(&names, &clock, token, &chunk))
-                        .await?;
-                }
-                Ok(held)
-            })
-        });
-        recorded.extend(held.await?);
-    }
-    Ok(recorded)
 }
 
 fn fail_statement(names: &TableNames, clock: &Clock, token: Uuid, failures: &[Failure]) -> Statement {
@@ -156,22 +163,23 @@ fn fail_statement(names: &TableNames, clock: &Clock, token: Uuid, failures: &[Fa
     let dead_lettered_at = if dead.is_empty() {
         Fragment::text("NULL")
     } else {
-        Fragment::fill(
+        sql!(
             "CASE WHEN sequence IN ({dead}) THEN {now} END",
-            &[("dead", &padded(&dead)), ("now", &clock.now(backend))],
+            dead = padded(&dead),
+            now = clock.now(backend),
         )
     };
     let releases_key = if skipped.is_empty() {
         Fragment::value(false)
     } else {
-        Fragment::fill("sequence IN ({skipped})", &[("skipped", &padded(&skipped))])
+        sql!("sequence IN ({skipped})", skipped = padded(&skipped))
     };
     let returning = if backend == DbBackend::MySql {
         ""
     } else {
         "\nRETURNING sequence"
     };
-    Fragment::fill(
+    sql!(
         "{update} attempts = attempts + 1,\
          \n  last_error = {errors},\
          \n  next_attempt_at = {next},\
@@ -179,47 +187,26 @@ fn fail_statement(names: &TableNames, clock: &Clock, token: Uuid, failures: &[Fa
          \n  releases_key = {releases_key},\
          \n  claims = 0, {no_lease}\
          \nWHERE sequence IN ({sequences}) AND lease_token = {token} AND {unpublished}{returning}",
-        &[
-            ("update", &update(names)),
-            (
-                "errors",
-                &by_sequence(&|failure| Value::from(failure.error.as_str())),
-            ),
-            ("next", &clock.after(backend, &delays)),
-            ("dead_lettered_at", &dead_lettered_at),
-            ("releases_key", &releases_key),
-            ("no_lease", &Fragment::text(NO_LEASE)),
-            ("sequences", &padded(&sequences)),
-            ("unpublished", &unpublished(backend)),
-            ("token", &Fragment::value(token)),
-            ("returning", &Fragment::text(returning)),
-        ],
+        update = update(names),
+        errors = by_sequence(&|failure| Value::from(failure.error.as_str())),
+        next = clock.after(backend, &delays),
+        dead_lettered_at,
+        releases_key,
+        no_lease = Fragment::text(NO_LEASE),
+        sequences = padded(&sequences),
+        unpublished = unpublished(backend),
+        token = Fragment::value(token),
+        returning = Fragment::text(returning),
     )
     .into_statement(backend)
 }
 
 /// How a claim counts that ends without an outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Claims {
+enum Claims {
     /// As if it had not been.
     TakenBack,
     Kept,
-}
-
-/// Gives events back undelivered. Touches only rows held under `token` and unpublished.
-pub(crate) async fn release(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    token: Uuid,
-    sequences: &[i64],
-    claims: Claims,
-) -> Result<(), DbErr> {
-    for chunk in sequences.chunks(long_chunk(names.backend)) {
-        committed(db)
-            .execute_raw(release_statement(names, token, chunk, claims))
-            .await?;
-    }
-    Ok(())
 }
 
 fn release_statement(names: &TableNames, token: Uuid, sequences: &[i64], claims: Claims) -> Statement {
@@ -227,48 +214,17 @@ fn release_statement(names: &TableNames, token: Uuid, sequences: &[i64], claims:
         Claims::TakenBack => "claims = CASE WHEN claims > 0 THEN claims - 1 ELSE 0 END, ",
         Claims::Kept => "",
     };
-    Fragment::fill(
+    statement!(
+        names,
         "{update} {claims}{no_lease}\
          \nWHERE sequence IN ({sequences}) AND lease_token = {token} AND {unpublished}",
-        &[
-            ("update", &update(names)),
-            ("claims", &Fragment::text(claims)),
-            ("no_lease", &Fragment::text(NO_LEASE)),
-            ("sequences", &padded(sequences)),
-            ("unpublished", &unpublished(names.backend)),
-            ("token", &Fragment::value(token)),
-        ],
+        update = update(names),
+        claims = Fragment::text(claims),
+        no_lease = Fragment::text(NO_LEASE),
+        sequences = padded(sequences),
+        unpublished = unpublished(names.backend),
+        token = Fragment::value(token),
     )
-    .into_statement(names.backend)
-}
-
-/// Pushes the lease to `lease` from now, and answers which rows are still held: only those under `token` and unpublished.
-pub(crate) async fn renew(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    token: Uuid,
-    lease: Duration,
-    sequences: &[i64],
-) -> Result<HashSet<i64>, DbErr> {
-    let mut held = HashSet::new();
-    for chunk in sequences.chunks(long_chunk(names.backend)) {
-        let statement = renew_statement(names, clock, token, lease, chunk);
-        if names.backend != DbBackend::MySql {
-            held.extend(sequences_of::<HashSet<i64>>(
-                &committed(db).query_all_raw(statement).await?,
-            )?);
-        } else if committed(db).execute_raw(statement).await?.rows_affected() == chunk.len() as u64 {
-            // sqlx asks MySQL for the rows found, not those changed.
-            held.extend(chunk);
-        } else {
-            let rows = committed(db)
-                .query_all_raw(held_statement(names, token, chunk, false))
-                .await?;
-            held.extend(sequences_of::<HashSet<i64>>(&rows)?);
-        }
-    }
-    Ok(held)
 }
 
 fn renew_statement(
@@ -283,38 +239,30 @@ fn renew_statement(
     } else {
         "\nRETURNING sequence"
     };
-    Fragment::fill(
+    statement!(
+        names,
         "{update} lease_until = {until}\
          \nWHERE sequence IN ({sequences}) AND lease_token = {token} AND {unpublished}{returning}",
-        &[
-            ("update", &update(names)),
-            (
-                "until",
-                &clock.after(names.backend, &Fragment::value(span(names.backend, lease))),
-            ),
-            ("sequences", &padded(sequences)),
-            ("unpublished", &unpublished(names.backend)),
-            ("token", &Fragment::value(token)),
-            ("returning", &Fragment::text(returning)),
-        ],
+        update = update(names),
+        until = clock.after(names.backend, &Fragment::value(span(names.backend, lease))),
+        sequences = padded(sequences),
+        unpublished = unpublished(names.backend),
+        token = Fragment::value(token),
+        returning = Fragment::text(returning),
     )
-    .into_statement(names.backend)
 }
 
 /// MySQL: which rows are held under `token` and unpublished; locked, if their outcome is to be written.
 fn held_statement(names: &TableNames, token: Uuid, sequences: &[i64], lock: bool) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT sequence FROM {table} FORCE INDEX (PRIMARY)\
          \nWHERE sequence IN ({sequences}) AND lease_token = {token} AND {unpublished}{lock}",
-        &[
-            ("table", &names.table),
-            ("sequences", &padded(sequences)),
-            ("unpublished", &unpublished(names.backend)),
-            ("token", &Fragment::value(token)),
-            ("lock", &Fragment::text(if lock { "\nFOR UPDATE" } else { "" })),
-        ],
+        sequences = padded(sequences),
+        unpublished = unpublished(names.backend),
+        token = Fragment::value(token),
+        lock = Fragment::text(if lock { "\nFOR UPDATE" } else { "" }),
     )
-    .into_statement(names.backend)
 }
 
 fn unpublished(backend: DbBackend) -> Fragment {
@@ -322,9 +270,10 @@ fn unpublished(backend: DbBackend) -> Fragment {
 }
 
 pub(super) fn update(names: &TableNames) -> Fragment {
-    Fragment::fill(
+    sql!(
         "UPDATE {table}{hint} SET",
-        &[("table", &names.table), ("hint", &by_primary(names.backend))],
+        table = names.table,
+        hint = by_primary(names.backend)
     )
 }
 
@@ -335,11 +284,7 @@ pub(super) fn delete(names: &TableNames) -> (Fragment, &'static str) {
         DbBackend::MySql => ("DELETE o FROM {table} AS o FORCE INDEX (PRIMARY)", "o."),
         _ => ("DELETE FROM {table}", ""),
     };
-    (Fragment::fill(template, &[("table", &names.table)]), of)
-}
-
-fn sequences_of<C: FromIterator<i64>>(rows: &[sea_orm::QueryResult]) -> Result<C, DbErr> {
-    rows.iter().map(|row| row.try_get("", "sequence")).collect()
+    (sql!(template, table = names.table), of)
 }
 
 #[cfg(test)]

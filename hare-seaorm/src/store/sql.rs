@@ -5,6 +5,24 @@
 
 use sea_orm::{DbBackend, Statement, Value};
 
+/// A [`Fragment`] of a template and its parts, named as the arguments of `format!` are: `sql!("{a} AND {b}", a, b = holds("e"))`.
+macro_rules! sql {
+    (@part $name:ident) => { &$name };
+    (@part $name:ident $part:expr) => { &$part };
+    ($template:expr $(, $name:ident $(= $part:expr)?)* $(,)?) => {
+        $crate::store::sql::Fragment::fill($template, &[$((stringify!($name), $crate::store::sql::sql!(@part $name $($part)?))),*])
+    };
+}
+
+/// The same as a statement on the table of these [names](super::table::TableNames), which is `{table}`.
+macro_rules! statement {
+    ($names:expr, $template:expr $(, $($parts:tt)*)?) => {
+        $crate::store::sql::sql!($template, table = $names.table $(, $($parts)*)?).into_statement($names.backend)
+    };
+}
+
+pub(super) use {sql, statement};
+
 /// A piece of SQL and the values it binds, in order.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Fragment(Vec<Piece>);
@@ -126,22 +144,17 @@ pub(crate) fn by_sequence(values: impl ExactSizeIterator<Item = (i64, Value)>) -
     let length = values.len().next_power_of_two();
     let mut cases: Vec<Fragment> = values
         .map(|(sequence, value)| {
-            Fragment::fill(
+            sql!(
                 " WHEN {sequence} THEN {value}",
-                &[
-                    ("sequence", &Fragment::value(sequence)),
-                    ("value", &Fragment::value(value)),
-                ],
+                sequence = Fragment::value(sequence),
+                value = Fragment::value(value),
             )
         })
         .collect();
     if let Some(last) = cases.last().cloned() {
         cases.resize(length, last);
     }
-    Fragment::fill(
-        "CASE sequence{cases} END",
-        &[("cases", &Fragment::joined("", cases))],
-    )
+    sql!("CASE sequence{cases} END", cases = Fragment::joined("", cases))
 }
 
 /// A condition on rows that are found by another, which no index is to be used for and no estimate made of. PostgreSQL may take a partial
@@ -149,7 +162,7 @@ pub(crate) fn by_sequence(values: impl ExactSizeIterator<Item = (i64, Value)>) -
 pub(crate) fn of_found(backend: DbBackend, condition: &Fragment) -> Fragment {
     match backend {
         DbBackend::Postgres => {
-            Fragment::fill("CASE WHEN {condition} THEN true END", &[("condition", condition)])
+            sql!("CASE WHEN {condition} THEN true END", condition)
         }
         _ => condition.clone(),
     }
@@ -159,7 +172,7 @@ pub(crate) fn of_found(backend: DbBackend, condition: &Fragment) -> Fragment {
 /// `ANALYZE` made while a queue was long, it would read the whole table, also when most of that was delivered.
 pub(crate) fn rare(backend: DbBackend, condition: &Fragment) -> Fragment {
     match backend {
-        DbBackend::Sqlite => Fragment::fill("likelihood({condition}, 0.0001)", &[("condition", condition)]),
+        DbBackend::Sqlite => sql!("likelihood({condition}, 0.0001)", condition),
         _ => condition.clone(),
     }
 }
@@ -198,10 +211,7 @@ mod tests {
     #[test]
     fn values_are_numbered_in_the_order_of_the_text() {
         let list = padded(&[7_i64, 8, 9]);
-        let whole = Fragment::fill(
-            "a = {one} AND b IN ({list})",
-            &[("list", &list), ("one", &Fragment::value(5_i64))],
-        );
+        let whole = sql!("a = {one} AND b IN ({list})", list, one = Fragment::value(5_i64));
         let postgres = whole.clone().into_statement(DbBackend::Postgres);
         assert_eq!(postgres.sql, "a = $1 AND b IN ($2, $3, $4, $5)");
         assert_eq!(

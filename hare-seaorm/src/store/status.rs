@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DatabaseConnection, DbErr, QueryResult, Statement};
+use sea_orm::{DbErr, QueryResult, Statement};
 
 use super::backlog::age;
 use super::clock::Clock;
-use super::committed::committed;
-use super::sql::{Fragment, no_primary};
+use super::run::{Store, count};
+use super::sql::{no_primary, sql, statement};
 use super::table::TableNames;
 use super::topics::{and_topics, topic};
 use super::waiting::{due_since, has_been_due, parked};
+use crate::error::Error;
 use crate::event::backlog::Counts;
 use crate::event::topics::TopicFilter;
 
@@ -22,30 +23,28 @@ pub(crate) struct Counted {
     pub(crate) lowest: Option<i64>,
 }
 
-/// Counts the events of these topics that are not published, in one statement. Topics without any are left out. Locks nothing.
-pub(crate) async fn by_topic(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    topics: &TopicFilter,
-) -> Result<BTreeMap<String, Counted>, DbErr> {
-    let mut counted: BTreeMap<String, Counted> = BTreeMap::new();
-    for row in committed(db)
-        .query_all_raw(statement(names, clock, topics))
-        .await?
-    {
-        // A topic has a row for its pending events, one for those of them that are held back, and one for its dead letters.
-        let (all, here) = (counted.entry(row.try_get("", "topic")?).or_default(), read(&row)?);
-        all.counts.add(&here.counts);
-        all.counts.oldest_pending_age = all.counts.oldest_pending_age.or(here.counts.oldest_pending_age);
-        all.lowest = all.lowest.or(here.lowest);
+impl Store {
+    /// Counts the events of these topics that are not published, in one statement. Topics without any are left out. Locks nothing.
+    pub(crate) async fn counted_by_topic(
+        &self,
+        topics: &TopicFilter,
+    ) -> Result<BTreeMap<String, Counted>, Error> {
+        let statement = statement(&self.names, &self.clock, topics);
+        let read = |row: &QueryResult| Ok((row.try_get("", "topic")?, read(row)?));
+        let mut counted: BTreeMap<String, Counted> = BTreeMap::new();
+        for (topic, here) in self.all("counting the backlog", statement, read).await? {
+            // A topic has a row for its pending events, one for those of them that are held back, and one for its dead letters.
+            let all = counted.entry(topic).or_default();
+            all.counts.add(&here.counts);
+            all.counts.oldest_pending_age = all.counts.oldest_pending_age.or(here.counts.oldest_pending_age);
+            all.lowest = all.lowest.or(here.lowest);
+        }
+        Ok(counted)
     }
-    Ok(counted)
 }
 
 fn read(row: &QueryResult) -> Result<Counted, DbErr> {
-    let count =
-        |column| -> Result<u64, DbErr> { Ok(u64::try_from(row.try_get::<i64>("", column)?).unwrap_or(0)) };
+    let count = |column| count(row, column);
     let now: DateTimeUtc = row.try_get("", "hare_now")?;
     let pending = count("pending")?;
     Ok(Counted {
@@ -66,11 +65,13 @@ fn read(row: &QueryResult) -> Result<Counted, DbErr> {
 /// everything that was ever delivered.
 fn statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Statement {
     let now = clock.now(names.backend);
-    let waits = Fragment::fill(
+    let waits = sql!(
         "o.next_attempt_at > {now} AND o.next_attempt_at <> {parked} AND (o.lease_until IS NULL OR o.lease_until < {now})",
-        &[("now", &now), ("parked", &parked(names.backend))],
+        now,
+        parked = parked(names.backend),
     );
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT s.topic, s.pending, s.leased, s.waiting, s.retrying, s.held_back, s.dead_lettered, s.lowest,\
          \n  (SELECT {since} FROM {table} AS f WHERE f.sequence = s.lowest) AS oldest, {now} AS hare_now\
          \nFROM (\
@@ -93,18 +94,14 @@ fn statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Stateme
          \n  SELECT {topic}, 0, 0, 0, 0, 0, COUNT(*), NULL\
          \n  FROM {table} AS o{hint} WHERE o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL{topics} GROUP BY 1\
          \n) AS s",
-        &[
-            ("table", &names.table),
-            ("now", &now),
-            ("since", &due_since(names.backend, "f")),
-            ("is_due", &has_been_due(names.backend, &now, "o")),
-            ("waits", &waits),
-            ("topic", &topic(names.backend, "o.")),
-            ("hint", &no_primary(names.backend)),
-            ("topics", &and_topics(names.backend, "o.", topics)),
-        ],
+        now,
+        since = due_since(names.backend, "f"),
+        is_due = has_been_due(names.backend, &now, "o"),
+        waits,
+        topic = topic(names.backend, "o."),
+        hint = no_primary(names.backend),
+        topics = and_topics(names.backend, "o.", topics),
     )
-    .into_statement(names.backend)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 
 use sea_orm::{DbBackend, Value};
 
-use super::sql::Fragment;
+use super::sql::{Fragment, sql};
 use crate::event::topics::{TopicFilter, TopicPattern};
 
 /// ` AND ...`, or nothing where every topic is meant. `of`: the table's alias and a dot, or nothing.
@@ -36,14 +36,11 @@ fn conditions(backend: DbBackend, topic: &Fragment, of: &str, filter: &TopicFilt
         && !included.iter().any(TopicPattern::is_every_topic)
     {
         let any = any_of(backend, topic, &bare, included);
-        conditions = Fragment::fill(" AND ({any})", &[("any", &any)]);
+        conditions = sql!(" AND ({any})", any);
     }
     if !filter.excluded.is_empty() {
         let any = any_of(backend, topic, &bare, &filter.excluded);
-        conditions = Fragment::joined(
-            "",
-            [conditions, Fragment::fill(" AND NOT ({any})", &[("any", &any)])],
-        );
+        conditions = Fragment::joined("", [conditions, sql!(" AND NOT ({any})", any)]);
     }
     conditions
 }
@@ -60,7 +57,7 @@ fn any_of(backend: DbBackend, topic: &Fragment, bare: &Fragment, patterns: &[Top
     }
     if !names.is_empty() {
         let names = Fragment::list(names);
-        let is_named = Fragment::fill("{topic} IN ({names})", &[("topic", topic), ("names", &names)]);
+        let is_named = sql!("{topic} IN ({names})", topic, names);
         parts.insert(0, is_named);
     }
     Fragment::joined(" OR ", parts)
@@ -88,10 +85,7 @@ fn begins_with(backend: DbBackend, topic: &Fragment, prefix: &str) -> Fragment {
         ),
     };
     let prefix = Fragment::value(prefix);
-    Fragment::fill(
-        template,
-        &[("topic", topic), ("length", &length), ("prefix", &prefix)],
-    )
+    sql!(template, topic, length, prefix)
 }
 
 #[cfg(test)]

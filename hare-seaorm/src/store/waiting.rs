@@ -5,24 +5,32 @@
 //! are *parked*: their `next_attempt_at` becomes a time that does not come, [`parked`].
 //!
 //! Invariant: no key stands still for being parked. A claim takes parked events behind the head of their lane, so only the first event
-//! that holds its key must not be parked. Who makes another event the first [lets it in](let_in):
+//! that holds its key must not be parked. Who makes another event the first [lets it in](Store::let_in):
 //! * a relay, after it recorded deliveries and dead letters that release their keys; an operator who removes dead letters;
 //! * who parked, afterwards: for what was recorded in between by somebody who did not see anything parked yet. One of the two looks after
 //!   both have written, and sees both.
-//! * for those who died in between, and for rows that were changed by hand: every relay, which goes [through all](free) that is parked, a
+//! * for those who died in between, and for rows that were changed by hand: every relay, which goes [through all](Store::let_in_free) that is parked, a
 //!   part at a time.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DatabaseConnection, DbBackend, DbErr, Statement, Value};
+use sea_orm::{DbBackend, DbErr, QueryResult, Statement, Value};
 
 use super::clock::{Clock, span, time_value};
-use super::committed::committed;
-use super::sql::{CHUNK, Fragment, by_primary, long_chunk, no_primary, number, of_found, padded, rare};
+use super::run::{Store, sequence};
+use super::sql::{CHUNK, Fragment, by_primary, no_primary, number, of_found, padded, rare, sql, statement};
 use super::table::TableNames;
 use super::topics::and_topics;
+use crate::error::Error;
 use crate::event::topics::TopicFilter;
+
+/// How many parked events one statement looks at, for some that stand still.
+const PART: usize = 1_000;
+
+const PARKING: &str = "parking blocked events";
+const LETTING_IN: &str = "looking through parked events";
 
 /// The `next_attempt_at` of an event that is parked. Nobody asks for just this time.
 pub(crate) fn parked(backend: DbBackend) -> Fragment {
@@ -41,22 +49,21 @@ pub(crate) fn is_parked_until(time: DateTimeUtc) -> bool {
 
 /// Whether a pending row `of` was not delayed, or no longer is. One that failed waits for its time too, but was due before.
 pub(super) fn has_been_due(backend: DbBackend, now: &Fragment, of: &str) -> Fragment {
-    Fragment::fill(
+    sql!(
         "({of}.attempts > 0 OR {of}.next_attempt_at IS NULL OR {of}.next_attempt_at <= {now} OR {of}.next_attempt_at = {parked})",
-        &[
-            ("of", &Fragment::text(of)),
-            ("now", now),
-            ("parked", &parked(backend)),
-        ],
+        of = Fragment::text(of),
+        now,
+        parked = parked(backend),
     )
 }
 
 /// Since when a row `of` is due that [has been](has_been_due): since it was written, or the time that it was delayed to.
 pub(super) fn due_since(backend: DbBackend, of: &str) -> Fragment {
-    Fragment::fill(
+    sql!(
         "CASE WHEN {of}.attempts = 0 AND {of}.next_attempt_at > {of}.created_at AND {of}.next_attempt_at <> {parked}\
          \n    THEN {of}.next_attempt_at ELSE {of}.created_at END",
-        &[("of", &Fragment::text(of)), ("parked", &parked(backend))],
+        of = Fragment::text(of),
+        parked = parked(backend),
     )
 }
 
@@ -73,7 +80,7 @@ impl Due {
     pub(super) fn condition(self, backend: DbBackend, now: &Fragment) -> Fragment {
         match self {
             Self::Always => rare(backend, &Fragment::text("o.next_attempt_at IS NULL")),
-            Self::ByNow => Fragment::fill("o.next_attempt_at <= {now}", &[("now", now)]),
+            Self::ByNow => sql!("o.next_attempt_at <= {now}", now),
         }
     }
 
@@ -90,9 +97,9 @@ impl Due {
 
 /// Whether the row `of` holds back later events of its key.
 pub(super) fn holds(of: &str) -> Fragment {
-    Fragment::fill(
+    sql!(
         "{of}.published_at IS NULL AND ({of}.dead_lettered_at IS NULL OR NOT {of}.releases_key)",
-        &[("of", &Fragment::text(of))],
+        of = Fragment::text(of),
     )
 }
 
@@ -118,22 +125,14 @@ fn of_first(names: &TableNames, what: &Fragment, key: &Fragment) -> Fragment {
          \n      ORDER BY e.sequence LIMIT 1"
         }
     };
-    Fragment::fill(
+    sql!(
         template,
-        &[
-            ("what", what),
-            ("table", &names.table),
-            ("hint", &no_primary(names.backend)),
-            ("key", key),
-            (
-                "is_of_key",
-                &rare(
-                    names.backend,
-                    &Fragment::fill("e.ordering_key = {key}", &[("key", key)]),
-                ),
-            ),
-            ("holds", &holds("e")),
-        ],
+        what,
+        table = names.table,
+        hint = no_primary(names.backend),
+        key,
+        is_of_key = rare(names.backend, &sql!("e.ordering_key = {key}", key),),
+        holds = holds("e"),
     )
 }
 
@@ -155,46 +154,118 @@ pub(crate) struct Window {
     pub(crate) reached: i64,
 }
 
-/// What claims look at in the window and pass over for its key. Locks nothing.
-pub(crate) async fn blocked(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    window: Window,
-) -> Result<Vec<Blocked>, DbErr> {
-    let mut blocked = Vec::new();
-    for due in [Due::Always, Due::ByNow] {
-        let events = seen(db, window_statement(names, clock, due, window.length)).await?;
-        let is_passed = events.last().is_some_and(|last| last.sequence < window.reached);
-        // Those that are due are in no order that could be compared.
-        let mut heads = match due {
-            Due::Always if !is_passed => window.heads,
-            _ => usize::MAX,
-        };
-        for event in events {
-            match event.ordering_key {
-                Some(ordering_key) if !event.is_first => blocked.push(Blocked {
-                    sequence: event.sequence,
-                    ordering_key,
-                }),
-                _ => heads -= 1,
-            }
-            if heads == 0 {
-                break;
+impl Store {
+    /// What claims look at in the window and pass over for its key. Locks nothing.
+    async fn blocked(&self, window: Window) -> Result<Vec<Blocked>, Error> {
+        let mut blocked = Vec::new();
+        for due in [Due::Always, Due::ByNow] {
+            let statement = window_statement(&self.names, &self.clock, due, window.length);
+            let events = self.all(PARKING, statement, Seen::read).await?;
+            let is_passed = events.last().is_some_and(|last| last.sequence < window.reached);
+            // Those that are due are in no order that could be compared.
+            let mut heads = match due {
+                Due::Always if !is_passed => window.heads,
+                _ => usize::MAX,
+            };
+            for event in events {
+                match event.ordering_key {
+                    Some(ordering_key) if !event.is_first => blocked.push(Blocked {
+                        sequence: event.sequence,
+                        ordering_key,
+                    }),
+                    _ => heads -= 1,
+                }
+                if heads == 0 {
+                    break;
+                }
             }
         }
+        Ok(blocked)
     }
-    Ok(blocked)
+
+    /// Parks what is in the way of claims in the window, if that is more than `tolerated`, and answers whether it was. Leaves events that are no
+    /// longer due or were claimed meanwhile.
+    pub(crate) async fn park_blocked(&self, window: Window, tolerated: usize) -> Result<bool, Error> {
+        let blocked = self.blocked(window).await?;
+        if blocked.len() <= tolerated {
+            return Ok(false);
+        }
+        let sequences: Vec<i64> = blocked.iter().map(|event| event.sequence).collect();
+        let statement = |chunk: &[i64]| park_statement(&self.names, &self.clock, chunk);
+        self.in_chunks(PARKING, &sequences, statement).await?;
+        let keys: BTreeSet<String> = blocked.into_iter().map(|event| event.ordering_key).collect();
+        self.let_in_first(&Vec::from_iter(keys)).await?;
+        Ok(true)
+    }
+
+    /// Lets in the first event of each of these keys where that is parked.
+    pub(crate) async fn let_in_first(&self, keys: &[String]) -> Result<(), Error> {
+        for chunk in keys.chunks(CHUNK) {
+            let statement = first_parked_statement(&self.names, chunk);
+            let read = |row: &QueryResult| row.try_get::<Option<i64>>("", "sequence");
+            let first = self.all(LETTING_IN, statement, read).await?;
+            self.let_in(&Vec::from_iter(first.into_iter().flatten())).await?;
+        }
+        Ok(())
+    }
+
+    /// Lets in what nothing stands before, of the next [`PART`] parked events with a sequence above `after`.
+    pub(crate) async fn let_in_free(&self, after: i64) -> Result<Part, Error> {
+        let statement = parked_statement(&self.names, after, PART);
+        let events = self.all(LETTING_IN, statement, Seen::read).await?;
+        let free = events.iter().filter(|event| event.is_first);
+        let free: Vec<i64> = free.map(|event| event.sequence).collect();
+        self.let_in(&free).await?;
+        let next = events.get(PART - 1).map(|last| last.sequence);
+        Ok(Part { free, next })
+    }
+
+    /// The same of all that is parked, and answers whether anything was let in: for when dead letters are gone, whose keys nobody knows any more.
+    /// If it fails, relays do it in time.
+    pub(crate) async fn let_in_behind(&self) -> Result<bool, Error> {
+        let (mut next, mut is_any) = (Some(0), false);
+        while let Some(after) = next {
+            let part = self.let_in_free(after).await?;
+            is_any |= !part.free.is_empty();
+            next = part.next;
+        }
+        Ok(is_any)
+    }
+
+    /// Makes parked events due from now on: with a due time, they are found by every claim, wherever it begins to look for others.
+    async fn let_in(&self, sequences: &[i64]) -> Result<(), Error> {
+        let statement = |chunk: &[i64]| let_in_statement(&self.names, &self.clock, chunk);
+        self.in_chunks(LETTING_IN, sequences, statement).await
+    }
+
+    /// Looks for the next event of these topics that becomes due within `limit`, or has since the last look. Locks nothing.
+    ///
+    /// Only the database's clock says what the last look and the claims since have seen: how long a statement was on its way, nobody knows.
+    pub(crate) async fn next_due(
+        &self,
+        topics: &TopicFilter,
+        last_look: Option<DateTimeUtc>,
+        limit: Duration,
+    ) -> Result<NextDue, Error> {
+        let statement = next_due_statement(&self.names, &self.clock, topics, last_look, limit);
+        self.one("looking for the next due time", statement, |row| {
+            let looked_at: DateTimeUtc = row.try_get("", "hare_now")?;
+            let due: Option<DateTimeUtc> = row.try_get("", "next_attempt_at")?;
+            Ok(NextDue {
+                after: due.map(|due| (due - looked_at).to_std().unwrap_or_default()),
+                looked_at,
+            })
+        })
+        .await
+    }
 }
 
 fn window_statement(names: &TableNames, clock: &Clock, due: Due, window: usize) -> Statement {
     let now = clock.now(names.backend);
-    let is_due = Fragment::fill(
+    let is_due = sql!(
         "{free} AND {due}",
-        &[
-            ("free", &free_of_lease(&now)),
-            ("due", &due.condition(names.backend, &now)),
-        ],
+        free = free_of_lease(&now),
+        due = due.condition(names.backend, &now)
     );
     look(names, &is_due, due, window)
 }
@@ -207,26 +278,24 @@ struct Seen {
     is_first: bool,
 }
 
-async fn seen(db: &DatabaseConnection, statement: Statement) -> Result<Vec<Seen>, DbErr> {
-    let rows = committed(db).query_all_raw(statement).await?;
-    rows.iter()
-        .map(|row| {
-            let sequence = row.try_get("", "sequence")?;
-            let ordering_key: Option<String> = row.try_get("", "ordering_key")?;
-            let first: Option<i64> = row.try_get("", "first")?;
-            Ok(Seen {
-                sequence,
-                is_first: ordering_key.is_none() || first == Some(sequence),
-                ordering_key,
-            })
+impl Seen {
+    fn read(row: &QueryResult) -> Result<Self, DbErr> {
+        let sequence = sequence(row)?;
+        let ordering_key: Option<String> = row.try_get("", "ordering_key")?;
+        let first: Option<i64> = row.try_get("", "first")?;
+        Ok(Self {
+            sequence,
+            is_first: ordering_key.is_none() || first == Some(sequence),
+            ordering_key,
         })
-        .collect()
+    }
 }
 
 /// The next `limit` events for which `condition` holds, in the order of their range; each with the first of its key, if it may be that itself.
 /// Asked once for each key: it is dear where much of one was delivered lately.
 fn look(names: &TableNames, condition: &Fragment, range: Due, limit: usize) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT o.sequence, o.ordering_key, CASE WHEN o.place = 1 THEN ({first}) END AS first\
          \nFROM (\
          \n  SELECT p.*, ROW_NUMBER() OVER (PARTITION BY p.ordering_key ORDER BY p.sequence) AS place\
@@ -236,78 +305,37 @@ fn look(names: &TableNames, condition: &Fragment, range: Due, limit: usize) -> S
          \n    ORDER BY {order} LIMIT {limit}\
          \n  ) AS p\
          \n) AS o ORDER BY {order}",
-        &[
-            ("first", &first_of_key(names, "o.ordering_key")),
-            ("table", &names.table),
-            ("hint", &no_primary(names.backend)),
-            ("condition", condition),
-            ("order", &range.order(names.backend)),
-            ("limit", &number(limit)),
-        ],
+        first = first_of_key(names, "o.ordering_key"),
+        hint = no_primary(names.backend),
+        condition,
+        order = range.order(names.backend),
+        limit = number(limit),
     )
-    .into_statement(names.backend)
 }
 
 fn free_of_lease(now: &Fragment) -> Fragment {
-    Fragment::fill(
+    sql!(
         "o.published_at IS NULL AND o.dead_lettered_at IS NULL AND (o.lease_until IS NULL OR o.lease_until < {now})",
-        &[("now", now)],
+        now,
     )
-}
-
-/// Parks events, but for those that are no longer due or were claimed meanwhile.
-pub(crate) async fn park(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    sequences: &[i64],
-) -> Result<(), DbErr> {
-    for chunk in sequences.chunks(long_chunk(names.backend)) {
-        committed(db)
-            .execute_raw(park_statement(names, clock, chunk))
-            .await?;
-    }
-    Ok(())
 }
 
 fn park_statement(names: &TableNames, clock: &Clock, sequences: &[i64]) -> Statement {
     let now = clock.now(names.backend);
-    let is_due = Fragment::fill(
+    let is_due = sql!(
         "{free} AND (o.next_attempt_at IS NULL OR o.next_attempt_at <= {now})",
-        &[("free", &free_of_lease(&now)), ("now", &now)],
+        free = free_of_lease(&now),
+        now,
     );
-    Fragment::fill(
+    statement!(
+        names,
         "UPDATE {table} AS o{hint} SET next_attempt_at = {parked}\
          \nWHERE o.sequence IN ({sequences}) AND {is_due}",
-        &[
-            ("table", &names.table),
-            ("hint", &by_primary(names.backend)),
-            ("parked", &parked(names.backend)),
-            ("sequences", &padded(sequences)),
-            ("is_due", &of_found(names.backend, &is_due)),
-        ],
+        hint = by_primary(names.backend),
+        parked = parked(names.backend),
+        sequences = padded(sequences),
+        is_due = of_found(names.backend, &is_due),
     )
-    .into_statement(names.backend)
-}
-
-/// Lets in the first event of each of these keys where that is parked.
-pub(crate) async fn let_in_first<K: AsRef<str>>(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    keys: &[K],
-) -> Result<(), DbErr> {
-    for chunk in keys.chunks(CHUNK) {
-        let rows = committed(db)
-            .query_all_raw(first_parked_statement(names, chunk))
-            .await?;
-        let first = rows
-            .iter()
-            .filter_map(|row| row.try_get("", "sequence").transpose())
-            .collect::<Result<Vec<i64>, DbErr>>()?;
-        let_in(db, names, clock, &first).await?;
-    }
-    Ok(())
 }
 
 /// The first event of each key if that is parked, else null. Asks for nothing where nothing is parked.
@@ -318,37 +346,31 @@ fn first_parked_statement<K: AsRef<str>>(names: &TableNames, keys: &[K]) -> Stat
         .chain(padding)
         .take(keys.len().next_power_of_two())
         .map(|key| {
-            Fragment::fill(
+            sql!(
                 "SELECT {key} AS ordering_key",
-                &[("key", &Fragment::value(key.as_ref()))],
+                key = Fragment::value(key.as_ref())
             )
         });
-    let if_parked = Fragment::fill(
+    let if_parked = sql!(
         "CASE WHEN e.next_attempt_at = {parked} THEN e.sequence END",
-        &[("parked", &parked(names.backend))],
+        parked = parked(names.backend)
     );
-    Fragment::fill(
+    statement!(
+        names,
         "SELECT ({first}) AS sequence\
          \nFROM ({keys}) AS k\
          \nWHERE EXISTS (SELECT 1 FROM {table} AS o WHERE {is_parked})",
-        &[
-            (
-                "first",
-                &of_first(names, &if_parked, &Fragment::text("k.ordering_key")),
-            ),
-            ("keys", &Fragment::joined(" UNION ALL ", keys)),
-            ("table", &names.table),
-            ("is_parked", &is_parked(names.backend)),
-        ],
+        first = of_first(names, &if_parked, &Fragment::text("k.ordering_key")),
+        keys = Fragment::joined(" UNION ALL ", keys),
+        is_parked = is_parked(names.backend),
     )
-    .into_statement(names.backend)
 }
 
 fn is_parked(backend: DbBackend) -> Fragment {
-    let is_parked = Fragment::fill("o.next_attempt_at = {parked}", &[("parked", &parked(backend))]);
-    Fragment::fill(
+    let is_parked = sql!("o.next_attempt_at = {parked}", parked = parked(backend));
+    sql!(
         "o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {is_parked}",
-        &[("is_parked", &rare(backend, &is_parked))],
+        is_parked = rare(backend, &is_parked),
     )
 }
 
@@ -361,68 +383,24 @@ pub(crate) struct Part {
     pub(crate) next: Option<i64>,
 }
 
-/// Looks at the next `limit` parked events with a sequence above `after`. Locks nothing.
-pub(crate) async fn free(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    after: i64,
-    limit: usize,
-) -> Result<Part, DbErr> {
-    let events = seen(db, parked_statement(names, after, limit)).await?;
-    Ok(Part {
-        next: events
-            .last()
-            .filter(|_| events.len() == limit)
-            .map(|last| last.sequence),
-        free: events
-            .iter()
-            .filter(|event| event.is_first)
-            .map(|event| event.sequence)
-            .collect(),
-    })
-}
-
 fn parked_statement(names: &TableNames, after: i64, limit: usize) -> Statement {
-    let is_next = Fragment::fill(
+    let is_next = sql!(
         "{is_parked} AND o.sequence > {after}",
-        &[
-            ("is_parked", &is_parked(names.backend)),
-            ("after", &Fragment::value(after)),
-        ],
+        is_parked = is_parked(names.backend),
+        after = Fragment::value(after),
     );
     look(names, &is_next, Due::Always, limit)
 }
 
-/// Makes parked events due from now on: with a due time, they are found by every claim, wherever it begins to look for others.
-pub(crate) async fn let_in(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    sequences: &[i64],
-) -> Result<(), DbErr> {
-    for chunk in sequences.chunks(long_chunk(names.backend)) {
-        committed(db)
-            .execute_raw(let_in_statement(names, clock, chunk))
-            .await?;
-    }
-    Ok(())
-}
-
 fn let_in_statement(names: &TableNames, clock: &Clock, sequences: &[i64]) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "UPDATE {table} AS o{hint} SET next_attempt_at = {now}\nWHERE o.sequence IN ({sequences}) AND {is_parked}",
-        &[
-            ("table", &names.table),
-            ("now", &clock.now(names.backend)),
-            ("hint", &by_primary(names.backend)),
-            ("sequences", &padded(sequences)),
-            (
-                "is_parked",
-                &of_found(names.backend, &is_parked(names.backend)),
-            ),
-        ],
+        now = clock.now(names.backend),
+        hint = by_primary(names.backend),
+        sequences = padded(sequences),
+        is_parked = of_found(names.backend, &is_parked(names.backend)),
     )
-    .into_statement(names.backend)
 }
 
 /// What a look at due times has found.
@@ -432,29 +410,6 @@ pub(crate) struct NextDue {
     pub(crate) after: Option<Duration>,
     /// When it looked, by the database's clock.
     pub(crate) looked_at: DateTimeUtc,
-}
-
-/// Looks for the next event of these topics that becomes due within `limit`, or has since the last look. Locks nothing.
-///
-/// Only the database's clock says what the last look and the claims since have seen: how long a statement was on its way, nobody knows.
-pub(crate) async fn next_due(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    topics: &TopicFilter,
-    last_look: Option<DateTimeUtc>,
-    limit: Duration,
-) -> Result<NextDue, DbErr> {
-    let row = committed(db)
-        .query_one_raw(next_due_statement(names, clock, topics, last_look, limit))
-        .await?
-        .ok_or_else(|| DbErr::RecordNotFound("the time".to_owned()))?;
-    let looked_at: DateTimeUtc = row.try_get("", "hare_now")?;
-    let due: Option<DateTimeUtc> = row.try_get("", "next_attempt_at")?;
-    Ok(NextDue {
-        after: due.map(|due| (due - looked_at).to_std().unwrap_or_default()),
-        looked_at,
-    })
 }
 
 fn next_due_statement(
@@ -469,23 +424,21 @@ fn next_due_statement(
         Some(time) => Fragment::value(time_value(backend, Some(time))),
         None => clock.before(backend, limit),
     };
-    let is_later = Fragment::fill("o.next_attempt_at > {since}", &[("since", &since)]);
+    let is_later = sql!("o.next_attempt_at > {since}", since);
     let limit: Value = span(backend, limit);
-    Fragment::fill(
+    sql!(
         "SELECT {now} AS hare_now, (\
          \n  SELECT o.next_attempt_at FROM {table} AS o{hint}\
          \n  WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL\
          \n    AND {is_later} AND o.next_attempt_at < {until}{topics}\
          \n  ORDER BY o.next_attempt_at, o.sequence LIMIT 1\
          \n) AS next_attempt_at",
-        &[
-            ("now", &clock.now(backend)),
-            ("table", &names.table),
-            ("hint", &no_primary(backend)),
-            ("is_later", &rare(backend, &is_later)),
-            ("until", &clock.after(backend, &Fragment::value(limit))),
-            ("topics", &and_topics(backend, "o.", topics)),
-        ],
+        now = clock.now(backend),
+        table = names.table,
+        hint = no_primary(backend),
+        is_later = rare(backend, &is_later),
+        until = clock.after(backend, &Fragment::value(limit)),
+        topics = and_topics(backend, "o.", topics),
     )
     .into_statement(backend)
 }

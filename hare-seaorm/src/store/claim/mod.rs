@@ -34,15 +34,16 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DatabaseConnection, DbBackend, DbErr, QueryResult};
+use sea_orm::{DbBackend, DbErr, QueryResult};
 use uuid::Uuid;
 
 use super::clock::{Clock, span};
-use super::sql::{Fragment, fixed, no_primary, of_found, padded};
+use super::run::Store;
+use super::sql::{Fragment, fixed, no_primary, of_found, padded, sql};
 use super::table::TableNames;
 use super::topics::and_topics;
 use super::waiting::{Due, first_of_key, parked};
-use crate::error::said_by;
+use crate::error::{Error, said_by};
 use crate::event::OutboxEvent;
 use crate::event::topics::TopicFilter;
 
@@ -129,23 +130,35 @@ pub(crate) struct Unreadable {
     pub(crate) source: DbErr,
 }
 
-/// Claims up to `limit` events. Touches only rows that it locked and found claimable; see the module for what guards them.
-///
-/// # Cancel safety
-/// Dropped half-way, it leaves the table as it was, or leases that nobody renews.
-pub(crate) async fn claim(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    request: &Request,
-) -> Result<Claimed, DbErr> {
-    let mut claimed = match names.backend {
-        DbBackend::Postgres => postgres::claim(db, names, clock, request).await?,
-        DbBackend::MySql => mysql::claim(db, names, clock, request).await?,
-        _ => sqlite::claim(db, names, clock, request).await?,
-    };
-    claimed.rows.sort_unstable_by_key(|row| row.sequence);
-    Ok(claimed)
+impl Store {
+    /// Claims up to `limit` events. Touches only rows that it locked and found claimable; see the module for what guards them.
+    ///
+    /// # Cancel safety
+    /// Dropped half-way, it leaves the table as it was, or leases that nobody renews.
+    pub(crate) async fn claim(&self, request: &Request) -> Result<Claimed, Error> {
+        const DURING: &str = "claiming events";
+        let (names, clock) = (&self.names, &self.clock);
+        let claimed = match names.backend {
+            DbBackend::Postgres => {
+                let statement = postgres::statement(names, clock, request);
+                postgres::read(self.rows(DURING, statement).await?)
+            }
+            DbBackend::MySql => {
+                let (names, clock, request) = (names.clone(), clock.clone(), request.clone());
+                let claimed = self.in_transaction(DURING, move |transaction| {
+                    Box::pin(async move { mysql::in_steps(transaction, &names, &clock, &request).await })
+                });
+                Ok(claimed.await?)
+            }
+            _ => {
+                let statement = sqlite::statement(names, clock, request);
+                sqlite::read(self.rows(DURING, statement).await?, request)
+            }
+        };
+        let mut claimed = claimed.map_err(|error| Error::database(DURING, error))?;
+        claimed.rows.sort_unstable_by_key(|row| row.sequence);
+        Ok(claimed)
+    }
 }
 
 /// Up to where a claim has looked among the events without a due time, if it found all its heads there.
@@ -233,20 +246,18 @@ impl<'a> Parts<'a> {
 
     /// The next `window` events without a due time that may be taken if their keys let them, in order.
     fn beginning(&self, window: usize) -> Fragment {
-        Fragment::fill(
+        sql!(
             "SELECT o.sequence, o.ordering_key FROM {table} AS o{hint}\
              \n  WHERE {open}\
              \n    AND {due}{from}\
              \n  ORDER BY {order} LIMIT {window}",
-            &[
-                ("table", &self.names.table),
-                ("hint", &self.hint),
-                ("open", &self.open("o")),
-                ("due", &Due::Always.condition(self.names.backend, &self.now)),
-                ("from", &self.further_on()),
-                ("order", &Due::Always.order(self.names.backend)),
-                ("window", &fixed(window)),
-            ],
+            table = self.names.table,
+            hint = self.hint,
+            open = self.open("o"),
+            due = Due::Always.condition(self.names.backend, &self.now),
+            from = self.further_on(),
+            order = Due::Always.order(self.names.backend),
+            window = fixed(window),
         )
     }
 
@@ -254,13 +265,13 @@ impl<'a> Parts<'a> {
     fn further_on(&self) -> Fragment {
         match self.from {
             0 => Fragment::default(),
-            from => Fragment::fill(" AND o.sequence >= {from}", &[("from", &Fragment::value(from))]),
+            from => sql!(" AND o.sequence >= {from}", from = Fragment::value(from)),
         }
     }
 
     /// Ends the window with this sequence; null if there is nothing in it.
     fn end_with(&mut self, last: &Fragment) {
-        self.until = Fragment::fill(" AND o.sequence <= {last}", &[("last", last)]);
+        self.until = sql!(" AND o.sequence <= {last}", last);
     }
 
     /// The condition that a claim's narrowing adds, if any. Padded to few lengths.
@@ -276,13 +287,11 @@ impl<'a> Parts<'a> {
             DbBackend::Sqlite => "+{of}.topic",
             _ => "{of}.topic",
         };
-        Fragment::fill(
+        sql!(
             " AND {topic} {operator} ({topics})",
-            &[
-                ("topic", &Fragment::fill(topic, &[("of", of)])),
-                ("operator", &Fragment::text(operator)),
-                ("topics", &padded(topics)),
-            ],
+            topic = sql!(topic, of),
+            operator = Fragment::text(operator),
+            topics = padded(topics),
         )
     }
 
@@ -293,35 +302,28 @@ impl<'a> Parts<'a> {
         let of = Fragment::text(of);
         let except = self.except.map_or_else(Fragment::default, |except| {
             let except = Fragment::value(except);
-            Fragment::fill(
-                " AND {of}.sequence <> {except}",
-                &[("of", &of), ("except", &except)],
-            )
+            sql!(" AND {of}.sequence <> {except}", of, except)
         });
-        Fragment::fill(
+        sql!(
             "{of}.published_at IS NULL AND {of}.dead_lettered_at IS NULL\
              \n    AND ({of}.lease_until IS NULL OR {of}.lease_until < {now}){topics}{narrowed}{except}",
-            &[
-                ("of", &of),
-                ("now", &self.now),
-                ("topics", &topics),
-                ("narrowed", &self.narrowed(&of)),
-                ("except", &except),
-            ],
+            of,
+            now = self.now,
+            topics,
+            narrowed = self.narrowed(&of),
+            except,
         )
     }
 
     /// Whether the row `of` may be taken with all that stands before it in its key. What was parked only waits for that.
     fn claimable(&self, of: &str) -> Fragment {
-        Fragment::fill(
+        sql!(
             "{open}\
              \n    AND ({of}.next_attempt_at IS NULL OR {of}.next_attempt_at <= {now} OR {of}.next_attempt_at = {parked})",
-            &[
-                ("open", &self.open(of)),
-                ("of", &Fragment::text(of)),
-                ("now", &self.now),
-                ("parked", &parked(self.names.backend)),
-            ],
+            open = self.open(of),
+            of = Fragment::text(of),
+            now = self.now,
+            parked = parked(self.names.backend),
         )
     }
 
@@ -331,9 +333,9 @@ impl<'a> Parts<'a> {
             Due::Always => Fragment::joined("", [self.further_on(), self.until.clone()]),
             Due::ByNow => Fragment::default(),
         };
-        let is_first = Fragment::fill(
+        let is_first = sql!(
             "(o.ordering_key IS NULL OR o.sequence = ({first}))",
-            &[("first", &first_of_key(self.names, "o.ordering_key"))],
+            first = first_of_key(self.names, "o.ordering_key"),
         );
         Fragment::fill(
             "SELECT o.sequence, o.ordering_key, o.next_attempt_at\
@@ -359,20 +361,15 @@ impl<'a> Parts<'a> {
 
 /// What a claim writes.
 fn lease(backend: DbBackend, clock: &Clock, request: &Request) -> Fragment {
-    Fragment::fill(
+    sql!(
         "lease_token = {token}, lease_until = {until}, leased_by = {name},\
          \n  claims = CASE WHEN claims < {most} THEN claims + 1 ELSE claims END,\
          \n  next_attempt_at = CASE WHEN next_attempt_at = {parked} THEN NULL ELSE next_attempt_at END",
-        &[
-            ("token", &Fragment::value(request.token)),
-            (
-                "until",
-                &clock.after(backend, &Fragment::value(span(backend, request.lease))),
-            ),
-            ("name", &Fragment::value(request.name.as_str())),
-            ("most", &Fragment::value(request.most_claims)),
-            ("parked", &parked(backend)),
-        ],
+        token = Fragment::value(request.token),
+        until = clock.after(backend, &Fragment::value(span(backend, request.lease))),
+        name = Fragment::value(request.name.as_str()),
+        most = Fragment::value(request.most_claims),
+        parked = parked(backend),
     )
 }
 

@@ -3,32 +3,16 @@
 
 use std::collections::BTreeMap;
 
-use sea_orm::{
-    ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbErr, IsolationLevel, Statement, Value,
-};
+use sea_orm::{ConnectionTrait, DatabaseTransaction, DbErr, Statement, Value};
 
 use super::{Claimed, Parts, Request, Row, lease, reached};
-use crate::connection::in_own_transaction;
 use crate::store::clock::Clock;
 use crate::store::layout::PENDING_COLUMNS;
-use crate::store::sql::{CHUNK, Fragment, no_primary, number, padded};
+use crate::store::sql::{CHUNK, Fragment, no_primary, number, padded, sql, statement};
 use crate::store::table::TableNames;
 use crate::store::waiting::{Due, holds};
 
-pub(super) async fn claim(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    request: &Request,
-) -> Result<Claimed, DbErr> {
-    let (names, clock, request) = (names.clone(), clock.clone(), request.clone());
-    in_own_transaction(db, Some(IsolationLevel::ReadCommitted), move |transaction| {
-        Box::pin(async move { in_steps(transaction, &names, &clock, &request).await })
-    })
-    .await
-}
-
-async fn in_steps(
+pub(super) async fn in_steps(
     transaction: &DatabaseTransaction,
     names: &TableNames,
     clock: &Clock,
@@ -38,7 +22,7 @@ async fn in_steps(
     if request.from > 0
         && let Some(index) = pending_index(transaction, names).await?
     {
-        parts.hint = Fragment::fill(" FORCE INDEX ({index})", &[("index", &names.column(&index))]);
+        parts.hint = sql!(" FORCE INDEX ({index})", index = names.column(&index));
     }
     if let Some(window) = request.window {
         // Unless it knows this before, MariaDB reads the index to its end.
@@ -99,7 +83,7 @@ async fn pending_index(
     transaction: &DatabaseTransaction,
     names: &TableNames,
 ) -> Result<Option<String>, DbErr> {
-    let statement = Fragment::fill("SHOW INDEX FROM {table}", &[("table", &names.table)]);
+    let statement = sql!("SHOW INDEX FROM {table}", table = names.table);
     let mut indexes: BTreeMap<String, Vec<Option<String>>> = BTreeMap::new();
     for row in transaction
         .query_all_raw(statement.into_statement(names.backend))
@@ -211,27 +195,25 @@ fn lanes_per_statement(parts: &Parts<'_>) -> usize {
 
 /// Where the beginning ends.
 fn last(parts: &Parts<'_>, window: usize) -> Statement {
-    Fragment::fill(
+    statement!(
+        parts.names,
         "SELECT MAX(b.sequence) AS last FROM (\n  {beginning}\n) AS b",
-        &[("beginning", &parts.beginning(window))],
+        beginning = parts.beginning(window),
     )
-    .into_statement(parts.names.backend)
 }
 
 fn lock_heads(parts: &Parts<'_>, limit: usize) -> Statement {
     // The subqueries are not locking: they read committed rows, skipping none.
-    Fragment::fill(
+    statement!(
+        parts.names,
         "({ready} FOR UPDATE SKIP LOCKED)\
          \nUNION ALL\
          \n({due} FOR UPDATE SKIP LOCKED)\
          \nORDER BY sequence LIMIT {limit}",
-        &[
-            ("ready", &parts.heads(Due::Always, limit)),
-            ("due", &parts.heads(Due::ByNow, limit)),
-            ("limit", &number(limit)),
-        ],
+        ready = parts.heads(Due::Always, limit),
+        due = parts.heads(Due::ByNow, limit),
+        limit = number(limit),
     )
-    .into_statement(parts.names.backend)
 }
 
 /// Reads the lanes behind some heads, without locks: one index range each. Padded to few lengths with lanes of no key.
@@ -244,20 +226,18 @@ fn read_lanes(parts: &Parts<'_>, lane_length: usize, heads: &[(i64, &str)]) -> S
         .take(heads.len().next_power_of_two())
         .zip(0_i64..)
         .map(|((head, key), lane)| {
-            Fragment::fill(
+            sql!(
                 "(SELECT {lane} AS lane, e.sequence, ({claimable}) AS claimable FROM {table} AS e{hint}\
              \n  WHERE e.ordering_key = {key} AND e.sequence >= {head} AND {holds}\
              \n  ORDER BY e.sequence LIMIT {lane_length})",
-                &[
-                    ("lane", &Fragment::value(lane)),
-                    ("claimable", &parts.claimable("e")),
-                    ("table", &parts.names.table),
-                    ("hint", &no_primary(parts.names.backend)),
-                    ("key", &Fragment::value(Value::String(key))),
-                    ("head", &Fragment::value(head)),
-                    ("holds", &holds("e")),
-                    ("lane_length", &number(lane_length)),
-                ],
+                lane = Fragment::value(lane),
+                claimable = parts.claimable("e"),
+                table = parts.names.table,
+                hint = no_primary(parts.names.backend),
+                key = Fragment::value(Value::String(key)),
+                head = Fragment::value(head),
+                holds = holds("e"),
+                lane_length = number(lane_length),
             )
         });
     Fragment::joined("\nUNION ALL\n", lanes).into_statement(parts.names.backend)
@@ -265,44 +245,35 @@ fn read_lanes(parts: &Parts<'_>, lane_length: usize, heads: &[(i64, &str)]) -> S
 
 /// Locks the followers that are still claimable, as they are now.
 fn lock_followers(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
-    Fragment::fill(
+    statement!(
+        parts.names,
         "SELECT o.sequence FROM {table} AS o FORCE INDEX (PRIMARY)\
          \nWHERE o.sequence IN ({sequences}) AND {claimable}\
          \nFOR UPDATE SKIP LOCKED",
-        &[
-            ("table", &parts.names.table),
-            ("sequences", &padded(sequences)),
-            ("claimable", &parts.claimable("o")),
-        ],
+        sequences = padded(sequences),
+        claimable = parts.claimable("o"),
     )
-    .into_statement(parts.names.backend)
 }
 
 /// Leases rows that this transaction has locked. `FORCE INDEX`: on a small table the optimizer would scan, lock and wait for
 /// all of its rows.
 fn lease_locked(names: &TableNames, clock: &Clock, request: &Request, sequences: &[i64]) -> Statement {
-    Fragment::fill(
+    statement!(
+        names,
         "UPDATE {table} FORCE INDEX (PRIMARY) SET {lease}\nWHERE sequence IN ({sequences})",
-        &[
-            ("table", &names.table),
-            ("lease", &lease(names.backend, clock, request)),
-            ("sequences", &padded(sequences)),
-        ],
+        lease = lease(names.backend, clock, request),
+        sequences = padded(sequences),
     )
-    .into_statement(names.backend)
 }
 
 fn read_leased(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
-    Fragment::fill(
+    statement!(
+        parts.names,
         "SELECT {columns}, {now} AS hare_claimed_at FROM {table} FORCE INDEX (PRIMARY)\nWHERE sequence IN ({sequences})",
-        &[
-            ("columns", &parts.names.columns(None)),
-            ("now", &parts.now),
-            ("table", &parts.names.table),
-            ("sequences", &padded(sequences)),
-        ],
+        columns = parts.names.columns(None),
+        now = parts.now,
+        sequences = padded(sequences),
     )
-    .into_statement(parts.names.backend)
 }
 
 #[cfg(test)]

@@ -4,24 +4,15 @@
 //! ([asynchronous commit](https://www.postgresql.org/docs/current/wal-async-commit.html), for this transaction only): a server that goes
 //! down may forget leases, and their events are delivered again, as if the relay had gone down.
 
-use sea_orm::{DatabaseConnection, DbErr, Statement};
+use sea_orm::{DbErr, QueryResult, Statement};
 
 use super::{Claimed, Parts, Request, Row, lease};
 use crate::store::clock::Clock;
-use crate::store::committed::committed;
-use crate::store::sql::{Fragment, fixed, of_found};
+use crate::store::sql::{Fragment, fixed, of_found, sql, statement};
 use crate::store::table::TableNames;
 use crate::store::waiting::{Due, first_of_key, holds};
 
-pub(super) async fn claim(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    request: &Request,
-) -> Result<Claimed, DbErr> {
-    let found = committed(db)
-        .query_all_raw(statement(names, clock, request))
-        .await?;
+pub(super) fn read(found: Vec<QueryResult>) -> Result<Claimed, DbErr> {
     let (heads, reached) = match found.first() {
         Some(row) => (row.try_get("", "hare_heads")?, row.try_get("", "hare_reached")?),
         None => (0_i64, None),
@@ -39,7 +30,7 @@ pub(super) async fn claim(
     })
 }
 
-fn statement(names: &TableNames, clock: &Clock, request: &Request) -> Statement {
+pub(super) fn statement(names: &TableNames, clock: &Clock, request: &Request) -> Statement {
     let parts = Parts::new(names, clock, request);
     let (ready, lanes) = match request.window {
         Some(window) => (
@@ -48,7 +39,8 @@ fn statement(names: &TableNames, clock: &Clock, request: &Request) -> Statement 
         ),
         None => (ready(&parts, request), lanes(&parts, request)),
     };
-    Fragment::fill(
+    statement!(
+        names,
         "WITH {ready}\
          \n  FOR NO KEY UPDATE OF o SKIP LOCKED\
          \n), due AS MATERIALIZED (\
@@ -73,39 +65,35 @@ fn statement(names: &TableNames, clock: &Clock, request: &Request) -> Statement 
          \n  (SELECT COUNT(*) FROM heads AS h) AS hare_heads,\
          \n  (SELECT CASE WHEN COUNT(*) = {heads} THEN MAX(r.sequence) END FROM ready AS r) AS hare_reached\
          \nFROM claimed AS c JOIN chosen AS p ON p.sequence = c.sequence",
-        &[
-            ("ready", &ready),
-            ("due", &parts.heads(Due::ByNow, request.heads)),
-            ("heads", &fixed(request.heads)),
-            ("lanes", &lanes),
-            ("claimable_o", &of_found(names.backend, &parts.claimable("o"))),
-            ("table", &names.table),
-            ("limit", &fixed(request.limit)),
-            ("lease", &lease(names.backend, clock, request)),
-            ("columns", &names.columns(Some("c"))),
-            ("now", &parts.now),
-        ],
+        ready,
+        due = parts.heads(Due::ByNow, request.heads),
+        heads = fixed(request.heads),
+        lanes,
+        claimable_o = of_found(names.backend, &parts.claimable("o")),
+        limit = fixed(request.limit),
+        lease = lease(names.backend, clock, request),
+        columns = names.columns(Some("c")),
+        now = parts.now,
     )
-    .into_statement(names.backend)
 }
 
 fn ready(parts: &Parts<'_>, request: &Request) -> Fragment {
-    Fragment::fill(
+    sql!(
         "ready AS MATERIALIZED (\
          \n  {heads}",
-        &[("heads", &parts.heads(Due::Always, request.heads))],
+        heads = parts.heads(Due::Always, request.heads),
     )
 }
 
 fn lanes(parts: &Parts<'_>, request: &Request) -> Fragment {
     let each = lane_of_each(parts, request, "heads");
-    Fragment::fill("lanes AS (\n  {each}", &[("each", &each)])
+    sql!("lanes AS (\n  {each}", each)
 }
 
 /// The lane of each of these heads by itself. In a form by which PostgreSQL takes them for few: a plan that looks dear is
 /// [compiled](https://www.postgresql.org/docs/current/jit-decision.html) at each claim, which takes longer than a hundred claims.
 fn lane_of_each(parts: &Parts<'_>, request: &Request, heads: &str) -> Fragment {
-    Fragment::fill(
+    sql!(
         "SELECT h.sequence AS place, h.sequence, CAST(1 AS bigint) AS position FROM {heads} AS h WHERE h.ordering_key IS NULL\
          \n  UNION ALL\
          \n  SELECT CASE WHEN l.position <= {together} THEN h.sequence ELSE l.sequence END, l.sequence, l.position FROM {heads} AS h CROSS JOIN LATERAL (\
@@ -117,20 +105,18 @@ fn lane_of_each(parts: &Parts<'_>, request: &Request, heads: &str) -> Fragment {
          \n      ORDER BY e.sequence LIMIT {lane_length}\
          \n    ) AS s\
          \n  ) AS l WHERE l.unbroken AND num_nulls(h.ordering_key) = 0",
-        &[
-            ("heads", &Fragment::text(heads)),
-            ("together", &fixed(request.together)),
-            ("claimable", &parts.claimable("e")),
-            ("table", &parts.names.table),
-            ("holds", &holds("e")),
-            ("lane_length", &fixed(request.lane_length)),
-        ],
+        heads = Fragment::text(heads),
+        together = fixed(request.together),
+        claimable = parts.claimable("e"),
+        table = parts.names.table,
+        holds = holds("e"),
+        lane_length = fixed(request.lane_length),
     )
 }
 
 /// Where few keys have what stands at the beginning, only the first event of each there is asked whether it is the first of all.
 fn ready_at_the_beginning(parts: &Parts<'_>, request: &Request, window: usize) -> Fragment {
-    Fragment::fill(
+    sql!(
         "beginning AS MATERIALIZED (\
          \n  {beginning}\
          \n), firsts AS MATERIALIZED (\
@@ -143,21 +129,19 @@ fn ready_at_the_beginning(parts: &Parts<'_>, request: &Request, window: usize) -
          \n  SELECT o.sequence, o.ordering_key, o.next_attempt_at FROM {table} AS o\
          \n  WHERE o.sequence = ANY (ARRAY(SELECT f.sequence FROM firsts AS f)) AND {open}\
          \n    AND {due}",
-        &[
-            ("beginning", &parts.beginning(window)),
-            ("first", &first_of_key(parts.names, "f.ordering_key")),
-            ("heads", &fixed(request.heads)),
-            ("table", &parts.names.table),
-            ("open", &of_found(parts.names.backend, &parts.open("o"))),
-            ("due", &Due::Always.condition(parts.names.backend, &parts.now)),
-        ],
+        beginning = parts.beginning(window),
+        first = first_of_key(parts.names, "f.ordering_key"),
+        heads = fixed(request.heads),
+        table = parts.names.table,
+        open = of_found(parts.names.backend, &parts.open("o")),
+        due = Due::Always.condition(parts.names.backend, &parts.now),
     )
 }
 
 /// The lanes of few keys together, by one walk over the beginning: they have most of what is there. Many keys keep a lane each, as do a head that
 /// had to wait, and one so far before the others that the walk would be long.
 fn lanes_at_the_beginning(parts: &Parts<'_>, request: &Request, window: usize) -> Fragment {
-    Fragment::fill(
+    sql!(
         "near AS MATERIALIZED (\
          \n  SELECT h.sequence, h.ordering_key FROM heads AS h\
          \n  WHERE h.ordering_key IS NOT NULL AND h.next_attempt_at IS NULL AND (SELECT COUNT(*) FROM heads AS h) <= {few}\
@@ -176,15 +160,13 @@ fn lanes_at_the_beginning(parts: &Parts<'_>, request: &Request, window: usize) -
          \n    ) AS s\
          \n    WINDOW lane AS (PARTITION BY s.ordering_key ORDER BY s.sequence)\
          \n  ) AS l WHERE l.unbroken AND l.position <= {lane_length}",
-        &[
-            ("few", &fixed(request.limit / 4)),
-            ("far", &fixed(10 * window)),
-            ("each", &lane_of_each(parts, request, "others")),
-            ("claimable", &parts.claimable("e")),
-            ("table", &parts.names.table),
-            ("holds", &holds("e")),
-            ("lane_length", &fixed(request.lane_length)),
-        ],
+        few = fixed(request.limit / 4),
+        far = fixed(10 * window),
+        each = lane_of_each(parts, request, "others"),
+        claimable = parts.claimable("e"),
+        table = parts.names.table,
+        holds = holds("e"),
+        lane_length = fixed(request.lane_length),
     )
 }
 

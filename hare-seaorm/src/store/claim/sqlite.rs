@@ -3,24 +3,15 @@
 
 use std::collections::HashMap;
 
-use sea_orm::{DatabaseConnection, DbErr, Statement};
+use sea_orm::{DbErr, QueryResult, Statement};
 
 use super::{Claimed, Parts, Request, Row, lease, reached};
 use crate::store::clock::Clock;
-use crate::store::committed::committed;
-use crate::store::sql::{Fragment, number, rare};
+use crate::store::sql::{Fragment, number, rare, sql};
 use crate::store::table::TableNames;
 use crate::store::waiting::{Due, holds};
 
-pub(super) async fn claim(
-    db: &DatabaseConnection,
-    names: &TableNames,
-    clock: &Clock,
-    request: &Request,
-) -> Result<Claimed, DbErr> {
-    let found = committed(db)
-        .query_all_raw(statement(names, clock, request))
-        .await?;
+pub(super) fn read(found: Vec<QueryResult>, request: &Request) -> Result<Claimed, DbErr> {
     let mut rows = found
         .into_iter()
         .map(|row| Row::new(row, 1))
@@ -45,12 +36,12 @@ pub(super) async fn claim(
     })
 }
 
-fn statement(names: &TableNames, clock: &Clock, request: &Request) -> Statement {
+pub(super) fn statement(names: &TableNames, clock: &Clock, request: &Request) -> Statement {
     let mut parts = Parts::new(names, clock, request);
     if let Some(window) = request.window {
-        parts.end_with(&Fragment::fill(
+        parts.end_with(&sql!(
             "(SELECT MAX(b.sequence) FROM (\n  {beginning}\n  ) AS b)",
-            &[("beginning", &parts.beginning(window))],
+            beginning = parts.beginning(window),
         ));
     }
     Fragment::fill(
