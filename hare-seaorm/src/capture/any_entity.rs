@@ -23,6 +23,7 @@ use super::declaration::{
 use super::engine::one_statement::Recipes;
 use super::envelope::Change;
 use super::extension::Added;
+use super::key::{Key, stored_form};
 use super::registry::TableName;
 use super::row::Row;
 use crate::connection::ConnForCode;
@@ -30,9 +31,6 @@ use crate::error::{ConfigError, Error};
 use crate::json::JsonText;
 use crate::outbox::OutboxEntity;
 use crate::wakeup::OutboxWakeup;
-
-/// The values of a primary key, in the order of its columns.
-pub(crate) type Key = Vec<Value>;
 
 /// A captured entity without its type.
 pub struct AnyEntity {
@@ -162,7 +160,10 @@ impl AnyEntity {
 
     /// The primary key in a row that holds its columns.
     pub(crate) fn read_key(&self, row: &QueryResult) -> Result<Key, DbErr> {
-        self.typed.read_key(row)
+        let key = self.typed.read_key(row)?;
+        let form = |(column, value): (&Column, &Value)| stored_form(row, column.name, || value.clone());
+        let forms = self.key().zip(key.iter()).map(form).collect();
+        Ok(key.stored_as(forms))
     }
 
     /// A number that the database made, as the primary key has it. `None` if that is no number.

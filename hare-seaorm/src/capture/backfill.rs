@@ -11,11 +11,11 @@ use sea_orm::sea_query::{FromValueTuple, IntoCondition, IntoValueTuple};
 use sea_orm::{Condition, ConnectionTrait, DbErr, EntityTrait, PrimaryKeyTrait};
 
 use super::CapturedEntity;
-use super::any_entity::Key;
 use super::engine::find::keys::CHUNK;
 use super::engine::plan;
-use super::engine::snapshot::{Fill, next_keys, tell_keys};
+use super::engine::snapshot::{Fill, next_keys, place_of, tell_keys};
 use super::envelope::{Snapshot, value_tuple};
+use super::key::Key;
 use crate::connection::{Conn, Kind, unknown_connection};
 use crate::error::Error;
 use crate::outbox::check_key;
@@ -167,10 +167,13 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
         });
         let pace = self.rows_per_second.map(NonZeroU32::get);
         let part = pace.map_or(self.rows_at_once, |most| self.rows_at_once.min(most as usize));
+        if let Some(last) = self.after.take() {
+            self.after = place_of(conn, &fill, last).await?;
+        }
         let mut rows = 0;
         loop {
             let began = tokio::time::Instant::now();
-            let keys = next_keys(conn, &fill, self.after.as_deref(), part).await?;
+            let keys = next_keys(conn, &fill, self.after.as_ref(), part).await?;
             let Some(last) = keys.last().cloned() else {
                 return Ok(rows);
             };
@@ -227,7 +230,7 @@ impl<E: EntityTrait> Progress<E> {
 
     /// The highest primary key among them. Keep it, and a fill can go on [after](Backfill::after) it.
     pub fn last(&self) -> PrimaryKeyOf<E> {
-        FromValueTuple::from_value_tuple(value_tuple(self.last.clone()))
+        FromValueTuple::from_value_tuple(value_tuple(self.last.to_vec()))
     }
 }
 

@@ -4,9 +4,9 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::FromValueTuple;
 use sea_orm::{EntityTrait, PrimaryKeyTrait};
 
-use super::any_entity::Key;
 use super::declaration::{CapturedEntity, Operation, Payload};
 use super::envelope::{Change, Snapshot, value_tuple};
+use super::key::Key;
 use super::row::{Row, TypedRow};
 use crate::error::Error;
 use crate::json::JsonText;
@@ -72,7 +72,7 @@ impl<E: CapturedEntity> CapturedChange<E> {
     /// The row's primary key, as it is stored.
     pub fn pk(&self) -> <E::PrimaryKey as PrimaryKeyTrait>::ValueType {
         // As SeaORM itself makes it, of the same values.
-        FromValueTuple::from_value_tuple(value_tuple(self.key.clone()))
+        FromValueTuple::from_value_tuple(value_tuple(self.key.to_vec()))
     }
 
     /// The columns that the caller set, by their fields' names, sensitive ones included. `None` for an insert or a delete.

@@ -5,9 +5,10 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::ValueTuple;
 use sha2::{Digest, Sha256};
 
-use super::any_entity::{AnyEntity, Column, Key, Shown};
+use super::any_entity::{AnyEntity, Column, Shown};
 use super::cloud_events::CloudEvent;
 use super::declaration::{EnvelopeForm, Operation, Payload, Piece};
+use super::key::Key;
 use super::row::Row;
 use crate::error::Error;
 use crate::json::{EncodeError, write_document, write_string, write_value};
@@ -216,10 +217,10 @@ impl<'a> Change<'a> {
     /// The one value of a key, or an object by field for a composite one.
     pub(crate) fn write_key(&self, text: &mut String) -> Result<(), Error> {
         let columns = self.entity.key();
-        if let ([value], Some(column)) = (self.key.as_slice(), columns.clone().next()) {
+        if let ([value], Some(column)) = (&*self.key, columns.clone().next()) {
             return write(text, column.field, value);
         }
-        for (position, (column, value)) in columns.zip(&self.key).enumerate() {
+        for (position, (column, value)) in columns.zip(self.key.iter()).enumerate() {
             text.push(if position == 0 { '{' } else { ',' });
             write_string(text, column.field);
             text.push(':');

@@ -25,7 +25,7 @@ use sea_orm::{
 };
 
 use super::CaptureBehavior;
-use super::any_entity::{AnyEntity, Key};
+use super::any_entity::AnyEntity;
 use super::declaration::{CapturedEntity, OnPool, Operation};
 use super::engine::cascade::{Cause, cascades, still_there};
 use super::engine::find::keys::is_one_of;
@@ -34,6 +34,7 @@ use super::engine::plan::{Route, Write, plan, route};
 use super::engine::tell::{events_of, write_events};
 use super::envelope::Change;
 use super::expected::{expect_delete, expect_insert, expect_no_more, expect_update};
+use super::key::Key;
 use super::row::Row;
 use super::write::{ModelOf, update_row};
 use crate::connection::{Conn, Exclusive, Kind};

@@ -19,6 +19,7 @@ mod expected;
 mod extension;
 #[doc(hidden)]
 pub mod hooks;
+mod key;
 #[doc(hidden)]
 pub mod links;
 mod many;
@@ -41,13 +42,13 @@ pub(crate) use engine::plan::check_permission;
 pub(crate) use envelope::{SNAPSHOT, topic_of};
 pub(crate) use registration::all as all_captured;
 pub(crate) use {
-    any_entity::Key,
     engine::cascade::{Cause, ForeignKey, foreign_keys, lock_and_count, table_ref},
     engine::find::keys::{chunk_of, is_one_of},
     engine::find::{LockFor, by_keys},
     engine::plan::{Write, check as check_capture, route},
     engine::write::count,
     envelope::{Change, write_image},
+    key::Key,
     row::{Row, selecting, value_told},
 };
 

@@ -9,8 +9,9 @@ use sea_orm::sea_query::{ArrayType, Expr, Query, SelectStatement};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, EntityTrait, QueryResult, Value};
 use serde_json::value::RawValue;
 
-use super::any_entity::{AnyEntity, AnyModel, Column, Key, Model};
+use super::any_entity::{AnyEntity, AnyModel, Column, Model};
 use super::declaration::CapturedEntity;
+use super::key::{Key, stored_form};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::json::{JsonText, column_value};
@@ -23,6 +24,8 @@ pub(crate) struct Row {
     documents: Vec<(&'static str, JsonText)>,
     /// A field that holds another date than the database, which has one that is none.
     zero_date: Option<&'static str>,
+    /// The [stored forms](stored_form) of columns, by their names.
+    forms: Vec<(&'static str, Value)>,
 }
 
 impl Row {
@@ -33,6 +36,7 @@ impl Row {
             model: Box::new(Model::<E>(model)),
             documents: Vec::new(),
             zero_date: None,
+            forms: Vec::new(),
         }
     }
 
@@ -41,10 +45,35 @@ impl Row {
         let mut documents = documents_in(entity, row)?;
         let zero_dates = zero_dates_in(entity, row);
         let zero_date = zero_dates.first().map(|(field, _)| *field);
+        let is_in_key = |(field, _): &&(&str, JsonText)| entity.key().any(|column| column.field == *field);
+        if let Some((field, stored)) = zero_dates.iter().find(is_in_key) {
+            return Err(Error::unsupported(
+                format!(
+                    "a row of `{}` with {} in `{field}` of its primary key",
+                    entity.label,
+                    stored.as_str()
+                ),
+                "no type for dates can hold it, so no event could name the row; give it a date by SQL",
+            )
+            .into());
+        }
         documents.extend(zero_dates);
+        let model = entity.read(row)?;
+        // Foreign keys refer to other columns than the primary key's too, but not to documents.
+        let is_document = |column: &Column| column.kind.as_ref().is_some_and(|kind| kind.is_document);
+        let columns = entity
+            .stored()
+            .filter(|column| column.is_key || !is_document(column));
+        let form = |column: &Column| {
+            Some((
+                column.name,
+                stored_form(row, column.name, || column.get(&*model))?,
+            ))
+        };
         Ok(Self {
             entity,
-            model: entity.read(row)?,
+            forms: columns.filter_map(form).collect(),
+            model,
             documents,
             zero_date,
         })
@@ -57,7 +86,18 @@ impl Row {
 
     /// Its primary key.
     pub(crate) fn key(&self) -> Key {
-        self.entity.key().map(|column| self.get(column)).collect()
+        let key: Key = self.entity.key().map(|column| self.get(column)).collect();
+        key.stored_as(self.entity.key().map(|column| self.form(column)).collect())
+    }
+
+    /// What a condition finds the value of a column by.
+    pub(crate) fn stored(&self, column: &Column) -> Value {
+        self.form(column).unwrap_or_else(|| self.get(column))
+    }
+
+    fn form(&self, column: &Column) -> Option<Value> {
+        let found = self.forms.iter().find(|(name, _)| *name == column.name);
+        found.map(|(_, form)| form.clone())
     }
 
     /// The text of a JSON column.
@@ -132,6 +172,7 @@ impl Row {
             model,
             documents: documents.collect(),
             zero_date: None,
+            forms: Vec::new(),
         })
     }
 
@@ -304,6 +345,7 @@ impl Clone for Row {
             model: self.model.cloned(),
             documents: self.documents.clone(),
             zero_date: self.zero_date,
+            forms: self.forms.clone(),
         }
     }
 }

@@ -118,7 +118,7 @@ pub(super) fn key_in(entity: &AnyEntity, pk: &JsonText) -> Option<Key> {
     let mut columns = entity.key();
     if let (1, Some(column)) = (columns.len(), columns.next()) {
         let value: Box<RawValue> = pk.parse().ok()?;
-        return Some(vec![value_told(column, value.get(), false)?]);
+        return Some(Key::from_iter([value_told(column, value.get(), false)?]));
     }
     key_among(entity, &pk.parse().ok()?)
 }

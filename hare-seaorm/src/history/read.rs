@@ -292,15 +292,11 @@ fn is_new(change: &Change) -> bool {
 ///
 /// Before the change that gave it the key, that is what was done under its old one. Other rows may have had either key: what was done to them is
 /// left out.
-async fn changes_of(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    key: &[sea_orm::Value],
-) -> Result<Vec<Change>, Error> {
+async fn changes_of(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<Vec<Change>, Error> {
     let mut newest_first: Vec<Change> = Vec::new();
     // What is left of the changes under each key: a row may have had the same one several times.
     let mut left: HashMap<String, Vec<Change>> = HashMap::new();
-    let mut next = Some(key.to_vec());
+    let mut next = Some(key.clone());
     while let Some(key) = next.take() {
         let text = key_text(entity, key.clone())?;
         let mut under_key = match left.remove(&text) {
@@ -338,18 +334,14 @@ fn key_before(entity: &'static AnyEntity, change: &Change) -> Option<Key> {
 }
 
 /// What the events of a key tell of its rows.
-async fn changes_under(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    key: &[sea_orm::Value],
-) -> Result<Vec<Change>, Error> {
+async fn changes_under(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<Vec<Change>, Error> {
     let outbox = &entity.outbox.table;
     check_reading(conn, outbox)?;
-    let ordering_key = ordering_key(entity, key.to_vec())?;
+    let ordering_key = ordering_key(entity, key.clone())?;
     let events = store::of_keys(conn, &names_of(conn, outbox), &[ordering_key], 0, false)
         .await
         .map_err(|source| Error::database(READING, source))?;
-    let wanted = key_text(entity, key.to_vec())?;
+    let wanted = key_text(entity, key.clone())?;
     let is_of_row = |change: &Change| {
         let key = key_in(entity, &change.pk).and_then(|key| key_text(entity, key).ok());
         change.model == entity.label && key.as_ref() == Some(&wanted)
@@ -359,9 +351,9 @@ async fn changes_under(
 }
 
 /// Whether a row has this key. Who may read its events but not its table is told that it has.
-async fn is_there(conn: Conn<'_>, entity: &'static AnyEntity, key: &[sea_orm::Value]) -> Result<bool, Error> {
+async fn is_there(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<bool, Error> {
     let select = selecting(entity, conn.backend(), false)
-        .cond_where(is_one_of(entity, &[key.to_vec()]))
+        .cond_where(is_one_of(entity, std::slice::from_ref(key)))
         .take();
     match conn.query_one(&select).await {
         Ok(row) => Ok(row.is_some()),
@@ -372,14 +364,10 @@ async fn is_there(conn: Conn<'_>, entity: &'static AnyEntity, key: &[sea_orm::Va
 }
 
 /// The row as it is, with what events hold of it.
-async fn row_now(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    key: &[sea_orm::Value],
-) -> Result<Option<JsonText>, Error> {
+async fn row_now(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<Option<JsonText>, Error> {
     check_reading(conn, &entity.table)?;
     let select = selecting(entity, conn.backend(), true)
-        .cond_where(is_one_of(entity, &[key.to_vec()]))
+        .cond_where(is_one_of(entity, std::slice::from_ref(key)))
         .take();
     let read = async {
         let row = conn.query_one(&select).await?;

@@ -57,5 +57,6 @@ mod shared;
 mod single;
 mod sink;
 mod statements;
+mod stored_keys;
 mod types;
 mod write_paths;

@@ -11,16 +11,17 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use sea_orm::sea_query::LockBehavior;
-use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, Value};
+use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
 
-use super::find::keys::{comes_after, in_order_of_keys, is_one_of};
+use super::find::keys::{chunk_of, comes_after, in_order_of_keys, is_one_of};
 use super::find::mysql::{Index, select_by_index};
-use super::find::{LockFor, RowOrKey, locking, select_rows};
+use super::find::{LockFor, RowOrKey, by_keys, locking, select_rows};
 use super::plan::Want;
 use super::tell::{events_of, tell};
 use super::write::insisting;
-use crate::capture::any_entity::{AnyEntity, Key};
+use crate::capture::any_entity::AnyEntity;
 use crate::capture::envelope::{Change, Snapshot};
+use crate::capture::key::Key;
 use crate::capture::row::selecting;
 use crate::connection::Conn;
 use crate::transaction::Written;
@@ -37,7 +38,7 @@ pub(crate) struct Fill {
 pub(crate) async fn next_keys(
     conn: Conn<'_>,
     fill: &Fill,
-    after: Option<&[Value]>,
+    after: Option<&Key>,
     limit: usize,
 ) -> Result<Vec<Key>, DbErr> {
     let entity = fill.entity;
@@ -49,6 +50,27 @@ pub(crate) async fn next_keys(
     in_order_of_keys(conn.backend(), entity, &mut select).limit(limit as u64);
     let rows = conn.query_all(&select).await?;
     rows.iter().map(|row| entity.read_key(row)).collect()
+}
+
+/// Where a fill goes on that had come up to this key. SQLite orders keys as they are stored, so there its row is looked for. `None`, the beginning,
+/// if that is gone and others have their keys in another form: rows are better told twice than never.
+pub(crate) async fn place_of(conn: Conn<'_>, fill: &Fill, last: Key) -> Result<Option<Key>, DbErr> {
+    if conn.backend() != DbBackend::Sqlite || !last.has_forms() {
+        return Ok(Some(last));
+    }
+    let (mut after, mut are_as_bound) = (None, true);
+    loop {
+        let mut keys = next_keys(conn, fill, after.as_ref(), chunk_of(fill.entity)).await?;
+        if let Some(found) = keys.iter().find(|key| **key == last) {
+            return Ok(Some(found.clone()));
+        }
+        let bound: Vec<Key> = keys.iter().map(|key| key.iter().cloned().collect()).collect();
+        are_as_bound &= by_keys(conn, fill.entity, &bound, false, None).await?.len() == keys.len();
+        after = keys.pop();
+        if after.is_none() {
+            return Ok(are_as_bound.then_some(last));
+        }
+    }
 }
 
 /// Tells the rows of these keys, and how many of them are still there.

@@ -8,11 +8,13 @@ use sea_orm::sea_query::Expr;
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, Value};
 
 use super::foreign_keys::{Cause, ForeignKeys};
-use crate::capture::any_entity::{AnyEntity, Column, Key};
+use crate::capture::any_entity::{AnyEntity, Column};
 use crate::capture::declaration::{Code, Operation, Payload};
+use crate::capture::engine::find::keys::refuse_twins;
 use crate::capture::engine::find::{LockFor, RowOrKey, by_keys, locking};
 use crate::capture::engine::tell::{Prepared, events_of};
 use crate::capture::envelope::Change;
+use crate::capture::key::Key;
 use crate::capture::registry::same_name;
 use crate::capture::row::{Row, value_told};
 use crate::connection::Conn;
@@ -64,7 +66,7 @@ impl Referred {
 /// `None` if one is null: nothing refers to the row then.
 fn values_of(row: &Row, columns: &[&Column]) -> Option<Vec<Expr>> {
     let value = |column: &&Column| {
-        let value = row.get(column);
+        let value = row.stored(column);
         (value != value.as_null()).then(|| column.saved(value))
     };
     columns.iter().map(value).collect()
@@ -160,9 +162,11 @@ impl Reached {
             None => false,
         };
         let rows = rows.iter().map(|row| Row::read(entity, row));
+        let rows = rows.collect::<Result<Vec<_>, _>>()?;
+        refuse_twins(conn.backend(), entity, rows.iter().map(Row::key))?;
         Ok(Self {
             entity,
-            rows: rows.collect::<Result<_, _>>()?,
+            rows,
             keys: Vec::new(),
             done,
             columns,
@@ -305,15 +309,14 @@ fn not_found_again(entity: &AnyEntity) -> Error {
 
 /// The key that a row gets.
 fn moved(row: &Row, changed: &[(String, Option<Value>)], backend: DbBackend) -> Key {
-    let part = |column: &Column| {
+    let mut key = row.key();
+    for (place, column) in row.entity.key().enumerate() {
         let mut changed = changed.iter();
-        let change = changed.find(|(name, _)| same_name(column.name, name, backend));
-        match change {
-            Some((_, Some(value))) => as_read(column, value),
-            _ => row.get(column),
+        if let Some((_, Some(value))) = changed.find(|(name, _)| same_name(column.name, name, backend)) {
+            key.set(place, &as_read(column, value));
         }
-    };
-    row.entity.key().map(part).collect()
+    }
+    key
 }
 
 /// The value that a key was set to, in the type in which a column that follows it is read: else it would equal none of its values. As it is, if

@@ -1,10 +1,14 @@
 //! Rows by their primary keys: in a condition, and in order.
 
-use sea_orm::sea_query::{Expr, ExprTrait, Order, Query, SelectStatement};
-use sea_orm::{Condition, DbBackend, Value};
+use std::collections::HashSet;
 
-use crate::capture::any_entity::{AnyEntity, Column, Key};
+use sea_orm::sea_query::{Expr, ExprTrait, Order, Query, SelectStatement};
+use sea_orm::{Condition, DbBackend};
+
+use crate::capture::any_entity::{AnyEntity, Column};
+use crate::capture::key::Key;
 use crate::capture::sql::anatomy::{Aim, Rendered};
+use crate::error::Error;
 use crate::store::insert::BIND_LIMIT;
 
 /// The most rows that are held, or told by their keys, at once.
@@ -21,8 +25,8 @@ fn key_of(entity: &AnyEntity) -> Expr {
 }
 
 /// A key as one value.
-fn value_of(entity: &AnyEntity, key: &[Value]) -> Expr {
-    let parts = entity.key().zip(key);
+fn value_of(entity: &AnyEntity, key: &Key) -> Expr {
+    let parts = entity.key().zip(key.stored());
     as_one(parts.map(|(column, part)| column.saved(part.clone())).collect())
 }
 
@@ -38,7 +42,7 @@ fn as_one(mut parts: Vec<Expr>) -> Expr {
 /// One key of several columns stands there column by column: for a list with a single tuple, MariaDB reads the whole table.
 pub(crate) fn is_one_of(entity: &AnyEntity, keys: &[Key]) -> Condition {
     if let [key] = keys {
-        let parts = entity.key().zip(key);
+        let parts = entity.key().zip(key.stored());
         return parts.fold(Condition::all(), |all, (column, value)| {
             all.add(column.is(value.clone()))
         });
@@ -48,8 +52,8 @@ pub(crate) fn is_one_of(entity: &AnyEntity, keys: &[Key]) -> Condition {
 }
 
 /// That a row comes after this key, in the order of keys.
-pub(in crate::capture::engine) fn comes_after(backend: DbBackend, entity: &AnyEntity, key: &[Value]) -> Expr {
-    let mut parts: Vec<_> = entity.key().zip(key).collect();
+pub(in crate::capture::engine) fn comes_after(backend: DbBackend, entity: &AnyEntity, key: &Key) -> Expr {
+    let mut parts: Vec<_> = entity.key().zip(key.stored()).collect();
     let last = parts.pop().filter(|_| backend == DbBackend::MySql);
     // For a comparison of tuples, MariaDB reads the whole table.
     let Some((column, value)) = last else {
@@ -95,4 +99,23 @@ pub(in crate::capture::engine) fn in_order_of_keys<'s>(
         select.order_by_expr(column.ordered(backend), Order::Asc);
     }
     select
+}
+
+/// Refuses rows that events could not tell apart: SQLite takes the same time in two forms for two keys.
+pub(in crate::capture::engine) fn refuse_twins(
+    backend: DbBackend,
+    entity: &AnyEntity,
+    keys: impl Iterator<Item = Key>,
+) -> Result<(), Error> {
+    let mut seen = HashSet::new();
+    if backend != DbBackend::Sqlite || keys.filter(Key::has_forms).all(|key| seen.insert(key)) {
+        return Ok(());
+    }
+    Err(Error::unsupported(
+        format!(
+            "a write of two rows of `{}` with the same primary key",
+            entity.label
+        ),
+        "SQLite has that key in two forms, such as a time with and without its zone; delete one of the rows by SQL, or give it another key",
+    ))
 }

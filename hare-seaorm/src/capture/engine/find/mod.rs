@@ -14,11 +14,12 @@ use std::collections::HashMap;
 use sea_orm::sea_query::{Expr, LockType, Query, SelectStatement};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult};
 
-use self::keys::{chunk_of, comes_after, in_order_of_keys, is_one_of};
+use self::keys::{chunk_of, comes_after, in_order_of_keys, is_one_of, refuse_twins};
 use self::mysql::{Index, exact_rows};
-use crate::capture::any_entity::{AnyEntity, Key};
+use crate::capture::any_entity::AnyEntity;
 use crate::capture::declaration::Code;
 use crate::capture::envelope::Change;
+use crate::capture::key::Key;
 use crate::capture::row::{Row, selecting};
 use crate::capture::sql::anatomy::{Aim, Rendered};
 use crate::connection::{Conn, mark};
@@ -218,56 +219,49 @@ pub(super) async fn find(
     whole: bool,
     lock_for: LockFor,
 ) -> Result<Found, DbErr> {
-    let chunk = chunk_of(entity);
-    if aim.order.is_some() || aim.limit.is_some() {
-        let ordered = Condition::all().add(ordered(aim, conn));
-        let select = locking(conn, entity, ordered, lock_for, whole).await?;
-        let rows = select_rows(conn, entity, &select, whole).await?;
-        return Ok(if rows.len() <= chunk {
-            Found::Few(rows)
-        } else {
-            Found::Many(rows.iter().map(RowOrKey::key).collect())
-        });
-    }
-    let own = aim.own_condition(conn.backend());
-    if !has_room_for_more(conn, entity, aim) {
-        let mut all = locking(conn, entity, own, lock_for, false).await?;
-        let all = select_rows(conn, entity, in_order(conn, entity, &mut all), false).await?;
-        let keys: Vec<Key> = all.iter().map(RowOrKey::key).collect();
-        return Ok(if keys.len() <= chunk {
-            Found::Few(rows_found(conn, entity, &keys, whole, lock_for).await?)
-        } else {
-            Found::Many(keys)
-        });
-    }
-    let mut some = locking(conn, entity, own.clone(), lock_for, whole).await?;
-    in_order(conn, entity, &mut some).limit(chunk as u64 + 1);
-    let few = select_rows(conn, entity, &some, whole).await?;
-    if few.len() <= chunk {
-        return Ok(Found::Few(few));
-    }
-    if conn.backend() == DbBackend::MySql {
-        drop(few);
-        let all = locking(conn, entity, own, lock_for, false).await?;
-        let all = select_rows(conn, entity, &all, false).await?;
-        return Ok(Found::Many(all.iter().map(RowOrKey::key).collect()));
-    }
-    let mut keys: Vec<Key> = few.iter().map(RowOrKey::key).collect();
-    drop(few);
-    loop {
-        let mut condition = own.clone();
-        if let Some(last) = keys.last() {
-            condition = condition.add(comes_after(conn.backend(), entity, last));
+    let (backend, chunk) = (conn.backend(), chunk_of(entity));
+    let keys_of = |rows: Vec<RowOrKey>| rows.iter().map(RowOrKey::key).collect::<Vec<Key>>();
+    let is_ordered = aim.order.is_some() || aim.limit.is_some();
+    let own = match is_ordered {
+        true => Condition::all().add(ordered(aim, conn)),
+        false => aim.own_condition(backend),
+    };
+    let read = |condition, whole, limit: Option<usize>| async move {
+        let mut select = locking(conn, entity, condition, lock_for, whole).await?;
+        if !is_ordered && backend != DbBackend::MySql {
+            in_order_of_keys(backend, entity, &mut select);
         }
-        let mut next = locking(conn, entity, condition, lock_for, false).await?;
-        in_order(conn, entity, &mut next).limit(chunk as u64);
-        let next = select_rows(conn, entity, &next, false).await?;
-        let is_last = next.len() < chunk;
-        keys.extend(next.iter().map(RowOrKey::key));
-        if is_last {
-            return Ok(Found::Many(keys));
+        if let Some(limit) = limit {
+            select.limit(limit as u64);
         }
-    }
+        select_rows(conn, entity, &select, whole).await
+    };
+    let keys = if is_ordered || has_room_for_more(conn, entity, aim) {
+        let rows = read(own.clone(), whole, (!is_ordered).then_some(chunk + 1)).await?;
+        if rows.len() <= chunk {
+            refuse_twins(backend, entity, rows.iter().map(RowOrKey::key))?;
+            return Ok(Found::Few(rows));
+        }
+        let (mut keys, mut is_all) = (keys_of(rows), is_ordered);
+        if !is_all && backend == DbBackend::MySql {
+            // They are in no order in which a second statement could go on.
+            (keys, is_all) = (keys_of(read(own.clone(), false, None).await?), true);
+        }
+        while let Some(last) = keys.last().filter(|_| !is_all) {
+            let further = own.clone().add(comes_after(backend, entity, last));
+            let next = read(further, false, Some(chunk)).await?;
+            is_all = next.len() < chunk;
+            keys.extend(keys_of(next));
+        }
+        keys
+    } else {
+        keys_of(read(own, false, None).await?)
+    };
+    refuse_twins(backend, entity, keys.iter().cloned())?;
+    Ok(match keys.len() <= chunk {
+        true => Found::Few(rows_found(conn, entity, &keys, whole, lock_for).await?),
+        false => Found::Many(keys),
+    })
 }
 
 /// Whether a statement can bind a number of rows and a last key beside the condition of this aim: callers may use all the values that there are.
@@ -288,17 +282,6 @@ pub(super) async fn rows_found(
         return Ok(keys.iter().cloned().map(RowOrKey::Key).collect());
     }
     in_order_of(conn, entity, keys, true, Some(lock_for)).await
-}
-
-fn in_order<'s>(
-    conn: Conn<'_>,
-    entity: &AnyEntity,
-    select: &'s mut SelectStatement,
-) -> &'s mut SelectStatement {
-    match conn.backend() {
-        DbBackend::MySql => select,
-        backend => in_order_of_keys(backend, entity, select),
-    }
 }
 
 /// The condition of an aim with what follows it, in the place of a condition.

@@ -7,13 +7,14 @@ use sea_orm::sea_query::{DeleteStatement, Query, QueryStatementWriter};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use super::{Extent, Outcome, TooMany, not_understood, others_came};
-use crate::capture::any_entity::{AnyEntity, Key};
+use crate::capture::any_entity::AnyEntity;
 use crate::capture::declaration::Operation;
 use crate::capture::engine::cascade::{Cascades, reach_from, still_there};
 use crate::capture::engine::find::keys::{CHUNK, chunk_of, is_one_of};
 use crate::capture::engine::find::{Found, LockFor, RowOrKey, find, rows_found};
 use crate::capture::engine::plan::{Planned, Want, answers_with_its_result, gives_rows};
 use crate::capture::engine::tell::{events_of, tell};
+use crate::capture::key::Key;
 use crate::capture::sql::anatomy::{Aim, Rendered};
 use crate::connection::{Conn, DataStatement};
 use crate::store::insert::bind_limit;
@@ -174,6 +175,15 @@ fn narrowed(conn: Conn<'_>, entity: &AnyEntity, aim: &Aim, rows: &[RowOrKey]) ->
     let keys: Vec<Key> = rows.iter().map(RowOrKey::key).collect();
     let mut by_keys = bare(entity);
     by_keys.cond_where(is_one_of(entity, &keys));
+    if let Some((expr, order)) = aim
+        .order
+        .as_ref()
+        .and_then(Rendered::as_order)
+        .filter(|_| conn.backend() == DbBackend::MySql)
+    {
+        // MySQL checks foreign keys row by row: the order may have a row go before the one that it refers to.
+        by_keys.order_by_expr(expr, order);
+    }
     if conn.backend() == DbBackend::MySql && aim.condition.is_some() {
         let mut statement = by_keys.clone();
         statement.cond_where(aim.own_condition(conn.backend()));

@@ -5,11 +5,12 @@ use sea_orm::sea_query::{Expr, ExprTrait, InsertStatement, Query};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, ExecResult, Value};
 
 use super::{Outcome, not_understood, upsert};
-use crate::capture::any_entity::{AnyEntity, Key};
+use crate::capture::any_entity::AnyEntity;
 use crate::capture::engine::find::mysql::{Index, exact_rows};
 use crate::capture::engine::find::{RowOrKey, in_order_of};
 use crate::capture::engine::plan::{Want, answers_with_its_result};
 use crate::capture::engine::tell::{events_of, tell};
+use crate::capture::key::Key;
 use crate::capture::sql::anatomy::{Conflict, Inserted, Rendered};
 use crate::connection::Conn;
 use crate::error::Error;

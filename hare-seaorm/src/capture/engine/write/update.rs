@@ -11,7 +11,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, Value}
 
 use super::delete::can_be_bound;
 use super::{Extent, Outcome, TooMany, not_understood, others_came};
-use crate::capture::any_entity::{AnyEntity, Column, Key};
+use crate::capture::any_entity::{AnyEntity, Column};
 use crate::capture::declaration::{Operation, Payload};
 use crate::capture::engine::cascade::{Cascades, reach_from, still_there};
 use crate::capture::engine::find::keys::{CHUNK, chunk_of, is_by_key, is_one_of};
@@ -21,6 +21,7 @@ use crate::capture::engine::find::{
 use crate::capture::engine::plan::{Planned, Want, answers_with_its_result, gives_rows, known_value};
 use crate::capture::engine::tell::{Prepared, events_of, tell};
 use crate::capture::envelope::Change;
+use crate::capture::key::Key;
 use crate::capture::sql::anatomy::{Aim, Rendered};
 use crate::connection::{Conn, DataStatement};
 use crate::error::{Error, is_unknown_index};
@@ -345,11 +346,11 @@ impl<'s> Update<'s> {
     }
 
     /// The key of a row after the update.
-    fn moved(&self, key: &[Value]) -> Key {
-        let mut moved = key.to_vec();
+    fn moved(&self, key: &Key) -> Key {
+        let mut moved = key.clone();
         for (place, part) in &self.moves {
-            if let (Some(value), Some(part)) = (part, moved.get_mut(*place)) {
-                *part = value.clone();
+            if let Some(value) = part {
+                moved.set(*place, value);
             }
         }
         moved

@@ -14,11 +14,12 @@ use std::collections::HashMap;
 
 use sea_orm::DbErr;
 
-use crate::capture::any_entity::{AnyEntity, Column, Key};
+use crate::capture::any_entity::{AnyEntity, Column};
 use crate::capture::declaration::Operation;
 use crate::capture::engine::cascade::{Cause, cascades};
 use crate::capture::engine::find::RowOrKey;
 use crate::capture::envelope::Change;
+use crate::capture::key::Key;
 use crate::capture::sql::anatomy::Assignment;
 use crate::connection::Conn;
 use crate::error::Error;

@@ -12,7 +12,7 @@ use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, ExecResult, Statemen
 use serde_json::value::RawValue;
 
 use super::{changed, refuse_cascades, refuse_moves, updated};
-use crate::capture::any_entity::{AnyEntity, Column, Key};
+use crate::capture::any_entity::{AnyEntity, Column};
 use crate::capture::declaration::{Operation, Payload};
 use crate::capture::engine::find::keys::chunk_of;
 use crate::capture::engine::find::mysql::{Index, exact_rows};
@@ -22,6 +22,7 @@ use crate::capture::engine::tell::{events_of, tell};
 use crate::capture::engine::write::insert::{Done, Keys, generated_rows, plain, runs};
 use crate::capture::engine::write::{Outcome, not_understood};
 use crate::capture::envelope::Change;
+use crate::capture::key::Key;
 use crate::capture::row::{Row, key_told};
 use crate::capture::sql::anatomy::{Assignment, Conflict, Inserted, Rendered};
 use crate::connection::Conn;

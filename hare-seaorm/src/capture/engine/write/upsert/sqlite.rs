@@ -6,13 +6,14 @@ use sea_orm::sea_query::InsertStatement;
 use sea_orm::{ConnectionTrait, DbErr, QueryResult};
 
 use super::{Before, Upserted, changes, refuse_cascades, refuse_moves, updated};
-use crate::capture::any_entity::{AnyEntity, Key};
+use crate::capture::any_entity::AnyEntity;
 use crate::capture::declaration::Payload;
 use crate::capture::engine::find::{LockFor, RowOrKey, by_keys};
 use crate::capture::engine::plan::Want;
 use crate::capture::engine::tell::{events_of, tell};
 use crate::capture::engine::write::Outcome;
 use crate::capture::engine::write::insert::not_found_again;
+use crate::capture::key::Key;
 use crate::capture::sql::anatomy::{Assignment, Conflict, Inserted};
 use crate::connection::Conn;
 use crate::error::Error;

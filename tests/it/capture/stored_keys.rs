@@ -1,0 +1,171 @@
+//! Rows whose keys the database has in another form than SeaORM would write them in are written and told like all others.
+
+use hare_seaorm::capture::backfill;
+use hare_seaorm::{Connection, Error};
+use hare_seaorm_tests::{TestDb, on_backends};
+use sea_orm::prelude::DateTimeUtc;
+use sea_orm::sea_query::{Expr, OnConflict, Order, Query};
+use sea_orm::{ConnectionTrait, DbErr, EntityTrait, Set};
+
+use super::cascade::told;
+
+mod shift {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "shift")]
+    #[hare(capture(app = "shop", payload = "before_and_after"))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub began_at: DateTimeUtc,
+        #[sea_orm(unique)]
+        pub number: i32,
+        pub staff: i32,
+    }
+
+    #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+    pub enum Relation {}
+}
+
+mod weighing {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "weighing")]
+    #[hare(capture(app = "shop", payload = "keys"))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub shift: DateTimeUtc,
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub scale: i32,
+    }
+
+    #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+    pub enum Relation {}
+}
+
+const SHIFT: &str =
+    "CREATE TABLE shift (began_at DATETIME PRIMARY KEY, number INT NOT NULL UNIQUE, staff INT NOT NULL)";
+
+/// Five shifts: as seconds, as a Julian day, twice as `CURRENT_TIMESTAMP` writes a time, and as SeaORM does.
+async fn shifts(t: &TestDb) {
+    t.execute(SHIFT).await;
+    t.execute(
+        "INSERT INTO shift VALUES (unixepoch('2026-03-01 06:00'), 1, 1), (julianday('2026-03-01'), 2, 1), ('2026-03-01 08:00:00', 3, 1), \
+         ('2026-03-01 09:00:00', 4, 1), ('2026-03-01T10:00:00+00:00', 5, 1)",
+    )
+    .await;
+}
+
+fn at(hour: u32) -> DateTimeUtc {
+    format!("2026-03-01T{hour:02}:00:00Z").parse().unwrap()
+}
+
+async fn staff_all(t: &TestDb) -> Result<u64, DbErr> {
+    let update = shift::Entity::update_many().col_expr(shift::Column::Staff, Expr::val(2));
+    Ok(update.exec(&t.db).await?.rows_affected)
+}
+
+/// By SeaORM's own builder.
+async fn delete_all<E: EntityTrait>(t: &TestDb) -> u64 {
+    let db = Connection::new(t.db.clone());
+    E::delete_many().exec(&db).await.unwrap().rows_affected
+}
+
+fn assert_refused(result: Result<u64, DbErr>, words: &str) {
+    let error = result.unwrap_err();
+    assert!(
+        matches!(Error::find(&error), Some(Error::Unsupported { .. })),
+        "{error}"
+    );
+    assert!(error.to_string().contains(words), "{error}");
+}
+
+on_backends! { [sqlite]
+    async fn rows_are_updated_and_deleted_whatever_form_their_keys_have(t: TestDb) {
+        shifts(&t).await;
+        assert_eq!(staff_all(&t).await.unwrap(), 5);
+        let events = t.take_events().await;
+        assert_eq!(events.len(), 5);
+        for event in events {
+            let (before, after) = (&event.payload["before"], &event.payload["after"]);
+            assert_eq!((before["staff"].as_i64(), after["staff"].as_i64()), (Some(1), Some(2)));
+            assert_eq!((&before["number"], &before["began_at"]), (&after["number"], &event.payload["pk"]));
+        }
+        assert_eq!(delete_all::<shift::Entity>(&t).await, 5);
+        assert_eq!((t.count("shift").await, t.take_events().await.len()), (0, 5));
+    }
+
+    async fn more_of_them_than_are_held_at_once_are_updated(t: TestDb) {
+        t.execute(SHIFT).await;
+        t.execute(
+            "WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 5100)
+             INSERT INTO shift SELECT datetime('2026-03-01', n || ' seconds'), n, 1 FROM numbers",
+        )
+        .await;
+        assert_eq!(staff_all(&t).await.unwrap(), 5_100);
+        assert_eq!((t.count("shift WHERE staff = 2").await, t.count("hare_outbox").await), (5_100, 5_100));
+    }
+
+    async fn an_upsert_that_meets_one_tells_an_update(t: TestDb) {
+        shifts(&t).await;
+        let row = shift::ActiveModel { began_at: Set(at(20)), number: Set(3), staff: Set(7) };
+        let conflict = OnConflict::column(shift::Column::Number).update_column(shift::Column::Staff).to_owned();
+        shift::Entity::insert(row).on_conflict(conflict).exec_without_returning(&t.db).await.unwrap();
+        let events = t.take_events().await;
+        assert_eq!((events.len(), events[0].operation()), (1, "update"));
+        assert_eq!(events[0].payload["before"]["staff"], 1);
+    }
+
+    async fn what_refers_to_them_is_told_with_them(t: TestDb) {
+        shifts(&t).await;
+        t.execute("CREATE TABLE weighing (shift DATETIME REFERENCES shift (began_at) ON DELETE CASCADE, scale INT, PRIMARY KEY (shift, scale))").await;
+        let weigh = "INSERT INTO weighing SELECT began_at, 1 FROM shift";
+        t.execute(weigh).await;
+        assert_eq!(delete_all::<weighing::Entity>(&t).await, 5);
+        let alone = told(&t.take_events().await);
+        t.execute(weigh).await;
+        assert_eq!(shift::Entity::delete_many().exec(&t.db).await.unwrap().rows_affected, 5);
+        let with_parents = told(&t.take_events().await);
+        assert_eq!((with_parents.len(), &with_parents[..5]), (10, &alone[..]));
+    }
+
+    async fn a_backfill_tells_them_all_and_goes_on_where_it_was(t: TestDb) {
+        shifts(&t).await;
+        let fill = || backfill::<shift::Entity>(&t.db).rows_at_once(1);
+        assert_eq!(fill().await.unwrap(), 5);
+        assert_eq!(fill().after(at(8)).await.unwrap(), 2);
+        t.execute("DELETE FROM shift WHERE number = 3").await;
+        assert_eq!(fill().after(at(8)).await.unwrap(), 4, "where that row stood is not known");
+        t.execute("UPDATE shift SET began_at = strftime('%Y-%m-%dT%H:%M:%S+00:00', began_at, 'auto')").await;
+        assert_eq!(fill().after(at(8)).await.unwrap(), 2, "but it is among keys that SeaORM wrote");
+    }
+
+    async fn two_rows_that_events_could_not_tell_apart_are_refused(t: TestDb) {
+        shifts(&t).await;
+        t.execute("INSERT INTO shift VALUES ('2026-03-01T08:00:00+00:00', 6, 1)").await;
+        assert_refused(staff_all(&t).await, "two forms");
+        assert_eq!((t.count("shift WHERE staff = 2").await, t.count("hare_outbox").await), (0, 0));
+    }
+}
+
+on_backends! { [mariadb]
+    async fn a_key_that_is_no_date_is_refused(t: TestDb) {
+        t.execute(SHIFT).await;
+        t.execute("SET STATEMENT sql_mode = '' FOR INSERT INTO shift VALUES ('0000-00-00', 1, 1)").await;
+        let deleted = <shift::Entity as EntityTrait>::delete_many().exec(&Connection::new(t.db.clone())).await;
+        assert_refused(deleted.map(|deleted| deleted.rows_affected), "0000-00-00");
+        assert_eq!((t.count("shift").await, t.count("hare_outbox").await), (1, 0));
+    }
+
+    async fn rows_are_deleted_in_the_callers_order_and_not_in_that_of_their_keys(t: TestDb) {
+        t.execute(SHIFT).await;
+        t.execute("ALTER TABLE shift ADD follows INT, ADD FOREIGN KEY (follows) REFERENCES shift (number)").await;
+        t.execute("INSERT INTO shift VALUES ('2026-03-01', 1, 1, NULL), ('2026-03-02', 2, 1, 1), ('2026-03-03', 3, 1, 2)").await;
+        let delete = Query::delete().from_table(shift::Entity).order_by(shift::Column::Number, Order::Desc).take();
+        assert_eq!(Connection::new(t.db.clone()).execute(&delete).await.unwrap().rows_affected(), 3);
+        assert_eq!(t.take_events().await.len(), 3);
+    }
+}
