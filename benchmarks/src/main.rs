@@ -61,7 +61,7 @@ struct Arguments {
     /// How many events a relay claims at once.
     #[arg(long, default_value_t = 1_000)]
     batch_size: usize,
-    /// Of `relay`, only the ways whose name contains this, beside the loop by hand.
+    /// Of `relay`, only the ways whose name contains one of these, with commas between them, beside the loop by hand.
     #[arg(long)]
     only: Option<String>,
     /// Prints one JSON object a line.

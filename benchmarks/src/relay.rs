@@ -18,19 +18,22 @@ use crate::by_hand;
 use crate::measure::Comparison;
 
 /// Takes everything, and has a permit more for each event.
-struct Counting(Arc<Semaphore>);
+struct Counting {
+    delivered: Arc<Semaphore>,
+    keeps_key_order: bool,
+}
 
 #[async_trait::async_trait]
 impl OutboxDelivery for Counting {
     async fn deliver(&self, _: &Model) -> Result<Receipt, DeliveryError> {
-        self.0.add_permits(1);
+        self.delivered.add_permits(1);
         Ok(Receipt::default())
     }
     fn keeps_key_order(&self) -> bool {
-        true
+        self.keeps_key_order
     }
     async fn deliver_batch(&self, events: &[Model], _: BatchLimits) -> Vec<Result<Receipt, DeliveryError>> {
-        self.0.add_permits(events.len());
+        self.delivered.add_permits(events.len());
         events.iter().map(|_| Ok(Receipt::default())).collect()
     }
 }
@@ -115,6 +118,7 @@ async fn wal(db: &DatabaseConnection) -> Result<f64, DbErr> {
 /// Gives a relay its options.
 type Set = fn(OutboxRelay) -> OutboxRelay;
 
+/// How long relays take for so many events, to a receiver that takes all of a key at once.
 async fn started(
     db: &DatabaseConnection,
     events: u32,
@@ -122,11 +126,27 @@ async fn started(
     relays: usize,
     set: Set,
 ) -> Result<Duration, DbErr> {
+    delivering(db, events, batch_size, relays, set, true).await
+}
+
+async fn delivering(
+    db: &DatabaseConnection,
+    events: u32,
+    batch_size: usize,
+    relays: usize,
+    set: Set,
+    keeps_key_order: bool,
+) -> Result<Duration, DbErr> {
     let delivered = Arc::new(Semaphore::new(0));
     let start = Instant::now();
     let mut handles: Vec<RelayHandle> = Vec::new();
     for _ in 0..relays {
-        let relay = OutboxRelay::new(db.clone(), Counting(Arc::clone(&delivered))).batch_size(batch_size);
+        let delivered = Arc::clone(&delivered);
+        let delivery = Counting {
+            delivered,
+            keeps_key_order,
+        };
+        let relay = OutboxRelay::new(db.clone(), delivery).batch_size(batch_size);
         handles.push(
             set(relay)
                 .start()
@@ -157,11 +177,12 @@ pub async fn long(
             "more behind",
             "delivered before",
             "blocked before",
+            "parked before",
         ] {
             empty(db, "hare_outbox").await?;
             match way {
                 "delivered before" => insert(db, "hare_outbox", MANY, None, "now()").await?,
-                "blocked before" => {
+                "blocked before" | "parked before" => {
                     insert(db, "hare_outbox", MANY / 10, Some(100), "NULL").await?;
                     // The first of each key has a day to wait.
                     db.execute_unprepared(
@@ -171,6 +192,11 @@ pub async fn long(
                     .await?;
                 }
                 _ => {}
+            }
+            if way == "parked before" {
+                // As relays leave them that ran while these were written.
+                let park = "UPDATE hare_outbox SET next_attempt_at = '9999-01-01 00:00:00.000001' WHERE attempts = 0";
+                db.execute_unprepared(park).await?;
             }
             insert(db, "hare_outbox", events, None, "NULL").await?;
             if way == "more behind" {
@@ -199,7 +225,7 @@ pub async fn drain(
         "written to the log, from its insert to its delivery, an event",
         "no keys",
     );
-    let is_wanted = |way: &str| only.is_none_or(|only| way.contains(only));
+    let is_wanted = |way: &str| only.is_none_or(|only| only.split(',').any(|only| way.contains(only)));
     for _ in 0..rounds {
         let before = wal(db).await?;
         fill(db, "by_hand", events, None).await?;
@@ -210,11 +236,12 @@ pub async fn drain(
 
         let kept = |relay| relay;
         let deleted = |relay: OutboxRelay| relay.retention(Retention::new().published(Duration::ZERO));
-        let ways: [(_, _, Set, _); 7] = [
+        let ways: [(_, _, Set, _); 8] = [
             ("no keys", None, kept, 1),
             ("2 relays", None, kept, 2),
             ("4 relays", None, kept, 4),
             ("deleted", None, deleted, 1),
+            ("a key each", Some(events), kept, 1),
             ("2000 keys", Some(2_000), kept, 1),
             ("10 keys", Some(10), kept, 1),
             ("one key", Some(1), kept, 1),
@@ -228,6 +255,15 @@ pub async fn drain(
             let took = started(db, events, batch_size, relays, set).await?;
             comparison.add(way, took / events);
             written.add_number(way, (wal(db).await? - before) / f64::from(events));
+        }
+
+        // As the built-in deliveries take them: one event of each key in a call.
+        for (way, keys) in [("200 in rounds", 200), ("50 in rounds", 50), ("10 in rounds", 10)] {
+            if is_wanted(way) {
+                fill(db, "hare_outbox", events, Some(keys)).await?;
+                let took = delivering(db, events, batch_size, 1, kept, false).await?;
+                comparison.add(way, took / events);
+            }
         }
 
         let previous = "2000 keys, previous named";

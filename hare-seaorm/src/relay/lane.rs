@@ -33,7 +33,7 @@ pub(super) struct Arranged<M> {
     pub(super) lanes: Vec<Lane<M>>,
     /// First events of their keys that cannot be read.
     pub(super) unreadable: Vec<(i64, Unreadable)>,
-    /// Claimed but not to be delivered now: what stands behind a gap or behind an unreadable event.
+    /// Claimed but not to be delivered now: what stands behind an unreadable event.
     pub(super) surplus: Vec<i64>,
 }
 
@@ -61,13 +61,12 @@ pub(super) fn arrange<M: OutboxEvent>(rows: impl IntoIterator<Item = ReadRow<M>>
             });
         }
         let Building { lane, broken } = &mut building[index];
-        let is_next = i64::try_from(lane.len()).is_ok_and(|length| row.position == length + 1);
         match row.event {
-            Ok(event) if is_next && !*broken => lane.push_back(Claim {
+            Ok(event) if !*broken => lane.push_back(Claim {
                 event,
                 claimed_at: row.claimed_at,
             }),
-            Err(error) if is_next && !*broken && lane.is_empty() => {
+            Err(error) if !*broken && lane.is_empty() => {
                 *broken = true;
                 unreadable.push((row.sequence, error));
             }
@@ -123,11 +122,10 @@ mod tests {
         }
     }
 
-    fn row(sequence: i64, key: Option<&str>, position: i64) -> ReadRow<Model> {
+    fn row(sequence: i64, key: Option<&str>) -> ReadRow<Model> {
         Row {
             sequence,
             ordering_key: key.map(str::to_owned),
-            position,
             claimed_at: DateTimeUtc::UNIX_EPOCH,
             event: Ok(model(sequence)),
         }
@@ -160,11 +158,11 @@ mod tests {
     #[test]
     fn events_of_a_key_share_a_lane_and_keyless_ones_do_not() {
         let rows = vec![
-            row(1, Some("a"), 1),
-            row(2, None, 1),
-            row(3, Some("b"), 1),
-            row(4, Some("a"), 2),
-            row(5, None, 1),
+            row(1, Some("a")),
+            row(2, None),
+            row(3, Some("b")),
+            row(4, Some("a")),
+            row(5, None),
         ];
         let arranged = arrange(rows);
         assert_eq!(
@@ -175,32 +173,12 @@ mod tests {
     }
 
     #[test]
-    fn a_lane_ends_before_a_gap() {
-        let rows = vec![
-            row(1, Some("a"), 1),
-            row(3, Some("a"), 3),
-            row(4, Some("a"), 4),
-            row(5, Some("b"), 1),
-        ];
-        let arranged = arrange(rows);
-        assert_eq!(sequences(&arranged.lanes), [vec![1], vec![5]]);
-        assert_eq!(arranged.surplus, [3, 4]);
-    }
-
-    #[test]
-    fn a_lane_without_its_head_is_given_back_whole() {
-        let arranged = arrange(vec![row(2, Some("a"), 2), row(3, Some("a"), 3)]);
-        assert!(arranged.lanes.is_empty());
-        assert_eq!(arranged.surplus, [2, 3]);
-    }
-
-    #[test]
     fn an_unreadable_event_holds_back_what_stands_behind_it() {
         let rows = vec![
-            broken(row(1, Some("a"), 1)),
-            row(2, Some("a"), 2),
-            row(3, Some("b"), 1),
-            broken(row(4, Some("b"), 2)),
+            broken(row(1, Some("a"))),
+            row(2, Some("a")),
+            row(3, Some("b")),
+            broken(row(4, Some("b"))),
         ];
         let arranged = arrange(rows);
         assert_eq!(sequences(&arranged.lanes), [vec![3]]);

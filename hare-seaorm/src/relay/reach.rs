@@ -5,6 +5,7 @@
 //! the next events of the same keys stand there. What stands further on is looked at as soon as the beginning does not fill a batch, or its
 //! keys are under way for long.
 
+use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -28,6 +29,10 @@ pub(super) struct Reach(Mutex<Past>);
 struct Past {
     /// How many first events of keys were enough; `None` if there were fewer events than might be taken.
     heads: Option<usize>,
+    /// The most events that the last claim took of one key.
+    longest_lane: usize,
+    /// How many claims in a row took only a remainder.
+    remainders: usize,
     /// Whether few keys have what stands at the beginning.
     has_few_keys: bool,
     /// Whether one key may fill a batch where there are no others.
@@ -54,6 +59,8 @@ impl Default for Reach {
         // That of a queue which nobody has looked at yet is found out at its beginning.
         Self(Mutex::new(Past {
             heads: None,
+            longest_lane: 0,
+            remainders: 0,
             has_few_keys: true,
             lanes_may_grow: false,
             taken_at: None,
@@ -73,11 +80,16 @@ impl Reach {
     pub(super) fn limit(&self, request: &mut Request, is_busy: bool, lanes_may_grow: bool, now: Instant) {
         let mut past = self.past();
         (past.lanes_may_grow, past.is_busy) = (lanes_may_grow, is_busy);
-        let limit = request.limit;
+        let (limit, lane_length) = (request.limit, request.lane_length);
         // Few numbers, so that the statements of a connection are found again.
         request.heads = past
             .heads
             .map_or(limit, |heads| heads.next_power_of_two().min(limit));
+        if past.heads.is_some() {
+            // Each lane is read to its length, whatever is taken of it.
+            let enough = past.longest_lane.max(request.together) + 1;
+            request.lane_length = lane_length.min(enough.next_power_of_two());
+        }
         if std::mem::take(&mut past.looks_further) {
             // A batch has ended before: its keys have their next events at the beginning.
             past.taken_at = None;
@@ -91,7 +103,9 @@ impl Reach {
         // Not before it is known how many keys there are: of many, such lanes would be dear to read.
         if let Some(heads) = past.heads.filter(|_| lanes_may_grow) {
             let share = 2 * limit / heads.next_power_of_two();
-            request.lane_length = share.clamp(request.lane_length, limit);
+            request.lane_length = share.clamp(lane_length, limit);
+            // Some keys fill the batch, so that the others can be claimed while it is under way.
+            request.together = request.lane_length;
         }
     }
 
@@ -115,26 +129,34 @@ impl Reach {
             past.taken_at.get_or_insert(now);
             return false;
         }
-        let is_all_taken =
-            past.has_few_keys && past.is_busy && request.from == 0 && claimed.heads.unwrap_or(0) == 0;
+        let is_all_taken = past.has_few_keys && past.is_busy && request.from == 0 && claimed.heads == 0;
         if claimed.rows.is_empty() && is_all_taken {
             (past.taken_at, past.rests_until) = (Some(now), Some(now + 10 * took));
             return false;
         }
-        let is_left = match claimed.heads {
-            Some(found) if request.from == 0 => found > 0 && (found >= request.heads || found > taken),
+        let found = claimed.heads;
+        let is_left = match request.from {
+            0 => found > 0 && (found >= request.heads || found > taken),
             // It has not seen all.
             _ => is_full || taken >= request.heads,
         };
+        let longest = longest_lane(claimed);
+        // It had only the keys that full batches under way have left, or shorter lanes than it might have had: that says nothing of the queue.
+        let is_remainder =
+            is_windowed && !is_full && past.heads.is_some() && (past.is_busy || longest > past.longest_lane);
+        (past.longest_lane, past.remainders) = (longest, if is_remainder { past.remainders + 1 } else { 0 });
+        if is_remainder && past.remainders < MOST_BATCHES {
+            past.taken_at = (!is_left).then_some(now);
+            return is_left;
+        }
         let needed = taken + taken / 4 + 1;
         past.heads = is_full.then_some(needed);
         past.has_few_keys = is_full
-            && match claimed.heads {
+            && match found < request.heads {
                 // All of them may be under way at once, and a claim then look for others to the end of the queue.
-                Some(found) if found < request.heads => found < MOST_BATCHES * needed,
+                true => found < MOST_BATCHES * needed,
                 // There may be more than it looked for. If it looked for few because there were few, the beginning is still enough.
-                Some(_) => is_windowed && request.heads < request.limit,
-                None => taken < request.limit / 4,
+                false => is_windowed && request.heads < request.limit,
             };
         past.taken_at = (past.has_few_keys && !is_left).then_some(now);
         is_left || is_windowed && !is_full
@@ -144,6 +166,14 @@ impl Reach {
     pub(super) fn is_patient_until(&self) -> Option<Instant> {
         self.past().is_patient_until()
     }
+}
+
+fn longest_lane<E>(claimed: &Claimed<E>) -> usize {
+    let mut lengths = HashMap::new();
+    for key in claimed.rows.iter().filter_map(|row| row.ordering_key.as_ref()) {
+        *lengths.entry(key).or_insert(0) += 1;
+    }
+    lengths.into_values().max().unwrap_or(1)
 }
 
 #[cfg(test)]
@@ -181,13 +211,12 @@ mod tests {
         let row = |sequence| Row {
             sequence,
             ordering_key: None,
-            position: 1,
             claimed_at: DateTimeUtc::UNIX_EPOCH,
             event: (),
         };
         Claimed {
             rows: (0_i64..).take(events).map(row).collect(),
-            heads: Some(found),
+            heads: found,
             reached: None,
         }
     }
@@ -241,6 +270,19 @@ mod tests {
             request = limited(&reach, false, now);
             assert_eq!((request.window, request.heads), (Some(500), 32));
         }
+    }
+
+    #[test]
+    fn what_full_batches_leave_of_few_keys_has_a_claim_look_further_only_if_it_lasts() {
+        let (reach, now) = (Reach::default(), Instant::now());
+        let first = limited(&reach, false, now);
+        reach.claimed(&first, &claimed(100, 30), 20, QUICK, now);
+        for _ in 0..MOST_BATCHES {
+            let next = limited(&reach, true, now);
+            assert_eq!(next.window, Some(500));
+            reach.claimed(&next, &claimed(60, 10), 10, QUICK, now);
+        }
+        assert_eq!(limited(&reach, true, now).window, None);
     }
 
     #[test]

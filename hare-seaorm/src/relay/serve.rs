@@ -270,8 +270,7 @@ impl<E: OutboxEntity> Runner<E> {
             telemetry::claimed(self.store.outbox(), count, took);
             if may_skip {
                 // Not those that follow a head in its lane: others that come before them may not have been taken.
-                let heads = claimed.rows.iter().filter(|row| row.position == 1);
-                let heads: Vec<i64> = heads.map(|row| row.sequence).collect();
+                let heads = claimed.taken_heads();
                 let middle = heads.get(heads.len() / 2).copied();
                 start.ended(request.from, took, middle.filter(|_| count == request.limit));
                 serving.may_be_more = reach.claimed(request, &claimed, heads.len(), took, clock.monotonic());

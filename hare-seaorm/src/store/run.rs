@@ -149,10 +149,12 @@ impl Store {
         during: &'static str,
         work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>> + Send + 'static,
     ) -> Result<T, Error> {
+        // SQLite has one isolation only.
+        let isolation = COMMITTED.filter(|_| self.backend() != DbBackend::Sqlite);
         let db = self.db.clone();
         to_its_end(
             during,
-            async move { in_own_transaction(&db, COMMITTED, work).await },
+            async move { in_own_transaction(&db, isolation, work).await },
         )
         .await
     }

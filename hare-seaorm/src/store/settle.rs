@@ -18,7 +18,9 @@ use uuid::Uuid;
 
 use super::clock::{Clock, no_span, span};
 use super::run::{Store, sequence};
-use super::sql::{CHUNK, Fragment, by_primary, by_sequence, long_chunk, of_found, padded, sql, statement};
+use super::sql::{
+    CHUNK, Fragment, by_primary, by_sequence, long_chunk, of_found, one_of, padded, sql, statement,
+};
 use super::table::TableNames;
 use crate::error::Error;
 
@@ -119,10 +121,10 @@ fn remove_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     let (delete, of) = delete(names);
     statement!(
         names,
-        "{delete} WHERE {of}sequence IN ({sequences})",
+        "{delete} WHERE {of}sequence {is_one}",
         delete,
         of = Fragment::text(of),
-        sequences = padded(sequences),
+        is_one = one_of(names.backend, sequences),
     )
 }
 
@@ -130,12 +132,12 @@ fn publish_statement(names: &TableNames, clock: &Clock, sequences: &[i64]) -> St
     statement!(
         names,
         "{update} published_at = {now}, claims = 0, dead_lettered_at = NULL, releases_key = {no}, {no_lease}\
-         \nWHERE sequence IN ({sequences}) AND {unpublished}",
+         \nWHERE sequence {is_one} AND {unpublished}",
         update = update(names),
         now = clock.now(names.backend),
         no = Fragment::value(false),
         no_lease = Fragment::text(NO_LEASE),
-        sequences = padded(sequences),
+        is_one = one_of(names.backend, sequences),
         unpublished = unpublished(names.backend),
     )
 }

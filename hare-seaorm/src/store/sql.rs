@@ -139,6 +139,21 @@ pub(crate) fn padded<V: Into<Value> + Clone>(values: &[V]) -> Fragment {
     )
 }
 
+/// What follows a sequence in the condition that it is one of these. Neighbours are a range, which an index finds at once; but not on MySQL, which
+/// would [lock the row behind it](https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html) too.
+pub(crate) fn one_of(backend: DbBackend, sequences: &[i64]) -> Fragment {
+    let are_neighbours = sequences
+        .windows(2)
+        .all(|pair| pair[0].checked_add(1) == Some(pair[1]));
+    match sequences {
+        [first, .., last] if are_neighbours && backend != DbBackend::MySql => {
+            let (first, last) = (Fragment::value(*first), Fragment::value(*last));
+            sql!("BETWEEN {first} AND {last}", first, last)
+        }
+        _ => sql!("IN ({sequences})", sequences = padded(sequences)),
+    }
+}
+
 /// The value of each of these sequences, of which there is at least one; padded likewise.
 pub(crate) fn by_sequence(values: impl ExactSizeIterator<Item = (i64, Value)>) -> Fragment {
     let length = values.len().next_power_of_two();

@@ -29,6 +29,9 @@ use crate::event::topics::TopicFilter;
 /// How many parked events one statement looks at, for some that stand still.
 const PART: usize = 1_000;
 
+/// For how many keys it is not worth to ask before whether anything is parked.
+const FEW_KEYS: usize = 4;
+
 const PARKING: &str = "parking blocked events";
 const LETTING_IN: &str = "looking through parked events";
 
@@ -200,6 +203,14 @@ impl Store {
 
     /// Lets in the first event of each of these keys where that is parked.
     pub(crate) async fn let_in_first(&self, keys: &[String]) -> Result<(), Error> {
+        // Mostly nothing is parked, and a statement with many keys takes long to be prepared.
+        if keys.len() > FEW_KEYS
+            && !self
+                .exists(LETTING_IN, any_parked(&self.names).into_statement(self.backend()))
+                .await?
+        {
+            return Ok(());
+        }
         for chunk in keys.chunks(CHUNK) {
             let statement = first_parked_statement(&self.names, chunk);
             let read = |row: &QueryResult| row.try_get::<Option<i64>>("", "sequence");
@@ -359,10 +370,18 @@ fn first_parked_statement<K: AsRef<str>>(names: &TableNames, keys: &[K]) -> Stat
         names,
         "SELECT ({first}) AS sequence\
          \nFROM ({keys}) AS k\
-         \nWHERE EXISTS (SELECT 1 FROM {table} AS o WHERE {is_parked})",
+         \nWHERE EXISTS ({any_parked})",
         first = of_first(names, &if_parked, &Fragment::text("k.ordering_key")),
         keys = Fragment::joined(" UNION ALL ", keys),
-        is_parked = is_parked(names.backend),
+        any_parked = any_parked(names),
+    )
+}
+
+fn any_parked(names: &TableNames) -> Fragment {
+    sql!(
+        "SELECT 1 FROM {table} AS o WHERE {is_parked} LIMIT 1",
+        table = names.table,
+        is_parked = is_parked(names.backend)
     )
 }
 

@@ -138,6 +138,16 @@ on_every_backend! {
         assert_eq!(row(&t, again).await.published_at, None);
     }
 
+    async fn an_event_that_is_claimed_behind_its_head_is_parked_no_more(t: TestDb) {
+        let [head, parked] = write_keys(&t, ["a"; 2]).await;
+        let zone = if t.backend == Backend::MariaDb { "" } else { "+00:00" };
+        set(&t, parked, &format!("next_attempt_at = '9999-01-01 00:00:00.000001{zone}'")).await;
+        let receiver = MemoryDelivery::new();
+        relay(&t.db, receiver.clone()).poll_once().await.unwrap();
+        let delivered = receiver.take();
+        assert_eq!((sequences(&delivered), delivered[1].next_attempt_at), (vec![head, parked], None));
+    }
+
     async fn a_live_lease_keeps_an_event_and_an_expired_one_frees_it(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         set(&t, event, &format!("lease_until = {}, leased_by = 'another'", at(&t, 30.0))).await;
@@ -220,14 +230,26 @@ on_backends! { [postgres, mariadb]
         let receiver = MemoryDelivery::new();
         let relay = relay(&t.db, receiver.clone()).concurrency(1);
         let outcome = within(relay.poll_once()).await.unwrap();
-        // What stands behind the gap was claimed, and given back.
-        assert_eq!((outcome.claimed, outcome.delivered, outcome.released), (3, 2, 1));
+        // What stands behind the gap is not claimed.
+        assert_eq!((outcome.claimed, outcome.delivered, outcome.released), (2, 2, 0));
         assert_eq!(sequences(&receiver.take()), [free, key_first]);
         let last = row(&t, key_last).await;
         assert_eq!((last.claims, last.lease_until, last.attempts), (0, None, 0));
         other.rollback().await.unwrap();
         relay.poll_once().await.unwrap();
         assert_eq!(sequences(&receiver.take()), [locked, key_locked, key_last]);
+    }
+
+    async fn a_locked_row_ends_its_own_lane_and_no_other(t: TestDb) {
+        let [a1, b1, c1, a2, b2, _, _, b3, _, d1, d2] = write_keys(&t, ["a", "b", "c", "a", "b", "c", "a", "b", "b", "d", "d"]).await;
+        let other = t.db.begin().await.unwrap();
+        for locked in [a2, b3, c1] {
+            other.execute_unprepared(&format!("UPDATE hare_outbox SET claims = claims WHERE sequence = {locked}")).await.unwrap();
+        }
+        let receiver = MemoryDelivery::new();
+        let outcome = within(relay(&t.db, receiver.clone()).concurrency(1).poll_once()).await.unwrap();
+        assert_eq!((outcome.claimed, sequences(&receiver.take())), (5, vec![a1, b1, d1, b2, d2]));
+        other.rollback().await.unwrap();
     }
 
     async fn an_uncommitted_event_is_neither_claimed_nor_waited_for(t: TestDb) {
@@ -291,14 +313,18 @@ on_every_backend! {
         assert_eq!((outcome.claimed, outcome.delivered, outcome.failed, outcome.released), (5, 3, 1, 1));
         // But for what is done once a second, however much is delivered, and what is asked once of a pool and of the table.
         let rare = [
-            "hare_operation", "hare_attempt", "o.place = 1", "default_transaction_isolation", "pg_attribute", "information_schema.columns", "table_xinfo", "AS last FROM",
+            "hare_operation", "hare_attempt", "o.place = 1", "default_transaction_isolation", "pg_attribute", "information_schema.columns", "table_xinfo",
         ];
         let mut statements = seen.drain();
         statements.retain(|sql| !rare.iter().any(|rare| sql.contains(rare)));
         let count = |part: &str| statements.iter().filter(|sql| sql.contains(part)).count();
         let outcomes = ["published_at = ", "attempts = attempts + 1", "claims - 1", "AS k\n"];
         assert_eq!(outcomes.map(count), [1, 1, 1, 1], "the last one looks for the next events of the keys");
-        let claim = if t.backend == Backend::MariaDb { 5 } else { 1 };
+        let claim = match t.backend {
+            Backend::Postgres => 1,
+            Backend::MariaDb => 6,
+            Backend::Sqlite => 5,
+        };
         let lookup = usize::from(t.backend == Backend::MariaDb);
         assert_eq!(statements.len(), claim + 4 + lookup, "{statements:#?}");
     }

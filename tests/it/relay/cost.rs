@@ -315,6 +315,23 @@ on_backends! { [postgres, mariadb]
 }
 
 on_backends! { [postgres]
+    async fn what_was_delivered_of_a_key_is_not_passed_for_each_event_that_waits_for_it(t: TestDb) {
+        write(&t, 1_150, "ordering_key", "'busy'").await;
+        // Keeps what is delivered in the indexes.
+        let old = t.db.begin().await.unwrap();
+        old.execute_unprepared("SELECT pg_current_xact_id()").await.unwrap();
+        t.execute("UPDATE hare_outbox SET published_at = now() WHERE sequence <= 1000").await;
+        t.execute(&format!("UPDATE hare_outbox SET lease_until = {} WHERE sequence = 1001", at(&t, 3600.0))).await;
+        t.execute("ANALYZE hare_outbox").await;
+        let one = t.another_pool(1).await;
+        let before = read_so_far(&one, t.backend).await;
+        assert_eq!(relay(&one, MemoryDelivery::new()).poll_once().await.unwrap().claimed, 0);
+        let read = read_so_far(&one, t.backend).await - before;
+        assert!(read < LARGER_BOUND, "{read}");
+        old.rollback().await.unwrap();
+        one.close().await.unwrap();
+    }
+
     // What PostgreSQL takes for dear it compiles first, which takes longer than a hundred claims, and each claim anew:
     // <https://www.postgresql.org/docs/current/jit-decision.html>
     async fn a_claim_from_many_keys_with_many_events_is_not_compiled(t: TestDb) {

@@ -15,8 +15,7 @@
 //! * The claim's view of the table may be older than a lease. So each row is locked and looked at again, as it is now, before
 //!   it is taken: PostgreSQL does so for `FOR NO KEY UPDATE` in READ COMMITTED, InnoDB's locking reads always read the newest
 //!   version, SQLite has one writer. A row that is locked elsewhere or no longer claimable is left out, never waited for.
-//! * A row left out in the middle of a lane leaves a gap in the lane's positions, which count what the view held. Who
-//!   claimed must give back what lies behind a gap ([`Row::position`]); `relay::lane` does.
+//! * A lane ends before a row that is left out: nothing behind it is taken.
 //! * Locking heads first, within the limit, is for throughput only: relays that claim at once share out the queue.
 //!
 //! A claim waits for no lock, so it is part of no deadlock.
@@ -26,10 +25,10 @@
 //! planner could turn into a scan of the whole backlog are avoided: the first event of a key is a scalar subquery with `LIMIT 1`
 //! (one probe of the lane index), a lane a lateral query with a limit, and rows are found by an array of sequences.
 
-mod mysql;
 mod postgres;
-mod sqlite;
+mod steps;
 
+use std::collections::HashSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -38,11 +37,11 @@ use sea_orm::{DbBackend, DbErr, QueryResult};
 use uuid::Uuid;
 
 use super::clock::{Clock, span};
-use super::run::Store;
-use super::sql::{Fragment, fixed, no_primary, of_found, padded, sql};
+use super::run::{Store, sequence};
+use super::sql::{Fragment, by_primary, fixed, no_primary, of_found, padded, sql};
 use super::table::TableNames;
 use super::topics::and_topics;
-use super::waiting::{Due, first_of_key, parked};
+use super::waiting::{Due, first_of_key, holds, parked};
 use crate::error::{Error, said_by};
 use crate::event::OutboxEvent;
 use crate::event::topics::TopicFilter;
@@ -88,8 +87,8 @@ pub(crate) enum Narrowing {
 #[derive(Debug)]
 pub(crate) struct Claimed<E = QueryResult> {
     pub(crate) rows: Vec<Row<E>>,
-    /// How many heads it has found, also those that it left; `None` if that is not known.
-    pub(crate) heads: Option<usize>,
+    /// How many heads it has found, also those that it left.
+    pub(crate) heads: usize,
     /// Up to where it has looked among the events without a due time. `None`: to their end, or that is not known.
     pub(crate) reached: Option<i64>,
 }
@@ -99,9 +98,33 @@ impl Claimed {
     pub(crate) fn none() -> Self {
         Self {
             rows: Vec::new(),
-            heads: None,
+            heads: 0,
             reached: None,
         }
+    }
+
+    fn new(events: Vec<QueryResult>, heads: usize, reached: Option<i64>) -> Result<Self, DbErr> {
+        let claimed_at = events.first().map(|row| row.try_get("", "hare_claimed_at"));
+        let claimed_at = claimed_at.transpose()?.unwrap_or_default();
+        let row = |event: QueryResult| {
+            Ok(Row {
+                sequence: sequence(&event)?,
+                ordering_key: event.try_get("", "ordering_key")?,
+                claimed_at,
+                event,
+            })
+        };
+        let mut rows = events.into_iter().map(row).collect::<Result<Vec<_>, DbErr>>()?;
+        rows.sort_unstable_by_key(|row| row.sequence);
+        Ok(Self { rows, heads, reached })
+    }
+
+    /// The sequences of the heads that it took.
+    pub(crate) fn taken_heads(&self) -> Vec<i64> {
+        let mut keys = HashSet::new();
+        let rows = self.rows.iter();
+        let heads = rows.filter(|row| row.ordering_key.as_ref().is_none_or(|key| keys.insert(key)));
+        heads.map(|row| row.sequence).collect()
     }
 }
 
@@ -110,8 +133,6 @@ impl Claimed {
 pub(crate) struct Row<E = QueryResult> {
     pub(crate) sequence: i64,
     pub(crate) ordering_key: Option<String>,
-    /// Its place in its lane, from 1. Where one is missing, the lane ends before the gap.
-    pub(crate) position: i64,
     /// When it was claimed, by the database's clock.
     pub(crate) claimed_at: DateTimeUtc,
     pub(crate) event: E,
@@ -137,55 +158,22 @@ impl Store {
     /// Dropped half-way, it leaves the table as it was, or leases that nobody renews.
     pub(crate) async fn claim(&self, request: &Request) -> Result<Claimed, Error> {
         const DURING: &str = "claiming events";
-        let (names, clock) = (&self.names, &self.clock);
-        let claimed = match names.backend {
-            DbBackend::Postgres => {
-                let statement = postgres::statement(names, clock, request);
-                postgres::read(self.rows(DURING, statement).await?)
-            }
-            DbBackend::MySql => {
-                let (names, clock, request) = (names.clone(), clock.clone(), request.clone());
-                let claimed = self.in_transaction(DURING, move |transaction| {
-                    Box::pin(async move { mysql::in_steps(transaction, &names, &clock, &request).await })
-                });
-                Ok(claimed.await?)
-            }
-            _ => {
-                let statement = sqlite::statement(names, clock, request);
-                sqlite::read(self.rows(DURING, statement).await?, request)
-            }
-        };
-        let mut claimed = claimed.map_err(|error| Error::database(DURING, error))?;
-        claimed.rows.sort_unstable_by_key(|row| row.sequence);
-        Ok(claimed)
+        if self.backend() == DbBackend::Postgres {
+            let statement = postgres::statement(&Parts::new(&self.names, &self.clock, request));
+            let rows = self.rows(DURING, statement).await?;
+            return postgres::read(rows).map_err(|error| Error::database(DURING, error));
+        }
+        let (store, request) = (self.clone(), request.clone());
+        self.in_transaction(DURING, move |transaction| {
+            Box::pin(async move {
+                steps::claim(transaction, Parts::new(&store.names, &store.clock, &request)).await
+            })
+        })
+        .await
     }
-}
-
-/// Up to where a claim has looked among the events without a due time, if it found all its heads there.
-fn reached<'h>(heads: impl Iterator<Item = &'h QueryResult>, limit: usize) -> Option<i64> {
-    let sequence_if_always_due = |head: &QueryResult| {
-        let due = head.try_get::<Option<DateTimeUtc>>("", "next_attempt_at");
-        due.ok()?.is_none().then(|| head.try_get("", "sequence").ok())?
-    };
-    let sequences: Vec<i64> = heads.map(sequence_if_always_due).collect::<Option<_>>()?;
-    sequences
-        .iter()
-        .max()
-        .copied()
-        .filter(|_| sequences.len() >= limit)
 }
 
 impl Row {
-    fn new(event: QueryResult, position: i64) -> Result<Self, DbErr> {
-        Ok(Self {
-            sequence: event.try_get("", "sequence")?,
-            ordering_key: event.try_get("", "ordering_key")?,
-            position,
-            claimed_at: event.try_get("", "hare_claimed_at")?,
-            event,
-        })
-    }
-
     /// Reads all columns. That takes a third of the time of a claim, so a relay has the next claim under way meanwhile.
     pub(crate) fn read<M: OutboxEvent>(self) -> Row<Result<M, Unreadable>> {
         let row = &self.event;
@@ -203,7 +191,6 @@ impl Row {
         Row {
             sequence: self.sequence,
             ordering_key: self.ordering_key,
-            position: self.position,
             claimed_at: self.claimed_at,
             event,
         }
@@ -219,38 +206,45 @@ fn caught<T>(read: impl FnOnce() -> Result<T, DbErr>) -> Result<T, DbErr> {
 /// The parts that the statements have in common.
 struct Parts<'a> {
     names: &'a TableNames,
+    clock: &'a Clock,
+    request: &'a Request,
     now: Fragment,
-    topics: &'a TopicFilter,
-    narrowing: &'a Narrowing,
-    except: Option<i64>,
-    from: i64,
-    /// Where the window ends, if there is one.
-    until: Fragment,
     /// How heads are read, on MySQL.
     hint: Fragment,
 }
 
 impl<'a> Parts<'a> {
-    fn new(names: &'a TableNames, clock: &Clock, request: &'a Request) -> Self {
+    fn new(names: &'a TableNames, clock: &'a Clock, request: &'a Request) -> Self {
         Self {
             names,
             now: clock.now(names.backend),
-            topics: &request.topics,
-            narrowing: &request.narrowing,
-            except: request.except,
-            from: request.from,
-            until: Fragment::default(),
+            clock,
+            request,
             hint: no_primary(names.backend),
         }
     }
 
-    /// The next `window` events without a due time that may be taken if their keys let them, in order.
-    fn beginning(&self, window: usize) -> Fragment {
+    /// The condition of a claim that does not begin at the beginning. Elsewhere it says nothing, so that PostgreSQL can plan it once.
+    fn further_on(&self) -> Fragment {
+        match self.request.from {
+            0 => Fragment::default(),
+            from => sql!(" AND o.sequence >= {from}", from = Fragment::value(from)),
+        }
+    }
+
+    /// The sequences of the heads among the next `window` events without a due time, in order. Only the first event of each key there is asked
+    /// whether it is the first of all. Locks nothing.
+    fn heads_in(&self, window: usize) -> Fragment {
         sql!(
-            "SELECT o.sequence, o.ordering_key FROM {table} AS o{hint}\
-             \n  WHERE {open}\
-             \n    AND {due}{from}\
-             \n  ORDER BY {order} LIMIT {window}",
+            "SELECT f.sequence FROM (\
+             \n    SELECT MIN(b.sequence) AS sequence, b.ordering_key FROM (\
+             \n      SELECT o.sequence, o.ordering_key FROM {table} AS o{hint}\
+             \n      WHERE {open} AND {due}{from}\
+             \n      ORDER BY {order} LIMIT {window}\
+             \n    ) AS b GROUP BY b.ordering_key, CASE WHEN b.ordering_key IS NULL THEN b.sequence END\
+             \n  ) AS f\
+             \n  WHERE CASE WHEN f.ordering_key IS NULL THEN true ELSE f.sequence = ({first}) END\
+             \n  ORDER BY f.sequence LIMIT {heads}",
             table = self.names.table,
             hint = self.hint,
             open = self.open("o"),
@@ -258,25 +252,14 @@ impl<'a> Parts<'a> {
             from = self.further_on(),
             order = Due::Always.order(self.names.backend),
             window = fixed(window),
+            first = first_of_key(self.names, "f.ordering_key"),
+            heads = fixed(self.request.heads),
         )
-    }
-
-    /// The condition of a claim that does not begin at the beginning. Elsewhere it says nothing, so that PostgreSQL can plan it once.
-    fn further_on(&self) -> Fragment {
-        match self.from {
-            0 => Fragment::default(),
-            from => sql!(" AND o.sequence >= {from}", from = Fragment::value(from)),
-        }
-    }
-
-    /// Ends the window with this sequence; null if there is nothing in it.
-    fn end_with(&mut self, last: &Fragment) {
-        self.until = sql!(" AND o.sequence <= {last}", last);
     }
 
     /// The condition that a claim's narrowing adds, if any. Padded to few lengths.
     fn narrowed(&self, of: &Fragment) -> Fragment {
-        let (operator, topics) = match self.narrowing {
+        let (operator, topics) = match &self.request.narrowing {
             Narrowing::Only(topics) => ("IN", topics),
             Narrowing::Without(topics) if topics.is_empty() => return Fragment::default(),
             Narrowing::Without(topics) => ("NOT IN", topics),
@@ -298,9 +281,9 @@ impl<'a> Parts<'a> {
     /// Whether the row `of` may be taken, if its time has come and whatever else its key holds. Says itself that it is unpublished, in
     /// the words of the partial index.
     fn open(&self, of: &str) -> Fragment {
-        let topics = and_topics(self.names.backend, &format!("{of}."), self.topics);
+        let topics = and_topics(self.names.backend, &format!("{of}."), &self.request.topics);
         let of = Fragment::text(of);
-        let except = self.except.map_or_else(Fragment::default, |except| {
+        let except = self.request.except.map_or_else(Fragment::default, |except| {
             let except = Fragment::value(except);
             sql!(" AND {of}.sequence <> {except}", of, except)
         });
@@ -327,56 +310,81 @@ impl<'a> Parts<'a> {
         )
     }
 
-    /// The heads of one range, in order, within the limit; to be followed by how they are locked.
-    fn heads(&self, due: Due, limit: usize) -> Fragment {
+    /// The heads `o` of one range, in order, within the limit: what stands between their columns and how they are locked.
+    fn heads(&self, due: Due) -> Fragment {
         let from = match due {
-            Due::Always => Fragment::joined("", [self.further_on(), self.until.clone()]),
+            Due::Always => self.further_on(),
             Due::ByNow => Fragment::default(),
         };
-        let is_first = sql!(
-            "(o.ordering_key IS NULL OR o.sequence = ({first}))",
-            first = first_of_key(self.names, "o.ordering_key"),
-        );
-        Fragment::fill(
-            "SELECT o.sequence, o.ordering_key, o.next_attempt_at\
-             \n  FROM {table} AS o{hint}\
+        let is_first = match self.names.backend {
+            // Backwards, where one that is no head finds another at once: forwards, each would pass all that was delivered of its key since the
+            // last vacuum.
+            DbBackend::Postgres => sql!(
+                "(\
+                 \n      SELECT e.sequence FROM {table} AS e\
+                 \n      WHERE (e.ordering_key, e.sequence) < (o.ordering_key, o.sequence) AND e.ordering_key >= o.ordering_key AND {holds}\
+                 \n      ORDER BY e.ordering_key DESC, e.sequence DESC LIMIT 1) IS NULL",
+                table = self.names.table,
+                holds = holds("e"),
+            ),
+            _ => sql!(
+                "o.sequence = ({first})",
+                first = first_of_key(self.names, "o.ordering_key")
+            ),
+        };
+        let is_first = sql!("(o.ordering_key IS NULL OR {is_first})", is_first);
+        sql!(
+            "FROM {table} AS o{hint}\
              \n  WHERE {open}\
              \n    AND {due}{from}\
              \n    AND {is_first}\
              \n  ORDER BY {order} LIMIT {limit}",
-            &[
-                ("table", &self.names.table),
-                ("hint", &self.hint),
-                ("open", &self.open("o")),
-                ("due", &due.condition(self.names.backend, &self.now)),
-                ("from", &from),
-                ("order", &due.order(self.names.backend)),
-                // Not taken for rare, or PostgreSQL would read and sort the whole range instead of its beginning.
-                ("is_first", &of_found(self.names.backend, &is_first)),
-                ("limit", &fixed(limit)),
-            ],
+            table = self.names.table,
+            hint = self.hint,
+            open = self.open("o"),
+            due = due.condition(self.names.backend, &self.now),
+            from,
+            order = due.order(self.names.backend),
+            // Not taken for rare, or PostgreSQL would read and sort the whole range instead of its beginning.
+            is_first = of_found(self.names.backend, &is_first),
+            limit = fixed(self.request.heads),
+        )
+    }
+
+    /// The same of heads without a due time that were found before: those whose sequence `is_one`.
+    fn named_heads(&self, is_one: &Fragment) -> Fragment {
+        let is_open = sql!("{open} AND o.next_attempt_at IS NULL", open = self.open("o"));
+        sql!(
+            "FROM {table} AS o{hint}\n  WHERE o.sequence {is_one} AND {is_open}",
+            table = self.names.table,
+            hint = by_primary(self.names.backend),
+            is_one,
+            is_open = of_found(self.names.backend, &is_open),
+        )
+    }
+
+    /// What a claim writes.
+    fn lease(&self, may_be_parked: bool) -> Fragment {
+        let (backend, request) = (self.names.backend, self.request);
+        let unparked = match may_be_parked {
+            true => ",\n  next_attempt_at = NULLIF(next_attempt_at, {parked})",
+            false => "",
+        };
+        let length = Fragment::value(span(backend, request.lease));
+        sql!(
+            "lease_token = {token}, lease_until = {until}, leased_by = {name},\
+             \n  claims = CASE WHEN claims < {most} THEN claims + 1 ELSE claims END{unparked}",
+            token = Fragment::value(request.token),
+            until = self.clock.after(backend, &length),
+            name = Fragment::value(request.name.as_str()),
+            most = Fragment::value(request.most_claims),
+            unparked = sql!(unparked, parked = parked(backend)),
         )
     }
 }
 
-/// What a claim writes.
-fn lease(backend: DbBackend, clock: &Clock, request: &Request) -> Fragment {
-    sql!(
-        "lease_token = {token}, lease_until = {until}, leased_by = {name},\
-         \n  claims = CASE WHEN claims < {most} THEN claims + 1 ELSE claims END,\
-         \n  next_attempt_at = CASE WHEN next_attempt_at = {parked} THEN NULL ELSE next_attempt_at END",
-        token = Fragment::value(request.token),
-        until = clock.after(backend, &Fragment::value(span(backend, request.lease))),
-        name = Fragment::value(request.name.as_str()),
-        most = Fragment::value(request.most_claims),
-        parked = parked(backend),
-    )
-}
-
 #[cfg(test)]
 mod tests {
-    use sea_orm::Statement;
-
     use super::*;
     use crate::outbox;
     use crate::outbox::topics::TopicPattern;
@@ -400,25 +408,6 @@ mod tests {
             window: None,
             most_claims: 3,
         }
-    }
-
-    /// A claim of the whole queue, and one that looks at the beginning only.
-    pub(super) fn requests() -> [Request; 2] {
-        let at_the_beginning = Request {
-            window: Some(200),
-            ..request()
-        };
-        [request(), at_the_beginning]
-    }
-
-    pub(super) fn every_claim(
-        backend: DbBackend,
-        statement: fn(&TableNames, &Clock, &Request) -> Statement,
-    ) -> String {
-        let names = TableNames::of::<outbox::Entity>(backend);
-        requests()
-            .map(|request| statement(&names, &Clock::default(), &request).sql)
-            .join("\n\n-- at the beginning\n")
     }
 
     #[test]

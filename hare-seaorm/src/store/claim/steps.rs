@@ -1,0 +1,392 @@
+//! MariaDB, MySQL and SQLite: a claim in the steps of one transaction, as they have no lateral query or none that reads a range of an index.
+//!
+//! Heads are locked, their lanes read without locks, the followers that fit locked and looked at again, and all of them leased and read. SQLite
+//! locks no rows: the transaction is its only writer.
+
+use std::collections::{BTreeMap, HashSet};
+
+use sea_orm::{ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, QueryResult, Statement};
+
+use super::{Claimed, Parts};
+use crate::store::layout::PENDING_COLUMNS;
+use crate::store::run::sequence;
+use crate::store::sql::{
+    Fragment, by_primary, fixed, long_chunk, no_primary, one_of, padded, rare, sql, statement,
+};
+use crate::store::table::TableNames;
+use crate::store::waiting::{Due, holds, parked};
+
+pub(super) async fn claim(transaction: &DatabaseTransaction, mut parts: Parts<'_>) -> Result<Claimed, DbErr> {
+    let (names, request) = (parts.names, parts.request);
+    let is_mysql = names.backend == DbBackend::MySql;
+    if is_mysql
+        && request.from > 0
+        && let Some(index) = pending_index(transaction, names).await?
+    {
+        parts.hint = sql!(" FORCE INDEX ({index})", index = names.column(&index));
+    }
+    let named = match request.window {
+        Some(window) => Some(all(transaction, find_heads(&parts, window), sequence).await?),
+        None => None,
+    };
+    let heads = all(transaction, lock_heads(&parts, named.as_deref()), Head::read).await?;
+    let mut chosen = choose(transaction, &parts, &heads).await?;
+    chosen.sort_unstable_by_key(|event| event.sequence);
+    if is_mysql {
+        let followers = chosen.iter().filter(|event| event.sequence != event.head);
+        let followers: Vec<i64> = followers.map(|event| event.sequence).collect();
+        let mut locked = HashSet::new();
+        for chunk in followers.chunks(long_chunk(names.backend)) {
+            locked.extend(all(transaction, lock_followers(&parts, chunk), sequence).await?);
+        }
+        end_lanes(&mut chosen, |event| {
+            event.sequence == event.head || locked.contains(&event.sequence)
+        });
+    }
+
+    // SQLite writes anew each index that has a column which is set, changed or not. On MySQL one may have been parked since it was read.
+    let may_be_parked = is_mysql || chosen.iter().any(|event| event.is_parked);
+    let taken: Vec<i64> = chosen.iter().map(|event| event.sequence).collect();
+    let mut events = Vec::with_capacity(taken.len());
+    for chunk in taken.chunks(long_chunk(names.backend)) {
+        transaction
+            .execute_raw(lease(&parts, chunk, may_be_parked))
+            .await?;
+        events.extend(transaction.query_all_raw(read_leased(&parts, chunk)).await?);
+    }
+    let has_stopped = heads.len() >= request.heads && heads.iter().all(|head| !head.has_due_time);
+    let reached = heads.last().filter(|_| has_stopped).map(|head| head.sequence);
+    Claimed::new(events, heads.len(), reached)
+}
+
+async fn all<T>(
+    transaction: &DatabaseTransaction,
+    statement: Statement,
+    read: fn(&QueryResult) -> Result<T, DbErr>,
+) -> Result<Vec<T>, DbErr> {
+    let rows = transaction.query_all_raw(statement).await?;
+    rows.iter().map(read).collect()
+}
+
+/// The name of the index that heads are read from. Unless it is forced, MariaDB reads that from the beginning of what is pending, also
+/// where a claim begins further on.
+async fn pending_index(
+    transaction: &DatabaseTransaction,
+    names: &TableNames,
+) -> Result<Option<String>, DbErr> {
+    let statement = sql!("SHOW INDEX FROM {table}", table = names.table);
+    let mut indexes: BTreeMap<String, Vec<Option<String>>> = BTreeMap::new();
+    for row in transaction
+        .query_all_raw(statement.into_statement(names.backend))
+        .await?
+    {
+        // In the order of the index. MySQL's index of an expression has no column.
+        let columns = indexes.entry(row.try_get("", "Key_name")?).or_default();
+        columns.push(row.try_get("", "Column_name")?);
+    }
+    let is_it =
+        |columns: &[Option<String>]| columns.iter().map(Option::as_deref).eq(PENDING_COLUMNS.map(Some));
+    Ok(indexes
+        .into_iter()
+        .find_map(|(name, columns)| is_it(&columns).then_some(name)))
+}
+
+struct Head {
+    sequence: i64,
+    has_due_time: bool,
+    /// Its key, if that has more events.
+    lane: Option<String>,
+}
+
+impl Head {
+    fn read(row: &QueryResult) -> Result<Self, DbErr> {
+        let (sequence, has_due_time, lane) = row.try_get_many_by_index()?;
+        Ok(Self {
+            sequence,
+            has_due_time,
+            lane,
+        })
+    }
+}
+
+/// An event of a lane. They are taken in this order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    /// The sequence in whose place it is taken: its head's, or its own.
+    place: i64,
+    sequence: i64,
+    head: i64,
+    is_claimable: bool,
+    is_parked: bool,
+}
+
+impl Candidate {
+    fn head(sequence: i64) -> Self {
+        Self {
+            place: sequence,
+            sequence,
+            head: sequence,
+            is_claimable: true,
+            is_parked: false,
+        }
+    }
+
+    fn read(row: &QueryResult) -> Result<Self, DbErr> {
+        // A `bool` is read of whatever integer it is: newer servers of MySQL call a comparison unsigned.
+        let (head, sequence, is_claimable, is_parked) = row.try_get_many_by_index()?;
+        Ok(Self {
+            place: sequence,
+            sequence,
+            head,
+            is_claimable,
+            is_parked,
+        })
+    }
+}
+
+/// Leaves of each lane what stands before its first event that may not be taken. Those of a lane are given in order.
+fn end_lanes(events: &mut Vec<Candidate>, may_be_taken: impl Fn(&Candidate) -> bool) {
+    let mut ended = HashSet::new();
+    events.retain(|event| {
+        if !may_be_taken(event) {
+            ended.insert(event.head);
+        }
+        !ended.contains(&event.head)
+    });
+}
+
+/// The first events of the lanes of these heads, which are in order, within the limit.
+async fn choose(
+    transaction: &DatabaseTransaction,
+    parts: &Parts<'_>,
+    heads: &[Head],
+) -> Result<Vec<Candidate>, DbErr> {
+    let request = parts.request;
+    let mut chosen: Vec<Candidate> = heads.iter().map(|head| Candidate::head(head.sequence)).collect();
+    let lanes = heads.iter().filter(|_| request.lane_length > 1);
+    let lanes: Vec<(i64, &str)> = lanes
+        .filter_map(|head| Some((head.sequence, head.lane.as_deref()?)))
+        .collect();
+    // No more at once than may fill the batch.
+    let at_once = request
+        .limit
+        .div_ceil(request.together)
+        .min(lanes_per_statement(parts));
+    for lanes in lanes.chunks(at_once) {
+        // What would only be cut off again is not read.
+        let end = chosen.get(request.limit - 1).map_or(i64::MAX, |last| last.place);
+        let lanes = &lanes[..lanes.partition_point(|(head, _)| *head < end)];
+        if lanes.is_empty() {
+            break;
+        }
+        let mut followers = all(transaction, read_lanes(parts, lanes), Candidate::read).await?;
+        followers.sort_unstable_by_key(|event| (event.head, event.sequence));
+        end_lanes(&mut followers, |event| event.is_claimable);
+        for lane in followers.chunk_by_mut(|one, next| one.head == next.head) {
+            for event in lane.iter_mut().take(request.together - 1) {
+                event.place = event.head;
+            }
+        }
+        chosen.extend(followers);
+        chosen.sort_unstable();
+        chosen.truncate(request.limit);
+    }
+    Ok(chosen)
+}
+
+/// How many lanes one statement reads: 64, or fewer where many topics are named, because each lane binds them all and a statement
+/// of SQLite binds at most 32,766 values. A power of two, as lanes are padded to one.
+fn lanes_per_statement(parts: &Parts<'_>) -> usize {
+    const MOST_LANES: usize = 64;
+    const MOST_VALUES: usize = 32_000;
+    let lane = 3 + parts.claimable("e").values();
+    1 << (MOST_VALUES / lane).clamp(1, MOST_LANES).ilog2()
+}
+
+/// Queries as one, each with its own order and limit.
+fn union(backend: DbBackend, queries: impl IntoIterator<Item = Fragment>) -> Fragment {
+    let template = match backend {
+        DbBackend::MySql => "({query})",
+        _ => "SELECT * FROM ({query})",
+    };
+    Fragment::joined(
+        "\nUNION ALL\n",
+        queries.into_iter().map(|query| sql!(template, query)),
+    )
+}
+
+fn find_heads(parts: &Parts<'_>, window: usize) -> Statement {
+    parts.heads_in(window).into_statement(parts.names.backend)
+}
+
+/// Locks the first heads; of those without a due time only the `named` ones, if there is such a list.
+fn lock_heads(parts: &Parts<'_>, named: Option<&[i64]>) -> Statement {
+    let backend = parts.names.backend;
+    let ready = match named {
+        None => Some(parts.heads(Due::Always)),
+        Some([]) => None,
+        Some(named) => Some(parts.named_heads(&one_of(backend, named))),
+    };
+    let lock = match backend {
+        DbBackend::MySql => " FOR UPDATE SKIP LOCKED",
+        _ => "",
+    };
+    // The subqueries are not locking: they read committed rows, skipping none.
+    let heads = ready.into_iter().chain([parts.heads(Due::ByNow)]).map(|heads| {
+        sql!(
+            "SELECT o.sequence, o.next_attempt_at IS NOT NULL AS has_due_time,\
+             \n  CASE WHEN o.ordering_key IS NOT NULL THEN (SELECT e.ordering_key {followers} LIMIT 1) END AS lane\
+             \n  {heads}{lock}",
+            followers = followers(parts, &Fragment::text("o.ordering_key"), &Fragment::text("o.sequence")),
+            heads,
+            lock = Fragment::text(lock),
+        )
+    });
+    let (heads, limit) = (union(backend, heads), fixed(parts.request.heads));
+    statement!(parts.names, "{heads}\nORDER BY 1 LIMIT {limit}", heads, limit)
+}
+
+/// The events `e` that hold a key behind its head: one range of the lane index.
+fn followers(parts: &Parts<'_>, key: &Fragment, head: &Fragment) -> Fragment {
+    sql!(
+        "FROM {table} AS e{hint}\n  WHERE {is_of_key} AND {is_behind} AND {holds}",
+        table = parts.names.table,
+        hint = no_primary(parts.names.backend),
+        is_of_key = rare(parts.names.backend, &sql!("e.ordering_key = {key}", key)),
+        is_behind = sql!("e.sequence > {head}", head),
+        holds = holds("e"),
+    )
+}
+
+/// Reads the followers of some heads, without locks. Padded to few lengths with lanes of no key.
+fn read_lanes(parts: &Parts<'_>, heads: &[(i64, &str)]) -> Statement {
+    let lanes = (0..heads.len().next_power_of_two()).map(|place| {
+        let (head, key) = heads.get(place).copied().unzip();
+        let head = Fragment::value(head.unwrap_or(0));
+        sql!(
+            "SELECT {head} AS head, e.sequence, ({claimable}) AS is_claimable,\
+             \n  (e.next_attempt_at = {parked}) IS TRUE AS is_parked\
+             \n  {followers}\
+             \n  ORDER BY e.sequence LIMIT {limit}",
+            head,
+            claimable = parts.claimable("e"),
+            parked = parked(parts.names.backend),
+            followers = followers(parts, &Fragment::value(key.map(str::to_owned)), &head),
+            limit = fixed(parts.request.lane_length - 1),
+        )
+    });
+    union(parts.names.backend, lanes).into_statement(parts.names.backend)
+}
+
+/// Locks the followers that are still claimable, as they are now.
+fn lock_followers(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
+    statement!(
+        parts.names,
+        "SELECT o.sequence FROM {table} AS o FORCE INDEX (PRIMARY)\
+         \nWHERE o.sequence IN ({sequences}) AND {claimable}\
+         \nFOR UPDATE SKIP LOCKED",
+        sequences = padded(sequences),
+        claimable = parts.claimable("o"),
+    )
+}
+
+/// Leases rows that this transaction has locked.
+fn lease(parts: &Parts<'_>, sequences: &[i64], may_be_parked: bool) -> Statement {
+    statement!(
+        parts.names,
+        "UPDATE {table}{hint} SET {lease}\nWHERE sequence {is_one}",
+        hint = by_primary(parts.names.backend),
+        lease = parts.lease(may_be_parked),
+        is_one = one_of(parts.names.backend, sequences),
+    )
+}
+
+fn read_leased(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
+    statement!(
+        parts.names,
+        "SELECT {columns}, {now} AS hare_claimed_at FROM {table}{hint}\nWHERE sequence {is_one}",
+        columns = parts.names.columns(None),
+        now = parts.now,
+        hint = by_primary(parts.names.backend),
+        is_one = one_of(parts.names.backend, sequences),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::outbox;
+    use crate::outbox::topics::{TopicFilter, TopicPattern};
+    use crate::store::claim::Request;
+    use crate::store::claim::tests::request;
+    use crate::store::clock::Clock;
+    use crate::store::table::tests::assert_indexes_are_used;
+
+    fn searches(parts: &Parts<'_>) -> Vec<Statement> {
+        vec![
+            find_heads(parts, 200),
+            lock_heads(parts, Some(&[1, 3])),
+            lock_heads(parts, None),
+            read_lanes(parts, &[(1, "a")]),
+        ]
+    }
+
+    fn every_step(backend: DbBackend) -> String {
+        let names = TableNames::of::<outbox::Entity>(backend);
+        let (clock, request) = (Clock::default(), request());
+        let parts = Parts::new(&names, &clock, &request);
+        let mut steps = searches(&parts);
+        steps.extend((backend == DbBackend::MySql).then(|| lock_followers(&parts, &[2, 3])));
+        steps.extend([lease(&parts, &[1, 3], true), read_leased(&parts, &[1, 3])]);
+        Vec::from_iter(steps.into_iter().map(|step| step.sql)).join("\n\n-- next step\n")
+    }
+
+    #[test]
+    fn reviewed_sql_mysql() {
+        insta::assert_snapshot!(every_step(DbBackend::MySql));
+    }
+
+    #[test]
+    fn reviewed_sql_sqlite() {
+        insta::assert_snapshot!(every_step(DbBackend::Sqlite));
+    }
+
+    #[tokio::test]
+    async fn statistics_of_a_long_queue_make_no_claim_read_all_of_it() {
+        assert_indexes_are_used(|names| searches(&Parts::new(names, &Clock::default(), &request()))).await;
+    }
+
+    #[test]
+    fn a_statement_reads_no_more_lanes_than_it_can_bind() {
+        let names = TableNames::of::<outbox::Entity>(DbBackend::MySql);
+        let lanes = |topics: usize| {
+            let topic = |number| TopicPattern::Name(format!("topic.{number}"));
+            let topics = TopicFilter {
+                included: Some((0..topics).map(topic).collect()),
+                excluded: vec![],
+            };
+            let request = Request { topics, ..request() };
+            let clock = Clock::default();
+            let parts = Parts::new(&names, &clock, &request);
+            let lanes = lanes_per_statement(&parts);
+            let statement = read_lanes(&parts, &vec![(1, "key"); lanes]);
+            let values = statement.values.map_or(0, |values| values.0.len());
+            assert!(values <= 32_766, "{values} for {lanes} lanes");
+            lanes
+        };
+        assert_eq!([lanes(1), lanes(450), lanes(600), lanes(20_000)], [64, 64, 32, 1]);
+    }
+
+    #[test]
+    fn a_lane_ends_before_the_first_row_that_may_not_be_taken() {
+        let events = [(1, 11), (2, 12), (1, 13), (1, 14), (2, 15), (3, 16), (3, 17)];
+        let mut events = events
+            .map(|(head, sequence)| Candidate {
+                head,
+                ..Candidate::head(sequence)
+            })
+            .to_vec();
+        end_lanes(&mut events, |event| ![13, 16].contains(&event.sequence));
+        assert!(events.iter().map(|event| event.sequence).eq([11, 12, 15]));
+    }
+}
