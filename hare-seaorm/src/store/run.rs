@@ -69,7 +69,7 @@ impl Store {
 
     /// Answers how many rows the statement wrote.
     pub(super) async fn execute(&self, during: &'static str, statement: Statement) -> Result<u64, Error> {
-        let db = self.db.clone();
+        let (db, statement) = (self.db.clone(), named(during, statement));
         let done = to_its_end(during, async move {
             match is_strict(&db).await {
                 true => in_own_transaction(&db, COMMITTED, |own| own.execute_raw(statement)).await,
@@ -97,7 +97,7 @@ impl Store {
         during: &'static str,
         statement: Statement,
     ) -> Result<Vec<QueryResult>, Error> {
-        let db = self.db.clone();
+        let (db, statement) = (self.db.clone(), named(during, statement));
         to_its_end(during, async move {
             match is_strict(&db).await {
                 true => in_own_transaction(&db, COMMITTED, |own| own.query_all_raw(statement)).await,
@@ -161,6 +161,12 @@ impl Store {
 }
 
 const COMMITTED: Option<IsolationLevel> = Some(IsolationLevel::ReadCommitted);
+
+/// Says in a comment what a statement is for: operators find it by that in the database's log, and tests wait for it.
+pub(super) fn named(during: &'static str, mut statement: Statement) -> Statement {
+    statement.sql.extend([" /* hare: ", during, " */"]);
+    statement
+}
 
 async fn to_its_end<T: Send + 'static>(
     during: &'static str,

@@ -211,6 +211,11 @@ impl OutboxDelivery for Batches {
     }
 }
 
+/// Whether the library has given a statement this name.
+pub(super) fn is_for(sql: &str, work: &str) -> bool {
+    sql.ends_with(&format!("/* hare: {work} */"))
+}
+
 /// The statements of a pool, as they end.
 #[derive(Debug)]
 pub(super) struct Seen(mpsc::UnboundedReceiver<String>);
@@ -222,13 +227,9 @@ impl Seen {
         Self(receiver)
     }
 
-    /// Waits for the next statement that contains `part`.
-    pub(super) async fn wait_for(&mut self, part: &str) {
-        while !within(self.0.recv())
-            .await
-            .expect("the pool is there")
-            .contains(part)
-        {}
+    /// Waits for the next statement that [is for](is_for) this.
+    pub(super) async fn wait_for(&mut self, work: &str) {
+        while !is_for(&within(self.0.recv()).await.expect("the pool is there"), work) {}
     }
 
     /// The statements that have ended since they were last looked at.
@@ -237,7 +238,7 @@ impl Seen {
     }
 }
 
-/// Runs a statement in another session once one of `db` that contains `after` has ended, before `db` goes on.
+/// Runs a statement in another session once one of `db` that [is for](is_for) `after` has ended, before `db` goes on.
 pub(super) fn meddle(db: &mut DatabaseConnection, t: &Arc<TestDb>, after: &'static str, sql: String) {
     let t = Arc::clone(t);
     in_between(db, after, move || async move {
@@ -245,7 +246,7 @@ pub(super) fn meddle(db: &mut DatabaseConnection, t: &Arc<TestDb>, after: &'stat
     });
 }
 
-/// Does something else once a statement of `db` that contains `after` has ended, before `db` goes on.
+/// Does something else once a statement of `db` that [is for](is_for) `after` has ended, before `db` goes on.
 pub(super) fn in_between<F: Future<Output = ()>>(
     db: &mut DatabaseConnection,
     after: &'static str,
@@ -253,7 +254,7 @@ pub(super) fn in_between<F: Future<Output = ()>>(
 ) {
     let work = Mutex::new(Some(work));
     db.set_metric_callback(move |info| {
-        if !info.statement.sql.contains(after) {
+        if !is_for(&info.statement.sql, after) {
             return;
         }
         let Some(work) = work.lock().unwrap().take() else {

@@ -7,8 +7,8 @@ use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
 use super::bench::{
-    Batches, MINUTE, SECOND, Seen, asking, at, foreign_token, open_transactions, relay, relay_with_clock,
-    row, sequences, set, write, write_keys,
+    Batches, MINUTE, SECOND, Seen, asking, at, foreign_token, is_for, open_transactions, relay,
+    relay_with_clock, row, sequences, set, write, write_keys,
 };
 
 on_every_backend! {
@@ -289,7 +289,7 @@ on_every_backend! {
         let (mut pool, clock, receiver) = (t.another_pool(2).await, TestClock::new(), MemoryDelivery::new());
         let time = clock.clone();
         pool.set_metric_callback(move |info| {
-            if info.statement.sql.contains("ordering_key IS NULL OR") {
+            if is_for(&info.statement.sql, "claiming events") {
                 time.advance(SECOND);
             }
         });

@@ -166,7 +166,7 @@ on_every_backend! {
             // Found, and retried before it is deleted.
             Backend::MariaDb => {
                 let mut db = t.another_pool(2).await;
-                meddle(&mut db, &t, "SELECT o.sequence, ", retried);
+                meddle(&mut db, &t, "cleaning up", retried);
                 assert_eq!(relay(&db, MemoryDelivery::new()).cleanup_dead_lettered(SECOND).await.unwrap(), 0);
             }
             // One statement: the retry has not committed when it looks.

@@ -9,7 +9,7 @@ use hare_seaorm::testing::TestClock;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 use sea_orm::{ConnectionTrait, DatabaseConnection, Statement, TransactionTrait};
 
-use super::bench::{SECOND, at, relay, relay_with_clock, row, sequences};
+use super::bench::{SECOND, at, is_for, relay, relay_with_clock, row, sequences};
 
 /// How much the cheapest poll may read that takes 100 events.
 const BOUND: i64 = 3_000;
@@ -99,7 +99,7 @@ async fn watched(t: &TestDb) -> (DatabaseConnection, Arc<Mutex<Option<Statement>
     let claim = Arc::new(Mutex::new(None));
     let last = Arc::clone(&claim);
     one.set_metric_callback(move |info| {
-        if info.statement.sql.contains("ordering_key IS NULL OR") {
+        if is_for(&info.statement.sql, "claiming events") {
             *last.lock().unwrap() = Some(info.statement.clone());
         }
     });
@@ -266,7 +266,7 @@ on_backends! { [postgres, mariadb]
         let passing = clock.clone();
         slow.set_metric_callback(move |info| {
             // As if parking a part took so long.
-            if info.statement.sql.contains("SET next_attempt_at") {
+            if is_for(&info.statement.sql, "parking blocked events") {
                 passing.advance(10 * SECOND);
             }
         });

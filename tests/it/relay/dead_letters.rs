@@ -12,7 +12,8 @@ use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 use sea_orm::prelude::Uuid;
 
 use super::bench::{
-    SECOND, at, foreign_token, meddle, relay, relay_with_clock, row, sequences, set, write, write_keys,
+    SECOND, at, foreign_token, is_for, meddle, relay, relay_with_clock, row, sequences, set, write,
+    write_keys,
 };
 
 /// Makes events dead letters by hand, each failed five times.
@@ -90,7 +91,7 @@ on_every_backend! {
         let is_slow = AtomicBool::new(true);
         db.set_metric_callback(move |info| {
             // As over a long queue that an old snapshot keeps from being cleared away.
-            if info.statement.sql.contains("ordering_key IS NULL OR") && is_slow.swap(false, Ordering::SeqCst) {
+            if is_for(&info.statement.sql, "claiming events") && is_slow.swap(false, Ordering::SeqCst) {
                 std::thread::sleep(SECOND);
             }
         });
@@ -279,7 +280,7 @@ on_every_backend! {
             let mut db = t.another_pool(2).await;
             // Another operator was quicker, and it has failed once since.
             let retried = format!("UPDATE hare_outbox SET dead_lettered_at = NULL, attempts = 1 WHERE sequence = {event}");
-            meddle(&mut db, &t, "SELECT o.sequence, o.topic", retried);
+            meddle(&mut db, &t, "listing failed events", retried);
             let relay = relay(&db, MemoryDelivery::new());
             let (dead, all) = (relay.dead_letters(), DeadLetterFilter::all());
             let changed = if removes { dead.remove(&all).await } else { dead.retry(&all).await };

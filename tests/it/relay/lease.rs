@@ -12,7 +12,7 @@ use super::bench::{
 };
 use super::logs;
 
-const RENEWAL: &str = "SET lease_until = ";
+const RENEWAL: &str = "renewing leases";
 
 /// What another relay writes that takes an event over.
 fn taken_over(t: &TestDb) -> String {

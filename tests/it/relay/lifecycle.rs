@@ -13,7 +13,7 @@ use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 use sea_orm::DatabaseConnection;
 use tokio::sync::{Semaphore, oneshot};
 
-use super::bench::{MINUTE, Seen, asking, relay, relay_with_clock, row, sequences, write_keys};
+use super::bench::{MINUTE, asking, relay, relay_with_clock, row, sequences, write_keys};
 
 /// Writes an event and signals it.
 async fn enqueue(t: &TestDb, topic: &str, wakeup: &Arc<InProcessWakeup>) -> i64 {
@@ -105,12 +105,11 @@ on_every_backend! {
 
     async fn a_failing_poll_does_not_end_the_relay(t: TestDb) {
         let wakeup = Arc::new(InProcessWakeup::new());
-        let mut db = t.another_pool(2).await;
-        let mut seen = Seen::watch(&mut db);
         t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere").await;
         let receiver = MemoryDelivery::new();
-        let handle = relay(&db, receiver.clone()).wakeup(wakeup.clone()).start().unwrap();
-        seen.wait_for("FROM").await;
+        let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+        let handle = relay.wakeup(wakeup.clone()).start().unwrap();
+        within(clock.until_idle()).await;
         t.execute("ALTER TABLE elsewhere RENAME TO hare_outbox").await;
         enqueue(&t, "a", &wakeup).await;
         within(receiver.wait_for(1)).await;

@@ -70,7 +70,7 @@ on_every_backend! {
         let clock = hare_seaorm::testing::TestClock::new();
         // After the relay has looked for pauses, and before it claims. It takes long to.
         let (elsewhere, late) = (Arc::clone(&t), clock.clone());
-        in_between(&mut db, "hare_operation", move || async move {
+        in_between(&mut db, "looking for paused topics", move || async move {
             OutboxAdmin::new(elsewhere.another_pool(1).await).pause("shop.*").await.unwrap();
             late.advance(2 * SECOND);
         });

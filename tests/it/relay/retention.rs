@@ -167,10 +167,10 @@ on_every_backend! {
         let (relay, clock) = relay_with_clock(&db, delivery.clone());
         let handle = relay.retention(Retention::new().published(HOUR)).start().unwrap();
         within(delivery.wait_for(1)).await;
-        seen.wait_for("SET published_at").await;
+        seen.wait_for("recording deliveries").await;
         t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere").await;
         clock.advance(MINUTE);
-        seen.wait_for("published_at < ").await;
+        seen.wait_for("cleaning up").await;
         t.execute("ALTER TABLE elsewhere RENAME TO hare_outbox").await;
         until_left(&t, &clock, &[delivered]).await;
         within(handle.stop()).await;

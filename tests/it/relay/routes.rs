@@ -10,7 +10,7 @@ use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, OutboxMessage, OutboxRelay, TopicRouter, outbox};
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 
-use super::bench::{MINUTE, SECOND, asking, at, relay_with_clock, row, sequences, set, write};
+use super::bench::{MINUTE, SECOND, asking, at, is_for, relay_with_clock, row, sequences, set, write};
 
 fn away(_: &Model) -> Option<DeliveryError> {
     Some(DeliveryError::unavailable("connection refused"))
@@ -332,9 +332,7 @@ async fn a_pause_that_ends_while_a_poll_finds_nothing_is_not_slept_through() {
     let moving = clock.clone();
     db.set_metric_callback(move |info| {
         // The first claims the event, the second leaves it out.
-        if info.statement.sql.contains("ordering_key IS NULL OR")
-            && claims.fetch_add(1, Ordering::SeqCst) == 1
-        {
+        if is_for(&info.statement.sql, "claiming events") && claims.fetch_add(1, Ordering::SeqCst) == 1 {
             moving.advance(SECOND);
         }
     });
@@ -388,7 +386,7 @@ async fn what_asks_is_sent_while_the_rest_is_still_claimed() {
     let (closes, is_armed) = (gate.clone(), Arc::new(AtomicBool::new(false)));
     let armed = Arc::clone(&is_armed);
     db.set_metric_callback(move |info| {
-        if info.statement.sql.contains("ordering_key IS NULL OR") && armed.swap(false, Ordering::SeqCst) {
+        if is_for(&info.statement.sql, "claiming events") && armed.swap(false, Ordering::SeqCst) {
             closes.close();
         }
     });

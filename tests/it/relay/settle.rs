@@ -324,7 +324,12 @@ async fn an_outcome_that_is_not_recorded_at_first_is_tried_again() {
     )
     .await;
     let mut db = t.another_pool(2).await;
-    meddle(&mut db, &t, "published_at = ", "DROP TRIGGER refuses".to_owned());
+    meddle(
+        &mut db,
+        &t,
+        "recording deliveries",
+        "DROP TRIGGER refuses".to_owned(),
+    );
     let outcome = relay(&db, MemoryDelivery::new()).poll_once().await.unwrap();
     assert_eq!(outcome.delivered, 1);
     assert!(row(&t, event).await.published_at.is_some());

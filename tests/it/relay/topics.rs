@@ -6,7 +6,7 @@ use hare_seaorm::wakeup::{InProcessWakeup, OutboxWakeup};
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 
-use super::bench::{Seen, at, relay, relay_with_clock, row, set, write, write_keys};
+use super::bench::{Seen, at, is_for, relay, relay_with_clock, row, set, write, write_keys};
 
 /// The topics of what a relay with these patterns delivers of all there is.
 async fn served(t: &TestDb, included: &[&str], excluded: &[&str]) -> Vec<String> {
@@ -139,7 +139,7 @@ on_every_backend! {
         within(receiver.wait_for(2)).await;
         within(handle.stop()).await;
         // One that found both, and one that found nothing more unless the stop came first.
-        let polls = seen.drain().iter().filter(|sql| sql.contains("ordering_key IS NULL OR")).count();
+        let polls = seen.drain().iter().filter(|sql| is_for(sql, "claiming events")).count();
         assert!((1..=2).contains(&polls), "{polls}");
     }
 

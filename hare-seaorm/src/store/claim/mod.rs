@@ -46,6 +46,8 @@ use crate::error::{Error, said_by};
 use crate::event::OutboxEvent;
 use crate::event::topics::TopicFilter;
 
+const DURING: &str = "claiming events";
+
 /// What is to be claimed, and for whom.
 #[derive(Debug, Clone)]
 pub(crate) struct Request {
@@ -157,7 +159,6 @@ impl Store {
     /// # Cancel safety
     /// Dropped half-way, it leaves the table as it was, or leases that nobody renews.
     pub(crate) async fn claim(&self, request: &Request) -> Result<Claimed, Error> {
-        const DURING: &str = "claiming events";
         if self.backend() == DbBackend::Postgres {
             let statement = postgres::statement(&Parts::new(&self.names, &self.clock, request));
             let rows = self.rows(DURING, statement).await?;

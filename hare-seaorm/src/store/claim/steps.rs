@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, HashSet};
 
 use sea_orm::{ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, QueryResult, Statement};
 
-use super::{Claimed, Parts};
+use super::{Claimed, DURING, Parts};
 use crate::store::layout::PENDING_COLUMNS;
-use crate::store::run::sequence;
+use crate::store::run::{named, sequence};
 use crate::store::sql::{
     Fragment, by_primary, fixed, long_chunk, no_primary, one_of, padded, rare, sql, statement,
 };
@@ -25,11 +25,12 @@ pub(super) async fn claim(transaction: &DatabaseTransaction, mut parts: Parts<'_
     {
         parts.hint = sql!(" FORCE INDEX ({index})", index = names.column(&index));
     }
-    let named = match request.window {
+    let found = match request.window {
         Some(window) => Some(all(transaction, find_heads(&parts, window), sequence).await?),
         None => None,
     };
-    let heads = all(transaction, lock_heads(&parts, named.as_deref()), Head::read).await?;
+    let lock = named(DURING, lock_heads(&parts, found.as_deref()));
+    let heads = all(transaction, lock, Head::read).await?;
     let mut chosen = choose(transaction, &parts, &heads).await?;
     chosen.sort_unstable_by_key(|event| event.sequence);
     if is_mysql {
