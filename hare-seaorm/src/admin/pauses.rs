@@ -10,7 +10,7 @@ use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
 use crate::outbox::topics::{TopicPattern, read_patterns};
 use crate::relay::name_to_write;
-use crate::store::operations::{Action, Ended, Hold, New};
+use crate::store::operations::{Action, Hold, NewHold, WhichHolds};
 
 /// A topic, or several, that relays leave alone. From [`OutboxAdmin::pauses`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,7 +98,7 @@ impl OutboxAdmin {
     /// Dropped, it has ended them or not.
     pub async fn resume(&self, topic: &str) -> Result<bool, Error> {
         let (store, _) = self.relay.checked_store()?;
-        let ended = Ended::PausesOf {
+        let ended = WhichHolds::PausesOf {
             outbox: name_to_write(&store).await?,
             topic: topic.to_owned(),
         };
@@ -162,7 +162,7 @@ impl Pause<'_> {
         ConfigError::all(problems).map_or(Ok(()), Err)?;
         let (store, _) = self.admin.relay.checked_store()?;
         let outbox = name_to_write(&store).await?;
-        let new = New {
+        let new = NewHold {
             action: Action::Pause,
             topic: self.topic,
             operator: self.admin.relay.operator().map(str::to_owned),

@@ -146,7 +146,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
         match conn.kind() {
             Kind::Pool(_) => {}
             Kind::Unknown(type_name) => return Err(unknown_connection(type_name).into()),
-            Kind::Transaction(_) | Kind::Capturing(_) => {
+            Kind::Transaction(_) | Kind::OurTransaction(_) => {
                 return Err(Error::unsupported(
                     format!("a backfill of `{}` in a transaction", entity.label),
                     "it would lock every row until that ends; give it the pool, on which it commits some rows at a time",

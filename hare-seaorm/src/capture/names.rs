@@ -10,7 +10,7 @@ use super::registry::{TableName, all};
 
 /// An entity whose events are written to an outbox.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Told {
+struct NamedEntity {
     /// `library.Loan`.
     label: String,
     /// Where it is declared.
@@ -19,7 +19,7 @@ struct Told {
     outbox: TableName,
 }
 
-impl Told {
+impl NamedEntity {
     fn of(entity: &AnyEntity) -> Option<Self> {
         let Operations {
             insert,
@@ -38,18 +38,18 @@ impl Told {
 
 /// What is wrong with the names of these entities, a sentence for each name.
 pub(crate) fn problems_of(entities: impl Iterator<Item = &'static AnyEntity>) -> Vec<String> {
-    problems(entities.filter_map(Told::of).collect())
+    problems(entities.filter_map(NamedEntity::of).collect())
 }
 
 /// What is wrong with the names of the entities whose events are in this outbox.
 pub(crate) fn problems_in(outbox: &TableName) -> Vec<String> {
-    let told = all().filter_map(Told::of);
+    let told = all().filter_map(NamedEntity::of);
     problems(told.filter(|told| told.outbox == *outbox).collect())
 }
 
-fn problems(mut entities: Vec<Told>) -> Vec<String> {
+fn problems(mut entities: Vec<NamedEntity>) -> Vec<String> {
     entities.sort_by(|one, other| (&one.table, one.module).cmp(&(&other.table, other.module)));
-    let mut names: BTreeMap<(&str, &TableName), Vec<&Told>> = BTreeMap::new();
+    let mut names: BTreeMap<(&str, &TableName), Vec<&NamedEntity>> = BTreeMap::new();
     for entity in &entities {
         let of_name = names.entry((&entity.label, &entity.outbox)).or_default();
         if !of_name
@@ -74,9 +74,9 @@ fn may_be_one(one: &TableName, other: &TableName) -> bool {
     is_schema && one.table.eq_ignore_ascii_case(&other.table)
 }
 
-fn problem(label: &str, entities: &[&Told]) -> String {
+fn problem(label: &str, entities: &[&NamedEntity]) -> String {
     let entities = entities.iter();
-    let entities = entities.map(|Told { module, table, .. }| format!("`{module}` (table `{table}`)"));
+    let entities = entities.map(|NamedEntity { module, table, .. }| format!("`{module}` (table `{table}`)"));
     format!(
         "{} are called `{label}`, so their events have the same topics and ordering keys: give each a name of its own, \
          `#[hare(capture(name = \"...\"))]`",
@@ -98,8 +98,8 @@ mod tests {
         }
     }
 
-    fn told(module: &'static str, of: &str, outbox: &str) -> Told {
-        Told {
+    fn told(module: &'static str, of: &str, outbox: &str) -> NamedEntity {
+        NamedEntity {
             label: "shop.Item".to_owned(),
             module,
             table: table(of),
@@ -122,7 +122,7 @@ mod tests {
             )
         );
         assert!(problem.contains("name = "));
-        let renamed = Told {
+        let renamed = NamedEntity {
             label: "shop.Other".to_owned(),
             ..told("b::item", "item_b", "outbox")
         };

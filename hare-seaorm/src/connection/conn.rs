@@ -11,9 +11,9 @@ use sea_orm::{
 };
 
 use super::kind::{self, DataStatement, Kind, downcast_statement};
-use super::lately::Lately;
+use super::schema_cache::SchemaCache;
 use super::server::version;
-use super::session::Held;
+use super::session::SessionGuard;
 use crate::error::Error;
 
 /// A borrowed connection of any type, with what kind it is.
@@ -31,8 +31,8 @@ pub(crate) struct Conn<'a> {
     captures_statements: bool,
     /// Where several entities are captured on the table that a statement names, this one is meant.
     preferred: Option<TypeId>,
-    /// What was found out through a connection of ours a moment ago.
-    lately: Option<&'a Lately>,
+    /// Only connections of ours have one.
+    schema_cache: Option<&'a SchemaCache>,
     /// Who writes, if it is not everybody's.
     #[cfg(feature = "rbac")]
     user: Option<&'a sea_orm::RestrictedConnection>,
@@ -52,35 +52,35 @@ impl<'a> Conn<'a> {
             return conn;
         }
         let kind = kind::of(connection);
-        let lately = kind::capturing(connection);
+        let schema_cache = kind::schema_cache(connection);
         Self {
             inner: match kind {
                 // Also where SeaORM's transaction inside ours was given: its statements wait for their turn.
-                Kind::Capturing(session) => session,
-                Kind::Pool(pool) if lately.is_some() => pool,
+                Kind::OurTransaction(session) => session,
+                Kind::Pool(pool) if schema_cache.is_some() => pool,
                 _ => connection,
             },
             kind,
             may_be_deferred: matches!(kind, Kind::Transaction(_)),
             depth: 0,
-            captures_statements: lately.is_some(),
+            captures_statements: schema_cache.is_some(),
             preferred: None,
-            lately,
+            schema_cache,
             #[cfg(feature = "rbac")]
             user: None,
         }
     }
 
     /// This one, while the turn of its session is held.
-    pub(crate) fn while_held<'h>(&self, held: &'h Held<'_>) -> Conn<'h> {
+    pub(crate) fn while_held<'h>(&self, held: &'h SessionGuard<'_>) -> Conn<'h> {
         Conn {
             inner: held,
-            kind: Kind::Capturing(held.session()),
+            kind: Kind::OurTransaction(held.session()),
             may_be_deferred: false,
             depth: 0,
             captures_statements: self.captures_statements,
             preferred: None,
-            lately: Some(held.session().lately()),
+            schema_cache: Some(held.session().schema_cache()),
             #[cfg(feature = "rbac")]
             user: None,
         }
@@ -114,8 +114,8 @@ impl<'a> Conn<'a> {
         self.user
     }
 
-    pub(crate) fn lately(&self) -> Option<&'a Lately> {
-        self.lately
+    pub(crate) fn schema_cache(&self) -> Option<&'a SchemaCache> {
+        self.schema_cache
     }
 
     /// A transaction of our own, which began as a writing one.
@@ -185,7 +185,7 @@ impl<'a> Conn<'a> {
     pub(crate) async fn server_version(&self) -> u32 {
         match self.kind {
             Kind::Pool(pool) => version(pool).await,
-            Kind::Capturing(session) => session.server_version(),
+            Kind::OurTransaction(session) => session.server_version(),
             Kind::Transaction(_) | Kind::Unknown(_) => 0,
         }
     }
@@ -218,7 +218,7 @@ impl<'a> Conn<'a> {
     fn streaming(&self) -> Option<&'a DatabaseTransaction> {
         match self.kind {
             Kind::Transaction(plain) => plain.sea_orm,
-            Kind::Capturing(session) => Some(session.sea_orm()),
+            Kind::OurTransaction(session) => Some(session.sea_orm()),
             Kind::Pool(_) | Kind::Unknown(_) => None,
         }
     }
@@ -227,7 +227,7 @@ impl<'a> Conn<'a> {
     pub(crate) fn is_mock(&self) -> bool {
         match self.kind {
             Kind::Pool(pool) => pool.is_mock_connection(),
-            Kind::Capturing(session) => session.is_mock(),
+            Kind::OurTransaction(session) => session.is_mock(),
             _ => self.inner.mock(),
         }
     }

@@ -7,14 +7,14 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use sea_orm::DbErr;
 use tokio::sync::OwnedMutexGuard;
 
-use super::session::Held;
+use super::session::SessionGuard;
 use super::{Conn, Kind};
 
 /// A transaction that no other captured write uses meanwhile; in one of ours, nothing else at all.
 #[derive(Debug)]
 pub(crate) struct Exclusive<'a> {
     conn: Conn<'a>,
-    held: Option<Held<'a>>,
+    held: Option<SessionGuard<'a>>,
     _alone: Option<OwnedMutexGuard<()>>,
 }
 
@@ -31,7 +31,7 @@ impl<'a> Exclusive<'a> {
                 held: None,
                 _alone: None,
             }),
-            Kind::Capturing(session) => Ok(Self::held(conn, session.hold().await?)),
+            Kind::OurTransaction(session) => Ok(Self::held(conn, session.hold().await?)),
             Kind::Transaction(plain) => Ok(Self {
                 conn,
                 held: None,
@@ -45,7 +45,7 @@ impl<'a> Exclusive<'a> {
         }
     }
 
-    pub(crate) fn held(conn: Conn<'a>, held: Held<'a>) -> Self {
+    pub(crate) fn held(conn: Conn<'a>, held: SessionGuard<'a>) -> Self {
         Self {
             conn,
             held: Some(held),

@@ -17,7 +17,7 @@ use sea_orm::{ConnectionTrait, DatabaseConnection, DatabaseExecutor, DatabaseTra
 
 #[cfg(feature = "rbac")]
 use super::Restricted;
-use super::lately::Lately;
+use super::schema_cache::SchemaCache;
 use super::session::Session;
 use super::{Conn, ConnForCode, Connection, Transaction};
 
@@ -29,7 +29,7 @@ pub(crate) enum Kind<'a> {
     /// A plain SeaORM transaction, or a registered type that is one.
     Transaction(Plain<'a>),
     /// Our transaction, which also carries signals and knows when it is spoiled.
-    Capturing(&'a Session),
+    OurTransaction(&'a Session),
     /// A type that nobody registered.
     Unknown(&'static str),
 }
@@ -122,7 +122,7 @@ pub(crate) fn of<C: ConnectionTrait>(connection: &C) -> Kind<'_> {
     if id == TypeId::of::<Transaction>() {
         // SAFETY: `C` is `Transaction`, which has no lifetime parameter.
         let transaction: &Transaction = unsafe { &*address.cast() };
-        return Kind::Capturing(transaction.session());
+        return Kind::OurTransaction(transaction.session());
     }
     if id == TypeId::of::<Connection>() {
         // SAFETY: `C` is `Connection`, which has no lifetime parameter.
@@ -155,19 +155,19 @@ pub(crate) fn of<C: ConnectionTrait>(connection: &C) -> Kind<'_> {
     }
 }
 
-/// What was found out a moment ago through a connection of ours; `None` for any other, whose statements are not captured.
-pub(crate) fn capturing<C: ConnectionTrait>(connection: &C) -> Option<&Lately> {
+/// The cache of a connection of ours; `None` for any other, whose statements are not captured.
+pub(crate) fn schema_cache<C: ConnectionTrait>(connection: &C) -> Option<&SchemaCache> {
     let address = std::ptr::from_ref(connection).cast::<()>();
     let id = typeid::of::<C>();
     if id == TypeId::of::<Connection>() {
         // SAFETY: `C` is `Connection`, which has no lifetime parameter.
         let connection: &Connection = unsafe { &*address.cast() };
-        return Some(connection.lately());
+        return Some(connection.schema_cache());
     }
     if id == TypeId::of::<Transaction>() {
         // SAFETY: `C` is `Transaction`, which has no lifetime parameter.
         let transaction: &Transaction = unsafe { &*address.cast() };
-        return Some(transaction.session().lately());
+        return Some(transaction.session().schema_cache());
     }
     None
 }
@@ -209,7 +209,7 @@ fn restricted<C: ConnectionTrait>(connection: &C) -> Option<Conn<'_>> {
 /// A transaction of SeaORM's may be the one inside ours, reached through `Deref`.
 fn of_transaction(transaction: &DatabaseTransaction) -> Kind<'_> {
     match sessions::find(transaction) {
-        Some(session) => Kind::Capturing(session),
+        Some(session) => Kind::OurTransaction(session),
         None => Kind::Transaction(Plain {
             address: std::ptr::from_ref(transaction).addr(),
             sea_orm: Some(transaction),
@@ -226,27 +226,27 @@ pub(crate) mod sessions {
 
     use crate::connection::session::Session;
 
-    struct Place(*const Session);
+    struct SessionAddress(*const Session);
 
     // SAFETY: a `Session` may be shared between threads (it is `Sync`: it holds locks and an `Arc`).
-    unsafe impl Send for Place {}
+    unsafe impl Send for SessionAddress {}
     // SAFETY: as above.
-    unsafe impl Sync for Place {}
+    unsafe impl Sync for SessionAddress {}
 
     const _: () = {
         const fn may_be_shared<T: Send + Sync>() {}
         may_be_shared::<Session>();
     };
 
-    fn places() -> &'static RwLock<HashMap<usize, Place>> {
-        static PLACES: OnceLock<RwLock<HashMap<usize, Place>>> = OnceLock::new();
+    fn places() -> &'static RwLock<HashMap<usize, SessionAddress>> {
+        static PLACES: OnceLock<RwLock<HashMap<usize, SessionAddress>>> = OnceLock::new();
         PLACES.get_or_init(RwLock::default)
     }
 
     /// Remembers where the session of `inner` is. It is boxed, and forgets itself before it goes.
     pub(crate) fn add(inner: &DatabaseTransaction, session: &Session) {
         let mut places = places().write().unwrap_or_else(PoisonError::into_inner);
-        places.insert(std::ptr::from_ref(inner).addr(), Place(session));
+        places.insert(std::ptr::from_ref(inner).addr(), SessionAddress(session));
     }
 
     pub(crate) fn remove(inner: &DatabaseTransaction) {

@@ -6,12 +6,12 @@
 mod conn;
 mod exclusive;
 mod kind;
-mod lately;
 pub(crate) mod mark;
 mod own;
 mod pool;
 #[cfg(feature = "rbac")]
 mod restricted;
+mod schema_cache;
 mod server;
 mod session;
 pub(crate) mod transaction;

@@ -8,7 +8,7 @@ use sea_orm::{
     TransactionOptions, TransactionTrait,
 };
 
-use super::lately::Lately;
+use super::schema_cache::SchemaCache;
 use super::transaction::{Transaction, begin_with_options, run_in};
 
 /// SeaORM's pool, capturing every typed INSERT, UPDATE and DELETE on a captured table that is run on it.
@@ -69,7 +69,7 @@ use super::transaction::{Transaction, begin_with_options, run_in};
 #[derive(Debug, Clone)]
 pub struct Connection {
     pool: DatabaseConnection,
-    lately: Arc<Lately>,
+    schema_cache: Arc<SchemaCache>,
 }
 
 impl Connection {
@@ -77,12 +77,12 @@ impl Connection {
     pub fn new(pool: DatabaseConnection) -> Self {
         Self {
             pool,
-            lately: Arc::default(),
+            schema_cache: Arc::default(),
         }
     }
 
-    pub(crate) fn lately(&self) -> &Lately {
-        &self.lately
+    pub(crate) fn schema_cache(&self) -> &SchemaCache {
+        &self.schema_cache
     }
 
     /// SeaORM's own pool: for functions that take no other. There only the methods of captured entities are captured.
@@ -163,7 +163,7 @@ impl TransactionTrait for Connection {
         self.begin_with_options(options).await
     }
     async fn begin_with_options(&self, options: TransactionOptions) -> Result<Transaction, DbErr> {
-        begin_with_options(&self.pool, options, Arc::clone(&self.lately)).await
+        begin_with_options(&self.pool, options, Arc::clone(&self.schema_cache)).await
     }
     async fn transaction<F, T, E>(&self, callback: F) -> Result<T, TransactionError<E>>
     where

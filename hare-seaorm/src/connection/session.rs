@@ -1,7 +1,7 @@
 //! One transaction's session with the database: whose turn it is, and whether it may still commit.
 //!
 //! Invariant: between the savepoint of a write of ours and its release no other statement runs on the session, so that undoing
-//! the write undoes nothing else. The write holds the session's turn meanwhile ([`Held`]). SeaORM's own statement between its two
+//! the write undoes nothing else. The write holds the session's turn meanwhile ([`SessionGuard`]). SeaORM's own statement between its two
 //! hooks cannot be told from others; there the session remembers that a write is open ([`Session::hand_over`]), counts what else
 //! is written, and refuses to commit rather than undo it.
 
@@ -12,8 +12,8 @@ use sea_orm::{ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, ExecResult
 use tokio::sync::OwnedMutexGuard;
 
 use super::kind::sessions;
-use super::lately::Lately;
 use super::own::uncut;
+use super::schema_cache::SchemaCache;
 use crate::error::{Error, Fault, GONE};
 use crate::wakeup::Signalled;
 
@@ -40,7 +40,7 @@ pub(super) struct State {
     pub(super) parent: Option<Arc<State>>,
     /// It belongs to SeaORM's mock, on which capture is off.
     is_mock: bool,
-    lately: Arc<Lately>,
+    schema_cache: Arc<SchemaCache>,
     /// See [`version`](super::server::version).
     server_version: u32,
 }
@@ -97,10 +97,10 @@ impl Spoiled {
 }
 
 impl State {
-    pub(super) fn of_pool(is_mock: bool, lately: Arc<Lately>, server_version: u32) -> Self {
+    pub(super) fn of_pool(is_mock: bool, schema_cache: Arc<SchemaCache>, server_version: u32) -> Self {
         Self {
             is_mock,
-            lately,
+            schema_cache,
             server_version,
             ..Self::default()
         }
@@ -109,7 +109,7 @@ impl State {
     pub(super) fn nested_in(parent: Arc<Self>) -> Self {
         Self {
             is_mock: parent.is_mock,
-            lately: Arc::clone(&parent.lately),
+            schema_cache: Arc::clone(&parent.schema_cache),
             server_version: parent.server_version,
             parent: Some(parent),
             ..Self::default()
@@ -184,8 +184,8 @@ impl Session {
     }
 
     /// What was found out through its connection a moment ago.
-    pub(crate) fn lately(&self) -> &Lately {
-        &self.state.lately
+    pub(crate) fn schema_cache(&self) -> &SchemaCache {
+        &self.state.schema_cache
     }
 
     /// Keeps signals until the commit.
@@ -227,7 +227,7 @@ impl Session {
     }
 
     /// Takes the session's turn for a write of ours, from its savepoint to its release.
-    pub(crate) async fn hold(&self) -> Result<Held<'_>, DbErr> {
+    pub(crate) async fn hold(&self) -> Result<SessionGuard<'_>, DbErr> {
         let turn = Arc::new(self.turn().await);
         self.check()?;
         if self.state.open_write().is_some() {
@@ -238,7 +238,7 @@ impl Session {
             )
             .into());
         }
-        Ok(Held { session: self, turn })
+        Ok(SessionGuard { session: self, turn })
     }
 
     /// Leaves a write open for SeaORM's own statement; [`resume`](Self::resume) goes on.
@@ -247,14 +247,14 @@ impl Session {
     }
 
     /// Goes on with the write that was handed over, and tells whether others wrote beside it.
-    pub(crate) async fn resume(&self) -> Result<(Held<'_>, bool), DbErr> {
+    pub(crate) async fn resume(&self) -> Result<(SessionGuard<'_>, bool), DbErr> {
         let turn = Arc::new(self.turn().await);
         self.check()?;
         let Some(open) = self.state.open_write().take() else {
             self.spoil(Spoiled::CutWrite);
             return Err(Spoiled::CutWrite.error(None).into());
         };
-        Ok((Held { session: self, turn }, open.statements > 1))
+        Ok((SessionGuard { session: self, turn }, open.statements > 1))
     }
 
     /// Runs a statement in its turn.
@@ -384,12 +384,12 @@ impl ConnectionTrait for Session {
 
 /// A session whose turn a captured write holds.
 #[derive(Debug)]
-pub(crate) struct Held<'a> {
+pub(crate) struct SessionGuard<'a> {
     session: &'a Session,
     turn: Arc<OwnedMutexGuard<()>>,
 }
 
-impl<'a> Held<'a> {
+impl<'a> SessionGuard<'a> {
     pub(crate) fn session(&self) -> &'a Session {
         self.session
     }
@@ -400,7 +400,7 @@ impl<'a> Held<'a> {
 }
 
 #[async_trait::async_trait]
-impl ConnectionTrait for Held<'_> {
+impl ConnectionTrait for SessionGuard<'_> {
     fn get_database_backend(&self) -> DbBackend {
         self.session.get_database_backend()
     }

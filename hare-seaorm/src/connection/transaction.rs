@@ -16,8 +16,8 @@ use sea_orm::{
 };
 use tokio::sync::OwnedMutexGuard;
 
-use super::lately::Lately;
 use super::own;
+use super::schema_cache::SchemaCache;
 use super::server::version;
 use super::session::{Session, Spoiled, State, Turn};
 
@@ -37,10 +37,10 @@ pub async fn begin(db: &DatabaseConnection) -> Result<Transaction, DbErr> {
 pub(crate) async fn begin_with_options(
     db: &DatabaseConnection,
     options: TransactionOptions,
-    lately: Arc<Lately>,
+    schema_cache: Arc<SchemaCache>,
 ) -> Result<Transaction, DbErr> {
     let server_version = version(db).await;
-    let state = State::of_pool(db.is_mock_connection(), lately, server_version);
+    let state = State::of_pool(db.is_mock_connection(), schema_cache, server_version);
     let inner = own::begin(db, options).await?;
     Ok(Transaction {
         session: Session::new(inner, Turn::default(), state),

@@ -12,12 +12,12 @@ use crate::capture::{
 
 /// What an event tells.
 #[derive(Clone, Copy)]
-enum Told {
+enum EventKind {
     Change(Operation),
     Snapshot,
 }
 
-impl Told {
+impl EventKind {
     /// The words for it in envelopes and topics.
     fn words(self) -> (&'static str, &'static str) {
         match self {
@@ -53,8 +53,8 @@ pub(super) fn messages_of(
         .into_iter()
         .filter(|operation| entity.operations.contains(*operation));
     changes
-        .map(Told::Change)
-        .chain(tells_snapshots.then_some(Told::Snapshot))
+        .map(EventKind::Change)
+        .chain(tells_snapshots.then_some(EventKind::Snapshot))
         .map(|told| message(entity, told))
         .collect()
 }
@@ -64,7 +64,7 @@ fn row_name(entity: &AnyEntity) -> String {
     id_of(&entity.label).replace('.', "_")
 }
 
-fn message(entity: &AnyEntity, told: Told) -> Message {
+fn message(entity: &AnyEntity, told: EventKind) -> Message {
     let (_, done) = told.words();
     let (first, rest) = done.split_at(1);
     let title = format!("{}{}{rest}", entity.name, first.to_uppercase());
@@ -91,7 +91,7 @@ fn message(entity: &AnyEntity, told: Told) -> Message {
     }
 }
 
-fn envelope(entity: &AnyEntity, told: Told, title: &str) -> Json {
+fn envelope(entity: &AnyEntity, told: EventKind, title: &str) -> Json {
     let (operation, _) = told.words();
     let mut key = entity.key();
     let key = match (key.next(), key.next()) {
@@ -99,7 +99,7 @@ fn envelope(entity: &AnyEntity, told: Told, title: &str) -> Json {
         _ => object(&format!("{}Key", entity.name), entity.key()),
     };
     let changed = match told {
-        Told::Change(Operation::Update) => json!({"type": "array", "items": {"type": "string"}}),
+        EventKind::Change(Operation::Update) => json!({"type": "array", "items": {"type": "string"}}),
         _ => json!({"type": "null"}),
     };
     let mut members = vec![

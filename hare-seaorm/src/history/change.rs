@@ -42,12 +42,12 @@ pub struct Change {
     pub occurred_at: DateTimeUtc,
     /// The event that tells of it.
     pub event_id: Uuid,
-    pub(super) place: Place,
+    pub(super) place: EventLocation,
 }
 
 /// Where the event of a change is.
 #[derive(Clone)]
-pub(super) struct Place {
+pub(super) struct EventLocation {
     pub(super) outbox: TableName,
     pub(super) sequence: i64,
     pub(super) ordering_key: Option<String>,
@@ -111,7 +111,7 @@ impl Change {
             headers: event.headers,
             occurred_at: told.occurred_at,
             event_id: event.id,
-            place: Place {
+            place: EventLocation {
                 outbox: outbox.clone(),
                 sequence: event.sequence,
                 ordering_key: event.ordering_key,
@@ -177,7 +177,7 @@ impl Change {
 }
 
 /// Without its key, which may hold values.
-impl fmt::Debug for Place {
+impl fmt::Debug for EventLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.outbox, self.sequence)
     }

@@ -38,10 +38,10 @@ mod sealed {
 
 /// An open scope. Dropped before its end, what was written in it is undone, but for a plain transaction, where it is logged.
 #[derive(Debug)]
-pub struct Scope<'c, X>(Place<'c, X>);
+pub struct Scope<'c, X>(Nesting<'c, X>);
 
 #[derive(Debug)]
-enum Place<'c, X> {
+enum Nesting<'c, X> {
     Own(X),
     Within {
         transaction: &'c X,
@@ -52,8 +52,8 @@ enum Place<'c, X> {
 impl<X: ConnectionTrait + TransactionSession + Send + 'static> Scope<'_, X> {
     pub(super) fn transaction(&self) -> &X {
         match &self.0 {
-            Place::Own(transaction) => transaction,
-            Place::Within { transaction, .. } => transaction,
+            Nesting::Own(transaction) => transaction,
+            Nesting::Within { transaction, .. } => transaction,
         }
     }
 
@@ -63,16 +63,16 @@ impl<X: ConnectionTrait + TransactionSession + Send + 'static> Scope<'_, X> {
     /// Dropped half-way, a transaction of its own commits all the same.
     pub(super) async fn keep(self) -> Result<(), DbErr> {
         match self.0 {
-            Place::Own(transaction) => uncut(async move { transaction.commit().await }).await,
-            Place::Within { savepoint, .. } => savepoint.release().await,
+            Nesting::Own(transaction) => uncut(async move { transaction.commit().await }).await,
+            Nesting::Within { savepoint, .. } => savepoint.release().await,
         }
     }
 
     /// Undoes what was written in it. What fails there is logged: the caller gets the cause.
     pub(super) async fn undo(self) {
         match self.0 {
-            Place::Own(transaction) => report_rollback(transaction.rollback().await),
-            Place::Within { savepoint, .. } => savepoint.roll_back_code().await,
+            Nesting::Own(transaction) => report_rollback(transaction.rollback().await),
+            Nesting::Within { savepoint, .. } => savepoint.roll_back_code().await,
         }
     }
 }
@@ -82,7 +82,7 @@ impl InboxConnection for DatabaseConnection {
     type Transaction = Transaction;
 
     async fn open(&self) -> Result<Scope<'_, Transaction>, DbErr> {
-        Ok(Scope(Place::Own(begin(self).await?)))
+        Ok(Scope(Nesting::Own(begin(self).await?)))
     }
 }
 
@@ -91,7 +91,7 @@ impl InboxConnection for Connection {
     type Transaction = Transaction;
 
     async fn open(&self) -> Result<Scope<'_, Transaction>, DbErr> {
-        Ok(Scope(Place::Own(self.begin().await?)))
+        Ok(Scope(Nesting::Own(self.begin().await?)))
     }
 }
 
@@ -100,7 +100,7 @@ impl InboxConnection for Transaction {
     type Transaction = Transaction;
 
     async fn open(&self) -> Result<Scope<'_, Transaction>, DbErr> {
-        Ok(Scope(Place::Own(self.begin().await?)))
+        Ok(Scope(Nesting::Own(self.begin().await?)))
     }
 }
 
@@ -109,7 +109,7 @@ impl InboxConnection for DatabaseTransaction {
     type Transaction = DatabaseTransaction;
 
     async fn open(&self) -> Result<Scope<'_, DatabaseTransaction>, DbErr> {
-        Ok(Scope(Place::Within {
+        Ok(Scope(Nesting::Within {
             transaction: self,
             savepoint: Savepoint::open_around_code(Conn::new(self)).await?,
         }))

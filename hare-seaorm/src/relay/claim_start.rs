@@ -23,10 +23,10 @@ const QUICK: Duration = Duration::from_millis(10);
 
 /// What the last claims tell of the next.
 #[derive(Debug, Default)]
-pub(super) struct ClaimStart(Mutex<Past>);
+pub(super) struct ClaimStart(Mutex<LastClaims>);
 
 #[derive(Debug, Default)]
-struct Past {
+struct LastClaims {
     claims: u32,
     /// Where the last claim found its events; 0 if it left nothing behind them.
     place: i64,
@@ -36,7 +36,7 @@ struct Past {
 }
 
 impl ClaimStart {
-    fn past(&self) -> MutexGuard<'_, Past> {
+    fn past(&self) -> MutexGuard<'_, LastClaims> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

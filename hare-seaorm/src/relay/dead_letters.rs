@@ -11,8 +11,8 @@ use crate::error::{ConfigError, Error};
 use crate::outbox::topics::{TopicFilter, read_patterns};
 use crate::outbox::{DeadLetter, OutboxEntity};
 use crate::store::Store;
-use crate::store::dead_letters::{Failed, Place, Selection};
-use crate::store::operations::{Action, Done};
+use crate::store::dead_letters::{Failed, FailedEvent, Selection};
+use crate::store::operations::{Action, FinishedOperation};
 use crate::wakeup::{OutboxWakeup, Signalled};
 
 /// How many are retried or removed by one statement.
@@ -154,7 +154,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
             return;
         };
         let store = self.store();
-        let done = Done {
+        let done = FinishedOperation {
             action,
             operator,
             what,
@@ -175,17 +175,17 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         let mut batches = Batches::new(&store, selection);
         let mut retried = 0;
         let ended = loop {
-            let places = match batches.next().await {
-                Ok(places) if places.is_empty() => break Ok(retried),
-                Ok(places) => places,
+            let events = match batches.next().await {
+                Ok(events) if events.is_empty() => break Ok(retried),
+                Ok(events) => events,
                 Err(error) => break Err(error),
             };
-            match store.retry(failed, &sequences(&places)).await {
+            match store.retry(failed, &sequences(&events)).await {
                 Ok(done) => retried += done,
                 Err(error) => break Err(error),
             }
             for wakeup in [&self.own_wakeup].into_iter().chain(&wakeup) {
-                topics.add(wakeup, places.iter().map(|place| place.topic.clone()));
+                topics.add(wakeup, events.iter().map(|event| event.topic.clone()));
             }
         };
         topics.send().await;
@@ -198,12 +198,12 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         let mut batches = Batches::new(&store, selection);
         let mut removed = 0;
         let ended = loop {
-            let places = match batches.next().await {
-                Ok(places) if places.is_empty() => break Ok(()),
-                Ok(places) => places,
+            let events = match batches.next().await {
+                Ok(events) if events.is_empty() => break Ok(()),
+                Ok(events) => events,
                 Err(error) => break Err(error),
             };
-            match store.remove_dead_letters(&sequences(&places)).await {
+            match store.remove_dead_letters(&sequences(&events)).await {
                 Ok(done) => removed += done,
                 Err(error) => break Err(error),
             }
@@ -326,8 +326,8 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
     }
 }
 
-fn sequences(places: &[Place]) -> Vec<i64> {
-    places.iter().map(|place| place.sequence).collect()
+fn sequences(events: &[FailedEvent]) -> Vec<i64> {
+    events.iter().map(|event| event.sequence).collect()
 }
 
 /// What is selected, batch by batch in order; each event is met once, so that one which fails again meanwhile does not keep
@@ -349,13 +349,13 @@ impl<'s> Batches<'s> {
     }
 
     /// The next batch, empty after the last.
-    async fn next(&mut self) -> Result<Vec<Place>, Error> {
+    async fn next(&mut self) -> Result<Vec<FailedEvent>, Error> {
         let Some(after) = self.after else {
             return Ok(Vec::new());
         };
-        let places = self.store.failed_places(&self.selection, after, BATCH).await?;
-        let is_last = (places.len() as u64) < BATCH;
-        self.after = places.last().filter(|_| !is_last).map(|place| place.sequence);
-        Ok(places)
+        let events = self.store.failed_events(&self.selection, after, BATCH).await?;
+        let is_last = (events.len() as u64) < BATCH;
+        self.after = events.last().filter(|_| !is_last).map(|event| event.sequence);
+        Ok(events)
     }
 }

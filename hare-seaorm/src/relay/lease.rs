@@ -19,12 +19,12 @@ use crate::store::clock::Clock;
 /// The events of one claim that are still held.
 #[derive(Debug)]
 pub(super) struct Leases {
-    held: Mutex<Held>,
+    held: Mutex<LeaseState>,
     clock: Clock,
 }
 
 #[derive(Debug)]
-struct Held {
+struct LeaseState {
     sequences: HashSet<i64>,
     /// Until when they are ours if no renewal succeeds, by this process's clock; read before the statement that said so, so it
     /// is never later than what the table says.
@@ -37,7 +37,7 @@ struct Held {
 
 impl Leases {
     pub(super) fn new(sequences: HashSet<i64>, until: Instant, clock: Clock) -> Self {
-        let held = Mutex::new(Held {
+        let held = Mutex::new(LeaseState {
             sequences,
             until,
             lost: Vec::new(),
@@ -46,7 +46,7 @@ impl Leases {
         Self { held, clock }
     }
 
-    fn held(&self) -> MutexGuard<'_, Held> {
+    fn held(&self) -> MutexGuard<'_, LeaseState> {
         self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

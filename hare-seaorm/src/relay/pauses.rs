@@ -15,7 +15,7 @@ use crate::error::{ConfigError, Error};
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
 use crate::store::Store;
-use crate::store::operations::{Action, Ended, New};
+use crate::store::operations::{Action, NewHold, WhichHolds};
 use crate::wakeup::Signalled;
 
 /// How long a relay goes by what it knows while it knows of no pause.
@@ -147,7 +147,7 @@ impl<'r, E: OutboxEntity> HeldBack<'r, E> {
             ids: Vec::new(),
         };
         for topic in topics.unwrap_or_else(|| vec!["*".to_owned()]) {
-            let new = New {
+            let new = NewHold {
                 action: Action::Replay,
                 topic,
                 operator: Some(relay.options.name.clone()),
@@ -204,7 +204,7 @@ impl<'r, E: OutboxEntity> HeldBack<'r, E> {
     /// Lets relays go on. Where it fails, they do in a minute.
     pub(super) async fn end(self) {
         for id in self.ids {
-            let _ = self.store.end_hold(&Ended::One(id), None).await;
+            let _ = self.store.end_hold(&WhichHolds::One(id), None).await;
         }
         self.relay.wake_relays().await;
     }

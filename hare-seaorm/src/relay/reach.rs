@@ -23,10 +23,10 @@ const BESIDE: usize = 400;
 
 /// What the last claims tell of the next.
 #[derive(Debug)]
-pub(super) struct Reach(Mutex<Past>);
+pub(super) struct Reach(Mutex<LastClaims>);
 
 #[derive(Debug)]
-struct Past {
+struct LastClaims {
     /// How many first events of keys were enough; `None` if there were fewer events than might be taken.
     heads: Option<usize>,
     /// The most events that the last claim took of one key.
@@ -47,7 +47,7 @@ struct Past {
     is_busy: bool,
 }
 
-impl Past {
+impl LastClaims {
     fn is_patient_until(&self) -> Option<Instant> {
         self.taken_at
             .map(|taken_at| (taken_at + PATIENCE).max(self.rests_until.unwrap_or(taken_at)))
@@ -57,7 +57,7 @@ impl Past {
 impl Default for Reach {
     fn default() -> Self {
         // That of a queue which nobody has looked at yet is found out at its beginning.
-        Self(Mutex::new(Past {
+        Self(Mutex::new(LastClaims {
             heads: None,
             longest_lane: 0,
             remainders: 0,
@@ -72,7 +72,7 @@ impl Default for Reach {
 }
 
 impl Reach {
-    fn past(&self) -> MutexGuard<'_, Past> {
+    fn past(&self) -> MutexGuard<'_, LastClaims> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

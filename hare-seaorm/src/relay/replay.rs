@@ -18,7 +18,7 @@ use crate::delivery::{BatchLimits, DeliveryError, deliver_batch};
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
-use crate::store::events::Past;
+use crate::store::events::DeliveredFilter;
 
 /// The longest wait between two attempts: somebody waits for it.
 const LONGEST_WAIT: Duration = Duration::from_secs(30);
@@ -55,7 +55,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     pub fn replay(&self) -> Replay<'_, E> {
         Replay {
             relay: self,
-            past: Past::default(),
+            past: DeliveredFilter::default(),
             holds_new: false,
             on_progress: Box::new(|_| {}),
         }
@@ -66,7 +66,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 #[must_use = "it begins when it is awaited"]
 pub struct Replay<'r, E: OutboxEntity> {
     relay: &'r OutboxRelay<E>,
-    past: Past,
+    past: DeliveredFilter,
     holds_new: bool,
     on_progress: Box<dyn FnMut(&Progress) + Send + 'r>,
 }

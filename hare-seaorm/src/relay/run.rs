@@ -141,7 +141,7 @@ impl<E: OutboxEntity> Runner<E> {
         // When it last looked for the next due time, by the database's clock.
         let mut last_look = None;
         while !stop.is_requested() {
-            if self.memory.suspects.is_next_alone() && !serving.is_empty() {
+            if self.memory.suspects.are_waiting() && !serving.is_empty() {
                 serving.next().await;
             } else if serving.is_full(&self.turns) {
                 serving.until_room(&self.turns).await;

@@ -169,7 +169,7 @@ impl<E: OutboxEntity> Runner<E> {
         let db = self.store.db();
         let is_known = self.memory.is_known.get_or_try_init(|| check_format::<E>(db));
         serving.during(is_known).await?;
-        let is_alone = limit == 1 || suspects.next_is_alone();
+        let is_alone = limit == 1 || suspects.take_one();
         let limit = if is_alone { 1 } else { limit };
         let clock = self.store.clock();
         let availability = &self.memory.availability;

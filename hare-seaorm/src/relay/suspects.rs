@@ -33,7 +33,7 @@ pub(super) struct Suspects(AtomicUsize);
 
 impl Suspects {
     /// Whether the next claim is to be of one event only.
-    pub(super) fn is_next_alone(&self) -> bool {
+    pub(super) fn are_waiting(&self) -> bool {
         self.0.load(Ordering::Relaxed) > 0
     }
 
@@ -42,14 +42,14 @@ impl Suspects {
     /// # Cancel safety
     /// Cancel safe: dropped, the place in the order is lost.
     pub(super) async fn turn(&self) -> Option<MutexGuard<'static, ()>> {
-        match self.is_next_alone() {
+        match self.are_waiting() {
             true => Some(ALONE.lock().await),
             false => None,
         }
     }
 
-    /// Whether this claim is to be of one event only.
-    pub(super) fn next_is_alone(&self) -> bool {
+    /// Counts off a suspect, if one waits: this claim is then of one event only.
+    pub(super) fn take_one(&self) -> bool {
         let one_less = |left: usize| left.checked_sub(1);
         self.0
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_less)

@@ -42,7 +42,7 @@ pub(super) fn age(pending: u64, oldest: Option<DateTimeUtc>, now: DateTimeUtc) -
 
 fn statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Statement {
     let now = clock.now(names.backend);
-    // The sequence in a form that no index fits: the primary key begins with what was published long ago.
+    // The sequence in a form that no index fits: by the primary key, all delivered events would be read first.
     statement!(
         names,
         "SELECT (SELECT COUNT(*) {pending}) AS pending,\

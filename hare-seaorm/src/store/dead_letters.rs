@@ -45,7 +45,7 @@ impl Selection {
 
 /// An event, as far as a change needs to know it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct FailedEvent {
     pub(crate) sequence: i64,
     pub(crate) topic: String,
 }
@@ -75,18 +75,18 @@ impl Store {
     }
 
     /// The first `limit` with a sequence above `after`, in order. Locks nothing.
-    pub(crate) async fn failed_places(
+    pub(crate) async fn failed_events(
         &self,
         selection: &Selection,
         after: i64,
         limit: u64,
-    ) -> Result<Vec<Place>, Error> {
+    ) -> Result<Vec<FailedEvent>, Error> {
         if selection.is_empty() {
             return Ok(Vec::new());
         }
-        let statement = places_statement(&self.names, &self.clock, selection, after, limit);
+        let statement = failed_statement(&self.names, &self.clock, selection, after, limit);
         self.all("listing failed events", statement, |row| {
-            Ok(Place {
+            Ok(FailedEvent {
                 sequence: sequence(row)?,
                 topic: row.try_get("", "topic")?,
             })
@@ -143,7 +143,7 @@ fn find_statement(names: &TableNames, selection: &Selection) -> Statement {
     )
 }
 
-fn places_statement(
+fn failed_statement(
     names: &TableNames,
     clock: &Clock,
     selection: &Selection,
@@ -219,7 +219,7 @@ fn page(
     after: i64,
     limit: u64,
 ) -> Fragment {
-    // The sequence in a form that no index fits: the primary key begins with what was published long ago.
+    // The sequence in a form that no index fits: by the primary key, all delivered events would be read first.
     sql!(
         "SELECT {columns} FROM {table} AS o\
          \nWHERE {selected} AND o.sequence + 0 > {after}\
@@ -275,10 +275,10 @@ mod tests {
         [
             list_statement(&names, &Selection::default(), 0, 100),
             find_statement(&names, &selection),
-            places_statement(&names, &clock, &selection, 7, 100),
+            failed_statement(&names, &clock, &selection, 7, 100),
             retry_statement(&names, &clock, Failed::ForGood, &[1, 2]),
             remove_statement(&names, &[1, 2]),
-            places_statement(&names, &clock, &waiting, 7, 100),
+            failed_statement(&names, &clock, &waiting, 7, 100),
             retry_statement(&names, &clock, Failed::Waits, &[1, 2]),
         ]
         .map(|statement| statement.sql)

@@ -54,7 +54,11 @@ impl Store {
     }
 
     /// The first `limit` of the past, whole, in order.
-    pub(crate) async fn delivered<M: OutboxEvent>(&self, past: &Past, limit: usize) -> Result<Vec<M>, Error> {
+    pub(crate) async fn delivered<M: OutboxEvent>(
+        &self,
+        past: &DeliveredFilter,
+        limit: usize,
+    ) -> Result<Vec<M>, Error> {
         let statement = delivered_statement(&self.names, past, limit);
         self.all("reading delivered events", statement, model).await
     }
@@ -127,7 +131,7 @@ fn latest_statement(names: &TableNames, wanted: &Wanted, limit: u64) -> Statemen
 
 /// Which delivered events are wanted.
 #[derive(Debug, Clone)]
-pub(crate) struct Past {
+pub(crate) struct DeliveredFilter {
     pub(crate) topics: TopicFilter,
     pub(crate) ordering_key: Option<String>,
     /// The sequence before the first.
@@ -139,7 +143,7 @@ pub(crate) struct Past {
     pub(crate) before: Option<DateTimeUtc>,
 }
 
-impl Default for Past {
+impl Default for DeliveredFilter {
     fn default() -> Self {
         Self {
             topics: TopicFilter::default(),
@@ -152,7 +156,7 @@ impl Default for Past {
     }
 }
 
-fn delivered_statement(names: &TableNames, past: &Past, limit: usize) -> Statement {
+fn delivered_statement(names: &TableNames, past: &DeliveredFilter, limit: usize) -> Statement {
     let time = |time: DateTimeUtc| time_value(names.backend, Some(time));
     let conditions = [
         past.ordering_key
@@ -274,12 +278,12 @@ mod tests {
             },
             with_payload: true,
         };
-        let past = Past {
+        let past = DeliveredFilter {
             topics: wanted.topics.clone(),
             ordering_key: Some("k".to_owned()),
             since: Some(DateTimeUtc::UNIX_EPOCH),
             before: Some(DateTimeUtc::UNIX_EPOCH),
-            ..Past::default()
+            ..DeliveredFilter::default()
         };
         [
             newest_statement(&names),
@@ -287,7 +291,7 @@ mod tests {
             latest_statement(&names, &wanted, 10),
             latest_statement(&names, &Wanted::default(), 10),
             named_statement(&names, &wanted, &[1, 2]),
-            delivered_statement(&names, &Past::default(), 100),
+            delivered_statement(&names, &DeliveredFilter::default(), 100),
             delivered_statement(&names, &past, 100),
             find_statement(&names, &Clock::default(), Uuid::nil()),
             first_statement(&names, Uuid::nil()),

@@ -19,7 +19,7 @@ const WINDOW: usize = 10_000;
 
 /// What one relay holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Held {
+pub(crate) struct RelayLeases {
     pub(crate) relay: String,
     pub(crate) events: u64,
     /// How long until its last lease ends, if that is not renewed.
@@ -28,7 +28,7 @@ pub(crate) struct Held {
 
 impl Store {
     /// What relays hold of these topics at the head of the queue; first whose leases last longest.
-    pub(crate) async fn leases_by_relay(&self, topics: &TopicFilter) -> Result<Vec<Held>, Error> {
+    pub(crate) async fn leases_by_relay(&self, topics: &TopicFilter) -> Result<Vec<RelayLeases>, Error> {
         let statement = statement(&self.names, &self.clock, topics);
         self.all("looking for leases", statement, read).await
     }
@@ -52,10 +52,10 @@ fn any_statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Sta
     )
 }
 
-fn read(row: &QueryResult) -> Result<Held, DbErr> {
+fn read(row: &QueryResult) -> Result<RelayLeases, DbErr> {
     let (now, ends_at): (DateTimeUtc, DateTimeUtc) =
         (row.try_get("", "hare_now")?, row.try_get("", "ends_at")?);
-    Ok(Held {
+    Ok(RelayLeases {
         relay: row
             .try_get::<Option<String>>("", "leased_by")?
             .unwrap_or_default(),

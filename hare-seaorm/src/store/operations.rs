@@ -69,7 +69,7 @@ impl Store {
     }
 
     /// Adds what holds from now on, for so long, or until somebody ends it.
-    pub(crate) async fn hold(&self, outbox: &str, new: &New) -> Result<Uuid, Error> {
+    pub(crate) async fn hold(&self, outbox: &str, new: &NewHold) -> Result<Uuid, Error> {
         let id = Uuid::now_v7();
         let statement = begin_statement(self.backend(), &self.clock, outbox, id, new);
         self.execute("pausing topics", statement).await.map(|_| id)
@@ -82,13 +82,13 @@ impl Store {
     }
 
     /// Ends what holds, and answers whether there was any.
-    pub(crate) async fn end_hold(&self, ended: &Ended, by: Option<String>) -> Result<bool, Error> {
+    pub(crate) async fn end_hold(&self, ended: &WhichHolds, by: Option<String>) -> Result<bool, Error> {
         let statement = end_statement(self.backend(), &self.clock, ended, by);
         Ok(self.execute("resuming topics", statement).await? > 0)
     }
 
     /// Adds what was done.
-    pub(crate) async fn note(&self, outbox: &str, done: &Done) -> Result<(), Error> {
+    pub(crate) async fn note(&self, outbox: &str, done: &FinishedOperation) -> Result<(), Error> {
         let statement = note_statement(self.backend(), &self.clock, outbox, Uuid::now_v7(), done);
         self.execute("writing down an operation", statement)
             .await
@@ -126,7 +126,7 @@ fn name_statement(names: &TableNames) -> Statement {
 
 /// What is to hold.
 #[derive(Debug, Clone)]
-pub(crate) struct New {
+pub(crate) struct NewHold {
     pub(crate) action: Action,
     pub(crate) topic: String,
     pub(crate) operator: Option<String>,
@@ -134,7 +134,7 @@ pub(crate) struct New {
     pub(crate) lasts: Option<Duration>,
 }
 
-fn begin_statement(backend: DbBackend, clock: &Clock, outbox: &str, id: Uuid, new: &New) -> Statement {
+fn begin_statement(backend: DbBackend, clock: &Clock, outbox: &str, id: Uuid, new: &NewHold) -> Statement {
     sql!(
         "INSERT INTO hare_operation (id, outbox, action, topic, operator, reason, holds_until)\
          \nVALUES ({id}, {outbox}, {action}, {topic}, {operator}, {reason}, {until})",
@@ -167,7 +167,7 @@ fn prolong_statement(backend: DbBackend, clock: &Clock, id: Uuid, lasts: Duratio
 
 /// Which of what holds is ended.
 #[derive(Debug, Clone)]
-pub(crate) enum Ended {
+pub(crate) enum WhichHolds {
     One(Uuid),
     /// Every pause of exactly this topic.
     PausesOf {
@@ -176,11 +176,11 @@ pub(crate) enum Ended {
     },
 }
 
-fn end_statement(backend: DbBackend, clock: &Clock, ended: &Ended, by: Option<String>) -> Statement {
+fn end_statement(backend: DbBackend, clock: &Clock, ended: &WhichHolds, by: Option<String>) -> Statement {
     let now = clock.now(backend);
     let which = match ended {
-        Ended::One(id) => sql!("id = {id}", id = Fragment::value(*id)),
-        Ended::PausesOf { outbox, topic } => sql!(
+        WhichHolds::One(id) => sql!("id = {id}", id = Fragment::value(*id)),
+        WhichHolds::PausesOf { outbox, topic } => sql!(
             "outbox = {outbox} AND action = 'pause' AND topic = {topic}",
             outbox = Fragment::value(outbox.as_str()),
             topic = Fragment::value(topic.as_str()),
@@ -198,7 +198,7 @@ fn end_statement(backend: DbBackend, clock: &Clock, ended: &Ended, by: Option<St
 
 /// What was done to events and is over.
 #[derive(Debug, Clone)]
-pub(crate) struct Done {
+pub(crate) struct FinishedOperation {
     pub(crate) action: Action,
     pub(crate) operator: String,
     /// Which events, for people.
@@ -206,7 +206,13 @@ pub(crate) struct Done {
     pub(crate) events: u64,
 }
 
-fn note_statement(backend: DbBackend, clock: &Clock, outbox: &str, id: Uuid, done: &Done) -> Statement {
+fn note_statement(
+    backend: DbBackend,
+    clock: &Clock,
+    outbox: &str,
+    id: Uuid,
+    done: &FinishedOperation,
+) -> Statement {
     // It has ended, and so holds no topic.
     sql!(
         "INSERT INTO hare_operation (id, outbox, action, operator, reason, events, ended_at)\
@@ -256,20 +262,20 @@ mod tests {
     fn every_statement(backend: DbBackend) -> String {
         let names = TableNames::of::<outbox::Entity>(backend);
         let (clock, id) = (Clock::default(), Uuid::nil());
-        let new = New {
+        let new = NewHold {
             action: Action::Pause,
             topic: "mail.*".to_owned(),
             operator: None,
             reason: None,
             lasts: None,
         };
-        let done = Done {
+        let done = FinishedOperation {
             action: Action::Retry,
             operator: "ada".to_owned(),
             what: "every one".to_owned(),
             events: 7,
         };
-        let of_topic = Ended::PausesOf {
+        let of_topic = WhichHolds::PausesOf {
             outbox: "public.hare_outbox".to_owned(),
             topic: "mail.*".to_owned(),
         };
@@ -278,7 +284,7 @@ mod tests {
             name_statement(&names.in_table(("accounts", "outbox").into_table_ref())),
             begin_statement(backend, &clock, "public.hare_outbox", id, &new),
             prolong_statement(backend, &clock, id, Duration::from_secs(60)),
-            end_statement(backend, &clock, &Ended::One(id), None),
+            end_statement(backend, &clock, &WhichHolds::One(id), None),
             end_statement(backend, &clock, &of_topic, None),
             holds_statement(backend, &clock, "public.hare_outbox"),
             note_statement(backend, &clock, "public.hare_outbox", id, &done),

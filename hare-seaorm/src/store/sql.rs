@@ -203,7 +203,7 @@ pub(crate) fn fixed(number: usize) -> Fragment {
     Fragment::text(number.to_string())
 }
 
-/// MySQL may else walk the primary key, whose beginning is what was published long ago.
+/// MySQL may else walk the primary key, and read all delivered events before the first pending one.
 pub(crate) fn no_primary(backend: DbBackend) -> Fragment {
     Fragment::text(match backend {
         DbBackend::MySql => " IGNORE INDEX (PRIMARY)",

@@ -92,7 +92,7 @@ impl Due {
         Fragment::text(match (self, backend) {
             // MySQL sorts if it is told to order by what is null everywhere.
             (Self::Always, DbBackend::MySql) => "o.sequence",
-            // Others may else walk the primary key, whose beginning is what was published long ago.
+            // Others may else walk the primary key, and read all delivered events before the first pending one.
             _ => "o.next_attempt_at, o.sequence",
         })
     }
@@ -163,7 +163,7 @@ impl Store {
         let mut blocked = Vec::new();
         for due in [Due::Always, Due::ByNow] {
             let statement = window_statement(&self.names, &self.clock, due, window.length);
-            let events = self.all(PARKING, statement, Seen::read).await?;
+            let events = self.all(PARKING, statement, QueuedEvent::read).await?;
             let is_passed = events.last().is_some_and(|last| last.sequence < window.reached);
             // Those that are due are in no order that could be compared.
             let mut heads = match due {
@@ -221,14 +221,14 @@ impl Store {
     }
 
     /// Lets in what nothing stands before, of the next [`PART`] parked events with a sequence above `after`.
-    pub(crate) async fn let_in_free(&self, after: i64) -> Result<Part, Error> {
+    pub(crate) async fn let_in_free(&self, after: i64) -> Result<ParkedPage, Error> {
         let statement = parked_statement(&self.names, after, PART);
-        let events = self.all(LETTING_IN, statement, Seen::read).await?;
+        let events = self.all(LETTING_IN, statement, QueuedEvent::read).await?;
         let free = events.iter().filter(|event| event.is_first);
         let free: Vec<i64> = free.map(|event| event.sequence).collect();
         self.let_in(&free).await?;
         let next = events.get(PART - 1).map(|last| last.sequence);
-        Ok(Part { free, next })
+        Ok(ParkedPage { free, next })
     }
 
     /// The same of all that is parked, and answers whether anything was let in: for when dead letters are gone, whose keys nobody knows any more.
@@ -282,14 +282,14 @@ fn window_statement(names: &TableNames, clock: &Clock, due: Due, window: usize) 
 }
 
 /// An event that was looked at.
-struct Seen {
+struct QueuedEvent {
     sequence: i64,
     ordering_key: Option<String>,
     /// Nothing stands before it in its key.
     is_first: bool,
 }
 
-impl Seen {
+impl QueuedEvent {
     fn read(row: &QueryResult) -> Result<Self, DbErr> {
         let sequence = sequence(row)?;
         let ordering_key: Option<String> = row.try_get("", "ordering_key")?;
@@ -395,7 +395,7 @@ fn is_parked(backend: DbBackend) -> Fragment {
 
 /// What a look through a part of what is parked found.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Part {
+pub(crate) struct ParkedPage {
     /// Parked, though nothing stands before it in its key.
     pub(crate) free: Vec<i64>,
     /// Where the next part begins; `None` after the last.

@@ -72,7 +72,7 @@ impl<'a> Savepoint<'a> {
     /// Leaves it to the after-hook.
     pub(crate) fn hand_over(mut self) {
         self.open = false;
-        if let Kind::Capturing(session) = self.conn.kind()
+        if let Kind::OurTransaction(session) = self.conn.kind()
             && self.conn.depth() == 0
         {
             session.hand_over();
@@ -154,7 +154,7 @@ impl<'a> Savepoint<'a> {
     }
 
     fn spoil(&self, spoiled: Spoiled) {
-        if let Kind::Capturing(session) = self.conn.kind() {
+        if let Kind::OurTransaction(session) = self.conn.kind() {
             session.spoil(spoiled);
         }
     }
@@ -166,7 +166,7 @@ impl Drop for Savepoint<'_> {
             return;
         }
         match self.conn.kind() {
-            Kind::Capturing(session) => session.spoil(Spoiled::CutWrite),
+            Kind::OurTransaction(session) => session.spoil(Spoiled::CutWrite),
             _ => tracing::error!(
                 name: "hare.write_cut",
                 "a captured write, a call that writes several events, or the work of a received one, was dropped half-way in a plain \
@@ -187,7 +187,7 @@ impl<'a> Resumed<'a> {
     /// Goes on with a write that was handed over.
     pub(crate) async fn take(conn: Conn<'a>) -> Result<Self, DbErr> {
         match conn.kind() {
-            Kind::Capturing(session) if conn.depth() == 0 => {
+            Kind::OurTransaction(session) if conn.depth() == 0 => {
                 let (held, is_shared) = session.resume().await?;
                 Ok(Self {
                     exclusive: Exclusive::held(conn, held),

@@ -100,7 +100,7 @@ where
 /// Hands the signals of events written inside a transaction to whoever can send them at its commit.
 pub(crate) async fn deliver_signals(conn: Conn<'_>, signalled: Signalled) -> Result<(), DbErr> {
     match conn.kind() {
-        Kind::Capturing(session) => session.signal_later(signalled),
+        Kind::OurTransaction(session) => session.signal_later(signalled),
         _ => {
             for statement in signalled.statements(conn.backend()) {
                 conn.execute_raw(statement).await?;

@@ -9,7 +9,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, Statem
 
 #[cfg(feature = "stream")]
 use self::target::tables_of;
-use self::target::{Target, target_of};
+use self::target::{WrittenTable, target_of};
 use super::any_entity::{AnyEntity, Column};
 #[cfg(feature = "stream")]
 use super::engine::cascade::{Cause, cascades_of_table};
@@ -76,9 +76,9 @@ impl<'a> CapturingConnection<'a> {
             Whose::Nobody => return Ok(None),
             Whose::Entity(entity, result) => (entity, result),
             Whose::ByTable => match target_of(self.conn, statement).await? {
-                Target::Nothing => return Ok(None),
-                Target::Uncaptured(table) => return self.run_uncaptured(table, statement, reads).await,
-                Target::Captured(entity) => (entity, Want::Result),
+                WrittenTable::Nothing => return Ok(None),
+                WrittenTable::Uncaptured(table) => return self.run_uncaptured(table, statement, reads).await,
+                WrittenTable::Captured(entity) => (entity, Want::Result),
             },
         };
         let Some(mut write) = Write::of(statement) else {

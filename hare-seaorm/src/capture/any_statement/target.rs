@@ -15,7 +15,7 @@ use crate::connection::{Conn, DataStatement};
 use crate::error::Error;
 
 /// What a statement writes.
-pub(super) enum Target {
+pub(super) enum WrittenTable {
     Nothing,
     /// This table, which nobody captures.
     Uncaptured(TableName),
@@ -27,7 +27,7 @@ pub(super) enum Target {
 ///
 /// # Errors
 /// [`Error::Unsupported`] if several could be meant, or it writes a captured table beside another.
-pub(super) async fn target_of(conn: Conn<'_>, statement: DataStatement<'_>) -> Result<Target, DbErr> {
+pub(super) async fn target_of(conn: Conn<'_>, statement: DataStatement<'_>) -> Result<WrittenTable, DbErr> {
     let written = tables_of(statement, conn.backend());
     let mut captured = None;
     for name in &written {
@@ -37,8 +37,8 @@ pub(super) async fn target_of(conn: Conn<'_>, statement: DataStatement<'_>) -> R
     }
     let Some(table) = captured else {
         return Ok(match written.into_iter().next() {
-            Some(table) => Target::Uncaptured(table),
-            None => Target::Nothing,
+            Some(table) => WrittenTable::Uncaptured(table),
+            None => WrittenTable::Nothing,
         });
     };
     if written.len() > 1 || matches!(statement, DataStatement::With(_)) {
@@ -48,7 +48,7 @@ pub(super) async fn target_of(conn: Conn<'_>, statement: DataStatement<'_>) -> R
         )
         .into());
     }
-    entity_on(table, statement, conn.preferred(), conn.backend()).map(Target::Captured)
+    entity_on(table, statement, conn.preferred(), conn.backend()).map(WrittenTable::Captured)
 }
 
 /// The captured table that a name means on this connection.

@@ -62,8 +62,8 @@ impl Clients {
     }
 
     /// Has connections to `host` go to these addresses, until the answer is dropped.
-    pub(super) fn hold(&self, host: &str, addresses: Vec<IpAddr>) -> Held {
-        let held = Held {
+    pub(super) fn hold(&self, host: &str, addresses: Vec<IpAddr>) -> PinnedAddresses {
+        let held = PinnedAddresses {
             checked: Arc::clone(&self.checked),
             host: host.to_owned(),
             addresses: Arc::new(addresses),
@@ -114,13 +114,13 @@ impl Resolve for Checked {
 }
 
 /// A request's addresses.
-pub(super) struct Held {
+pub(super) struct PinnedAddresses {
     checked: Arc<Checked>,
     host: String,
     addresses: Arc<Vec<IpAddr>>,
 }
 
-impl Drop for Held {
+impl Drop for PinnedAddresses {
     fn drop(&mut self) {
         let mut hosts = self.checked.hosts();
         if let Some(held) = hosts.get_mut(&self.host) {

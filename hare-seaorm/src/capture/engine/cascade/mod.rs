@@ -23,7 +23,7 @@ use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
 use self::foreign_keys::ForeignKeys;
 pub(crate) use self::foreign_keys::{Cause, ForeignKey, foreign_keys, names_a_key, nothing_refers_to};
 pub(crate) use self::reached::still_there;
-use self::reached::{Met, Reached, Referred};
+use self::reached::{Reached, Referred, VisitedRows};
 use super::find::begin_writing;
 use super::find::keys::CHUNK;
 use super::one_statement::table_of;
@@ -94,7 +94,7 @@ pub(crate) async fn cascades_of_table(
     if conn.is_mock() {
         return Ok(None);
     }
-    let keys = lately(conn).await?;
+    let keys = cached_foreign_keys(conn).await?;
     cascades_in(conn, keys, table.clone(), cause)
 }
 
@@ -103,12 +103,12 @@ pub(crate) async fn is_referred_to(conn: Conn<'_>, table: &TableName) -> Result<
     if conn.is_mock() {
         return Ok(false);
     }
-    Ok(lately(conn).await?.to(table).next().is_some())
+    Ok(cached_foreign_keys(conn).await?.to(table).next().is_some())
 }
 
-async fn lately(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbErr> {
-    match conn.lately() {
-        Some(lately) => lately.get_or(foreign_keys(conn)).await,
+async fn cached_foreign_keys(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbErr> {
+    match conn.schema_cache() {
+        Some(schema_cache) => schema_cache.get_or(foreign_keys(conn)).await,
         None => foreign_keys(conn).await,
     }
 }
@@ -147,10 +147,15 @@ pub(crate) enum Parents {
 impl Cascades {
     /// Locks and reads what the statement will reach from these rows, which are locked.
     pub(crate) async fn reach(&self, conn: Conn<'_>, parents: Parents) -> Result<Cascade, DbErr> {
-        self.reach_unless_met(conn, parents, Met::new()).await
+        self.reach_unless_met(conn, parents, VisitedRows::new()).await
     }
 
-    async fn reach_unless_met(&self, conn: Conn<'_>, parents: Parents, met: Met) -> Result<Cascade, DbErr> {
+    async fn reach_unless_met(
+        &self,
+        conn: Conn<'_>,
+        parents: Parents,
+        met: VisitedRows,
+    ) -> Result<Cascade, DbErr> {
         let mut walk = Walk {
             conn,
             keys: &self.keys,
@@ -243,7 +248,7 @@ impl Cascade {
         if self.is_empty() {
             return write_events(conn, own).await;
         }
-        let own = Part::Told(own?);
+        let own = Part::Prepared(own?);
         let reached = self.reached.into_iter().map(Part::Reached);
         write_in_order(conn, reached.chain([own]).collect()).await
     }
@@ -252,21 +257,21 @@ impl Cascade {
 /// Some of the rows that a statement tells of.
 enum Part {
     Reached(Reached),
-    Told(Prepared),
+    Prepared(Prepared),
 }
 
 impl Part {
     fn awaits_code(&self) -> Option<TypeId> {
         match self {
             Self::Reached(reached) => reached.awaits_code(),
-            Self::Told(told) => told.awaits_code(),
+            Self::Prepared(told) => told.awaits_code(),
         }
     }
 
     async fn told(self, conn: Conn<'_>) -> Result<Prepared, DbErr> {
         match self {
             Self::Reached(reached) => reached.told(conn).await,
-            Self::Told(told) => Ok(told),
+            Self::Prepared(told) => Ok(told),
         }
     }
 }
@@ -298,7 +303,7 @@ async fn write_in_order(conn: Conn<'_>, parts: Vec<Part>) -> Result<Signalled, D
             signalled.join(write_events(conn, Ok(first)).await?);
         }
         for (place, told) in places.into_iter().zip(finished) {
-            parts[place] = Some(Part::Told(told));
+            parts[place] = Some(Part::Prepared(told));
         }
     }
     Ok(signalled)
@@ -310,7 +315,7 @@ const DEEPEST: usize = 32;
 struct Walk<'w> {
     conn: Conn<'w>,
     keys: &'w ForeignKeys,
-    met: Met,
+    met: VisitedRows,
     reached: Vec<Reached>,
     /// How many tables in a row are told by conditions.
     depth: usize,

@@ -96,7 +96,7 @@ pub(crate) async fn still_there(
 
 /// The rows that were reached already, each with the columns that change in it: there may be several ways to one, and each may change
 /// others.
-pub(super) type Met = HashMap<(TypeId, Operation, Key), Vec<(String, Option<Value>)>>;
+pub(super) type VisitedRows = HashMap<(TypeId, Operation, Key), Vec<(String, Option<Value>)>>;
 
 /// Whether PostgreSQL has a trigger before the delete of a row, which may keep the row though its parent goes. MySQL has none that can, and on
 /// SQLite the statement fails then. The bits are `ROW`, `BEFORE` and `DELETE`
@@ -179,7 +179,7 @@ impl Reached {
     }
 
     /// Leaves out those that were reached already. Gives back those of them in which this changes more columns: others may refer to these.
-    pub(super) fn leave_out(&mut self, met: &mut Met) -> Vec<Row> {
+    pub(super) fn leave_out(&mut self, met: &mut VisitedRows) -> Vec<Row> {
         let operation = self.done.operation();
         let changed: &[(String, Option<Value>)] = match &self.done {
             Cause::Delete => &[],
@@ -220,7 +220,7 @@ impl Reached {
     }
 
     /// Works out the keys that they get, once every way to them is known.
-    pub(super) fn move_keys(&mut self, met: &Met, backend: DbBackend) {
+    pub(super) fn move_keys(&mut self, met: &VisitedRows, backend: DbBackend) {
         if self.done == Cause::Delete {
             return;
         }

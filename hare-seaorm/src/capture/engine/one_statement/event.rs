@@ -20,7 +20,7 @@ use crate::outbox::KEY_LIMIT;
 use crate::store::table;
 
 /// What is told of the rows of a write.
-pub(super) struct Told {
+pub(super) struct EventSpec {
     pub(super) operation: Operation,
     /// The columns that the caller named, by their fields' names; `None` where that has no meaning.
     pub(super) changed: Option<Vec<&'static str>>,
@@ -57,7 +57,7 @@ pub(super) fn into_outbox(outbox: &AnyOutbox) -> String {
 /// The rows of events as a SELECT from what was written.
 ///
 /// `None` if a value can only be told by the library.
-pub(super) fn select(entity: &AnyEntity, written: &Returned<'_>, told: &Told) -> Option<Template> {
+pub(super) fn select(entity: &AnyEntity, written: &Returned<'_>, told: &EventSpec) -> Option<Template> {
     let topic = topic_of(entity, told.operation.past_tense());
     let is_cloud_event = entity.envelope == EnvelopeForm::CloudEvents;
     let mut sql = Template::from_text("SELECT \"hare_written\".\"event_id\", ");
@@ -151,7 +151,7 @@ fn json_in(written: &Returned<'_>, image: Image, column: &Column) -> Option<Stri
 fn images(
     entity: &AnyEntity,
     written: &Returned<'_>,
-    told: &Told,
+    told: &EventSpec,
     sql: &mut Template,
 ) -> Option<[String; 2]> {
     let null = || Some("NULL".to_owned());

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use hashlink::LruCache;
 
-use super::event::{Told, into_outbox, select};
+use super::event::{EventSpec, into_outbox, select};
 use super::quoted;
 use super::template::Template;
 use super::write::{Rewritten, Server};
@@ -41,8 +41,8 @@ pub(super) struct Recipe {
 impl Recipe {
     /// `None` if a value can only be told by the library.
     pub(super) fn of(entity: &AnyEntity, rewritten: Rewritten<'_>, want: Want) -> Option<Self> {
-        let is_captured = |told: &&Told| entity.operations.contains(told.operation);
-        let captured: Vec<&Told> = rewritten.told.iter().filter(is_captured).collect();
+        let is_captured = |told: &&EventSpec| entity.operations.contains(told.operation);
+        let captured: Vec<&EventSpec> = rewritten.told.iter().filter(is_captured).collect();
         let mut events = Template::from_text(into_outbox(&entity.outbox));
         events.push("SELECT * FROM (");
         for (place, told) in captured.iter().enumerate() {

@@ -5,7 +5,7 @@ use sea_orm::sea_query::{
 };
 use sea_orm::{Condition, DbBackend};
 
-use super::event::Told;
+use super::event::EventSpec;
 use super::json::json_of;
 use super::recipe::TableKind;
 use super::template::Template;
@@ -16,7 +16,7 @@ use crate::capture::engine::cascade::nothing_refers_to;
 use crate::capture::engine::find::LockFor;
 use crate::capture::engine::find::keys::is_by_key;
 use crate::capture::engine::plan::{Planned, Want, Write};
-use crate::capture::engine::write::upsert::postgres::{Kept, THERE, image, table_in};
+use crate::capture::engine::write::upsert::postgres::{OldRowSql, THERE, image, table_in};
 use crate::capture::engine::write::{update, upsert};
 use crate::capture::sql::anatomy::{Aim, Assignment, Conflict, Inserted, Rendered};
 use crate::connection::{Conn, RETURNS_OLD};
@@ -32,7 +32,7 @@ pub(super) struct Rewritten<'e> {
     /// The names of what it gives back beside the columns, each after a comma.
     pub(super) marks: &'static str,
     /// One entry for each thing that may have become of a row.
-    pub(super) told: Vec<Told>,
+    pub(super) told: Vec<EventSpec>,
     /// What has to hold after it.
     pub(super) condition: Option<String>,
     /// The columns that an upsert assigns in rows that are there.
@@ -41,7 +41,7 @@ pub(super) struct Rewritten<'e> {
 
 impl<'e> Rewritten<'e> {
     /// One that stands by itself and does the same to every row.
-    fn alone(sql: &Rendered, returned: Returned<'e>, told: Told) -> Self {
+    fn alone(sql: &Rendered, returned: Returned<'e>, told: EventSpec) -> Self {
         Self {
             before: Template::default(),
             sql: Template::given(sql, 0),
@@ -137,7 +137,7 @@ fn insert<'e>(entity: &'e AnyEntity, statement: &InsertStatement, want: Want) ->
     let mut plain = statement.clone();
     plain.returning(returned.clause(read, read_old, None));
     let sql = Rendered::of(&plain, POSTGRES);
-    let inserts = |only| Told {
+    let inserts = |only| EventSpec {
         operation: Operation::Insert,
         changed: None,
         only,
@@ -162,7 +162,7 @@ fn upsert<'e>(
     statement: &InsertStatement,
     assignments: &[Assignment],
     want: Want,
-    inserts: Told,
+    inserts: EventSpec,
 ) -> Option<Rewritten<'e>> {
     let reads_before = entity.payload == Payload::BeforeAndAfter;
     let returned = Returned::needed(entity, want, false);
@@ -171,10 +171,10 @@ fn upsert<'e>(
         true => image(&table, entity.held(), json_of)?,
         false => THERE.to_owned(),
     };
-    let kept = Kept::of(entity, &table, assignments, &image);
+    let kept = OldRowSql::of(entity, &table, assignments, &image);
     let mut statement = statement.clone();
     statement.returning(returned.clause(read, read_old, Some(Expr::cust(kept.taken))));
-    let updates = Told {
+    let updates = EventSpec {
         operation: Operation::Update,
         changed: Some(upsert::changed(entity, assignments)),
         only: Some("\"hare_written\".\"was\" <> ''"),
@@ -198,7 +198,7 @@ fn delete<'e>(
     let mut statement = statement.clone();
     statement.and_where_option(unless);
     statement.returning(returned.clause(read, read_old, None));
-    let told = Told {
+    let told = EventSpec {
         operation: Operation::Delete,
         changed: None,
         only: None,
@@ -216,7 +216,7 @@ fn update<'e>(
 ) -> Option<Rewritten<'e>> {
     let reads_before = entity.payload == Payload::BeforeAndAfter;
     let returned = Returned::needed(entity, want, reads_before);
-    let told = Told {
+    let told = EventSpec {
         operation: Operation::Update,
         changed: Some(update::changed(entity, statement)),
         only: None,

@@ -89,13 +89,13 @@ async fn returning(
 
 /// The rows that were inserted on a database that gives none back.
 #[derive(Default)]
-pub(super) struct Done {
+pub(super) struct InsertedRows {
     pub(super) rows: Vec<RowOrKey>,
     affected: u64,
     results: Vec<ExecResult>,
 }
 
-impl Done {
+impl InsertedRows {
     pub(super) fn add(&mut self, rows: Vec<RowOrKey>, result: ExecResult) {
         self.rows.extend(rows);
         self.affected += result.rows_affected();
@@ -149,9 +149,9 @@ async fn insert_and_read(
     statement: &InsertStatement,
     inserted: &Inserted,
     want: Want,
-) -> Result<Done, DbErr> {
+) -> Result<InsertedRows, DbErr> {
     let whole = want.needs_whole_rows(entity);
-    let mut done = Done::default();
+    let mut done = InsertedRows::default();
     if let Some(select) = &inserted.select {
         let keys = selected_keys(conn, entity, inserted, select).await?;
         let result = conn.execute(statement).await?;

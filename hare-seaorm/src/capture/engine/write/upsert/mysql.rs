@@ -19,7 +19,7 @@ use crate::capture::engine::find::mysql::{Index, exact_rows};
 use crate::capture::engine::find::{RowOrKey, by_keys, in_order_of};
 use crate::capture::engine::plan::Want;
 use crate::capture::engine::tell::{events_of, tell};
-use crate::capture::engine::write::insert::{Done, Keys, generated_rows, plain, runs};
+use crate::capture::engine::write::insert::{InsertedRows, Keys, generated_rows, plain, runs};
 use crate::capture::engine::write::{Outcome, not_understood};
 use crate::capture::envelope::Change;
 use crate::capture::key::Key;
@@ -55,7 +55,7 @@ pub(in super::super) async fn run(
         entity,
         inserted,
         unique: Vec::new(),
-        done: Done::default(),
+        done: InsertedRows::default(),
         updated: Vec::new(),
     };
     if upsert.finds_all(rows).await? {
@@ -155,7 +155,7 @@ struct Upsert<'a> {
     /// Those of the table, where several rows are written.
     unique: Vec<UniqueKey>,
     /// The rows that were inserted, and the results.
-    done: Done,
+    done: InsertedRows,
     updated: Vec<Updated>,
 }
 
@@ -326,7 +326,12 @@ impl Upsert<'_> {
     }
 
     /// Tells each update with the row as it was and as it was left: a row that was met again was left as it was met then.
-    fn follow(&mut self, met: &[Met], keys: &[Key], mut stored: HashMap<Key, RowOrKey>) -> Result<(), DbErr> {
+    fn follow(
+        &mut self,
+        met: &[ConflictingRow],
+        keys: &[Key],
+        mut stored: HashMap<Key, RowOrKey>,
+    ) -> Result<(), DbErr> {
         let met_as = |place: usize, like: &RowOrKey| -> Result<RowOrKey, Error> {
             match like {
                 RowOrKey::Row(like) => Row::told(like, met[place].row.get()).map(RowOrKey::Row),
@@ -409,7 +414,7 @@ async fn by_unique_keys(
 
 /// A row that the statement met.
 #[derive(serde::Deserialize)]
-struct Met {
+struct ConflictingRow {
     /// As it was then.
     row: Box<RawValue>,
     /// The key that the statement gave to it.
@@ -424,7 +429,7 @@ fn keys_of_all<'m>(
 }
 
 /// The rows that the statement met.
-async fn met(conn: Conn<'_>, entity: &AnyEntity) -> Result<Vec<Met>, DbErr> {
+async fn met(conn: Conn<'_>, entity: &AnyEntity) -> Result<Vec<ConflictingRow>, DbErr> {
     let ask = Statement::from_string(DbBackend::MySql, "SELECT @hare_rows, @hare_last");
     let Some(row) = conn.query_one_raw(ask).await? else {
         return Err(not_understood(entity, "an upsert").into());

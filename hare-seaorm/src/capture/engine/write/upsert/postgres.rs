@@ -26,14 +26,14 @@ use crate::connection::Conn;
 use crate::transaction::Written;
 
 /// How an upsert keeps something of each row that it updates.
-pub(in crate::capture::engine) struct Kept {
+pub(in crate::capture::engine) struct OldRowSql {
     /// A condition of the update, which always holds.
     pub(in crate::capture::engine) condition: String,
     /// What `RETURNING` gives: what was kept of its row, or an empty text for an inserted one.
     pub(in crate::capture::engine) taken: String,
 }
 
-impl Kept {
+impl OldRowSql {
     /// Keeps `image`, an expression of the row's columns that is never an empty text. `table` is as [`table_in`] has it.
     pub(in crate::capture::engine) fn of(
         entity: &AnyEntity,
@@ -128,7 +128,7 @@ pub(in super::super) async fn run(
         }),
         false => None,
     };
-    let kept = Kept::of(entity, &table, assignments, image.as_deref().unwrap_or(THERE));
+    let kept = OldRowSql::of(entity, &table, assignments, image.as_deref().unwrap_or(THERE));
     let mut returned: Vec<Expr> = entity
         .columns_of(whole)
         .map(|column| column.returned(DbBackend::Postgres))

@@ -1,4 +1,4 @@
-//! What was found out through a connection a moment ago, by somebody who can do with an answer that old.
+//! A pool's cache of what was read of the database's schema, for one second. Captures keep foreign keys in it.
 
 use std::any::Any;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,11 +9,11 @@ use sea_orm::DbErr;
 /// How long an answer is relied on.
 const MOMENT: Duration = Duration::from_secs(1);
 
-/// The last answer, of a type that only who asks knows.
+/// The last answer, without its type: this module knows nothing of captures.
 #[derive(Debug, Default)]
-pub(crate) struct Lately(Mutex<Option<(Instant, Arc<dyn Any + Send + Sync>)>>);
+pub(crate) struct SchemaCache(Mutex<Option<(Instant, Arc<dyn Any + Send + Sync>)>>);
 
-impl Lately {
+impl SchemaCache {
     /// The answer of a moment ago, or else that of `ask`.
     pub(crate) async fn get_or<T: Any + Send + Sync>(
         &self,
