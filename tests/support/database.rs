@@ -370,11 +370,18 @@ macro_rules! on_backends {
     ([$($backend:ident),+] async fn $name:ident($t:ident: $kind:ident) $body:block $($rest:tt)*) => {
         mod $name {
             use super::*;
-            $(
-                #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-                async fn $backend() {
-                    let $t = $kind::make($crate::backend!($backend)).await;
+
+            // Compiled once, whatever the number of backends.
+            fn on_backend(backend: $crate::Backend) {
+                $crate::database::run_test(Box::pin(async move {
+                    let $t = $kind::make(backend).await;
                     $body
+                }));
+            }
+            $(
+                #[test]
+                fn $backend() {
+                    on_backend($crate::backend!($backend));
                 }
             )+
         }
@@ -399,6 +406,18 @@ macro_rules! backend {
     (sqlite) => {
         $crate::Backend::Sqlite
     };
+}
+
+/// Runs a test as `tokio::test` does, on two threads.
+#[doc(hidden)]
+pub fn run_test(test: futures_util::future::LocalBoxFuture<'_, ()>) {
+    let mut runtime = tokio::runtime::Builder::new_multi_thread();
+    runtime
+        .worker_threads(2)
+        .enable_all()
+        .build()
+        .unwrap()
+        .block_on(test);
 }
 
 /// Waits until some session of the server waits for a lock in this database, told by the server itself.
