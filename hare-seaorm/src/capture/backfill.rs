@@ -12,8 +12,9 @@ use sea_orm::{Condition, ConnectionTrait, DbErr, EntityTrait, PrimaryKeyTrait};
 
 use super::CapturedEntity;
 use super::engine::find::keys::CHUNK;
+use super::engine::find::next_keys;
 use super::engine::plan;
-use super::engine::snapshot::{Fill, next_keys, place_of, tell_keys};
+use super::engine::snapshot::{Fill, place_of, tell_keys};
 use super::envelope::{Snapshot, value_tuple};
 use super::key::Key;
 use crate::connection::{Conn, Kind, unknown_connection};
@@ -115,6 +116,9 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     }
 
     /// Only rows with a higher primary key: the [last](Progress::last) of a fill that ended early.
+    ///
+    /// SQLite orders times as they are stored. If no row has this key any more and others have theirs in another form than SeaORM writes, the fill
+    /// begins anew.
     pub fn after(mut self, key: PrimaryKeyOf<E>) -> Self {
         self.after = Some(key.into_value_tuple().into_iter().collect());
         self
@@ -168,12 +172,12 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
         let pace = self.rows_per_second.map(NonZeroU32::get);
         let part = pace.map_or(self.rows_at_once, |most| self.rows_at_once.min(most as usize));
         if let Some(last) = self.after.take() {
-            self.after = place_of(conn, &fill, last).await?;
+            self.after = place_of(conn, entity, last).await?;
         }
         let mut rows = 0;
         loop {
             let began = tokio::time::Instant::now();
-            let keys = next_keys(conn, &fill, self.after.as_ref(), part).await?;
+            let keys = next_keys(conn, entity, &fill.condition, self.after.as_ref(), part).await?;
             let Some(last) = keys.last().cloned() else {
                 return Ok(rows);
             };

@@ -44,7 +44,7 @@ pub(crate) use registration::all as all_captured;
 pub(crate) use {
     engine::cascade::{Cause, ForeignKey, foreign_keys, lock_and_count, table_ref},
     engine::find::keys::{chunk_of, is_one_of},
-    engine::find::{LockFor, by_keys},
+    engine::find::{LockFor, as_stored, by_keys},
     engine::plan::{Write, check as check_capture, route},
     engine::write::count,
     envelope::{Change, write_image},

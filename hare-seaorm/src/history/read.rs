@@ -10,7 +10,8 @@ use std::marker::PhantomData;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::IntoValueTuple;
 use sea_orm::{
-    ActiveModelTrait, ConnectionTrait, EntityTrait, IdenStatic, Iterable, ModelTrait, PrimaryKeyTrait,
+    ActiveModelTrait, Condition, ConnectionTrait, EntityTrait, IdenStatic, Iterable, ModelTrait,
+    PrimaryKeyTrait,
 };
 use serde::Serialize;
 
@@ -20,7 +21,7 @@ use super::order::in_order;
 use crate::capture::declaration::Code;
 use crate::capture::registry::TableName;
 use crate::capture::{
-    self, AnyEntity, CapturedEntity, Key, Operation, Row, is_one_of, selecting, value_told,
+    self, AnyEntity, CapturedEntity, Key, Operation, Row, as_stored, is_one_of, selecting, value_told,
 };
 use crate::connection::{Conn, Kind};
 use crate::error::Error;
@@ -353,7 +354,7 @@ async fn changes_under(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) ->
 /// Whether a row has this key. Who may read its events but not its table is told that it has.
 async fn is_there(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<bool, Error> {
     let select = selecting(entity, conn.backend(), false)
-        .cond_where(is_one_of(entity, std::slice::from_ref(key)))
+        .cond_where(is_row(conn, entity, key).await?)
         .take();
     match conn.query_one(&select).await {
         Ok(row) => Ok(row.is_some()),
@@ -367,7 +368,7 @@ async fn is_there(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Resu
 async fn row_now(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<Option<JsonText>, Error> {
     check_reading(conn, &entity.table)?;
     let select = selecting(entity, conn.backend(), true)
-        .cond_where(is_one_of(entity, std::slice::from_ref(key)))
+        .cond_where(is_row(conn, entity, key).await?)
         .take();
     let read = async {
         let row = conn.query_one(&select).await?;
@@ -394,4 +395,11 @@ impl<E: EntityTrait> fmt::Debug for History<E> {
             .field("changes", &self.changes)
             .finish_non_exhaustive()
     }
+}
+
+/// That a row has this key.
+async fn is_row(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<Condition, Error> {
+    let stored = as_stored(conn, entity, vec![key.clone()]).await;
+    let stored = stored.map_err(|error| Error::database(READING, error))?;
+    Ok(is_one_of(entity, &stored))
 }

@@ -8,7 +8,8 @@ use super::change::Change;
 use super::image::{Image, differences, is_same, saved, value_of};
 use crate::capture::registry::same_name;
 use crate::capture::{
-    AnyEntity, Cause, Column, ForeignKey, Key, Operation, Write, count, is_one_of, lock_and_count, table_ref,
+    AnyEntity, Cause, Column, ForeignKey, Key, Operation, Write, as_stored, count, is_one_of, lock_and_count,
+    table_ref,
 };
 use crate::connection::Conn;
 use crate::error::Error;
@@ -217,13 +218,13 @@ async fn write(conn: Conn<'_>, alike: &[Step]) -> Result<(), DbErr> {
             Query::update()
                 .table(entity.table_ref.clone())
                 .values(values.iter().cloned())
-                .cond_where(is_one_of(entity, &keys))
+                .cond_where(is_one_of(entity, &as_stored(conn, entity, keys).await?))
                 .take(),
         ),
         Back::Delete(_) => Write::Delete(
             Query::delete()
                 .from_table(entity.table_ref.clone())
-                .cond_where(is_one_of(entity, &keys))
+                .cond_where(is_one_of(entity, &as_stored(conn, entity, keys).await?))
                 .take(),
         ),
     };
@@ -262,6 +263,17 @@ async fn check_alone(conn: Conn<'_>, keys: &[&ForeignKey], alike: &[Step]) -> Re
         let Some(first) = alike.first().filter(|_| !referring.is_empty()) else {
             continue;
         };
+        let deleted = as_stored(conn, first.entity, deleted).await?;
+        if conn.backend() == DbBackend::Sqlite {
+            // It compares values as they are stored, which events do not tell.
+            let parents = Query::select()
+                .columns(key.referenced.iter().cloned())
+                .from(first.entity.table_ref.clone())
+                .cond_where(is_one_of(first.entity, &deleted))
+                .take();
+            let own = Expr::tuple(key.columns.iter().cloned().map(Expr::col));
+            referring = referring.add(own.in_subquery(parents));
+        }
         let mut condition = Condition::all().add(referring);
         if key.child.is(&first.entity.table, conn.backend()) {
             condition = condition.add(is_one_of(first.entity, &deleted).not());

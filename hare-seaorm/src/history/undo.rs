@@ -17,7 +17,7 @@ use super::read::names_of;
 use super::steps::{Step, What, most_at_once, run};
 use crate::capture::registry::TableName;
 use crate::capture::{
-    AnyEntity, ForeignKey, Key, LockFor, by_keys, check_capture, chunk_of, foreign_keys, route,
+    AnyEntity, ForeignKey, Key, LockFor, as_stored, by_keys, check_capture, chunk_of, foreign_keys, route,
 };
 use crate::connection::{Conn, Kind, begin, report_rollback};
 use crate::error::Error;
@@ -219,6 +219,7 @@ impl Plan {
             let rows: Vec<&Expected> = self.rows.iter().filter(of_entity).collect();
             for rows in rows.chunks(chunk_of(entity)) {
                 let keys: Vec<Key> = rows.iter().map(|row| row.key.clone()).collect();
+                let keys = as_stored(conn, entity, keys).await?;
                 let found = by_keys(conn, entity, &keys, true, Some(LockFor::Delete)).await?;
                 let mut now = HashMap::with_capacity(found.len());
                 for (key, seen) in found {

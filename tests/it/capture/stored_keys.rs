@@ -1,7 +1,7 @@
 //! Rows whose keys the database has in another form than SeaORM would write them in are written and told like all others.
 
 use hare_seaorm::capture::backfill;
-use hare_seaorm::{Connection, Error};
+use hare_seaorm::{Connection, Error, history};
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::{Expr, OnConflict, Order, Query};
@@ -48,6 +48,8 @@ mod weighing {
 
 const SHIFT: &str =
     "CREATE TABLE shift (began_at DATETIME PRIMARY KEY, number INT NOT NULL UNIQUE, staff INT NOT NULL)";
+
+const WEIGHING: &str = "CREATE TABLE weighing (shift DATETIME REFERENCES shift (began_at) ON DELETE CASCADE, scale INT, PRIMARY KEY (shift, scale))";
 
 /// Five shifts: as seconds, as a Julian day, twice as `CURRENT_TIMESTAMP` writes a time, and as SeaORM does.
 async fn shifts(t: &TestDb) {
@@ -121,7 +123,7 @@ on_backends! { [sqlite]
 
     async fn what_refers_to_them_is_told_with_them(t: TestDb) {
         shifts(&t).await;
-        t.execute("CREATE TABLE weighing (shift DATETIME REFERENCES shift (began_at) ON DELETE CASCADE, scale INT, PRIMARY KEY (shift, scale))").await;
+        t.execute(WEIGHING).await;
         let weigh = "INSERT INTO weighing SELECT began_at, 1 FROM shift";
         t.execute(weigh).await;
         assert_eq!(delete_all::<weighing::Entity>(&t).await, 5);
@@ -141,6 +143,27 @@ on_backends! { [sqlite]
         assert_eq!(fill().after(at(8)).await.unwrap(), 4, "where that row stood is not known");
         t.execute("UPDATE shift SET began_at = strftime('%Y-%m-%dT%H:%M:%S+00:00', began_at, 'auto')").await;
         assert_eq!(fill().after(at(8)).await.unwrap(), 2, "but it is among keys that SeaORM wrote");
+    }
+
+    async fn a_change_of_one_is_undone(t: TestDb) {
+        shifts(&t).await;
+        staff_all(&t).await.unwrap();
+        let row = shift::Model { began_at: at(8), number: 3, staff: 2 };
+        let history = history::of(&row, &t.db).await.unwrap();
+        history::undo(&history.changes, &t.db).await.unwrap();
+        assert_eq!((t.count("shift WHERE staff = 1 AND number = 3").await, t.count("shift WHERE staff = 2").await), (1, 4));
+    }
+
+    async fn its_insert_is_not_undone_while_rows_of_others_refer_to_it(t: TestDb) {
+        t.execute(&SHIFT.replace("PRIMARY KEY", "PRIMARY KEY DEFAULT CURRENT_TIMESTAMP")).await;
+        t.execute(WEIGHING).await;
+        let row = shift::ActiveModel { number: Set(1), staff: Set(1), ..Default::default() }.insert(&t.db).await.unwrap();
+        t.execute("INSERT INTO weighing SELECT began_at, 1 FROM shift").await;
+        let history = history::of(&row, &t.db).await.unwrap();
+        assert_refused(history::undo(&history.changes, &t.db).await.map(|_| 0), "refer to it");
+        t.execute("DELETE FROM weighing").await;
+        history::undo(&history.changes, &t.db).await.unwrap();
+        assert_eq!(t.count("shift").await, 0);
     }
 
     async fn two_rows_that_events_could_not_tell_apart_are_refused(t: TestDb) {

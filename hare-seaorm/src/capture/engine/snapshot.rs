@@ -11,18 +11,17 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use sea_orm::sea_query::LockBehavior;
-use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
+use sea_orm::{Condition, DbBackend, DbErr};
 
-use super::find::keys::{chunk_of, comes_after, in_order_of_keys, is_one_of};
+use super::find::keys::{chunk_of, in_order_of_keys, is_one_of};
 use super::find::mysql::{Index, select_by_index};
-use super::find::{LockFor, RowOrKey, by_keys, locking, select_rows};
+use super::find::{LockFor, RowOrKey, by_keys, locking, next_keys, select_rows};
 use super::plan::Want;
 use super::tell::{events_of, tell};
 use super::write::insisting;
 use crate::capture::any_entity::AnyEntity;
 use crate::capture::envelope::{Change, Snapshot};
 use crate::capture::key::Key;
-use crate::capture::row::selecting;
 use crate::connection::Conn;
 use crate::transaction::Written;
 
@@ -34,38 +33,24 @@ pub(crate) struct Fill {
     pub(crate) snapshot: Snapshot,
 }
 
-/// The keys of the next rows, in their order. Locks nothing.
-pub(crate) async fn next_keys(
-    conn: Conn<'_>,
-    fill: &Fill,
-    after: Option<&Key>,
-    limit: usize,
-) -> Result<Vec<Key>, DbErr> {
-    let entity = fill.entity;
-    let mut select = selecting(entity, conn.backend(), false);
-    select.cond_where(fill.condition.clone());
-    if let Some(after) = after {
-        select.and_where(comes_after(conn.backend(), entity, after));
-    }
-    in_order_of_keys(conn.backend(), entity, &mut select).limit(limit as u64);
-    let rows = conn.query_all(&select).await?;
-    rows.iter().map(|row| entity.read_key(row)).collect()
-}
-
 /// Where a fill goes on that had come up to this key. SQLite orders keys as they are stored, so there its row is looked for. `None`, the beginning,
 /// if that is gone and others have their keys in another form: rows are better told twice than never.
-pub(crate) async fn place_of(conn: Conn<'_>, fill: &Fill, last: Key) -> Result<Option<Key>, DbErr> {
+pub(crate) async fn place_of(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    last: Key,
+) -> Result<Option<Key>, DbErr> {
     if conn.backend() != DbBackend::Sqlite || !last.has_forms() {
         return Ok(Some(last));
     }
     let (mut after, mut are_as_bound) = (None, true);
     loop {
-        let mut keys = next_keys(conn, fill, after.as_ref(), chunk_of(fill.entity)).await?;
+        let mut keys = next_keys(conn, entity, &Condition::all(), after.as_ref(), chunk_of(entity)).await?;
         if let Some(found) = keys.iter().find(|key| **key == last) {
             return Ok(Some(found.clone()));
         }
         let bound: Vec<Key> = keys.iter().map(|key| key.iter().cloned().collect()).collect();
-        are_as_bound &= by_keys(conn, fill.entity, &bound, false, None).await?.len() == keys.len();
+        are_as_bound &= by_keys(conn, entity, &bound, false, None).await?.len() == keys.len();
         after = keys.pop();
         if after.is_none() {
             return Ok(are_as_bound.then_some(last));

@@ -9,7 +9,7 @@
 pub(crate) mod keys;
 pub(super) mod mysql;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use sea_orm::sea_query::{Expr, LockType, Query, SelectStatement};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult};
@@ -196,6 +196,54 @@ pub(super) async fn in_order_of(
         rows.extend(found.into_values());
     }
     Ok(rows)
+}
+
+/// Keys that were not read from their rows, in the forms by which those are found. On SQLite, where one finds no row as it is, that reads all keys
+/// of the table.
+pub(crate) async fn as_stored(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    keys: Vec<Key>,
+) -> Result<Vec<Key>, DbErr> {
+    let backend = conn.backend();
+    if backend != DbBackend::Sqlite || !keys.iter().any(Key::has_forms) {
+        return Ok(keys);
+    }
+    let mut missing: HashSet<&Key> = keys.iter().collect();
+    for key in by_keys(conn, entity, &keys, false, None).await?.keys() {
+        missing.remove(key);
+    }
+    let (mut stored, mut after) = (HashSet::new(), None);
+    while !missing.is_empty() {
+        let next = next_keys(conn, entity, &Condition::all(), after.as_ref(), chunk_of(entity)).await?;
+        after = next.last().cloned();
+        if after.is_none() {
+            break;
+        }
+        stored.extend(next.into_iter().filter(|key| missing.remove(key)));
+    }
+    Ok(keys
+        .iter()
+        .map(|key| stored.get(key).unwrap_or(key).clone())
+        .collect())
+}
+
+/// The keys of the next rows that meet a condition, in their order. Locks nothing.
+pub(crate) async fn next_keys(
+    conn: Conn<'_>,
+    entity: &AnyEntity,
+    condition: &Condition,
+    after: Option<&Key>,
+    limit: usize,
+) -> Result<Vec<Key>, DbErr> {
+    let mut select = selecting(entity, conn.backend(), false);
+    select.cond_where(condition.clone());
+    if let Some(after) = after {
+        select.and_where(comes_after(conn.backend(), entity, after));
+    }
+    in_order_of_keys(conn.backend(), entity, &mut select).limit(limit as u64);
+    let rows = conn.query_all(&select).await?;
+    rows.iter().map(|row| entity.read_key(row)).collect()
 }
 
 /// The rows that a statement aims at, locked.
