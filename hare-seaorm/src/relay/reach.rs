@@ -2,8 +2,8 @@
 //!
 //! It ends with as many first events of keys as the last one needed. Where few keys have all the events there are not so many, and it would
 //! go through the whole queue, past events that wait for those it takes. So there it looks at the beginning only: once that is delivered,
-//! the next events of the same keys stand there. What stands further on is looked at as soon as the beginning does not fill a batch, or its
-//! keys are under way for long.
+//! the next events of the same keys stand there. What stands further on is looked at as soon as the beginning does not fill a batch (some
+//! claims later, if full batches are under way), or its keys are under way for long.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

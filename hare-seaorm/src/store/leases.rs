@@ -7,7 +7,7 @@ use sea_orm::{DbErr, QueryResult, Statement};
 
 use super::clock::Clock;
 use super::run::{Store, count};
-use super::sql::{no_primary, number, sql, statement};
+use super::sql::{in_queue_order, no_primary, number, sql, statement};
 use super::table::TableNames;
 use super::topics::and_topics;
 use super::waiting::Due;
@@ -74,7 +74,7 @@ fn statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Stateme
              \n    ORDER BY {order} LIMIT {limit}\
              \n  ) AS w",
             table = names.table,
-            hint = no_primary(names.backend),
+            hint = in_queue_order(names.backend),
             due = due.condition(names.backend, &now),
             topics = and_topics(names.backend, "o.", topics),
             order = due.order(names.backend),

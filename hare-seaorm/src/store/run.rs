@@ -149,12 +149,10 @@ impl Store {
         during: &'static str,
         work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>> + Send + 'static,
     ) -> Result<T, Error> {
-        // SQLite has one isolation only.
-        let isolation = COMMITTED.filter(|_| self.backend() != DbBackend::Sqlite);
         let db = self.db.clone();
         to_its_end(
             during,
-            async move { in_own_transaction(&db, isolation, work).await },
+            async move { in_own_transaction(&db, COMMITTED, work).await },
         )
         .await
     }
@@ -168,7 +166,8 @@ pub(super) fn named(during: &'static str, mut statement: Statement) -> Statement
     statement
 }
 
-async fn to_its_end<T: Send + 'static>(
+/// Runs statements to their end, also if the caller is dropped meanwhile.
+pub(super) async fn to_its_end<T: Send + 'static>(
     during: &'static str,
     work: impl Future<Output = Result<T, DbErr>> + Send + 'static,
 ) -> Result<T, Error> {

@@ -121,10 +121,9 @@ fn remove_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     let (delete, of) = delete(names);
     statement!(
         names,
-        "{delete} WHERE {of}sequence {is_one}",
+        "{delete} WHERE {is_one}",
         delete,
-        of = Fragment::text(of),
-        is_one = one_of(names.backend, sequences),
+        is_one = one_of(names.backend, &format!("{of}sequence"), sequences),
     )
 }
 
@@ -132,12 +131,12 @@ fn publish_statement(names: &TableNames, clock: &Clock, sequences: &[i64]) -> St
     statement!(
         names,
         "{update} published_at = {now}, claims = 0, dead_lettered_at = NULL, releases_key = {no}, {no_lease}\
-         \nWHERE sequence {is_one} AND {unpublished}",
+         \nWHERE {is_one} AND {unpublished}",
         update = update(names),
         now = clock.now(names.backend),
         no = Fragment::value(false),
         no_lease = Fragment::text(NO_LEASE),
-        is_one = one_of(names.backend, sequences),
+        is_one = one_of(names.backend, "sequence", sequences),
         unpublished = unpublished(names.backend),
     )
 }
@@ -188,14 +187,14 @@ fn fail_statement(names: &TableNames, clock: &Clock, token: Uuid, failures: &[Fa
          \n  dead_lettered_at = {dead_lettered_at},\
          \n  releases_key = {releases_key},\
          \n  claims = 0, {no_lease}\
-         \nWHERE sequence IN ({sequences}) AND lease_token = {token} AND {unpublished}{returning}",
+         \nWHERE {is_one} AND lease_token = {token} AND {unpublished}{returning}",
         update = update(names),
         errors = by_sequence(&|failure| Value::from(failure.error.as_str())),
         next = clock.after(backend, &delays),
         dead_lettered_at,
         releases_key,
         no_lease = Fragment::text(NO_LEASE),
-        sequences = padded(&sequences),
+        is_one = one_of(names.backend, "sequence", &sequences),
         unpublished = unpublished(backend),
         token = Fragment::value(token),
         returning = Fragment::text(returning),
@@ -219,11 +218,11 @@ fn release_statement(names: &TableNames, token: Uuid, sequences: &[i64], claims:
     statement!(
         names,
         "{update} {claims}{no_lease}\
-         \nWHERE sequence IN ({sequences}) AND lease_token = {token} AND {unpublished}",
+         \nWHERE {is_one} AND lease_token = {token} AND {unpublished}",
         update = update(names),
         claims = Fragment::text(claims),
         no_lease = Fragment::text(NO_LEASE),
-        sequences = padded(sequences),
+        is_one = one_of(names.backend, "sequence", sequences),
         unpublished = unpublished(names.backend),
         token = Fragment::value(token),
     )
@@ -244,10 +243,10 @@ fn renew_statement(
     statement!(
         names,
         "{update} lease_until = {until}\
-         \nWHERE sequence IN ({sequences}) AND lease_token = {token} AND {unpublished}{returning}",
+         \nWHERE {is_one} AND lease_token = {token} AND {unpublished}{returning}",
         update = update(names),
         until = clock.after(names.backend, &Fragment::value(span(names.backend, lease))),
-        sequences = padded(sequences),
+        is_one = one_of(names.backend, "sequence", sequences),
         unpublished = unpublished(names.backend),
         token = Fragment::value(token),
         returning = Fragment::text(returning),
@@ -259,8 +258,8 @@ fn held_statement(names: &TableNames, token: Uuid, sequences: &[i64], lock: bool
     statement!(
         names,
         "SELECT sequence FROM {table} FORCE INDEX (PRIMARY)\
-         \nWHERE sequence IN ({sequences}) AND lease_token = {token} AND {unpublished}{lock}",
-        sequences = padded(sequences),
+         \nWHERE {is_one} AND lease_token = {token} AND {unpublished}{lock}",
+        is_one = one_of(names.backend, "sequence", sequences),
         unpublished = unpublished(names.backend),
         token = Fragment::value(token),
         lock = Fragment::text(if lock { "\nFOR UPDATE" } else { "" }),

@@ -139,18 +139,31 @@ pub(crate) fn padded<V: Into<Value> + Clone>(values: &[V]) -> Fragment {
     )
 }
 
-/// What follows a sequence in the condition that it is one of these. Neighbours are a range, which an index finds at once; but not on MySQL, which
-/// would [lock the row behind it](https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html) too.
-pub(crate) fn one_of(backend: DbBackend, sequences: &[i64]) -> Fragment {
+/// That `column` is one of these sequences, of which there is at least one, found by the primary key.
+///
+/// Neighbours are a range; but not on MySQL, which would [lock the row behind it](https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html)
+/// too. SQLite is told the range of any: by statistics from when the table was small, it would read all of it for a list.
+pub(crate) fn one_of(backend: DbBackend, column: &str, sequences: &[i64]) -> Fragment {
+    let column = Fragment::text(column);
+    let [first, last] =
+        [sequences.iter().min(), sequences.iter().max()].map(|end| Fragment::value(end.copied()));
+    let range = sql!("{column} BETWEEN {first} AND {last}", column, first, last);
     let are_neighbours = sequences
         .windows(2)
         .all(|pair| pair[0].checked_add(1) == Some(pair[1]));
-    match sequences {
-        [first, .., last] if are_neighbours && backend != DbBackend::MySql => {
-            let (first, last) = (Fragment::value(*first), Fragment::value(*last));
-            sql!("BETWEEN {first} AND {last}", first, last)
+    match backend {
+        DbBackend::Postgres if are_neighbours && sequences.len() > 1 => range,
+        DbBackend::Sqlite if are_neighbours => range,
+        DbBackend::Sqlite => {
+            let list = Fragment::value(serde_json::json!(sequences).to_string());
+            sql!(
+                "{range} AND {column} IN (SELECT value FROM json_each({list}))",
+                range,
+                column,
+                list
+            )
         }
-        _ => sql!("IN ({sequences})", sequences = padded(sequences)),
+        _ => sql!("{column} IN ({list})", column, list = padded(sequences)),
     }
 }
 
@@ -172,14 +185,14 @@ pub(crate) fn by_sequence(values: impl ExactSizeIterator<Item = (i64, Value)>) -
     sql!("CASE sequence{cases} END", cases = Fragment::joined("", cases))
 }
 
-/// A condition on rows that are found by another, which no index is to be used for and no estimate made of. PostgreSQL may take a partial
+/// A condition on rows that are found by another, which no index is to be used for and no estimate made of. PostgreSQL and SQLite may take a partial
 /// index for smaller than it is, by old statistics, and would read all of it.
 pub(crate) fn of_found(backend: DbBackend, condition: &Fragment) -> Fragment {
     match backend {
-        DbBackend::Postgres => {
-            sql!("CASE WHEN {condition} THEN true END", condition)
-        }
-        _ => condition.clone(),
+        DbBackend::MySql => condition.clone(),
+        // <https://www.sqlite.org/optoverview.html#disqualifying_where_clause_terms_using_unary_>
+        DbBackend::Sqlite => sql!("+({condition})", condition),
+        _ => sql!("CASE WHEN {condition} THEN true END", condition),
     }
 }
 
@@ -209,6 +222,18 @@ pub(crate) fn no_primary(backend: DbBackend) -> Fragment {
         DbBackend::MySql => " IGNORE INDEX (PRIMARY)",
         _ => "",
     })
+}
+
+/// What follows the table in a query that reads the beginning of the index of pending events.
+///
+/// By statistics from when nothing was pending, which is the usual case, PostgreSQL expects one row, and would read the whole queue from the lane
+/// index and sort it. A join with one row that it [takes for 1,000](https://www.postgresql.org/docs/current/sql-createfunction.html) (`ROWS`)
+/// makes sorting look dear. Tested in `tests/it/relay/cost.rs`.
+pub(crate) fn in_queue_order(backend: DbBackend) -> Fragment {
+    match backend {
+        DbBackend::Postgres => Fragment::text(" CROSS JOIN generate_series(1, (SELECT 1)) AS once"),
+        _ => no_primary(backend),
+    }
 }
 
 /// On MySQL the primary key is forced: on a small table the optimizer would scan all rows, and wait for those that are locked.

@@ -20,7 +20,9 @@ use sea_orm::{DbBackend, DbErr, QueryResult, Statement, Value};
 
 use super::clock::{Clock, span, time_value};
 use super::run::{Store, sequence};
-use super::sql::{CHUNK, Fragment, by_primary, no_primary, number, of_found, padded, rare, sql, statement};
+use super::sql::{
+    CHUNK, Fragment, by_primary, in_queue_order, no_primary, number, of_found, one_of, rare, sql, statement,
+};
 use super::table::TableNames;
 use super::topics::and_topics;
 use crate::error::Error;
@@ -317,7 +319,7 @@ fn look(names: &TableNames, condition: &Fragment, range: Due, limit: usize) -> S
          \n  ) AS p\
          \n) AS o ORDER BY {order}",
         first = first_of_key(names, "o.ordering_key"),
-        hint = no_primary(names.backend),
+        hint = in_queue_order(names.backend),
         condition,
         order = range.order(names.backend),
         limit = number(limit),
@@ -341,10 +343,10 @@ fn park_statement(names: &TableNames, clock: &Clock, sequences: &[i64]) -> State
     statement!(
         names,
         "UPDATE {table} AS o{hint} SET next_attempt_at = {parked}\
-         \nWHERE o.sequence IN ({sequences}) AND {is_due}",
+         \nWHERE {is_one} AND {is_due}",
         hint = by_primary(names.backend),
         parked = parked(names.backend),
-        sequences = padded(sequences),
+        is_one = one_of(names.backend, "o.sequence", sequences),
         is_due = of_found(names.backend, &is_due),
     )
 }
@@ -370,7 +372,7 @@ fn first_parked_statement<K: AsRef<str>>(names: &TableNames, keys: &[K]) -> Stat
         names,
         "SELECT ({first}) AS sequence\
          \nFROM ({keys}) AS k\
-         \nWHERE EXISTS ({any_parked})",
+         \nWHERE ({any_parked}) = 1",
         first = of_first(names, &if_parked, &Fragment::text("k.ordering_key")),
         keys = Fragment::joined(" UNION ALL ", keys),
         any_parked = any_parked(names),
@@ -379,14 +381,20 @@ fn first_parked_statement<K: AsRef<str>>(names: &TableNames, keys: &[K]) -> Stat
 
 fn any_parked(names: &TableNames) -> Fragment {
     sql!(
-        "SELECT 1 FROM {table} AS o WHERE {is_parked} LIMIT 1",
+        "SELECT 1 FROM {table} AS o{hint} WHERE {is_parked} ORDER BY o.next_attempt_at LIMIT 1",
         table = names.table,
+        hint = in_queue_order(names.backend),
         is_parked = is_parked(names.backend)
     )
 }
 
 fn is_parked(backend: DbBackend) -> Fragment {
-    let is_parked = sql!("o.next_attempt_at = {parked}", parked = parked(backend));
+    let template = match backend {
+        // Told that it is equal, PostgreSQL no longer needs the index for the order.
+        DbBackend::Postgres => "o.next_attempt_at BETWEEN {parked} AND {parked}",
+        _ => "o.next_attempt_at = {parked}",
+    };
+    let is_parked = sql!(template, parked = parked(backend));
     sql!(
         "o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {is_parked}",
         is_parked = rare(backend, &is_parked),
@@ -414,10 +422,10 @@ fn parked_statement(names: &TableNames, after: i64, limit: usize) -> Statement {
 fn let_in_statement(names: &TableNames, clock: &Clock, sequences: &[i64]) -> Statement {
     statement!(
         names,
-        "UPDATE {table} AS o{hint} SET next_attempt_at = {now}\nWHERE o.sequence IN ({sequences}) AND {is_parked}",
+        "UPDATE {table} AS o{hint} SET next_attempt_at = {now}\nWHERE {is_one} AND {is_parked}",
         now = clock.now(names.backend),
         hint = by_primary(names.backend),
-        sequences = padded(sequences),
+        is_one = one_of(names.backend, "o.sequence", sequences),
         is_parked = of_found(names.backend, &is_parked(names.backend)),
     )
 }
@@ -454,7 +462,7 @@ fn next_due_statement(
          \n) AS next_attempt_at",
         now = clock.now(backend),
         table = names.table,
-        hint = no_primary(backend),
+        hint = in_queue_order(backend),
         is_later = rare(backend, &is_later),
         until = clock.after(backend, &Fragment::value(limit)),
         topics = and_topics(backend, "o.", topics),

@@ -7,7 +7,7 @@ use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
 use super::bench::{
-    Batches, MINUTE, SECOND, Seen, asking, at, foreign_token, is_for, open_transactions, relay,
+    Batches, MINUTE, SECOND, Seen, asking, at, foreign_token, is_for, meddle, open_transactions, relay,
     relay_with_clock, row, sequences, set, write, write_keys,
 };
 
@@ -265,6 +265,18 @@ on_backends! { [postgres, mariadb]
         other.commit().await.unwrap();
         relay.poll_once().await.unwrap();
         assert_eq!(sequences(&receiver.take()), [pending], "a lower sequence that commits later comes later");
+    }
+}
+
+on_backends! { [sqlite]
+    async fn writers_do_not_wait_while_a_claim_looks_and_what_is_taken_meanwhile_is_left(t: TestDb) {
+        let [taken, _, free] = write_keys(&t, ["a", "a", ""]).await;
+        let (mut db, t) = (t.another_pool(1).await, std::sync::Arc::new(t));
+        let take = format!("UPDATE hare_outbox SET lease_until = {} WHERE sequence = {taken}", at(&t, 60.0));
+        meddle(&mut db, &t, "claiming events", take);
+        let receiver = MemoryDelivery::new();
+        let outcome = relay(&db, receiver.clone()).poll_once().await.unwrap();
+        assert_eq!((outcome.claimed, sequences(&receiver.take())), (1, vec![free]));
     }
 }
 

@@ -315,6 +315,19 @@ on_backends! { [postgres, mariadb]
 }
 
 on_backends! { [postgres]
+    // Relays keep an outbox empty, so that is what its statistics mostly say.
+    async fn a_queue_that_came_since_the_statistics_were_made_is_not_read_by_every_claim(t: TestDb) {
+        t.execute("ALTER TABLE hare_outbox SET (autovacuum_enabled = false)").await;
+        for keys in [10, 30_000] {
+            write(&t, 20_000, "ordering_key", "CONCAT('old-', n)").await;
+            t.execute("UPDATE hare_outbox SET published_at = now() WHERE published_at IS NULL").await;
+            t.execute("VACUUM ANALYZE hare_outbox").await;
+            write(&t, 30_000, "ordering_key", &format!("CONCAT('key-', n % {keys})")).await;
+            let costs = costs_of_polls(&t).await;
+            assert!(costs[0] < BOUND && costs[POLLS / 2] < LARGER_BOUND, "with {keys} keys: {costs:?}");
+        }
+    }
+
     async fn what_was_delivered_of_a_key_is_not_passed_for_each_event_that_waits_for_it(t: TestDb) {
         write(&t, 1_150, "ordering_key", "'busy'").await;
         // Keeps what is delivered in the indexes.
@@ -346,5 +359,47 @@ on_backends! { [postgres]
             assert!(!plan.contains("JIT:"), "{plan}");
         }
         one.close().await.unwrap();
+    }
+}
+
+on_backends! { [sqlite]
+    async fn no_statistics_have_a_batch_read_the_whole_table(t: TestDb) {
+        let write = async |count: usize, keys: usize, published_at: &str| {
+            t.execute(&format!(
+                "WITH RECURSIVE numbers (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM numbers WHERE n < {count})
+                 INSERT INTO hare_outbox (id, topic, payload, headers, ordering_key, published_at)
+                 SELECT randomblob(16), 't', '{{}}', '{{}}', 'key-' || (n % {keys}), {published_at} FROM numbers WHERE n > 0"
+            ))
+            .await;
+        };
+        let mut long = Vec::new();
+        for (delivered, pending, keys) in [(0, 20, 20), (0, 100, 1), (300, 0, 9), (5_000, 0, 9), (5_000, 3, 9), (0, 5_000, 3)] {
+            t.execute("DELETE FROM hare_outbox").await;
+            write(delivered, keys, &at(&t, 0.0)).await;
+            write(pending, keys, "NULL").await;
+            t.execute("ANALYZE; DELETE FROM hare_outbox").await;
+            write(2_000, 200, "NULL").await;
+            let mut one = t.another_pool(1).await;
+            let (sender, run) = std::sync::mpsc::channel();
+            one.set_metric_callback(move |info| drop(sender.send(info.statement.clone())));
+            assert_eq!(relay(&one, MemoryDelivery::new()).flush(200).await.unwrap().delivered, 200);
+            for mut statement in Vec::from_iter(run.try_iter()) {
+                statement.sql.insert_str(0, "EXPLAIN QUERY PLAN ");
+                let steps = one.query_all_raw(statement.clone()).await.unwrap();
+                let steps: Vec<String> = steps.iter().map(|step| step.try_get("", "detail").unwrap()).collect();
+                // A list that was found before has the name of its table.
+                let lists = steps.iter().filter(|step| *step == "CO-ROUTINE o").count();
+                let is_long = |step: &&String| {
+                    let words: Vec<&str> = step.split(' ').collect();
+                    matches!(words[..], ["SCAN", "o" | "e" | "hare_outbox", ..]) || step.contains("ANY(") || step.ends_with("(rowid>?)")
+                };
+                let found: Vec<&String> = steps.iter().filter(is_long).collect();
+                if found.len() > lists {
+                    long.push(format!("{delivered} delivered, {pending} pending: {found:?} in {:.90}", statement.sql));
+                }
+            }
+            one.close().await.unwrap();
+        }
+        assert!(long.is_empty(), "{long:#?}");
     }
 }

@@ -14,7 +14,7 @@
 //!   untrue later. (An exception that its policy wants: a dead letter that released its key, retried by hand.)
 //! * The claim's view of the table may be older than a lease. So each row is locked and looked at again, as it is now, before
 //!   it is taken: PostgreSQL does so for `FOR NO KEY UPDATE` in READ COMMITTED, InnoDB's locking reads always read the newest
-//!   version, SQLite has one writer. A row that is locked elsewhere or no longer claimable is left out, never waited for.
+//!   version, SQLite looks again in the statement that leases. A row that is locked elsewhere or no longer claimable is left out, never waited for.
 //! * A lane ends before a row that is left out: nothing behind it is taken.
 //! * Locking heads first, within the limit, is for throughput only: relays that claim at once share out the queue.
 //!
@@ -22,7 +22,7 @@
 //!
 //! What it costs goes by what it takes, not by what the table holds. Its heads come from two ranges of one index: events without a due
 //! time, and those whose time has come; what waits, or is [parked](super::waiting) behind its key, stands beyond both. Shapes that a
-//! planner could turn into a scan of the whole backlog are avoided: the first event of a key is a scalar subquery with `LIMIT 1`
+//! planner could turn into a scan of the whole backlog are avoided: what stands before an event in its key is a scalar subquery with `LIMIT 1`
 //! (one probe of the lane index), a lane a lateral query with a limit, and rows are found by an array of sequences.
 
 mod postgres;
@@ -37,8 +37,8 @@ use sea_orm::{DbBackend, DbErr, QueryResult};
 use uuid::Uuid;
 
 use super::clock::{Clock, span};
-use super::run::{Store, sequence};
-use super::sql::{Fragment, by_primary, fixed, no_primary, of_found, padded, sql};
+use super::run::{Store, sequence, to_its_end};
+use super::sql::{Fragment, by_primary, fixed, in_queue_order, of_found, padded, sql};
 use super::table::TableNames;
 use super::topics::and_topics;
 use super::waiting::{Due, first_of_key, holds, parked};
@@ -165,6 +165,12 @@ impl Store {
             return postgres::read(rows).map_err(|error| Error::database(DURING, error));
         }
         let (store, request) = (self.clone(), request.clone());
+        if self.backend() == DbBackend::Sqlite {
+            return to_its_end(DURING, async move {
+                steps::claim(store.db(), Parts::new(&store.names, &store.clock, &request)).await
+            })
+            .await;
+        }
         self.in_transaction(DURING, move |transaction| {
             Box::pin(async move {
                 steps::claim(transaction, Parts::new(&store.names, &store.clock, &request)).await
@@ -210,7 +216,7 @@ struct Parts<'a> {
     clock: &'a Clock,
     request: &'a Request,
     now: Fragment,
-    /// How heads are read, on MySQL.
+    /// What has the database read heads from their index.
     hint: Fragment,
 }
 
@@ -221,7 +227,7 @@ impl<'a> Parts<'a> {
             now: clock.now(names.backend),
             clock,
             request,
-            hint: no_primary(names.backend),
+            hint: in_queue_order(names.backend),
         }
     }
 
@@ -311,12 +317,8 @@ impl<'a> Parts<'a> {
         )
     }
 
-    /// The heads `o` of one range, in order, within the limit: what stands between their columns and how they are locked.
-    fn heads(&self, due: Due) -> Fragment {
-        let from = match due {
-            Due::Always => self.further_on(),
-            Due::ByNow => Fragment::default(),
-        };
+    /// Whether nothing stands before the row `o` in its key.
+    fn is_first(&self) -> Fragment {
         let is_first = match self.names.backend {
             // Backwards, where one that is no head finds another at once: forwards, each would pass all that was delivered of its key since the
             // last vacuum.
@@ -333,7 +335,15 @@ impl<'a> Parts<'a> {
                 first = first_of_key(self.names, "o.ordering_key")
             ),
         };
-        let is_first = sql!("(o.ordering_key IS NULL OR {is_first})", is_first);
+        sql!("(o.ordering_key IS NULL OR {is_first})", is_first)
+    }
+
+    /// The heads `o` of one range, in order, within the limit: what stands between their columns and how they are locked.
+    fn heads(&self, due: Due) -> Fragment {
+        let from = match due {
+            Due::Always => self.further_on(),
+            Due::ByNow => Fragment::default(),
+        };
         sql!(
             "FROM {table} AS o{hint}\
              \n  WHERE {open}\
@@ -347,16 +357,16 @@ impl<'a> Parts<'a> {
             from,
             order = due.order(self.names.backend),
             // Not taken for rare, or PostgreSQL would read and sort the whole range instead of its beginning.
-            is_first = of_found(self.names.backend, &is_first),
+            is_first = of_found(self.names.backend, &self.is_first()),
             limit = fixed(self.request.heads),
         )
     }
 
-    /// The same of heads without a due time that were found before: those whose sequence `is_one`.
+    /// The same of heads without a due time that were found before: those for which `is_one` holds.
     fn named_heads(&self, is_one: &Fragment) -> Fragment {
         let is_open = sql!("{open} AND o.next_attempt_at IS NULL", open = self.open("o"));
         sql!(
-            "FROM {table} AS o{hint}\n  WHERE o.sequence {is_one} AND {is_open}",
+            "FROM {table} AS o{hint}\n  WHERE {is_one} AND {is_open}",
             table = self.names.table,
             hint = by_primary(self.names.backend),
             is_one,

@@ -21,7 +21,10 @@ pub(super) fn read(events: Vec<QueryResult>) -> Result<Claimed, DbErr> {
 pub(super) fn statement(parts: &Parts<'_>) -> Statement {
     let (names, request) = (parts.names, parts.request);
     let ready = match request.window {
-        Some(window) => parts.named_heads(&sql!("= ANY (ARRAY({heads}))", heads = parts.heads_in(window))),
+        Some(window) => parts.named_heads(&sql!(
+            "o.sequence = ANY (ARRAY({heads}))",
+            heads = parts.heads_in(window)
+        )),
         None => parts.heads(Due::Always),
     };
     statement!(

@@ -1,44 +1,60 @@
-//! MariaDB, MySQL and SQLite: a claim in the steps of one transaction, as they have no lateral query or none that reads a range of an index.
+//! MariaDB, MySQL and SQLite: a claim in steps, as they have no lateral query or none that reads a range of an index.
 //!
-//! Heads are locked, their lanes read without locks, the followers that fit locked and looked at again, and all of them leased and read. SQLite
-//! locks no rows: the transaction is its only writer.
+//! Heads are found, their lanes read, and what fits is leased and read. On MySQL that is a transaction, which locks heads and followers and looks
+//! at them again. On SQLite a transaction would keep all writers waiting, also while a delivery blocks the relay's thread. So there one
+//! statement leases all the events or, if one is no longer claimable, none, and the claim begins anew.
 
 use std::collections::{BTreeMap, HashSet};
 
-use sea_orm::{ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::{Claimed, DURING, Parts};
 use crate::store::layout::PENDING_COLUMNS;
 use crate::store::run::{named, sequence};
 use crate::store::sql::{
-    Fragment, by_primary, fixed, long_chunk, no_primary, one_of, padded, rare, sql, statement,
+    Fragment, by_primary, fixed, long_chunk, no_primary, number, of_found, one_of, padded, rare, sql,
+    statement,
 };
 use crate::store::table::TableNames;
 use crate::store::waiting::{Due, holds, parked};
 
-pub(super) async fn claim(transaction: &DatabaseTransaction, mut parts: Parts<'_>) -> Result<Claimed, DbErr> {
+/// How often a claim begins anew on SQLite. Each time another relay has taken events.
+const TRIES: usize = 100;
+
+pub(super) async fn claim(db: &impl ConnectionTrait, mut parts: Parts<'_>) -> Result<Claimed, DbErr> {
     let (names, request) = (parts.names, parts.request);
     let is_mysql = names.backend == DbBackend::MySql;
     if is_mysql
         && request.from > 0
-        && let Some(index) = pending_index(transaction, names).await?
+        && let Some(index) = pending_index(db, names).await?
     {
         parts.hint = sql!(" FORCE INDEX ({index})", index = names.column(&index));
     }
+    for _ in 0..TRIES {
+        if let Some(claimed) = try_claim(db, &parts).await? {
+            return Ok(claimed);
+        }
+    }
+    Ok(Claimed::none())
+}
+
+async fn try_claim(db: &impl ConnectionTrait, parts: &Parts<'_>) -> Result<Option<Claimed>, DbErr> {
+    let (names, request) = (parts.names, parts.request);
+    let is_mysql = names.backend == DbBackend::MySql;
     let found = match request.window {
-        Some(window) => Some(all(transaction, find_heads(&parts, window), sequence).await?),
+        Some(window) => Some(all(db, find_heads(parts, window), sequence).await?),
         None => None,
     };
-    let lock = named(DURING, lock_heads(&parts, found.as_deref()));
-    let heads = all(transaction, lock, Head::read).await?;
-    let mut chosen = choose(transaction, &parts, &heads).await?;
+    let lock = named(DURING, lock_heads(parts, found.as_deref()));
+    let heads = all(db, lock, Head::read).await?;
+    let mut chosen = choose(db, parts, &heads).await?;
     chosen.sort_unstable_by_key(|event| event.sequence);
     if is_mysql {
         let followers = chosen.iter().filter(|event| event.sequence != event.head);
         let followers: Vec<i64> = followers.map(|event| event.sequence).collect();
         let mut locked = HashSet::new();
         for chunk in followers.chunks(long_chunk(names.backend)) {
-            locked.extend(all(transaction, lock_followers(&parts, chunk), sequence).await?);
+            locked.extend(all(db, lock_followers(parts, chunk), sequence).await?);
         }
         end_lanes(&mut chosen, |event| {
             event.sequence == event.head || locked.contains(&event.sequence)
@@ -49,38 +65,38 @@ pub(super) async fn claim(transaction: &DatabaseTransaction, mut parts: Parts<'_
     let may_be_parked = is_mysql || chosen.iter().any(|event| event.is_parked);
     let taken: Vec<i64> = chosen.iter().map(|event| event.sequence).collect();
     let mut events = Vec::with_capacity(taken.len());
-    for chunk in taken.chunks(long_chunk(names.backend)) {
-        transaction
-            .execute_raw(lease(&parts, chunk, may_be_parked))
-            .await?;
-        events.extend(transaction.query_all_raw(read_leased(&parts, chunk)).await?);
+    let at_once = if is_mysql {
+        long_chunk(names.backend)
+    } else {
+        usize::MAX
+    };
+    for chunk in taken.chunks(at_once) {
+        let leased = db.execute_raw(lease(parts, chunk, may_be_parked)).await?;
+        if !is_mysql && leased.rows_affected() == 0 {
+            return Ok(None);
+        }
+        events.extend(db.query_all_raw(read_leased(parts, chunk)).await?);
     }
     let has_stopped = heads.len() >= request.heads && heads.iter().all(|head| !head.has_due_time);
     let reached = heads.last().filter(|_| has_stopped).map(|head| head.sequence);
-    Claimed::new(events, heads.len(), reached)
+    Claimed::new(events, heads.len(), reached).map(Some)
 }
 
 async fn all<T>(
-    transaction: &DatabaseTransaction,
+    db: &impl ConnectionTrait,
     statement: Statement,
     read: fn(&QueryResult) -> Result<T, DbErr>,
 ) -> Result<Vec<T>, DbErr> {
-    let rows = transaction.query_all_raw(statement).await?;
+    let rows = db.query_all_raw(statement).await?;
     rows.iter().map(read).collect()
 }
 
 /// The name of the index that heads are read from. Unless it is forced, MariaDB reads that from the beginning of what is pending, also
 /// where a claim begins further on.
-async fn pending_index(
-    transaction: &DatabaseTransaction,
-    names: &TableNames,
-) -> Result<Option<String>, DbErr> {
+async fn pending_index(db: &impl ConnectionTrait, names: &TableNames) -> Result<Option<String>, DbErr> {
     let statement = sql!("SHOW INDEX FROM {table}", table = names.table);
     let mut indexes: BTreeMap<String, Vec<Option<String>>> = BTreeMap::new();
-    for row in transaction
-        .query_all_raw(statement.into_statement(names.backend))
-        .await?
-    {
+    for row in db.query_all_raw(statement.into_statement(names.backend)).await? {
         // In the order of the index. MySQL's index of an expression has no column.
         let columns = indexes.entry(row.try_get("", "Key_name")?).or_default();
         columns.push(row.try_get("", "Column_name")?);
@@ -158,7 +174,7 @@ fn end_lanes(events: &mut Vec<Candidate>, may_be_taken: impl Fn(&Candidate) -> b
 
 /// The first events of the lanes of these heads, which are in order, within the limit.
 async fn choose(
-    transaction: &DatabaseTransaction,
+    db: &impl ConnectionTrait,
     parts: &Parts<'_>,
     heads: &[Head],
 ) -> Result<Vec<Candidate>, DbErr> {
@@ -180,7 +196,7 @@ async fn choose(
         if lanes.is_empty() {
             break;
         }
-        let mut followers = all(transaction, read_lanes(parts, lanes), Candidate::read).await?;
+        let mut followers = all(db, read_lanes(parts, lanes), Candidate::read).await?;
         followers.sort_unstable_by_key(|event| (event.head, event.sequence));
         end_lanes(&mut followers, |event| event.is_claimable);
         for lane in followers.chunk_by_mut(|one, next| one.head == next.head) {
@@ -226,7 +242,12 @@ fn lock_heads(parts: &Parts<'_>, named: Option<&[i64]>) -> Statement {
     let ready = match named {
         None => Some(parts.heads(Due::Always)),
         Some([]) => None,
-        Some(named) => Some(parts.named_heads(&one_of(backend, named))),
+        Some(named) => {
+            // An earlier event of a key may have come since they were found.
+            let (is_one, is_first) = (one_of(backend, "o.sequence", named), parts.is_first());
+            let is_first = of_found(backend, &is_first);
+            Some(parts.named_heads(&sql!("{is_one} AND {is_first}", is_one, is_first)))
+        }
     };
     let lock = match backend {
         DbBackend::MySql => " FOR UPDATE SKIP LOCKED",
@@ -254,7 +275,8 @@ fn followers(parts: &Parts<'_>, key: &Fragment, head: &Fragment) -> Fragment {
         table = parts.names.table,
         hint = no_primary(parts.names.backend),
         is_of_key = rare(parts.names.backend, &sql!("e.ordering_key = {key}", key)),
-        is_behind = sql!("e.sequence > {head}", head),
+        // The sign keeps SQLite from walking the primary key from there.
+        is_behind = sql!("+e.sequence > {head}", head),
         holds = holds("e"),
     )
 }
@@ -291,25 +313,46 @@ fn lock_followers(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
     )
 }
 
-/// Leases rows that this transaction has locked.
+/// Leases events. On MySQL they are locked; on SQLite it takes them only if all are still as they were read.
 fn lease(parts: &Parts<'_>, sequences: &[i64], may_be_parked: bool) -> Statement {
+    let (backend, table) = (parts.names.backend, &parts.names.table);
+    let is_one = one_of(backend, "sequence", sequences);
+    let mut is_as_read = parts.claimable("o");
+    if !may_be_parked {
+        is_as_read = sql!(
+            "{is_as_read} AND o.next_attempt_at IS NOT {parked}",
+            is_as_read,
+            parked = parked(backend)
+        );
+    }
+    let guard = match backend {
+        DbBackend::MySql => Fragment::default(),
+        _ => sql!(
+            "\n  AND (SELECT COUNT(*) FROM {table} AS o WHERE {is_one} AND {is_as_read}) = {all}",
+            table,
+            is_one,
+            is_as_read = of_found(backend, &is_as_read),
+            all = number(sequences.len())
+        ),
+    };
     statement!(
         parts.names,
-        "UPDATE {table}{hint} SET {lease}\nWHERE sequence {is_one}",
-        hint = by_primary(parts.names.backend),
+        "UPDATE {table}{hint} SET {lease}\nWHERE {is_one}{guard}",
+        hint = by_primary(backend),
         lease = parts.lease(may_be_parked),
-        is_one = one_of(parts.names.backend, sequences),
+        is_one,
+        guard
     )
 }
 
 fn read_leased(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
     statement!(
         parts.names,
-        "SELECT {columns}, {now} AS hare_claimed_at FROM {table}{hint}\nWHERE sequence {is_one}",
+        "SELECT {columns}, {now} AS hare_claimed_at FROM {table}{hint}\nWHERE {is_one}",
         columns = parts.names.columns(None),
         now = parts.now,
         hint = by_primary(parts.names.backend),
-        is_one = one_of(parts.names.backend, sequences),
+        is_one = one_of(parts.names.backend, "sequence", sequences),
     )
 }
 
