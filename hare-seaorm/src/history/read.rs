@@ -10,8 +10,8 @@ use std::marker::PhantomData;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::IntoValueTuple;
 use sea_orm::{
-    ActiveModelTrait, Condition, ConnectionTrait, EntityTrait, IdenStatic, Iterable, ModelTrait,
-    PrimaryKeyTrait,
+    ActiveModelTrait, ConnectionTrait, DbErr, EntityTrait, IdenStatic, Iterable, ModelTrait, PrimaryKeyTrait,
+    QueryResult,
 };
 use serde::Serialize;
 
@@ -353,10 +353,7 @@ async fn changes_under(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) ->
 
 /// Whether a row has this key. Who may read its events but not its table is told that it has.
 async fn is_there(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<bool, Error> {
-    let select = selecting(entity, conn.backend(), false)
-        .cond_where(is_row(conn, entity, key).await?)
-        .take();
-    match conn.query_one(&select).await {
+    match select_row(conn, entity, key, false).await {
         Ok(row) => Ok(row.is_some()),
         // In a transaction PostgreSQL answers nothing more after an error.
         Err(_) if matches!(conn.kind(), Kind::Pool(_)) => Ok(true),
@@ -367,11 +364,8 @@ async fn is_there(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Resu
 /// The row as it is, with what events hold of it.
 async fn row_now(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<Option<JsonText>, Error> {
     check_reading(conn, &entity.table)?;
-    let select = selecting(entity, conn.backend(), true)
-        .cond_where(is_row(conn, entity, key).await?)
-        .take();
     let read = async {
-        let row = conn.query_one(&select).await?;
+        let row = select_row(conn, entity, key, true).await?;
         row.map(|row| Row::read(entity, &row)).transpose()
     };
     let row = read.await.map_err(|source| Error::database(READING, source))?;
@@ -397,9 +391,16 @@ impl<E: EntityTrait> fmt::Debug for History<E> {
     }
 }
 
-/// That a row has this key.
-async fn is_row(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<Condition, Error> {
-    let stored = as_stored(conn, entity, vec![key.clone()]).await;
-    let stored = stored.map_err(|error| Error::database(READING, error))?;
-    Ok(is_one_of(entity, &stored))
+/// The row of this key: whole, or its key alone.
+async fn select_row(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    key: &Key,
+    whole: bool,
+) -> Result<Option<QueryResult>, DbErr> {
+    let stored = as_stored(conn, entity, vec![key.clone()]).await?;
+    let select = selecting(entity, conn.backend(), whole)
+        .cond_where(is_one_of(entity, &stored))
+        .take();
+    conn.query_one(&select).await
 }

@@ -154,6 +154,14 @@ on_backends! { [sqlite]
         assert_eq!((t.count("shift WHERE staff = 1 AND number = 3").await, t.count("shift WHERE staff = 2").await), (1, 4));
     }
 
+    async fn its_history_is_told_though_its_table_cannot_be_read(t: TestDb) {
+        shifts(&t).await;
+        staff_all(&t).await.unwrap();
+        t.execute("DROP TABLE shift").await;
+        let row = shift::Model { began_at: at(8), number: 3, staff: 2 };
+        assert_eq!(history::of(&row, &t.db).await.unwrap().changes.len(), 1);
+    }
+
     async fn its_insert_is_not_undone_while_rows_of_others_refer_to_it(t: TestDb) {
         t.execute(&SHIFT.replace("PRIMARY KEY", "PRIMARY KEY DEFAULT CURRENT_TIMESTAMP")).await;
         t.execute(WEIGHING).await;
