@@ -10,6 +10,7 @@
 
 mod capturing;
 mod deliveries;
+mod errors;
 mod history;
 mod operating;
 mod own_events;
