@@ -41,6 +41,9 @@ impl Statements {
 }
 
 pub fn is_about_foreign_keys(sql: &str) -> bool {
+    if sql == "SHOW WARNINGS" {
+        return true;
+    }
     // One that writes may look into them itself.
     if !sql.starts_with("SELECT") && !sql.starts_with("WITH named") {
         return false;

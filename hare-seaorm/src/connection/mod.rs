@@ -3,6 +3,7 @@
 //! Captured writes take any [`sea_orm::ConnectionTrait`]. What they do depends on what it really is: a pool gets a
 //! transaction of its own, a transaction a savepoint, and a type that nobody told us about is refused rather than guessed at.
 
+mod catalogue;
 mod conn;
 mod exclusive;
 mod kind;
@@ -20,6 +21,7 @@ use sea_orm::DbBackend;
 
 use crate::error::ConfigError;
 
+pub(crate) use catalogue::About;
 pub(crate) use conn::{Conn, ConnForCode, unknown_connection};
 pub(crate) use exclusive::Exclusive;
 pub use kind::{ConnectionRef, register};

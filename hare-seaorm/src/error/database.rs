@@ -115,6 +115,11 @@ pub(crate) fn is_unknown_index(error: &DbErr) -> bool {
     mysql_number(error) == Some(1176)
 }
 
+/// Whether MySQL does not take a statement as a prepared one (`ER_UNSUPPORTED_PS`).
+pub(crate) fn cannot_be_prepared(error: &DbErr) -> bool {
+    mysql_number(error) == Some(1295)
+}
+
 /// Whether a function of MySQL made a text that is longer than `max_allowed_packet`.
 pub(crate) fn is_too_large(error: &DbErr) -> bool {
     mysql_number(error) == Some(1301)

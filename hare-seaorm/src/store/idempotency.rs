@@ -8,7 +8,7 @@ use sea_orm::{
 
 use super::insert::{BIND_LIMIT, NewEvent};
 use super::sql::{Fragment, sql};
-use crate::connection::Conn;
+use crate::connection::{About, Conn};
 use crate::event::OutboxEntity;
 
 /// What a column of the key must hold.
@@ -115,12 +115,12 @@ pub(crate) async fn is_unique<O: OutboxEntity>(conn: Conn<'_>) -> Result<bool, D
     if columns.is_empty() {
         return Ok(false);
     }
-    let row = match conn.backend() {
-        DbBackend::MySql => conn.query_one(&mysql_unique_keys(&table, &columns)).await?,
-        DbBackend::Sqlite => conn.query_one_raw(sqlite_unique_keys(&table, &columns)).await?,
+    let question = match conn.backend() {
+        DbBackend::MySql => conn.backend().build(&mysql_unique_keys(&table, &columns)),
+        DbBackend::Sqlite => sqlite_unique_keys(&table, &columns),
         _ => return Ok(true),
     };
-    Ok(row.is_some())
+    Ok(!conn.query_catalogue(question, About::OneTable).await?.is_empty())
 }
 
 /// <https://mariadb.com/docs/server/reference/system-tables/information-schema/information-schema-tables/information-schema-statistics-table>

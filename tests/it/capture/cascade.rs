@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use hare_seaorm::capture::{BoxError, CapturedChange, CapturedEntity, ChangeSink, Extension};
 use hare_seaorm::{Connection, Error, OutboxMessage, outbox};
-use hare_seaorm_tests::database::{until_so_many_wait_for_a_lock, until_someone_waits_for_a_lock};
+use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::statements::{Statements, is_about_foreign_keys};
-use hare_seaorm_tests::{Backend, Event, TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{Backend, Event, TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::Uuid;
 use sea_orm::sea_query::{Expr, OnConflict};
 use sea_orm::{
@@ -18,7 +18,7 @@ use serde_json::{Value as Json, json};
 /// An entity with a key `id`, and its table as SQL: SeaORM's schema does not say all that is wanted here.
 macro_rules! entity {
     ($module:ident, $table:literal, [$($capture:tt)*], $($field:ident: $type:ty),*) => {
-        mod $module {
+        pub(super) mod $module {
             use hare_seaorm::ChangeCapture;
             use sea_orm::entity::prelude::*;
 
@@ -153,7 +153,7 @@ const HALT: &str = "CREATE TABLE halt (id INT PRIMARY KEY, station_code INT NOT 
                     FOREIGN KEY (station_code) REFERENCES station (code) ON UPDATE CASCADE)";
 
 /// A station with the code 10 and, where it may, a halt that refers to it.
-async fn build_station(t: &TestDb, has_halt: bool) {
+pub(super) async fn build_station(t: &TestDb, has_halt: bool) {
     t.execute("CREATE TABLE station (id INT PRIMARY KEY, code INT NOT NULL UNIQUE)")
         .await;
     t.execute("INSERT INTO station VALUES (1, 10)").await;
@@ -189,10 +189,10 @@ const TABLES: [&str; 10] = [
     "CREATE TABLE seal (id INT PRIMARY KEY, parcel_id INT NOT NULL, FOREIGN KEY (parcel_id) REFERENCES parcel_box (id) ON DELETE CASCADE)",
 ];
 
-struct Market;
+pub(super) struct Market;
 
 impl Market {
-    async fn make(backend: Backend) -> TestDb {
+    pub(super) async fn make(backend: Backend) -> TestDb {
         let t = TestDb::new(backend).await;
         for table in TABLES {
             t.execute(table).await;
@@ -659,47 +659,6 @@ on_backends! { [postgres, sqlite]
 }
 
 on_backends! { [postgres]
-    async fn a_delete_that_waits_for_the_transaction_of_a_new_foreign_key_follows_it(t: Market) {
-        t.execute("DROP TABLE volume").await;
-        t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)").await;
-        t.execute("INSERT INTO shelf VALUES (3, 1)").await;
-        for (parent, id, expected) in [
-            ("shelf", 1, vec!["delete Volume 1"]),
-            ("shelf", 2, vec!["delete Volume 2"]),
-            ("shelf", 3, vec!["delete Volume 3"]),
-            ("folder", 5, vec!["delete Volume 5", "delete Folder 5"]),
-        ] {
-            t.execute(&format!("INSERT INTO volume VALUES ({id}, {id})")).await;
-            let adding = t.db.begin().await.unwrap();
-            let add = format!("ALTER TABLE volume ADD CONSTRAINT late FOREIGN KEY (shelf_id) REFERENCES {parent} (id) ON DELETE CASCADE");
-            adding.execute_unprepared(&add).await.unwrap();
-            let db = t.another_pool(1).await;
-            let deleting = tokio::spawn(async move {
-                let rows = match id {
-                    1 => shelf::Entity::delete_by_id(1).exec(&db).await?.rows_affected,
-                    5 => folder::Entity::delete_by_id(5).exec(&db).await?.rows_affected,
-                    // Of code that knows nothing of captures.
-                    3 => {
-                        let delete = sea_orm::sea_query::Query::delete().from_table("shelf").and_where(Expr::cust("id = 3")).take();
-                        Connection::new(db).execute(&delete).await?.rows_affected()
-                    }
-                    _ => {
-                        let txn = db.begin().await?;
-                        let deleted = shelf::Entity::delete_many().filter(shelf::Column::Id.eq(id)).exec(&txn).await?;
-                        txn.commit().await?;
-                        deleted.rows_affected
-                    }
-                };
-                Ok::<_, DbErr>(rows)
-            });
-            until_someone_waits_for_a_lock(&t).await;
-            adding.commit().await.unwrap();
-            assert_eq!(within(deleting).await.unwrap().unwrap(), 1);
-            assert_eq!(told(&t.take_events().await), expected);
-            t.execute("ALTER TABLE volume DROP CONSTRAINT late").await;
-        }
-    }
-
     async fn a_foreign_key_reaches_from_schema_to_schema(t: Market) {
         t.execute("CREATE SCHEMA venues").await;
         t.execute("CREATE TABLE venues.hall (id INT PRIMARY KEY)").await;
@@ -710,36 +669,6 @@ on_backends! { [postgres]
         t.execute("INSERT INTO show VALUES (5, 1)").await;
         hall::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
         assert_eq!(told(&t.take_events().await), ["delete Show 5", "delete Hall 1"]);
-    }
-}
-
-on_backends! { [mariadb]
-    async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
-        // Of an entity without events of its own, and of one with them.
-        for (parent, told_of_it) in [("shelf", None), ("folder", Some("delete Folder 5"))] {
-            t.execute("DROP TABLE IF EXISTS volume").await;
-            t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)").await;
-            t.execute(if told_of_it.is_some() { "INSERT INTO volume VALUES (1, 5)" } else { "INSERT INTO volume VALUES (1, 1)" }).await;
-            // It waits for whoever writes the table, and does not act yet.
-            let writing = t.db.begin().await.unwrap();
-            writing.execute_unprepared("UPDATE volume SET id = 1").await.unwrap();
-            let (db, add) = (t.another_pool(1).await, format!("ALTER TABLE volume ADD FOREIGN KEY (shelf_id) REFERENCES {parent} (id) ON DELETE CASCADE"));
-            let adding = tokio::spawn(async move { db.execute_unprepared(&add).await });
-            until_so_many_wait_for_a_lock(&t, 1).await;
-            let db = t.another_pool(1).await;
-            let deleting = tokio::spawn(async move {
-                match told_of_it {
-                    None => shelf::Entity::delete_by_id(1).exec(&db).await,
-                    Some(_) => folder::Entity::delete_by_id(5).exec(&db).await,
-                }
-            });
-            until_so_many_wait_for_a_lock(&t, 2).await;
-            writing.commit().await.unwrap();
-            within(adding).await.unwrap().unwrap();
-            assert_eq!(within(deleting).await.unwrap().unwrap().rows_affected, 1);
-            let expected: Vec<&str> = ["delete Volume 1"].into_iter().chain(told_of_it).collect();
-            assert_eq!(told(&t.take_events().await), expected);
-        }
     }
 }
 

@@ -53,6 +53,7 @@ mod nested;
 mod one_statement;
 mod profile;
 mod restricted;
+mod schema_changes;
 mod shared;
 mod single;
 mod sink;

@@ -9,6 +9,7 @@
 //! Invariant: every captured row that the database deletes or changes by itself makes an event, and no other does. Tested in
 //! `tests/it/capture/cascade.rs`.
 
+mod catalogue;
 mod foreign_keys;
 mod reached;
 
@@ -20,8 +21,9 @@ use futures_util::future::BoxFuture;
 use sea_orm::sea_query::{Expr, ExprTrait, IntoTableRef, LockType, Query, SelectStatement, TableRef};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
 
+pub(crate) use self::catalogue::{foreign_keys, names_a_key, nothing_refers_to};
 use self::foreign_keys::ForeignKeys;
-pub(crate) use self::foreign_keys::{Cause, ForeignKey, foreign_keys, names_a_key, nothing_refers_to};
+pub(crate) use self::foreign_keys::{Cause, ForeignKey};
 pub(crate) use self::reached::still_there;
 use self::reached::{Reached, Referred, VisitedRows};
 use super::find::begin_writing;
@@ -54,7 +56,7 @@ pub(crate) async fn cascades(
     }
     begin_writing(conn, entity).await?;
     if let Cause::Update(columns) = &cause
-        && !foreign_keys::may_refer_to(conn, entity, columns).await?
+        && !catalogue::may_refer_to(conn, entity, columns).await?
     {
         return Ok(None);
     }
@@ -68,11 +70,11 @@ pub(crate) async fn cascades(
 async fn keep_foreign_keys(conn: Conn<'_>, entity: &AnyEntity) -> Result<(), DbErr> {
     match (conn.kind(), conn.backend()) {
         // <https://www.postgresql.org/docs/current/explicit-locking.html#LOCKING-TABLES>
-        (Kind::Transaction(_), DbBackend::Postgres) => {
+        (Kind::Transaction(_) | Kind::OurTransaction(_), DbBackend::Postgres) => {
             let lock = format!("LOCK TABLE {} IN ROW EXCLUSIVE MODE", table_of(entity));
             conn.execute_unprepared(&lock).await.map(drop)
         }
-        (Kind::Transaction(_), DbBackend::MySql) => {
+        (Kind::Transaction(_) | Kind::OurTransaction(_), DbBackend::MySql) => {
             let no_row = Query::select()
                 .expr(Expr::cust("1"))
                 .from(entity.table_ref.clone())
@@ -381,7 +383,7 @@ impl Walk<'_> {
         condition: Condition,
         done: &Cause,
     ) -> Result<(), DbErr> {
-        if !lock(self.conn, table_ref(&key.child.name), condition.clone()).await? {
+        if lock_and_count(self.conn, table_ref(&key.child.name), condition.clone()).await? == 0 {
             return Ok(());
         }
         if self.depth >= DEEPEST {
@@ -401,12 +403,7 @@ impl Walk<'_> {
     }
 }
 
-/// Locks the rows of a table that meet a condition. Tells whether there are any.
-async fn lock(conn: Conn<'_>, table: TableRef, condition: Condition) -> Result<bool, DbErr> {
-    Ok(lock_and_count(conn, table, condition).await? > 0)
-}
-
-/// As [`lock`], and tells how many there are.
+/// Locks the rows of a table that meet a condition, and tells how many there are.
 pub(crate) async fn lock_and_count(
     conn: Conn<'_>,
     table: TableRef,

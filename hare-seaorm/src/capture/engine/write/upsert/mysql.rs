@@ -25,7 +25,7 @@ use crate::capture::envelope::Change;
 use crate::capture::key::Key;
 use crate::capture::row::{Row, key_told};
 use crate::capture::sql::anatomy::{Assignment, Conflict, Inserted, Rendered};
-use crate::connection::Conn;
+use crate::connection::{About, Conn};
 use crate::error::{Error, is_too_large};
 use crate::json::mysql_json_of;
 use crate::transaction::Written;
@@ -98,7 +98,10 @@ async fn unique_keys(conn: Conn<'_>, entity: &AnyEntity) -> Result<Vec<UniqueKey
         .order_by("SEQ_IN_INDEX", Order::Asc)
         .take();
     let mut keys: Vec<UniqueKey> = Vec::new();
-    for row in conn.query_all(&ask).await? {
+    for row in conn
+        .query_catalogue(conn.backend().build(&ask), About::OneTable)
+        .await?
+    {
         let name: String = row.try_get_by_index(0)?;
         let column: Option<String> = row.try_get_by_index(1)?;
         let letters: Option<i64> = row.try_get_by_index(2)?;

@@ -1,0 +1,188 @@
+//! Writes while another session changes the definitions of tables.
+
+use hare_seaorm::{Connection, Error, OutboxMessage, outbox};
+use hare_seaorm_tests::database::{until_so_many_wait_for_a_lock, until_someone_waits_for_a_lock};
+use hare_seaorm_tests::{TestDb, on_backends, within};
+use sea_orm::sea_query::{Expr, OnConflict};
+use sea_orm::{
+    ColumnTrait, ConnectionTrait, DatabaseTransaction, DbErr, ExecResult, QueryFilter, Set, TransactionTrait,
+};
+use tokio::task::JoinHandle;
+
+use super::cascade::{Market, build_station, folder, shelf, station, told};
+use crate::relay::logs;
+
+on_backends! { [postgres]
+    async fn a_delete_that_waits_for_the_transaction_of_a_new_foreign_key_follows_it(t: Market) {
+        t.execute("DROP TABLE volume").await;
+        t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)").await;
+        t.execute("INSERT INTO shelf VALUES (3, 1), (4, 1)").await;
+        for (parent, id, expected) in [
+            ("shelf", 1, vec!["delete Volume 1"]),
+            ("shelf", 2, vec!["delete Volume 2"]),
+            ("shelf", 3, vec!["delete Volume 3"]),
+            ("shelf", 4, vec!["delete Volume 4"]),
+            ("folder", 5, vec!["delete Volume 5", "delete Folder 5"]),
+        ] {
+            t.execute(&format!("INSERT INTO volume VALUES ({id}, {id})")).await;
+            let adding = t.db.begin().await.unwrap();
+            let add = format!("ALTER TABLE volume ADD CONSTRAINT late FOREIGN KEY (shelf_id) REFERENCES {parent} (id) ON DELETE CASCADE");
+            adding.execute_unprepared(&add).await.unwrap();
+            let db = t.another_pool(1).await;
+            let deleting = tokio::spawn(async move {
+                let rows = match id {
+                    1 => shelf::Entity::delete_by_id(1).exec(&db).await?.rows_affected,
+                    5 => folder::Entity::delete_by_id(5).exec(&db).await?.rows_affected,
+                    // Of code that knows nothing of captures.
+                    3 => {
+                        let delete = sea_orm::sea_query::Query::delete().from_table("shelf").and_where(Expr::cust("id = 3")).take();
+                        Connection::new(db).execute(&delete).await?.rows_affected()
+                    }
+                    4 => {
+                        let ours = hare_seaorm::begin(&db).await?;
+                        let deleted = shelf::Entity::delete_by_id(4).exec(&ours).await?;
+                        ours.commit().await?;
+                        deleted.rows_affected
+                    }
+                    _ => {
+                        let txn = db.begin().await?;
+                        let deleted = shelf::Entity::delete_many().filter(shelf::Column::Id.eq(id)).exec(&txn).await?;
+                        txn.commit().await?;
+                        deleted.rows_affected
+                    }
+                };
+                Ok::<_, DbErr>(rows)
+            });
+            until_someone_waits_for_a_lock(&t).await;
+            adding.commit().await.unwrap();
+            assert_eq!(within(deleting).await.unwrap().unwrap(), 1);
+            assert_eq!(told(&t.take_events().await), expected);
+            t.execute("ALTER TABLE volume DROP CONSTRAINT late").await;
+        }
+    }
+}
+
+on_backends! { [mariadb]
+    async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
+        // Of an entity without events of its own, and of one with them.
+        for (parent, told_of_it) in [("shelf", None), ("folder", Some("delete Folder 5"))] {
+            t.execute("DROP TABLE IF EXISTS volume").await;
+            t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)").await;
+            t.execute(if told_of_it.is_some() { "INSERT INTO volume VALUES (1, 5)" } else { "INSERT INTO volume VALUES (1, 1)" }).await;
+            // It waits for whoever writes the table, and does not act yet.
+            let writing = t.db.begin().await.unwrap();
+            writing.execute_unprepared("UPDATE volume SET id = 1").await.unwrap();
+            let (db, add) = (t.another_pool(1).await, format!("ALTER TABLE volume ADD FOREIGN KEY (shelf_id) REFERENCES {parent} (id) ON DELETE CASCADE"));
+            let adding = tokio::spawn(async move { db.execute_unprepared(&add).await });
+            until_so_many_wait_for_a_lock(&t, 1).await;
+            let db = t.another_pool(1).await;
+            let deleting = tokio::spawn(async move {
+                match told_of_it {
+                    None => shelf::Entity::delete_by_id(1).exec(&db).await,
+                    Some(_) => folder::Entity::delete_by_id(5).exec(&db).await,
+                }
+            });
+            until_so_many_wait_for_a_lock(&t, 2).await;
+            writing.commit().await.unwrap();
+            within(adding).await.unwrap().unwrap();
+            assert_eq!(within(deleting).await.unwrap().unwrap().rows_affected, 1);
+            let expected: Vec<&str> = ["delete Volume 1"].into_iter().chain(told_of_it).collect();
+            assert_eq!(told(&t.take_events().await), expected);
+        }
+    }
+}
+
+/// A statement of MariaDB that has a table to itself, as every `ALTER TABLE` has for a moment, and changes nothing of it.
+struct Changing {
+    in_its_way: DatabaseTransaction,
+    statement: JoinHandle<Result<ExecResult, DbErr>>,
+}
+
+impl Changing {
+    async fn begin(t: &TestDb, table: &str) -> Self {
+        logs::listen();
+        // Tables are locked in the order of their names, so this is the last.
+        t.execute("CREATE TABLE zz (id INT)").await;
+        let db = t.another_pool(2).await;
+        let in_its_way = db.begin().await.unwrap();
+        in_its_way.execute_unprepared("SELECT * FROM zz").await.unwrap();
+        let rename = format!("RENAME TABLE {table} TO aside, aside TO {table}, zz TO zzz");
+        let statement = tokio::spawn(async move { db.execute_unprepared(&rename).await });
+        until_someone_waits_for_a_lock(t).await;
+        Self {
+            in_its_way,
+            statement,
+        }
+    }
+
+    async fn end(self) {
+        self.in_its_way.commit().await.unwrap();
+        within(self.statement).await.unwrap().unwrap();
+    }
+
+    /// Runs a write, and ends as soon as that waits for the table, in the library or in the server.
+    async fn beside<T>(self, t: &TestDb, write: impl Future<Output = T>) -> T {
+        let (_, database) = t.url.rsplit_once('/').unwrap();
+        let database = format!("'{database}'");
+        tokio::pin!(write);
+        tokio::select! {
+            _ = &mut write => panic!("it did not wait for the table"),
+            _ = logs::named("hare.schema_changing", &database) => {}
+            () = until_so_many_wait_for_a_lock(t, 2) => {}
+        }
+        self.end().await;
+        within(write).await
+    }
+}
+
+/// A transaction that has used a table: the catalogue does not make it wait.
+async fn under_way(t: &TestDb) -> DatabaseTransaction {
+    let txn = t.db.begin().await.unwrap();
+    txn.execute_unprepared("UPDATE wagon SET id = id").await.unwrap();
+    txn
+}
+
+on_backends! { [mariadb]
+    async fn a_delete_follows_the_foreign_key_of_a_table_that_is_being_changed(t: Market) {
+        let changing = Changing::begin(&t, "volume").await;
+        changing.beside(&t, shelf::Entity::delete_by_id(1).exec(&t.db)).await.unwrap();
+        assert_eq!(told(&t.take_events().await), ["delete Volume 1", "delete Volume 2"]);
+    }
+
+    async fn a_delete_can_be_tried_again_if_a_table_stays_locked(t: Market) {
+        let changing = Changing::begin(&t, "volume").await;
+        let error = within(shelf::Entity::delete_by_id(2).exec(&t.db)).await.unwrap_err();
+        assert!(Error::find(&error).is_some_and(Error::is_retryable), "{error:?}");
+        assert!(error.to_string().contains("'volume'"), "{error}");
+        changing.end().await;
+        shelf::Entity::delete_by_id(2).exec(&t.db).await.unwrap();
+        assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
+    }
+
+    async fn an_update_of_a_table_that_is_being_changed_tells_the_rows_that_follow(t: Market) {
+        build_station(&t, true).await;
+        let txn = under_way(&t).await;
+        let update = station::Entity::update_many().col_expr(station::Column::Code, 20.into());
+        Changing::begin(&t, "station").await.beside(&t, update.exec(&txn)).await.unwrap();
+        txn.commit().await.unwrap();
+        assert_eq!(told(&t.take_events().await), ["update Halt 1", "update Station 1"]);
+    }
+
+    async fn an_upsert_knows_the_unique_keys_of_a_table_that_is_being_changed(t: Market) {
+        let txn = under_way(&t).await;
+        let rows = [1, 2].map(|parent| folder::ActiveModel { id: Set(9), parent_id: Set(Some(parent)) });
+        let conflict = OnConflict::column(folder::Column::Id).do_nothing_on([folder::Column::Id]).to_owned();
+        let upsert = folder::Entity::insert_many(rows).on_conflict(conflict).exec_without_returning(&txn);
+        Changing::begin(&t, "folder").await.beside(&t, upsert).await.unwrap();
+        txn.commit().await.unwrap();
+        assert_eq!(told(&t.take_events().await), ["insert Folder 9"]);
+    }
+
+    async fn an_idempotency_key_is_taken_by_an_outbox_that_is_being_changed(t: Market) {
+        let txn = under_way(&t).await;
+        let message = OutboxMessage::new("paid", &1).unwrap().idempotency_key("once");
+        Changing::begin(&t, "hare_outbox").await.beside(&t, outbox::enqueue(&txn, message)).await.unwrap();
+        txn.commit().await.unwrap();
+        assert_eq!(t.count("hare_outbox").await, 1);
+    }
+}
