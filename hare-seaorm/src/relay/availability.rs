@@ -8,9 +8,9 @@
 //! claimed over and over meanwhile. The topics kept are bounded: beyond that, everything waits for the receiver.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::deliver::Unreachable;
@@ -75,7 +75,7 @@ pub(super) struct Asking<'a> {
 
 impl Drop for Asking<'_> {
     fn drop(&mut self) {
-        if let Some(pause) = self.availability.pauses().get_mut(&self.receiver) {
+        if let Some(pause) = self.availability.0.lock().get_mut(&self.receiver) {
             pause.is_asked = false;
         }
     }
@@ -109,12 +109,8 @@ pub(super) struct Probe {
 }
 
 impl Availability {
-    fn pauses(&self) -> MutexGuard<'_, BTreeMap<Receiver, Pause>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn allowance(&self, now: Instant) -> Allowance {
-        let pauses = self.pauses();
+        let pauses = self.0.lock();
         let everything_waits = pauses
             .iter()
             .filter(|(receiver, pause)| receiver.is_none() || pause.has_more)
@@ -147,7 +143,7 @@ impl Availability {
 
     /// Says that an event asks this receiver, so that no other does until the answer is dropped.
     pub(super) fn ask(&self, receiver: Receiver) -> Asking<'_> {
-        if let Some(pause) = self.pauses().get_mut(&receiver) {
+        if let Some(pause) = self.0.lock().get_mut(&receiver) {
             pause.is_asked = true;
         }
         Asking {
@@ -158,12 +154,12 @@ impl Availability {
 
     /// The receivers that are waited for, or being asked again.
     pub(super) fn waited_for(&self) -> BTreeSet<Receiver> {
-        self.pauses().keys().copied().collect()
+        self.0.lock().keys().copied().collect()
     }
 
     /// When the next pause ends, or ended, after `time`.
     pub(super) fn next_end(&self, time: Instant) -> Option<Instant> {
-        let pauses = self.pauses();
+        let pauses = self.0.lock();
         pauses
             .values()
             .map(|pause| pause.until)
@@ -173,7 +169,7 @@ impl Availability {
 
     /// The receiver answered, whatever it said. Its topics are forgotten. `None` if it was not away.
     pub(super) fn reached(&self, receiver: Receiver, now: Instant) -> Option<Return> {
-        let pause = self.pauses().remove(&receiver)?;
+        let pause = self.0.lock().remove(&receiver)?;
         Some(Return {
             topic: pause.topics.into_iter().next(),
             away: now.saturating_duration_since(pause.since),
@@ -188,7 +184,7 @@ impl Availability {
         now: Instant,
         found: &Unreachable,
     ) -> Option<Duration> {
-        let mut pauses = self.pauses();
+        let mut pauses = self.0.lock();
         if pauses.get(&receiver).is_some_and(|pause| now < pause.until) {
             return None;
         }
@@ -212,7 +208,7 @@ impl Availability {
     /// Remembers which topics go to receivers that are waited for, of those that were just met. If they become too many,
     /// the latest are kept: there are events of them to ask with.
     pub(super) fn remember(&self, met: Topics) {
-        let mut pauses = self.pauses();
+        let mut pauses = self.0.lock();
         let mut known: usize = pauses.values().map(|pause| pause.topics.len()).sum();
         for (receiver, topics) in met {
             let Some(pause) = pauses.get_mut(&receiver).filter(|_| receiver.is_some()) else {

@@ -9,8 +9,9 @@
 //! held by a relay that died, or passed over while its key was under way) is found by every eighth claim, and by each that follows one with
 //! room left. Were it fewer, the keys of such events would be missing to the claims in between.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 /// How often a claim begins at the beginning all the same.
 const WHOLE_EVERY: u32 = 8;
@@ -36,13 +37,9 @@ struct LastClaims {
 }
 
 impl ClaimStart {
-    fn past(&self) -> MutexGuard<'_, LastClaims> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// From which sequence on the next claim looks; 0 is the beginning.
     pub(super) fn next(&self) -> i64 {
-        let mut past = self.past();
+        let mut past = self.0.lock();
         past.claims = past.claims.wrapping_add(1);
         if past.claims.is_multiple_of(TRY_EVERY) {
             past.from_place = None;
@@ -60,7 +57,7 @@ impl ClaimStart {
 
     /// How long a claim took that looked `from` there, and the place of its events if it took all that it might.
     pub(super) fn ended(&self, from: i64, took: Duration, place: Option<i64>) {
-        let mut past = self.past();
+        let mut past = self.0.lock();
         if from == 0 {
             past.from_beginning = took;
         } else {

@@ -4,9 +4,10 @@
 //! success is recorded: it was delivered.) Upheld where rounds are made and before each single send; tested in `tests/it/relay/lease.rs`.
 
 use std::collections::HashSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -46,24 +47,20 @@ impl Leases {
         Self { held, clock }
     }
 
-    fn held(&self) -> MutexGuard<'_, LeaseState> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Whether [`may_begin`](Holder::may_begin) has said no.
     pub(super) fn was_refused(&self, sequence: i64) -> bool {
-        self.held().refused.contains(&sequence)
+        self.held.lock().refused.contains(&sequence)
     }
 
     fn sequences(&self) -> Vec<i64> {
-        let mut sequences: Vec<i64> = self.held().sequences.iter().copied().collect();
+        let mut sequences: Vec<i64> = self.held.lock().sequences.iter().copied().collect();
         sequences.sort_unstable();
         sequences
     }
 
     /// Answers how many were lost.
     fn renewed(&self, still_held: HashSet<i64>, until: Instant) -> usize {
-        let mut held = self.held();
+        let mut held = self.held.lock();
         let before = std::mem::replace(&mut held.sequences, still_held);
         held.until = until;
         let mut lost: Vec<i64> = before.difference(&held.sequences).copied().collect();
@@ -74,14 +71,14 @@ impl Leases {
 
     /// The events that another relay has taken over, as far as renewals have shown.
     pub(super) fn take_lost(&self) -> Vec<i64> {
-        std::mem::take(&mut self.held().lost)
+        std::mem::take(&mut self.held.lock().lost)
     }
 }
 
 impl Holder for Leases {
     fn may_begin(&self, sequence: i64) -> bool {
         let now = self.clock.monotonic();
-        let mut held = self.held();
+        let mut held = self.held.lock();
         let is_held = now < held.until && held.sequences.contains(&sequence);
         // A renewal may succeed late. Whoever was told no does not ask again.
         if !is_held {

@@ -38,8 +38,9 @@ mod telemetry;
 mod topics;
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use sea_orm::sea_query::TableRef;
 use sea_orm::{DatabaseConnection, EntityTrait, IdenStatic, Iterable};
 
@@ -180,7 +181,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         let runtime = tokio::runtime::Handle::try_current().map_err(|_| {
             ConfigError::new("`start` was called outside a tokio runtime: call it inside, or use `run_until`")
         })?;
-        let mut last_run = self.last_run.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last_run = self.last_run.lock();
         Ok(last_run.go_on_or(|| {
             let runner = self.runner();
             let stop = Stop::default();

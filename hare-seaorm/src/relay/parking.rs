@@ -1,8 +1,9 @@
 //! When a relay looks after events that wait for their keys: `store::waiting` says what parking is, and why no key stands still for it.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Mutex as Turn;
 use tokio::time::Instant;
 
@@ -58,10 +59,6 @@ struct Look {
 }
 
 impl Parking {
-    fn progress(&self) -> MutexGuard<'_, Progress> {
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Does a step in its turn and to its end, also if the caller is dropped.
     async fn in_turn<T, F>(&self, store: &Store, step: impl FnOnce(Store) -> F) -> Result<T, Error>
     where
@@ -79,18 +76,18 @@ impl Parking {
 
     /// Up to where a claim has looked; `None` is the end of the queue.
     pub(super) fn claimed(&self, reached: Option<i64>) {
-        let mut progress = self.progress();
+        let mut progress = self.progress.lock();
         progress.reached = progress.reached.max(reached.unwrap_or(i64::MAX));
     }
 
     /// Has the next claim look after them, however short ago the last one did.
     pub(super) fn hurry(&self) {
-        self.progress().next = None;
+        self.progress.lock().next = None;
     }
 
     /// Begins a look, if it is time to.
     fn begin(&self, now: Instant) -> Option<Look> {
-        let mut progress = self.progress();
+        let mut progress = self.progress.lock();
         if progress.next.is_some_and(|next| now < next) {
             return None;
         }
@@ -138,7 +135,7 @@ impl Parking {
         let after = self.let_in(store, look.after, look.since_last / SHARE).await?;
         let now = clock.monotonic();
         let pause = 10 * now.saturating_duration_since(began);
-        let mut progress = self.progress();
+        let mut progress = self.progress.lock();
         progress.next = Some(now + pause.clamp(INTERVAL, LONGEST_INTERVAL));
         progress.last = Some(now);
         progress.after = after;

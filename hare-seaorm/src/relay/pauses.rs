@@ -3,9 +3,9 @@
 //! Invariant: a second after a topic was paused, no relay claims an event of it. What one has claimed before it still delivers, and a lease in the
 //! table tells of it. (A relay that found no table `hare_operation` when it last looked needs five seconds, once.)
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -40,17 +40,13 @@ struct Known {
 }
 
 impl Pauses {
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn are_trusted(&self, now: Instant) -> bool {
-        self.known().trusted_until.is_some_and(|until| now < until)
+        self.0.lock().trusted_until.is_some_and(|until| now < until)
     }
 
     /// Whether any is known.
     pub(super) fn is_any(&self) -> bool {
-        !self.known().topics.is_empty()
+        !self.0.lock().topics.is_empty()
     }
 }
 
@@ -59,17 +55,17 @@ impl<E: OutboxEntity> Runner<E> {
     pub(super) async fn open_topics(&self) -> Result<TopicFilter, Error> {
         let served = self.options.topics.filter();
         let now = self.store.clock().monotonic();
-        let mut known = self.memory.pauses.known().clone();
+        let mut known = self.memory.pauses.0.lock().clone();
         // What ends a pause is to be seen at once.
         if !known.topics.is_empty() || !self.memory.pauses.are_trusted(now) {
             let before = std::mem::take(&mut known.topics);
             if let Err(error) = self.look_for_pauses(&mut known, now).await {
                 // The table may be gone: it is looked for anew.
-                self.memory.pauses.known().outbox = None;
+                self.memory.pauses.0.lock().outbox = None;
                 return Err(error);
             }
             self.tell_of_pauses(&before, &known.topics);
-            *self.memory.pauses.known() = known.clone();
+            *self.memory.pauses.0.lock() = known.clone();
         }
         Ok(served.without(&known.topics))
     }

@@ -6,9 +6,9 @@
 //! claims later, if full batches are under way), or its keys are under way for long.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::serve::MOST_BATCHES;
@@ -72,13 +72,9 @@ impl Default for Reach {
 }
 
 impl Reach {
-    fn past(&self) -> MutexGuard<'_, LastClaims> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Limits a claim, while this relay has other events under way or not.
     pub(super) fn limit(&self, request: &mut Request, is_busy: bool, lanes_may_grow: bool, now: Instant) {
-        let mut past = self.past();
+        let mut past = self.0.lock();
         (past.lanes_may_grow, past.is_busy) = (lanes_may_grow, is_busy);
         let (limit, lane_length) = (request.limit, request.lane_length);
         // Few numbers, so that the statements of a connection are found again.
@@ -119,7 +115,7 @@ impl Reach {
         took: Duration,
         now: Instant,
     ) -> bool {
-        let mut past = self.past();
+        let mut past = self.0.lock();
         past.looks_further = false;
         let (count, is_windowed) = (claimed.rows.len(), request.window.is_some());
         // With longer lanes there would have been more.
@@ -164,7 +160,7 @@ impl Reach {
 
     /// Until when there is nothing to look for but the end of a batch; `None` if what may be claimed is not known to be all under way.
     pub(super) fn is_patient_until(&self) -> Option<Instant> {
-        self.past().is_patient_until()
+        self.0.lock().is_patient_until()
     }
 }
 
