@@ -70,7 +70,7 @@ pub(super) struct Return {
 #[derive(Debug)]
 pub(super) struct Asking<'a> {
     availability: &'a Availability,
-    receiver: Receiver,
+    pub(super) receiver: Receiver,
 }
 
 impl Drop for Asking<'_> {
@@ -91,7 +91,7 @@ pub(super) enum Allowance {
     },
     /// One event, whatever it is, to see whether the only receiver is back.
     Probe {
-        /// But this one, if there is another.
+        /// An event to pass over, if there is another.
         except: Option<i64>,
     },
     None {
@@ -104,7 +104,7 @@ pub(super) enum Allowance {
 pub(super) struct Probe {
     pub(super) receiver: Receiver,
     pub(super) topics: Vec<String>,
-    /// But not this one, if there is another.
+    /// An event to pass over, if there is another.
     pub(super) except: Option<i64>,
 }
 
@@ -246,6 +246,14 @@ mod tests {
         }
     }
 
+    fn one_event(except: Option<i64>) -> Allowance {
+        Allowance::Probe { except }
+    }
+
+    fn none_until(until: Instant) -> Allowance {
+        Allowance::None { until }
+    }
+
     fn full() -> Allowance {
         Allowance::Full {
             without: Vec::new(),
@@ -263,24 +271,14 @@ mod tests {
         let now = Instant::now();
         assert_eq!(availability.allowance(now), full());
         let mut later = now;
-        let lengths: Vec<u64> = (0..8)
-            .map(|_| {
-                let length = availability.unreachable(ONLY, later, &refused()).unwrap();
-                assert_eq!(
-                    availability.unreachable(ONLY, later, &refused()),
-                    None,
-                    "it is told once"
-                );
-                later += length;
-                length.as_secs()
-            })
-            .collect();
-        assert_eq!(lengths, [1, 2, 4, 8, 16, 32, 60, 60]);
-        assert_eq!(
-            availability.allowance(later - SHORTEST),
-            Allowance::None { until: later }
-        );
-        assert_eq!(availability.allowance(later), Allowance::Probe { except: None });
+        for length in [1, 2, 4, 8, 16, 32, 60, 60].map(Duration::from_secs) {
+            let refuse = || availability.unreachable(ONLY, later, &refused());
+            assert_eq!(refuse(), Some(length));
+            assert_eq!(refuse(), None, "it is told once");
+            later += length;
+        }
+        assert_eq!(availability.allowance(later - SHORTEST), none_until(later));
+        assert_eq!(availability.allowance(later), one_event(None));
         let back = Return {
             topic: None,
             away: later - now,
@@ -305,19 +303,13 @@ mod tests {
             let length = Duration::from_secs(length);
             assert_eq!(availability.unreachable(ONLY, later, &busy(asked)), Some(length));
             later += length;
-            assert_eq!(
-                availability.allowance(later),
-                Allowance::Probe { except: Some(7) }
-            );
+            assert_eq!(availability.allowance(later), one_event(Some(7)));
         }
         assert_eq!(
             availability.unreachable(ONLY, later, &refused()),
             Some(Duration::from_secs(16))
         );
-        assert_eq!(
-            availability.allowance(later + LONGEST),
-            Allowance::Probe { except: None }
-        );
+        assert_eq!(availability.allowance(later + LONGEST), one_event(None));
     }
 
     #[test]
@@ -332,7 +324,7 @@ mod tests {
         let asking = availability.ask(ONLY);
         assert!(matches!(availability.allowance(later), Allowance::None { until } if until > later));
         drop(asking);
-        assert_eq!(availability.allowance(later), Allowance::Probe { except: None });
+        assert_eq!(availability.allowance(later), one_event(None));
         availability.reached(ONLY, later);
         let asking = availability.ask(FIRST);
         assert!(matches!(availability.allowance(later), Allowance::Full { probes, .. } if probes.is_empty()));
@@ -390,12 +382,7 @@ mod tests {
             matches!(availability.allowance(now), Allowance::Full { without, .. } if without.len() == MOST_TOPICS)
         );
         availability.remember(topics(FIRST, many(1_000, 2)));
-        assert_eq!(
-            availability.allowance(now),
-            Allowance::None {
-                until: now + SHORTEST
-            }
-        );
+        assert_eq!(availability.allowance(now), none_until(now + SHORTEST));
         availability.remember(topics(FIRST, many(2_000, 10_000)));
         availability.remember(topics(SECOND, ["z"]));
         let Allowance::Full { without, probes } = availability.allowance(now + SHORTEST) else {

@@ -15,7 +15,7 @@ use crate::store::claim::{Claimed, Narrowing, Request};
 /// The waits between tries where another session was in the way: a serialisation failure, a busy file.
 const WAITS: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(100)];
 
-/// Claims, again where that may help.
+/// Claims, and tries again after a retryable error.
 pub(super) async fn claim(store: &Store, request: &Request) -> Result<Claimed, Error> {
     for wait in WAITS {
         match store.claim(request).await {
@@ -30,7 +30,7 @@ pub(super) async fn claim(store: &Store, request: &Request) -> Result<Claimed, E
 #[derive(Debug)]
 pub(super) struct Share {
     pub(super) request: Request,
-    /// The receiver that it asks whether it is back.
+    /// If this is a probe: the receiver that its one event is sent to, to see whether that is back.
     pub(super) probed: Option<Receiver>,
 }
 
@@ -73,18 +73,14 @@ pub(super) fn shares(
         probed,
     };
     match allowance {
-        Allowance::Full { without, probes } => probes
-            .into_iter()
-            .map(|probe| {
-                share(
-                    1,
-                    Narrowing::Only(probe.topics),
-                    Some(probe.receiver),
-                    probe.except,
-                )
-            })
-            .chain([share(options.batch_size, Narrowing::Without(without), None, None)])
-            .collect(),
+        Allowance::Full { without, probes } => {
+            let probes = probes.into_iter().map(|probe| {
+                let only = Narrowing::Only(probe.topics);
+                share(1, only, Some(probe.receiver), probe.except)
+            });
+            let rest = share(options.batch_size, Narrowing::Without(without), None, None);
+            probes.chain([rest]).collect()
+        }
         Allowance::Probe { except } => vec![share(1, Narrowing::Without(Vec::new()), Some(None), except)],
         Allowance::None { .. } => Vec::new(),
     }

@@ -71,10 +71,6 @@ impl ClaimStart {
 mod tests {
     use super::*;
 
-    fn millis(count: u64) -> Duration {
-        Duration::from_millis(count)
-    }
-
     /// Where each of so many claims begins that end at 500, if they take so long from the beginning and from there.
     fn places(claims: usize, from_beginning: u64, from_place: u64) -> Vec<i64> {
         let start = ClaimStart::default();
@@ -82,7 +78,7 @@ mod tests {
             .map(|_| {
                 let from = start.next();
                 let took = if from == 0 { from_beginning } else { from_place };
-                start.ended(from, millis(took), Some(500));
+                start.ended(from, Duration::from_millis(took), Some(500));
                 from
             })
             .collect()
@@ -110,9 +106,9 @@ mod tests {
     #[test]
     fn after_a_claim_with_room_left_the_next_begins_at_the_beginning() {
         let start = ClaimStart::default();
-        start.ended(0, millis(50), Some(500));
+        start.ended(0, Duration::from_millis(50), Some(500));
         assert_eq!(start.next(), 500);
-        start.ended(500, millis(5), None);
+        start.ended(500, Duration::from_millis(5), None);
         assert_eq!(start.next(), 0);
     }
 }

@@ -106,15 +106,10 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
         self.relay.store().count_old(&old).await
     }
 
-    /// What it is about, if its options can be.
+    /// Checks the options, and selects the events to delete.
     fn old(&self) -> Result<Old, ConfigError> {
-        let mut problems = self.relay.options.problems();
-        problems.extend(check(
-            "the `batch_size` of the cleanup",
-            &self.batch_size,
-            1..=10_000,
-        ));
-        ConfigError::all(problems).map_or(Ok(()), Err)?;
+        let problem = check("the `batch_size` of the cleanup", self.batch_size, 1..=10_000);
+        self.relay.options.check(problem)?;
         Ok(Old {
             over: self.over,
             older_than: self.older_than,

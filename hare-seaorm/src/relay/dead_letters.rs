@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use sea_orm::DbBackend;
 use uuid::Uuid;
 
 use super::OutboxRelay;
@@ -58,7 +57,7 @@ impl DeadLetterFilter {
         self
     }
 
-    /// Which they are, for people.
+    /// The filter in words, for the record of operations.
     fn described(&self) -> String {
         match (&self.topics, self.ids.as_deref()) {
             (_, Some([id])) => format!("the event {id}"),
@@ -66,17 +65,6 @@ impl DeadLetterFilter {
             (Some(topics), None) => format!("of the topic {}", topics.join(", ")),
             (None, None) => "every one".to_owned(),
         }
-    }
-
-    fn problems(&self) -> Vec<String> {
-        let topics = self
-            .topics
-            .as_deref()
-            .and_then(|given| read_patterns("topics", given).err());
-        let ids = self.ids.as_ref().map_or(0, Vec::len);
-        let too_many =
-            (ids > MOST_IDS).then(|| format!("`ids` holds {ids} ids: at most {MOST_IDS} are allowed"));
-        topics.into_iter().flatten().chain(too_many).collect()
     }
 }
 
@@ -133,7 +121,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// # Cancel safety
     /// Dropped half-way, a part of them is due, and relays find it at their next poll.
     pub async fn retry_waiting(&self) -> Result<u64, Error> {
-        ConfigError::all(self.options.problems()).map_or(Ok(()), Err)?;
+        self.options.check([])?;
         let selection = Selection {
             failed: Failed::Waits,
             topics: vec![self.options.topics.filter()],
@@ -148,7 +136,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         Ok(retried)
     }
 
-    /// Has others know what an operator did.
+    /// Records in `hare_operation` what an operator did, if there is one and it changed any event.
     pub(crate) async fn note(&self, action: Action, what: String, events: u64) {
         let Some(operator) = self.operator.clone().filter(|_| events > 0) else {
             return;
@@ -168,68 +156,49 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
     /// Makes what is selected due at once, batch by batch, and wakes relays.
     pub(crate) async fn retry_failed(&self, selection: Selection) -> Result<u64, Error> {
-        let wakeup = self.checked()?;
-        let store = self.store();
-        let mut topics = Signalled::default();
-        let failed = selection.failed;
-        let mut batches = Batches::new(&store, selection);
-        let mut retried = 0;
-        let ended = loop {
-            let events = match batches.next().await {
-                Ok(events) if events.is_empty() => break Ok(retried),
-                Ok(events) => events,
-                Err(error) => break Err(error),
-            };
-            match store.retry(failed, &sequences(&events)).await {
-                Ok(done) => retried += done,
-                Err(error) => break Err(error),
-            }
+        let wakeup = self.checked_wakeup()?;
+        let (store, failed) = (&self.store(), selection.failed);
+        let (mut retried, mut topics) = (0, Signalled::default());
+        let retry = |sequences: Vec<i64>| async move { store.retry(failed, &sequences).await };
+        let count = |changed, events: &[FailedEvent]| {
+            retried += changed;
             for wakeup in [&self.own_wakeup].into_iter().chain(&wakeup) {
                 topics.add(wakeup, events.iter().map(|event| event.topic.clone()));
             }
         };
+        let ended = in_batches(store, &selection, retry, count).await;
         topics.send().await;
-        ended
+        ended.map(|()| retried)
     }
 
-    /// Deletes dead letters, batch by batch, and has go on what waited behind them.
+    /// Deletes dead letters, batch by batch, and unblocks the events behind them.
     pub(crate) async fn remove_failed(&self, selection: Selection) -> Result<u64, Error> {
-        let store = self.store();
-        let mut batches = Batches::new(&store, selection);
+        let store = &self.store();
         let mut removed = 0;
-        let ended = loop {
-            let events = match batches.next().await {
-                Ok(events) if events.is_empty() => break Ok(()),
-                Ok(events) => events,
-                Err(error) => break Err(error),
-            };
-            match store.remove_dead_letters(&sequences(&events)).await {
-                Ok(done) => removed += done,
-                Err(error) => break Err(error),
-            }
-        };
-        let gone_on = self.go_on_behind(&store, removed).await;
+        let remove = |sequences: Vec<i64>| async move { store.remove_dead_letters(&sequences).await };
+        let ended = in_batches(store, &selection, remove, |changed, _| removed += changed).await;
+        let gone_on = self.go_on_behind(store, removed).await;
         ended.and(gone_on).map(|()| removed)
     }
 
-    /// Has go on what waited behind `deleted` dead letters that are gone. Also if there is none: an earlier call may have deleted some and not have come
-    /// to this.
+    /// Unblocks the events behind `deleted` dead letters. Also if that is 0: an earlier call may have deleted some and ended before this step.
     pub(super) async fn go_on_behind(&self, store: &Store, deleted: u64) -> Result<(), Error> {
         let let_in = store.let_in_behind().await;
         if deleted > 0 || matches!(let_in, Ok(true)) {
-            let outbox = self.wakeup.clone().unwrap_or_else(E::wakeup);
-            let wakeups = outbox.into_iter().chain([Arc::clone(&self.own_wakeup)]);
-            wake(self.db.get_database_backend(), wakeups).await;
+            wake(store, self.chosen_wakeup(), &self.own_wakeup).await;
         }
         let_in.map(drop)
     }
 }
 
 /// Has all relays look that these wakeups reach: what stood behind a dead letter may be of any topic.
-pub(super) async fn wake(backend: DbBackend, wakeups: impl Iterator<Item = Arc<dyn OutboxWakeup>>) {
+pub(super) async fn wake(store: &Store, shared: Option<Arc<dyn OutboxWakeup>>, own: &Arc<dyn OutboxWakeup>) {
+    let backend = store.db().get_database_backend();
     let mut signalled = Signalled::default();
-    for wakeup in wakeups.filter(|wakeup| wakeup.check(backend).is_ok()) {
-        signalled.add(&wakeup, []);
+    for wakeup in shared.iter().chain([own]) {
+        if wakeup.check(backend).is_ok() {
+            signalled.add(wakeup, []);
+        }
     }
     signalled.send().await;
 }
@@ -248,11 +217,10 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
         limit: u64,
         after: Option<i64>,
     ) -> Result<Vec<DeadLetter>, Error> {
-        let mut problems = filter.problems();
-        problems.extend(check("limit", &limit, 1..=LONGEST_PAGE));
-        let selection = self.selection(filter, problems)?;
+        let selection = self.selection(filter, check("`limit`", limit, 1..=LONGEST_PAGE))?;
         let after = after.unwrap_or(i64::MIN);
-        self.store().list_dead_letters(&selection, after, limit).await
+        let store = self.relay.store();
+        store.list_dead_letters(&selection, after, limit).await
     }
 
     /// One dead letter, whole; `None` if there is none with this id among the relay's topics.
@@ -262,8 +230,8 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
     /// # Cancel safety
     /// Cancel safe: it only reads.
     pub async fn show(&self, id: Uuid) -> Result<Option<E::Model>, Error> {
-        let selection = self.selection(&DeadLetterFilter::all().ids([id]), Vec::new())?;
-        self.store().find_dead_letter(&selection).await
+        let selection = self.selection(&DeadLetterFilter::all().ids([id]), None)?;
+        self.relay.store().find_dead_letter(&selection).await
     }
 
     /// Makes dead letters pending again, with all their attempts before them and due at once, and answers how many. The error
@@ -279,7 +247,7 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
     /// # Cancel safety
     /// Dropped half-way, a part of them is retried, and relays find it at their next poll.
     pub async fn retry(&self, filter: &DeadLetterFilter) -> Result<u64, Error> {
-        let selection = self.selection(filter, filter.problems())?;
+        let selection = self.selection(filter, None)?;
         let retried = self.relay.retry_failed(selection).await?;
         self.relay.note(Action::Retry, filter.described(), retried).await;
         Ok(retried)
@@ -293,69 +261,50 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
     /// # Cancel safety
     /// Dropped half-way, a part of them is removed, and relays find in time what waited behind it.
     pub async fn remove(&self, filter: &DeadLetterFilter) -> Result<u64, Error> {
-        let selection = self.selection(filter, filter.problems())?;
+        let selection = self.selection(filter, None)?;
         let removed = self.relay.remove_failed(selection).await?;
         self.relay.note(Action::Delete, filter.described(), removed).await;
         Ok(removed)
     }
 
-    fn store(&self) -> Store {
-        self.relay.store()
-    }
-
-    /// What the filter names among the relay's own topics.
-    fn selection(&self, filter: &DeadLetterFilter, more: Vec<String>) -> Result<Selection, ConfigError> {
-        let mut problems = self.relay.options.problems();
-        problems.extend(more);
-        ConfigError::all(problems).map_or(Ok(()), Err)?;
-        let topics = filter
-            .topics
-            .as_deref()
-            .and_then(|given| read_patterns("topics", given).ok());
+    /// Checks the options and the filter, and selects what it names among the relay's own topics. `more`: a problem of another argument.
+    fn selection(&self, filter: &DeadLetterFilter, more: Option<String>) -> Result<Selection, ConfigError> {
+        let (mut topics, mut problems) = (TopicFilter::default(), Vec::new());
+        let patterns = filter.topics.as_ref().map(|given| read_patterns("topics", given));
+        match patterns.transpose() {
+            Ok(patterns) => topics.included = patterns,
+            Err(found) => problems = found,
+        }
+        let ids = filter.ids.as_ref().map_or(0, Vec::len);
+        if ids > MOST_IDS {
+            problems.push(format!("`ids` holds {ids} ids: at most {MOST_IDS} are allowed"));
+        }
+        self.relay.options.check(problems.into_iter().chain(more))?;
         Ok(Selection {
             failed: Failed::ForGood,
-            topics: vec![
-                self.relay.options.topics.filter(),
-                TopicFilter {
-                    included: topics,
-                    excluded: Vec::new(),
-                },
-            ],
+            topics: vec![self.relay.options.topics.filter(), topics],
             ids: filter.ids.clone(),
         })
     }
 }
 
-fn sequences(events: &[FailedEvent]) -> Vec<i64> {
-    events.iter().map(|event| event.sequence).collect()
-}
-
-/// What is selected, batch by batch in order; each event is met once, so that one which fails again meanwhile does not keep
-/// this going. No async closure over it: the future of one is not known to be `Send`.
-struct Batches<'s> {
-    store: &'s Store,
-    selection: Selection,
-    /// The sequence to go on after; `None` after the last batch.
-    after: Option<i64>,
-}
-
-impl<'s> Batches<'s> {
-    fn new(store: &'s Store, selection: Selection) -> Self {
-        Self {
-            store,
-            selection,
-            after: Some(i64::MIN),
+/// Applies `change` to the selected events, batch by batch in order, and tells `changed` how many rows of each batch it changed. Each event is met
+/// once, so one that fails again meanwhile does not keep this going. `change` is no async closure: its future would not be known to be `Send`.
+async fn in_batches<F: Future<Output = Result<u64, Error>>>(
+    store: &Store,
+    selection: &Selection,
+    change: impl Fn(Vec<i64>) -> F,
+    mut changed: impl FnMut(u64, &[FailedEvent]),
+) -> Result<(), Error> {
+    let mut after = i64::MIN;
+    loop {
+        let events = store.failed_events(selection, after, BATCH).await?;
+        let Some(last) = events.last() else { return Ok(()) };
+        let sequences = events.iter().map(|event| event.sequence).collect();
+        changed(change(sequences).await?, &events);
+        if (events.len() as u64) < BATCH {
+            return Ok(());
         }
-    }
-
-    /// The next batch, empty after the last.
-    async fn next(&mut self) -> Result<Vec<FailedEvent>, Error> {
-        let Some(after) = self.after else {
-            return Ok(Vec::new());
-        };
-        let events = self.store.failed_events(&self.selection, after, BATCH).await?;
-        let is_last = (events.len() as u64) < BATCH;
-        self.after = events.last().filter(|_| !is_last).map(|event| event.sequence);
-        Ok(events)
+        after = last.sequence;
     }
 }

@@ -9,12 +9,14 @@
 //! Nothing here touches the database: no transaction is open and no connection held while a receiver is waited for.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::iter::zip;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::availability::{Availability, Receiver};
 use super::lane::{Claim, Lane};
 use super::lease::Leases;
+use super::options::RelayOptions;
 use super::settle::chain_text;
 use crate::delivery::{
     BatchLimits, DeliveryError, Holder, OutboxDelivery, Receipt, Stop, Turns, deliver_batch,
@@ -48,13 +50,10 @@ pub(super) struct Unreachable {
 
 /// What a delivery of lanes keeps to.
 pub(super) struct Rules<'a> {
-    pub(super) concurrency: usize,
-    pub(super) timeout: Duration,
-    /// How long an event may wait for an unreachable receiver before that counts as a failure.
-    pub(super) max_unavailable: Option<Duration>,
+    pub(super) options: &'a RelayOptions,
     /// Tells to which receivers nothing is sent.
     pub(super) availability: &'a Availability,
-    /// But for this one, which is asked whether it is back.
+    /// The receiver that this batch probes: it is sent to although it is waited for.
     pub(super) asked: Option<Receiver>,
     /// Where each round waits for the batches before.
     pub(super) turns: Option<&'a Turns>,
@@ -95,16 +94,19 @@ pub(super) async fn deliver<M: OutboxEvent>(
             .into_iter()
             .map(|(lane, claim)| ((lane, claim.claimed_at), claim.event))
             .unzip();
-        let limits = BatchLimits::new(rules.concurrency, rules.timeout)
+        let limits = BatchLimits::new(rules.options.concurrency, rules.options.delivery_timeout)
             .until(rules.stop.clone())
             .held_by(Arc::clone(rules.leases) as Arc<dyn Holder>)
             .in_turn(turn);
         let answers = deliver_batch(delivery, &events, limits).await;
-        let last_taken = last_taken(delivery, &events, &answers);
+        // The place of the last event that each receiver took. If it was busy for an earlier one, that is the event's own failure.
+        let last_taken: BTreeMap<Receiver, usize> = zip(&events, &answers)
+            .enumerate()
+            .filter(|(_, (_, answer))| answer.is_ok())
+            .map(|(number, (event, _))| (delivery.receiver_of(event.topic()), number))
+            .collect();
         let mut ended = HashSet::new();
-        for (number, (((lane, claimed_at), event), answer)) in
-            places.into_iter().zip(events).zip(answers).enumerate()
-        {
+        for (number, (((lane, claimed_at), event), answer)) in zip(places, events).zip(answers).enumerate() {
             let is_delivered = answer.is_ok();
             let receiver = delivery.receiver_of(event.topic());
             let answer = answer.map_err(|error| match last_taken.get(&receiver) {
@@ -125,19 +127,6 @@ pub(super) async fn deliver<M: OutboxEvent>(
         verdicts.release(lane);
     }
     verdicts
-}
-
-/// The place of the last event of a call that each receiver took: it was there after those before.
-fn last_taken<M: OutboxEvent>(
-    delivery: &dyn OutboxDelivery<M>,
-    events: &[M],
-    answers: &[Result<Receipt, DeliveryError>],
-) -> BTreeMap<Receiver, usize> {
-    let taken = events.iter().zip(answers).enumerate();
-    taken
-        .filter(|(_, (_, answer))| answer.is_ok())
-        .map(|(number, (event, _))| (delivery.receiver_of(event.topic()), number))
-        .collect()
 }
 
 /// Takes the next events out of the lanes, with the number of their lane, in sequence order.
@@ -219,7 +208,7 @@ impl<M: OutboxEvent> Verdicts<M> {
         }
         let counts = !error.is_not_begun()
             && !lane_has_ended
-            && (!error.is_unavailable() || is_overdue(&claim, rules.max_unavailable));
+            && (!error.is_unavailable() || is_overdue(&claim, rules.options.max_unavailable));
         if counts {
             self.failed.push((claim, error));
         } else {
@@ -231,15 +220,8 @@ impl<M: OutboxEvent> Verdicts<M> {
 /// Whether an event has waited for its receiver for too long: since it was written or, later, became due. (A failure makes it
 /// due later, so this is also the time since its last failure.)
 fn is_overdue<M: OutboxEvent>(claim: &Claim<M>, max_unavailable: Option<Duration>) -> bool {
-    let Some(limit) = max_unavailable else {
-        return false;
-    };
     let created_at = claim.event.created_at();
-    let due_since = claim
-        .event
-        .next_attempt_at()
-        .map_or(created_at, |due| due.max(created_at));
-    (claim.claimed_at - due_since)
-        .to_std()
-        .is_ok_and(|waited| waited > limit)
+    let due_since = created_at.max(claim.event.next_attempt_at().unwrap_or(created_at));
+    let waited = (claim.claimed_at - due_since).to_std().unwrap_or_default();
+    max_unavailable.is_some_and(|limit| waited > limit)
 }

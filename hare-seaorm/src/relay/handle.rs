@@ -36,7 +36,7 @@ impl RelayHandle {
 }
 
 impl Drop for Run {
-    /// One that was told to stop is left to do so.
+    /// A run that was told to stop is not aborted: it still records what it sent.
     fn drop(&mut self) {
         if !self.stop.is_requested() {
             self.task.abort();
@@ -53,7 +53,7 @@ pub(super) struct LastRun {
 
 impl LastRun {
     /// A handle of the run that is under way, or of a new one, which begins when the last has ended.
-    pub(super) fn go_on_or<F>(&mut self, new: impl FnOnce() -> (Stop, Handle, F)) -> RelayHandle
+    pub(super) fn join_or_spawn<F>(&mut self, runtime: &Handle, run: impl FnOnce(Stop) -> F) -> RelayHandle
     where
         F: Future<Output = ()> + Send + 'static,
     {
@@ -63,8 +63,8 @@ impl LastRun {
         {
             return RelayHandle { run };
         }
-        let (stop, runtime, running) = new();
-        let ended = Stop::default();
+        let (stop, ended) = (Stop::default(), Stop::default());
+        let running = run(stop.clone());
         let at_the_end = AtTheEnd(ended.clone());
         let last = self.ended.replace(ended.clone());
         let task = runtime.spawn(async move {
@@ -74,11 +74,8 @@ impl LastRun {
             }
             running.await;
         });
-        let run = Arc::new(Run {
-            stop,
-            ended,
-            task: task.abort_handle(),
-        });
+        let task = task.abort_handle();
+        let run = Arc::new(Run { stop, ended, task });
         self.run = Arc::downgrade(&run);
         RelayHandle { run }
     }

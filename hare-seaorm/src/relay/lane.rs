@@ -3,10 +3,11 @@
 //! Invariant: a lane starts at its key's first unpublished event and has no gap, so what stands before an event in its lane is
 //! all that must be delivered before it.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
 use sea_orm::prelude::DateTimeUtc;
 
+use crate::delivery::DeliveryError;
 use crate::outbox::OutboxEvent;
 use crate::store::claim::{Row, Unreadable};
 
@@ -33,56 +34,46 @@ pub(super) struct Arranged<M> {
     pub(super) lanes: Vec<Lane<M>>,
     /// First events of their keys that cannot be read.
     pub(super) unreadable: Vec<(i64, Unreadable)>,
+    /// Events that fail without being sent.
+    pub(super) failed: Vec<(Claim<M>, DeliveryError)>,
     /// Claimed but not to be delivered now: what stands behind an unreadable event.
     pub(super) surplus: Vec<i64>,
 }
 
 type ReadRow<M> = Row<Result<M, Unreadable>>;
 
-struct Building<M> {
-    lane: Lane<M>,
-    broken: bool,
-}
-
 /// Arranges claimed rows, given in sequence order.
 pub(super) fn arrange<M: OutboxEvent>(rows: impl IntoIterator<Item = ReadRow<M>>) -> Arranged<M> {
-    let mut building: Vec<Building<M>> = Vec::new();
+    let mut lanes: Vec<Lane<M>> = Vec::new();
+    // The lanes that have ended at an unreadable event.
+    let mut ended = HashSet::new();
     let mut by_key: HashMap<String, usize> = HashMap::new();
     let (mut unreadable, mut surplus) = (Vec::new(), Vec::new());
     for row in rows {
         let index = match row.ordering_key {
-            Some(key) => *by_key.entry(key).or_insert(building.len()),
-            None => building.len(),
+            Some(key) => *by_key.entry(key).or_insert(lanes.len()),
+            None => lanes.len(),
         };
-        if index == building.len() {
-            building.push(Building {
-                lane: Lane::new(),
-                broken: false,
-            });
+        if index == lanes.len() {
+            lanes.push(Lane::new());
         }
-        let Building { lane, broken } = &mut building[index];
+        let (lane, claimed_at) = (&mut lanes[index], row.claimed_at);
         match row.event {
-            Ok(event) if !*broken => lane.push_back(Claim {
-                event,
-                claimed_at: row.claimed_at,
-            }),
-            Err(error) if !*broken && lane.is_empty() => {
-                *broken = true;
-                unreadable.push((row.sequence, error));
-            }
-            _ => {
-                *broken = true;
-                surplus.push(row.sequence);
+            _ if ended.contains(&index) => surplus.push(row.sequence),
+            Ok(event) => lane.push_back(Claim { event, claimed_at }),
+            Err(error) => {
+                ended.insert(index);
+                match lane.is_empty() {
+                    true => unreadable.push((row.sequence, error)),
+                    false => surplus.push(row.sequence),
+                }
             }
         }
     }
-    let lanes = building
-        .into_iter()
-        .map(|building| building.lane)
-        .filter(|lane| !lane.is_empty())
-        .collect();
+    lanes.retain(|lane| !lane.is_empty());
     Arranged {
         lanes,
+        failed: Vec::new(),
         unreadable,
         surplus,
     }
@@ -131,44 +122,29 @@ mod tests {
         }
     }
 
-    fn broken(row: ReadRow<Model>) -> ReadRow<Model> {
-        let source = DbErr::Custom("not JSON".to_owned());
-        let unreadable = Unreadable {
+    fn broken(mut row: ReadRow<Model>) -> ReadRow<Model> {
+        row.event = Err(Unreadable {
             id: None,
             topic: String::new(),
             ordering_key: row.ordering_key.clone(),
             age: None,
             attempts: 0,
             max_attempts: None,
-            source,
-        };
-        Row {
-            event: Err(unreadable),
-            ..row
-        }
+            source: DbErr::Custom("not JSON".to_owned()),
+        });
+        row
     }
 
-    fn sequences(lanes: &[Lane<Model>]) -> Vec<Vec<i64>> {
-        lanes
-            .iter()
-            .map(|lane| lane.iter().map(Claim::sequence).collect())
-            .collect()
+    fn sequences(arranged: &Arranged<Model>) -> Vec<Vec<i64>> {
+        let of_lane = |lane: &Lane<Model>| lane.iter().map(Claim::sequence).collect();
+        arranged.lanes.iter().map(of_lane).collect()
     }
 
     #[test]
     fn events_of_a_key_share_a_lane_and_keyless_ones_do_not() {
-        let rows = vec![
-            row(1, Some("a")),
-            row(2, None),
-            row(3, Some("b")),
-            row(4, Some("a")),
-            row(5, None),
-        ];
-        let arranged = arrange(rows);
-        assert_eq!(
-            sequences(&arranged.lanes),
-            [vec![1, 4], vec![2], vec![3], vec![5]]
-        );
+        let keys = [Some("a"), None, Some("b"), Some("a"), None];
+        let arranged = arrange((1..).zip(keys).map(|(sequence, key)| row(sequence, key)));
+        assert_eq!(sequences(&arranged), [vec![1, 4], vec![2], vec![3], vec![5]]);
         assert!(arranged.surplus.is_empty());
     }
 
@@ -181,15 +157,8 @@ mod tests {
             broken(row(4, Some("b"))),
         ];
         let arranged = arrange(rows);
-        assert_eq!(sequences(&arranged.lanes), [vec![3]]);
-        assert_eq!(
-            arranged
-                .unreadable
-                .iter()
-                .map(|(sequence, _)| *sequence)
-                .collect::<Vec<_>>(),
-            [1]
-        );
+        assert_eq!(sequences(&arranged), [vec![3]]);
+        assert!(matches!(arranged.unreadable[..], [(1, _)]));
         assert_eq!(arranged.surplus, [2, 4]);
     }
 }

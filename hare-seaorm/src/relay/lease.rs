@@ -12,6 +12,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::settle::sorted;
 use crate::delivery::{Holder, Stop};
 use crate::logs::Chain;
 use crate::store::Store;
@@ -32,30 +33,14 @@ struct LeaseState {
     until: Instant,
     /// Those that another relay has taken over.
     lost: Vec<i64>,
-    /// Those of which somebody was told that they may not be begun.
+    /// The events for which `may_begin` has said no.
     refused: HashSet<i64>,
 }
 
 impl Leases {
-    pub(super) fn new(sequences: HashSet<i64>, until: Instant, clock: Clock) -> Self {
-        let held = Mutex::new(LeaseState {
-            sequences,
-            until,
-            lost: Vec::new(),
-            refused: HashSet::new(),
-        });
-        Self { held, clock }
-    }
-
     /// Whether [`may_begin`](Holder::may_begin) has said no.
     pub(super) fn was_refused(&self, sequence: i64) -> bool {
         self.held.lock().refused.contains(&sequence)
-    }
-
-    fn sequences(&self) -> Vec<i64> {
-        let mut sequences: Vec<i64> = self.held.lock().sequences.iter().copied().collect();
-        sequences.sort_unstable();
-        sequences
     }
 
     /// Answers how many were lost.
@@ -63,8 +48,7 @@ impl Leases {
         let mut held = self.held.lock();
         let before = std::mem::replace(&mut held.sequences, still_held);
         held.until = until;
-        let mut lost: Vec<i64> = before.difference(&held.sequences).copied().collect();
-        lost.sort_unstable();
+        let lost = sorted(before.difference(&held.sequences).copied());
         held.lost.extend(&lost);
         lost.len()
     }
@@ -97,17 +81,25 @@ pub(super) struct Renewal {
 }
 
 impl Renewal {
-    /// `since`: from when on they are held, by this process's clock.
+    /// Begins to renew the leases of these events. `since`: from when on they are held, by this process's clock.
     pub(super) fn start(
         store: Store,
         token: Uuid,
-        leases: Arc<Leases>,
+        sequences: HashSet<i64>,
         since: Instant,
         lease: Duration,
-    ) -> Self {
-        let over = Stop::default();
-        let task = tokio::spawn(renew(store, token, leases, since, lease, over.clone()));
-        Self { over, task }
+    ) -> (Arc<Leases>, Self) {
+        let held = Mutex::new(LeaseState {
+            sequences,
+            until: since + lease,
+            lost: Vec::new(),
+            refused: HashSet::new(),
+        });
+        let (clock, over) = (store.clock().clone(), Stop::default());
+        let leases = Arc::new(Leases { held, clock });
+        let renewing = renew(store, token, Arc::clone(&leases), since, lease, over.clone());
+        let task = tokio::spawn(renewing);
+        (leases, Self { over, task })
     }
 
     /// Ends it, and waits for a renewal that is under way, so that none meets the settling of its own events.
@@ -125,6 +117,7 @@ impl Drop for Renewal {
 }
 
 async fn renew(store: Store, token: Uuid, leases: Arc<Leases>, since: Instant, lease: Duration, over: Stop) {
+    let outbox = store.outbox();
     let mut next = since + lease / 3;
     loop {
         tokio::select! {
@@ -132,7 +125,7 @@ async fn renew(store: Store, token: Uuid, leases: Arc<Leases>, since: Instant, l
             () = over.requested() => return,
             () = store.clock().wait_until(next) => {}
         }
-        let sequences = leases.sequences();
+        let sequences = sorted(leases.held.lock().sequences.iter().copied());
         if sequences.is_empty() {
             return;
         }
@@ -141,12 +134,10 @@ async fn renew(store: Store, token: Uuid, leases: Arc<Leases>, since: Instant, l
             Ok(still_held) => {
                 let lost = leases.renewed(still_held, started + lease);
                 if lost > 0 {
-                    let outbox = store.outbox();
                     tracing::warn!(name: "hare.leases_lost", outbox, lost, lease_token = %token, "leases were lost to another relay");
                 }
             }
             Err(error) => {
-                let outbox = store.outbox();
                 tracing::warn!(name: "hare.leases_not_renewed", outbox, error = %Chain(&error), "leases were not renewed, trying again");
             }
         }

@@ -44,13 +44,11 @@ pub(super) async fn listen(
             Ok(Ok(())) => WakeupError::new("the listener ended"),
             Err(_) => WakeupError::new("the listener panicked"),
         };
-        failures = if started.elapsed() >= HEALTHY {
-            1
-        } else {
-            failures + 1
-        };
-        let wait = wait_after(failures, outbox, &error);
-        tokio::time::sleep(wait).await;
+        if started.elapsed() >= HEALTHY {
+            failures = 0;
+        }
+        failures += 1;
+        tokio::time::sleep(wait_after(failures, outbox, &error)).await;
         // What was signalled in between went by unheard.
         signals.merge(&[]);
     }
@@ -137,18 +135,10 @@ mod tests {
         let _logged = tracing::subscriber::set_default(levels.clone());
         let start = Instant::now();
         let (db, signals) = (DatabaseConnection::default(), Signals::default());
-        assert!(
-            tokio::time::timeout(time, listen(&wakeup, "hare_outbox", &db, &signals))
-                .await
-                .is_err()
-        );
-        let tries = wakeup
-            .tries
-            .lock()
-            .unwrap()
-            .iter()
-            .map(|at| at.duration_since(start).as_millis())
-            .collect();
+        let listening = listen(&wakeup, "hare_outbox", &db, &signals);
+        assert!(tokio::time::timeout(time, listening).await.is_err());
+        let tries = wakeup.tries.into_inner().unwrap();
+        let tries = tries.iter().map(|at| (*at - start).as_millis()).collect();
         let levels = levels.0.lock().unwrap().clone();
         (tries, levels)
     }

@@ -6,7 +6,6 @@ use std::str::FromStr;
 use sea_orm::ModelTrait;
 use serde::Serialize;
 use serde_json::value::RawValue;
-use uuid::Uuid;
 
 use crate::json::JsonText;
 use crate::logs::Chain;
@@ -36,24 +35,19 @@ pub(super) fn mark<E: OutboxEntity>(event: &mut E::Model, header: &str, value: O
     }
 }
 
-/// Has each of these events name the one before it. If that cannot be looked up they go without: it is about receivers that miss events, and
-/// those would come late.
+/// Has each of these events name the one before it. If that cannot be looked up they are delivered without the header,
+/// rather than late.
 pub(super) async fn name_previous<'e, E: OutboxEntity>(
     store: &Store,
     events: impl Iterator<Item = &'e mut E::Model>,
-) where
-    E::Model: 'e,
-{
+) {
     let events: Vec<&mut E::Model> = events.filter(|event| event.ordering_key().is_some()).collect();
     let sequences: Vec<i64> = events.iter().map(|event| event.sequence()).collect();
-    let previous: HashMap<i64, Uuid> = match store.previous(&sequences).await {
-        Ok(previous) => previous,
-        Err(error) => {
-            let outbox = store.outbox();
-            tracing::warn!(name: "hare.previous_not_named", outbox, error = %Chain(&error), "events are delivered that do not name the one before them");
-            HashMap::new()
-        }
-    };
+    let previous = store.previous(&sequences).await.unwrap_or_else(|error| {
+        let outbox = store.outbox();
+        tracing::warn!(name: "hare.previous_not_named", outbox, error = %Chain(&error), "events are delivered that do not name the one before them");
+        HashMap::new()
+    });
     for event in events {
         let id = previous.get(&event.sequence());
         // Headers that were copied from a received event may hold that one's.

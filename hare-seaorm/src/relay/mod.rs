@@ -8,7 +8,6 @@
 //! Invariant: between a claim and its settling nothing is held but leases, so a relay that dies at any point loses nothing:
 //! its leases end, and its events are delivered again.
 
-mod attempts;
 mod availability;
 mod claim;
 mod claim_start;
@@ -47,7 +46,7 @@ use sea_orm::{DatabaseConnection, EntityTrait, IdenStatic, Iterable};
 use crate::capture::names;
 use crate::capture::registry::TableName;
 use crate::connection::check_driver;
-use crate::delivery::{OutboxDelivery, Stop};
+use crate::delivery::{OutboxDelivery, Stop, Turns};
 use crate::error::{ConfigError, Error};
 use crate::outbox::topics::TopicFilter;
 use crate::outbox::{self, Backlog, OutboxEntity};
@@ -94,14 +93,14 @@ pub struct OutboxRelay<E: OutboxEntity = outbox::Entity> {
     delivery: Arc<dyn OutboxDelivery<E::Model>>,
     options: RelayOptions,
     clock: Clock,
-    /// `None` until it is told: the outbox's own, asked for only when a run begins.
+    /// `None` stands for the outbox's own wakeup, which is looked up only when it is needed; `Some(None)` for no wakeup.
     wakeup: Option<Option<Arc<dyn OutboxWakeup>>>,
-    /// Tells the runs of this relay of what it made pending itself.
+    /// Wakes this relay's runs when its own methods have made events pending.
     own_wakeup: Arc<dyn OutboxWakeup>,
     observer: Option<Arc<dyn RelayObserver>>,
     memory: Arc<Memory>,
     last_run: Mutex<LastRun>,
-    /// Who retries and deletes events by it, if others are to know.
+    /// The name under which retries and deletions are recorded in `hare_operation`; `None` records nothing.
     operator: Option<String>,
 }
 
@@ -177,20 +176,13 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// [`check`](OutboxDelivery::check) says, a wakeup that cannot work with this database, entities of different tables whose events
     /// would have one name here, or a call outside a tokio runtime.
     pub fn start(&self) -> Result<RelayHandle, ConfigError> {
-        let wakeup = self.checked()?;
+        let wakeup = self.checked_wakeup()?;
         let runtime = tokio::runtime::Handle::try_current().map_err(|_| {
             ConfigError::new("`start` was called outside a tokio runtime: call it inside, or use `run_until`")
         })?;
-        let mut last_run = self.last_run.lock();
-        Ok(last_run.go_on_or(|| {
-            let runner = self.runner();
-            let stop = Stop::default();
-            (
-                stop.clone(),
-                runtime,
-                async move { runner.run(wakeup, stop).await },
-            )
-        }))
+        let runner = self.runner();
+        let run = |stop| async move { runner.run(wakeup, stop).await };
+        Ok(self.last_run.lock().join_or_spawn(&runtime, run))
     }
 
     /// Delivers until `shutdown` is ready, then stops as [`RelayHandle::stop`] does. One future, nothing spawned but the
@@ -201,7 +193,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// # Cancel safety
     /// Dropped, it ends at its next await and leaves its leases to expire; what was being delivered is delivered again.
     pub async fn run_until(&self, shutdown: impl Future<Output = ()>) -> Result<(), ConfigError> {
-        let wakeup = self.checked()?;
+        let wakeup = self.checked_wakeup()?;
         let stop = Stop::default();
         let runner = self.runner();
         let running = runner.run(wakeup, stop.clone());
@@ -229,10 +221,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// # Cancel safety
     /// Dropped, it leaves its leases to expire; what was being delivered is delivered again.
     pub async fn poll_once(&self) -> Result<PollOutcome, Error> {
-        self.check_delivering()?;
-        self.runner()
-            .poll(self.options.batch_size, &Stop::default())
-            .await
+        self.check_delivering([])?;
+        self.runner().poll(self.options.batch_size).await
     }
 
     /// Polls until nothing is due, at most `limit` events were claimed, or the receiver (of several, all that events are due for)
@@ -243,13 +233,12 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// # Cancel safety
     /// As [`poll_once`](Self::poll_once).
     pub async fn flush(&self, limit: usize) -> Result<PollOutcome, Error> {
-        self.check_delivering()?;
+        self.check_delivering([])?;
         let runner = self.runner();
         let mut sum = PollOutcome::default();
         while sum.claimed < limit {
-            let outcome = runner
-                .poll(self.options.batch_size.min(limit - sum.claimed), &Stop::default())
-                .await?;
+            let batch_size = self.options.batch_size.min(limit - sum.claimed);
+            let outcome = runner.poll(batch_size).await?;
             sum += outcome;
             if outcome.claimed == 0 {
                 break;
@@ -266,7 +255,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// # Cancel safety
     /// Cancel safe: it only reads.
     pub async fn backlog(&self) -> Result<Backlog, Error> {
-        self.check_options()?;
+        self.check_options([])?;
         self.store().backlog(&self.options.topics.filter()).await
     }
 
@@ -274,7 +263,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         Store::new::<E>(self.db.clone(), self.table.clone(), self.clock.clone())
     }
 
-    /// The same for an operator's tool: of a table that is known only by its name.
+    /// For an operator's tool: serves a table that is known only by its name.
     pub(crate) fn in_table(mut self, table: TableRef) -> Self {
         self.table = Some(table);
         self
@@ -289,7 +278,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         self.operator.as_deref()
     }
 
-    /// One that serves the same with another delivery.
+    /// A relay of the same table and options, with another delivery.
     pub(crate) fn with_delivery(&self, delivery: impl OutboxDelivery<E::Model>) -> Self {
         Self {
             table: self.table.clone(),
@@ -298,18 +287,15 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         }
     }
 
-    /// The table and the topics of this relay, for who only looks.
+    /// The table and the topics of this relay, for callers that only read.
     pub(crate) fn checked_store(&self) -> Result<(Store, TopicFilter), ConfigError> {
-        self.check_options()?;
+        self.check_options([])?;
         Ok((self.store(), self.options.topics.filter()))
     }
 
-    /// What is wrong with the options and with the delivery.
-    fn problems(&self) -> Vec<String> {
-        let mut problems = self.options.problems();
-        if let Err(error) = self.delivery.check() {
-            problems.extend(error.problems);
-        }
+    /// Checks the options and the delivery. The error lists the problems in `more`, too.
+    fn check_options(&self, more: impl IntoIterator<Item = String>) -> Result<(), ConfigError> {
+        let mut problems = problems_of(self.delivery.check());
         let is_own = |column: &str| has_column::<E>(column) && !has_column::<outbox::Entity>(column);
         if let Some(column) = self.delivery.report_column().filter(|column| !is_own(column)) {
             problems.push(format!(
@@ -317,49 +303,46 @@ impl<E: OutboxEntity> OutboxRelay<E> {
                 E::default().table_name()
             ));
         }
-        problems
+        self.options.check(problems.into_iter().chain(more))
     }
 
-    fn check_options(&self) -> Result<(), ConfigError> {
-        ConfigError::all(self.problems()).map_or(Ok(()), Err)
+    /// Also checks the names of captured entities: a clash prevents delivering, but not looking at the queue.
+    fn check_delivering(&self, more: impl IntoIterator<Item = String>) -> Result<(), ConfigError> {
+        let clashes = names::problems_in(&TableName::of::<E>());
+        self.check_options(clashes.into_iter().chain(more))
     }
 
-    /// What keeps it from delivering, and nobody from looking.
-    fn problems_of_delivering(&self) -> Vec<String> {
-        let mut problems = self.problems();
-        problems.extend(names::problems_in(&TableName::of::<E>()));
-        problems
-    }
-
-    fn check_delivering(&self) -> Result<(), ConfigError> {
-        ConfigError::all(self.problems_of_delivering()).map_or(Ok(()), Err)
-    }
-
-    fn checked(&self) -> Result<Option<Arc<dyn OutboxWakeup>>, ConfigError> {
-        let mut problems = self.problems_of_delivering();
-        if let Err(error) = check_driver(self.db.get_database_backend()) {
-            problems.extend(error.problems);
+    /// Checks all that a run needs, and returns the wakeup that it listens to.
+    fn checked_wakeup(&self) -> Result<Option<Arc<dyn OutboxWakeup>>, ConfigError> {
+        let (backend, wakeup) = (self.db.get_database_backend(), self.chosen_wakeup());
+        let mut problems = problems_of(check_driver(backend));
+        if let Some(wakeup) = &wakeup {
+            problems.extend(problems_of(wakeup.check(backend)));
         }
-        let wakeup = self.wakeup.clone().unwrap_or_else(E::wakeup);
-        if let Some(Err(error)) = wakeup
-            .as_ref()
-            .map(|wakeup| wakeup.check(self.db.get_database_backend()))
-        {
-            problems.extend(error.problems);
-        }
-        ConfigError::all(problems).map_or(Ok(wakeup), Err)
+        self.check_delivering(problems).map(|()| wakeup)
+    }
+
+    fn chosen_wakeup(&self) -> Option<Arc<dyn OutboxWakeup>> {
+        self.wakeup.clone().unwrap_or_else(E::wakeup)
     }
 
     fn runner(&self) -> Runner<E> {
-        Runner::new(
-            self.store(),
-            Arc::clone(&self.delivery),
-            self.options.clone(),
-            Arc::clone(&self.memory),
-            Arc::clone(&self.own_wakeup),
-            self.observer.clone(),
-        )
+        Runner {
+            store: self.store(),
+            delivery: Arc::clone(&self.delivery),
+            options: self.options.clone(),
+            topics: self.options.topics.filter(),
+            memory: Arc::clone(&self.memory),
+            observer: self.observer.clone(),
+            own_wakeup: Arc::clone(&self.own_wakeup),
+            turns: Turns::new(self.options.concurrency),
+            removed: self.options.retentions.removed(),
+        }
     }
+}
+
+fn problems_of(checked: Result<(), ConfigError>) -> Vec<String> {
+    checked.err().map_or_else(Vec::new, |error| error.problems)
 }
 
 fn has_column<E: EntityTrait>(name: &str) -> bool {

@@ -6,13 +6,12 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use super::options::DAY;
 use super::run::Runner;
 use crate::outbox::OutboxEntity;
 
 /// How many delivered events are many, for a table from which nothing is ever deleted.
 const MANY: u64 = 1_000_000;
-
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The most relays that are named.
 const MOST_NAMES: usize = 5;
@@ -23,7 +22,7 @@ impl<E: OutboxEntity> Runner<E> {
     /// # Cancel safety
     /// Dropped, nothing is said.
     pub(super) async fn tell_of_leases(&self) {
-        let held = self.store.leases_by_relay(&self.options.topics.filter()).await;
+        let held = self.store.leases_by_relay(&self.topics).await;
         let Some(held) = held.ok().filter(|held| !held.is_empty()) else {
             return;
         };
@@ -50,8 +49,7 @@ impl<E: OutboxEntity> Runner<E> {
         let mut next = clock.monotonic() + Duration::from_secs(60).mul_f64(rand::random());
         loop {
             clock.wait_until(next).await;
-            let topics = self.options.topics.filter();
-            if matches!(self.store.keeps(&topics, MANY).await, Ok(true)) {
+            if matches!(self.store.keeps(&self.topics, MANY).await, Ok(true)) {
                 let outbox = self.store.outbox();
                 tracing::warn!(
                     name: "hare.outbox_grows",

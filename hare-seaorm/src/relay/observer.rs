@@ -3,7 +3,6 @@
 //! Invariant: a report follows the stored outcome, when every lease of its batch is settled: an observer that reads the row sees
 //! what it is told, and one that is slow, or panics, holds back the next poll at most and no event.
 
-use std::any::Any;
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
@@ -37,38 +36,27 @@ use crate::delivery::panic_text;
     message = "`{Self}` is not a `RelayObserver`",
     note = "implement the trait with `#[async_trait]`; every method has a default"
 )]
+#[expect(unused_variables, reason = "the methods do nothing by default")]
 #[async_trait::async_trait]
 pub trait RelayObserver: Send + Sync + 'static {
     /// An event was delivered, and is recorded as published: by this relay, or by another that delivered it too and was first.
-    async fn delivered(&self, report: &Delivered) {
-        let _ = report;
-    }
+    async fn delivered(&self, report: &Delivered) {}
 
     /// A delivery failed and will be tried again.
-    async fn failed(&self, report: &Failed) {
-        let _ = report;
-    }
+    async fn failed(&self, report: &Failed) {}
 
     /// A delivery failed for the last time.
-    async fn dead_lettered(&self, report: &DeadLettered) {
-        let _ = report;
-    }
+    async fn dead_lettered(&self, report: &DeadLettered) {}
 
     /// Events were given back undelivered, with nothing counted: behind one that failed, not sent before the relay stopped, or for a
     /// receiver that cannot be reached.
-    async fn released(&self, report: &Released) {
-        let _ = report;
-    }
+    async fn released(&self, report: &Released) {}
 
     /// Another relay took events over that this one was delivering: they may arrive twice.
-    async fn leases_lost(&self, report: &LeasesLost) {
-        let _ = report;
-    }
+    async fn leases_lost(&self, report: &LeasesLost) {}
 
     /// A poll of a started relay failed: events could not be claimed, or outcomes not be recorded. The relay goes on.
-    async fn poll_failed(&self, report: &PollFailed) {
-        let _ = report;
-    }
+    async fn poll_failed(&self, report: &PollFailed) {}
 }
 
 /// A delivery that succeeded.
@@ -169,7 +157,7 @@ pub struct PollFailed {
     pub error: String,
 }
 
-/// One of them.
+/// Any report to an observer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Report {
     Delivered(Delivered),
@@ -204,7 +192,10 @@ pub(super) async fn tell(
         });
         match timeout_at(until, telling.catch_unwind()).await {
             Ok(Ok(())) => {}
-            Ok(Err(panic)) => log_panic(outbox, &*panic),
+            Ok(Err(panic)) => {
+                let error = panic_text(&*panic);
+                tracing::warn!(name: "hare.observer_panicked", outbox, error, "the observer panicked");
+            }
             Err(_) => {
                 let untold = reports.len() - told;
                 tracing::warn!(name: "hare.observer_too_slow", outbox, untold, "the observer took longer than {limit:?}");
@@ -212,9 +203,4 @@ pub(super) async fn tell(
             }
         }
     }
-}
-
-fn log_panic(outbox: &'static str, panic: &(dyn Any + Send)) {
-    let error = panic_text(panic);
-    tracing::warn!(name: "hare.observer_panicked", outbox, error, "the observer panicked");
 }

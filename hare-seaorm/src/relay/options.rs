@@ -1,6 +1,6 @@
 //! What a relay can be told, and the ranges.
 
-use std::fmt::{Debug, Display};
+use std::fmt::Debug;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,24 +9,24 @@ use super::OutboxRelay;
 use super::observer::RelayObserver;
 use super::policy::{DeadLetterPolicy, Policies};
 use super::retention::{Retention, Retentions};
-use super::retry::Backoff;
 use super::topics::Topics;
+use crate::error::ConfigError;
 use crate::outbox::OutboxEntity;
 use crate::wakeup::OutboxWakeup;
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The options of a relay, as given. Checked when a run begins.
 #[derive(Debug, Clone)]
 pub(super) struct RelayOptions {
     pub(super) batch_size: usize,
-    lane_length: Option<usize>,
+    pub(super) lane_length: Option<usize>,
     pub(super) concurrency: usize,
     pub(super) poll_interval: Duration,
-    max_delivery_attempts: u32,
-    retry_base: Duration,
-    retry_max: Duration,
-    retry_spread: f64,
+    pub(super) max_delivery_attempts: u32,
+    pub(super) retry_base: Duration,
+    pub(super) retry_max: Duration,
+    pub(super) retry_spread: f64,
     pub(super) lease: Duration,
     pub(super) delivery_timeout: Duration,
     pub(super) max_unavailable: Option<Duration>,
@@ -36,29 +36,6 @@ pub(super) struct RelayOptions {
     pub(super) name: String,
     /// Whether events name the one before them.
     pub(super) names_previous: bool,
-}
-
-impl Default for RelayOptions {
-    fn default() -> Self {
-        Self {
-            batch_size: 100,
-            lane_length: None,
-            concurrency: 10,
-            poll_interval: Duration::from_secs(5),
-            max_delivery_attempts: 25,
-            retry_base: Duration::from_secs(1),
-            retry_max: DAY / 2,
-            retry_spread: 0.1,
-            lease: Duration::from_secs(10),
-            delivery_timeout: Duration::from_secs(30),
-            max_unavailable: Some(DAY),
-            topics: Topics::default(),
-            dead_letter_policies: Policies::default(),
-            retentions: Retentions::default(),
-            name: default_name(),
-            names_previous: false,
-        }
-    }
 }
 
 /// Host, process and a random part.
@@ -82,63 +59,67 @@ impl RelayOptions {
         i32::try_from(self.max_delivery_attempts).unwrap_or(i32::MAX)
     }
 
-    pub(super) fn backoff(&self) -> Backoff {
-        Backoff {
-            base: self.retry_base,
-            max: self.retry_max,
-            spread: self.retry_spread,
-        }
+    /// Fails if an option is out of its range or there are `more` problems, and lists them all.
+    pub(super) fn check(&self, more: impl IntoIterator<Item = String>) -> Result<(), ConfigError> {
+        ConfigError::all(self.problems().into_iter().chain(more).collect()).map_or(Ok(()), Err)
     }
 
     /// Every option out of its range.
-    pub(super) fn problems(&self) -> Vec<String> {
+    fn problems(&self) -> Vec<String> {
         let instant = Duration::from_nanos(1);
         let checks = [
-            check("batch_size", &self.batch_size, 1..=10_000),
-            check("lane_length", &self.lane_length(), 1..=self.batch_size.max(1))
+            check("`batch_size`", self.batch_size, 1..=10_000),
+            check("`lane_length`", self.lane_length(), 1..=self.batch_size.max(1))
                 .map(|problem| format!("{problem}, the batch_size")),
-            check("concurrency", &self.concurrency, 1..=1_000),
-            check("poll_interval", &self.poll_interval, instant..=DAY),
-            check("max_delivery_attempts", &self.max_delivery_attempts, 1..=10_000),
-            check("retry_base", &self.retry_base, Duration::ZERO..=self.retry_max)
+            check("`concurrency`", self.concurrency, 1..=1_000),
+            check("`poll_interval`", self.poll_interval, instant..=DAY),
+            check("`max_delivery_attempts`", self.max_delivery_attempts, 1..=10_000),
+            check("`retry_base`", self.retry_base, Duration::ZERO..=self.retry_max)
                 .map(|problem| format!("{problem}, the retry_max")),
-            check("retry_max", &self.retry_max, Duration::ZERO..=DAY),
-            check("retry_spread", &self.retry_spread, 0.0..=1.0),
-            check("lease", &self.lease, instant..=DAY),
-            check("delivery_timeout", &self.delivery_timeout, instant..=DAY),
+            check("`retry_max`", self.retry_max, Duration::ZERO..=DAY),
+            check("`retry_spread`", self.retry_spread, 0.0..=1.0),
+            check("`lease`", self.lease, instant..=DAY),
+            check("`delivery_timeout`", self.delivery_timeout, instant..=DAY),
             (self.max_unavailable == Some(Duration::ZERO))
                 .then(|| "`max_unavailable` is zero: it must be above zero, or none".to_owned()),
-            check("the length of `name`", &self.name.chars().count(), 1..=255),
+            check("the length of `name`", self.name.chars().count(), 1..=255),
         ];
-        let topics = self.topics.read().err().unwrap_or_default();
-        checks
-            .into_iter()
-            .flatten()
-            .chain(topics)
-            .chain(self.dead_letter_policies.problems())
-            .chain(self.retentions.problems())
-            .collect()
+        let mut problems: Vec<String> = checks.into_iter().flatten().collect();
+        problems.extend(self.topics.read().err().unwrap_or_default());
+        problems.extend(self.dead_letter_policies.problems());
+        problems.extend(self.retentions.problems());
+        problems
     }
 }
 
 /// What is wrong with an option, if it is out of its range.
-pub(super) fn check<T: PartialOrd + Debug>(
-    option: &str,
-    value: &T,
-    range: RangeInclusive<T>,
-) -> Option<String> {
-    let option: &dyn Display = if option.contains(' ') {
-        &option
-    } else {
-        &format!("`{option}`")
-    };
-    (!range.contains(value)).then(|| {
-        format!(
-            "{option} is {value:?}: it must be from {:?} to {:?}",
-            range.start(),
-            range.end()
-        )
-    })
+pub(super) fn check<T: PartialOrd + Debug>(name: &str, value: T, range: RangeInclusive<T>) -> Option<String> {
+    let (least, most) = (range.start(), range.end());
+    (!range.contains(&value)).then(|| format!("{name} is {value:?}: it must be from {least:?} to {most:?}"))
+}
+
+/// The defaults that the setters below document.
+impl Default for RelayOptions {
+    fn default() -> Self {
+        Self {
+            batch_size: 100,
+            lane_length: None,
+            concurrency: 10,
+            poll_interval: Duration::from_secs(5),
+            max_delivery_attempts: 25,
+            retry_base: Duration::from_secs(1),
+            retry_max: DAY / 2,
+            retry_spread: 0.1,
+            lease: Duration::from_secs(10),
+            delivery_timeout: Duration::from_secs(30),
+            max_unavailable: Some(DAY),
+            topics: Topics::default(),
+            dead_letter_policies: Policies::default(),
+            retentions: Retentions::default(),
+            name: default_name(),
+            names_previous: false,
+        }
+    }
 }
 
 /// Options. Each is checked when a run begins, all together: the error lists every one that is out of its range.
@@ -217,8 +198,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// How long an event may wait for a receiver that cannot be reached, counted from when it was written or became due;
     /// from then on that counts as a failure. Default 24 h; `None` for ever.
     pub fn max_unavailable(self, longest: impl Into<Option<Duration>>) -> Self {
-        let longest = longest.into();
-        self.with(|options| options.max_unavailable = longest)
+        self.with(|options| options.max_unavailable = longest.into())
     }
 
     /// The only topics served: exact names, or beginnings followed by `*`, as in `library.*`; `*` alone is every topic. Compared
@@ -293,8 +273,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// What `leased_by` says of events that this relay holds, for people. Default host, process id and a random part; 1 to 255
     /// characters.
     pub fn name(self, name: impl Into<String>) -> Self {
-        let name = name.into();
-        self.with(|options| options.name = name)
+        self.with(|options| options.name = name.into())
     }
 
     /// What ends the wait between polls early, in place of the outbox's own.
@@ -329,7 +308,7 @@ mod tests {
 
     #[test]
     fn every_option_out_of_its_range_is_named_at_once() {
-        let options = RelayOptions {
+        let mut options = RelayOptions {
             batch_size: 10_001,
             lane_length: Some(0),
             concurrency: 0,
@@ -344,20 +323,13 @@ mod tests {
                 included: Some(Vec::new()),
                 excluded: Some(vec!["a*b".to_owned()]),
             },
-            dead_letter_policies: {
-                let mut policies = Policies::default();
-                policies.add("x?", DeadLetterPolicy::Skip);
-                policies
-            },
-            retentions: {
-                let mut retentions = Retentions::default();
-                retentions.set("*", Retention::new().dead_lettered(Duration::ZERO));
-                retentions.set("y?", Retention::new());
-                retentions
-            },
             name: String::new(),
             ..RelayOptions::default()
         };
+        options.dead_letter_policies.add("x?", DeadLetterPolicy::Skip);
+        let zero = Retention::new().dead_lettered(Duration::ZERO);
+        options.retentions.set("*", zero);
+        options.retentions.set("y?", Retention::new());
         let text = options.problems().join("; ");
         for part in [
             "`batch_size` is 10001: it must be from 1 to 10000",
@@ -389,20 +361,14 @@ mod tests {
             (options.batch_size, options.lane_length(), options.concurrency),
             (100, 25, 10)
         );
-        let seconds = [
-            options.poll_interval,
-            options.retry_base,
-            options.retry_max,
-            options.lease,
-            options.delivery_timeout,
-        ];
-        assert_eq!(
-            seconds.map(|length| length.as_secs_f64()),
-            [5.0, 1.0, 43_200.0, 10.0, 30.0]
-        );
+        assert_eq!(options.poll_interval, Duration::from_secs(5));
+        assert_eq!(options.retry_base, Duration::from_secs(1));
+        assert_eq!(options.retry_max, Duration::from_secs(43_200));
+        assert_eq!(options.lease, Duration::from_secs(10));
+        assert_eq!(options.delivery_timeout, Duration::from_secs(30));
         assert_eq!((options.max_attempts(), options.retry_spread), (25, 0.1));
         assert_eq!(options.max_unavailable, Some(Duration::from_secs(24 * 60 * 60)));
-        let waits = (1..options.max_attempts()).map(|attempt| options.backoff().wait(attempt, None, 0.0));
+        let waits = (1..options.max_attempts()).map(|attempt| options.backoff(attempt, None, 0.0));
         assert_eq!(
             waits.sum::<Duration>().as_secs() / 3600,
             114,
@@ -422,13 +388,10 @@ mod tests {
 
     #[test]
     fn a_lane_is_a_quarter_of_the_batch_but_not_nothing() {
-        let lane = |batch_size| {
-            RelayOptions {
-                batch_size,
-                ..RelayOptions::default()
-            }
-            .lane_length()
-        };
-        assert_eq!([lane(100), lane(3), lane(1)], [25, 1, 1]);
+        let mut options = RelayOptions::default();
+        for (batch_size, lane_length) in [(100, 25), (3, 1), (1, 1)] {
+            options.batch_size = batch_size;
+            assert_eq!(options.lane_length(), lane_length);
+        }
     }
 }

@@ -13,11 +13,11 @@ use crate::error::Error;
 use crate::store::Store;
 use crate::store::waiting::Window;
 
-/// How often, or less so where looking takes more than a tenth of this. What is blocked in between is passed over by each claim. And how long it
-/// parks at most, before claims have as long to themselves: a queue may hold more than can be parked in a minute.
+/// The shortest time between two looks for events to park or let in; it is ten times as long as a look took, if that is more. Claims pass over what
+/// is blocked in between. Also the longest that one look parks: a queue may hold more than can be parked in a minute.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// The longest that it waits for the next time.
+/// The longest time between two looks.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How many events at the head of the queue are looked at, beside those that one claim takes.
@@ -26,10 +26,10 @@ const WINDOW: usize = 1_000;
 /// How many blocked events among them a claim may as well pass over: fewer cost less than their parking.
 const TOLERATED: usize = 200;
 
-/// The part of the time since the last look that may be spent on these: a tenth of a second where the relay is idle.
+/// The part of the time since the last look that may be spent on letting parked events in: a tenth of a second where the relay is idle.
 const SHARE: u32 = 50;
 
-/// Where a relay is with this. Kept from poll to poll.
+/// How far a relay is with parking. Kept from poll to poll.
 #[derive(Debug, Default)]
 pub(super) struct Parking {
     progress: Mutex<Progress>,
@@ -37,7 +37,7 @@ pub(super) struct Parking {
     turns: Arc<Turn<()>>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone, Copy)]
 struct Progress {
     next: Option<Instant>,
     /// When the last look ended.
@@ -46,16 +46,6 @@ struct Progress {
     after: i64,
     /// Up to where claims have looked for their events since the last time.
     reached: i64,
-}
-
-/// What a look begins with.
-struct Look {
-    /// Where to go on looking through what is parked.
-    after: i64,
-    /// Up to where claims have looked.
-    reached: i64,
-    /// How long ago the last one was, or the longest interval.
-    since_last: Duration,
 }
 
 impl Parking {
@@ -80,26 +70,21 @@ impl Parking {
         progress.reached = progress.reached.max(reached.unwrap_or(i64::MAX));
     }
 
-    /// Has the next claim look after them, however short ago the last one did.
+    /// Has the next claim begin with a look, however recent the last one is.
     pub(super) fn hurry(&self) {
         self.progress.lock().next = None;
     }
 
-    /// Begins a look, if it is time to.
-    fn begin(&self, now: Instant) -> Option<Look> {
+    /// Begins a look, if it is time to, and returns the progress until now.
+    fn begin(&self, now: Instant) -> Option<Progress> {
         let mut progress = self.progress.lock();
         if progress.next.is_some_and(|next| now < next) {
             return None;
         }
+        let before = *progress;
         progress.next = Some(now + INTERVAL);
-        let since_last = progress
-            .last
-            .map_or(LONGEST_INTERVAL, |last| now.saturating_duration_since(last));
-        Some(Look {
-            after: progress.after,
-            reached: std::mem::take(&mut progress.reached),
-            since_last: since_last.min(LONGEST_INTERVAL),
-        })
+        progress.reached = 0;
+        Some(before)
     }
 
     /// Lets in what stands still, and parks what would be in the way of a claim of `batch_size` events that looks for so many `heads`. `None`: it
@@ -119,6 +104,8 @@ impl Parking {
         let Some(look) = self.begin(began) else {
             return Ok(());
         };
+        let since_last = look.last.map_or(Duration::MAX, |last| began.duration_since(last));
+        let time_to_let_in = since_last.min(LONGEST_INTERVAL) / SHARE;
         if let Some(heads) = heads {
             let window = Window {
                 length: WINDOW + batch_size,
@@ -132,7 +119,7 @@ impl Parking {
                 began = clock.monotonic();
             }
         }
-        let after = self.let_in(store, look.after, look.since_last / SHARE).await?;
+        let after = self.let_in(store, look.after, time_to_let_in).await?;
         let now = clock.monotonic();
         let pause = 10 * now.saturating_duration_since(began);
         let mut progress = self.progress.lock();

@@ -40,11 +40,7 @@ struct Known {
 }
 
 impl Pauses {
-    fn are_trusted(&self, now: Instant) -> bool {
-        self.0.lock().trusted_until.is_some_and(|until| now < until)
-    }
-
-    /// Whether any is known.
+    /// Whether any topic is known to be paused.
     pub(super) fn is_any(&self) -> bool {
         !self.0.lock().topics.is_empty()
     }
@@ -53,11 +49,10 @@ impl Pauses {
 impl<E: OutboxEntity> Runner<E> {
     /// The topics of this relay that are not paused.
     pub(super) async fn open_topics(&self) -> Result<TopicFilter, Error> {
-        let served = self.options.topics.filter();
         let now = self.store.clock().monotonic();
         let mut known = self.memory.pauses.0.lock().clone();
         // What ends a pause is to be seen at once.
-        if !known.topics.is_empty() || !self.memory.pauses.are_trusted(now) {
+        if !known.topics.is_empty() || known.trusted_until.is_none_or(|until| until <= now) {
             let before = std::mem::take(&mut known.topics);
             if let Err(error) = self.look_for_pauses(&mut known, now).await {
                 // The table may be gone: it is looked for anew.
@@ -67,7 +62,7 @@ impl<E: OutboxEntity> Runner<E> {
             self.tell_of_pauses(&before, &known.topics);
             *self.memory.pauses.0.lock() = known.clone();
         }
-        Ok(served.without(&known.topics))
+        Ok(self.topics.clone().without(&known.topics))
     }
 
     async fn look_for_pauses(&self, known: &mut Known, now: Instant) -> Result<(), Error> {
@@ -104,7 +99,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// Has every relay look again that the wakeups reach, whatever it waits for.
     pub(crate) async fn wake_relays(&self) {
         let mut signalled = Signalled::default();
-        let wakeup = self.wakeup.clone().unwrap_or_else(E::wakeup);
+        let wakeup = self.chosen_wakeup();
         for wakeup in [&self.own_wakeup].into_iter().chain(&wakeup) {
             signalled.add(wakeup, []);
         }
@@ -132,16 +127,12 @@ pub(super) struct HeldBack<'r, E: OutboxEntity> {
 }
 
 impl<'r, E: OutboxEntity> HeldBack<'r, E> {
-    /// Those of the relay's topics, also of any that it excludes among them.
+    /// Holds back the topics that the relay includes, whatever it excludes among them.
     pub(super) async fn begin(relay: &'r OutboxRelay<E>) -> Result<Self, Error> {
         let store = relay.store();
         let outbox = name_to_write(&store).await?;
         let topics = relay.options.topics.included.clone();
-        let mut held = Self {
-            relay,
-            store,
-            ids: Vec::new(),
-        };
+        let mut ids = Vec::new();
         for topic in topics.unwrap_or_else(|| vec!["*".to_owned()]) {
             let new = NewHold {
                 action: Action::Replay,
@@ -150,12 +141,12 @@ impl<'r, E: OutboxEntity> HeldBack<'r, E> {
                 reason: None,
                 lasts: Some(HOLD),
             };
-            held.ids.push(held.store.hold(&outbox, &new).await?);
+            ids.push(store.hold(&outbox, &new).await?);
         }
-        Ok(held)
+        Ok(Self { relay, store, ids })
     }
 
-    /// Waits until no relay delivers an event of them any more.
+    /// Waits until no relay delivers an event of these topics any more.
     pub(super) async fn until_quiet(&self) -> Result<(), Error> {
         const EVERY: Duration = Duration::from_millis(200);
         tokio::time::sleep(TRUSTED).await;
@@ -165,7 +156,7 @@ impl<'r, E: OutboxEntity> HeldBack<'r, E> {
         Ok(())
     }
 
-    /// Holds them back for as long as it is awaited. It ends only if they no longer are.
+    /// Prolongs the holds for as long as it is awaited. Ends only if one has expired.
     pub(super) async fn keep(&self) -> Error {
         loop {
             tokio::time::sleep(HOLD / 6).await;
@@ -175,7 +166,7 @@ impl<'r, E: OutboxEntity> HeldBack<'r, E> {
         }
     }
 
-    /// Whether they were held back until now.
+    /// Checks that new events were held back until now.
     ///
     /// # Errors
     /// If they were not, or nobody knows.

@@ -30,15 +30,11 @@ impl Policies {
 
     /// An exact name first, wherever it was given; else the first pattern that matches.
     pub(super) fn of(&self, topic: &str) -> DeadLetterPolicy {
-        let matching = || {
-            self.0
-                .iter()
-                .filter_map(|(pattern, policy)| Some((pattern.as_ref().ok()?, *policy)))
-                .filter(|(pattern, _)| pattern.matches(topic))
-        };
-        matching()
-            .find(|(pattern, _)| matches!(pattern, TopicPattern::Name(_)))
-            .or_else(|| matching().next())
+        self.0
+            .iter()
+            .filter_map(|(pattern, policy)| Some((pattern.as_ref().ok()?, *policy)))
+            .filter(|(pattern, _)| pattern.matches(topic))
+            .min_by_key(|(pattern, _)| matches!(pattern, TopicPattern::Prefix(_)))
             .map_or_else(DeadLetterPolicy::default, |(_, policy)| policy)
     }
 }
@@ -51,25 +47,17 @@ mod tests {
     fn an_exact_name_wins_wherever_it_stands_and_else_the_first_pattern() {
         use DeadLetterPolicy::{Block, Skip};
         let mut policies = Policies::default();
-        for (pattern, policy) in [
-            ("mail.*", Skip),
-            ("mail.bill.*", Block),
-            ("*", Block),
-            ("mail.x", Block),
-        ] {
-            policies.add(pattern, policy);
-        }
+        policies.add("mail.*", Skip);
+        policies.add("mail.bill.*", Block);
+        policies.add("*", Block);
+        policies.add("mail.x", Block);
         assert_eq!(policies.of("mail.bill.sent"), Skip);
         assert_eq!(policies.of("mail.x"), Block);
         assert_eq!(policies.of("other"), Block);
         assert_eq!(Policies::default().of("other"), Block);
         assert_eq!(policies.problems().count(), 0);
         policies.add("a*b", Skip);
-        assert!(
-            policies
-                .problems()
-                .next()
-                .is_some_and(|text| text.contains("`dead_letter_policy` holds `a*b`"))
-        );
+        let problem = policies.problems().next().unwrap();
+        assert!(problem.contains("`dead_letter_policy` holds `a*b`"));
     }
 }

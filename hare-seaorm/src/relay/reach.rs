@@ -25,7 +25,7 @@ const BESIDE: usize = 400;
 #[derive(Debug)]
 pub(super) struct Reach(Mutex<LastClaims>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct LastClaims {
     /// How many first events of keys were enough; `None` if there were fewer events than might be taken.
     heads: Option<usize>,
@@ -37,18 +37,18 @@ struct LastClaims {
     has_few_keys: bool,
     /// Whether one key may fill a batch where there are no others.
     lanes_may_grow: bool,
-    /// Since when all of these are under way.
+    /// Since when all of those few keys are under way.
     taken_at: Option<Instant>,
     /// Until when it is not worth to look at the whole again: the last time it had nothing else.
     rests_until: Option<Instant>,
-    /// Whether the last claim was to look further than them, and did not come to it.
+    /// Whether the last claim was to look beyond those keys, and was given up before it did.
     looks_further: bool,
     /// Whether events were under way when the claim began.
     is_busy: bool,
 }
 
 impl LastClaims {
-    fn is_patient_until(&self) -> Option<Instant> {
+    fn patient_until(&self) -> Option<Instant> {
         self.taken_at
             .map(|taken_at| (taken_at + PATIENCE).max(self.rests_until.unwrap_or(taken_at)))
     }
@@ -56,17 +56,10 @@ impl LastClaims {
 
 impl Default for Reach {
     fn default() -> Self {
-        // That of a queue which nobody has looked at yet is found out at its beginning.
+        // The first claim looks at the beginning only, and finds out there how many keys there are.
         Self(Mutex::new(LastClaims {
-            heads: None,
-            longest_lane: 0,
-            remainders: 0,
             has_few_keys: true,
-            lanes_may_grow: false,
-            taken_at: None,
-            rests_until: None,
-            looks_further: false,
-            is_busy: false,
+            ..LastClaims::default()
         }))
     }
 }
@@ -90,7 +83,7 @@ impl Reach {
             // A batch has ended before: its keys have their next events at the beginning.
             past.taken_at = None;
         }
-        let is_patient = !is_busy || past.is_patient_until().is_none_or(|until| now < until);
+        let is_patient = !is_busy || past.patient_until().is_none_or(|until| now < until);
         if !past.has_few_keys || !is_patient {
             past.looks_further = past.has_few_keys;
             return;
@@ -159,8 +152,8 @@ impl Reach {
     }
 
     /// Until when there is nothing to look for but the end of a batch; `None` if what may be claimed is not known to be all under way.
-    pub(super) fn is_patient_until(&self) -> Option<Instant> {
-        self.0.lock().is_patient_until()
+    pub(super) fn patient_until(&self) -> Option<Instant> {
+        self.0.lock().patient_until()
     }
 }
 
@@ -190,14 +183,8 @@ mod tests {
             without: Vec::new(),
             probes: Vec::new(),
         };
-        let share = shares(
-            &RelayOptions::default(),
-            &TopicFilter::default(),
-            allowance,
-            false,
-        )
-        .pop();
-        let mut request = share.expect("nothing is away").request;
+        let (options, topics) = (RelayOptions::default(), TopicFilter::default());
+        let mut request = shares(&options, &topics, allowance, false).remove(0).request;
         reach.limit(&mut request, is_busy, true, now);
         request
     }
@@ -232,7 +219,7 @@ mod tests {
         assert!(!reach.claimed(&next, &claimed(0, 0), 0, QUICK, now));
 
         let later = now + PATIENCE;
-        assert_eq!(reach.is_patient_until(), Some(later));
+        assert_eq!(reach.patient_until(), Some(later));
         assert_eq!(limited(&reach, true, later).window, None);
         assert_eq!(
             limited(&reach, false, later).window,

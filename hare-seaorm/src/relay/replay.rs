@@ -144,7 +144,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
     }
 
     async fn run(self) -> Result<u64, Error> {
-        self.relay.check_delivering()?;
+        self.relay.check_delivering([])?;
         if !self.holds_new {
             return self.deliver().await;
         }
@@ -162,13 +162,11 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
     }
 
     async fn deliver(mut self) -> Result<u64, Error> {
-        let store = self.relay.store();
-        self.past.topics = self.relay.options.topics.filter();
+        let (store, options) = (self.relay.store(), &self.relay.options);
+        self.past.topics = options.topics.filter();
         let mut delivered = 0;
         loop {
-            let mut events = store
-                .delivered::<E::Model>(&self.past, self.relay.options.batch_size)
-                .await?;
+            let mut events: Vec<E::Model> = store.delivered(&self.past, options.batch_size).await?;
             let Some(last) = events.last().map(OutboxEvent::sequence) else {
                 return Ok(delivered);
             };
@@ -176,7 +174,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
             for event in &mut events {
                 mark::<E>(event, REPLAY_HEADER, Some(&true));
             }
-            if self.relay.options.names_previous {
+            if options.names_previous {
                 name_previous::<E>(&store, events.iter_mut()).await;
             }
             self.relay.deliver_again(events).await?;
@@ -250,7 +248,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
     async fn wait(&self, failures: i32, sequence: i64, error: &DeliveryError) {
         let chance = rand::random_range(-1.0..=1.0);
-        let wait = self.options.backoff().wait(failures, error.wait(), chance);
+        let wait = self.options.backoff(failures, error.wait(), chance);
         let wait = wait.min(LONGEST_WAIT);
         tracing::warn!(
             name: "hare.replay_failed",

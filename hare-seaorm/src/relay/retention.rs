@@ -5,20 +5,19 @@
 //! deleted then, though it was recorded, is old here.
 
 use std::convert::Infallible;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::cleanup::BATCH;
 use super::dead_letters::wake;
+use super::options::DAY;
+use super::run::Runner;
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
-use crate::store::Store;
 use crate::store::cleanup::{Old, Over, Start};
-use crate::wakeup::OutboxWakeup;
 
 /// The wait between two looks at what has become old.
 const EVERY: Duration = Duration::from_secs(60);
@@ -31,7 +30,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 const OVERLAP: Duration = Duration::from_secs(10 * 60);
 
 /// How often a look begins with the oldest row all the same.
-const WHOLE: Duration = Duration::from_secs(24 * 60 * 60);
+const WHOLE: Duration = DAY;
 
 /// How long events are kept once they are over. What is not named is kept for ever. For [`OutboxRelay::retention`] and
 /// [`OutboxRelay::topic_retention`].
@@ -134,28 +133,26 @@ impl Retentions {
             .flat_map(|old| old.topics.into_iter().next_back())
             .collect()
     }
+}
 
-    /// Deletes what is old for as long as it is polled: every minute, batch by batch. `relay`: the wakeup of the one that does it.
+impl<E: OutboxEntity> Runner<E> {
+    /// Deletes what is old for as long as it is polled: every minute, batch by batch.
     ///
     /// # Cancel safety
     /// Dropped, it ends; a batch that is under way is deleted.
-    pub(super) async fn keep<E: OutboxEntity>(
-        &self,
-        store: &Store,
-        own: TopicFilter,
-        relay: &Arc<dyn OutboxWakeup>,
-    ) -> Infallible {
-        let mut sweeps: Vec<Sweep> = self.old(&own).into_iter().map(Sweep::new).collect();
+    pub(super) async fn apply_retentions(&self) -> Infallible {
+        let old = self.options.retentions.old(&self.topics);
+        let mut sweeps: Vec<_> = old.into_iter().map(|old| (old, Sweep::default())).collect();
         if sweeps.is_empty() {
             return std::future::pending().await;
         }
-        let (clock, outbox) = (store.clock(), store.outbox());
+        let (clock, outbox) = (self.store.clock(), self.store.outbox());
         // Relays that start together do not sweep together.
         let mut next = clock.monotonic() + EVERY.mul_f64(rand::random());
         loop {
             clock.wait_until(next).await;
-            for sweep in &mut sweeps {
-                match sweep.run::<E>(store, relay).await {
+            for (old, sweep) in &mut sweeps {
+                match sweep.run(self, old).await {
                     Ok(0) => {}
                     Ok(deleted) => {
                         tracing::debug!(name: "hare.old_events_deleted", outbox, deleted, "events were deleted after their retention");
@@ -170,37 +167,26 @@ impl Retentions {
     }
 }
 
-/// One kind of old rows, deleted again and again.
+/// When one kind of old rows was last deleted.
+#[derive(Default)]
 struct Sweep {
-    old: Old,
-    /// When the last one that came to its end began.
+    /// When the last sweep began that came to its end.
     last: Option<Instant>,
     /// The same, of those that began with the oldest row.
     last_whole: Option<Instant>,
 }
 
 impl Sweep {
-    fn new(old: Old) -> Self {
-        Self {
-            old,
-            last: None,
-            last_whole: None,
-        }
-    }
-
     /// Deletes what has become old since the last time, and answers how many.
-    async fn run<E: OutboxEntity>(
-        &mut self,
-        store: &Store,
-        relay: &Arc<dyn OutboxWakeup>,
-    ) -> Result<u64, Error> {
+    async fn run<E: OutboxEntity>(&mut self, runner: &Runner<E>, old: &Old) -> Result<u64, Error> {
+        let store = &runner.store;
         let began = store.clock().monotonic();
-        let mut start = self.start(began);
+        let mut start = self.start(old.older_than, began);
         let is_whole = start == Start::Oldest;
         let mut deleted = 0;
         let ended = loop {
             let asked = Instant::now();
-            let batch = match store.delete_old(&self.old, start, BATCH).await {
+            let batch = match store.delete_old(old, start, BATCH).await {
                 Ok(batch) => batch,
                 Err(error) => break Err(error),
             };
@@ -210,10 +196,9 @@ impl Sweep {
             tokio::time::sleep(asked.elapsed().max(PAUSE)).await;
         };
         // Where none is deleted, nothing is looked for each minute: what an earlier time left, this relay finds as it polls.
-        if self.old.over == Over::DeadLettered && deleted > 0 {
+        if old.over == Over::DeadLettered && deleted > 0 {
             let let_in = store.let_in_behind().await;
-            let wakeups = E::wakeup().into_iter().chain([Arc::clone(relay)]);
-            wake(store.db().get_database_backend(), wakeups).await;
+            wake(store, E::wakeup(), &runner.own_wakeup).await;
             let_in?;
         }
         ended?;
@@ -225,11 +210,11 @@ impl Sweep {
     }
 
     /// Rows that stay, of topics that are kept for longer, are passed once a day and not every minute.
-    fn start(&self, now: Instant) -> Start {
+    fn start(&self, older_than: Duration, now: Instant) -> Start {
         match (self.last, self.last_whole) {
             (Some(last), Some(whole)) if now.duration_since(whole) < WHOLE => {
                 let since_last = now.duration_since(last);
-                Start::Ago(self.old.older_than.saturating_add(since_last + OVERLAP))
+                Start::Ago(older_than.saturating_add(since_last + OVERLAP))
             }
             _ => Start::Oldest,
         }
@@ -240,7 +225,9 @@ impl Sweep {
 mod tests {
     use super::*;
 
-    const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+    fn published(days: u32) -> Retention {
+        Retention::new().published(DAY * days)
+    }
 
     fn retentions(given: &[(&str, Retention)]) -> Retentions {
         let mut retentions = Retentions::default();
@@ -263,7 +250,6 @@ mod tests {
 
     #[test]
     fn the_most_specific_pattern_counts_in_whatever_order_they_are_given() {
-        let published = |days| Retention::new().published(DAY * days);
         let mut given = [
             ("*", published(7)),
             ("billing.*", published(365)),
@@ -284,7 +270,6 @@ mod tests {
 
     #[test]
     fn what_is_not_kept_is_told_by_the_most_specific_pattern_too() {
-        let published = |days| Retention::new().published(DAY * days);
         let given = [
             ("*", published(0)),
             ("billing.*", published(365)),
@@ -307,19 +292,12 @@ mod tests {
             ("a", Retention::new()),
         ]);
         let old = only_dead.old(&TopicFilter::default());
-        assert!(matches!(
-            &old[..],
-            [Old {
-                over: Over::DeadLettered,
-                ..
-            }]
-        ));
+        assert!(matches!(&old[..], [old] if old.over == Over::DeadLettered));
         assert!(days(&only_dead, "a").is_empty() && days(&only_dead, "b").is_empty());
     }
 
     #[test]
     fn a_pattern_given_again_replaces_the_one_before() {
-        let published = |days| Retention::new().published(DAY * days);
         assert_eq!(
             days(&retentions(&[("a*", published(1)), ("a*", published(2))]), "ab"),
             [2]
@@ -328,21 +306,19 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_sweep_goes_on_where_the_last_one_began_and_once_a_day_begins_anew() {
-        let mut sweep = Sweep::new(
-            retentions(&[("*", Retention::new().published(DAY))]).old(&TopicFilter::default())[0].clone(),
-        );
+        let mut sweep = Sweep::default();
         let began = Instant::now();
-        assert_eq!(sweep.start(began), Start::Oldest);
+        assert_eq!(sweep.start(DAY, began), Start::Oldest);
         sweep.last = Some(began);
         assert_eq!(
-            sweep.start(began),
+            sweep.start(DAY, began),
             Start::Oldest,
             "none has begun with the oldest"
         );
         sweep.last_whole = Some(began);
-        assert_eq!(sweep.start(began + EVERY), Start::Ago(DAY + EVERY + OVERLAP));
-        assert_eq!(sweep.start(began + WHOLE), Start::Oldest);
-        sweep.old.older_than = Duration::MAX;
-        assert_eq!(sweep.start(began + EVERY), Start::Ago(Duration::MAX));
+        assert_eq!(sweep.start(DAY, began + EVERY), Start::Ago(DAY + EVERY + OVERLAP));
+        assert_eq!(sweep.start(DAY, began + WHOLE), Start::Oldest);
+        let start = sweep.start(Duration::MAX, began + EVERY);
+        assert_eq!(start, Start::Ago(Duration::MAX));
     }
 }

@@ -1,80 +1,93 @@
-//! When a failed event is tried again. Pure.
+//! When a failed event is tried again.
 
 use std::time::Duration;
 
-/// How the wait grows from one failed attempt to the next.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) struct Backoff {
-    pub(super) base: Duration,
-    pub(super) max: Duration,
-    /// How far the wait may be off, as a part of it: 0 is exact.
-    pub(super) spread: f64,
-}
+use super::options::RelayOptions;
+use crate::delivery::{DeliveryError, LONGEST_ASKED};
 
-impl Backoff {
+/// How many attempts more an event gets while it fails without having been sent itself.
+const MORE_UNTRIED: i32 = 10;
+
+impl RelayOptions {
+    /// The wait after a failed attempt; `None` if the event becomes a dead letter. `max_attempts` is the event's own number.
+    pub(super) fn retry_after(
+        &self,
+        attempt: i32,
+        max_attempts: Option<i32>,
+        error: Option<&DeliveryError>,
+    ) -> Option<Duration> {
+        if error.is_some_and(DeliveryError::is_for_good) {
+            return None;
+        }
+        let chance = rand::random::<f64>() * 2.0 - 1.0;
+        let most = max_attempts.unwrap_or(self.max_attempts());
+        let asked = error.and_then(DeliveryError::wait);
+        let wait = self.backoff(attempt, asked, chance);
+        if error.is_some_and(DeliveryError::is_untried) {
+            let asked = asked.unwrap_or_default().min(LONGEST_ASKED);
+            return (attempt < most.saturating_add(MORE_UNTRIED)).then(|| wait.max(asked));
+        }
+        (attempt < most).then_some(wait)
+    }
+
     /// The wait after the failed attempt number `attempt` (from 1): the base, doubled with each attempt up to the longest wait,
     /// then spread. `chance` in -1..=1 says which way and how far. Never sooner than the receiver asked, within the longest
     /// wait.
-    pub(super) fn wait(&self, attempt: i32, asked: Option<Duration>, chance: f64) -> Duration {
+    pub(super) fn backoff(&self, attempt: i32, asked: Option<Duration>, chance: f64) -> Duration {
         let doublings = u32::try_from(attempt.max(1) - 1).unwrap_or(0);
         let factor = 1_u32.checked_shl(doublings).unwrap_or(u32::MAX);
-        let wait = self.base.saturating_mul(factor).min(self.max);
+        let wait = self.retry_base.saturating_mul(factor).min(self.retry_max);
         // After the limit, so that events which failed together for a long time still come back apart.
-        let spread = scaled(wait, (1.0 + self.spread * chance.clamp(-1.0, 1.0)).max(0.0));
-        spread.max(asked.unwrap_or_default().min(self.max))
+        let scale = (1.0 + self.retry_spread * chance.clamp(-1.0, 1.0)).max(0.0);
+        // `mul_f64` would panic where the product is too long.
+        let spread = Duration::try_from_secs_f64(wait.as_secs_f64() * scale).unwrap_or(Duration::MAX);
+        spread.max(asked.unwrap_or_default().min(self.retry_max))
     }
-}
-
-/// `mul_f64` that does not panic where the product is too long.
-fn scaled(wait: Duration, factor: f64) -> Duration {
-    Duration::try_from_secs_f64(wait.as_secs_f64() * factor).unwrap_or(Duration::MAX)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn range(backoff: Backoff, attempt: i32) -> (f64, f64) {
-        let wait = |chance| backoff.wait(attempt, None, chance).as_secs_f64();
+    fn range(options: &RelayOptions, attempt: i32) -> (f64, f64) {
+        let wait = |chance| options.backoff(attempt, None, chance).as_secs_f64();
         (wait(-1.0), wait(1.0))
     }
 
-    fn backoff(base: u64, max: u64, spread: f64) -> Backoff {
-        Backoff {
-            base: Duration::from_secs(base),
-            max: Duration::from_secs(max),
-            spread,
+    fn options(base: u64, max: u64, spread: f64) -> RelayOptions {
+        RelayOptions {
+            retry_base: Duration::from_secs(base),
+            retry_max: Duration::from_secs(max),
+            retry_spread: spread,
+            ..RelayOptions::default()
         }
     }
 
     #[test]
     fn the_wait_doubles_up_to_its_limit_and_is_spread() {
-        let backoff = backoff(10, 25, 0.1);
-        assert_eq!(range(backoff, 1), (9.0, 11.0));
-        assert_eq!(range(backoff, 2), (18.0, 22.0));
-        assert_eq!(range(backoff, 3), (22.5, 27.5));
+        let options = options(10, 25, 0.1);
+        assert_eq!(range(&options, 1), (9.0, 11.0));
+        assert_eq!(range(&options, 2), (18.0, 22.0));
+        assert_eq!(range(&options, 3), (22.5, 27.5));
     }
 
     #[test]
     fn thousands_of_attempts_do_not_overflow() {
         for attempt in [31, 32, 33, 34, 64, 65, 2000, i32::MAX] {
             assert_eq!(
-                range(backoff(1, 300, 0.1), attempt),
+                range(&options(1, 300, 0.1), attempt),
                 (270.0, 330.0),
                 "attempt {attempt}"
             );
         }
-        let longest = Backoff {
-            base: Duration::MAX,
-            max: Duration::MAX,
-            spread: 0.0,
-        };
-        assert_eq!(longest.wait(i32::MAX, None, 0.0), Duration::MAX);
+        let mut longest = options(0, 0, 0.0);
+        (longest.retry_base, longest.retry_max) = (Duration::MAX, Duration::MAX);
+        assert_eq!(longest.backoff(i32::MAX, None, 0.0), Duration::MAX);
     }
 
     #[test]
     fn without_spread_the_waits_are_exact() {
-        let waits = (1..=13).map(|attempt| backoff(2, 3600, 0.0).wait(attempt, None, 0.7).as_secs());
+        let waits = (1..=13).map(|attempt| options(2, 3600, 0.0).backoff(attempt, None, 0.7).as_secs());
         assert_eq!(
             waits.collect::<Vec<_>>(),
             [2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 2048, 3600, 3600]
@@ -83,11 +96,25 @@ mod tests {
 
     #[test]
     fn a_receiver_may_ask_for_a_longer_wait_within_the_limit() {
-        let wait = |asked| {
-            backoff(10, 25, 0.0)
-                .wait(1, Some(Duration::from_secs(asked)), 0.0)
-                .as_secs()
-        };
-        assert_eq!([wait(3), wait(20), wait(90)], [10, 20, 25]);
+        let wait = |asked| options(10, 25, 0.0).backoff(1, Some(Duration::from_secs(asked)), 0.0);
+        assert_eq!([3, 20, 90].map(wait), [10, 20, 25].map(Duration::from_secs));
+    }
+
+    #[test]
+    fn an_event_is_given_up_after_its_last_attempt_or_for_good_but_not_for_what_happened_to_others() {
+        let second = Duration::from_secs(1);
+        let mut options = options(1, 1, 0.0);
+        options.max_delivery_attempts = 5;
+        let sent = || DeliveryError::failed("no answer").retry_after(second * 60);
+        let wait = |attempt, max, error: DeliveryError| options.retry_after(attempt, max, Some(&error));
+        assert_eq!(wait(4, None, sent()), Some(second));
+        assert_eq!(wait(5, None, sent()), None);
+        assert_eq!(wait(1, None, sent().for_good()), None);
+        assert_eq!(wait(5, None, sent().untried()), Some(second * 60));
+        assert_eq!(wait(1, Some(1), sent().untried()), Some(second * 60));
+        assert_eq!(wait(14, None, sent().untried()), Some(second * 60));
+        assert_eq!(wait(15, None, sent().untried()), None);
+        let forever = DeliveryError::failed("").untried().retry_after(Duration::MAX);
+        assert_eq!(wait(1, None, forever), Some(LONGEST_ASKED));
     }
 }

@@ -11,7 +11,6 @@ use sea_orm::prelude::DateTimeUtc;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-use super::attempts::Attempts;
 use super::availability::{Allowance, Availability};
 use super::claim_start::ClaimStart;
 use super::listen::listen;
@@ -21,7 +20,6 @@ use super::parking::Parking;
 use super::pauses::{LOOK_EVERY, Pauses};
 use super::reach::Reach;
 use super::serve::Serving;
-use super::settle::Settled;
 use super::suspects::Suspects;
 use super::telemetry;
 use super::topics::concerns;
@@ -37,10 +35,12 @@ pub(super) struct Runner<E: OutboxEntity> {
     pub(super) store: Store,
     pub(super) delivery: Arc<dyn OutboxDelivery<E::Model>>,
     pub(super) options: RelayOptions,
+    /// The topics served, read from the options.
+    pub(super) topics: TopicFilter,
     pub(super) memory: Arc<Memory>,
     pub(super) observer: Option<Arc<dyn RelayObserver>>,
-    /// Carries what this relay's own object made pending.
-    own_wakeup: Arc<dyn OutboxWakeup>,
+    /// Signalled when the relay's own methods have made events pending.
+    pub(super) own_wakeup: Arc<dyn OutboxWakeup>,
     /// The order of this run's batches.
     pub(super) turns: Turns,
     /// The topics whose delivered events are not kept.
@@ -51,39 +51,18 @@ pub(super) struct Runner<E: OutboxEntity> {
 #[derive(Debug, Default)]
 pub(super) struct Memory {
     /// Set when the outbox table was found to be one that this version knows.
-    pub(super) is_known: OnceCell<()>,
+    pub(super) format_checked: OnceCell<()>,
+    /// Whether there is a table for failed attempts. Looked up at the first failure.
+    pub(super) keeps_attempts: OnceCell<bool>,
     pub(super) availability: Availability,
     pub(super) suspects: Suspects,
     pub(super) parking: Parking,
     pub(super) pauses: Pauses,
-    pub(super) attempts: Attempts,
     pub(super) claim_start: ClaimStart,
     pub(super) reach: Reach,
 }
 
 impl<E: OutboxEntity> Runner<E> {
-    pub(super) fn new(
-        store: Store,
-        delivery: Arc<dyn OutboxDelivery<E::Model>>,
-        options: RelayOptions,
-        memory: Arc<Memory>,
-        own_wakeup: Arc<dyn OutboxWakeup>,
-        observer: Option<Arc<dyn RelayObserver>>,
-    ) -> Self {
-        let turns = Turns::new(options.concurrency);
-        let removed = options.retentions.removed();
-        Self {
-            store,
-            delivery,
-            options,
-            memory,
-            observer,
-            own_wakeup,
-            turns,
-            removed,
-        }
-    }
-
     /// Delivers until `stop` is requested; then settles, unsubscribes and closes the delivery, in this order.
     pub(super) async fn run(&self, wakeup: Option<Arc<dyn OutboxWakeup>>, stop: Stop) {
         let signals = Signals::default();
@@ -94,25 +73,20 @@ impl<E: OutboxEntity> Runner<E> {
                 None => std::future::pending().await,
             }
         };
-        let retentions = &self.options.retentions;
         tokio::select! {
             // The listener first, so that it listens before the first poll looks: an event is seen by one or the other.
             biased;
             never = listening => match never {},
             never = listen(&*self.own_wakeup, outbox, db, &signals) => match never {},
-            never = beside(outbox, || retentions.keep::<E>(&self.store, self.options.topics.filter(), &self.own_wakeup).boxed()) => match never {},
-            never = beside(outbox, || self.tell_of_growth().boxed()), if !retentions.delete_published() => match never {},
+            never = beside(outbox, || self.apply_retentions().boxed()) => match never {},
+            never = beside(outbox, || self.tell_of_growth().boxed()), if !self.options.retentions.delete_published() => match never {},
             never = beside(outbox, || self.measure().boxed()), if telemetry::IS_ON => match never {},
             () = self.poll_until(&stop, &signals) => {}
         }
-        let closing = tokio::time::timeout(self.options.delivery_timeout, self.delivery.close());
-        let closed = closing.await.unwrap_or_else(|_| {
-            let limit = self.options.delivery_timeout;
-            Err(DeliveryError::failed(format!(
-                "it was not closed within {limit:?}"
-            )))
-        });
-        if let Err(error) = closed {
+        let limit = self.options.delivery_timeout;
+        let too_slow = |_| DeliveryError::failed(format!("it was not closed within {limit:?}"));
+        let closed = tokio::time::timeout(limit, self.delivery.close()).await;
+        if let Err(error) = closed.map_err(too_slow).flatten() {
             tracing::warn!(name: "hare.delivery_not_closed", outbox, error = %Chain(&error), "the delivery was not closed cleanly");
         }
     }
@@ -121,8 +95,8 @@ impl<E: OutboxEntity> Runner<E> {
     async fn measure(&self) -> Infallible {
         const EVERY: Duration = Duration::from_secs(30);
         loop {
-            // A failure is the next poll's to tell.
-            if let Ok(backlog) = self.store.backlog(&self.options.topics.filter()).await {
+            // A database that fails is reported by the next poll.
+            if let Ok(backlog) = self.store.backlog(&self.topics).await {
                 telemetry::counted(self.store.outbox(), &backlog);
             }
             tokio::time::sleep(EVERY).await;
@@ -134,7 +108,7 @@ impl<E: OutboxEntity> Runner<E> {
         tokio::select! {
             biased;
             () = stop.requested() => {}
-            // One that panics is left out, as one that fails.
+            // A notice that panics is left out, like one that fails.
             _ = AssertUnwindSafe(self.tell_of_leases()).catch_unwind() => {}
         }
         let mut serving = Serving::default();
@@ -147,61 +121,58 @@ impl<E: OutboxEntity> Runner<E> {
                 serving.until_room(&self.turns).await;
             } else {
                 let polled_at = self.store.clock().monotonic();
-                let limit = self.options.batch_size;
-                self.try_claim(&mut serving, limit, stop).await;
-                if !serving.may_be_more() {
-                    self.tell_of(&mut serving).await;
+                self.try_claim(&mut serving, stop).await;
+                if !serving.may_be_more {
+                    self.report_settled(&mut serving).await;
                     self.wait(polled_at, &mut last_look, &mut serving, stop, signals)
                         .await;
                 }
             }
-            self.tell_of(&mut serving).await;
+            self.report_settled(&mut serving).await;
         }
         while serving.next().await {}
-        self.tell_of(&mut serving).await;
+        self.report_settled(&mut serving).await;
     }
 
-    /// What went wrong is logged.
-    async fn try_claim<'r>(&'r self, serving: &mut Serving<'r>, limit: usize, stop: &'r Stop) {
-        let outbox = self.store.outbox();
+    /// Claims a batch. An error is kept for the next report, a panic is logged.
+    async fn try_claim<'r>(&'r self, serving: &mut Serving<'r>, stop: &'r Stop) {
+        let (outbox, limit) = (self.store.outbox(), self.options.batch_size);
         let claiming = AssertUnwindSafe(self.claim(serving, limit, stop)).catch_unwind();
         match claiming.await {
-            Ok(Ok(())) => {}
-            Ok(Err(error)) => serving.add_failure(error),
+            Ok(claimed) => _ = serving.settled.ok(claimed),
             Err(_) => tracing::error!(name: "hare.poll_panicked", outbox, "a poll panicked"),
         }
     }
 
     /// Tells the observer of what has ended, and the log of what could not be claimed or recorded.
-    async fn tell_of(&self, serving: &mut Serving<'_>) {
-        let Settled {
-            mut reports, result, ..
-        } = serving.take_settled();
-        if let Err(error) = result {
+    async fn report_settled(&self, serving: &mut Serving<'_>) {
+        let mut settled = std::mem::take(&mut serving.settled);
+        if let Some(error) = settled.error {
             let outbox = self.store.outbox();
             let error = Chain(&error).to_string();
             tracing::error!(name: "hare.poll_failed", outbox, error, "a poll failed");
-            reports.push(Report::PollFailed(PollFailed { outbox, error }));
+            let report = Report::PollFailed(PollFailed { outbox, error });
+            settled.reports.push(report);
         }
-        serving.during(self.tell(&reports)).await;
+        serving.during(self.tell(&settled.reports)).await;
     }
 
     /// Waits for the next poll: a hint, the interval, an event's time, the end of a receiver's pause, or the end of a batch, which lets go
     /// on what stood behind it. While everything waits for a receiver, or is under way, neither for hints nor for the interval.
-    async fn wait<'r>(
-        &'r self,
+    async fn wait(
+        &self,
         polled_at: Instant,
         last_look: &mut Option<DateTimeUtc>,
-        serving: &mut Serving<'r>,
+        serving: &mut Serving<'_>,
         stop: &Stop,
         signals: &Signals,
     ) {
         let clock = self.store.clock();
-        if serving.have_ended() {
+        if serving.have_ended {
             return;
         }
-        let is_patient_until = self.memory.reach.is_patient_until();
-        let paused_until = is_patient_until
+        let patient_until = self.memory.reach.patient_until();
+        let paused_until = patient_until
             .filter(|until| !serving.is_empty() && *until > clock.monotonic())
             .or_else(|| self.paused_until());
         let until = match paused_until {
@@ -209,24 +180,18 @@ impl<E: OutboxEntity> Runner<E> {
             None => {
                 let mut interval = self.options.poll_interval;
                 if self.memory.pauses.is_any() {
-                    // Nobody may tell when one ends.
+                    // A pause may end without a signal.
                     interval = interval.min(LOOK_EVERY);
                 }
                 let interval_end = clock.monotonic() + interval;
-                // Of a pause that has ended since that poll looked, too: nobody has asked that receiver yet.
-                let pause_end = self
-                    .memory
-                    .availability
-                    .next_end(polled_at)
-                    .unwrap_or(interval_end);
-                let next_due = serving
-                    .during(self.next_due(last_look))
-                    .await
-                    .unwrap_or(interval_end);
-                interval_end.min(pause_end).min(next_due)
+                // Also a pause that has ended since the last poll: that receiver has not been probed yet.
+                let pause_end = self.memory.availability.next_end(polled_at);
+                let next_due = serving.during(self.next_due(last_look)).await;
+                let ends = pause_end.into_iter().chain(next_due);
+                ends.fold(interval_end, Instant::min)
             }
         };
-        if serving.have_ended() {
+        if serving.have_ended {
             return;
         }
         clock.set_idle(serving.is_empty());
@@ -243,17 +208,16 @@ impl<E: OutboxEntity> Runner<E> {
     /// other are waited for together.
     async fn next_due(&self, last_look: &mut Option<DateTimeUtc>) -> Option<Instant> {
         const TOGETHER: Duration = Duration::from_millis(50);
-        let (topics, limit) = (self.options.topics.filter(), self.options.poll_interval);
+        let (topics, limit) = (&self.topics, self.options.poll_interval);
         let now = self.store.clock().monotonic();
         // What cannot be asked for is found at the next poll.
-        let next = self.store.next_due(&topics, *last_look, limit).await.ok()?;
+        let next = self.store.next_due(topics, *last_look, limit).await.ok()?;
         *last_look = Some(next.looked_at);
         Some(now + next.after?.max(TOGETHER))
     }
 
     async fn hint(&self, signals: &Signals) {
-        let topics = self.options.topics.filter();
-        while !concerns(&topics, &signals.take().await) {}
+        while !concerns(&self.topics, &signals.take().await) {}
     }
 
     /// Until when everything waits for a receiver, if it does.

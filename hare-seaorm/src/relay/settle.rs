@@ -18,14 +18,13 @@ use super::PollOutcome;
 use super::deliver::Verdicts;
 use super::lane::Claim;
 use super::observer::{self, DeadLettered, Delivered, Released, Report};
-use super::policy::{DeadLetterPolicy, Policies};
-use super::retry::Backoff;
-use super::suspects::NEVER_SETTLED;
-use crate::delivery::{DeliveryError, LONGEST_ASKED};
+use super::options::RelayOptions;
+use super::policy::DeadLetterPolicy;
+use super::run::Runner;
+use crate::delivery::DeliveryError;
 use crate::error::Error;
 use crate::logs::Chain;
-use crate::outbox::OutboxEvent;
-use crate::outbox::topics::TopicFilter;
+use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::store::Store;
 use crate::store::attempts::NewAttempt;
 use crate::store::claim::Unreadable;
@@ -34,31 +33,10 @@ use crate::store::settle::Failure;
 /// The longest `last_error`, in characters.
 const LONGEST_ERROR: usize = 4000;
 
-/// How many attempts more an event gets while it fails without having been sent itself.
-const MORE_UNTRIED: i32 = 10;
-
 /// The waits between tries of a statement that failed.
 const WAITS: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(250)];
 
-/// How outcomes are recorded.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct OutcomeRules<'a> {
-    pub(super) backoff: Backoff,
-    pub(super) max_attempts: i32,
-    pub(super) policies: &'a Policies,
-    /// The topics whose delivered events are not kept.
-    pub(super) removed: &'a [TopicFilter],
-}
-
-/// Claimed events that fail without having been sent.
-#[derive(Debug)]
-pub(super) struct Undelivered<M> {
-    pub(super) unreadable: Vec<(i64, Unreadable)>,
-    /// For good: see [`super::suspects`].
-    pub(super) given_up: Vec<Claim<M>>,
-}
-
-/// A failure with what is told of it.
+/// A failure, with what the log and the observer are told of it.
 struct Failed {
     record: Failure,
     /// The error with its causes.
@@ -72,148 +50,117 @@ struct Failed {
 }
 
 /// What was recorded of a claim, or of several.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Settled {
     pub(super) outcome: PollOutcome,
     /// For the observer, if there is one.
     pub(super) reports: Vec<Report>,
     /// The first error met.
-    pub(super) result: Result<(), Error>,
-}
-
-impl Default for Settled {
-    fn default() -> Self {
-        Self {
-            outcome: PollOutcome::default(),
-            reports: Vec::new(),
-            result: Ok(()),
-        }
-    }
+    pub(super) error: Option<Error>,
 }
 
 impl Settled {
     pub(super) fn add(&mut self, other: Self) {
         self.outcome += other.outcome;
         self.reports.extend(other.reports);
-        if self.result.is_ok() {
-            self.result = other.result;
-        }
+        self.error = self.error.take().or(other.error);
+    }
+
+    /// As [`Result::ok`], but keeps the error if it is the first.
+    pub(super) fn ok<T>(&mut self, result: Result<T, Error>) -> Option<T> {
+        result.map_err(|error| self.error.get_or_insert(error)).ok()
     }
 }
 
-/// Records everything that can be recorded, and answers what has failed too. `observed`: when the claim began, if reports are wanted.
-pub(super) async fn settle<M: OutboxEvent>(
-    store: &Store,
-    token: Uuid,
-    verdicts: Verdicts<M>,
-    undelivered: Undelivered<M>,
-    rules: OutcomeRules<'_>,
-    observed: Option<Instant>,
-) -> (Settled, Vec<NewAttempt>) {
-    let mut outcome = PollOutcome::default();
-    let mut reports = Vec::new();
-    let mut failed_attempts = Vec::new();
-    let mut first_error = Ok(());
-    let outbox = store.outbox();
-    let since_claim = || observed.map(|began| store.clock().monotonic().saturating_duration_since(began));
+impl<E: OutboxEntity> Runner<E> {
+    /// Records every outcome that can be recorded. `observed`: when the claim began, if reports are wanted.
+    pub(super) async fn settle(
+        &self,
+        token: Uuid,
+        verdicts: Verdicts<E::Model>,
+        unreadable: Vec<(i64, Unreadable)>,
+        observed: Option<Instant>,
+    ) -> Settled {
+        let (store, options, outbox) = (&self.store, &self.options, self.store.outbox());
+        let since_claim = || observed.map(|began| store.clock().monotonic().saturating_duration_since(began));
+        let mut settled = Settled::default();
 
-    let is_removed = |claim: &&Claim<M>| {
-        rules
-            .removed
-            .iter()
-            .any(|topics| topics.includes(claim.event.topic()))
-    };
-    let removed = verdicts.delivered.iter().filter(is_removed);
-    let removed = sorted(removed.map(Claim::sequence).collect());
-    let delivered = sorted(verdicts.delivered.iter().map(Claim::sequence).collect());
-    let keys = verdicts.delivered.iter();
-    let keys: BTreeSet<String> = keys
-        .filter_map(|claim| claim.event.ordering_key().map(str::to_owned))
-        .collect();
-    // The keys whose next events may go on, and those of which some are delivered again.
-    let (mut freed, mut repeated) = (BTreeSet::new(), BTreeSet::new());
-    match record_deliveries(store, &delivered, &removed).await {
-        Ok(()) => {
-            outcome.delivered = delivered.len();
+        let events = || verdicts.delivered.iter().map(|claim| &claim.event);
+        let is_removed = |event: &&E::Model| self.removed.iter().any(|topics| topics.includes(event.topic()));
+        let removed = sorted(events().filter(is_removed).map(OutboxEvent::sequence));
+        let delivered = sorted(events().map(OutboxEvent::sequence));
+        let keys = BTreeSet::from_iter(events().filter_map(OutboxEvent::ordering_key).map(str::to_owned));
+        // The keys whose next events may go on, and those of which some are delivered again.
+        let (mut freed, mut repeated) = (BTreeSet::new(), BTreeSet::new());
+        let recorded = record_deliveries(store, &delivered, &removed).await;
+        if settled.ok(recorded).is_some() {
+            settled.outcome.delivered = delivered.len();
             freed = keys;
             if let Some(since_claim) = since_claim() {
-                let reported = verdicts
-                    .delivered
-                    .iter()
-                    .map(|claim| of_success(outbox, claim, since_claim));
-                reports.extend(reported);
+                let report = |claim| of_success(outbox, claim, since_claim);
+                settled.reports.extend(verdicts.delivered.iter().map(report));
             }
-        }
-        Err(error) => {
+        } else {
             repeated = keys;
-            first_error = first_error.and(Err(error));
         }
-    }
 
-    let mut failed: Vec<Failed> = verdicts
-        .failed
-        .iter()
-        .map(|(claim, error)| rules.of_delivery(claim, error))
-        .collect();
-    let unreadable = undelivered.unreadable.into_iter();
-    failed.extend(unreadable.map(|(sequence, error)| rules.of_unreadable(sequence, error)));
-    failed.extend(undelivered.given_up.iter().map(|claim| rules.of_given_up(claim)));
-    // What failed behind a delivery that is repeated is tried again after it. As a dead letter it would not be, and may have reached the receiver.
-    failed.retain(|failure| {
-        let key = failure.ordering_key.as_ref();
-        key.is_none_or(|key| !repeated.contains(key))
-    });
-    failed.sort_unstable_by_key(|failure| failure.record.sequence);
-    let records: Vec<Failure> = failed.iter().map(|failure| failure.record.clone()).collect();
-    match persistently(outbox, || store.fail(token, &records).boxed()).await {
-        // One that was not recorded is another relay's now: it is not logged, counted or reported here either.
-        Ok(recorded) => {
-            let since_claim = since_claim();
-            failed.retain(|failure| recorded.contains(&failure.record.sequence));
-            for failure in failed {
-                failure.log(outbox);
-                failed_attempts.extend(failure.attempt());
-                if failure.record.retry_after.is_some() {
-                    outcome.failed += 1;
-                } else {
-                    outcome.dead_lettered += 1;
-                    freed.extend(
-                        failure
-                            .ordering_key
-                            .clone()
-                            .filter(|_| failure.record.releases_key),
-                    );
+        let mut failed = Vec::new();
+        for (claim, error) in &verdicts.failed {
+            failed.push(Failed::of_delivery(options, claim, error));
+        }
+        for (sequence, row) in unreadable {
+            failed.push(Failed::of_unreadable(options, sequence, row));
+        }
+        // What failed behind a delivery that is repeated is tried again after it. As a dead letter it would not be, and may have reached the receiver.
+        failed.retain(|failure| !matches!(&failure.ordering_key, Some(key) if repeated.contains(key)));
+        failed.sort_unstable_by_key(|failure| failure.record.sequence);
+        let records: Vec<Failure> = failed.iter().map(|failure| failure.record.clone()).collect();
+        let recorded = persistently(outbox, || store.fail(token, &records).boxed()).await;
+        let recorded = settled.ok(recorded).unwrap_or_default();
+        // A failure that was not recorded, as when another relay has the event now, is not logged, counted or reported either.
+        failed.retain(|failure| recorded.contains(&failure.record.sequence));
+        let attempts: Vec<NewAttempt> = failed.iter().filter_map(Failed::attempt).collect();
+        let since_claim = since_claim();
+        for failure in failed {
+            failure.log(outbox);
+            if failure.record.retry_after.is_some() {
+                settled.outcome.failed += 1;
+            } else {
+                settled.outcome.dead_lettered += 1;
+                if failure.record.releases_key {
+                    freed.extend(failure.ordering_key.clone());
                 }
-                reports.extend(since_claim.map(|since_claim| failure.into_report(outbox, since_claim)));
+            }
+            let report = since_claim.map(|since_claim| failure.into_report(outbox, since_claim));
+            settled.reports.extend(report);
+        }
+
+        let sequences = sorted(verdicts.released);
+        let recorded = persistently(outbox, || store.release(token, &sequences).boxed()).await;
+        if settled.ok(recorded).is_some() {
+            settled.outcome.released = sequences.len();
+            if observed.is_some() && !sequences.is_empty() {
+                let released = Released { outbox, sequences };
+                settled.reports.push(Report::Released(released));
             }
         }
-        Err(error) => first_error = first_error.and(Err(error)),
+        // Nothing is lost if it fails: relays look through what is parked.
+        drop(store.let_in_first(&Vec::from_iter(freed)).await);
+        self.write_reports(&verdicts.reports).await;
+        self.keep_attempts(&attempts).await;
+        settled
     }
 
-    let released = sorted(verdicts.released);
-    match persistently(outbox, || store.release(token, &released).boxed()).await {
-        Ok(()) => {
-            outcome.released = released.len();
-            if observed.is_some() && !released.is_empty() {
-                reports.push(Report::Released(Released {
-                    outbox,
-                    sequences: released,
-                }));
-            }
+    /// Keeps failed attempts, where there is a table for them. No outcome depends on this: it comes after they are recorded, and if it fails the
+    /// event still has its `last_error`.
+    async fn keep_attempts(&self, failed: &[NewAttempt]) {
+        let has_table = || self.store.has_table_of_attempts("INSERT");
+        if !failed.is_empty()
+            && let Ok(true) = self.memory.keeps_attempts.get_or_try_init(has_table).await
+        {
+            drop(self.store.add_attempts(&self.options.name, failed).await);
         }
-        Err(error) => first_error = first_error.and(Err(error)),
     }
-    let freed = Vec::from_iter(freed);
-    if !freed.is_empty() {
-        // Nothing is lost if it fails: relays look through what is parked.
-        drop(store.let_in_first(&freed).await);
-    }
-    let settled = Settled {
-        outcome,
-        reports,
-        result: first_error,
-    };
-    (settled, failed_attempts)
 }
 
 /// Records deliveries; those of `removed` events by deleting them, which is one change fewer. But not where others of the batch are kept: a key
@@ -234,7 +181,8 @@ async fn record_deliveries(store: &Store, delivered: &[i64], removed: &[i64]) ->
 }
 
 /// All statements lock rows in the same order.
-fn sorted(mut sequences: Vec<i64>) -> Vec<i64> {
+pub(super) fn sorted(sequences: impl IntoIterator<Item = i64>) -> Vec<i64> {
+    let mut sequences = Vec::from_iter(sequences);
     sequences.sort_unstable();
     sequences
 }
@@ -275,21 +223,15 @@ fn of_success<M: OutboxEvent>(outbox: &'static str, claim: &Claim<M>, since_clai
     })
 }
 
-impl OutcomeRules<'_> {
-    fn of_given_up<M: OutboxEvent>(&self, claim: &Claim<M>) -> Failed {
-        let mut failed = self.of_delivery(claim, &DeliveryError::failed(NEVER_SETTLED));
-        failed.record.retry_after = None;
-        failed
-    }
-
-    fn of_delivery<M: OutboxEvent>(&self, claim: &Claim<M>, error: &DeliveryError) -> Failed {
+impl Failed {
+    fn of_delivery<M: OutboxEvent>(options: &RelayOptions, claim: &Claim<M>, error: &DeliveryError) -> Self {
         let event = &claim.event;
         let attempt = event.attempts().saturating_add(1);
-        Failed {
+        Self {
             record: Failure {
                 sequence: event.sequence(),
-                retry_after: self.retry_after(attempt, event.max_attempts(), Some(error)),
-                releases_key: self.releases_key(event.topic()),
+                retry_after: options.retry_after(attempt, event.max_attempts(), Some(error)),
+                releases_key: options.dead_letter_policies.of(event.topic()) == DeadLetterPolicy::Skip,
                 error: kept_text(&error.text_with_answer()),
             },
             chain: chain_text(error),
@@ -301,15 +243,15 @@ impl OutcomeRules<'_> {
         }
     }
 
-    fn of_unreadable(&self, sequence: i64, row: Unreadable) -> Failed {
+    fn of_unreadable(options: &RelayOptions, sequence: i64, row: Unreadable) -> Self {
         let attempt = row.attempts.saturating_add(1);
         let text = |source: &dyn std::fmt::Display| format!("the row cannot be read as an event: {source}");
-        Failed {
+        Self {
             record: Failure {
                 sequence,
                 error: kept_text(&text(&row.source)),
-                retry_after: self.retry_after(attempt, row.max_attempts, None),
-                releases_key: self.releases_key(&row.topic),
+                retry_after: options.retry_after(attempt, row.max_attempts, None),
+                releases_key: options.dead_letter_policies.of(&row.topic) == DeadLetterPolicy::Skip,
             },
             chain: kept_text(&text(&Chain(&row.source))),
             id: row.id,
@@ -320,42 +262,11 @@ impl OutcomeRules<'_> {
         }
     }
 
-    fn retry_after(
-        &self,
-        attempt: i32,
-        max_attempts: Option<i32>,
-        error: Option<&DeliveryError>,
-    ) -> Option<Duration> {
-        if error.is_some_and(DeliveryError::is_for_good) {
-            return None;
-        }
-        let chance = rand::random::<f64>() * 2.0 - 1.0;
-        let most = max_attempts.unwrap_or(self.max_attempts);
-        let asked = error.and_then(DeliveryError::wait);
-        let wait = self.backoff.wait(attempt, asked, chance);
-        if error.is_some_and(DeliveryError::is_untried) {
-            let asked = asked.unwrap_or_default().min(LONGEST_ASKED);
-            return (attempt < most.saturating_add(MORE_UNTRIED)).then(|| wait.max(asked));
-        }
-        (attempt < most).then_some(wait)
-    }
-
-    fn releases_key(&self, topic: &str) -> bool {
-        self.policies.of(topic) == DeadLetterPolicy::Skip
-    }
-}
-
-impl Failed {
     fn log(&self, outbox: &'static str) {
-        let Failure {
-            sequence,
-            retry_after,
-            releases_key,
-            ..
-        } = self.record;
+        let (sequence, releases_key) = (self.record.sequence, self.record.releases_key);
         let event_id = self.id.map(tracing::field::display);
         let (topic, attempt, error) = (&self.topic, self.attempt, &self.chain);
-        match retry_after {
+        match self.record.retry_after {
             Some(wait) => {
                 let retry_after_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
                 tracing::warn!(
@@ -430,32 +341,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_is_given_up_after_its_last_attempt_or_for_good_but_not_for_what_happened_to_others() {
-        let second = Duration::from_secs(1);
-        let rules = OutcomeRules {
-            backoff: Backoff {
-                base: second,
-                max: second,
-                spread: 0.0,
-            },
-            max_attempts: 5,
-            policies: &Policies::default(),
-            removed: &[],
-        };
-        let sent = || DeliveryError::failed("no answer").retry_after(second * 60);
-        let wait = |attempt, max, error: DeliveryError| rules.retry_after(attempt, max, Some(&error));
-        assert_eq!(wait(4, None, sent()), Some(second));
-        assert_eq!(wait(5, None, sent()), None);
-        assert_eq!(wait(1, None, sent().for_good()), None);
-        assert_eq!(wait(5, None, sent().untried()), Some(second * 60));
-        assert_eq!(wait(1, Some(1), sent().untried()), Some(second * 60));
-        assert_eq!(wait(14, None, sent().untried()), Some(second * 60));
-        assert_eq!(wait(15, None, sent().untried()), None);
-        let forever = DeliveryError::failed("").untried().retry_after(Duration::MAX);
-        assert_eq!(wait(1, None, forever), Some(LONGEST_ASKED));
-    }
-
-    #[test]
     fn what_a_receiver_said_is_kept_but_not_logged() {
         let error = DeliveryError::failed("answered 422").answer("no such customer: Zoë");
         assert_eq!(error.text_with_answer(), "answered 422: no such customer: Zoë");
@@ -466,14 +351,9 @@ mod tests {
     fn error_texts_are_cut_by_characters_and_show_nul() {
         assert_eq!(kept_text("a\0b"), "a\\0b");
         assert_eq!(kept_text(&"é".repeat(5000)), "é".repeat(4000));
-        #[derive(Debug)]
+        #[derive(Debug, thiserror::Error)]
+        #[error("")]
         struct Silent;
-        impl std::fmt::Display for Silent {
-            fn fmt(&self, _: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                Ok(())
-            }
-        }
-        impl std::error::Error for Silent {}
         assert!(DeliveryError::failed(Silent).text().ends_with("::Silent"));
     }
 }

@@ -12,17 +12,17 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::sync::{Mutex, MutexGuard};
 
 use super::lane::{Arranged, Claim};
+use crate::delivery::DeliveryError;
 use crate::outbox::OutboxEvent;
 
 /// From which claim without an outcome on an event is delivered alone. The claim that it was met in counts.
 pub(super) const ALONE_AT: i32 = 3;
 
-/// From which on it is not delivered any more.
+/// From which claim on an event is not delivered any more.
 const GIVEN_UP_AT: i32 = 6;
 
-/// What became of one, for its `last_error`.
-pub(super) const NEVER_SETTLED: &str =
-    "never settled: the process died or hung while delivering it, time after time";
+/// The `last_error` of an event that is given up.
+const NEVER_SETTLED: &str = "never settled: the process died or hung while delivering it, time after time";
 
 /// Held by the relay of this process that delivers a suspect: another's would be counted on for what this one does.
 static ALONE: Mutex<()> = Mutex::const_new(());
@@ -73,16 +73,17 @@ impl Suspects {
         suspected
     }
 
-    /// Takes an event that was claimed alone out of the claim if it is to be given up.
-    pub(super) fn give_up<M: OutboxEvent>(&self, arranged: &mut Arranged<M>) -> Vec<Claim<M>> {
+    /// Has an event that was claimed alone fail for good, unsent, if it was claimed too often.
+    pub(super) fn give_up<M: OutboxEvent>(&self, arranged: &mut Arranged<M>) {
         let claims = || arranged.lanes.iter().flatten();
         if !claims().any(is_suspect) {
-            // Those that were to come are gone, or another relay's.
+            // The suspects that were expected are gone, or another relay's.
             self.0.store(0, Ordering::Relaxed);
         }
-        match claims().any(|claim| claim.event.claims() >= GIVEN_UP_AT) {
-            true => arranged.lanes.drain(..).flatten().collect(),
-            false => Vec::new(),
+        if claims().any(|claim| claim.event.claims() >= GIVEN_UP_AT) {
+            let for_good = |claim| (claim, DeliveryError::failed(NEVER_SETTLED).for_good());
+            let given_up = arranged.lanes.drain(..).flatten().map(for_good);
+            arranged.failed.extend(given_up);
         }
     }
 }

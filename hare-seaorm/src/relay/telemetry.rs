@@ -52,7 +52,7 @@ pub(crate) fn reported(reports: &[Report]) {
 pub(crate) fn claimed(outbox: &'static str, events: usize, took: Duration) {
     metrics::histogram!("hare_outbox_claim_seconds", "outbox" => outbox).record(took);
     if events > 0 {
-        metrics::histogram!("hare_outbox_batch_size", "outbox" => outbox).record(count(events as u64));
+        metrics::histogram!("hare_outbox_batch_size", "outbox" => outbox).record(events as f64);
     }
 }
 
@@ -60,17 +60,9 @@ pub(crate) fn claimed(outbox: &'static str, events: usize, took: Duration) {
 #[cfg(feature = "metrics")]
 pub(crate) fn counted(outbox: &'static str, backlog: &Backlog) {
     let age = backlog.oldest_pending_age.unwrap_or_default();
-    metrics::gauge!("hare_outbox_pending", "outbox" => outbox).set(count(backlog.pending));
+    metrics::gauge!("hare_outbox_pending", "outbox" => outbox).set(backlog.pending as f64);
     metrics::gauge!("hare_outbox_oldest_pending_seconds", "outbox" => outbox).set(age);
-    metrics::gauge!("hare_outbox_dead_letters", "outbox" => outbox).set(count(backlog.dead_lettered));
-}
-
-/// As exact as a measurement can be.
-#[cfg(feature = "metrics")]
-fn count(number: u64) -> f64 {
-    #[expect(clippy::cast_precision_loss, reason = "a count beyond 2^53 is not met")]
-    let number = number as f64;
-    number
+    metrics::gauge!("hare_outbox_dead_letters", "outbox" => outbox).set(backlog.dead_lettered as f64);
 }
 
 #[cfg(not(feature = "metrics"))]
@@ -102,11 +94,7 @@ mod tests {
             names(tables, '`', "hare_outbox_"),
             names(code, '"', "hare_outbox_")
         );
-        let spans = [
-            include_str!("serve.rs"),
-            include_str!("../delivery/one_by_one.rs"),
-        ]
-        .concat();
+        let spans = include_str!("serve.rs").to_owned() + include_str!("../delivery/one_by_one.rs");
         assert_eq!(
             names(tables, '`', "hare."),
             BTreeSet::from(["hare.batch", "hare.deliver"])

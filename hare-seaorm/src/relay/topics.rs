@@ -13,34 +13,26 @@ pub(super) struct Topics {
 }
 
 impl Topics {
-    /// What was given, read; or every problem with it.
+    /// Parses the patterns, or returns every problem with them.
     pub(super) fn read(&self) -> Result<TopicFilter, Vec<String>> {
-        let patterns = |option, given: &Option<Vec<String>>| {
-            given
-                .as_deref()
-                .map(|given| read_patterns(option, given))
-                .transpose()
-        };
         let mut problems = Vec::new();
-        let mut known = |result: Result<_, Vec<String>>| result.map_err(|found| problems.extend(found)).ok();
-        let included = known(patterns("topics", &self.included)).flatten();
-        let excluded = known(patterns("exclude_topics", &self.excluded)).flatten();
-        if let Some(excluded) = &excluded
-            && excluded.iter().any(TopicPattern::is_every_topic)
-        {
+        let mut read = |option, given: &Option<Vec<String>>| {
+            let patterns = read_patterns(option, given.as_ref()?);
+            patterns.map_err(|found| problems.extend(found)).ok()
+        };
+        let included = read("topics", &self.included);
+        let excluded = read("exclude_topics", &self.excluded).unwrap_or_default();
+        if excluded.iter().any(TopicPattern::is_every_topic) {
             problems.push("`exclude_topics` holds `*`: nothing would be left to serve".to_owned());
         }
         if problems.is_empty() {
-            Ok(TopicFilter {
-                included,
-                excluded: excluded.unwrap_or_default(),
-            })
+            Ok(TopicFilter { included, excluded })
         } else {
             Err(problems)
         }
     }
 
-    /// Of options that were checked: what was given, read.
+    /// The parsed patterns, of options that were checked.
     pub(super) fn filter(&self) -> TopicFilter {
         // Nothing, rather than everything, if the check was left out.
         self.read().unwrap_or(TopicFilter {
@@ -50,7 +42,7 @@ impl Topics {
     }
 }
 
-/// Whether a hint may be about one of these.
+/// Whether a hint may be about a topic of the filter.
 pub(super) fn concerns(filter: &TopicFilter, hint: &Pending) -> bool {
     hint.any || hint.topics.iter().any(|topic| filter.includes(topic))
 }
@@ -90,10 +82,7 @@ mod tests {
             "`topics` holds an empty",
             "`exclude_topics` holds `x?`",
         ] {
-            assert!(
-                problems.iter().any(|problem| problem.contains(part)),
-                "{part}: {problems:?}"
-            );
+            assert!(problems.join("; ").contains(part), "{part}: {problems:?}");
         }
         assert_eq!(topics(&["a"], &["b", "*"]).read().unwrap_err().len(), 1);
         let problems = topics(&[], &[]).read().unwrap_err();
