@@ -7,77 +7,55 @@ use quote::quote;
 use syn::spanned::Spanned;
 use syn::{ImplItem, ItemImpl, Path, Type, parse_quote_spanned};
 
-use crate::attributes;
+use crate::item::{ends_in, parse};
+use crate::keys::{Root, read_arguments};
 use crate::words;
 
 const EXPECTED: &str = "`behavior` goes on an `impl ActiveModelBehavior for ActiveModel`";
 
-/// What has hooks is the active model; these stand beside it in every entity.
+/// The other types of an entity, which may be mistaken for its active model.
 const NOT_ACTIVE_MODELS: [&str; 4] = ["ActiveModelEx", "Entity", "Model", "ModelEx"];
 
 /// Expands the attribute; on an error the item stays as it is.
 pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> TokenStream {
     let mut errors = Error::accumulator();
-    let root = attributes::behavior_root(arguments, &mut errors);
-    let expanded = errors
-        .handle_in(|| parse(&item))
-        .map(|parsed| moved(parsed, &root, &mut errors));
-    let output = expanded.unwrap_or(item);
+    let mut root = Root::default();
+    errors.handle(read_arguments(arguments, |key| match key.word.as_str() {
+        "crate" => key.root().map(|given| root = given),
+        _ => Err(key.unknown("an argument of `behavior`", &["crate"])),
+    }));
+    let parsed = errors.handle(parse(&item, "impl", EXPECTED));
+    let output = parsed.map_or(item, |parsed| to_capture_behavior(parsed, &root.0, &mut errors));
     let mistakes = errors.finish().err().map(Error::write_errors);
     quote!(#mistakes #output)
 }
 
-fn parse(item: &TokenStream) -> darling::Result<ItemImpl> {
-    syn::parse2::<ItemImpl>(item.clone()).map_err(|error| {
-        let is_impl = item.clone().into_iter().any(|token| token.to_string() == "impl");
-        // A slip inside of an impl is the compiler's to explain.
-        if is_impl {
-            Error::from(error)
-        } else {
-            words::error(words::first(item), EXPECTED)
-        }
-    })
-}
-
-fn moved(mut item: ItemImpl, root: &Path, errors: &mut Accumulator) -> TokenStream {
+fn to_capture_behavior(mut item: ItemImpl, root: &Path, errors: &mut Accumulator) -> TokenStream {
+    let mut refuse = |span, problem: &str| errors.push(words::error(span, format!("{EXPECTED}, {problem}")));
     let Some((path, _)) = item.trait_.as_mut() else {
-        errors.push(words::error(
-            item.self_ty.span(),
-            format!("{EXPECTED}, this one names no trait"),
-        ));
+        refuse(item.self_ty.span(), "this one names no trait");
         return quote!(#item);
     };
-    match path.segments.last() {
-        Some(last) if last.ident == "ActiveModelBehavior" => {}
-        last => {
-            let (word, span) = last.map_or((String::new(), path.span()), |last| {
-                (words::plain(&last.ident), last.ident.span())
-            });
-            errors.push(words::error(span, format!("{EXPECTED}, not of `{word}`")));
-            return quote!(#item);
-        }
+    let name = path.segments.last().map(|last| &last.ident);
+    if let Some(other) = name.filter(|name| *name != "ActiveModelBehavior") {
+        refuse(other.span(), &format!("not of `{}`", words::plain(other)));
+        return quote!(#item);
     }
     if let Some((word, span)) = not_an_active_model(&item.self_ty) {
-        errors.push(words::error(span, format!("{EXPECTED}, not for {word}")));
+        refuse(span, &format!("not for {word}"));
         // The trait cannot be implemented there, which would be one error more.
         return TokenStream::new();
     }
 
     let original = path.clone();
     *path = parse_quote_spanned!(original.span()=> #root::__private::CaptureBehavior);
-    // Below another `async_trait` there is nothing async left, above one it does the work.
-    let has_async = item
-        .items
+    // An `#[async_trait]` above this attribute has left nothing async; one below it is still among the attributes.
+    let is_async = |item: &ImplItem| matches!(item, ImplItem::Fn(method) if method.sig.asyncness.is_some());
+    let has_async_trait = item
+        .attrs
         .iter()
-        .any(|item| matches!(item, ImplItem::Fn(method) if method.sig.asyncness.is_some()));
-    let is_done_below = item.attrs.iter().any(|attribute| {
-        attribute
-            .path()
-            .segments
-            .last()
-            .is_some_and(|last| last.ident == "async_trait")
-    });
-    if has_async && !is_done_below {
+        .any(|below| ends_in(below.path(), "async_trait"));
+    if item.items.iter().any(is_async) && !has_async_trait {
         item.attrs
             .push(syn::parse_quote!(#[#root::__private::async_trait]));
     }

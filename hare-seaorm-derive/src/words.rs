@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use darling::Error;
-use proc_macro2::{Span, TokenStream, TokenTree};
+use proc_macro2::Span;
 use syn::Ident;
 use syn::ext::IdentExt;
 
@@ -13,15 +13,6 @@ const LISTED: usize = 15;
 /// An error at one place.
 pub(crate) fn error(span: Span, message: impl Display) -> Error {
     Error::custom(message).with_span(&span)
-}
-
-/// Where an item begins, after its attributes.
-pub(crate) fn first(item: &TokenStream) -> Span {
-    let word = item
-        .clone()
-        .into_iter()
-        .find(|token| matches!(token, TokenTree::Ident(_)));
-    word.map_or_else(Span::call_site, |token| token.span())
 }
 
 /// `type` of `r#type`: the word as users write and read it.
@@ -49,25 +40,15 @@ pub(crate) fn nearest<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
         .min_by_key(|(distance, _)| *distance)
         .map(|(_, candidate)| candidate);
     // `before` is far from `before_and_after` by letters only.
-    near.or_else(|| {
-        known
-            .iter()
-            .copied()
-            .find(|candidate| word.len() >= 3 && candidate.starts_with(word))
-    })
+    let is_abbreviated = |candidate: &&str| word.len() >= 3 && candidate.starts_with(word);
+    near.or_else(|| known.iter().copied().find(is_abbreviated))
 }
 
 /// "`a`, `b`".
-pub(crate) fn list(words: &[&str]) -> String {
-    let mut listed = words
-        .iter()
-        .take(LISTED)
-        .map(|word| format!("`{word}`"))
-        .collect::<Vec<_>>();
-    if words.len() > LISTED {
-        listed.push("…".to_owned());
-    }
-    listed.join(", ")
+pub(crate) fn list(words: &[impl Display]) -> String {
+    let listed = words.iter().take(LISTED).map(|word| format!("`{word}`"));
+    let rest = (words.len() > LISTED).then(|| "…".to_owned());
+    listed.chain(rest).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]
@@ -85,11 +66,9 @@ mod tests {
 
     #[test]
     fn the_beginning_of_a_word_finds_it() {
-        assert_eq!(
-            nearest("before", &["after", "before_and_after"]),
-            Some("before_and_after")
-        );
-        assert_eq!(nearest("be", &["after", "before_and_after"]), None);
+        let known = ["after", "before_and_after"];
+        assert_eq!(nearest("before", &known), Some("before_and_after"));
+        assert_eq!(nearest("be", &known), None);
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub(crate) struct Column {
     pub(crate) json_with: Option<Path>,
 }
 
-/// One column or two.
+/// A column is identified by its variant.
 impl PartialEq for Column {
     fn eq(&self, other: &Self) -> bool {
         self.variant == other.variant
@@ -58,18 +58,8 @@ pub(crate) struct Described {
     pub(crate) kind: Kind,
 }
 
-/// All fields, in order.
-pub(crate) fn describe<'a>(
-    fields: impl IntoIterator<Item = &'a Field>,
-    errors: &mut Accumulator,
-) -> Vec<Described> {
-    fields
-        .into_iter()
-        .filter_map(|field| describe_field(field, errors))
-        .collect()
-}
-
-fn describe_field(field: &Field, errors: &mut Accumulator) -> Option<Described> {
+/// What a field is, with the mistakes in its attributes reported. `None` if it has no usable name.
+pub(crate) fn describe(field: &Field, errors: &mut Accumulator) -> Option<Described> {
     let ident = field.ident.as_ref()?;
     let name = words::plain(ident);
     let hare = FieldAttributes::read(&field.attrs, errors);
@@ -81,15 +71,10 @@ fn describe_field(field: &Field, errors: &mut Accumulator) -> Option<Described> 
     } else if sea_orm.ignore {
         Kind::Ignored
     } else {
-        let variant = match sea_orm.enum_name {
-            Some(variant) => variant,
-            None => variant(&name, ident.span()).or_else(|| {
-                errors.push(words::error(
-                    ident.span(),
-                    format!("`{name}` makes no name of a `Column` variant"),
-                ));
-                None
-            })?,
+        let Some(variant) = sea_orm.enum_name.or_else(|| variant(&name, ident.span())) else {
+            let message = format!("`{name}` makes no name of a `Column` variant");
+            errors.push(words::error(ident.span(), message));
+            return None;
         };
         Kind::Stored(Box::new(Column {
             field: name.clone(),
@@ -101,66 +86,37 @@ fn describe_field(field: &Field, errors: &mut Accumulator) -> Option<Described> 
         }))
     };
 
-    if let Some(sensitive) = hare.sensitive {
+    // Both attributes are for stored columns outside of the primary key.
+    let mut check_place = |word: &str, span: Span, in_key: &str| {
+        let no_column = |what| format!("`{word}` is for columns, and `{name}` {what}");
+        let refusal = match &kind {
+            Kind::Stored(_) if in_primary_key => format!("on `{name}`, `{word}` {in_key}"),
+            Kind::Stored(_) => return,
+            Kind::Ignored => no_column("is not stored"),
+            Kind::BelongsTo(_) | Kind::Undeclared => no_column("is a relation: mark its key columns instead"),
+            Kind::Reverse => no_column("is a reverse relation, no event holds it"),
+        };
+        errors.push(words::error(span, refusal));
+    };
+    if let Some(span) = hare.sensitive {
         let in_key =
             "cannot keep it out of events: it is in the primary key, which every event tells as `pk`";
-        check_place(
-            "sensitive",
-            sensitive,
-            &name,
-            &kind,
-            in_primary_key,
-            in_key,
-            errors,
-        );
+        check_place("sensitive", span, in_key);
     }
-    if let Some((json_with, _)) = hare.json_with {
+    if let Some((span, _)) = hare.json_with {
         let in_key =
             "cannot change how it is told: it is in the primary key, which receivers compare with `pk`";
-        check_place(
-            "json_with",
-            json_with,
-            &name,
-            &kind,
-            in_primary_key,
-            in_key,
-            errors,
-        );
+        check_place("json_with", span, in_key);
     }
     Some(Described { name, kind })
-}
-
-/// Refuses an attribute for columns on what is none, or on a column of the primary key.
-fn check_place(
-    word: &str,
-    span: Span,
-    field: &str,
-    kind: &Kind,
-    in_primary_key: bool,
-    in_key: &str,
-    errors: &mut Accumulator,
-) {
-    let is_no_column = |what| format!("`{word}` is for columns, and `{field}` {what}");
-    let refusal = match kind {
-        Kind::Stored(_) if in_primary_key => format!("on `{field}`, `{word}` {in_key}"),
-        Kind::Stored(_) => return,
-        Kind::Ignored => is_no_column("is not stored"),
-        Kind::BelongsTo(_) | Kind::Undeclared => is_no_column("is a relation: mark its key columns instead"),
-        Kind::Reverse => is_no_column("is a reverse relation, no event holds it"),
-    };
-    errors.push(words::error(span, refusal));
 }
 
 /// The name that SeaORM's macros make of a field.
 pub(crate) fn variant(field: &str, span: Span) -> Option<Ident> {
     let camel = field.to_upper_camel_case();
     // The only keyword in upper camel case.
-    let name = if camel == "Self" {
-        "Self_".to_owned()
-    } else {
-        camel
-    };
-    let mut variant = syn::parse_str::<Ident>(&name).ok()?;
+    let name = if camel == "Self" { "Self_" } else { &camel };
+    let mut variant = syn::parse_str::<Ident>(name).ok()?;
     variant.set_span(span);
     Some(variant)
 }
@@ -201,42 +157,34 @@ pub(crate) struct SeaOrm {
 impl SeaOrm {
     pub(crate) fn read(field: &Field) -> Self {
         let mut read = Self::default();
-        for attribute in field
-            .attrs
-            .iter()
-            .filter(|attribute| attribute.path().is_ident("sea_orm"))
-        {
-            let _ = attribute.parse_nested_meta(|meta| {
-                if meta.path.is_ident("ignore") {
-                    read.ignore = true;
-                } else if meta.path.is_ident("primary_key") {
-                    read.primary_key = Some(meta.path.span());
-                    skip_value(&meta)?;
-                } else if meta.path.is_ident("nullable") {
-                    read.nullable = true;
-                } else if meta.path.is_ident("column_name") {
-                    read.column_name = Some(meta.value()?.parse()?);
-                } else if meta.path.is_ident("enum_name") {
-                    let name = meta.value()?.parse::<LitStr>()?;
-                    let mut variant = syn::parse_str::<Ident>(&name.value())?;
-                    variant.set_span(name.span());
-                    read.enum_name = Some(variant);
-                } else if meta.path.is_ident("from") {
-                    read.from = Some(meta.value()?.parse()?);
-                } else if meta.path.is_ident("self_ref") {
-                    read.self_ref = true;
-                } else if meta.path.is_ident("via") {
-                    read.via = true;
-                    skip_value(&meta)?;
-                } else if meta.path.is_ident("has_one") {
-                    read.has_one = true;
-                } else {
-                    skip_value(&meta)?;
-                }
-                Ok(())
-            });
+        for attribute in &field.attrs {
+            if attribute.path().is_ident("sea_orm") {
+                let _ = attribute.parse_nested_meta(|meta| read.key(&meta));
+            }
         }
         read
+    }
+
+    fn key(&mut self, meta: &ParseNestedMeta<'_>) -> syn::Result<()> {
+        match meta.path.get_ident().map(Ident::to_string).as_deref() {
+            Some("ignore") => self.ignore = true,
+            Some("primary_key") => {
+                self.primary_key = Some(meta.path.span());
+                skip_value(meta)?;
+            }
+            Some("nullable") => self.nullable = true,
+            Some("column_name") => self.column_name = Some(meta.value()?.parse()?),
+            Some("enum_name") => self.enum_name = Some(meta.value()?.parse::<LitStr>()?.parse()?),
+            Some("from") => self.from = Some(meta.value()?.parse()?),
+            Some("self_ref") => self.self_ref = true,
+            Some("via") => {
+                self.via = true;
+                skip_value(meta)?;
+            }
+            Some("has_one") => self.has_one = true,
+            _ => skip_value(meta)?,
+        }
+        Ok(())
     }
 
     fn relation_kind(&self, relation: RelationType) -> Kind {
@@ -244,10 +192,8 @@ impl SeaOrm {
             RelationType::HasMany => Kind::Reverse,
             RelationType::HasOne if self.has_one || (self.self_ref && self.via) => Kind::Reverse,
             RelationType::HasOne | RelationType::BelongsTo => {
-                match self.from.as_ref().and_then(key_columns) {
-                    Some(columns) => Kind::BelongsTo(columns),
-                    None => Kind::Undeclared,
-                }
+                let columns = self.from.as_ref().and_then(key_columns);
+                columns.map_or(Kind::Undeclared, Kind::BelongsTo)
             }
         }
     }
@@ -296,14 +242,8 @@ fn key_columns(from: &LitStr) -> Option<Vec<Ident>> {
     } else {
         vec![from.parse_with(Path::parse).ok()?]
     };
-    let columns = paths
-        .iter()
-        .map(|path| {
-            path.segments
-                .last()
-                .and_then(|column| variant(&words::plain(&column.ident), from.span()))
-        })
-        .collect::<Option<Vec<_>>>()?;
+    let column = |path: &Path| variant(&words::plain(&path.segments.last()?.ident), from.span());
+    let columns = paths.iter().map(column).collect::<Option<Vec<_>>>()?;
     (!columns.is_empty()).then_some(columns)
 }
 
@@ -314,18 +254,19 @@ mod tests {
 
     use super::*;
 
-    fn described(item: syn::ItemStruct) -> Vec<Described> {
+    /// Each field as `name: what`: its variant, the key columns of its relation, or else its kind.
+    fn described(item: syn::ItemStruct) -> Vec<String> {
         let mut errors = Error::accumulator();
-        let described = describe(&item.fields, &mut errors);
-        errors.finish().expect("no mistakes");
-        described
-    }
-
-    fn variant_of(field: &Described) -> String {
-        match &field.kind {
-            Kind::Stored(column) => column.variant.to_string(),
-            other => format!("{other:?}"),
-        }
+        let described = item.fields.iter().map(|field| {
+            let Described { name, kind } = describe(field, &mut errors).expect("a name");
+            match kind {
+                Kind::Stored(column) => format!("{name}: {}", column.variant),
+                Kind::BelongsTo(columns) => format!("{name}: by {}", words::list(&columns)),
+                other => format!("{name}: {other:?}"),
+            }
+        });
+        let described = described.collect();
+        errors.finish_with(described).expect("no mistakes")
     }
 
     #[test]
@@ -344,39 +285,24 @@ mod tests {
                 fee: Decimal,
             }
         });
-        assert_eq!(
-            fields.iter().map(|field| field.name.as_str()).collect::<Vec<_>>(),
-            [
-                "id",
-                "type",
-                "due_at",
-                "self_",
-                "_private",
-                "line2_text",
-                "status",
-                "fee"
-            ]
-        );
-        assert_eq!(
-            fields.iter().map(variant_of).collect::<Vec<_>>(),
-            [
-                "Id",
-                "Type",
-                "DueAt",
-                "Self_",
-                "Private",
-                "Line2Text",
-                "State",
-                "Fee"
-            ]
-        );
+        let expected = [
+            "id: Id",
+            "type: Type",
+            "due_at: DueAt",
+            "self_: Self_",
+            "_private: Private",
+            "line2_text: Line2Text",
+            "status: State",
+            "fee: Fee",
+        ];
+        assert_eq!(fields, expected);
     }
 
     #[test]
     fn a_primary_key_is_not_sensitive() {
         let mistakes = |field: syn::Field| {
             let mut errors = Error::accumulator();
-            describe([&field], &mut errors);
+            describe(&field, &mut errors);
             errors.finish().err().map(|error| error.to_string())
         };
         let refused = mistakes(
@@ -410,26 +336,15 @@ mod tests {
                 cached: i32,
             }
         });
-        let keys = |field: &Described| match &field.kind {
-            Kind::BelongsTo(columns) => columns
-                .iter()
-                .map(ToString::to_string)
-                .collect::<Vec<_>>()
-                .join(","),
-            Kind::Stored(_) => "stored".to_owned(),
-            other => format!("{other:?}"),
-        };
-        assert_eq!(
-            fields.iter().map(keys).collect::<Vec<_>>(),
-            [
-                "BookId",
-                "Shelf,Place",
-                "ParentId",
-                "Reverse",
-                "Reverse",
-                "Undeclared",
-                "Ignored"
-            ]
-        );
+        let expected = [
+            "book: by `BookId`",
+            "spot: by `Shelf`, `Place`",
+            "parent: by `ParentId`",
+            "fine: Reverse",
+            "tags: Reverse",
+            "member: Undeclared",
+            "cached: Ignored",
+        ];
+        assert_eq!(fields, expected);
     }
 }

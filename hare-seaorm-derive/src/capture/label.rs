@@ -9,71 +9,52 @@ const SAYS_NOTHING: [&str; 4] = ["entity", "entities", "model", "models"];
 #[derive(Debug, Default)]
 pub(crate) struct Package {
     pub(crate) name: Option<String>,
-    pub(crate) manifest: Option<Manifest>,
-}
-
-/// Its Cargo.toml.
-#[derive(Debug)]
-pub(crate) struct Manifest {
-    pub(crate) path: PathBuf,
-    pub(crate) text: String,
+    /// The path and the text of its Cargo.toml.
+    pub(crate) manifest: Option<(PathBuf, String)>,
 }
 
 impl Package {
-    /// The one being compiled. Without Cargo there is none, and the attribute decides alone.
+    /// The package being compiled. Without Cargo nothing is known of it, and the attribute decides alone.
     pub(crate) fn current() -> Self {
+        let name = std::env::var("CARGO_PKG_NAME").ok();
         let manifest = std::env::var_os("CARGO_MANIFEST_DIR").and_then(|directory| {
             let path = PathBuf::from(directory).join("Cargo.toml");
             let text = std::fs::read_to_string(&path).ok()?;
-            Some(Manifest { path, text })
+            Some((path, text))
         });
-        Self {
-            name: std::env::var("CARGO_PKG_NAME").ok(),
-            manifest,
-        }
+        Self { name, manifest }
     }
 
     /// The `app` of entities that do not name one: what the manifest says, else the package's name.
     pub(crate) fn app(&self) -> Result<String, String> {
-        if let Some(app) = self.manifest.as_ref().map(Manifest::app).transpose()?.flatten() {
-            return Ok(app);
+        if let Some(app) = self.app_in_manifest() {
+            let app = app.as_str().filter(|app| !app.trim().is_empty());
+            let problem =
+                "`app` under `[package.metadata.hare]` in Cargo.toml must be a string that is not empty";
+            return Ok(app.ok_or(problem)?.to_owned());
         }
         match self.name.as_deref() {
-            Some(name) if SAYS_NOTHING.contains(&name) => Err(two_ways(&format!(
+            Some(name) if SAYS_NOTHING.contains(&name) => Err(with_remedies(&format!(
                 "a package called `{name}` does not say whose entities these are"
             ))),
             Some(name) => Ok(name.to_owned()),
-            None => Err(two_ways(
+            None => Err(with_remedies(
                 "this is not built by Cargo, so there is no package name to call the entities' service by",
             )),
         }
     }
-}
 
-impl Manifest {
     /// `app` under `[package.metadata.hare]`.
-    fn app(&self) -> Result<Option<String>, String> {
+    fn app_in_manifest(&self) -> Option<toml::Value> {
+        let (_, text) = self.manifest.as_ref()?;
         // A manifest that does not parse is Cargo's to report.
-        let Ok(manifest) = self.text.parse::<toml::Table>() else {
-            return Ok(None);
-        };
-        let app = manifest
-            .get("package")
-            .and_then(|package| package.get("metadata"))
-            .and_then(|metadata| metadata.get("hare"))
-            .and_then(|hare| hare.get("app"));
-        match app {
-            None => Ok(None),
-            Some(toml::Value::String(app)) if !app.trim().is_empty() => Ok(Some(app.clone())),
-            Some(_) => Err(
-                "`app` under `[package.metadata.hare]` in Cargo.toml must be a string that is not empty"
-                    .to_owned(),
-            ),
-        }
+        let manifest = text.parse::<toml::Table>().ok()?;
+        let metadata = manifest.get("package")?.get("metadata")?;
+        metadata.get("hare")?.get("app").cloned()
     }
 }
 
-fn two_ways(problem: &str) -> String {
+fn with_remedies(problem: &str) -> String {
     format!(
         "{problem}: name the service, here with `#[hare(capture(app = \"library\"))]`, or for all entities of the package with \
          `app = \"library\"` under `[package.metadata.hare]` in Cargo.toml"
@@ -87,39 +68,22 @@ mod tests {
     fn package(name: &str, manifest: &str) -> Package {
         Package {
             name: Some(name.to_owned()),
-            manifest: Some(Manifest {
-                path: PathBuf::from("/library/Cargo.toml"),
-                text: manifest.to_owned(),
-            }),
+            manifest: Some(("/library/Cargo.toml".into(), manifest.to_owned())),
         }
     }
 
     #[test]
     fn the_manifest_comes_before_the_package_name() {
-        let package = package(
-            "entity",
-            "[package]\nname = \"entity\"\n[package.metadata.hare]\napp = \"library\"\n",
-        );
-        assert_eq!(package.app().as_deref(), Ok("library"));
+        let manifest = "[package]\nname = \"entity\"\n[package.metadata.hare]\napp = \"library\"\n";
+        assert_eq!(package("entity", manifest).app().as_deref(), Ok("library"));
     }
 
     #[test]
     fn the_package_name_is_the_default() {
-        assert_eq!(
-            package("library", "[package]\nname = \"library\"\n")
-                .app()
-                .as_deref(),
-            Ok("library")
-        );
-        assert_eq!(
-            Package {
-                name: Some("library".to_owned()),
-                manifest: None
-            }
-            .app()
-            .as_deref(),
-            Ok("library")
-        );
+        let mut package = package("library", "[package]\nname = \"library\"\n");
+        assert_eq!(package.app().as_deref(), Ok("library"));
+        package.manifest = None;
+        assert_eq!(package.app().as_deref(), Ok("library"));
     }
 
     #[test]
@@ -148,11 +112,7 @@ mod tests {
 
     #[test]
     fn without_cargo_the_service_must_be_named() {
-        assert!(
-            Package::default()
-                .app()
-                .expect_err("no name")
-                .contains("not built by Cargo")
-        );
+        let refusal = Package::default().app().expect_err("no name");
+        assert!(refusal.contains("not built by Cargo"), "{refusal}");
     }
 }

@@ -10,13 +10,13 @@ use darling::Error;
 use darling::error::Accumulator;
 use proc_macro2::{Span, TokenStream};
 use quote::quote;
-use syn::spanned::Spanned;
-use syn::{Attribute, Data, DeriveInput, Fields, FieldsNamed, Ident, Path};
+use syn::{Attribute, DeriveInput, FieldsNamed, Ident};
 
 use self::columns::{Column, Described, Kind};
 use self::label::Package;
 use self::output::{App, Capture};
 use crate::attributes::{Choice, StructAttributes};
+use crate::item::model_fields;
 use crate::words;
 
 pub(crate) mod columns;
@@ -29,69 +29,28 @@ const EXPECTED: &str = "`ChangeCapture` goes on the `Model` struct of an entity"
 /// Expands the derive. With mistakes, to their errors and to what could be made of the rest.
 pub(crate) fn expand(input: &DeriveInput) -> TokenStream {
     let mut errors = Error::accumulator();
-    let output = match model_fields(input) {
-        Ok(_) if input.ident == "Model" && columns::is_split(&input.attrs) => left_to_model_ex(&input.attrs),
-        Ok(fields) => check(input, fields, &mut errors).to_tokens(),
-        // Impls for something that is no entity would only add errors.
-        Err(error) => {
-            errors.push(error);
-            TokenStream::new()
+    // Impls for something that is no entity would only add errors.
+    let fields = errors.handle(model_fields(input, EXPECTED, ", which has fields"));
+    let output = fields.map(|fields| {
+        if input.ident == "Model" && columns::is_split(&input.attrs) {
+            left_to_model_ex(&input.attrs)
+        } else {
+            check(input, &fields, &mut errors).to_tokens()
         }
-    };
+    });
     let mistakes = errors.finish().err().map(Error::write_errors);
     quote!(#mistakes #output)
-}
-
-fn model_fields(input: &DeriveInput) -> darling::Result<&FieldsNamed> {
-    let data = match &input.data {
-        Data::Struct(data) => data,
-        Data::Enum(data) => {
-            return Err(words::error(
-                data.enum_token.span,
-                format!("{EXPECTED}, not on an enum"),
-            ));
-        }
-        Data::Union(data) => {
-            return Err(words::error(
-                data.union_token.span,
-                format!("{EXPECTED}, not on a union"),
-            ));
-        }
-    };
-    if input.ident != "Model" && input.ident != "ModelEx" {
-        return Err(words::error(
-            input.ident.span(),
-            format!("{EXPECTED}, this one is called `{}`", input.ident),
-        ));
-    }
-    if !input.generics.params.is_empty() {
-        return Err(words::error(
-            input.generics.span(),
-            format!("{EXPECTED}, which has no parameters"),
-        ));
-    }
-    match &data.fields {
-        Fields::Named(fields) => Ok(fields),
-        Fields::Unnamed(fields) => Err(words::error(
-            fields.span(),
-            format!("{EXPECTED}, whose fields have names"),
-        )),
-        Fields::Unit => Err(words::error(
-            input.ident.span(),
-            format!("{EXPECTED}, which has fields"),
-        )),
-    }
 }
 
 /// The derive on `ModelEx` does the work; if it was kept from there, nothing would be captured, and nothing would say so.
 fn left_to_model_ex(attributes: &[Attribute]) -> TokenStream {
     // Its mistakes are reported at `ModelEx`.
     let mut errors = Error::accumulator();
-    let root = StructAttributes::read(attributes, &mut errors).root;
+    let private = StructAttributes::read(attributes, &mut errors).root.private();
     let _ = errors.finish();
     quote! {
         const _: () = {
-            const fn is_captured<E: #root::__private::CapturedEntity>() {}
+            const fn is_captured<E: #private::CapturedEntity>() {}
             is_captured::<Entity>();
         };
     }
@@ -99,11 +58,13 @@ fn left_to_model_ex(attributes: &[Attribute]) -> TokenStream {
 
 fn check<'a>(input: &'a DeriveInput, fields: &FieldsNamed, errors: &mut Accumulator) -> Capture<'a> {
     let attributes = StructAttributes::read(&input.attrs, errors);
-    let described = columns::describe(&fields.named, errors);
+    let describe = |field| columns::describe(field, errors);
+    let described: Vec<_> = fields.named.iter().filter_map(describe).collect();
     let held = held(&attributes.columns, &described, errors);
     let (app, manifest) = app(&attributes, errors);
     Capture {
         vis: &input.vis,
+        private: attributes.root.private(),
         has_relations: input.ident == "ModelEx",
         stored: stored(&described).cloned().collect(),
         held,
@@ -128,7 +89,7 @@ fn app(attributes: &StructAttributes, errors: &mut Accumulator) -> (App, Option<
             App::Default(String::new())
         }
     };
-    (app, package.manifest.map(|manifest| manifest.path))
+    (app, package.manifest.map(|(path, _)| path))
 }
 
 fn stored(described: &[Described]) -> impl Iterator<Item = &Column> {
@@ -141,11 +102,12 @@ fn stored(described: &[Described]) -> impl Iterator<Item = &Column> {
 /// The columns that images hold, in their order.
 fn held(choice: &Choice, described: &[Described], errors: &mut Accumulator) -> Vec<Column> {
     let default = stored(described).filter(|column| !column.sensitive).cloned();
+    let columns_of = |word| named(word, described, errors);
     match choice {
         Choice::Default => default.collect(),
         Choice::Fields(words) => {
             let mut held = Vec::new();
-            for column in words.iter().flat_map(|word| named(word, described, errors)) {
+            for column in words.iter().flat_map(columns_of) {
                 if !held.contains(&column) {
                     held.push(column);
                 }
@@ -153,10 +115,7 @@ fn held(choice: &Choice, described: &[Described], errors: &mut Accumulator) -> V
             held
         }
         Choice::Exclude(words) => {
-            let excluded = words
-                .iter()
-                .flat_map(|word| named(word, described, errors))
-                .collect::<Vec<_>>();
+            let excluded: Vec<_> = words.iter().flat_map(columns_of).collect();
             default.filter(|column| !excluded.contains(column)).collect()
         }
     }
@@ -165,22 +124,12 @@ fn held(choice: &Choice, described: &[Described], errors: &mut Accumulator) -> V
 /// The columns that a word in `fields` or `exclude` stands for.
 fn named(word: &Ident, described: &[Described], errors: &mut Accumulator) -> Vec<Column> {
     let name = words::plain(word);
-    let refusal = match described
-        .iter()
-        .find(|field| field.name == name)
-        .map(|field| &field.kind)
-    {
+    let field = described.iter().find(|field| field.name == name);
+    let refusal = match field.map(|field| &field.kind) {
         Some(Kind::Stored(column)) => return vec![(**column).clone()],
         Some(Kind::BelongsTo(variants)) => {
-            let columns = variants
-                .iter()
-                .map(|variant| {
-                    stored(described)
-                        .find(|column| column.variant == *variant)
-                        .cloned()
-                })
-                .collect::<Option<Vec<_>>>();
-            match columns {
+            let column = |variant: &Ident| stored(described).find(|column| column.variant == *variant);
+            match variants.iter().map(|variant| column(variant).cloned()).collect() {
                 Some(columns) => return columns,
                 None => format!("the key columns of `{name}` are not fields of this entity"),
             }
@@ -201,9 +150,4 @@ fn named(word: &Ident, described: &[Described], errors: &mut Accumulator) -> Vec
     };
     errors.push(words::error(word.span(), refusal));
     Vec::new()
-}
-
-/// A path below `hare_seaorm::__private`.
-pub(crate) fn private(root: &Path) -> TokenStream {
-    quote!(#root::__private)
 }

@@ -10,11 +10,8 @@ use syn::spanned::Spanned;
 use syn::{Ident, Path, Visibility};
 
 use super::columns::Column;
-use super::private;
-use super::template::{Name, Piece, Purpose, Template, parse};
-use crate::attributes::{
-    Code, Envelope, Method, OnPool, Operations, OrderingKey, Payload, Strategy, StructAttributes, Topic,
-};
+use super::template::{Piece, Purpose, Template, parse};
+use crate::attributes::{Code, METHODS, OPERATIONS, OrderingKey, StructAttributes, Topic};
 
 const TOPIC: &str = "{app}.{model}.{operation}";
 const ORDERING_KEY: &str = "{label}:{pk}";
@@ -23,6 +20,8 @@ const ORDERING_KEY: &str = "{label}:{pk}";
 #[derive(Debug)]
 pub(super) struct Capture<'a> {
     pub(super) vis: &'a Visibility,
+    /// The path of `hare_seaorm::__private`.
+    pub(super) private: TokenStream,
     /// Whether it is `#[sea_orm::model]`'s, with a `ModelEx` and an `ActiveModelEx`.
     pub(super) has_relations: bool,
     pub(super) stored: Vec<Column>,
@@ -33,38 +32,39 @@ pub(super) struct Capture<'a> {
     pub(super) attributes: StructAttributes,
 }
 
-/// What a method on a junction has beside the junction and the connection.
-struct Link {
-    generics: TokenStream,
-    parameters: Vec<(&'static str, TokenStream)>,
-    answer: TokenStream,
-    bounds: TokenStream,
-}
+/// A generated method: its word in `no_shadow(...)`, and its code.
+type Method = (&'static str, TokenStream);
 
 /// The first half of the label.
 #[derive(Debug)]
 pub(super) enum App {
-    /// By the attribute.
+    /// Named by the attribute.
     Named(String),
-    /// By the crate, unless a profile names it.
+    /// Named by the crate; a profile's `APP` overrides it.
     Default(String),
-    /// By nobody, unless a profile names it; why.
+    /// The crate gives no name: the error to report unless the profile has an `APP`.
     Missing(String),
 }
 
 impl Capture<'_> {
     pub(super) fn to_tokens(&self) -> TokenStream {
         let rebuild = self.rebuild_with_manifest();
-        let not_an_outbox = self.not_an_outbox();
         let captured_entity = self.captured_entity();
         let active_model_behavior = self.active_model_behavior();
         let capture_behavior = self.capture_behavior();
         let methods = self.methods();
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         quote! {
             const _: () = {
                 #rebuild
-                #not_an_outbox
+                // An outbox's events would make events, without end if it is its own outbox.
+                const _: () = {
+                    use #private::NoOutbox as _;
+                    ::core::assert!(
+                        !#private::Probe::<Entity>::IS_OUTBOX,
+                        "an outbox captures no writes, its events would make events: remove `ChangeCapture`",
+                    );
+                };
                 #captured_entity
                 #private::register_captured! { Entity }
                 #active_model_behavior
@@ -82,23 +82,9 @@ impl Capture<'_> {
         ))
     }
 
-    /// An outbox's events would make events, without end if it is its own outbox.
-    fn not_an_outbox(&self) -> TokenStream {
-        let private = private(&self.attributes.root);
-        quote! {
-            const _: () = {
-                use #private::NoOutbox as _;
-                ::core::assert!(
-                    !#private::Probe::<Entity>::IS_OUTBOX,
-                    "an outbox captures no writes, its events would make events: remove `ChangeCapture`",
-                );
-            };
-        }
-    }
-
     fn captured_entity(&self) -> TokenStream {
-        let private = private(&self.attributes.root);
-        let root = &self.attributes.root;
+        let private = &self.private;
+        let root = &self.attributes.root.0;
         let outbox = match (&self.attributes.outbox, &self.attributes.profile) {
             (Some(path), _) => quote!(#path),
             (None, Some(profile)) => quote!(<#profile as #private::CaptureProfile>::Outbox),
@@ -109,12 +95,8 @@ impl Capture<'_> {
             Some(name) => quote!(::std::string::String::from(#name)),
             None => quote!(#private::name_of_module(::core::module_path!())),
         };
-        let payload = self.said_or(self.attributes.payload.map(payload), "PAYLOAD", || {
-            payload(Payload::After)
-        });
-        let operations = self.said_or(self.attributes.operations.map(operations), "OPERATIONS", || {
-            quote!(Operations::ALL)
-        });
+        let payload = self.variant("Payload", self.attributes.payload, "PAYLOAD", "After");
+        let operations = self.operations();
         let stored = columns(&self.stored);
         let types = self.stored.iter().map(|column| &column.ty);
         let held = columns(&self.held);
@@ -122,15 +104,9 @@ impl Capture<'_> {
         let sensitive = columns(self.stored.iter().filter(|column| column.sensitive));
         let (topic, topic_with) = self.topic();
         let (ordering_key, ordering_key_with) = self.ordering_key();
-        let envelope = self.said_or(self.attributes.envelope.map(envelope), "ENVELOPE", || {
-            envelope(Envelope::Plain)
-        });
-        let on_pool = self.said_or(self.attributes.on_pool.map(on_pool), "ON_POOL", || {
-            on_pool(OnPool::Refuse)
-        });
-        let strategy = self.said_or(self.attributes.strategy.map(strategy), "STRATEGY", || {
-            strategy(Strategy::Auto)
-        });
+        let envelope = self.variant("EnvelopeForm", self.attributes.envelope, "ENVELOPE", "Plain");
+        let on_pool = self.variant("OnPool", self.attributes.on_pool, "ON_POOL", "Refuse");
+        let strategy = self.variant("Strategy", self.attributes.strategy, "STRATEGY", "Auto");
         let (code, methods) = self.code();
         let checks = self.profile_checks();
         quote! {
@@ -173,29 +149,31 @@ impl Capture<'_> {
         }
     }
 
-    /// What the attribute says, else what the profile does, else the default; the last two below `__private`.
-    fn said_or(
-        &self,
-        said: Option<TokenStream>,
-        constant: &str,
-        default: impl FnOnce() -> TokenStream,
-    ) -> TokenStream {
-        let private = private(&self.attributes.root);
-        match (said, &self.attributes.profile) {
-            (Some(said), _) => quote!(#private::#said),
-            (None, Some(profile)) => {
-                let constant = format_ident!("{constant}");
-                quote!(<#profile as #private::CaptureProfile>::#constant)
+    /// A value of the enum `ty`: the variant that the attribute gives, else the profile's `constant`, else the variant `default`.
+    fn variant(&self, ty: &str, given: Option<&str>, constant: &str, default: &str) -> TokenStream {
+        let private = &self.private;
+        let [ty, variant, constant] =
+            [ty, given.unwrap_or(default), constant].map(|name| format_ident!("{name}"));
+        match (given, &self.attributes.profile) {
+            (None, Some(profile)) => quote!(<#profile as #private::CaptureProfile>::#constant),
+            _ => quote!(#private::#ty::#variant),
+        }
+    }
+
+    fn operations(&self) -> TokenStream {
+        let private = &self.private;
+        match (&self.attributes.operations, &self.attributes.profile) {
+            (Some(listed), _) => {
+                let [insert, update, delete] = OPERATIONS.map(|name| listed.iter().any(|word| word == name));
+                quote!(#private::Operations { insert: #insert, update: #update, delete: #delete })
             }
-            (None, None) => {
-                let default = default();
-                quote!(#private::#default)
-            }
+            (None, Some(profile)) => quote!(<#profile as #private::CaptureProfile>::OPERATIONS),
+            (None, None) => quote!(#private::Operations::ALL),
         }
     }
 
     fn app(&self) -> TokenStream {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         let some = quote!(::core::option::Option::Some);
         match (&self.app, &self.attributes.profile) {
             (App::Named(app), _) | (App::Default(app), None) => quote!(#app),
@@ -217,9 +195,9 @@ impl Capture<'_> {
         }
     }
 
-    /// That the profile's templates are ones, told at its name.
+    /// Checks the profile's templates at compile time, with the span of the profile's name.
     fn profile_checks(&self) -> Option<TokenStream> {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         let profile = self.attributes.profile.as_ref()?;
         Some(quote_spanned! {profile.span()=>
             const _: () = #private::check_topic(<#profile as #private::CaptureProfile>::TOPIC);
@@ -229,7 +207,7 @@ impl Capture<'_> {
 
     /// The profile's functions.
     fn functions(&self) -> Option<TokenStream> {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         let profile = self.attributes.profile.as_ref()?;
         Some(quote_spanned! {profile.span()=>
             <<#profile as #private::CaptureProfile>::Functions as #private::ProfileFunctions<
@@ -249,9 +227,9 @@ impl Capture<'_> {
         }
     }
 
-    /// The topic's template, and the function that goes before it.
+    /// The topic's template, and the function that overrides it.
     fn topic(&self) -> (TokenStream, TokenStream) {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         let none = quote!(::core::option::Option::None);
         let default = || self.pieces(&parse(TOPIC, Purpose::Topic).unwrap_or_default());
         match (&self.attributes.topic, &self.attributes.profile) {
@@ -267,9 +245,9 @@ impl Capture<'_> {
         }
     }
 
-    /// The ordering key's template, and the function that goes before it.
+    /// The ordering key's template, and the function that overrides it.
     fn ordering_key(&self) -> (TokenStream, TokenStream) {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         let none = quote!(::core::option::Option::None);
         let some = |pieces: TokenStream| quote!(::core::option::Option::Some(#pieces));
         let default = || some(self.pieces(&parse(ORDERING_KEY, Purpose::OrderingKey).unwrap_or_default()));
@@ -290,9 +268,9 @@ impl Capture<'_> {
         }
     }
 
-    /// A function of the change. What is wrong with it is told at its name.
+    /// A closure that calls the user's function of a change. Type errors point at the function's name.
     fn function(&self, function: &Path, answer: &str) -> TokenStream {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         let answer = format_ident!("{answer}");
         let change = local("change");
         let called = quote_spanned!(function.span()=> #private::#answer(#function(#change)));
@@ -301,9 +279,11 @@ impl Capture<'_> {
 
     /// What is run for each statement, and the method that runs it.
     fn code(&self) -> (TokenStream, Option<TokenStream>) {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         let (db, change, changes) = (local("db"), local("change"), local("changes"));
         let refused = |word: &str| quote!(|error| #private::refused::<Entity>(#word, error));
+        let extensions_type = quote!(#private::Extensions<Self>);
+        let extend_changes = |body| Some(self.code_method("extend_changes", &extensions_type, &body));
         match &self.attributes.code {
             Some(Code::Extend(function)) => {
                 let refused = refused("extend");
@@ -316,15 +296,21 @@ impl Capture<'_> {
                     }
                     ::core::result::Result::Ok(#extensions)
                 };
-                (quote!(#private::Code::Extend), Some(self.extend_changes(&each)))
+                (quote!(#private::Code::Extend), extend_changes(each))
             }
             Some(Code::ExtendMany(function)) => {
                 let refused = refused("extend_many");
                 let called = quote_spanned!(function.span()=> #function(#db, #changes).await);
                 let all = quote!(#called.map_err(#refused));
-                (quote!(#private::Code::Extend), Some(self.extend_changes(&all)))
+                (quote!(#private::Code::Extend), extend_changes(all))
             }
-            Some(Code::Sink(sink)) => (quote!(#private::Code::Sink), Some(self.sink_changes(sink))),
+            Some(Code::Sink(sink)) => {
+                let refused = refused("sink");
+                let called = quote_spanned!(sink.span()=> <#sink as #private::ChangeSink<Entity>>::write(#db, #changes));
+                let body = quote!(#called.await.map_err(#refused));
+                let method = self.code_method("sink_changes", &quote!(()), &body);
+                (quote!(#private::Code::Sink), Some(method))
+            }
             None => match self.functions() {
                 Some(functions) => {
                     let refused = refused("profile");
@@ -332,29 +318,15 @@ impl Capture<'_> {
                     let code = quote! {
                         if #functions::ARE_NONE { #private::Code::None } else { #private::Code::Extend }
                     };
-                    (code, Some(self.extend_changes(&all)))
+                    (code, extend_changes(all))
                 }
                 None => (quote!(#private::Code::None), None),
             },
         }
     }
 
-    fn extend_changes(&self, body: &TokenStream) -> TokenStream {
-        let private = private(&self.attributes.root);
-        self.code_method("extend_changes", &quote!(#private::Extensions<Self>), body)
-    }
-
-    fn sink_changes(&self, sink: &Path) -> TokenStream {
-        let private = private(&self.attributes.root);
-        let (db, changes) = (local("db"), local("changes"));
-        let written =
-            quote_spanned!(sink.span()=> <#sink as #private::ChangeSink<Entity>>::write(#db, #changes));
-        let body = quote!(#written.await.map_err(|error| #private::refused::<Entity>("sink", error)));
-        self.code_method("sink_changes", &quote!(()), &body)
-    }
-
     fn code_method(&self, name: &str, answer: &TokenStream, body: &TokenStream) -> TokenStream {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         let sea_orm = quote!(#private::sea_orm);
         let (name, db, changes) = (format_ident!("{name}"), local("db"), local("changes"));
         quote! {
@@ -369,14 +341,14 @@ impl Capture<'_> {
 
     /// The functions that give columns their JSON form, by their fields' names.
     fn json_with(&self) -> TokenStream {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         let model = local("model");
         let forms = self.stored.iter().filter_map(|column| {
             let (function, name) = (column.json_with.as_ref()?, &column.field);
             let mut field = column.ident.clone();
             field.set_span(function.span());
-            // At the function's name: what is wrong with it is told there. The parentheses keep the whole argument there, for the
-            // variable's own place is the derive.
+            // Type errors point at the function's name. The parentheses give the whole argument that span: the variable itself has
+            // the derive's.
             let form = quote_spanned!(function.span()=> &#function(&(#model).#field));
             let form = quote_spanned!(function.span()=> #private::json_form(#name, #form));
             Some(quote!((#name, |#model: &Model| #form)))
@@ -385,21 +357,19 @@ impl Capture<'_> {
     }
 
     fn pieces(&self, template: &Template) -> TokenStream {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         let pieces = template.iter().map(|piece| match piece {
             Piece::Text(text) => quote!(#private::Piece::Text(#text)),
-            Piece::Name(Name::App) => quote!(#private::Piece::App),
-            Piece::Name(Name::Model) => quote!(#private::Piece::Model),
-            Piece::Name(Name::Table) => quote!(#private::Piece::Table),
-            Piece::Name(Name::Operation) => quote!(#private::Piece::Operation),
-            Piece::Name(Name::Label) => quote!(#private::Piece::Label),
-            Piece::Name(Name::PrimaryKey) => quote!(#private::Piece::PrimaryKey),
+            Piece::Name(variant) => {
+                let variant = format_ident!("{variant}");
+                quote!(#private::Piece::#variant)
+            }
         });
         quote!(::std::borrow::Cow::Borrowed(&[#(#pieces),*]))
     }
 
     fn active_model_behavior(&self) -> TokenStream {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         let sea_orm = quote!(#private::sea_orm);
         let result = quote!(::core::result::Result);
         quote! {
@@ -442,7 +412,7 @@ impl Capture<'_> {
     }
 
     fn capture_behavior(&self) -> Option<TokenStream> {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         (!self.attributes.hooks).then(|| {
             quote! {
                 #[automatically_derived]
@@ -453,184 +423,152 @@ impl Capture<'_> {
 
     /// Inherent methods with the names of SeaORM's trait methods: Rust prefers them at every call.
     fn methods(&self) -> TokenStream {
-        let private = private(&self.attributes.root);
+        let private = &self.private;
         let sea_orm = quote!(#private::sea_orm);
-        let model = self.method(
-            Method::ModelDelete,
-            "delete",
-            "Deletes the row and writes its event, both or neither.",
-            &quote!(#sea_orm::DeleteResult),
-            &quote!(<Self as #sea_orm::IntoActiveModel<ActiveModel>>::into_active_model(self)),
-        );
-        let this = quote!(self);
-        let active_model = [
-            self.method(
-                Method::Insert,
+        let deleted = quote!(#sea_orm::DeleteResult);
+        let delete_doc = "Deletes the row and writes its event, both or neither.";
+        let writes = [
+            (
                 "insert",
                 "Inserts the row and writes its event, both or neither.",
-                &quote!(Model),
-                &this,
+                quote!(Model),
             ),
-            self.method(
-                Method::Update,
+            (
                 "update",
                 "Updates the row and writes its event, both or neither.",
-                &quote!(Model),
-                &this,
+                quote!(Model),
             ),
-            self.method(
-                Method::Save,
+            (
                 "save",
                 "Inserts the row, or updates it if its key is set, and writes its event, both or neither.",
-                &quote!(Self),
-                &this,
+                quote!(Self),
             ),
-            self.method(
-                Method::Delete,
-                "delete",
-                "Deletes the row and writes its event, both or neither.",
-                &quote!(#sea_orm::DeleteResult),
-                &this,
-            ),
-            self.method(
-                Method::UpdateWithoutReturning,
+            ("delete", delete_doc, deleted.clone()),
+            (
                 "update_without_returning",
                 "Updates the row without answering it and writes its event, both or neither.",
-                &quote!(#sea_orm::UpdateResult),
-                &this,
+                quote!(#sea_orm::UpdateResult),
             ),
         ];
-        let links = self.link_methods();
-        let active_model_ex = if self.has_relations {
-            methods_of("ActiveModelEx", links.iter().cloned())
-        } else {
-            None
-        };
-        let active_model = methods_of("ActiveModel", active_model.into_iter().flatten().chain(links));
-        let model = methods_of("Model", model);
-        let entity = methods_of("Entity", self.builder_methods());
+        let writes = writes.map(|(name, doc, answer)| (name, self.method(name, doc, &answer, &quote!(self))));
+        let as_active = quote!(<Self as #sea_orm::IntoActiveModel<ActiveModel>>::into_active_model(self));
+        let model_delete = self.method("delete", delete_doc, &deleted, &as_active);
+
+        let active_model = self.impl_of("ActiveModel", &[writes, self.link_methods()].concat());
+        let links = self.impl_of("ActiveModelEx", &self.link_methods());
+        let active_model_ex = links.filter(|_| self.has_relations);
+        let model = self.impl_of("Model", &[("model_delete", model_delete)]);
+        let entity = self.impl_of("Entity", &self.builder_methods());
         quote!(#active_model #active_model_ex #model #entity)
     }
 
+    /// An impl of `ty` with the methods that `no_shadow(...)` does not name; none if it names all.
+    fn impl_of(&self, ty: &str, methods: &[Method]) -> Option<TokenStream> {
+        debug_assert!(methods.iter().all(|(word, _)| METHODS.contains(word)));
+        let is_wanted = |(word, _): &&Method| !self.attributes.no_shadow.iter().any(|named| named == word);
+        let methods: Vec<_> = methods.iter().filter(is_wanted).map(|(_, code)| code).collect();
+        let ty = format_ident!("{ty}");
+        (!methods.is_empty()).then(|| quote!(#[allow(dead_code)] impl #ty { #(#methods)* }))
+    }
+
     /// What SeaORM's nested writes call to add and remove the rows of a junction.
-    fn link_methods(&self) -> Vec<TokenStream> {
-        let private = private(&self.attributes.root);
+    fn link_methods(&self) -> [Method; 5] {
+        let private = &self.private;
         let sea_orm = quote!(#private::sea_orm);
         let of_two = quote!(J: #sea_orm::EntityTrait + #sea_orm::Related<Entity>,);
         let of_itself = quote! {
             J: #sea_orm::EntityTrait,
             Entity: #sea_orm::RelatedSelfVia<J>,
         };
-        let deleted = quote!(#sea_orm::DeleteResult);
-        let establishes = |generics: TokenStream, bounds: TokenStream| Link {
-            generics,
-            parameters: vec![("related", quote!(&'a [M])), ("delete_leftover", quote!(bool))],
-            answer: quote!(()),
-            bounds: quote! {
-                #bounds
-                M: ::core::marker::Sync,
-                J::Model: #sea_orm::IntoActiveModel<J::ActiveModel>,
-                J::ActiveModel: #sea_orm::ActiveModelBehavior + ::core::marker::Send,
-            },
+        let writable = quote! {
+            M: ::core::marker::Sync,
+            J::Model: #sea_orm::IntoActiveModel<J::ActiveModel>,
+            J::ActiveModel: #sea_orm::ActiveModelBehavior + ::core::marker::Send,
         };
-        let deletes = |bounds: &TokenStream| Link {
-            generics: quote!(),
-            parameters: Vec::new(),
-            answer: deleted.clone(),
-            bounds: bounds.clone(),
+        let to_others = quote! {
+            #of_two
+            J: #sea_orm::Related<R>,
+            R: #sea_orm::EntityTrait,
+            M: #sea_orm::ActiveModelTrait<Entity = R>,
+            #writable
         };
-        let of_this = quote!(#of_itself M: #sea_orm::ActiveModelTrait<Entity = Entity>,);
+        let to_itself = quote!(#of_itself M: #sea_orm::ActiveModelTrait<Entity = Entity>, #writable);
         let methods = [
             (
-                Method::DeleteLinks,
                 "delete_links",
                 "Deletes the rows of a junction that link this one, and writes their events if the junction is captured.",
-                deletes(&of_two),
+                None,
+                &of_two,
             ),
             (
-                Method::DeleteLinksSelf,
                 "delete_links_self",
                 "As `delete_links`, for a junction of this entity with itself.",
-                deletes(&of_itself),
+                None,
+                &of_itself,
             ),
             (
-                Method::EstablishLinks,
                 "establish_links",
                 "Adds the rows of a junction that link this one with others, and writes their events if the junction is captured.",
-                establishes(
-                    quote!(R, M,),
-                    quote! {
-                        #of_two
-                        J: #sea_orm::Related<R>,
-                        R: #sea_orm::EntityTrait,
-                        M: #sea_orm::ActiveModelTrait<Entity = R>,
-                    },
-                ),
+                Some(quote!(R, M,)),
+                &to_others,
             ),
             (
-                Method::EstablishLinksSelf,
                 "establish_links_self",
                 "As `establish_links`, for a junction of this entity with itself.",
-                establishes(quote!(M,), of_this.clone()),
+                Some(quote!(M,)),
+                &to_itself,
             ),
             (
-                Method::EstablishLinksSelfRev,
                 "establish_links_self_rev",
                 "As `establish_links_self`, from the other end.",
-                establishes(quote!(M,), of_this),
+                Some(quote!(M,)),
+                &to_itself,
             ),
         ];
-        let wanted = methods.into_iter().filter(|(method, ..)| self.writes(*method));
-        wanted
-            .map(|(_, name, doc, link)| self.link_method(name, doc, &link))
-            .collect()
-    }
-
-    fn link_method(&self, name: &str, doc: &str, link: &Link) -> TokenStream {
-        let private = private(&self.attributes.root);
-        let sea_orm = quote!(#private::sea_orm);
         let vis = self.vis;
-        let name = format_ident!("{name}");
-        let Link {
-            generics,
-            parameters,
-            answer,
-            bounds,
-        } = link;
-        let (names, types): (Vec<_>, Vec<_>) = parameters
-            .iter()
-            .map(|(name, of)| (format_ident!("{name}"), of))
-            .unzip();
-        quote! {
-            #[doc = #doc]
-            #vis fn #name<'a, J, #generics C>(
-                &'a self,
-                junction: J,
-                #(#names: #types,)*
-                db: &'a C,
-            ) -> #private::BoxFuture<'a, ::core::result::Result<#answer, #sea_orm::DbErr>>
-            where
-                #bounds
-                C: #sea_orm::ConnectionTrait,
-                // Asked at the call: a model that is not `Sync` has no links, as in SeaORM.
-                for<'__hare> Self: ::core::marker::Sync,
-            {
-                #private::links::#name(self, junction, #(#names,)* db)
-            }
-        }
+        // Only the methods that add links take related models, and have type parameters for them.
+        methods.map(|(word, doc, related_types, bounds)| {
+            let name = format_ident!("{word}");
+            let (parameters, arguments, answer) = match related_types {
+                Some(_) => (
+                    quote!(related: &'a [M], delete_leftover: bool,),
+                    quote!(related, delete_leftover,),
+                    quote!(()),
+                ),
+                None => (quote!(), quote!(), quote!(#sea_orm::DeleteResult)),
+            };
+            let code = quote! {
+                #[doc = #doc]
+                #vis fn #name<'a, J, #related_types C>(
+                    &'a self,
+                    junction: J,
+                    #parameters
+                    db: &'a C,
+                ) -> #private::BoxFuture<'a, ::core::result::Result<#answer, #sea_orm::DbErr>>
+                where
+                    #bounds
+                    C: #sea_orm::ConnectionTrait,
+                    // Checked at the call, not here: a model that is not `Sync` has no links, as in SeaORM.
+                    for<'__hare> Self: ::core::marker::Sync,
+                {
+                    #private::links::#name(self, junction, #arguments db)
+                }
+            };
+            (word, code)
+        })
     }
 
     /// The statements of the entity: SeaORM's names and parameters, our builders.
-    fn builder_methods(&self) -> Vec<TokenStream> {
-        let private = private(&self.attributes.root);
+    fn builder_methods(&self) -> [Method; 7] {
+        let private = &self.private;
         let sea_orm = quote!(#private::sea_orm);
         let vis = self.vis;
         let active_model = quote!(A: #sea_orm::ActiveModelTrait<Entity = Self> + ::core::marker::Send);
         let key =
             quote!(<<Self as #sea_orm::EntityTrait>::PrimaryKey as #sea_orm::PrimaryKeyTrait>::ValueType);
-        let methods = [
+        [
             (
-                Method::EntityInsert,
+                "entity_insert",
                 quote! {
                     /// An insert of this model, captured.
                     #vis fn insert<A>(model: A) -> #private::builders::Insert<A>
@@ -642,7 +580,7 @@ impl Capture<'_> {
                 },
             ),
             (
-                Method::InsertMany,
+                "insert_many",
                 quote! {
                     /// An insert of these models, captured: one event per row.
                     #vis fn insert_many<A, I>(models: I) -> #private::builders::InsertMany<A>
@@ -655,7 +593,7 @@ impl Capture<'_> {
                 },
             ),
             (
-                Method::EntityUpdate,
+                "entity_update",
                 quote! {
                     /// An update of this model's row, captured.
                     #vis fn update<A>(model: A) -> #private::builders::UpdateOne<A>
@@ -667,7 +605,7 @@ impl Capture<'_> {
                 },
             ),
             (
-                Method::UpdateMany,
+                "update_many",
                 quote! {
                     /// An update of many rows, captured: one event per row.
                     #vis fn update_many() -> #private::builders::UpdateMany<Self> {
@@ -676,7 +614,7 @@ impl Capture<'_> {
                 },
             ),
             (
-                Method::EntityDelete,
+                "entity_delete",
                 quote! {
                     /// A delete of this model's row, captured.
                     #vis fn delete<A>(model: A) -> #private::builders::DeleteOne<Self>
@@ -688,7 +626,7 @@ impl Capture<'_> {
                 },
             ),
             (
-                Method::DeleteMany,
+                "delete_many",
                 quote! {
                     /// A delete of many rows, captured: one event per row.
                     #vis fn delete_many() -> #private::builders::DeleteMany<Self> {
@@ -697,7 +635,7 @@ impl Capture<'_> {
                 },
             ),
             (
-                Method::DeleteById,
+                "delete_by_id",
                 quote! {
                     /// A delete of the row of this key, captured.
                     #vis fn delete_by_id<T>(key: T) -> #private::builders::ValidatedDeleteOne<Self>
@@ -708,31 +646,15 @@ impl Capture<'_> {
                     }
                 },
             ),
-        ];
-        let wanted = methods.into_iter().filter(|(method, _)| self.writes(*method));
-        wanted.map(|(_, tokens)| tokens).collect()
+        ]
     }
 
-    fn writes(&self, method: Method) -> bool {
-        !self.attributes.no_shadow.contains(&method)
-    }
-
-    fn method(
-        &self,
-        method: Method,
-        name: &str,
-        doc: &str,
-        answer: &TokenStream,
-        subject: &TokenStream,
-    ) -> Option<TokenStream> {
-        if !self.writes(method) {
-            return None;
-        }
-        let private = private(&self.attributes.root);
+    fn method(&self, name: &str, doc: &str, answer: &TokenStream, subject: &TokenStream) -> TokenStream {
+        let private = &self.private;
         let sea_orm = quote!(#private::sea_orm);
         let vis = self.vis;
         let name = format_ident!("{name}");
-        Some(quote! {
+        quote! {
             #[doc = #doc]
             #vis fn #name<'a, C>(
                 self,
@@ -743,58 +665,13 @@ impl Capture<'_> {
             {
                 #private::write::#name(#subject, db)
             }
-        })
+        }
     }
-}
-
-/// The methods as an impl of this type; none, if there are none.
-fn methods_of(of: &str, methods: impl IntoIterator<Item = TokenStream>) -> Option<TokenStream> {
-    let methods = methods.into_iter().collect::<TokenStream>();
-    let of = format_ident!("{of}");
-    (!methods.is_empty()).then(|| quote!(#[allow(dead_code)] impl #of { #methods }))
 }
 
 /// A variable that no path of the user's can mean.
 fn local(name: &str) -> Ident {
     Ident::new(name, Span::mixed_site())
-}
-
-fn payload(payload: Payload) -> TokenStream {
-    match payload {
-        Payload::Keys => quote!(Payload::Keys),
-        Payload::After => quote!(Payload::After),
-        Payload::BeforeAndAfter => quote!(Payload::BeforeAndAfter),
-    }
-}
-
-fn operations(operations: Operations) -> TokenStream {
-    let Operations {
-        insert,
-        update,
-        delete,
-    } = operations;
-    quote!(Operations { insert: #insert, update: #update, delete: #delete })
-}
-
-fn envelope(envelope: Envelope) -> TokenStream {
-    match envelope {
-        Envelope::Plain => quote!(EnvelopeForm::Plain),
-        Envelope::CloudEvents => quote!(EnvelopeForm::CloudEvents),
-    }
-}
-
-fn on_pool(on_pool: OnPool) -> TokenStream {
-    match on_pool {
-        OnPool::Refuse => quote!(OnPool::Refuse),
-        OnPool::NonAtomic => quote!(OnPool::NonAtomic),
-    }
-}
-
-fn strategy(strategy: Strategy) -> TokenStream {
-    match strategy {
-        Strategy::Auto => quote!(Strategy::Auto),
-        Strategy::Portable => quote!(Strategy::Portable),
-    }
 }
 
 fn columns<'a>(columns: impl IntoIterator<Item = &'a Column>) -> TokenStream {

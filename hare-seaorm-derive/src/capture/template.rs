@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::keys::{Variants, find_variant};
 use crate::words;
 
 /// Columns of the outbox that hold a topic or key have this many characters.
@@ -15,10 +16,22 @@ pub(crate) enum Purpose {
 }
 
 impl Purpose {
-    fn known(self) -> &'static [Name] {
+    /// The names that may stand in braces.
+    fn known(self) -> Variants {
         match self {
-            Self::Topic => &[Name::App, Name::Model, Name::Table, Name::Operation],
-            Self::OrderingKey => &[Name::Label, Name::PrimaryKey, Name::App, Name::Model, Name::Table],
+            Self::Topic => &[
+                ("app", "App"),
+                ("model", "Model"),
+                ("table", "Table"),
+                ("operation", "Operation"),
+            ],
+            Self::OrderingKey => &[
+                ("label", "Label"),
+                ("pk", "PrimaryKey"),
+                ("app", "App"),
+                ("model", "Model"),
+                ("table", "Table"),
+            ],
         }
     }
 
@@ -39,39 +52,12 @@ impl fmt::Display for Purpose {
     }
 }
 
-/// A name that stands for something else in an event's topic or key.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Name {
-    App,
-    Model,
-    Table,
-    Operation,
-    Label,
-    PrimaryKey,
-}
-
-impl Name {
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::App => "app",
-            Self::Model => "model",
-            Self::Table => "table",
-            Self::Operation => "operation",
-            Self::Label => "label",
-            Self::PrimaryKey => "pk",
-        }
-    }
-
-    fn find(word: &str, purpose: Purpose) -> Option<Self> {
-        purpose.known().iter().copied().find(|name| name.as_str() == word)
-    }
-}
-
 /// A part of a template, in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Piece {
     Text(String),
-    Name(Name),
+    /// A name in braces, as its variant of `Piece` in `hare-seaorm`.
+    Name(&'static str),
 }
 
 /// A template that was checked.
@@ -83,27 +69,21 @@ pub(crate) fn parse(text: &str, purpose: Purpose) -> Result<Template, Vec<String
     let mut plain = String::new();
     let mut mistakes = Vec::new();
     let mut plain_length = 0;
+    let known = known_names(purpose);
+    let lone_brace = |brace, other| {
+        format!("`{brace}` without its `{other}` in {purpose}; {known}, and `{brace}{brace}` is a brace")
+    };
     let mut rest = text.chars().peekable();
 
     while let Some(letter) = rest.next() {
         match letter {
             '{' | '}' if rest.next_if_eq(&letter).is_some() => plain.push(letter),
             '{' => {
-                let mut word = String::new();
-                let mut closed = false;
-                while let Some(letter) = rest.next_if(|letter| *letter != '{') {
-                    if letter == '}' {
-                        closed = true;
-                        break;
-                    }
-                    word.push(letter);
-                }
-                if !closed {
-                    mistakes.push(format!(
-                        "`{{` without its `}}` in {purpose}; {}, and `{{{{` is a brace",
-                        knows(purpose)
-                    ));
-                } else if let Some(name) = Name::find(&word, purpose) {
+                let in_word = |letter: &char| !matches!(letter, '{' | '}');
+                let word: String = std::iter::from_fn(|| rest.next_if(in_word)).collect();
+                if rest.next_if_eq(&'}').is_none() {
+                    mistakes.push(lone_brace('{', '}'));
+                } else if let Some(name) = find_variant(&word, purpose.known()) {
                     plain_length += plain.chars().count();
                     if !plain.is_empty() {
                         pieces.push(Piece::Text(std::mem::take(&mut plain)));
@@ -113,12 +93,7 @@ pub(crate) fn parse(text: &str, purpose: Purpose) -> Result<Template, Vec<String
                     mistakes.push(unknown_name(&word, purpose));
                 }
             }
-            '}' => {
-                mistakes.push(format!(
-                    "`}}` without its `{{` in {purpose}; {}, and `}}}}` is a brace",
-                    knows(purpose)
-                ));
-            }
+            '}' => mistakes.push(lone_brace('}', '{')),
             letter => plain.push(letter),
         }
     }
@@ -139,48 +114,25 @@ pub(crate) fn parse(text: &str, purpose: Purpose) -> Result<Template, Vec<String
             "{purpose} has at most {LONGEST} characters, the plain text of this one has {plain_length}"
         ));
     }
-    if mistakes.is_empty() {
-        Ok(pieces)
-    } else {
-        Err(mistakes)
-    }
+    mistakes.is_empty().then_some(pieces).ok_or(mistakes)
 }
 
 fn unknown_name(word: &str, purpose: Purpose) -> String {
-    if Name::find(word, purpose.other()).is_some() {
-        return format!(
-            "`{{{word}}}` can stand in {} only; {}",
-            purpose.other(),
-            knows(purpose)
-        );
+    let known = known_names(purpose);
+    if find_variant(word, purpose.other().known()).is_some() {
+        return format!("`{{{word}}}` can stand in {} only; {known}", purpose.other());
     }
-    let names = purpose
-        .known()
-        .iter()
-        .map(|name| name.as_str())
-        .collect::<Vec<_>>();
+    let names: Vec<_> = purpose.known().iter().map(|(name, _)| *name).collect();
     match words::nearest(word, &names) {
-        Some(nearest) => {
-            format!(
-                "`{{{word}}}` means nothing in {purpose}; did you mean `{{{nearest}}}`? {}",
-                knows(purpose)
-            )
-        }
-        None => format!("`{{{word}}}` means nothing in {purpose}; {}", knows(purpose)),
+        Some(near) => format!("`{{{word}}}` means nothing in {purpose}; did you mean `{{{near}}}`? {known}"),
+        None => format!("`{{{word}}}` means nothing in {purpose}; {known}"),
     }
 }
 
 /// "known are `{app}`, `{model}`".
-fn knows(purpose: Purpose) -> String {
-    let names = purpose
-        .known()
-        .iter()
-        .map(|name| format!("{{{}}}", name.as_str()))
-        .collect::<Vec<_>>();
-    format!(
-        "known are {}",
-        words::list(&names.iter().map(String::as_str).collect::<Vec<_>>())
-    )
+fn known_names(purpose: Purpose) -> String {
+    let names = purpose.known().iter().map(|(name, _)| format!("{{{name}}}"));
+    format!("known are {}", words::list(&names.collect::<Vec<_>>()))
 }
 
 #[cfg(test)]
@@ -202,23 +154,19 @@ mod tests {
         assert_eq!(
             parse("{app}.{model}-{table}.{operation}!", Purpose::Topic),
             Ok(vec![
-                Piece::Name(Name::App),
+                Piece::Name("App"),
                 text("."),
-                Piece::Name(Name::Model),
+                Piece::Name("Model"),
                 text("-"),
-                Piece::Name(Name::Table),
+                Piece::Name("Table"),
                 text("."),
-                Piece::Name(Name::Operation),
+                Piece::Name("Operation"),
                 text("!"),
             ])
         );
         assert_eq!(
             parse("{label}:{pk}", Purpose::OrderingKey),
-            Ok(vec![
-                Piece::Name(Name::Label),
-                text(":"),
-                Piece::Name(Name::PrimaryKey)
-            ])
+            Ok(vec![Piece::Name("Label"), text(":"), Piece::Name("PrimaryKey")])
         );
     }
 
@@ -231,7 +179,7 @@ mod tests {
     fn double_braces_are_braces() {
         assert_eq!(
             parse("{{{app}}}", Purpose::Topic),
-            Ok(vec![text("{"), Piece::Name(Name::App), text("}")])
+            Ok(vec![text("{"), Piece::Name("App"), text("}")])
         );
         assert_eq!(parse("{{app}}", Purpose::Topic), Ok(vec![text("{app}")]));
     }
@@ -281,22 +229,13 @@ mod tests {
     fn plain_text_is_measured_in_characters() {
         assert!(parse(&"é".repeat(255), Purpose::Topic).is_ok());
         assert!(mistake(&"é".repeat(256), Purpose::Topic).ends_with("the plain text of this one has 256"));
-        assert!(
-            mistake(
-                &format!("{}{{app}}{}", "a".repeat(200), "b".repeat(56)),
-                Purpose::Topic
-            )
-            .contains("256")
-        );
+        let around_a_name = format!("{}{{app}}{}", "a".repeat(200), "b".repeat(56));
+        assert!(mistake(&around_a_name, Purpose::Topic).contains("256"));
     }
 
     #[test]
     fn all_mistakes_come_at_once() {
-        assert_eq!(
-            parse("{nope}.{pk}.{", Purpose::Topic)
-                .expect_err("mistakes")
-                .len(),
-            3
-        );
+        let mistakes = parse("{nope}.{pk}.{", Purpose::Topic).expect_err("mistakes");
+        assert_eq!(mistakes.len(), 3);
     }
 }

@@ -2,13 +2,12 @@
 //!
 //! Whether the columns in `conflict(...)` exist is checked against the fields, in [`super::columns`].
 
+use darling::Result;
 use darling::error::Accumulator;
-use darling::{Error, Result};
 use proc_macro2::{Span, TokenStream};
-use syn::spanned::Spanned;
-use syn::{Ident, Meta, Path};
+use syn::{Ident, Path};
 
-use crate::attributes::{Keys, argument_keys, default_root, flag, not_empty, path, string_path, words_in};
+use crate::keys::{Key, Root, read_arguments};
 use crate::words;
 
 const ARGUMENTS: [&str; 6] = [
@@ -21,10 +20,9 @@ const ARGUMENTS: [&str; 6] = [
 ];
 
 /// All of `#[outbox_event(...)]`.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Arguments {
-    /// Where `hare_seaorm` is found.
-    pub(super) root: Path,
+    pub(super) root: Root,
     pub(super) table_name: String,
     pub(super) schema_name: Option<String>,
     /// `None`: the relays only poll.
@@ -43,28 +41,11 @@ pub(super) struct Conflict {
 }
 
 impl Arguments {
-    /// Reads them, reporting every mistake.
+    /// Reads the arguments, reporting every mistake.
     pub(super) fn read(arguments: TokenStream, errors: &mut Accumulator) -> Self {
-        let mut read = Self {
-            root: default_root(),
-            table_name: String::new(),
-            schema_name: None,
-            wakeup: None,
-            conflict: None,
-            hooks: false,
-        };
-        // A mistake among them may be what became of the table's name.
-        let mut mistakes = Error::accumulator();
-        let mut keys = Keys::default();
-        for argument in argument_keys(arguments, &mut mistakes) {
-            let Some((word, meta)) = mistakes.handle(argument) else {
-                continue;
-            };
-            keys.seen(&word, meta.path().span());
-            mistakes.handle_in(|| read.argument(&word, &meta));
-        }
-        keys.report_duplicates(&mut mistakes);
-        match mistakes.finish() {
+        let mut read = Self::default();
+        match read_arguments(arguments, |key| read.argument(key)) {
+            // A missing `table_name` is not reported as well: the mistake may be a misspelling of it.
             Err(found) => errors.push(found),
             Ok(()) if read.table_name.is_empty() => errors.push(words::error(
                 Span::call_site(),
@@ -75,29 +56,24 @@ impl Arguments {
         read
     }
 
-    fn argument(&mut self, word: &str, meta: &Meta) -> Result<()> {
-        match word {
-            "table_name" => self.table_name = not_empty(word, meta)?,
-            "schema_name" => self.schema_name = Some(not_empty(word, meta)?),
-            "wakeup" => self.wakeup = Some(path(word, meta, "path::to::function")?),
-            "crate" => self.root = string_path(word, meta)?,
+    fn argument(&mut self, key: &Key) -> Result<()> {
+        match key.word.as_str() {
+            "table_name" => self.table_name = key.not_empty()?,
+            "schema_name" => self.schema_name = Some(key.not_empty()?),
+            "wakeup" => self.wakeup = Some(key.path_to("function")?),
+            "crate" => self.root = key.root()?,
             "conflict" => {
                 self.conflict = Some(Conflict {
-                    span: meta.path().span(),
-                    columns: words_in(word, meta, "tenant_id, idempotency_key")?,
+                    span: key.span,
+                    columns: key.words("tenant_id, idempotency_key")?,
                 });
             }
-            // Also with a mistake: the user's hooks are there, and a second impl would be one error more.
+            // Set even if the key is malformed: the user's hooks are there, and a second impl would be one error more.
             "hooks" => {
                 self.hooks = true;
-                flag(word, meta)?;
+                key.flag()?;
             }
-            word => {
-                return Err(words::error(
-                    meta.path().span(),
-                    words::unknown(word, "an argument of `outbox_event`", &ARGUMENTS),
-                ));
-            }
+            _ => return Err(key.unknown("an argument of `outbox_event`", &ARGUMENTS)),
         }
         Ok(())
     }

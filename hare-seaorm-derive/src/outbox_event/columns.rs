@@ -4,11 +4,12 @@ use darling::error::Accumulator;
 use proc_macro2::{Span, TokenStream};
 use quote::quote;
 use syn::spanned::Spanned;
-use syn::{Field, Ident, Path, Type};
+use syn::{Field, Ident, Type};
 
 use super::arguments::Conflict;
-use crate::attributes::Keys;
 use crate::capture::columns::{SeaOrm, relation_type, variant};
+use crate::item::ends_in;
+use crate::keys::{Occurrences, Root};
 use crate::words;
 
 /// The column that holds a message's idempotency key.
@@ -41,8 +42,8 @@ pub(super) const LIBRARY: [&str; 19] = [
 ///
 /// `String` and `Option` stand without a path because SeaORM knows them by that form. The unique id goes by a name of its own:
 /// marked `unique` it would make SeaORM write an `Entity::find_by_id` that hides the one by primary key.
-pub(super) fn library_fields(root: &Path, in_conflict: bool) -> TokenStream {
-    let private = quote!(#root::__private);
+pub(super) fn library_fields(root: &Root, in_conflict: bool) -> TokenStream {
+    let private = root.private();
     let json = quote!(#private::JsonText);
     let uuid = quote!(#private::Uuid);
     let time = quote!(#private::sea_orm::prelude::DateTimeUtc);
@@ -174,10 +175,7 @@ fn clash(ident: &Ident, name: &str, sea_orm: &SeaOrm) -> Option<(Span, &'static 
     if let Some((span, known)) = named.and_then(|name| Some((name.span(), column(&name.value())?))) {
         return Some((span, known));
     }
-    let own = match &sea_orm.enum_name {
-        Some(variant) => variant.clone(),
-        None => variant(name, ident.span())?,
-    };
+    let own = sea_orm.enum_name.clone().or(variant(name, ident.span()))?;
     let known = LIBRARY
         .into_iter()
         .find(|known| variant(known, own.span()).is_some_and(|known| known == own));
@@ -185,7 +183,7 @@ fn clash(ident: &Ident, name: &str, sea_orm: &SeaOrm) -> Option<(Span, &'static 
 }
 
 fn is_option(ty: &Type) -> bool {
-    matches!(ty, Type::Path(path) if path.path.segments.last().is_some_and(|last| last.ident == "Option"))
+    matches!(ty, Type::Path(path) if ends_in(&path.path, "Option"))
 }
 
 /// The variants of the columns that idempotency keys are unique by. Marks the extra columns among them.
@@ -198,17 +196,17 @@ pub(super) fn conflict(
     let Some(conflict) = conflict else {
         return vec![key(Span::call_site())];
     };
-    let mut seen = Keys::default();
+    let mut given = Occurrences::default();
     let mut variants = Vec::new();
     for word in &conflict.columns {
-        seen.seen(&words::plain(word), word.span());
+        given.add(&words::plain(word), word.span());
         if words::plain(word) == KEY {
             variants.push(key(word.span()));
         } else if let Some(variant) = errors.handle_in(|| own_column(word, extras)) {
             variants.push(variant);
         }
     }
-    seen.report_duplicates(errors);
+    given.report_duplicates(errors);
     if !conflict.columns.is_empty() && !conflict.columns.iter().any(|word| words::plain(word) == KEY) {
         errors.push(words::error(
             conflict.span,
@@ -225,35 +223,19 @@ pub(super) fn conflict(
 fn own_column(word: &Ident, extras: &mut [Extra]) -> darling::Result<Ident> {
     let name = words::plain(word);
     let refusal = match extras.iter_mut().find(|extra| extra.name == name) {
-        Some(Extra {
-            field,
-            kind: Kind::Column {
-                variant,
-                nullable: false,
-            },
-            ..
-        }) => {
-            // First, so that a word of the user's own comes last and stays.
-            let unique = unique_by_key();
-            field.attrs.insert(0, syn::parse_quote!(#unique));
-            return Ok(Ident::new(&variant.to_string(), word.span()));
-        }
-        Some(Extra {
-            kind: Kind::Column { nullable: true, .. },
-            ..
-        }) => {
-            format!("`{name}` may be NULL, and no two NULLs are equal: beside them a key could be used twice")
-        }
-        Some(Extra {
-            kind: Kind::Ignored, ..
-        }) => {
-            format!("`{name}` is not stored: it is marked `#[sea_orm(ignore)]`")
-        }
-        Some(Extra {
-            kind: Kind::Relation, ..
-        }) => {
-            format!("`{name}` is a relation: name its key columns instead")
-        }
+        Some(extra) => match &extra.kind {
+            Kind::Column { nullable: true, .. } => format!(
+                "`{name}` may be NULL, and no two NULLs are equal: beside them a key could be used twice"
+            ),
+            Kind::Column { variant, .. } => {
+                // Put first: SeaORM keeps the last `unique_key`, and that is to be the user's own.
+                let unique = unique_by_key();
+                extra.field.attrs.insert(0, syn::parse_quote!(#unique));
+                return Ok(Ident::new(&variant.to_string(), word.span()));
+            }
+            Kind::Ignored => format!("`{name}` is not stored: it is marked `#[sea_orm(ignore)]`"),
+            Kind::Relation => format!("`{name}` is a relation: name its key columns instead"),
+        },
         None if LIBRARY.contains(&name.as_str()) => {
             format!("`{name}` cannot be part of the key: only `{KEY}` and columns of this outbox's own can")
         }
@@ -278,7 +260,7 @@ mod tests {
 
     #[test]
     fn every_column_of_the_library_is_a_field_in_its_order() {
-        let fields = library_fields(&parse_quote!(::hare_seaorm), true);
+        let fields = library_fields(&Root::default(), true);
         let model: syn::ItemStruct = parse_quote!(struct Model { #fields });
         let names = model.fields.iter().filter_map(|field| field.ident.as_ref());
         assert_eq!(names.map(ToString::to_string).collect::<Vec<_>>(), LIBRARY);
@@ -291,20 +273,16 @@ mod tests {
             let clash = clash(&ident, &words::plain(&ident), &SeaOrm::read(&field));
             clash.map(|(_, known)| known)
         };
-        assert_eq!(clash_of(parse_quote!(pub topic: String)), Some("topic"));
-        assert_eq!(clash_of(parse_quote!(pub r#topic: String)), Some("topic"));
-        assert_eq!(
-            clash_of(parse_quote!(pub lease__until: String)),
-            Some("lease_until")
-        );
-        assert_eq!(
-            clash_of(parse_quote!(#[sea_orm(column_name = "Topic")] pub theme: String)),
-            Some("topic")
-        );
-        assert_eq!(
-            clash_of(parse_quote!(#[sea_orm(enum_name = "Topic")] pub theme: String)),
-            Some("topic")
-        );
+        for field in [
+            parse_quote!(pub topic: String),
+            parse_quote!(pub r#topic: String),
+            parse_quote!(#[sea_orm(column_name = "Topic")] pub theme: String),
+            parse_quote!(#[sea_orm(enum_name = "Topic")] pub theme: String),
+        ] {
+            assert_eq!(clash_of(field), Some("topic"));
+        }
+        let same_variant = parse_quote!(pub lease__until: String);
+        assert_eq!(clash_of(same_variant), Some("lease_until"));
         assert_eq!(clash_of(parse_quote!(pub theme: String)), None);
     }
 }

@@ -8,13 +8,13 @@ use darling::error::Accumulator;
 use proc_macro2::{Span, TokenStream};
 use quote::quote;
 use syn::spanned::Spanned;
-use syn::{Attribute, Data, DeriveInput, Fields, FieldsNamed};
+use syn::{Attribute, Data, DeriveInput};
 
 use self::arguments::Arguments;
 use self::columns::Extra;
 use self::output::Outbox;
 use crate::capture::columns::{each_sea_orm_key, is_split};
-use crate::capture::private;
+use crate::item::{ends_in, model_fields, parse};
 use crate::words;
 
 mod arguments;
@@ -28,99 +28,38 @@ const MODEL_ABOVE: &str = "`outbox_event` writes `#[sea_orm::model]` itself: rem
 pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> TokenStream {
     let mut errors = Error::accumulator();
     let arguments = Arguments::read(arguments, &mut errors);
-    let output = errors
-        .handle_in(|| parse(item))
-        .and_then(|input| {
-            errors
-                .handle_in(|| extra_fields(&input))
-                .map(|fields| (input, fields))
-        })
-        .map(|(input, fields)| check(input, fields, arguments, &mut errors).to_tokens());
+    let outbox = check(&item, arguments, &mut errors);
+    let output = errors.handle(outbox).map(|outbox| outbox.to_tokens());
     let mistakes = errors.finish().err().map(Error::write_errors);
     quote!(#mistakes #output)
 }
 
-fn parse(item: TokenStream) -> darling::Result<DeriveInput> {
-    syn::parse2::<DeriveInput>(item.clone()).map_err(|error| {
-        let is_struct = item
-            .clone()
-            .into_iter()
-            .any(|token| token.to_string() == "struct");
-        // A slip inside of a struct is the compiler's to explain.
-        if is_struct {
-            Error::from(error)
-        } else {
-            words::error(words::first(&item), EXPECTED)
-        }
-    })
-}
-
-fn extra_fields(input: &DeriveInput) -> darling::Result<FieldsNamed> {
-    let data = match &input.data {
-        Data::Struct(data) => data,
-        Data::Enum(data) => {
-            return Err(words::error(
-                data.enum_token.span,
-                format!("{EXPECTED}, not on an enum"),
-            ));
-        }
-        Data::Union(data) => {
-            return Err(words::error(
-                data.union_token.span,
-                format!("{EXPECTED}, not on a union"),
-            ));
-        }
-    };
-    if input.ident == "ModelEx" || is_split(&input.attrs) {
+/// Fails if no outbox can be made of the item; other mistakes go to `errors`.
+fn check(item: &TokenStream, arguments: Arguments, errors: &mut Accumulator) -> darling::Result<Outbox> {
+    let input: DeriveInput = parse(item, "struct", EXPECTED)?;
+    if matches!(input.data, Data::Struct(_)) && (input.ident == "ModelEx" || is_split(&input.attrs)) {
         return Err(words::error(Span::call_site(), MODEL_ABOVE));
     }
-    if input.ident != "Model" {
-        return Err(words::error(
-            input.ident.span(),
-            format!("{EXPECTED}, this one is called `{}`", input.ident),
-        ));
-    }
-    if !input.generics.params.is_empty() {
-        return Err(words::error(
-            input.generics.span(),
-            format!("{EXPECTED}, which has no parameters"),
-        ));
-    }
-    match &data.fields {
-        Fields::Named(fields) => Ok(fields.clone()),
-        Fields::Unnamed(fields) => Err(words::error(
-            fields.span(),
-            format!("{EXPECTED}, whose fields have names"),
-        )),
-        Fields::Unit => Err(words::error(
-            input.ident.span(),
-            format!("{EXPECTED}; one without extra columns is `struct Model {{}}`"),
-        )),
-    }
-}
-
-fn check(input: DeriveInput, fields: FieldsNamed, arguments: Arguments, errors: &mut Accumulator) -> Outbox {
-    let attributes = input
-        .attrs
-        .into_iter()
-        .filter(|attribute| is_kept(attribute, errors))
-        .collect();
+    let if_unit = "; one without extra columns is `struct Model {}`";
+    let fields = model_fields(&input, EXPECTED, if_unit)?;
+    let mut attributes = input.attrs;
+    attributes.retain(|attribute| is_kept(attribute, errors));
     let mut extras = fields
         .named
         .into_iter()
         .filter_map(|field| Extra::read(field, errors))
         .collect::<Vec<_>>();
     let conflict = columns::conflict(arguments.conflict.as_ref(), &mut extras, errors);
-    Outbox {
+    Ok(Outbox {
         vis: input.vis,
         attributes,
         extras,
         conflict,
         arguments,
-    }
+    })
 }
 
-/// Whether an attribute of the struct goes on; those that the macro writes itself are refused and left out.
+/// Whether an attribute of the struct is kept; those that the macro writes itself are refused and left out.
 fn is_kept(attribute: &Attribute, errors: &mut Accumulator) -> bool {
     let path = attribute.path();
     if path.is_ident("derive") {
@@ -162,8 +101,7 @@ fn is_kept(attribute: &Attribute, errors: &mut Accumulator) -> bool {
 fn refuse_derives(attribute: &Attribute, errors: &mut Accumulator) {
     let mut others = false;
     let parsed = attribute.parse_nested_meta(|derive| {
-        let last = derive.path.segments.last();
-        if last.is_some_and(|last| last.ident == "ChangeCapture") {
+        if ends_in(&derive.path, "ChangeCapture") {
             errors.push(words::error(
                 derive.path.span(),
                 "an outbox captures no writes, its events would make events: remove `ChangeCapture`",

@@ -10,7 +10,6 @@ use syn::{Attribute, Ident, Visibility};
 
 use super::arguments::Arguments;
 use super::columns::{Extra, library_fields};
-use super::private;
 
 /// An outbox without mistakes, or with what could be made of it.
 #[derive(Debug)]
@@ -41,15 +40,11 @@ impl Outbox {
     }
 
     fn model(&self) -> TokenStream {
-        let private = private(&self.arguments.root);
+        let private = self.arguments.root.private();
         let sea_orm = quote!(#private::sea_orm);
         let Self { vis, attributes, .. } = self;
         let table_name = &self.arguments.table_name;
-        let schema_name = self
-            .arguments
-            .schema_name
-            .as_ref()
-            .map(|name| quote!(, schema_name = #name));
+        let schema_name = self.arguments.schema_name.iter();
         let library = library_fields(&self.arguments.root, !self.conflict.is_empty());
         let extras = self.extras.iter().map(|extra| &extra.field);
         quote! {
@@ -58,7 +53,7 @@ impl Outbox {
 
             #[#sea_orm::model]
             #[derive(::core::clone::Clone, ::core::fmt::Debug, ::core::cmp::PartialEq, DeriveEntityModel)]
-            #[sea_orm(table_name = #table_name #schema_name)]
+            #[sea_orm(table_name = #table_name #(, schema_name = #schema_name)*)]
             #(#attributes)*
             #vis struct Model {
                 #library
@@ -68,7 +63,7 @@ impl Outbox {
     }
 
     fn behavior(&self) -> Option<TokenStream> {
-        let private = private(&self.arguments.root);
+        let private = self.arguments.root.private();
         (!self.arguments.hooks).then(|| {
             quote! {
                 #[automatically_derived]
@@ -78,7 +73,7 @@ impl Outbox {
     }
 
     fn outbox_entity(&self) -> TokenStream {
-        let private = private(&self.arguments.root);
+        let private = self.arguments.root.private();
         let wakeup = quote!(::std::sync::Arc<dyn #private::OutboxWakeup>);
         let body = match &self.arguments.wakeup {
             None => quote!(::core::option::Option::None),
@@ -110,7 +105,7 @@ impl Outbox {
     }
 
     fn outbox_event(&self) -> TokenStream {
-        let private = private(&self.arguments.root);
+        let private = self.arguments.root.private();
         let time = quote!(#private::sea_orm::prelude::DateTimeUtc);
         let option = quote!(::core::option::Option);
         quote! {

@@ -1,0 +1,46 @@
+//! Checks that a macro stands on the kind of item it is for. `expected` begins each message: "`behavior` goes on ...".
+
+use darling::Result;
+use proc_macro2::{Span, TokenStream, TokenTree};
+use syn::parse::Parse;
+use syn::spanned::Spanned;
+use syn::{Data, DeriveInput, Fields, FieldsNamed, Path};
+
+use crate::words;
+
+/// Parses an item that is introduced by `keyword`. Another kind of item is refused at its first word after the attributes.
+pub(crate) fn parse<T: Parse>(item: &TokenStream, keyword: &str, expected: &str) -> Result<T> {
+    syn::parse2(item.clone()).map_err(|error| {
+        let tokens = || item.clone().into_iter();
+        // The right kind of item with a syntax error inside: the parser's message says more.
+        if tokens().any(|token| token.to_string() == keyword) {
+            return error.into();
+        }
+        let first = tokens().find(|token| matches!(token, TokenTree::Ident(_)));
+        words::error(first.map_or_else(Span::call_site, |word| word.span()), expected)
+    })
+}
+
+/// The fields of a struct `Model` or `ModelEx`. `if_unit` ends the message for `struct Model;`.
+pub(crate) fn model_fields(input: &DeriveInput, expected: &str, if_unit: &str) -> Result<FieldsNamed> {
+    let refuse = |span, problem: &str| Err(words::error(span, format!("{expected}{problem}")));
+    let DeriveInput { ident, generics, .. } = input;
+    match &input.data {
+        Data::Enum(data) => refuse(data.enum_token.span, ", not on an enum"),
+        Data::Union(data) => refuse(data.union_token.span, ", not on a union"),
+        _ if ident != "Model" && ident != "ModelEx" => {
+            refuse(ident.span(), &format!(", this one is called `{ident}`"))
+        }
+        _ if !generics.params.is_empty() => refuse(generics.span(), ", which has no parameters"),
+        Data::Struct(data) => match &data.fields {
+            Fields::Named(fields) => Ok(fields.clone()),
+            Fields::Unnamed(fields) => refuse(fields.span(), ", whose fields have names"),
+            Fields::Unit => refuse(ident.span(), if_unit),
+        },
+    }
+}
+
+/// Whether the last segment of `path` is `name`: a macro cannot resolve paths.
+pub(crate) fn ends_in(path: &Path, name: &str) -> bool {
+    path.segments.last().is_some_and(|last| last.ident == name)
+}
