@@ -14,9 +14,10 @@ use std::fmt::{self, Write as _};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use chrono::{Datelike, Offset as _, Timelike};
+use chrono::{DateTime, Datelike, Offset as _, TimeZone, Timelike};
 use sea_orm::Value;
 use sea_orm::sea_query::OptionEnum;
+use serde::Serialize;
 
 use super::encoding::{DOCUMENT_DEPTH_LIMIT, EncodeError, append, check_depth, write_string};
 use super::text::JsonText;
@@ -62,11 +63,8 @@ fn write_nested(out: &mut String, value: &Value, room: usize) -> Result<(), Enco
         Value::SmallUnsigned(Some(value)) => put(out, format_args!("{value}")),
         Value::Unsigned(Some(value)) => put(out, format_args!("{value}")),
         Value::BigUnsigned(Some(value)) => put(out, format_args!("{value}")),
-        Value::Float(Some(value)) => write_f32(out, *value)?,
-        Value::Double(Some(value)) => match not_a_number(*value) {
-            Some(text) => out.push_str(text),
-            None => append(out, value, room)?,
-        },
+        Value::Float(Some(value)) => write_float(out, *value)?,
+        Value::Double(Some(value)) => write_float(out, *value)?,
         Value::String(Some(value)) => write_string(out, value),
         Value::Enum(OptionEnum::Some(value)) => write_string(out, &value.value),
         Value::Char(Some(value)) => write_string(out, value.encode_utf8(&mut [0; 4])),
@@ -75,62 +73,21 @@ fn write_nested(out: &mut String, value: &Value, room: usize) -> Result<(), Enco
         Value::ChronoDate(Some(value)) => quoted(out, |out| date(out, value)),
         Value::ChronoTime(Some(value)) => quoted(out, |out| time_of_day(out, value)),
         Value::ChronoDateTime(Some(value)) => quoted(out, |out| date_time(out, value)),
-        Value::ChronoDateTimeUtc(Some(value)) => quoted(out, |out| {
-            date_time(out, value);
-            offset(out, 0);
-        }),
-        Value::ChronoDateTimeLocal(Some(value)) => quoted(out, |out| {
-            date_time(out, value);
-            offset(out, value.offset().fix().local_minus_utc());
-        }),
-        Value::ChronoDateTimeWithTimeZone(Some(value)) => quoted(out, |out| {
-            date_time(out, value);
-            offset(out, value.offset().local_minus_utc());
-        }),
+        Value::ChronoDateTimeUtc(Some(value)) => quoted(out, |out| instant(out, value)),
+        Value::ChronoDateTimeLocal(Some(value)) => quoted(out, |out| instant(out, value)),
+        Value::ChronoDateTimeWithTimeZone(Some(value)) => quoted(out, |out| instant(out, value)),
         #[cfg(feature = "with-time")]
-        Value::TimeDate(Some(value)) => quoted(out, |out| {
-            write_date(
-                out,
-                value.year(),
-                u8::from(value.month()).into(),
-                value.day().into(),
-            );
-        }),
+        Value::TimeDate(Some(value)) => quoted(out, |out| time_crate::date(out, *value)),
         #[cfg(feature = "with-time")]
-        Value::TimeTime(Some(value)) => quoted(out, |out| {
-            let (hour, minute, second, nanosecond) = value.as_hms_nano();
-            write_time(out, hour.into(), minute.into(), second.into(), nanosecond);
-        }),
+        Value::TimeTime(Some(value)) => quoted(out, |out| time_crate::time_of_day(out, *value)),
         #[cfg(feature = "with-time")]
-        Value::TimeDateTime(Some(value)) => quoted(out, |out| {
-            write_date(
-                out,
-                value.year(),
-                u8::from(value.month()).into(),
-                value.day().into(),
-            );
-            out.push('T');
-            let (hour, minute, second, nanosecond) = value.as_hms_nano();
-            write_time(out, hour.into(), minute.into(), second.into(), nanosecond);
-        }),
+        Value::TimeDateTime(Some(at)) => quoted(out, |out| time_crate::date_time(out, at.date(), at.time())),
         #[cfg(feature = "with-time")]
-        Value::TimeDateTimeWithTimeZone(Some(value)) => quoted(out, |out| {
-            write_date(
-                out,
-                value.year(),
-                u8::from(value.month()).into(),
-                value.day().into(),
-            );
-            out.push('T');
-            let (hour, minute, second, nanosecond) = value.to_hms_nano();
-            write_time(out, hour.into(), minute.into(), second.into(), nanosecond);
-            offset(out, value.offset().whole_seconds());
+        Value::TimeDateTimeWithTimeZone(Some(at)) => quoted(out, |out| {
+            time_crate::date_time(out, at.date(), at.time());
+            offset(out, at.offset().whole_seconds());
         }),
-        Value::Uuid(Some(value)) => {
-            quoted(out, |out| {
-                out.push_str(value.hyphenated().encode_lower(&mut [0; 36]))
-            });
-        }
+        Value::Uuid(Some(value)) => put(out, format_args!("\"{}\"", value.hyphenated())),
         #[cfg(feature = "with-rust_decimal")]
         Value::Decimal(Some(value)) => put(out, format_args!("\"{value}\"")),
         #[cfg(feature = "with-bigdecimal")]
@@ -140,16 +97,10 @@ fn write_nested(out: &mut String, value: &Value, room: usize) -> Result<(), Enco
             let room = room
                 .checked_sub(1)
                 .ok_or_else(|| EncodeError::new("it nests lists deeper than receivers could parse"))?;
-            list(out, elements.iter(), |out, element| {
-                write_nested(out, element, room)
-            })?;
+            list(out, elements, |out, element| write_nested(out, element, room))?;
         }
         #[cfg(feature = "postgres-vector")]
-        Value::Vector(Some(elements)) => {
-            list(out, elements.as_slice().iter(), |out, element| {
-                write_f32(out, *element)
-            })?;
-        }
+        Value::Vector(Some(vector)) => list(out, vector.as_slice(), |out, number| write_float(out, *number))?,
         // As PostgreSQL's cast to text gives it: the `/32` of a single host stays.
         #[cfg(feature = "with-ipnetwork")]
         Value::IpNetwork(Some(value)) => put(out, format_args!("\"{value}\"")),
@@ -184,11 +135,11 @@ fn quoted(out: &mut String, write: impl FnOnce(&mut String)) {
 #[cfg(any(feature = "postgres-array", feature = "postgres-vector"))]
 fn list<T>(
     out: &mut String,
-    elements: impl Iterator<Item = T>,
-    mut write: impl FnMut(&mut String, T) -> Result<(), EncodeError>,
+    elements: &[T],
+    mut write: impl FnMut(&mut String, &T) -> Result<(), EncodeError>,
 ) -> Result<(), EncodeError> {
     out.push('[');
-    for (position, element) in elements.enumerate() {
+    for (position, element) in elements.iter().enumerate() {
         if position > 0 {
             out.push(',');
         }
@@ -198,26 +149,16 @@ fn list<T>(
     Ok(())
 }
 
-/// Not by way of `f64`, which would give 0.1 more digits than the column has.
-fn write_f32(out: &mut String, value: f32) -> Result<(), EncodeError> {
-    match not_a_number(value.into()) {
-        Some(text) => out.push_str(text),
-        None => append(out, &value, 0)?,
-    }
+/// A number, or a text where JSON has no number for the float.
+fn write_float(out: &mut String, value: impl Copy + Into<f64> + Serialize) -> Result<(), EncodeError> {
+    out.push_str(match value.into() {
+        f64::INFINITY => r#""Infinity""#,
+        f64::NEG_INFINITY => r#""-Infinity""#,
+        wide if wide.is_nan() => r#""NaN""#,
+        // In its own width: as an `f64`, the `f32` 0.1 would get more digits than the column has.
+        _ => return append(out, &value, 0),
+    });
     Ok(())
-}
-
-/// The text that stands for a float JSON has no number for.
-fn not_a_number(value: f64) -> Option<&'static str> {
-    if value.is_finite() {
-        None
-    } else if value.is_nan() {
-        Some(r#""NaN""#)
-    } else if value > 0.0 {
-        Some(r#""Infinity""#)
-    } else {
-        Some(r#""-Infinity""#)
-    }
 }
 
 // chrono's date-times answer for their own offset, and do so without overflow at the ends of their range; their
@@ -227,20 +168,40 @@ fn date(out: &mut String, value: &impl Datelike) {
     write_date(out, value.year(), value.month(), value.day());
 }
 
-fn time_of_day(out: &mut String, value: &impl Timelike) {
-    write_time(
-        out,
-        value.hour(),
-        value.minute(),
-        value.second(),
-        value.nanosecond(),
-    );
+fn time_of_day(out: &mut String, time: &impl Timelike) {
+    write_time(out, time.hour(), time.minute(), time.second(), time.nanosecond());
 }
 
 fn date_time<T: Datelike + Timelike>(out: &mut String, value: &T) {
     date(out, value);
     out.push('T');
     time_of_day(out, value);
+}
+
+fn instant(out: &mut String, value: &DateTime<impl TimeZone>) {
+    date_time(out, value);
+    offset(out, value.offset().fix().local_minus_utc());
+}
+
+/// The same forms for the types of the `time` crate.
+#[cfg(feature = "with-time")]
+mod time_crate {
+    use sea_orm::prelude::{TimeDate, TimeTime};
+
+    pub(super) fn date(out: &mut String, day: TimeDate) {
+        super::write_date(out, day.year(), u8::from(day.month()).into(), day.day().into());
+    }
+
+    pub(super) fn time_of_day(out: &mut String, time: TimeTime) {
+        let (hour, minute, second, nanosecond) = time.as_hms_nano();
+        super::write_time(out, hour.into(), minute.into(), second.into(), nanosecond);
+    }
+
+    pub(super) fn date_time(out: &mut String, day: TimeDate, time: TimeTime) {
+        date(out, day);
+        out.push('T');
+        time_of_day(out, time);
+    }
 }
 
 /// A year outside four digits carries its sign, as ISO 8601 asks.
@@ -255,13 +216,9 @@ fn write_date(out: &mut String, year: i32, month: u32, day: u32) {
 /// Six fraction digits, or none when they are zero: databases keep microseconds, so what is smaller is cut off.
 fn write_time(out: &mut String, hour: u32, minute: u32, second: u32, nanosecond: u32) {
     // chrono keeps a leap second as a second that lasts for two.
-    let (second, nanosecond) = if nanosecond < 1_000_000_000 {
-        (second, nanosecond)
-    } else {
-        (second + 1, nanosecond - 1_000_000_000)
-    };
+    let second = second + nanosecond / 1_000_000_000;
     put(out, format_args!("{hour:02}:{minute:02}:{second:02}"));
-    let microsecond = nanosecond / 1_000;
+    let microsecond = nanosecond % 1_000_000_000 / 1_000;
     if microsecond > 0 {
         put(out, format_args!(".{microsecond:06}"));
     }
@@ -297,64 +254,31 @@ fn write_big_decimal(out: &mut String, value: &sea_orm::prelude::BigDecimal) -> 
         return Err(too_long());
     }
     let unscaled = unscaled.to_string();
-    let (sign, digits) = match unscaled.strip_prefix('-') {
-        Some(digits) => ("-", digits),
-        None => ("", unscaled.as_str()),
-    };
+    let (sign, digits) = unscaled.split_at(usize::from(unscaled.starts_with('-')));
+    let places = usize::try_from(scale.unsigned_abs()).unwrap_or(usize::MAX);
     // A scale below zero stands for zeros before the decimal point.
-    let (zeros, after) = if scale < 0 {
-        (if digits == "0" { 0 } else { scale.unsigned_abs() }, 0)
-    } else {
-        (0, scale.unsigned_abs())
-    };
-    let zeros = usize::try_from(zeros)
-        .ok()
-        .filter(|zeros| *zeros <= most_before)
-        .ok_or_else(too_long)?;
-    let after = usize::try_from(after)
-        .ok()
-        .filter(|after| *after <= most_after)
-        .ok_or_else(too_long)?;
-    let before = (digits.len() + zeros).saturating_sub(after);
-    if before > most_before {
+    let zeros = if scale < 0 && digits != "0" { places } else { 0 };
+    let after = if scale > 0 { places } else { 0 };
+    let (whole, fraction) = digits.split_at(digits.len().saturating_sub(after));
+    if whole.len().saturating_add(zeros) > most_before || after > most_after {
         return Err(too_long());
     }
-    out.push('"');
-    out.push_str(sign);
-    if before == 0 {
-        out.push_str("0.");
-        out.extend(std::iter::repeat_n('0', after - digits.len()));
-        out.push_str(digits);
-    } else {
-        let (whole, fraction) = digits.split_at(digits.len() - after);
-        out.push_str(whole);
+    quoted(out, |out| {
+        out.push_str(sign);
+        out.push_str(if whole.is_empty() { "0" } else { whole });
         out.extend(std::iter::repeat_n('0', zeros));
         if after > 0 {
-            out.push('.');
-            out.push_str(fraction);
+            put(out, format_args!(".{fraction:0>after$}"));
         }
-    }
-    out.push('"');
+    });
     Ok(())
 }
 
 /// The error for a variant that is not written above: its name and a way out, never its value.
 fn refuse(value: &Value) -> EncodeError {
-    /// Takes the first word and stops the formatting there, before it comes to the value.
-    struct FirstWord(String);
-
-    impl fmt::Write for FirstWord {
-        fn write_str(&mut self, text: &str) -> fmt::Result {
-            let end = text.find(|c: char| !c.is_ascii_alphanumeric());
-            self.0.push_str(&text[..end.unwrap_or(text.len())]);
-            if end.is_some() { Err(fmt::Error) } else { Ok(()) }
-        }
-    }
-
-    let mut variant = FirstWord(String::new());
-    // Ends with the error that `FirstWord` raises.
-    let _ = write!(variant, "{value:?}");
-    let FirstWord(variant) = variant;
+    // The NULL of the same variant has no value that could be printed.
+    let null = format!("{:?}", value.as_null());
+    let variant: String = null.chars().take_while(char::is_ascii_alphanumeric).collect();
     let way_out = match feature_of(&variant) {
         Some(feature) => format!("turn on the feature `{feature}` of hare-seaorm"),
         None => "leave the field out with `exclude`, or give it a JSON form with `json_with`".to_owned(),
@@ -380,7 +304,7 @@ fn feature_of(variant: &str) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use chrono::{DateTime, FixedOffset, Local, NaiveDate, NaiveDateTime, NaiveTime, TimeZone as _, Utc};
+    use chrono::{FixedOffset, Local, NaiveDate, NaiveDateTime, NaiveTime, Utc};
     use sea_orm::sea_query::Enum;
     use serde_json::json;
 
@@ -392,6 +316,12 @@ mod tests {
         let text = out.strip_prefix("kept:").unwrap().to_owned();
         serde_json::from_str::<serde_json::Value>(&text).unwrap();
         text
+    }
+
+    /// Asserts that the value is written as `text` in quotes.
+    #[track_caller]
+    fn assert_text(value: impl Into<Value>, text: &str) {
+        assert_eq!(written(value), format!("\"{text}\""));
     }
 
     fn refused(value: impl Into<Value>) -> String {
@@ -548,9 +478,9 @@ mod tests {
 
     #[test]
     fn bytes_are_padded_base64() {
-        assert_eq!(written(vec![0_u8, 1]), r#""AAE=""#);
-        assert_eq!(written(vec![0xfb_u8, 0xff, 0xfe]), r#""+//+""#);
-        assert_eq!(written(Vec::<u8>::new()), r#""""#);
+        assert_text(vec![0_u8, 1], "AAE=");
+        assert_text(vec![0xfb_u8, 0xff, 0xfe], "+//+");
+        assert_text(Vec::<u8>::new(), "");
     }
 
     #[test]
@@ -566,12 +496,8 @@ mod tests {
             #[serde(rename = "zipCode")]
             zip: String,
         }
-        assert_eq!(
-            written(Address {
-                zip: "01067".to_owned()
-            }),
-            r#"{"zipCode":"01067"}"#
-        );
+        let zip = "01067".to_owned();
+        assert_eq!(written(Address { zip }), r#"{"zipCode":"01067"}"#);
     }
 
     #[test]
@@ -606,16 +532,10 @@ mod tests {
     #[test]
     fn aware_date_times_end_in_a_numeric_offset() {
         let noon = at("2024-02-29T12:00:00");
-        assert_eq!(written(noon.and_utc()), r#""2024-02-29T12:00:00+00:00""#);
+        assert_text(noon.and_utc(), "2024-02-29T12:00:00+00:00");
         let later = noon + chrono::TimeDelta::microseconds(5);
-        assert_eq!(written(later.and_utc()), r#""2024-02-29T12:00:00.000005+00:00""#);
+        assert_text(later.and_utc(), "2024-02-29T12:00:00.000005+00:00");
 
-        let zoned = |seconds| {
-            FixedOffset::east_opt(seconds)
-                .unwrap()
-                .from_local_datetime(&noon)
-                .unwrap()
-        };
         for (seconds, offset) in [
             (0, "+00:00"),
             (7_200, "+02:00"),
@@ -626,10 +546,8 @@ mod tests {
             (-18_123, "-05:02:03"),
             (86_399, "+23:59:59"),
         ] {
-            assert_eq!(
-                written(zoned(seconds)),
-                format!(r#""2024-02-29T12:00:00{offset}""#)
-            );
+            let zoned = noon.and_local_timezone(FixedOffset::east_opt(seconds).unwrap());
+            assert_text(zoned.unwrap(), &format!("2024-02-29T12:00:00{offset}"));
         }
     }
 
@@ -644,17 +562,11 @@ mod tests {
 
     #[test]
     fn naive_dates_and_times_have_no_offset() {
-        assert_eq!(
-            written(at("2024-01-02T03:04:05.600000")),
-            r#""2024-01-02T03:04:05.600000""#
-        );
-        assert_eq!(written(at("2024-01-02T00:00:00")), r#""2024-01-02T00:00:00""#);
-        assert_eq!(written(at("2024-01-02T03:04:05").date()), r#""2024-01-02""#);
-        assert_eq!(
-            written(at("2024-01-02T03:04:05.000120").time()),
-            r#""03:04:05.000120""#
-        );
-        assert_eq!(written(NaiveTime::MIN), r#""00:00:00""#);
+        assert_text(at("2024-01-02T03:04:05.600000"), "2024-01-02T03:04:05.600000");
+        assert_text(at("2024-01-02T00:00:00"), "2024-01-02T00:00:00");
+        assert_text(at("2024-01-02T03:04:05").date(), "2024-01-02");
+        assert_text(at("2024-01-02T03:04:05.000120").time(), "03:04:05.000120");
+        assert_text(NaiveTime::MIN, "00:00:00");
     }
 
     #[test]
@@ -676,14 +588,11 @@ mod tests {
     #[test]
     fn leap_seconds_are_written() {
         let leap = NaiveTime::from_hms_nano_opt(23, 59, 59, 1_250_000_000).unwrap();
-        assert_eq!(written(leap), r#""23:59:60.250000""#);
-        let leap = NaiveDate::from_ymd_opt(2016, 12, 31)
-            .unwrap()
-            .and_time(leap)
-            .and_utc();
-        assert_eq!(written(leap), r#""2016-12-31T23:59:60.250000+00:00""#);
+        assert_text(leap, "23:59:60.250000");
+        let leap = at("2016-12-31T00:00:00").date().and_time(leap).and_utc();
+        assert_text(leap, "2016-12-31T23:59:60.250000+00:00");
         let whole = NaiveTime::from_hms_nano_opt(23, 59, 59, 1_000_000_000).unwrap();
-        assert_eq!(written(whole), r#""23:59:60""#);
+        assert_text(whole, "23:59:60");
     }
 
     #[test]
@@ -726,17 +635,14 @@ mod tests {
             TimeDate::from_calendar_date(year, month.try_into().unwrap(), day).unwrap()
         };
         let time = TimeTime::from_hms_nano(3, 4, 5, 600_000_999).unwrap();
-        assert_eq!(written(date(2024, 2, 29)), r#""2024-02-29""#);
-        assert_eq!(written(date(-1, 12, 1)), r#""-0001-12-01""#);
+        assert_text(date(2024, 2, 29), "2024-02-29");
+        assert_text(date(-1, 12, 1), "-0001-12-01");
         assert_eq!(written(TimeDate::MIN).len(), TimeDate::MIN.to_string().len() + 2);
-        assert_eq!(written(time), r#""03:04:05.600000""#);
-        assert_eq!(written(TimeTime::MIDNIGHT), r#""00:00:00""#);
+        assert_text(time, "03:04:05.600000");
+        assert_text(TimeTime::MIDNIGHT, "00:00:00");
         let naive = date(2024, 2, 29).with_time(time);
-        assert_eq!(written(naive), r#""2024-02-29T03:04:05.600000""#);
-        assert_eq!(
-            written(naive.assume_utc()),
-            r#""2024-02-29T03:04:05.600000+00:00""#
-        );
+        assert_text(naive, "2024-02-29T03:04:05.600000");
+        assert_text(naive.assume_utc(), "2024-02-29T03:04:05.600000+00:00");
         for (seconds, offset) in [
             (-12_600, "-03:30"),
             (1_172, "+00:19:32"),
@@ -745,17 +651,16 @@ mod tests {
         ] {
             let zone = UtcOffset::from_whole_seconds(seconds).unwrap();
             let aware = date(2024, 2, 29).midnight().assume_offset(zone);
-            assert_eq!(written(aware), format!(r#""2024-02-29T00:00:00{offset}""#));
+            assert_text(aware, &format!("2024-02-29T00:00:00{offset}"));
         }
     }
 
     #[test]
     fn uuids_are_hyphenated_and_lower_case() {
         let id = sea_orm::prelude::Uuid::from_u128(0x0190_ABCD_0000_7000_8000_0000_0000_00EF);
-        assert_eq!(written(id), r#""0190abcd-0000-7000-8000-0000000000ef""#);
+        assert_text(id, "0190abcd-0000-7000-8000-0000000000ef");
     }
 
-    #[cfg(feature = "with-rust_decimal")]
     #[test]
     fn a_stored_document_keeps_its_digits_and_loses_its_blanks() {
         let stored = r#"{"a b": [1.50, "x \" y", "\\"],
@@ -765,6 +670,7 @@ mod tests {
         assert_eq!(out, r#"{"a b":[1.50,"x \" y","\\"],"c":12345678901234567890123}"#);
     }
 
+    #[cfg(feature = "with-rust_decimal")]
     #[test]
     fn decimals_keep_their_scale() {
         use sea_orm::prelude::Decimal;
@@ -779,9 +685,9 @@ mod tests {
             "-7.9228162514264337593543950335",
             "0.0000000000000000000000000001",
         ] {
-            assert_eq!(written(text.parse::<Decimal>().unwrap()), format!("\"{text}\""));
+            assert_text(text.parse::<Decimal>().unwrap(), text);
         }
-        assert_eq!(written(Decimal::new(1250, 2)), r#""12.50""#);
+        assert_text(Decimal::new(1250, 2), "12.50");
     }
 
     #[cfg(feature = "with-bigdecimal")]
@@ -812,11 +718,7 @@ mod tests {
                 "1234567890123456789012345.67890",
             ),
         ] {
-            assert_eq!(
-                written(big(digits, scale)),
-                format!("\"{text}\""),
-                "{digits} with {scale}"
-            );
+            assert_text(big(digits, scale), text);
         }
         for text in ["1e30", "1e-30", "-2.50e2", "0.1000"] {
             let value: sea_orm::prelude::BigDecimal = text.parse().unwrap();
@@ -902,7 +804,7 @@ mod tests {
             "2001:db8::/32",
             "::1/128",
         ] {
-            assert_eq!(written(text.parse::<IpNetwork>().unwrap()), format!("\"{text}\""));
+            assert_text(text.parse::<IpNetwork>().unwrap(), text);
         }
     }
 
@@ -911,9 +813,9 @@ mod tests {
     fn mac_addresses_are_lower_case_with_colons() {
         use sea_orm::sea_query::value::prelude::MacAddress;
 
-        assert_eq!(
-            written(MacAddress::new([8, 0, 0x2b, 0xAB, 0xCD, 0xEF])),
-            r#""08:00:2b:ab:cd:ef""#
+        assert_text(
+            MacAddress::new([8, 0, 0x2b, 0xAB, 0xCD, 0xEF]),
+            "08:00:2b:ab:cd:ef",
         );
     }
 

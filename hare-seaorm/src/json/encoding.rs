@@ -30,7 +30,8 @@ pub(crate) const DOCUMENT_DEPTH_LIMIT: usize = DEPTH_LIMIT - 2;
 const CALL_LIMIT: usize = 4 * DEPTH_LIMIT;
 
 /// A value that has no JSON form. Its text never quotes the value.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("{reason}")]
 pub(crate) struct EncodeError {
     reason: String,
     source: Option<Cause>,
@@ -44,10 +45,7 @@ impl EncodeError {
         }
     }
 
-    pub(super) fn caused(
-        reason: impl Into<String>,
-        source: impl std::error::Error + Send + Sync + 'static,
-    ) -> Self {
+    pub(super) fn caused(reason: &str, source: serde_json::Error) -> Self {
         Self {
             reason: reason.into(),
             source: Some(Arc::new(source)),
@@ -70,18 +68,6 @@ impl EncodeError {
     }
 }
 
-impl fmt::Display for EncodeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.reason)
-    }
-}
-
-impl std::error::Error for EncodeError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        self.source.as_deref().map(|cause| cause as _)
-    }
-}
-
 /// The compact JSON text of a value of the application's own, in serde's form.
 ///
 /// # Errors
@@ -101,27 +87,25 @@ pub(super) fn append<T: Serialize + ?Sized>(
     let start = out.len();
     let fault = Cell::new(None);
     let mut writer = serde_json::Serializer::new(StringWriter(out));
-    let written = value.serialize(Checked {
-        inner: &mut writer,
-        state: State::new(depth_limit, &fault),
-    });
-    // Asked first, and even after a success: the application's code may have dropped the error on its way.
-    match fault.get() {
-        Some(Fault::NotFinite) => {
-            return Err(EncodeError::new(
-                "it holds NaN or an infinity, for which JSON has no number: send `null` or a text in its place",
-            ));
-        }
-        Some(Fault::TooDeep) => return Err(EncodeError::too_deep(depth_limit)),
-        Some(Fault::Failed) | None => {}
-    }
-    written.map_err(|cause| EncodeError::caused("it could not be serialised", cause))?;
-    if fault.get().is_some() {
-        return Err(EncodeError::new(
+    let state = State {
+        fault: &fault,
+        depth: 0,
+        depth_limit,
+        calls: 0,
+    };
+    let written = value.serialize(state.check(&mut writer));
+    // A fault counts even after a success: the application's code may have dropped the error on its way.
+    match (fault.get(), written) {
+        (Some(Fault::NotFinite), _) => Err(EncodeError::new(
+            "it holds NaN or an infinity, for which JSON has no number: send `null` or a text in its place",
+        )),
+        (Some(Fault::TooDeep), _) => Err(EncodeError::too_deep(depth_limit)),
+        (_, Err(cause)) => Err(EncodeError::caused("it could not be serialised", cause)),
+        (Some(Fault::Failed), Ok(())) => Err(EncodeError::new(
             "a part of it could not be serialised, and its `Serialize` went on as if it had been",
-        ));
+        )),
+        (None, Ok(())) => check_depth(&out[start..], depth_limit),
     }
-    check_depth(&out[start..], depth_limit)
 }
 
 /// Refuses a JSON text that nests deeper than `limit`. Also sees into the text that a `RawValue` brought along.
@@ -140,12 +124,8 @@ pub(crate) fn check_depth(text: &str, limit: usize) -> Result<(), EncodeError> {
                 bytes.next();
             }
             _ if in_string => {}
-            b'[' | b'{' => {
-                depth += 1;
-                if depth > limit {
-                    return Err(EncodeError::too_deep(limit));
-                }
-            }
+            b'[' | b'{' if depth == limit => return Err(EncodeError::too_deep(limit)),
+            b'[' | b'{' => depth += 1,
             b']' | b'}' => depth = depth.saturating_sub(1),
             _ => {}
         }
@@ -220,13 +200,8 @@ struct State<'a> {
 }
 
 impl<'a> State<'a> {
-    fn new(depth_limit: usize, fault: &'a Cell<Option<Fault>>) -> Self {
-        Self {
-            fault,
-            depth: 0,
-            depth_limit,
-            calls: 0,
-        }
+    fn check<T>(self, inner: T) -> Checked<'a, T> {
+        Checked { inner, state: self }
     }
 
     /// One level further down in Rust, `levels` in JSON. Asked before the nested value is touched, so the stack holds.
@@ -255,24 +230,16 @@ impl<'a> State<'a> {
     }
 }
 
-/// A serialiser that checks floats and depth and hands everything on to `inner`.
+/// Around a serialiser: checks floats and depth, and hands everything on to `inner`. Around a nested value: has it serialised
+/// through such a serialiser, too.
 struct Checked<'a, S> {
     inner: S,
     state: State<'a>,
 }
 
-/// A nested value: serialises through [`Checked`] whatever serialiser it is given.
-struct Nested<'a, 'v, T: ?Sized> {
-    value: &'v T,
-    state: State<'a>,
-}
-
-impl<T: Serialize + ?Sized> Serialize for Nested<'_, '_, T> {
-    fn serialize<S: Serializer>(&self, inner: S) -> Result<S::Ok, S::Error> {
-        let written = self.value.serialize(Checked {
-            inner,
-            state: self.state,
-        });
+impl<T: Serialize + ?Sized> Serialize for Checked<'_, &T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let written = self.inner.serialize(self.state.check(serializer));
         if written.is_err() && self.state.fault.get().is_none() {
             self.state.fault.set(Some(Fault::Failed));
         }
@@ -337,10 +304,7 @@ impl<'a, S: Serializer> Serializer for Checked<'a, S> {
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<S::Ok, S::Error> {
-        self.inner.serialize_some(&Nested {
-            value,
-            state: self.state.down(0)?,
-        })
+        self.inner.serialize_some(&self.state.down(0)?.check(value))
     }
 
     fn serialize_unit_variant(
@@ -357,13 +321,8 @@ impl<'a, S: Serializer> Serializer for Checked<'a, S> {
         name: &'static str,
         value: &T,
     ) -> Result<S::Ok, S::Error> {
-        self.inner.serialize_newtype_struct(
-            name,
-            &Nested {
-                value,
-                state: self.state.down(0)?,
-            },
-        )
+        self.inner
+            .serialize_newtype_struct(name, &self.state.down(0)?.check(value))
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
@@ -373,26 +332,19 @@ impl<'a, S: Serializer> Serializer for Checked<'a, S> {
         variant: &'static str,
         value: &T,
     ) -> Result<S::Ok, S::Error> {
-        let nested = Nested {
-            value,
-            state: self.state.down(1)?,
-        };
+        let nested = self.state.down(1)?.check(value);
         self.inner
             .serialize_newtype_variant(name, index, variant, &nested)
     }
 
     fn serialize_seq(self, len: Option<usize>) -> Result<Self::SerializeSeq, S::Error> {
-        Ok(Checked {
-            state: self.state.down(1)?,
-            inner: self.inner.serialize_seq(len)?,
-        })
+        let state = self.state.down(1)?;
+        Ok(state.check(self.inner.serialize_seq(len)?))
     }
 
     fn serialize_tuple(self, len: usize) -> Result<Self::SerializeTuple, S::Error> {
-        Ok(Checked {
-            state: self.state.down(1)?,
-            inner: self.inner.serialize_tuple(len)?,
-        })
+        let state = self.state.down(1)?;
+        Ok(state.check(self.inner.serialize_tuple(len)?))
     }
 
     fn serialize_tuple_struct(
@@ -400,10 +352,8 @@ impl<'a, S: Serializer> Serializer for Checked<'a, S> {
         name: &'static str,
         len: usize,
     ) -> Result<Self::SerializeTupleStruct, S::Error> {
-        Ok(Checked {
-            state: self.state.down(1)?,
-            inner: self.inner.serialize_tuple_struct(name, len)?,
-        })
+        let state = self.state.down(1)?;
+        Ok(state.check(self.inner.serialize_tuple_struct(name, len)?))
     }
 
     fn serialize_tuple_variant(
@@ -414,24 +364,17 @@ impl<'a, S: Serializer> Serializer for Checked<'a, S> {
         len: usize,
     ) -> Result<Self::SerializeTupleVariant, S::Error> {
         let state = self.state.down(2)?;
-        Ok(Checked {
-            state,
-            inner: self.inner.serialize_tuple_variant(name, index, variant, len)?,
-        })
+        Ok(state.check(self.inner.serialize_tuple_variant(name, index, variant, len)?))
     }
 
     fn serialize_map(self, len: Option<usize>) -> Result<Self::SerializeMap, S::Error> {
-        Ok(Checked {
-            state: self.state.down(1)?,
-            inner: self.inner.serialize_map(len)?,
-        })
+        let state = self.state.down(1)?;
+        Ok(state.check(self.inner.serialize_map(len)?))
     }
 
     fn serialize_struct(self, name: &'static str, len: usize) -> Result<Self::SerializeStruct, S::Error> {
-        Ok(Checked {
-            state: self.state.down(1)?,
-            inner: self.inner.serialize_struct(name, len)?,
-        })
+        let state = self.state.down(1)?;
+        Ok(state.check(self.inner.serialize_struct(name, len)?))
     }
 
     fn serialize_struct_variant(
@@ -442,10 +385,7 @@ impl<'a, S: Serializer> Serializer for Checked<'a, S> {
         len: usize,
     ) -> Result<Self::SerializeStructVariant, S::Error> {
         let state = self.state.down(2)?;
-        Ok(Checked {
-            state,
-            inner: self.inner.serialize_struct_variant(name, index, variant, len)?,
-        })
+        Ok(state.check(self.inner.serialize_struct_variant(name, index, variant, len)?))
     }
 
     fn collect_str<T: fmt::Display + ?Sized>(self, value: &T) -> Result<S::Ok, S::Error> {
@@ -465,7 +405,7 @@ macro_rules! list {
             type Error = C::Error;
 
             fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), C::Error> {
-                self.inner.$method(&Nested { value, state: self.state })
+                self.inner.$method(&self.state.check(value))
             }
 
             fn end(self) -> Result<C::Ok, C::Error> {
@@ -483,7 +423,7 @@ macro_rules! fields {
             type Error = C::Error;
 
             fn serialize_field<T: Serialize + ?Sized>(&mut self, key: &'static str, value: &T) -> Result<(), C::Error> {
-                self.inner.serialize_field(key, &Nested { value, state: self.state })
+                self.inner.serialize_field(key, &self.state.check(value))
             }
 
             fn skip_field(&mut self, key: &'static str) -> Result<(), C::Error> {
@@ -510,34 +450,11 @@ impl<C: ser::SerializeMap> ser::SerializeMap for Checked<'_, C> {
     type Error = C::Error;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), C::Error> {
-        self.inner.serialize_key(&Nested {
-            value: key,
-            state: self.state,
-        })
+        self.inner.serialize_key(&self.state.check(key))
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), C::Error> {
-        self.inner.serialize_value(&Nested {
-            value,
-            state: self.state,
-        })
-    }
-
-    fn serialize_entry<K: Serialize + ?Sized, V: Serialize + ?Sized>(
-        &mut self,
-        key: &K,
-        value: &V,
-    ) -> Result<(), C::Error> {
-        self.inner.serialize_entry(
-            &Nested {
-                value: key,
-                state: self.state,
-            },
-            &Nested {
-                value,
-                state: self.state,
-            },
-        )
+        self.inner.serialize_value(&self.state.check(value))
     }
 
     fn end(self) -> Result<C::Ok, C::Error> {
@@ -598,6 +515,18 @@ mod tests {
         skipped: Option<T>,
     }
 
+    fn holding<T>(field: T) -> Struct<T> {
+        Struct { field, skipped: None }
+    }
+
+    fn written(value: impl Serialize) -> String {
+        to_text(&value).unwrap()
+    }
+
+    fn refused(value: impl Serialize) -> String {
+        to_text(&value).unwrap_err().to_string()
+    }
+
     fn raw(text: &str) -> Box<RawValue> {
         RawValue::from_string(text.to_owned()).unwrap()
     }
@@ -620,10 +549,7 @@ mod tests {
             to_text(&(0, &value)),
             to_text(&Newtype(&value)),
             to_text(&Tuple(&value, &value)),
-            to_text(&Struct {
-                field: &value,
-                skipped: None,
-            }),
+            to_text(&holding(&value)),
             to_text(&BTreeMap::from([("key", &value)])),
             to_text(&Shape::Newtype(&value)),
             to_text(&Shape::Tuple(&value, &value)),
@@ -634,10 +560,7 @@ mod tests {
 
     #[test]
     fn text_is_compact_and_keeps_what_is_not_ascii() {
-        let value = Struct {
-            field: "ß\u{1F407}\u{7f}",
-            skipped: None,
-        };
+        let value = holding("ß\u{1F407}\u{7f}");
         assert_eq!(to_text(&value).unwrap(), "{\"Größe\":\"ß\u{1F407}\u{7f}\"}");
         let map = BTreeMap::from([("ключ", vec![1, 2])]);
         assert_eq!(to_text(&map).unwrap(), r#"{"ключ":[1,2]}"#);
@@ -706,12 +629,7 @@ mod tests {
                 serializer.collect_map([(Key, 1)])
             }
         }
-        assert!(
-            to_text(&Keyed)
-                .unwrap_err()
-                .to_string()
-                .contains("NaN or an infinity")
-        );
+        assert!(refused(Keyed).contains("NaN or an infinity"));
     }
 
     #[test]
@@ -725,18 +643,8 @@ mod tests {
                 list.end()
             }
         }
-        assert!(
-            to_text(&Careless(f64::NAN))
-                .unwrap_err()
-                .to_string()
-                .contains("NaN")
-        );
-        assert!(
-            to_text(&Careless(HashMap::from([(vec![1], 1)])))
-                .unwrap_err()
-                .to_string()
-                .contains("a part of it")
-        );
+        assert!(refused(Careless(f64::NAN)).contains("NaN"));
+        assert!(refused(Careless(HashMap::from([(vec![1], 1)]))).contains("a part of it"));
         assert_eq!(to_text(&Careless(1)).unwrap(), "[1]");
     }
 
@@ -746,31 +654,24 @@ mod tests {
         assert_eq!(error.to_string(), "it could not be serialised");
         assert_eq!(error.source().unwrap().to_string(), "key must be a string");
 
-        match error.into_validation("the payload") {
-            Error::Validation { what, reason, source } => {
-                assert_eq!(
-                    (what.as_str(), reason.as_str()),
-                    ("the payload", "it could not be serialised")
-                );
-                assert!(source.unwrap().downcast_ref::<serde_json::Error>().is_some());
-            }
-            other => panic!("{other:?}"),
-        }
+        let Error::Validation { what, reason, source } = error.into_validation("the payload") else {
+            panic!("another kind of error")
+        };
+        assert_eq!(what, "the payload");
+        assert_eq!(reason, "it could not be serialised");
+        assert!(source.unwrap().downcast_ref::<serde_json::Error>().is_some());
     }
 
     #[test]
     fn integers_beyond_64_bits_keep_every_digit() {
-        assert_eq!(to_text(&(1_u128 << 70)).unwrap(), "1180591620717411303424");
+        assert_eq!(written(1_u128 << 70), "1180591620717411303424");
+        assert_eq!(written([i128::MIN]), "[-170141183460469231731687303715884105728]");
         assert_eq!(
-            to_text(&[i128::MIN]).unwrap(),
-            "[-170141183460469231731687303715884105728]"
-        );
-        assert_eq!(
-            to_text(&Some(u128::MAX)).unwrap(),
+            written(Some(u128::MAX)),
             "340282366920938463463374607431768211455"
         );
         assert_eq!(
-            to_text(&(u64::MAX, i64::MIN)).unwrap(),
+            written((u64::MAX, i64::MIN)),
             "[18446744073709551615,-9223372036854775808]"
         );
     }
@@ -785,11 +686,7 @@ mod tests {
             r#""\u00e9""#,
         ] {
             assert_eq!(to_text(&raw(text)).unwrap(), text);
-            let held = to_text(&Struct {
-                field: vec![raw(text)],
-                skipped: None,
-            })
-            .unwrap();
+            let held = to_text(&holding(vec![raw(text)])).unwrap();
             assert_eq!(held, format!("{{\"Größe\":[{text}]}}"));
         }
     }
@@ -862,17 +759,14 @@ mod tests {
             }
         }
         for endless in [Endless::Some, Endless::Newtype, Endless::Variant, Endless::Map] {
-            assert!(to_text(&endless).unwrap_err().to_string().contains("deeper than"));
+            assert!(refused(endless).contains("deeper than"));
         }
     }
 
     #[test]
     fn brackets_in_strings_are_not_nesting() {
-        let text = to_text(&["[{".repeat(500), "\"[\\{".repeat(500)]).unwrap();
-        assert_eq!(
-            text,
-            serde_json::to_string(&["[{".repeat(500), "\"[\\{".repeat(500)]).unwrap()
-        );
+        let texts = ["[{".repeat(500), "\"[\\{".repeat(500)];
+        assert_eq!(written(&texts), serde_json::to_string(&texts).unwrap());
         let wide: Vec<Vec<u8>> = vec![vec![]; 500];
         assert!(to_text(&wide).is_ok());
     }
@@ -908,12 +802,9 @@ mod tests {
             ("", false),
             ("é\\", false),
         ] {
-            assert_eq!(contains_nul(&to_text(text).unwrap()), has_nul, "{text:?}");
-            assert_eq!(
-                contains_nul(&to_text(&BTreeMap::from([(text, 1)])).unwrap()),
-                has_nul,
-                "{text:?} as a key"
-            );
+            for json in [written(text), written(BTreeMap::from([(text, 1)]))] {
+                assert_eq!(contains_nul(&json), has_nul, "{json}");
+            }
         }
         // Every run of backslashes and the letters after it, against what a parser says.
         for backslashes in 0..6 {

@@ -95,12 +95,11 @@ mod tests {
 
     #[test]
     fn a_duration_is_its_seconds() {
-        let text = |duration| seconds(duration);
-        assert_eq!(text(Duration::from_secs(120)), "120");
-        assert_eq!(text(Duration::from_millis(1500)), "1.5");
-        assert_eq!(text(Duration::ZERO), "0");
-        assert_eq!(text(Duration::new(100, 1)), "100.000000001");
-        assert_eq!(text(Duration::MAX), "18446744073709551615.999999999");
+        assert_eq!(seconds(Duration::from_secs(120)), "120");
+        assert_eq!(seconds(Duration::from_millis(1500)), "1.5");
+        assert_eq!(seconds(Duration::ZERO), "0");
+        assert_eq!(seconds(Duration::new(100, 1)), "100.000000001");
+        assert_eq!(seconds(Duration::MAX), "18446744073709551615.999999999");
     }
 
     #[test]
@@ -108,18 +107,17 @@ mod tests {
         #[derive(serde::Serialize)]
         struct Own<T: Clone + Into<Value>>(#[serde(serialize_with = "as_column")] T);
 
-        let text = |own: Result<JsonText, _>| own.unwrap().as_str().to_owned();
-        assert_eq!(text(JsonText::of(&Own(vec![0_u8, 1]))), r#""AAE=""#);
-        assert_eq!(text(JsonText::of(&Own(f64::NAN))), r#""NaN""#);
-        assert_eq!(text(JsonText::of(&Own(None::<i64>))), "null");
-        assert_eq!(text(JsonText::of(&Own("größe".to_owned()))), r#""größe""#);
+        fn text(value: impl Clone + Into<Value>) -> String {
+            JsonText::of(&Own(value)).unwrap().into_string()
+        }
+        assert_eq!(text(vec![0_u8, 1]), r#""AAE=""#);
+        assert_eq!(text(f64::NAN), r#""NaN""#);
+        assert_eq!(text(None::<i64>), "null");
+        assert_eq!(text("größe".to_owned()), r#""größe""#);
         let at: sea_orm::prelude::DateTimeUtc = "2026-12-01T12:00:00.000005Z".parse().unwrap();
+        assert_eq!(text(at), r#""2026-12-01T12:00:00.000005+00:00""#);
         assert_eq!(
-            text(JsonText::of(&Own(at))),
-            r#""2026-12-01T12:00:00.000005+00:00""#
-        );
-        assert_eq!(
-            text(JsonText::of(&Own(uuid::Uuid::nil()))),
+            text(uuid::Uuid::nil()),
             r#""00000000-0000-0000-0000-000000000000""#
         );
     }

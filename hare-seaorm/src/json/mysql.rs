@@ -2,7 +2,7 @@
 
 use sea_orm::sea_query::ArrayType;
 
-/// An expression that is the JSON form of `value`, another one, once `JSON_OBJECT` holds it.
+/// The SQL to put into `JSON_OBJECT` so that it holds the JSON form of the SQL expression `value`.
 pub(crate) fn mysql_json_of(kind: &ArrayType, value: &str) -> String {
     use ArrayType as Type;
     let date_time = || format!("DATE_FORMAT({value}, '%Y-%m-%dT%H:%i:%s.%f')");
@@ -14,14 +14,14 @@ pub(crate) fn mysql_json_of(kind: &ArrayType, value: &str) -> String {
         | Type::TinyUnsigned
         | Type::SmallUnsigned
         | Type::Unsigned
-        // A `BIT` and a number with `ZEROFILL` are none by themselves.
+        // Without `+ 0`, a `BIT` or a number with `ZEROFILL` would be no JSON number.
         | Type::BigUnsigned => format!("{value} + 0"),
         Type::Bool => {
             format!("JSON_EXTRACT(CASE WHEN {value} THEN 'true' WHEN NOT {value} THEN 'false' END, '$')")
         }
-        // A `FLOAT` is shown with six digits.
+        // As a `DOUBLE`: MySQL prints a `FLOAT` with six digits only.
         Type::Float | Type::Double => format!("{value} + 0e0"),
-        // In lines of 76 letters.
+        // `TO_BASE64` breaks its lines after 76 characters.
         Type::Bytes => format!("REPLACE(TO_BASE64({value}), CHAR(10), '')"),
         Type::Json => format!("JSON_EXTRACT({value}, '$')"),
         Type::ChronoDateTime => date_time(),
@@ -32,7 +32,7 @@ pub(crate) fn mysql_json_of(kind: &ArrayType, value: &str) -> String {
         }
         #[cfg(feature = "with-time")]
         Type::TimeDateTimeWithTimeZone => format!("CONCAT({}, '+00:00')", date_time()),
-        // As bytes, or as the text that some keep.
+        // A UUID is stored as 16 bytes or as text.
         Type::Uuid => format!("IF(LENGTH({value}) = 16, HEX({value}), {value})"),
         // Texts too: `JSON_OBJECT` takes one for a document if its column is `json`, which on MariaDB is a text with a check.
         _ => format!("CAST({value} AS CHAR)"),

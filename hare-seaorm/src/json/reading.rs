@@ -96,19 +96,16 @@ fn read<T: ValueType>(json: Json) -> Option<T> {
             let Json::Array(elements) = json else {
                 return T::try_from(Value::Vector(None)).ok();
             };
-            let elements = elements.into_iter().map(|element| float(element)?);
-            let elements = elements.map(|element| element.map(|element| element as f32));
-            T::try_from(Value::Vector(Some(
-                elements.collect::<Option<Vec<f32>>>()?.into(),
-            )))
-            .ok()
+            let number = |element| Some(float(element)?? as f32);
+            let numbers = elements.into_iter().map(number).collect::<Option<Vec<f32>>>()?;
+            T::try_from(Value::Vector(Some(numbers.into()))).ok()
         }
         #[cfg(feature = "postgres-array")]
         sea_query::ColumnType::Array(_) => {
             let text = json.to_string();
             let list = |may_be_null| {
                 let list = column_value(&text, &T::array_type(), true, may_be_null)?;
-                // It panics over an element that its type does not know, such as a new variant of an enum.
+                // SeaORM's conversion panics over an element that its type does not know, such as a new variant of an enum.
                 std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| T::try_from(list).ok())).ok()?
             };
             // A document may be null itself.
@@ -130,17 +127,12 @@ pub(crate) fn column_value(text: &str, kind: &ArrayType, is_list: bool, may_be_n
     }
     #[cfg(feature = "postgres-array")]
     {
-        let elements: Option<Vec<Box<RawValue>>> = serde_json::from_str(text).ok()?;
-        let value = |element: Box<RawValue>| column_value(element.get(), kind, false, may_be_null);
-        let elements =
-            elements.map(|elements| elements.into_iter().map(value).collect::<Option<Vec<Value>>>());
-        Some(Value::Array(
-            kind.clone(),
-            match elements {
-                Some(elements) => Some(Box::new(elements?)),
-                None => None,
-            },
-        ))
+        let Some(elements) = serde_json::from_str::<Option<Vec<&RawValue>>>(text).ok()? else {
+            return Some(Value::Array(kind.clone(), None));
+        };
+        let value = |element: &RawValue| column_value(element.get(), kind, false, may_be_null);
+        let values = elements.into_iter().map(value).collect::<Option<_>>()?;
+        Some(Value::Array(kind.clone(), Some(Box::new(values))))
     }
     #[cfg(not(feature = "postgres-array"))]
     None
@@ -178,16 +170,14 @@ fn value_of(json: Json, kind: &ArrayType, may_be_null: bool) -> Option<Value> {
         ArrayType::ChronoDateTimeLocal => Value::ChronoDateTimeLocal(parsed(json)?),
         ArrayType::ChronoDateTimeWithTimeZone => Value::ChronoDateTimeWithTimeZone(parsed(json)?),
         #[cfg(feature = "with-time")]
-        ArrayType::TimeDate => Value::TimeDate(text(json, |text| timed::date(text.parse().ok()?))?),
+        ArrayType::TimeDate => Value::TimeDate(converted(json, time_crate::date)?),
         #[cfg(feature = "with-time")]
-        ArrayType::TimeTime => Value::TimeTime(text(json, |text| timed::time(text.parse().ok()?))?),
+        ArrayType::TimeTime => Value::TimeTime(converted(json, time_crate::time)?),
         #[cfg(feature = "with-time")]
-        ArrayType::TimeDateTime => {
-            Value::TimeDateTime(text(json, |text| timed::date_time(text.parse().ok()?))?)
-        }
+        ArrayType::TimeDateTime => Value::TimeDateTime(converted(json, time_crate::date_time)?),
         #[cfg(feature = "with-time")]
         ArrayType::TimeDateTimeWithTimeZone => {
-            Value::TimeDateTimeWithTimeZone(text(json, |text| timed::instant(text.parse().ok()?))?)
+            Value::TimeDateTimeWithTimeZone(converted(json, time_crate::instant)?)
         }
         ArrayType::Uuid => Value::Uuid(parsed(json)?),
         // Not its `FromStr`, which rounds what has too many digits.
@@ -201,7 +191,7 @@ fn value_of(json: Json, kind: &ArrayType, may_be_null: bool) -> Option<Value> {
         ArrayType::IpNetwork => Value::IpNetwork(parsed(json)?),
         #[cfg(feature = "with-mac_address")]
         ArrayType::MacAddress => Value::MacAddress(parsed(json)?),
-        // The last one stands here because, with every feature on, nothing else is left.
+        // With a guard, so that the arm below is not unreachable when every feature is on.
         other if *other == ArrayType::Bool => Value::Bool(plain(json)?),
         // Of a feature that is off.
         _ => return None,
@@ -221,7 +211,11 @@ fn text<T>(json: Json, read: impl FnOnce(&str) -> Option<T>) -> Option<Option<T>
 }
 
 fn parsed<T: FromStr>(json: Json) -> Option<Option<T>> {
-    text(json, |text| text.parse().ok())
+    converted(json, Some)
+}
+
+fn converted<P: FromStr, T>(json: Json, convert: fn(P) -> Option<T>) -> Option<Option<T>> {
+    text(json, |text| convert(text.parse().ok()?))
 }
 
 fn float(json: Json) -> Option<Option<f64>> {
@@ -234,9 +228,9 @@ fn float(json: Json) -> Option<Option<f64>> {
     }
 }
 
-/// The `time` crate's types, of chrono's: the crate reads text only with features that SeaORM does not turn on.
+/// The `time` crate's types, converted from chrono's: the crate reads text only with features that SeaORM does not turn on.
 #[cfg(feature = "with-time")]
-mod timed {
+mod time_crate {
     use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, Timelike, Utc};
     use sea_orm::prelude::{TimeDate, TimeDateTime, TimeDateTimeWithTimeZone, TimeTime};
 
@@ -245,14 +239,8 @@ mod timed {
     }
 
     pub(super) fn time(time: NaiveTime) -> Option<TimeTime> {
-        let part = |number| u8::try_from(number).ok();
-        TimeTime::from_hms_nano(
-            part(time.hour())?,
-            part(time.minute())?,
-            part(time.second())?,
-            time.nanosecond(),
-        )
-        .ok()
+        let [hour, minute, second] = [time.hour(), time.minute(), time.second()].map(u8::try_from);
+        TimeTime::from_hms_nano(hour.ok()?, minute.ok()?, second.ok()?, time.nanosecond()).ok()
     }
 
     pub(super) fn date_time(at: NaiveDateTime) -> Option<TimeDateTime> {
@@ -404,29 +392,20 @@ mod tests {
         #[serde(bound = "T: From<Duration> + DeserializeOwned")]
         struct Seconds<T>(#[serde(deserialize_with = "from_seconds")] T);
 
+        let required = |text| serde_json::from_str::<Seconds<Duration>>(text);
+        let optional = |text| serde_json::from_str::<Seconds<Option<Duration>>>(text);
         for (text, duration) in [
             ("120", Duration::from_secs(120)),
             ("1.5", Duration::from_millis(1500)),
             ("100.000000001", Duration::new(100, 1)),
             ("18446744073709551615", Duration::from_secs(u64::MAX)),
         ] {
-            assert_eq!(
-                serde_json::from_str::<Seconds<Duration>>(text).unwrap().0,
-                duration
-            );
-            assert_eq!(
-                serde_json::from_str::<Seconds<Option<Duration>>>(text).unwrap().0,
-                Some(duration)
-            );
+            assert_eq!(required(text).unwrap().0, duration);
+            assert_eq!(optional(text).unwrap().0, Some(duration));
         }
-        assert_eq!(
-            serde_json::from_str::<Seconds<Option<Duration>>>("null")
-                .unwrap()
-                .0,
-            None
-        );
+        assert_eq!(optional("null").unwrap().0, None);
         for wrong in ["null", "-1", "1e300", r#""1""#] {
-            serde_json::from_str::<Seconds<Duration>>(wrong).unwrap_err();
+            required(wrong).unwrap_err();
         }
     }
 }

@@ -298,19 +298,12 @@ mod tests {
             "\"\0\"",
             "\u{feff}1",
         ] {
-            match JsonText::from_text(wrong) {
-                Err(Error::Validation {
-                    what,
-                    reason,
-                    source: Some(_),
-                }) => {
-                    assert_eq!(
-                        (what.as_str(), reason.as_str()),
-                        ("the JSON text", "it is not JSON")
-                    );
-                }
-                other => panic!("{wrong}: {other:?}"),
-            }
+            let Err(Error::Validation { what, reason, source }) = JsonText::from_text(wrong) else {
+                panic!("no validation error for {wrong:?}")
+            };
+            assert_eq!(what, "the JSON text");
+            assert_eq!(reason, "it is not JSON");
+            assert!(source.is_some(), "{wrong}");
         }
     }
 
@@ -325,12 +318,7 @@ mod tests {
     #[test]
     fn text_that_nests_too_deep_is_refused() {
         let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
-        assert!(
-            JsonText::from_text(nested(DEPTH_LIMIT))
-                .unwrap()
-                .parse::<serde_json::Value>()
-                .is_ok()
-        );
+        assert!(text(&nested(DEPTH_LIMIT)).parse::<serde_json::Value>().is_ok());
         assert!(JsonText::from_text(nested(DEPTH_LIMIT + 1)).is_err());
         assert!(JsonText::from_text(nested(100_000)).is_err());
     }
@@ -366,11 +354,7 @@ mod tests {
         assert_eq!(active.extra, ActiveValue::Set(None));
         active.set(note::Column::Body, Value::Json(Some(Box::new(json!({"a": 1})))));
         assert_eq!(active.body, ActiveValue::Set(text(r#"{"a":1}"#)));
-        assert!(
-            active
-                .try_set(note::Column::Body, Value::String(Some("no JSON".to_owned())))
-                .is_err()
-        );
+        assert!(active.try_set(note::Column::Body, "no JSON".into()).is_err());
         assert!(active.try_set(note::Column::Body, Value::Int(Some(1))).is_err());
         assert_eq!(body.clone().into_active_value(), ActiveValue::Set(body));
         assert!(JsonText::try_from_u64(1).is_err());
