@@ -42,11 +42,11 @@ pub struct AnyEntity {
     /// Where its events are written.
     pub(crate) outbox: AnyOutbox,
     pub(crate) columns: Vec<Column>,
-    /// The places of the primary key's columns, in its order.
+    /// The indexes in `columns` of the primary key's columns, in the key's order.
     key: Vec<usize>,
-    /// Those of the columns that the model has, in the order of its fields.
+    /// The indexes of the columns that the model has, in the order of its fields.
     stored: Vec<usize>,
-    /// Those of the columns that images hold, in the order they hold them.
+    /// The indexes of the columns that images hold, in the order they hold them.
     held: Vec<usize>,
     /// Whether the database may make its keys.
     pub(crate) generates_keys: bool,
@@ -181,16 +181,12 @@ impl AnyEntity {
         &self,
         db: &'c ConnForCode<'c>,
         changes: Vec<Shown>,
-    ) -> BoxFuture<'c, Result<Vec<Option<Added>>, DbErr>> {
+    ) -> CodeFuture<'c, Additions> {
         self.typed.extend(db, changes)
     }
 
     /// Hands the changes to the declaration's sink.
-    pub(super) fn sink<'c>(
-        &self,
-        db: &'c ConnForCode<'c>,
-        changes: Vec<Shown>,
-    ) -> BoxFuture<'c, Result<(), DbErr>> {
+    pub(super) fn sink<'c>(&self, db: &'c ConnForCode<'c>, changes: Vec<Shown>) -> CodeFuture<'c, ()> {
         self.typed.sink(db, changes)
     }
 }
@@ -260,22 +256,22 @@ impl Column {
         }
     }
 
-    /// It in the form that the model reads.
+    /// The column in the form that the model reads.
     pub(crate) fn selected(&self) -> Expr {
         self.selected_from(self.expr())
     }
 
-    /// An expression that stands for it, in the form that the model reads.
+    /// An expression that stands for the column, in the form that the model reads.
     pub(crate) fn selected_from(&self, expr: Expr) -> Expr {
         self.typed.select_as(expr)
     }
 
-    /// It as `RETURNING` gives it, in the form that the model reads.
+    /// The column as `RETURNING` gives it, in the form that the model reads.
     pub(crate) fn returned(&self, backend: DbBackend) -> Expr {
         self.selected_from(self.typed.returning_expr(backend))
     }
 
-    /// The same, in another form than the model's only where it is an enumeration.
+    /// The column as `RETURNING` gives it, cast only if it is an enumeration.
     pub(crate) fn returned_as_enum(&self, backend: DbBackend) -> Expr {
         self.typed.select_enum_as(self.typed.returning_expr(backend))
     }
@@ -285,7 +281,7 @@ impl Column {
         self.typed.save_as(Expr::val(value))
     }
 
-    /// That a row has this value.
+    /// The condition that the column has this value.
     pub(crate) fn is(&self, value: Value) -> Expr {
         self.expr().eq(self.saved(value))
     }
@@ -306,7 +302,7 @@ pub(crate) struct AnyOutbox {
     pub(crate) table_ref: TableRef,
     /// The names of its columns in the database.
     pub(crate) columns: Vec<&'static str>,
-    /// Those of the unique key that an idempotency key falls under.
+    /// The columns of the unique key that an idempotency key falls under.
     pub(crate) conflict_columns: Vec<&'static str>,
     /// Asked when an event is written: it may be set after the program has begun.
     pub(crate) wakeup: fn() -> Option<Arc<dyn OutboxWakeup>>,
@@ -336,23 +332,22 @@ pub(crate) type JsonWith = Box<dyn Fn(&Row) -> Result<JsonText, Error> + Send + 
 /// A function of a declaration that sees a change.
 pub(crate) type Function<T> = Box<dyn Fn(&Shown) -> Result<T, Error> + Send + Sync>;
 
-fn function<E, T>(function: fn(&CapturedChange<E>) -> Result<T, Error>) -> Function<T>
-where
-    E: CapturedEntity,
-    T: 'static,
-{
-    Box::new(move |change| function(of_type((**change).downcast_ref())))
+fn function<E: CapturedEntity, T: 'static>(typed: fn(&CapturedChange<E>) -> Result<T, Error>) -> Function<T> {
+    Box::new(move |change| typed(of_type((**change).downcast_ref())))
 }
+
+/// A run of the declaration's [`Code`].
+type CodeFuture<'c, T> = BoxFuture<'c, Result<T, DbErr>>;
+
+/// What is added to the event of each change, in their order.
+type Additions = Vec<Option<Added>>;
 
 /// A [`CapturedChange`] of some entity.
 pub(crate) type Shown = Box<dyn Any + Send>;
 
-/// What was asked for by its type, which is that of its entity.
+/// The result of a downcast that cannot fail: an entity is given only its own models and changes.
 fn of_type<T>(found: Option<T>) -> T {
-    match found {
-        Some(found) => found,
-        None => unreachable!("an entity was given something of another one"),
-    }
+    found.unwrap_or_else(|| unreachable!("an entity was given something of another one"))
 }
 
 /// What needs the type of an entity.
@@ -361,12 +356,8 @@ trait TypedEntity: Send + Sync {
     fn read_key(&self, row: &QueryResult) -> Result<Key, DbErr>;
     fn generated_key(&self, number: u64) -> Option<Value>;
     fn show(&self, change: &Change<'_>, occurred_at: DateTimeUtc) -> Shown;
-    fn extend<'c>(
-        &self,
-        db: &'c ConnForCode<'c>,
-        changes: Vec<Shown>,
-    ) -> BoxFuture<'c, Result<Vec<Option<Added>>, DbErr>>;
-    fn sink<'c>(&self, db: &'c ConnForCode<'c>, changes: Vec<Shown>) -> BoxFuture<'c, Result<(), DbErr>>;
+    fn extend<'c>(&self, db: &'c ConnForCode<'c>, changes: Vec<Shown>) -> CodeFuture<'c, Additions>;
+    fn sink<'c>(&self, db: &'c ConnForCode<'c>, changes: Vec<Shown>) -> CodeFuture<'c, ()>;
 }
 
 struct OfEntity<E>(PhantomData<fn() -> E>);
@@ -398,11 +389,7 @@ impl<E: CapturedEntity> TypedEntity for OfEntity<E> {
         Box::new(CapturedChange::<E>::of(change, occurred_at))
     }
 
-    fn extend<'c>(
-        &self,
-        db: &'c ConnForCode<'c>,
-        changes: Vec<Shown>,
-    ) -> BoxFuture<'c, Result<Vec<Option<Added>>, DbErr>> {
+    fn extend<'c>(&self, db: &'c ConnForCode<'c>, changes: Vec<Shown>) -> CodeFuture<'c, Additions> {
         let extensions = E::extend_changes(db, typed_changes(changes));
         Box::pin(async move {
             let extensions = extensions.await?.into_iter();
@@ -410,7 +397,7 @@ impl<E: CapturedEntity> TypedEntity for OfEntity<E> {
         })
     }
 
-    fn sink<'c>(&self, db: &'c ConnForCode<'c>, changes: Vec<Shown>) -> BoxFuture<'c, Result<(), DbErr>> {
+    fn sink<'c>(&self, db: &'c ConnForCode<'c>, changes: Vec<Shown>) -> CodeFuture<'c, ()> {
         E::sink_changes(db, typed_changes(changes))
     }
 }

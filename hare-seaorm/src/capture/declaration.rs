@@ -65,7 +65,7 @@ pub trait CapturedEntity: EntityTrait {
     /// The function's own. [`Error::Validation`] if the key does not fit.
     fn ordering_key(row: &Self::Model) -> Result<Option<String>, Error> {
         let row = Row::of::<Self>(row.clone());
-        let change = Change::none_of(&row, Operation::Update);
+        let change = Change::unchanged(&row, Operation::Update);
         change.ordering_key(Some(&change.shown(chrono::Utc::now())))
     }
 
@@ -76,7 +76,7 @@ pub trait CapturedEntity: EntityTrait {
     /// The function's own. [`Error::Validation`] if the topic does not fit.
     fn topic(operation: Operation, row: &Self::Model) -> Result<String, Error> {
         let row = Row::of::<Self>(row.clone());
-        let change = Change::none_of(&row, operation);
+        let change = Change::unchanged(&row, operation);
         change.topic(Some(&change.shown(chrono::Utc::now())))
     }
 
@@ -361,7 +361,7 @@ pub fn ordering_key_of<How>(key: impl Answer<Option<String>, How>) -> Result<Opt
     key.into_answer()
 }
 
-/// That a sensitive column is in the primary key. In the expanded format only the entity itself knows its key.
+/// The error for a sensitive column that is in the primary key. In the expanded format only the entity itself knows its key.
 pub fn sensitive_key<E: EntityTrait>(sensitive: &[(&'static str, E::Column)]) -> Option<ConfigError> {
     let is_key = |column: &E::Column| E::PrimaryKey::from_column(*column).is_some();
     let (field, _) = sensitive.iter().find(|(_, column)| is_key(column))?;
@@ -420,15 +420,11 @@ impl<E: EntityTrait> Declaration<E> {
 /// `loan_item` of `crate::entity::loan_item` as `LoanItem`: an entity's name where the declaration gives none.
 pub fn name_of_module(module_path: &str) -> String {
     let module = module_path.rsplit("::").next().unwrap_or(module_path);
-    module
-        .split('_')
-        .filter_map(|word| {
-            let mut letters = word.trim_start_matches("r#").chars();
-            letters
-                .next()
-                .map(|first| first.to_uppercase().chain(letters).collect::<String>())
-        })
-        .collect()
+    let capitalised = module.split('_').filter_map(|word| {
+        let mut letters = word.trim_start_matches("r#").chars();
+        Some(letters.next()?.to_uppercase().chain(letters))
+    });
+    capitalised.flatten().collect()
 }
 
 #[cfg(all(test, feature = "postgres-vector"))]

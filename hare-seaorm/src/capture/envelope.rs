@@ -41,18 +41,18 @@ pub(crate) struct Change<'a> {
     pub(crate) before: Option<&'a Row>,
     /// The row after.
     pub(crate) after: Option<&'a Row>,
-    /// That it is none: the row is there already, and told as it is.
+    /// Set by a backfill: nothing was written, the event shows an existing row as it is.
     pub(crate) snapshot: Option<&'a Snapshot>,
 }
 
-/// How rows are told that are there already.
+/// The options of events for rows that exist already.
 #[derive(Debug, Default)]
 pub(crate) struct Snapshot {
     /// Another topic than the declaration's.
     pub(crate) topic: Option<String>,
 }
 
-/// The word for it in envelopes and topics.
+/// What stands in place of the operation in a snapshot's envelope and topic.
 pub(crate) const SNAPSHOT: &str = "snapshot";
 
 impl<'a> Change<'a> {
@@ -64,17 +64,14 @@ impl<'a> Change<'a> {
         }
     }
 
-    /// The row is this, before and after: what its entity calls events that are about it is told of such a change.
-    pub(super) fn none_of(row: &'a Row, operation: Operation) -> Self {
-        let image = |is_there: bool| is_there.then_some(row);
+    /// A made-up change with `row` in every image, to ask which topic and ordering key the row's events have.
+    pub(super) fn unchanged(row: &'a Row, operation: Operation) -> Self {
         Self {
-            entity: row.entity,
             operation,
-            key: row.key(),
             changed: (operation == Operation::Update).then(Vec::new),
-            before: image(operation != Operation::Insert),
-            after: image(operation != Operation::Delete),
-            snapshot: None,
+            before: (operation != Operation::Insert).then_some(row),
+            after: (operation != Operation::Delete).then_some(row),
+            ..Self::inserted(row)
         }
     }
 
@@ -165,14 +162,11 @@ impl<'a> Change<'a> {
     }
 
     pub(super) fn templated_topic(&self) -> String {
-        topic_of(self.entity, self.word(Operation::past_tense))
+        topic_of(self.entity, self.operation_word(Operation::past_tense))
     }
 
-    fn word(&self, of: fn(Operation) -> &'static str) -> &'static str {
-        match self.snapshot {
-            Some(_) => SNAPSHOT,
-            None => of(self.operation),
-        }
+    fn operation_word(&self, of: fn(Operation) -> &'static str) -> &'static str {
+        self.snapshot.map_or(of(self.operation), |_| SNAPSHOT)
     }
 
     pub(crate) fn templated_ordering_key(&self) -> Result<Option<String>, Error> {
@@ -181,7 +175,7 @@ impl<'a> Change<'a> {
         };
         let mut text = String::new();
         for piece in template.iter() {
-            match constant(self.entity, self.word(Operation::past_tense), piece) {
+            match constant(self.entity, self.operation_word(Operation::past_tense), piece) {
                 Some(constant) => text.push_str(&constant),
                 None => text.push_str(&self.key_text()?),
             }
@@ -194,7 +188,7 @@ impl<'a> Change<'a> {
         text.push_str("{\"model\":");
         write_string(&mut text, &self.entity.label);
         text.push_str(",\"operation\":\"");
-        text.push_str(self.word(Operation::as_str));
+        text.push_str(self.operation_word(Operation::as_str));
         text.push_str("\",\"pk\":");
         self.write_key(&mut text)?;
         text.push_str(",\"changed\":");
@@ -282,7 +276,7 @@ impl Draft {
     }
 }
 
-/// A function's topic or key is not shortened: it says what it says.
+/// A topic or key that a function gave is refused if it does not fit; only those of templates are shortened.
 fn checked(what: &str, text: String) -> Result<String, Error> {
     check_key(what, &text, false)?;
     Ok(text)

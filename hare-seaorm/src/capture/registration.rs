@@ -38,7 +38,7 @@ impl Registered {
         }
     }
 
-    /// Puts the entry at the end. Again, it changes nothing: on WebAssembly a host may run such functions more than once.
+    /// Puts the entry at the end. A second call changes nothing: on WebAssembly a host may run such functions more than once.
     ///
     /// It allocates nothing and asks nothing of the system, which may not be ready yet.
     pub fn enter(&'static self) {

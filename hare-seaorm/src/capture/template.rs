@@ -9,12 +9,6 @@ enum Purpose {
     OrderingKey,
 }
 
-/// The first piece of a template, and what comes after it.
-struct Step {
-    piece: Result<Piece, &'static str>,
-    rest: &'static str,
-}
-
 /// Fails the compilation if `template` is no topic template.
 pub const fn check_topic(template: &'static str) {
     check(template, Purpose::Topic);
@@ -38,11 +32,9 @@ const fn check(template: &'static str, purpose: Purpose) {
     }
     let mut rest = template;
     while !rest.is_empty() {
-        let step = step(rest, purpose);
-        if let Err(mistake) = step.piece {
+        if let Err(mistake) = take_piece(&mut rest, purpose) {
             panic!("{}", mistake);
         }
-        rest = step.rest;
     }
 }
 
@@ -56,80 +48,30 @@ pub fn ordering_key_pieces(template: &'static str) -> Vec<Piece> {
     pieces(template, Purpose::OrderingKey)
 }
 
-/// Of a template that was checked: there are no mistakes in it.
+/// The pieces of a template that has passed [`check`].
 fn pieces(template: &'static str, purpose: Purpose) -> Vec<Piece> {
     let mut pieces = Vec::new();
     let mut rest = template;
     while !rest.is_empty() {
-        let step = step(rest, purpose);
-        pieces.extend(step.piece);
-        rest = step.rest;
+        pieces.extend(take_piece(&mut rest, purpose));
     }
     pieces
 }
 
-const fn step(text: &'static str, purpose: Purpose) -> Step {
-    let bytes = text.as_bytes();
-    if bytes.len() > 1 && (bytes[0] == b'{' || bytes[0] == b'}') && bytes[0] == bytes[1] {
-        let (both, rest) = text.split_at(2);
-        let (brace, _) = both.split_at(1);
-        return Step {
-            piece: Ok(Piece::Text(brace)),
-            rest,
-        };
-    }
-    if bytes[0] == b'}' {
-        let (_, rest) = text.split_at(1);
-        let mistake = match purpose {
-            Purpose::Topic => "`TOPIC` of a profile has a `}` without its `{`; `}}` is a brace",
-            Purpose::OrderingKey => "`ORDERING_KEY` of a profile has a `}` without its `{`; `}}` is a brace",
-        };
-        return Step {
-            piece: Err(mistake),
-            rest,
-        };
-    }
-    if bytes[0] == b'{' {
-        return name(text, purpose);
-    }
-    let mut end = 1;
-    while end < bytes.len() && bytes[end] != b'{' && bytes[end] != b'}' {
-        end += 1;
-    }
-    let (plain, rest) = text.split_at(end);
-    Step {
-        piece: Ok(Piece::Text(plain)),
-        rest,
-    }
-}
-
-/// `{name}` at the beginning of `text`.
-const fn name(text: &'static str, purpose: Purpose) -> Step {
-    let bytes = text.as_bytes();
-    let mut end = 1;
-    while end < bytes.len() && bytes[end] != b'}' && bytes[end] != b'{' {
-        end += 1;
-    }
-    if end == bytes.len() || bytes[end] == b'{' {
-        let (_, rest) = text.split_at(end);
-        let mistake = match purpose {
-            Purpose::Topic => "`TOPIC` of a profile has a `{` without its `}`; `{{` is a brace",
-            Purpose::OrderingKey => "`ORDERING_KEY` of a profile has a `{` without its `}`; `{{` is a brace",
-        };
-        return Step {
-            piece: Err(mistake),
-            rest,
-        };
-    }
-    let (word, rest) = text.split_at(end + 1);
-    let piece = match word.as_bytes() {
+/// Takes the first piece off a template that is not empty. The error is the text of its mistake.
+const fn take_piece(rest: &mut &'static str, purpose: Purpose) -> Result<Piece, &'static str> {
+    let (piece, after) = rest.split_at(first_piece_len(rest.as_bytes()));
+    *rest = after;
+    match piece.as_bytes() {
+        b"{{" => Ok(Piece::Text("{")),
+        b"}}" => Ok(Piece::Text("}")),
         b"{app}" => Ok(Piece::App),
         b"{model}" => Ok(Piece::Model),
         b"{table}" => Ok(Piece::Table),
         b"{operation}" if matches!(purpose, Purpose::Topic) => Ok(Piece::Operation),
         b"{label}" if matches!(purpose, Purpose::OrderingKey) => Ok(Piece::Label),
         b"{pk}" if matches!(purpose, Purpose::OrderingKey) => Ok(Piece::PrimaryKey),
-        _ => Err(match purpose {
+        [b'{', .., b'}'] => Err(match purpose {
             Purpose::Topic => {
                 "`TOPIC` of a profile has a name in braces that means nothing in a topic; known are `{app}`, `{model}`, `{table}`, \
                  `{operation}`"
@@ -139,8 +81,29 @@ const fn name(text: &'static str, purpose: Purpose) -> Step {
                  `{app}`, `{model}`, `{table}`"
             }
         }),
-    };
-    Step { piece, rest }
+        [b'{', ..] => Err(match purpose {
+            Purpose::Topic => "`TOPIC` of a profile has a `{` without its `}`; `{{` is a brace",
+            Purpose::OrderingKey => "`ORDERING_KEY` of a profile has a `{` without its `}`; `{{` is a brace",
+        }),
+        [b'}', ..] => Err(match purpose {
+            Purpose::Topic => "`TOPIC` of a profile has a `}` without its `{`; `}}` is a brace",
+            Purpose::OrderingKey => "`ORDERING_KEY` of a profile has a `}` without its `{`; `}}` is a brace",
+        }),
+        _ => Ok(Piece::Text(piece)),
+    }
+}
+
+/// A piece is a doubled brace, a name in braces, or else all that comes before the next brace.
+const fn first_piece_len(bytes: &[u8]) -> usize {
+    let mut end = 1;
+    while end < bytes.len() && !matches!(bytes[end], b'{' | b'}') {
+        end += 1;
+    }
+    match bytes {
+        [b'{', b'{', ..] | [b'}', b'}', ..] => 2,
+        [b'{', ..] if end < bytes.len() && bytes[end] == b'}' => end + 1,
+        _ => end,
+    }
 }
 
 #[cfg(test)]
@@ -190,7 +153,8 @@ mod tests {
             ("{operation}", Purpose::OrderingKey),
             ("{}", Purpose::OrderingKey),
         ] {
-            assert!(step(template, purpose).piece.is_err(), "{template}");
+            let mut rest = template;
+            assert!(take_piece(&mut rest, purpose).is_err(), "{template}");
             assert!(
                 std::panic::catch_unwind(|| check(template, purpose)).is_err(),
                 "{template}"
