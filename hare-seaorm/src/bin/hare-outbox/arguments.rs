@@ -1,4 +1,4 @@
-//! What the program can be told.
+//! The commands and flags. Their doc comments are the text of `--help`.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -50,7 +50,7 @@ pub(crate) enum Command {
         #[arg(long)]
         by_topic: bool,
         #[command(flatten)]
-        topics: Topics,
+        only: Topics,
     },
     /// Show an event, and why it is not delivered yet
     Show {
@@ -69,12 +69,12 @@ pub(crate) enum Command {
         #[arg(long)]
         payload: bool,
         #[command(flatten)]
-        topics: Topics,
+        only: Topics,
     },
     /// Try at once what failed and waits for its next attempt
     Retry {
         #[command(flatten)]
-        topics: Topics,
+        only: Topics,
     },
     /// Deliver again what was delivered and is still kept
     Replay {
@@ -97,7 +97,7 @@ pub(crate) enum Command {
         #[arg(long)]
         hold_new: bool,
         #[command(flatten)]
-        topics: Topics,
+        only: Topics,
     },
     /// Have all relays leave a topic alone until it is resumed; its events wait
     Pause {
@@ -128,7 +128,7 @@ pub(crate) enum Command {
         #[arg(short, long)]
         yes: bool,
         #[command(flatten)]
-        topics: Topics,
+        only: Topics,
     },
     /// Serve the dashboard: a page that shows all of this
     Serve {
@@ -154,7 +154,7 @@ pub(crate) enum Dead {
         #[arg(long, value_name = "SEQUENCE")]
         after: Option<i64>,
         #[command(flatten)]
-        topics: Topics,
+        only: Topics,
     },
     /// Show one, with its payload
     Show {

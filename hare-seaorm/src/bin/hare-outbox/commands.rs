@@ -13,15 +13,22 @@ use indicatif::{ProgressBar, ProgressStyle};
 use sea_orm::{ConnectOptions, Database, DatabaseConnection, DbBackend};
 use uuid::Uuid;
 
-use crate::arguments::{Arguments, Command, Dead, Old, Topics, Which};
+use crate::arguments::{Arguments, Command, Dead, Old, Which};
 use crate::serve::serve;
-use crate::show::{Output, counted, plain};
+use crate::show::{CleanupCounts, Output, counted, plain};
 use crate::{Failure, chain, tell};
 
 /// The wait of a tail that has found nothing new.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Does what it was told; false if something was not as it should be.
+/// What every command works with.
+struct Session {
+    db: DatabaseConnection,
+    operator: String,
+    output: Output,
+}
+
+/// Runs the command. False if a check found problems, something that was named is not there, or the user said no.
 pub(crate) async fn run(arguments: Arguments) -> Result<bool, Failure> {
     let url = arguments
         .database_url
@@ -34,19 +41,18 @@ pub(crate) async fn run(arguments: Arguments) -> Result<bool, Failure> {
     if asks && !io::stdin().is_terminal() {
         return Err("this deletes events for good, and there is no terminal to ask on: add --yes".into());
     }
-    let db = connect(url).await?;
-    let operator = arguments.operator.unwrap_or_else(|| "somebody".to_owned());
-    let admin = OutboxAdmin::new(db.clone())
-        .table(&arguments.table)
-        .operator(&operator);
-    let output = Output {
-        json: arguments.json,
-        outbox: arguments.table,
+    let session = Session {
+        db: connect(url).await?,
+        operator: arguments.operator.unwrap_or_else(|| "somebody".to_owned()),
+        output: Output {
+            json: arguments.json,
+            outbox: arguments.table,
+        },
     };
-    let ended = command(arguments.command, &db, admin, operator, &output).await;
+    let ended = session.run(arguments.command).await;
     if let Err(failure) = &ended
         && let Some(Error::Database { .. }) = failure.downcast_ref()
-        && let Ok(report) = OutboxAdmin::new(db).table(&output.outbox).check().await
+        && let Ok(report) = session.admin().check().await
         && let Some(problem) = report.problems().first()
     {
         return Err(format!("{problem}; for another outbox, name its table with --table").into());
@@ -61,375 +67,303 @@ async fn connect(url: String) -> Result<DatabaseConnection, Failure> {
         .connect_timeout(Duration::from_secs(10))
         .acquire_timeout(Duration::from_secs(10))
         .sqlx_logging(false);
-    let connected = Database::connect(options).await;
-    connected.map_err(|error| {
-        let cause = chain(&error);
-        format!(
-            "no connection to the database ({cause}): check its URL, and that it can be reached from here"
-        )
-        .into()
+    Database::connect(options).await.map_err(|error| {
+        let advice = "check its URL, and that it can be reached from here";
+        format!("no connection to the database ({}): {advice}", chain(&error)).into()
     })
 }
 
-async fn command(
-    command: Command,
-    db: &DatabaseConnection,
-    admin: OutboxAdmin,
-    operator: String,
-    output: &Output,
-) -> Result<bool, Failure> {
-    match command {
-        Command::Status { by_topic, topics } => {
-            let is_any = topics.topics.is_empty();
-            let admin = of(admin, topics.topics);
-            let status = admin.status().await?;
-            output.status(&status, by_topic)?;
-            if !output.json {
-                output.pauses(&admin.pauses().await?)?;
-            }
-            if !is_any && status.topics.is_empty() {
-                tell_topics(db, output).await?;
-            }
-            Ok(true)
+impl Session {
+    fn admin(&self) -> OutboxAdmin {
+        let admin = OutboxAdmin::new(self.db.clone());
+        admin.table(&self.output.outbox).operator(&self.operator)
+    }
+
+    /// The outbox narrowed to these topics, if any are named.
+    fn admin_of(&self, topics: &[String]) -> OutboxAdmin {
+        match topics {
+            [] => self.admin(),
+            _ => self.admin().topics(topics),
         }
-        Command::Show { id } => {
-            let Some(shown) = admin.show(id).await? else {
-                tell(&format!("there is no event {id} in this outbox\n"));
-                return Ok(false);
-            };
-            output.shown(&shown)?;
-            Ok(true)
+    }
+
+    /// Runs `work` with a wakeup for relays that listen on PostgreSQL's usual channel; the others find what is due at their next poll.
+    async fn waking<T>(
+        &self,
+        topics: &[String],
+        work: impl AsyncFnOnce(OutboxAdmin) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let admin = self.admin_of(topics);
+        if self.db.get_database_backend() != DbBackend::Postgres {
+            return work(admin).await;
         }
-        Command::Tail {
-            lines,
-            no_follow,
-            payload,
-            topics,
-        } => {
-            let admin = of(admin, topics.topics);
-            let mut tail = admin.tail(lines);
-            if payload {
-                tail = tail.with_payload();
-            }
-            loop {
-                let events = tail.next().await?;
-                for event in &events {
-                    output.event(event, payload)?;
+        let wakeup: Arc<dyn OutboxWakeup> = Arc::new(ListenNotifyWakeup::new(&self.db));
+        let done = work(admin.wakeup(Arc::clone(&wakeup))).await?;
+        wakeup.close().await;
+        Ok(done)
+    }
+
+    async fn run(&self, command: Command) -> Result<bool, Failure> {
+        let output = &self.output;
+        match command {
+            Command::Status { by_topic, only } => {
+                let admin = self.admin_of(&only.topics);
+                let status = admin.status().await?;
+                output.status(&status, by_topic)?;
+                if !output.json {
+                    output.pauses(&admin.pauses().await?)?;
                 }
-                if no_follow {
-                    return Ok(true);
-                }
-                if events.is_empty() {
-                    tokio::time::sleep(PAUSE).await;
+                if !only.topics.is_empty() && status.topics.is_empty() {
+                    self.suggest_topics().await?;
                 }
             }
-        }
-        Command::Retry { topics } => {
-            let wakeup = listeners(db);
-            let is_any = topics.topics.is_empty();
-            let retried = woken(of(admin, topics.topics), wakeup.as_ref())
-                .retry_waiting()
-                .await?;
-            if let Some(wakeup) = wakeup {
-                wakeup.close().await;
+            Command::Show { id } => {
+                let Some(shown) = self.admin().show(id).await? else {
+                    tell(&format!("there is no event {id} in this outbox\n"));
+                    return Ok(false);
+                };
+                output.shown(&shown)?;
             }
-            output.number(
-                "retried",
-                retried,
-                &counted(retried, "failed event is", "failed events are"),
-                "due now",
-            )?;
-            if !is_any && retried == 0 {
-                tell_topics(db, output).await?;
+            Command::Tail {
+                lines,
+                no_follow,
+                payload,
+                only,
+            } => {
+                let admin = self.admin_of(&only.topics);
+                let mut tail = admin.tail(lines);
+                if payload {
+                    tail = tail.with_payload();
+                }
+                loop {
+                    let events = tail.next().await?;
+                    for event in &events {
+                        output.event(event, payload)?;
+                    }
+                    if no_follow {
+                        break;
+                    }
+                    if events.is_empty() {
+                        tokio::time::sleep(PAUSE).await;
+                    }
+                }
             }
-            Ok(true)
-        }
-        Command::Replay {
-            to,
-            place,
-            key,
-            since,
-            after,
-            hold_new,
-            topics,
-        } => {
-            let relay = of(admin, topics.topics).relay_to(receiver(&to, place.as_deref())?);
-            let mut last = after;
-            let mut replay = relay
-                .replay()
-                .sequences(after.saturating_add(1)..)
-                .on_progress(|so_far| last = so_far.last());
-            if hold_new {
-                replay = replay.hold_new_events();
+            Command::Retry { only } => {
+                let retry = async |admin: OutboxAdmin| admin.retry_waiting().await;
+                let retried = self.waking(&only.topics, retry).await?;
+                let events = counted(retried, "failed event is", "failed events are");
+                output.done("retried", retried, &events, "due now")?;
+                if !only.topics.is_empty() && retried == 0 {
+                    self.suggest_topics().await?;
+                }
             }
-            if let Some(key) = key {
-                replay = replay.ordering_key(key);
+            Command::Replay {
+                to,
+                place,
+                key,
+                since,
+                after,
+                hold_new,
+                only,
+            } => {
+                let delivery = receiver(&to, place.as_deref())?;
+                let relay = self.admin_of(&only.topics).relay_to(delivery);
+                let mut last = after;
+                let mut replay = relay
+                    .replay()
+                    .sequences(after.saturating_add(1)..)
+                    .on_progress(|so_far| last = so_far.last());
+                if hold_new {
+                    replay = replay.hold_new_events();
+                }
+                if let Some(key) = key {
+                    replay = replay.ordering_key(key);
+                }
+                if let Some(age) = since {
+                    let age = TimeDelta::from_std(age).ok();
+                    let since = age.and_then(|age| Utc::now().checked_sub_signed(age));
+                    replay = replay.written_since(since.ok_or("--since: nothing is that old")?);
+                }
+                let replayed = replay.await;
+                if replayed.is_err() && last > after {
+                    tell(&format!(
+                        "what comes before was delivered; to go on: --after {last}\n"
+                    ));
+                }
+                let replayed = replayed?;
+                let events = counted(replayed, "event was", "events were");
+                output.done("replayed", replayed, &events, "delivered again")?;
             }
-            if let Some(age) = since {
-                let since = TimeDelta::from_std(age)
-                    .ok()
-                    .and_then(|age| Utc::now().checked_sub_signed(age));
-                replay = replay.written_since(since.ok_or("--since: nothing is that old")?);
+            Command::Pause { topic, reason, lasts } => {
+                let admin = self.admin();
+                let mut pause = admin.pause(&topic);
+                if let Some(reason) = reason {
+                    pause = pause.reason(reason);
+                }
+                if let Some(lasts) = lasts {
+                    pause = pause.lasting(lasts);
+                }
+                pause.await?;
+                let done =
+                    "is paused: relays leave it alone from the next second on, until `hare-outbox resume`";
+                output.done("paused", &topic, &plain(&topic), done)?;
             }
-            let replayed = replay.await;
-            if replayed.is_err() && last > after {
-                tell(&format!(
-                    "what comes before was delivered; to go on: --after {last}\n"
-                ));
-            }
-            let replayed = replayed?;
-            output.number(
-                "replayed",
-                replayed,
-                &counted(replayed, "event was", "events were"),
-                "delivered again",
-            )?;
-            Ok(true)
-        }
-        Command::Pause { topic, reason, lasts } => {
-            let mut pause = admin.pause(&topic);
-            if let Some(reason) = reason {
-                pause = pause.reason(reason);
-            }
-            if let Some(lasts) = lasts {
-                pause = pause.lasting(lasts);
-            }
-            pause.await?;
-            output.paused(&topic)?;
-            Ok(true)
-        }
-        Command::Resume { topic } => {
-            let wakeup = listeners(db);
-            let is_resumed = woken(admin, wakeup.as_ref()).resume(&topic).await?;
-            if let Some(wakeup) = wakeup {
-                wakeup.close().await;
-            }
-            if is_resumed {
-                output.resumed(&topic)?;
-            } else {
-                let topic = plain(&topic);
-                tell(&format!(
-                    "`{topic}` is not paused: `hare-outbox paused` lists what is\n"
-                ));
-            }
-            Ok(is_resumed)
-        }
-        Command::Paused => {
-            let pauses = admin.pauses().await?;
-            if pauses.is_empty() && !output.json {
-                tell("nothing is paused\n");
-            }
-            output.pauses(&pauses)?;
-            Ok(true)
-        }
-        Command::Dead(dead) => dead_letters(dead, db, admin, output).await,
-        Command::Cleanup {
-            old,
-            dry_run,
-            yes,
-            topics,
-        } => cleanup(&of(admin, topics.topics), &old, dry_run, yes, output).await,
-        Command::Serve {
-            listen,
-            allow_changes,
-        } => {
-            let operator = allow_changes.then_some(operator);
-            serve(db.clone(), output.outbox.clone(), listen, operator).await?;
-            Ok(true)
-        }
-        Command::Check => {
-            let report = admin.check().await?;
-            output.report(&report)?;
-            Ok(report.problems().is_empty())
-        }
-    }
-}
-
-/// Reaches relays that listen on the usual channel; the others find what is due at their next poll.
-fn listeners(db: &DatabaseConnection) -> Option<Arc<dyn OutboxWakeup>> {
-    match db.get_database_backend() {
-        DbBackend::Postgres => Some(Arc::new(ListenNotifyWakeup::new(db))),
-        _ => None,
-    }
-}
-
-fn woken(admin: OutboxAdmin, wakeup: Option<&Arc<dyn OutboxWakeup>>) -> OutboxAdmin {
-    match wakeup {
-        Some(wakeup) => admin.wakeup(Arc::clone(wakeup)),
-        None => admin,
-    }
-}
-
-fn of(admin: OutboxAdmin, topics: Vec<String>) -> OutboxAdmin {
-    if topics.is_empty() {
-        admin
-    } else {
-        admin.topics(topics)
-    }
-}
-
-async fn dead_letters(
-    dead: Dead,
-    db: &DatabaseConnection,
-    admin: OutboxAdmin,
-    output: &Output,
-) -> Result<bool, Failure> {
-    match dead {
-        Dead::List {
-            limit,
-            after,
-            topics: Topics { topics },
-        } => {
-            let is_any = topics.is_empty();
-            let admin = of(admin, topics);
-            let letters = admin
-                .dead_letters()
-                .list(&DeadLetterFilter::all(), limit, after)
-                .await?;
-            output.dead_letters(&letters)?;
-            if let Some(last) = letters.last()
-                && letters.len() as u64 == limit
-            {
-                tell(&format!("there may be more: --after {}\n", last.sequence));
-            }
-            if !is_any && letters.is_empty() && after.is_none() {
-                tell_topics(db, output).await?;
-            }
-            Ok(true)
-        }
-        Dead::Show { id } => {
-            let Some(letter) = admin.dead_letters().show(id).await? else {
-                tell(&no_dead_letter(&id.to_string()));
-                return Ok(false);
-            };
-            output.dead_letter(&letter)?;
-            Ok(true)
-        }
-        Dead::Retry { which } => {
-            let wakeup = listeners(db);
-            let admin = woken(admin, wakeup.as_ref());
-            let (ids, is_by_topic) = (which.ids.clone(), !which.topics.is_empty());
-            let (admin, filter) = those(admin, which);
-            let retried = admin.dead_letters().retry(&filter).await?;
-            if let Some(wakeup) = wakeup {
-                wakeup.close().await;
-            }
-            output.number(
-                "retried",
-                retried,
-                &counted(retried, "dead letter is", "dead letters are"),
-                "pending again, for the next poll of a relay",
-            )?;
-            if is_by_topic && retried == 0 {
-                tell_topics(db, output).await?;
-            }
-            Ok(were_all(&ids, retried))
-        }
-        Dead::Delete { which, yes } => {
-            let ids = which.ids.clone();
-            let (admin, filter) = those(admin, which);
-            if ids.is_empty() && !yes {
-                let all = admin.status().await?.total.dead_lettered;
-                if all > 0 && !agreed(&counted(all, "dead letter", "dead letters"))? {
+            Command::Resume { topic } => {
+                let name = plain(&topic);
+                if !self.waking(&[], async |admin| admin.resume(&topic).await).await? {
+                    tell(&format!(
+                        "`{name}` is not paused: `hare-outbox paused` lists what is\n"
+                    ));
                     return Ok(false);
                 }
+                output.done("resumed", &topic, &name, "goes on")?;
             }
-            let deleted = admin.dead_letters().remove(&filter).await?;
-            output.number(
-                "deleted",
-                deleted,
-                &counted(deleted, "dead letter was", "dead letters were"),
-                "deleted",
-            )?;
-            Ok(were_all(&ids, deleted))
+            Command::Paused => {
+                let pauses = self.admin().pauses().await?;
+                if pauses.is_empty() && !output.json {
+                    tell("nothing is paused\n");
+                }
+                output.pauses(&pauses)?;
+            }
+            Command::Dead(dead) => return self.dead_letters(dead).await,
+            Command::Cleanup {
+                old,
+                dry_run,
+                yes,
+                only,
+            } => return self.cleanup(&only.topics, &old, dry_run, yes).await,
+            Command::Serve {
+                listen,
+                allow_changes,
+            } => {
+                let operator = allow_changes.then(|| self.operator.clone());
+                serve(self.db.clone(), output.outbox.clone(), listen, operator).await?;
+            }
+            Command::Check => {
+                let report = self.admin().check().await?;
+                output.report(&report)?;
+                return Ok(report.problems().is_empty());
+            }
         }
+        Ok(true)
+    }
+
+    async fn dead_letters(&self, dead: Dead) -> Result<bool, Failure> {
+        match dead {
+            Dead::List { limit, after, only } => {
+                let admin = self.admin_of(&only.topics);
+                let all = DeadLetterFilter::all();
+                let letters = admin.dead_letters().list(&all, limit, after).await?;
+                self.output.dead_letters(&letters)?;
+                if let Some(last) = letters.last()
+                    && letters.len() as u64 == limit
+                {
+                    tell(&format!("there may be more: --after {}\n", last.sequence));
+                }
+                if !only.topics.is_empty() && letters.is_empty() && after.is_none() {
+                    self.suggest_topics().await?;
+                }
+                Ok(true)
+            }
+            Dead::Show { id } => {
+                let letter = self.admin().dead_letters().show(id).await?;
+                match &letter {
+                    Some(letter) => self.output.dead_letter(letter)?,
+                    None => tell(&no_dead_letter(&id.to_string())),
+                }
+                Ok(letter.is_some())
+            }
+            Dead::Retry { which } => {
+                let retry = async |admin: OutboxAdmin| admin.dead_letters().retry(&filter(&which)).await;
+                let retried = self.waking(&which.topics, retry).await?;
+                let letters = counted(retried, "dead letter is", "dead letters are");
+                let done = "pending again, for the next poll of a relay";
+                self.output.done("retried", retried, &letters, done)?;
+                if !which.topics.is_empty() && retried == 0 {
+                    self.suggest_topics().await?;
+                }
+                Ok(were_all(&which.ids, retried))
+            }
+            Dead::Delete { which, yes } => {
+                let admin = self.admin_of(&which.topics);
+                if which.ids.is_empty() && !yes {
+                    let all = admin.status().await?.total.dead_lettered;
+                    if all > 0 && !agreed(&counted(all, "dead letter", "dead letters"))? {
+                        return Ok(false);
+                    }
+                }
+                let deleted = admin.dead_letters().remove(&filter(&which)).await?;
+                let letters = counted(deleted, "dead letter was", "dead letters were");
+                self.output.done("deleted", deleted, &letters, "deleted")?;
+                Ok(were_all(&which.ids, deleted))
+            }
+        }
+    }
+
+    /// Lists the topics that have undelivered events, after the named topics matched nothing.
+    async fn suggest_topics(&self) -> Result<(), Failure> {
+        const MOST: usize = 20;
+        let topics = self.admin().status().await?.topics;
+        let names: Vec<_> = topics.keys().take(MOST).map(|topic| plain(topic)).collect();
+        if !names.is_empty() {
+            let more = if topics.len() > MOST { ", ..." } else { "" };
+            tell(&format!(
+                "none of such a topic; what is not delivered has these: {}{more}\n",
+                names.join(", ")
+            ));
+        }
+        Ok(())
+    }
+
+    async fn cleanup(&self, topics: &[String], old: &Old, dry_run: bool, yes: bool) -> Result<bool, Failure> {
+        let admin = self.admin_of(topics);
+        let published = old.published.map(|age| admin.cleanup_published(age));
+        let dead_lettered = old.dead_lettered.map(|age| admin.cleanup_dead_lettered(age));
+        let mut counts = CleanupCounts {
+            dry_run,
+            ..CleanupCounts::default()
+        };
+        if let Some(cleanup) = &published {
+            counts.published = Some(cleanup.count().await?);
+        }
+        if let Some(cleanup) = &dead_lettered {
+            counts.dead_lettered = Some(cleanup.count().await?);
+        }
+        if !dry_run {
+            let is_any = counts.published.unwrap_or(0) + counts.dead_lettered.unwrap_or(0) > 0;
+            if !yes && is_any && !agreed(&counts.in_words().join(" and "))? {
+                return Ok(false);
+            }
+            counts.published = with_progress(published, counts.published).await?;
+            counts.dead_lettered = with_progress(dead_lettered, counts.dead_lettered).await?;
+        }
+        self.output.cleaned(&counts)?;
+        Ok(true)
     }
 }
 
 /// Whether all the dead letters that were named were there; says so if not.
 fn were_all(ids: &[Uuid], done: u64) -> bool {
-    let are_all = done >= ids.len() as u64;
-    if !are_all {
-        let what = match ids {
-            [id] => id.to_string(),
-            _ => "one of them".to_owned(),
-        };
-        tell(&no_dead_letter(&what));
+    match ids {
+        _ if done >= ids.len() as u64 => return true,
+        [id] => tell(&no_dead_letter(&id.to_string())),
+        _ => tell(&no_dead_letter("one of them")),
     }
-    are_all
+    false
 }
 
 fn no_dead_letter(what: &str) -> String {
     format!("{what} is no dead letter: `hare-outbox show <id>` says what has become of an event\n")
 }
 
-/// Says which topics there are, to somebody who named others.
-async fn tell_topics(db: &DatabaseConnection, output: &Output) -> Result<(), Failure> {
-    const MOST: usize = 20;
-    let status = OutboxAdmin::new(db.clone())
-        .table(&output.outbox)
-        .status()
-        .await?;
-    let topics: Vec<_> = status
-        .topics
-        .keys()
-        .take(MOST)
-        .map(|topic| plain(topic))
-        .collect();
-    if !topics.is_empty() {
-        let more = if status.topics.len() > MOST { ", ..." } else { "" };
-        tell(&format!(
-            "none of such a topic; what is not delivered has these: {}{more}\n",
-            topics.join(", ")
-        ));
-    }
-    Ok(())
-}
-
-fn those(admin: OutboxAdmin, which: Which) -> (OutboxAdmin, DeadLetterFilter) {
-    let filter = match which.ids.is_empty() {
+fn filter(which: &Which) -> DeadLetterFilter {
+    match which.ids.is_empty() {
         true => DeadLetterFilter::all(),
-        false => DeadLetterFilter::all().ids(which.ids),
-    };
-    (of(admin, which.topics), filter)
+        false => DeadLetterFilter::all().ids(which.ids.clone()),
+    }
 }
 
-async fn cleanup(
-    admin: &OutboxAdmin,
-    old: &Old,
-    dry_run: bool,
-    yes: bool,
-    output: &Output,
-) -> Result<bool, Failure> {
-    let published = old.published.map(|age| admin.cleanup_published(age));
-    let dead_lettered = old.dead_lettered.map(|age| admin.cleanup_dead_lettered(age));
-    let (mut published_count, mut dead_count) = (None, None);
-    if let Some(cleanup) = &published {
-        published_count = Some(cleanup.count().await?);
-    }
-    if let Some(cleanup) = &dead_lettered {
-        dead_count = Some(cleanup.count().await?);
-    }
-    if !dry_run {
-        let all: Vec<String> = [
-            published_count.map(|count| counted(count, "delivered event", "delivered events")),
-            dead_count.map(|count| counted(count, "dead letter", "dead letters")),
-        ]
-        .into_iter()
-        .flatten()
-        .collect();
-        let is_any = published_count.unwrap_or(0) + dead_count.unwrap_or(0) > 0;
-        if !yes && is_any && !agreed(&all.join(" and "))? {
-            return Ok(false);
-        }
-        published_count = with_progress(published, published_count).await?;
-        dead_count = with_progress(dead_lettered, dead_count).await?;
-    }
-    output.cleaned(published_count, dead_count, dry_run)?;
-    Ok(true)
-}
-
-/// Shows how far it is, on a terminal only.
+/// Runs a cleanup, with a progress bar if there is a terminal.
 async fn with_progress(
     cleanup: Option<Cleanup<'_, outbox::Entity>>,
     expected: Option<u64>,

@@ -14,9 +14,9 @@ use clap::Parser;
 
 use arguments::Arguments;
 
-/// Nothing was found, or done.
+/// Exit code: a check found problems, something named is not there, or the user said no.
 const NOT_DONE: u8 = 1;
-/// It could not be done, or not be understood.
+/// Exit code: the command failed, or its arguments are wrong.
 const FAILED: u8 = 2;
 
 type Failure = Box<dyn Error>;
@@ -43,9 +43,9 @@ async fn main() -> ExitCode {
     }
 }
 
-/// Says something beside the output.
+/// Writes to standard error.
 fn tell(text: &str) {
-    // There is nobody else to tell.
+    // A failure to write there cannot be reported anywhere.
     drop(io::stderr().write_all(text.as_bytes()));
 }
 
@@ -59,13 +59,11 @@ fn is_closed_pipe(failure: &(dyn Error + 'static)) -> bool {
 /// An error with its causes, each said once.
 fn chain(error: &(dyn Error + 'static)) -> String {
     let mut text = error.to_string();
-    let mut next = error.source();
-    while let Some(cause) = next {
+    for cause in std::iter::successors(error.source(), |&cause| cause.source()) {
         let more = cause.to_string();
         if !text.ends_with(&more) {
             text = format!("{text}: {more}");
         }
-        next = cause.source();
     }
     text
 }
@@ -81,10 +79,9 @@ fn without_passwords(text: &str) -> String {
         let (url, after) = url.split_at(url.find(is_end).unwrap_or(url.len()));
         safe.push_str(before);
         // A password may hold an `@` itself.
-        let (login, mut place) = url
-            .rsplit_once('@')
-            .map_or((None, url), |(login, place)| (Some(login), place));
-        if let Some(login) = login {
+        let mut place = url;
+        if let Some((login, host)) = url.rsplit_once('@') {
+            place = host;
             match login.split_once(':') {
                 Some((user, _)) => safe.extend([user, ":", REDACTED, "@"]),
                 // A token of NATS's.

@@ -29,31 +29,22 @@ pub(crate) async fn serve(
     if db.get_database_backend() == DbBackend::Postgres {
         outbox::set_wakeup(ListenNotifyWakeup::new(&db))?;
     }
-    let dashboard = Dashboard::new(db).tables([table]);
-    let dashboard = match operator {
-        Some(name) => dashboard.operator(move |_| Some(name.clone())),
-        None => dashboard,
-    };
-    let mut pages = dashboard.into_router();
+    let dashboard = Dashboard::new(db).operator(move |_| operator.clone());
+    let mut pages = dashboard.tables([table]).into_router();
     if listen.ip().is_loopback() {
         pages = pages.layer(from_fn(only_this_machine));
     }
     let listener = TcpListener::bind(listen).await?;
-    tell(&format!(
-        "the dashboard is on http://{}\n",
-        listener.local_addr()?
-    ));
+    let address = listener.local_addr()?;
+    tell(&format!("the dashboard is on http://{address}\n"));
     axum::serve(listener, pages).await?;
     Ok(())
 }
 
-/// Refuses names that are not this machine's: a page of another site, whose name was made to lead here, would else be taken for this one's own.
+/// Refuses host names that are not this machine's. Else a site that points its name here (DNS rebinding) would count as the same origin.
 async fn only_this_machine(request: Request, next: Next) -> Response {
     let host = request.headers().get(header::HOST);
-    if host
-        .and_then(|host| host.to_str().ok())
-        .is_some_and(is_this_machine)
-    {
+    if host.is_some_and(|host| host.to_str().is_ok_and(is_this_machine)) {
         return next.run(request).await;
     }
     let text = "This page is only for this machine: open it by its address, 127.0.0.1, or as localhost.\n";

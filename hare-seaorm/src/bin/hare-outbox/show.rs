@@ -1,5 +1,6 @@
 //! What is printed: lines for people, or JSON for programs. The names in the JSON stay as they are.
 
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -101,14 +102,8 @@ impl<'a> Body<'a> {
 
 #[derive(Serialize)]
 struct ShownLine<'a> {
-    sequence: i64,
-    id: Uuid,
-    topic: &'a str,
-    ordering_key: Option<&'a str>,
-    created_at: String,
-    status: String,
-    attempts: i32,
-    last_error: Option<&'a str>,
+    #[serde(flatten)]
+    event: EventLine<'a>,
     published_at: Option<String>,
     dead_lettered_at: Option<String>,
     /// Null once it was delivered.
@@ -148,18 +143,22 @@ struct PauseLine<'a> {
     is_replay: bool,
 }
 
-#[derive(Serialize)]
-struct CleanupLine {
+/// How many events a cleanup deleted, or would delete.
+#[derive(Default, Serialize)]
+pub(crate) struct CleanupCounts {
     /// Null for what was not asked for.
-    published: Option<u64>,
-    dead_lettered: Option<u64>,
-    dry_run: bool,
+    pub(crate) published: Option<u64>,
+    pub(crate) dead_lettered: Option<u64>,
+    pub(crate) dry_run: bool,
 }
 
-#[derive(Serialize)]
-struct ReportLine<'a> {
-    problems: &'a [String],
-    warnings: &'a [String],
+impl CleanupCounts {
+    pub(crate) fn in_words(&self) -> Vec<String> {
+        let events = |count| counted(count, "delivered event", "delivered events");
+        let letters = |count| counted(count, "dead letter", "dead letters");
+        let words = [self.published.map(events), self.dead_lettered.map(letters)];
+        words.into_iter().flatten().collect()
+    }
 }
 
 impl Output {
@@ -193,8 +192,7 @@ impl Output {
             "RETRYING",
             "HELD BACK",
             "DEAD",
-        ]
-        .map(str::to_owned);
+        ];
         let row = |(topic, counts): (Option<&str>, &Counts)| {
             [
                 topic.map_or_else(|| "(all)".to_owned(), plain),
@@ -207,7 +205,7 @@ impl Output {
                 counts.dead_lettered.to_string(),
             ]
         };
-        table([head].into_iter().chain(rows.map(row)).collect())
+        table(head, rows.map(row))
     }
 
     pub(crate) fn event(&self, event: &ListedEvent, with_payload: bool) -> io::Result<()> {
@@ -248,18 +246,18 @@ impl Output {
                 })
             });
         }
-        let head = ["ID", "FAILED AT", "ATTEMPTS", "TOPIC", "KEY", "ERROR"].map(str::to_owned);
+        let head = ["ID", "FAILED AT", "ATTEMPTS", "TOPIC", "KEY", "ERROR"];
         let row = |letter: &DeadLetter| {
             [
                 letter.id.to_string(),
                 time(letter.dead_lettered_at),
                 letter.attempts.to_string(),
                 plain(&letter.topic),
-                key(letter.ordering_key.as_deref()),
+                or_dash(letter.ordering_key.as_deref()),
                 short(&plain(letter.last_error.as_deref().unwrap_or_default())),
             ]
         };
-        table([head].into_iter().chain(letters.iter().map(row)).collect())
+        table(head, letters.iter().map(row))
     }
 
     pub(crate) fn dead_letter(&self, letter: &outbox::Model) -> io::Result<()> {
@@ -278,55 +276,44 @@ impl Output {
             });
         }
         let failed = letter.dead_lettered_at.map_or_else(|| "-".to_owned(), time);
-        self.whole(letter, &[("failed", failed), ("its key", key_of(letter))])
+        self.whole(letter, &[("failed", failed), ("its key", effect_on_key(letter))])
     }
 
     pub(crate) fn shown(&self, shown: &ShownEvent) -> io::Result<()> {
-        let ShownEvent {
-            event,
-            status,
-            waits_for,
-            failed_attempts,
-            ..
-        } = shown;
+        let event = &shown.event;
         if self.json {
             return self.object(&ShownLine {
-                sequence: event.sequence,
-                id: event.id,
-                topic: &event.topic,
-                ordering_key: event.ordering_key.as_deref(),
-                created_at: time(event.created_at),
-                status: status.to_string(),
-                attempts: event.attempts,
-                last_error: event.last_error.as_deref(),
+                event: EventLine {
+                    sequence: event.sequence,
+                    id: event.id,
+                    topic: &event.topic,
+                    ordering_key: event.ordering_key.as_deref(),
+                    created_at: time(event.created_at),
+                    status: shown.status.to_string(),
+                    attempts: event.attempts,
+                    last_error: event.last_error.as_deref(),
+                    payload: None,
+                },
                 published_at: event.published_at.map(time),
                 dead_lettered_at: event.dead_lettered_at.map(time),
-                waits_for: waits_for.as_ref().map(Wait::of),
-                failed_attempts: failed_attempts.iter().map(FailedAttemptLine::of).collect(),
+                waits_for: shown.waits_for.as_ref().map(Wait::of),
+                failed_attempts: shown.failed_attempts.iter().map(FailedAttemptLine::of).collect(),
                 body: Body::of(event),
             });
         }
-        let mut more = vec![("status", status.to_string())];
+        let mut more = vec![("status", shown.status.to_string())];
         more.extend(event.published_at.map(|at| ("delivered", time(at))));
         if let Some(failed) = event.dead_lettered_at {
-            more.extend([("failed", time(failed)), ("its key", key_of(event))]);
+            more.extend([("failed", time(failed)), ("its key", effect_on_key(event))]);
         }
-        more.extend(
-            waits_for
-                .as_ref()
-                .map(|waits_for| ("waits for", reason(waits_for, event.id, event.attempts))),
-        );
-        more.extend(failed_attempts.iter().map(|attempt| {
-            let FailedAttempt {
-                number,
-                failed_at,
-                relay,
-                error,
-                ..
-            } = attempt;
-            let text = format!("{} by {}: {}", time(*failed_at), plain(relay), plain(error));
-            ("failed attempt", format!("{number}, {text}"))
-        }));
+        if let Some(waits_for) = &shown.waits_for {
+            more.push(("waits for", reason(waits_for, event.id, event.attempts)));
+        }
+        for attempt in &shown.failed_attempts {
+            let (relay, error) = (plain(&attempt.relay), plain(&attempt.error));
+            let (number, at) = (attempt.number, time(attempt.failed_at));
+            more.push(("failed attempt", format!("{number}, {at} by {relay}: {error}")));
+        }
         self.whole(event, &more)
     }
 
@@ -348,37 +335,19 @@ impl Output {
         Ok(())
     }
 
-    pub(crate) fn paused(&self, topic: &str) -> io::Result<()> {
-        match self.json {
-            true => self.object(&std::collections::BTreeMap::from([("paused", topic)])),
-            false => line(&format!(
-                "{} is paused: relays leave it alone from the next second on, until `hare-outbox resume`",
-                plain(topic)
-            )),
-        }
-    }
-
-    pub(crate) fn resumed(&self, topic: &str) -> io::Result<()> {
-        match self.json {
-            true => self.object(&std::collections::BTreeMap::from([("resumed", topic)])),
-            false => line(&format!("{} goes on", plain(topic))),
-        }
-    }
-
     /// Everything of an event, a line each. `more`: what else there is to say, after when it was written.
     fn whole(&self, event: &outbox::Model, more: &[(&str, String)]) -> io::Result<()> {
-        let text = |text: &Option<String>| text.as_deref().map_or_else(|| "-".to_owned(), plain);
         let name = [
             ("id", event.id.to_string()),
             ("sequence", event.sequence.to_string()),
             ("topic", plain(&event.topic)),
-            ("ordering key", text(&event.ordering_key)),
-            ("idempotency key", text(&event.idempotency_key)),
+            ("ordering key", or_dash(event.ordering_key.as_deref())),
+            ("idempotency key", or_dash(event.idempotency_key.as_deref())),
             ("written", time(event.created_at)),
         ];
         let rest = [
             ("attempts", event.attempts.to_string()),
-            ("error", text(&event.last_error)),
+            ("error", or_dash(event.last_error.as_deref())),
             ("headers", plain(event.headers.as_str())),
             ("payload", plain(event.payload.as_str())),
         ];
@@ -388,39 +357,21 @@ impl Output {
         Ok(())
     }
 
-    /// `name`: of the number in the JSON.
-    pub(crate) fn number(&self, name: &str, number: u64, what: &str, done: &str) -> io::Result<()> {
+    /// What a command did: `{"name": value}` for programs, the sentence "`what` `done`" for people.
+    pub(crate) fn done(&self, name: &str, value: impl Serialize, what: &str, done: &str) -> io::Result<()> {
         match self.json {
-            true => self.object(&std::collections::BTreeMap::from([(name, number)])),
+            true => self.object(&BTreeMap::from([(name, value)])),
             false => line(&format!("{what} {done}")),
         }
     }
 
-    pub(crate) fn cleaned(
-        &self,
-        published: Option<u64>,
-        dead_lettered: Option<u64>,
-        dry_run: bool,
-    ) -> io::Result<()> {
+    pub(crate) fn cleaned(&self, counts: &CleanupCounts) -> io::Result<()> {
         if self.json {
-            return self.object(&CleanupLine {
-                published,
-                dead_lettered,
-                dry_run,
-            });
+            return self.object(counts);
         }
-        let done = if dry_run { "would be deleted" } else { "deleted" };
-        if let Some(published) = published {
-            line(&format!(
-                "{} {done}",
-                counted(published, "delivered event", "delivered events")
-            ))?;
-        }
-        if let Some(dead) = dead_lettered {
-            line(&format!(
-                "{} {done}",
-                counted(dead, "dead letter", "dead letters")
-            ))?;
+        let would_be = if counts.dry_run { "would be " } else { "" };
+        for events in counts.in_words() {
+            line(&format!("{events} {would_be}deleted"))?;
         }
         Ok(())
     }
@@ -428,7 +379,7 @@ impl Output {
     pub(crate) fn report(&self, report: &Report) -> io::Result<()> {
         let (problems, warnings) = (report.problems(), report.warnings());
         if self.json {
-            return self.object(&ReportLine { problems, warnings });
+            return self.object(&BTreeMap::from([("problems", problems), ("warnings", warnings)]));
         }
         if problems.is_empty() && warnings.is_empty() {
             return line(&format!(
@@ -464,7 +415,7 @@ pub(crate) fn paused(pause: &TopicPause) -> String {
 }
 
 /// What a dead letter does to the later events of its key.
-fn key_of(letter: &outbox::Model) -> String {
+fn effect_on_key(letter: &outbox::Model) -> String {
     let does = match (&letter.ordering_key, letter.releases_key) {
         (None, _) => "it has none: nothing waits for it",
         (_, true) => "goes on without it",
@@ -473,8 +424,8 @@ fn key_of(letter: &outbox::Model) -> String {
     does.to_owned()
 }
 
-fn key(key: Option<&str>) -> String {
-    key.map_or_else(|| "-".to_owned(), plain)
+fn or_dash(text: Option<&str>) -> String {
+    text.map_or_else(|| "-".to_owned(), plain)
 }
 
 fn line(text: &str) -> io::Result<()> {
@@ -482,20 +433,13 @@ fn line(text: &str) -> io::Result<()> {
 }
 
 /// Columns as wide as what is in them, but the last.
-fn table<const N: usize>(rows: Vec<[String; N]>) -> io::Result<()> {
-    let width = |column: usize| {
-        rows.iter()
-            .map(|row| row[column].chars().count())
-            .max()
-            .unwrap_or(0)
-    };
-    let widths: [usize; N] = std::array::from_fn(width);
+fn table<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> io::Result<()> {
+    let rows: Vec<_> = [head.map(str::to_owned)].into_iter().chain(rows).collect();
+    let widest = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
+    let widths: [usize; N] = std::array::from_fn(|column| widest(column).unwrap_or(0));
     for row in &rows {
-        let cells: Vec<String> = row
-            .iter()
-            .zip(widths)
-            .map(|(cell, width)| format!("{cell:width$}"))
-            .collect();
+        let cells = row.iter().zip(widths);
+        let cells: Vec<_> = cells.map(|(cell, width)| format!("{cell:width$}")).collect();
         line(cells.join("  ").trim_end())?;
     }
     Ok(())
@@ -522,11 +466,9 @@ fn ago(length: Duration) -> String {
     }
 }
 
-/// Text of others as a terminal may be given it: in one line, and without letters that steer it.
+/// Makes untrusted text safe for a terminal: line breaks and other control characters become spaces.
 pub(crate) fn plain(text: &str) -> String {
-    text.chars()
-        .map(|letter| if letter.is_control() { ' ' } else { letter })
-        .collect()
+    text.replace(char::is_control, " ")
 }
 
 pub(crate) fn short(text: &str) -> String {

@@ -7,56 +7,48 @@ use uuid::Uuid;
 
 use crate::show::{EventLine, paused, plain, short, time};
 
-/// What an event waits for: `kind` says which of the others there are.
-#[derive(Default, Serialize)]
-pub(crate) struct Wait<'a> {
-    kind: &'static str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    relay: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    topic: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    until: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    event: Option<EventLine<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    waits_for: Option<Box<Wait<'a>>>,
+/// What an event waits for, as JSON.
+#[derive(Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub(crate) enum Wait<'a> {
+    Outcome {
+        relay: &'a str,
+        until: String,
+    },
+    Time {
+        until: String,
+    },
+    Pause {
+        topic: &'a str,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        until: Option<String>,
+    },
+    Decision,
+    EarlierEvent {
+        event: EventLine<'a>,
+        waits_for: Box<Self>,
+    },
+    Relay,
 }
 
 impl<'a> Wait<'a> {
     pub(crate) fn of(waits_for: &'a WaitsFor) -> Self {
         match waits_for {
-            WaitsFor::Outcome { relay, lease_until } => Self {
-                kind: "outcome",
-                relay: Some(relay),
-                until: Some(time(*lease_until)),
-                ..Self::default()
+            WaitsFor::Outcome { relay, lease_until } => Self::Outcome {
+                relay,
+                until: time(*lease_until),
             },
-            WaitsFor::Time { due_at } => Self {
-                kind: "time",
-                until: Some(time(*due_at)),
-                ..Self::default()
-            },
-            WaitsFor::Paused(pause) => Self {
-                kind: "pause",
-                topic: Some(&pause.topic),
+            WaitsFor::Time { due_at } => Self::Time { until: time(*due_at) },
+            WaitsFor::Paused(pause) => Self::Pause {
+                topic: &pause.topic,
                 until: pause.until.map(time),
-                ..Self::default()
             },
-            WaitsFor::Decision => Self {
-                kind: "decision",
-                ..Self::default()
+            WaitsFor::Decision => Self::Decision,
+            WaitsFor::Earlier { event, waits_for } => Self::EarlierEvent {
+                event: EventLine::of(event, false),
+                waits_for: Box::new(Self::of(waits_for)),
             },
-            WaitsFor::Earlier { event, waits_for } => Self {
-                kind: "earlier_event",
-                event: Some(EventLine::of(event, false)),
-                waits_for: Some(Box::new(Self::of(waits_for))),
-                ..Self::default()
-            },
-            _ => Self {
-                kind: "relay",
-                ..Self::default()
-            },
+            _ => Self::Relay,
         }
     }
 }
