@@ -37,7 +37,7 @@ use crate::delivery::{MemoryDelivery, OutboxDelivery};
 use crate::error::Error;
 use crate::outbox;
 use crate::relay::{Cleanup, DeadLetters, OutboxRelay};
-use crate::store::status::Counted;
+use crate::store::Store;
 use crate::store::table::table_ref;
 use crate::wakeup::OutboxWakeup;
 
@@ -90,16 +90,11 @@ impl OutboxAdmin {
     pub fn table(mut self, name: impl AsRef<str>) -> Self {
         let name = name.as_ref();
         let (schema, table) = match name.split_once('.') {
-            Some((schema, table)) => (Some(schema.to_owned()), table),
-            None => (None, name),
+            Some((schema, table)) => (Some(schema.to_owned()), table.to_owned()),
+            None => (None, name.to_owned()),
         };
-        self.table = TableName {
-            schema,
-            table: table.to_owned(),
-        };
-        self.relay = self
-            .relay
-            .in_table(table_ref(self.table.schema.clone(), self.table.table.clone()));
+        self.relay = self.relay.in_table(table_ref(schema.clone(), table.clone()));
+        self.table = TableName { schema, table };
         self
     }
 
@@ -128,20 +123,13 @@ impl OutboxAdmin {
         // Of topics whose events are all delayed, the age is 0.
         let pending = counted.values().filter(|counted| counted.counts.pending > 0);
         let first = pending.min_by_key(|counted| counted.lowest.unwrap_or(i64::MAX));
-        let mut total = Counts {
-            oldest_pending_age: first.and_then(|first| first.counts.oldest_pending_age),
-            ..Counts::default()
-        };
-        for Counted { counts, .. } in counted.values() {
-            total.add(counts);
+        let mut status = OutboxStatus::default();
+        status.total.oldest_pending_age = first.and_then(|first| first.counts.oldest_pending_age);
+        for (topic, counted) in counted {
+            status.total.add(&counted.counts);
+            status.topics.insert(topic, counted.counts);
         }
-        let topics = counted
-            .into_iter()
-            .map(|(topic, counted)| (topic, counted.counts));
-        Ok(OutboxStatus {
-            total,
-            topics: topics.collect(),
-        })
+        Ok(status)
     }
 
     /// The last `events` (at most 10,000), and then those that come.
@@ -188,5 +176,10 @@ impl OutboxAdmin {
     /// Cancel safe: it only reads.
     pub async fn check(&self) -> Result<Report, Error> {
         check_outbox(&self.db, &self.table).await
+    }
+
+    /// The statements on this outbox. Fails if the topics are bad.
+    pub(crate) fn store(&self) -> Result<Store, Error> {
+        Ok(self.relay.checked_store()?.0)
     }
 }

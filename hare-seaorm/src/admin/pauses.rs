@@ -39,21 +39,13 @@ impl TopicPause {
 
 impl From<Hold> for TopicPause {
     fn from(hold: Hold) -> Self {
-        let Hold {
-            topic,
-            is_replay,
-            operator,
-            reason,
-            since,
-            until,
-        } = hold;
         Self {
-            topic,
-            since,
-            until,
-            operator,
-            reason,
-            is_replay,
+            topic: hold.topic,
+            since: hold.since,
+            until: hold.until,
+            operator: hold.operator,
+            reason: hold.reason,
+            is_replay: hold.is_replay,
         }
     }
 }
@@ -97,7 +89,7 @@ impl OutboxAdmin {
     /// # Cancel safety
     /// Dropped, it has ended them or not.
     pub async fn resume(&self, topic: &str) -> Result<bool, Error> {
-        let (store, _) = self.relay.checked_store()?;
+        let store = self.store()?;
         let ended = WhichHolds::PausesOf {
             outbox: name_to_write(&store).await?,
             topic: topic.to_owned(),
@@ -118,7 +110,7 @@ impl OutboxAdmin {
     /// # Cancel safety
     /// Cancel safe: it only reads.
     pub async fn pauses(&self) -> Result<Vec<TopicPause>, Error> {
-        let (store, _) = self.relay.checked_store()?;
+        let store = self.store()?;
         let holds = match store.name_in_operations().await? {
             Some(outbox) => store.holds(&outbox).await?,
             None => Vec::new(),
@@ -160,7 +152,7 @@ impl Pause<'_> {
             problems.push("`lasting` is zero: leave the topic alone, or name a time".to_owned());
         }
         ConfigError::all(problems).map_or(Ok(()), Err)?;
-        let (store, _) = self.admin.relay.checked_store()?;
+        let store = self.admin.store()?;
         let outbox = name_to_write(&store).await?;
         let new = NewHold {
             action: Action::Pause,

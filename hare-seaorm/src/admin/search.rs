@@ -12,9 +12,7 @@ use crate::error::Error;
 use crate::store::dead_letters::{Failed, Selection};
 use crate::store::events::Wanted;
 use crate::store::operations::Action;
-use crate::store::search::{
-    End, Ended, Found, Kept, MOST_COUNTED, Minutes, Operation, Part, SameError, Sought, State, Undelivered,
-};
+use crate::store::search::{End, Ended, Found, Kept, MOST_COUNTED, Minutes, Operation, Part, Sought, State};
 
 /// The most events that one call acts on.
 pub(crate) const MOST_AT_ONCE: usize = 10_000;
@@ -28,7 +26,7 @@ const LONGEST_STEP: i64 = 50_000;
 /// The same, where bodies are read.
 const LONGEST_STEP_OF_BODIES: i64 = 5_000;
 
-/// The last events that are asked for when they were written.
+/// How many of the newest events are counted by the minute in which they were written.
 const LAST_WRITTEN: u64 = 100_000;
 
 /// A page of what was found, the newest first.
@@ -39,6 +37,16 @@ pub(crate) struct Page {
     pub(crate) next: Option<i64>,
     /// Whether it stopped before the page was full: there is more to look through.
     pub(crate) is_cut: bool,
+}
+
+impl Page {
+    /// Leaves the events beyond `limit` to the next page.
+    fn limit_to(&mut self, limit: usize) {
+        if self.events.len() > limit {
+            self.events.truncate(limit);
+            self.next = self.events.last().map(|last| last.event.sequence);
+        }
+    }
 }
 
 /// What happened in the last hour, as far as the table still tells.
@@ -62,16 +70,18 @@ pub(crate) enum Act {
 impl OutboxAdmin {
     /// The last events that are sought, below this sequence.
     pub(crate) async fn search(&self, sought: &Sought, below: i64, limit: usize) -> Result<Page, Error> {
-        let (store, _) = self.relay.checked_store()?;
-        if self.fits_state(sought).await? {
-            let mut events = store.search(sought, Part::State { below }, limit + 1).await?;
-            let is_more = events.len() > limit;
-            events.truncate(limit);
-            return Ok(Page {
-                next: events.last().filter(|_| is_more).map(|last| last.event.sequence),
-                events,
-                is_cut: false,
-            });
+        let store = self.store()?;
+        // Events are read by their state if they are few enough and an index has them.
+        let is_by_state = match sought.state {
+            Some(State::Dead) => true,
+            Some(State::Pending | State::Retrying) => store.count_pending().await? <= MOST_COUNTED as u64,
+            Some(State::Delivered) | None => false,
+        };
+        let mut page = Page::default();
+        if is_by_state {
+            page.events = store.search(sought, Part::State { below }, limit + 1).await?;
+            page.limit_to(limit);
+            return Ok(page);
         }
         let (lowest, highest) = store.span().await?;
         let began = Instant::now();
@@ -80,15 +90,13 @@ impl OutboxAdmin {
             Some(_) => LONGEST_STEP_OF_BODIES,
             None => LONGEST_STEP,
         };
-        let mut page = Page::default();
         while below > lowest {
             let from = below.saturating_sub(step).max(lowest);
             let left = limit + 1 - page.events.len();
             let part = Part::Sequences { from, below };
             page.events.extend(store.search(sought, part, left).await?);
-            if page.events.len() > limit {
-                page.events.truncate(limit);
-                page.next = page.events.last().map(|last| last.event.sequence);
+            page.limit_to(limit);
+            if page.next.is_some() {
                 break;
             }
             below = from;
@@ -101,21 +109,10 @@ impl OutboxAdmin {
         Ok(page)
     }
 
-    /// Whether these are read by their state: few enough, and an index has them.
-    async fn fits_state(&self, sought: &Sought) -> Result<bool, Error> {
-        match sought.state {
-            Some(State::Dead) => Ok(true),
-            Some(State::Pending | State::Retrying) => Ok(self.pending().await? <= MOST_COUNTED as u64),
-            Some(State::Delivered) | None => Ok(false),
-        }
-    }
-
     /// The ids of the events that are sought and failed, at most [`MOST_AT_ONCE`] and one.
     pub(crate) async fn failed(&self, sought: &Sought) -> Result<Vec<Uuid>, Error> {
-        let (store, _) = self.relay.checked_store()?;
-
         let all = Part::State { below: i64::MAX };
-        store.search_ids(sought, all, MOST_AT_ONCE + 1).await
+        self.store()?.search_ids(sought, all, MOST_AT_ONCE + 1).await
     }
 
     /// Has events tried at once that failed, or deletes them if they are dead letters, and answers how many. `what` tells others which they were.
@@ -143,34 +140,16 @@ impl OutboxAdmin {
         Ok(events)
     }
 
-    /// How many events are pending: [`MOST_COUNTED`] and one, if there are more.
-    pub(crate) async fn pending(&self) -> Result<u64, Error> {
-        let (store, _) = self.relay.checked_store()?;
-        store.count_pending().await
-    }
-
-    /// What is not delivered, topic by topic, among the first of it.
-    pub(crate) async fn undelivered(&self) -> Result<Vec<Undelivered>, Error> {
-        let (store, _) = self.relay.checked_store()?;
-        store.undelivered().await
-    }
-
     /// The event of this sequence.
     pub(crate) async fn at(&self, sequence: i64) -> Result<Option<ListedEvent>, Error> {
-        let (store, _) = self.relay.checked_store()?;
+        let store = self.store()?;
         let events = store.named_events(&Wanted::default(), &[sequence]).await?;
         Ok(events.into_iter().next())
     }
 
-    /// What undelivered events failed with, the most frequent first.
-    pub(crate) async fn errors(&self, limit: usize) -> Result<Vec<SameError>, Error> {
-        let (store, _) = self.relay.checked_store()?;
-        store.errors(limit).await
-    }
-
     /// The last hour, minute by minute.
     pub(crate) async fn past(&self) -> Result<Past, Error> {
-        let (store, _) = self.relay.checked_store()?;
+        let store = self.store()?;
         let kept = store.kept().await?;
         let (lowest, highest) = store.span().await?;
         let hour_ago = kept.now.timestamp() / 60 - 60;
@@ -206,7 +185,7 @@ impl OutboxAdmin {
 
     /// What people did last, the newest first; `None` where the table that keeps it is missing.
     pub(crate) async fn operations(&self) -> Result<Option<Vec<Operation>>, Error> {
-        let (store, _) = self.relay.checked_store()?;
+        let store = self.store()?;
         let Some(outbox) = store.name_in_operations().await? else {
             return Ok(None);
         };

@@ -56,7 +56,7 @@ pub enum WaitsFor {
 }
 
 impl WaitsFor {
-    /// Of an event that is not delivered, whatever stands before it.
+    /// What an undelivered event itself waits for, leaving aside earlier events of its key.
     fn of(event: &outbox::Model, now: DateTimeUtc, pauses: &[TopicPause]) -> Self {
         if event.dead_lettered_at.is_some() {
             return Self::Decision;
@@ -83,35 +83,29 @@ impl OutboxAdmin {
     /// # Cancel safety
     /// Cancel safe: it only reads.
     pub async fn show(&self, id: Uuid) -> Result<Option<ShownEvent>, Error> {
-        let (store, _) = self.relay.checked_store()?;
+        let store = self.store()?;
         let Some((event, now)) = store.find_event::<outbox::Model>(id).await? else {
             return Ok(None);
         };
         let status = Status::of(&event);
         let failed_attempts = store.failed_attempts(id).await?;
-        if status == Status::Published {
-            return Ok(Some(ShownEvent {
-                event,
-                status,
-                waits_for: None,
-                failed_attempts,
-            }));
-        }
-        let pauses = self.pauses().await?;
-        let mut waits_for = WaitsFor::of(&event, now, &pauses);
-        let first = store.first_of_its_key::<outbox::Model>(id).await?;
-        if let Some(first) =
-            first.filter(|first| status == Status::Pending && first.sequence < event.sequence)
-        {
-            waits_for = WaitsFor::Earlier {
-                waits_for: Box::new(WaitsFor::of(&first, now, &pauses)),
-                event: Box::new(listed(first)),
-            };
+        let mut waits_for = None;
+        if status != Status::Published {
+            let pauses = self.pauses().await?;
+            waits_for = Some(match store.first_of_its_key::<outbox::Model>(id).await? {
+                Some(first) if status == Status::Pending && first.sequence < event.sequence => {
+                    WaitsFor::Earlier {
+                        waits_for: Box::new(WaitsFor::of(&first, now, &pauses)),
+                        event: Box::new(listed(first)),
+                    }
+                }
+                _ => WaitsFor::of(&event, now, &pauses),
+            });
         }
         Ok(Some(ShownEvent {
             event,
             status,
-            waits_for: Some(waits_for),
+            waits_for,
             failed_attempts,
         }))
     }

@@ -23,7 +23,7 @@ const MOST_SKIPPED: usize = 256;
 /// How long a transaction may be overtaken before its events go by unseen.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// The longest beginning.
+/// The most past events that a tail may begin with.
 const MOST_EVENTS: u64 = 10_000;
 
 /// The last events of an outbox, and those that come. From [`OutboxAdmin::tail`](super::OutboxAdmin::tail).
@@ -130,7 +130,7 @@ impl Position {
         }
     }
 
-    /// Goes on behind these sequences, which are all that there are above the last one, in order.
+    /// Advances over `sequences`, which are all those above `last`, in order, and remembers the gaps between them.
     fn pass(&mut self, sequences: &[i64], now: Instant) {
         self.skipped
             .retain(|_, since| now.duration_since(*since) < PATIENCE);

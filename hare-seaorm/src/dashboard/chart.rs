@@ -12,11 +12,8 @@ const HEIGHT: u64 = 100;
 
 /// Delivered events as bars, written ones as a line.
 pub(super) fn flow(minutes: &[Minute]) -> Html {
-    let highest = minutes
-        .iter()
-        .map(|minute| minute.written.max(minute.delivered))
-        .max()
-        .unwrap_or(0);
+    let higher = |minute: &Minute| minute.written.max(minute.delivered);
+    let highest = minutes.iter().map(higher).max().unwrap_or(0);
     let bars = minutes.iter().enumerate().map(|(place, minute)| {
         let height = scaled(minute.delivered, highest);
         html!(
@@ -28,50 +25,46 @@ pub(super) fn flow(minutes: &[Minute]) -> Html {
     });
     let written = minutes.iter().map(|minute| minute.written);
     let drawn = bars.chain([line(&steps(written, highest))]).collect();
-    let told = |minute: &Minute| {
+    let tooltip = |minute: &Minute| {
         let [written, delivered] = [minute.written, minute.delivered].map(number);
         format!("{delivered} delivered, {written} written")
     };
     let title = "Events a minute";
-    let marks = html!("<i class=\"bars\"></i>delivered <i class=\"lines\"></i>written, ");
-    framed(minutes, title, marks, &number(highest), drawn, told)
+    let legend = html!("<i class=\"bars\"></i>delivered <i class=\"lines\"></i>written, ");
+    framed(minutes, title, legend, &number(highest), drawn, tooltip)
 }
 
-/// What was pending.
+/// How many events were pending; `None` if that is not known.
 pub(super) fn pending(minutes: &[Minute]) -> Option<Html> {
-    let pending: Option<Vec<u64>> = minutes.iter().map(|minute| minute.pending).collect();
-    let pending = pending?;
-    let (highest, drawn) = area(&pending);
-    let told = |minute: &Minute| format!("{} pending", number(minute.pending.unwrap_or(0)));
-    Some(framed(
-        minutes,
-        "Pending",
-        Html::default(),
-        &number(highest),
-        drawn,
-        told,
-    ))
+    let is_known = minutes.iter().all(|minute| minute.pending.is_some());
+    let pending = |minute: &Minute| minute.pending.unwrap_or(0);
+    is_known.then(|| area(minutes, "Pending", pending, number, " pending"))
 }
 
-/// How long the first of them had been due.
+/// How long the first pending event had been due.
 pub(super) fn oldest(minutes: &[Minute]) -> Html {
-    let ages: Vec<u64> = minutes.iter().map(|minute| minute.oldest).collect();
-    let (highest, drawn) = area(&ages);
     let age = |seconds| match seconds {
         0 => "none".to_owned(),
         seconds => length(Duration::from_secs(seconds)),
     };
-    let told = |minute: &Minute| age(minute.oldest);
-    framed(minutes, "Oldest", Html::default(), &age(highest), drawn, told)
+    area(minutes, "Oldest", |minute| minute.oldest, age, "")
 }
 
-/// The highest value, and all of them as a filled line.
-fn area(values: &[u64]) -> (u64, Html) {
-    let highest = values.iter().copied().max().unwrap_or(0);
-    let steps = steps(values.iter().copied(), highest);
-    let end = values.len() * 10;
-    let area = html!("<path class=\"area\" d=\"M0 100L{}L{} 100Z\"/>", steps, end);
-    (highest, [area, line(&steps)].into_iter().collect())
+/// One `value` a minute as a filled line. `text` formats a value; in tooltips `unit` follows it.
+fn area(
+    minutes: &[Minute],
+    title: &str,
+    value: fn(&Minute) -> u64,
+    text: fn(u64) -> String,
+    unit: &str,
+) -> Html {
+    let highest = minutes.iter().map(value).max().unwrap_or(0);
+    let steps = steps(minutes.iter().map(value), highest);
+    let end = minutes.len() * 10;
+    let mut drawn = html!("<path class=\"area\" d=\"M0 100L{}L{} 100Z\"/>", steps, end);
+    drawn.push(line(&steps));
+    let tooltip = |minute: &Minute| text(value(minute)) + unit;
+    framed(minutes, title, Html::default(), &text(highest), drawn, tooltip)
 }
 
 fn line(steps: &str) -> Html {
@@ -95,14 +88,14 @@ fn scaled(value: u64, highest: u64) -> u64 {
     }
 }
 
-/// With its highest value, the times below it, and what each minute says to who points at it.
+/// Frames a drawing with its title, its highest value, a time axis, and a tooltip for each minute.
 fn framed(
     minutes: &[Minute],
     title: &str,
-    marks: Html,
+    legend: Html,
     highest: &str,
     drawn: Html,
-    told: impl Fn(&Minute) -> String,
+    tooltip: impl Fn(&Minute) -> String,
 ) -> Html {
     let time = |number: i64| {
         let time = DateTime::from_timestamp(number * 60, 0).unwrap_or_default();
@@ -113,7 +106,7 @@ fn framed(
             "<rect class=\"point\" x=\"{}\" y=\"0\" width=\"10\" height=\"100\"><title>{}: {}</title></rect>",
             place * 10,
             time(minute.number),
-            told(minute)
+            tooltip(minute)
         )
     });
     let middle = minutes.get(minutes.len() / 2).filter(|_| minutes.len() > 2);
@@ -121,13 +114,13 @@ fn framed(
     let times: Html = times
         .map(|minute| html!("<span>{}</span>", time(minute.number)))
         .collect();
-    let now = minutes.last().map(&told).unwrap_or_default();
+    let now = minutes.last().map(&tooltip).unwrap_or_default();
     html!(
         "<figure><figcaption>{}<span class=\"soft\">{}highest {}</span></figcaption>\
          <svg viewBox=\"0 0 {} 100\" preserveAspectRatio=\"none\" role=\"img\" aria-label=\"{} in the last hour; now {}\">{}{}</svg>\
          <div class=\"axis\" aria-hidden=\"true\">{}</div></figure>",
         title,
-        marks,
+        legend,
         highest,
         minutes.len() * 10,
         title,
@@ -152,11 +145,9 @@ mod tests {
     #[test]
     fn a_chart_without_a_known_number_is_left_out() {
         let minute = Minute {
-            number: 0,
             written: 3,
             delivered: 2,
-            pending: None,
-            oldest: 0,
+            ..Minute::default()
         };
         assert!(pending(&[minute]).is_none());
         let shown = flow(&[minute]).into_text();

@@ -3,7 +3,6 @@
 //! Invariant: pages that stay open cost the database at most a twentieth of a connection, however many there are: figures are kept for twenty times
 //! as long as it took to count them.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,7 +37,7 @@ pub(super) struct Hour {
     pub(super) is_cut: bool,
 }
 
-/// A minute of it.
+/// A minute of the last hour.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Minute {
     /// Counted from 1970.
@@ -53,10 +52,11 @@ pub(super) struct Minute {
 
 impl Figures {
     async fn count(admin: &OutboxAdmin) -> Result<Self, Error> {
-        let topics = admin.undelivered().await?;
-        let errors = admin.errors(ERRORS).await?;
+        let store = admin.store()?;
+        let topics = store.undelivered().await?;
+        let errors = store.errors(ERRORS).await?;
         let past = admin.past().await?;
-        let pending = admin.pending().await?;
+        let pending = store.count_pending().await?;
         let due_since = topics.iter().filter_map(|topic| topic.due_since).min();
         Ok(Self {
             now: past.kept.now,
@@ -92,7 +92,7 @@ impl Figures {
 }
 
 /// Whether a count stopped before its end.
-pub(super) fn is_more(count: u64) -> bool {
+fn is_more(count: u64) -> bool {
     count > MOST_COUNTED as u64
 }
 
@@ -111,8 +111,6 @@ impl Hour {
         let counted_from = [&delivered, &dead].map(|minutes| whole_from(minutes, hour_ago));
         let known_from = counted_from.into_iter().fold(past.written_from, i64::max);
         let from = known_from.max(kept_from).max(hour_ago + 1);
-        let [written, delivered, dead] = [&past.written, &delivered, &dead].map(by_minute);
-        let get = |counts: &HashMap<i64, u64>, minute| counts.get(&minute).copied().unwrap_or(0);
         let mut pending = (!is_more(pending)).then_some(pending);
         let mut minutes: Vec<Minute> = (from..=now)
             .rev()
@@ -121,15 +119,15 @@ impl Hour {
                 let oldest = due_since.map_or(0, |since| end - since.timestamp());
                 let minute = Minute {
                     number,
-                    written: get(&written, number),
-                    delivered: get(&delivered, number),
+                    written: events_in(&past.written, number),
+                    delivered: events_in(&delivered, number),
                     pending,
                     oldest: u64::try_from(oldest).unwrap_or(0),
                 };
                 // What came to its end in this minute was pending before it.
                 let ended = ended.into_iter().flatten().filter(|ended| ended.minute == number);
                 due_since = ended.filter_map(|ended| ended.due_since).chain(due_since).min();
-                let left = minute.delivered + get(&dead, number);
+                let left = minute.delivered + events_in(&dead, number);
                 pending = pending.map(|pending| (pending + left).saturating_sub(minute.written));
                 minute
             })
@@ -151,20 +149,18 @@ fn whole_from(minutes: &Minutes, hour_ago: i64) -> i64 {
         .map_or(hour_ago, |oldest| oldest + 1)
 }
 
-fn by_minute(minutes: &Minutes) -> HashMap<i64, u64> {
-    let mut counts = HashMap::new();
-    for (minute, events) in minutes {
-        *counts.entry(*minute).or_default() += events;
-    }
-    counts
+/// A minute may be listed more than once: written events are counted in parts.
+fn events_in(minutes: &Minutes, number: i64) -> u64 {
+    let counts = minutes.iter().filter(|(minute, _)| *minute == number);
+    counts.map(|(_, events)| events).sum()
 }
 
 /// The figures of an outbox, and until when they count as new.
 #[derive(Debug, Default)]
-pub(super) struct Kept(Mutex<Option<(Arc<Figures>, Instant)>>);
+pub(super) struct Cache(Mutex<Option<(Arc<Figures>, Instant)>>);
 
-impl Kept {
-    /// Who asks while they are counted waits for the same.
+impl Cache {
+    /// Callers that come while the figures are counted wait for that count.
     pub(super) async fn get(&self, admin: &OutboxAdmin) -> Result<Arc<Figures>, Error> {
         let mut kept = self.0.lock().await;
         let began = Instant::now();
@@ -179,7 +175,7 @@ impl Kept {
         Ok(figures)
     }
 
-    /// After a change, for who made it.
+    /// Called after a change, so that the operator sees its effect at once.
     pub(super) async fn forget(&self) {
         *self.0.lock().await = None;
     }
@@ -199,7 +195,7 @@ mod tests {
 
     fn past(first_delivery: i64, written: &[(i64, u64)], delivered: &[(i64, u64)]) -> Past {
         // Each was due two minutes before.
-        let ended = |minute, events| search::Ended {
+        let ended = |&(minute, events): &(i64, u64)| search::Ended {
             minute,
             events,
             due_since: Some(time(minute - 2)),
@@ -211,21 +207,15 @@ mod tests {
             },
             written: written.to_vec(),
             written_from: NOW - 60,
-            delivered: delivered
-                .iter()
-                .map(|(minute, events)| ended(*minute, *events))
-                .collect(),
-            dead: vec![ended(NOW, 1)],
+            delivered: delivered.iter().map(ended).collect(),
+            dead: vec![ended(&(NOW, 1))],
         }
     }
 
     #[test]
     fn what_was_pending_is_counted_backwards() {
-        let hour = Hour::of(
-            &past(0, &[(NOW, 4), (NOW - 1, 5)], &[(NOW, 2), (NOW - 1, 1)]),
-            10,
-            None,
-        );
+        let past = past(0, &[(NOW, 4), (NOW - 1, 5)], &[(NOW, 2), (NOW - 1, 1)]);
+        let hour = Hour::of(&past, 10, None);
         assert_eq!((hour.minutes.len(), hour.is_cut), (60, false));
         let pending: Vec<_> = hour.minutes.iter().rev().map(|minute| minute.pending).collect();
         // 10 are 9 and 4 written without 2 delivered and a dead letter.
@@ -252,13 +242,8 @@ mod tests {
         let hour = Hour::of(&past(0, &[], &[(NOW - 2, many), (NOW - 1, 1)]), many + 1, None);
         assert_eq!((hour.minutes[0].number, hour.is_cut), (NOW - 1, true));
         assert_eq!(hour.minutes[0].pending, None);
-        let nothing = Past {
-            kept: search::Kept {
-                since: None,
-                ..past(0, &[], &[]).kept
-            },
-            ..past(0, &[], &[])
-        };
+        let mut nothing = past(0, &[], &[]);
+        nothing.kept.since = None;
         assert_eq!(Hour::of(&nothing, 5, None).minutes, []);
     }
 }

@@ -19,16 +19,16 @@ impl Html {
     pub(super) fn filled(template: &'static str, parts: &[&dyn Part]) -> Self {
         debug_assert_eq!(template.matches("{}").count(), parts.len(), "{template}");
         let mut page = String::with_capacity(template.len() + 16 * parts.len());
-        let mut parts = parts.iter();
         for (place, markup) in template.split("{}").enumerate() {
-            if place > 0
-                && let Some(part) = parts.next()
-            {
-                part.put(&mut page);
-            }
             page.push_str(markup);
+            parts.get(place).put(&mut page);
         }
         Self(page)
+    }
+
+    /// Appends markup as it is, and text escaped.
+    pub(super) fn push(&mut self, part: impl Part) {
+        part.put(&mut self.0);
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -66,7 +66,7 @@ impl Part for str {
                 '>' => page.push_str("&gt;"),
                 '"' => page.push_str("&quot;"),
                 '\'' => page.push_str("&#39;"),
-                // Some turn the direction of the text around them, or are none that HTML allows.
+                // Bidirectional controls reorder the text around them, and HTML does not allow the other control characters.
                 '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => page.push('\u{fffd}'),
                 letter if letter.is_control() && !letter.is_whitespace() => page.push('\u{fffd}'),
                 letter => page.push(letter),

@@ -27,8 +27,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::body::to_bytes;
-use axum::extract::{Request, State};
+use axum::body::{Body, to_bytes};
+use axum::extract::State;
 use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -36,7 +36,7 @@ use axum::routing::get;
 use sea_orm::DatabaseConnection;
 
 use crate::admin::OutboxAdmin;
-use figures::Kept;
+use figures::Cache;
 use pages::{Answer, View};
 use request::Asked;
 
@@ -118,21 +118,21 @@ impl Dashboard {
     pub fn into_router(self) -> Router {
         let outboxes = self.tables.into_iter().map(|table| Outbox {
             table,
-            figures: Kept::default(),
+            figures: Cache::default(),
         });
-        let desk = Desk {
+        let shared = Shared {
             db: self.db,
             outboxes: outboxes.collect(),
             operator: self.operator,
         };
         Router::new()
             .route("/", get(look).post(change))
-            .with_state(Arc::new(desk))
+            .with_state(Arc::new(shared))
     }
 }
 
 /// What all requests share.
-struct Desk {
+struct Shared {
     db: DatabaseConnection,
     /// At least one.
     outboxes: Vec<Outbox>,
@@ -141,62 +141,46 @@ struct Desk {
 
 struct Outbox {
     table: String,
-    figures: Kept,
+    figures: Cache,
 }
 
-impl Desk {
+impl Shared {
     fn view<'r>(&'r self, asked: &'r Asked, parts: &Parts) -> View<'r> {
         let operator = self.operator.as_ref().and_then(|operator| operator(parts));
-        let named = asked.get("outbox");
-        let outbox = self
-            .outboxes
-            .iter()
-            .find(|outbox| Some(outbox.table.as_str()) == named)
-            .unwrap_or(&self.outboxes[0]);
+        let is_named = |outbox: &&Outbox| asked.get("outbox") == Some(&outbox.table);
+        let outbox = self.outboxes.iter().find(is_named).unwrap_or(&self.outboxes[0]);
+        let admin = OutboxAdmin::new(self.db.clone()).table(&outbox.table);
         View {
-            desk: self,
+            outboxes: &self.outboxes,
             outbox,
+            admin: operator.iter().fold(admin, OutboxAdmin::operator),
             asked,
             operator,
         }
     }
-
-    fn admin(&self, outbox: &Outbox, operator: Option<&str>) -> OutboxAdmin {
-        let admin = OutboxAdmin::new(self.db.clone()).table(&outbox.table);
-        operator.into_iter().fold(admin, OutboxAdmin::operator)
-    }
 }
 
-async fn look(State(desk): State<Arc<Desk>>, request: Request) -> Response {
-    let (parts, _) = request.into_parts();
+async fn look(State(shared): State<Arc<Shared>>, parts: Parts) -> Response {
     let asked = Asked::read(parts.uri.query().unwrap_or_default());
     if let Some(file) = asked.get("file") {
         return asset(file);
     }
-    let view = desk.view(&asked, &parts);
-    let answer = pages::look(&view).await;
-    answered(answer)
+    answered(pages::look(&shared.view(&asked, &parts)).await)
 }
 
-async fn change(State(desk): State<Arc<Desk>>, request: Request) -> Response {
-    let (parts, body) = request.into_parts();
+async fn change(State(shared): State<Arc<Shared>>, parts: Parts, body: Body) -> Response {
     let form = to_bytes(body, LONGEST_FORM).await.unwrap_or_default();
     let asked = Asked::read(&String::from_utf8_lossy(&form));
-    let view = desk.view(&asked, &parts);
-    let answer = if !origin::is_own(
-        &parts.headers,
-        parts.uri.authority().map(|authority| authority.as_str()),
-    ) {
+    let view = shared.view(&asked, &parts);
+    let authority = parts.uri.authority().map(|authority| authority.as_str());
+    let answer = if !origin::is_own(&parts.headers, authority) {
         view.refusal(
             StatusCode::FORBIDDEN,
             "This came from another site",
             "Nothing was changed: your browser says that a page of another site sent this. If you pressed a button here, a proxy on the way \
              changes the Host header, and has to pass it on as it was.",
         )
-    } else if asked
-        .get("outbox")
-        .is_some_and(|named| named != view.outbox.table)
-    {
+    } else if asked.get("outbox").is_some_and(|name| name != view.outbox.table) {
         view.refusal(
             StatusCode::NOT_FOUND,
             "This outbox is not shown here",
@@ -214,7 +198,7 @@ async fn change(State(desk): State<Arc<Desk>>, request: Request) -> Response {
     answered(answer)
 }
 
-/// Everything comes from here, no script or style stands in a page, and nobody keeps what events hold.
+/// Adds the security headers: nothing loads from other servers, no inline script or style runs, and no cache keeps what events hold.
 fn answered(answer: Answer) -> Response {
     const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; \
                           base-uri 'none'; frame-ancestors 'self'";
@@ -225,7 +209,7 @@ fn answered(answer: Answer) -> Response {
         (header::REFERRER_POLICY, "same-origin"),
     ];
     match answer {
-        Answer::Page { status, page } => {
+        Answer::Page(status, page) => {
             let kind = (header::CONTENT_TYPE, "text/html; charset=utf-8");
             (status, headers, [kind], page.into_text()).into_response()
         }
@@ -233,7 +217,7 @@ fn answered(answer: Answer) -> Response {
     }
 }
 
-/// A file that is in the program; pages name the version, so that an old one is not taken for a new one's.
+/// A file that is compiled in. Pages link to it with the crate's version, so that no cached copy outlives an upgrade.
 fn asset(name: &str) -> Response {
     let (kind, content) = match name {
         "dashboard.css" => ("text/css; charset=utf-8", include_str!("assets/dashboard.css")),

@@ -21,22 +21,22 @@ const SHORT: usize = 60;
 pub(super) fn indented(json: &str) -> Html {
     let end = json.floor_char_boundary(LONGEST);
     let (json, rest) = json.split_at(end);
-    let mut lines = Vec::new();
+    let mut lines = Html::default();
     let mut depth = 0_usize;
     let mut letters = json.char_indices().peekable();
-    let line = |depth: usize| html!("\n{}", "  ".repeat(depth.min(40)));
+    let line = |depth: usize| format!("\n{}", "  ".repeat(depth.min(40)));
     while let Some((start, letter)) = letters.next() {
         match letter {
             '"' => {
-                let mut is_escaped = false;
-                let end = letters
-                    .by_ref()
-                    .find(|(_, letter)| {
-                        let is_end = *letter == '"' && !is_escaped;
-                        is_escaped = *letter == '\\' && !is_escaped;
-                        is_end
-                    })
-                    .map_or(json.len(), |(end, _)| end + 1);
+                let mut end = json.len();
+                while let Some((at, letter)) = letters.next() {
+                    if letter == '\\' {
+                        letters.next();
+                    } else if letter == '"' {
+                        end = at + 1;
+                        break;
+                    }
+                }
                 let text = &json[start..end];
                 let is_name = json[end..].trim_start().starts_with(':');
                 lines.push(match is_name {
@@ -48,26 +48,26 @@ pub(super) fn indented(json: &str) -> Html {
                 let close = if letter == '{' { '}' } else { ']' };
                 while letters.next_if(|(_, letter)| letter.is_whitespace()).is_some() {}
                 if letters.next_if(|(_, letter)| *letter == close).is_some() {
-                    lines.push(html!("{}{}", letter.to_string(), close.to_string()));
+                    lines.push(format!("{letter}{close}"));
                 } else {
                     depth += 1;
-                    lines.extend([html!("{}", letter.to_string()), line(depth)]);
+                    lines.push(format!("{letter}{}", line(depth)));
                 }
             }
             '}' | ']' => {
                 depth = depth.saturating_sub(1);
-                lines.extend([line(depth), html!("{}", letter.to_string())]);
+                lines.push(format!("{}{letter}", line(depth)));
             }
-            ',' => lines.extend([html!(","), line(depth)]),
-            ':' => lines.push(html!(": ")),
+            ',' => lines.push(format!(",{}", line(depth))),
+            ':' => lines.push(": "),
             letter if letter.is_whitespace() => {}
-            letter => lines.push(html!("{}", letter.to_string())),
+            letter => lines.push(letter.to_string()),
         }
     }
     if !rest.is_empty() {
         lines.push(html!("\n\n({} more bytes are not shown)", rest.len()));
     }
-    lines.into_iter().collect()
+    lines
 }
 
 /// The values of a JSON object by their names, in the order that they were written in.
@@ -139,6 +139,13 @@ pub(super) struct Difference {
     pub(super) is_changed: bool,
 }
 
+impl Difference {
+    /// The new value; of a deleted row, its last one.
+    pub(super) fn latest(&self) -> &str {
+        self.after.as_deref().or(self.before.as_deref()).unwrap_or("")
+    }
+}
+
 impl Change {
     /// Of an event's payload, plain or in the form of CloudEvents; `None` if it tells of no row.
     pub(super) fn of(payload: &str) -> Option<Self> {
@@ -148,14 +155,12 @@ impl Change {
         }
         let text = |name| serde_json::from_str(keys.get(name)?.get()).ok();
         let image = |name| serde_json::from_str(keys.get(name)?.get()).ok().flatten();
+        let names = |name| serde_json::from_str(keys.get(name)?.get()).ok();
         keys.get("pk")?;
         Some(Self {
             model: text("model")?,
             operation: text("operation")?,
-            changed: keys
-                .get("changed")
-                .and_then(|names| serde_json::from_str(names.get()).ok())
-                .unwrap_or_default(),
+            changed: names("changed").unwrap_or_default(),
             before: image("before"),
             after: image("after"),
         })
@@ -163,83 +168,53 @@ impl Change {
 
     /// The row field by field.
     pub(super) fn differences(&self) -> Vec<Difference> {
-        let (Some(row), other) = (match (&self.after, &self.before) {
-            (Some(after), before) => (Some(after), before.as_ref()),
-            (None, before) => (before.as_ref(), None),
-        }) else {
-            return Vec::new();
+        let difference = |(field, value): &(String, Box<RawValue>)| {
+            let (before, after) = match self.after {
+                Some(_) => (
+                    self.before.as_ref().and_then(|row| row.get(field)),
+                    Some(&**value),
+                ),
+                None => (Some(&**value), None),
+            };
+            Difference {
+                is_changed: match before.zip(after) {
+                    Some((before, after)) => before.get() != after.get(),
+                    None => self.changed.contains(field),
+                },
+                field: field.clone(),
+                before: before.map(plain),
+                after: after.map(plain),
+            }
         };
-        let is_gone = self.after.is_none();
-        row.0
-            .iter()
-            .map(|(field, value)| {
-                let old = other.and_then(|other| other.get(field));
-                let [before, after] = match is_gone {
-                    true => [Some(plain(value)), None],
-                    false => [old.map(plain), Some(plain(value))],
-                };
-                Difference {
-                    is_changed: match old {
-                        Some(old) => old.get() != value.get(),
-                        None => self.changed.iter().any(|name| name == field),
-                    },
-                    field: field.clone(),
-                    before,
-                    after,
-                }
-            })
-            .collect()
+        let row = self.after.as_ref().or(self.before.as_ref());
+        row.iter().flat_map(|row| &row.0).map(difference).collect()
     }
 
     /// What changed, in a line.
     fn summary(&self) -> Html {
         let differences = self.differences();
+        let span = |field: &str, values: Html| html!("<span class=\"change\">{} {}</span> ", field, values);
+        let mut line = Html::default();
         if self.operation != "update" {
-            let fields = differences.iter().take(3).map(|field| {
-                let value = field
-                    .after
-                    .as_deref()
-                    .or(field.before.as_deref())
-                    .unwrap_or_default();
-                html!(
-                    "<span class=\"change\">{} <b>{}</b></span> ",
-                    field.field,
-                    short(value)
-                )
-            });
-            let verb = (self.operation == "delete").then(|| html!("was "));
-            return html!("{}{}", verb, fields.collect::<Html>());
+            line.push((self.operation == "delete").then_some("was "));
+            for field in differences.iter().take(3) {
+                line.push(span(&field.field, html!("<b>{}</b>", short(field.latest()))));
+            }
+            return line;
         }
         let changed: Vec<_> = differences.iter().filter(|field| field.is_changed).collect();
-        if changed.is_empty() {
-            return match self.changed.is_empty() {
-                true => html!("nothing changed"),
-                false => html!("{}", self.changed.join(", ")),
-            };
+        for field in changed.iter().take(2) {
+            let [before, after] = [&field.before, &field.after].map(|value| value.as_deref().map(short));
+            let before = before.map(|before| html!("<del>{}</del> ", before));
+            line.push(span(&field.field, html!("{}<ins>{}</ins>", before, after)));
         }
-        let more = changed.len().saturating_sub(2);
-        changed
-            .iter()
-            .take(2)
-            .map(|difference| {
-                let [before, after] =
-                    [&difference.before, &difference.after].map(|value| value.as_deref().map(short));
-                match before {
-                    Some(before) => html!(
-                        "<span class=\"change\">{} <del>{}</del> <ins>{}</ins></span> ",
-                        difference.field,
-                        before,
-                        after
-                    ),
-                    None => html!(
-                        "<span class=\"change\">{} <ins>{}</ins></span> ",
-                        difference.field,
-                        after
-                    ),
-                }
-            })
-            .chain((more > 0).then(|| html!("and {} more", more)))
-            .collect()
+        match changed.len() {
+            0 if self.changed.is_empty() => line.push("nothing changed"),
+            0 => line.push(self.changed.join(", ")),
+            1 | 2 => {}
+            all => line.push(html!("and {} more", all - 2)),
+        }
+        line
     }
 }
 
@@ -273,11 +248,8 @@ mod tests {
         let expected = "{\n  <b>&quot;a&quot;</b>: 1.10,\n  <b>&quot;b&quot;</b>: [\n    {},\n    [],\n    \
                         <i>&quot;x, {\\&quot;y\\&quot;: \\\\&quot;</i>\n  ],\n  <b>&quot;c&quot;</b>: null\n}";
         assert_eq!(shown, expected);
-        assert!(
-            indented(&format!("\"{}\"", "ä".repeat(LONGEST)))
-                .into_text()
-                .ends_with("bytes are not shown)")
-        );
+        let long = indented(&format!("\"{}\"", "ä".repeat(LONGEST))).into_text();
+        assert!(long.ends_with("bytes are not shown)"));
         // What is no JSON does no harm.
         assert_eq!(indented("]}\"<").into_text(), "\n]\n}<i>&quot;&lt;</i>");
     }

@@ -2,8 +2,6 @@
 //!
 //! Every page has the address of the dashboard itself, and says in its query what it shows: so links work under any prefix, and behind any proxy.
 
-use std::fmt::Write;
-
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 /// Names with their values, of a query or of a form.
@@ -36,17 +34,11 @@ impl Asked {
     }
 }
 
-/// A link to the page that shows this.
+/// A link with these query parameters, leaving out the empty ones.
 pub(super) fn link<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
-    let mut link = String::from("?");
-    for (name, value) in pairs.into_iter().filter(|(_, value)| !value.is_empty()) {
-        if link.len() > 1 {
-            link.push('&');
-        }
-        // Writing to a text does not fail.
-        let _ = write!(link, "{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC));
-    }
-    link
+    let pairs = pairs.into_iter().filter(|(_, value)| !value.is_empty());
+    let pairs = pairs.map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)));
+    format!("?{}", pairs.collect::<Vec<_>>().join("&"))
 }
 
 #[cfg(test)]

@@ -6,16 +6,13 @@ use chrono::{SecondsFormat, TimeDelta};
 use sea_orm::prelude::DateTimeUtc;
 
 use super::html::{Html, html};
+use super::payload::short;
 
 /// A number with a mark at its thousands.
 pub(super) fn number(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
+    let mut text = number.to_string();
+    for place in (1..text.len().saturating_sub(2)).rev().step_by(3) {
+        text.insert(place, ',');
     }
     text
 }
@@ -29,18 +26,14 @@ pub(super) fn counted(events: u64, one: &str, many: &str) -> String {
 pub(super) fn length(length: Duration) -> String {
     let seconds = length.as_secs();
     let (minutes, hours, days) = (seconds / 60, seconds / 3600, seconds / 86_400);
-    let (large, small) = match (days, hours, minutes) {
-        (0, 0, 0) => return format!("{seconds} s"),
-        (0, 0, _) => (
-            format!("{minutes} min"),
-            (minutes < 5).then_some((seconds % 60, "s")),
-        ),
-        (0, _, _) => (format!("{hours} h"), (hours < 5).then_some((minutes % 60, "min"))),
-        _ => (format!("{days} d"), (days < 3).then_some((hours % 24, "h"))),
-    };
-    match small {
-        Some((number, unit)) if number > 0 => format!("{large} {number} {unit}"),
-        _ => large,
+    match (days, hours % 24, minutes % 60, seconds % 60) {
+        (0, 0, 0, _) => format!("{seconds} s"),
+        (0, 0, ..5, rest @ 1..) => format!("{minutes} min {rest} s"),
+        (0, 0, _, _) => format!("{minutes} min"),
+        (0, ..5, rest @ 1.., _) => format!("{hours} h {rest} min"),
+        (0, _, _, _) => format!("{hours} h"),
+        (..3, rest @ 1.., _, _) => format!("{days} d {rest} h"),
+        _ => format!("{days} d"),
     }
 }
 
@@ -48,7 +41,7 @@ fn between(early: DateTimeUtc, late: DateTimeUtc) -> Duration {
     (late - early).to_std().unwrap_or_default()
 }
 
-/// How long ago, or in how long, with the exact time beside it for who points at it.
+/// How long ago, or in how long, with the exact time as a tooltip.
 pub(super) fn ago(time: DateTimeUtc, now: DateTimeUtc) -> Html {
     let text = match time > now {
         true => format!("in {}", length(between(now, time))),
@@ -89,6 +82,11 @@ fn stamped(time: DateTimeUtc, text: &str) -> Html {
         time.format("%Y-%m-%d %H:%M:%S%.3f").to_string(),
         text
     )
+}
+
+/// The beginning of an error, without logins.
+pub(super) fn short_error(error: &str) -> String {
+    short(&without_logins(error))
 }
 
 /// The text without what stands before the `@` of its URLs, which may be a password, and without what follows a `password=`.

@@ -6,13 +6,14 @@ use axum::http::StatusCode;
 use chrono::Utc;
 use uuid::Uuid;
 
-use super::events::{FILTERS, sought};
+use super::events::{filters, sought};
 use super::waits::paused;
 use super::{Answer, Tab, View};
+use crate::admin::TopicPause;
 use crate::admin::search::{Act, MOST_AT_ONCE, Page};
 use crate::dashboard::html::{Html, html};
-use crate::dashboard::payload::{short, summary};
-use crate::dashboard::words::{counted, number, without_logins};
+use crate::dashboard::payload::summary;
+use crate::dashboard::words::{counted, number, short_error};
 use crate::error::{ConfigError, Error};
 use crate::outbox;
 use crate::store::search::{Sought, State};
@@ -39,7 +40,7 @@ struct Chosen {
     /// At most [`MOST_AT_ONCE`].
     ids: Vec<Uuid>,
     is_more: bool,
-    /// If it is one.
+    /// The event, if exactly one is chosen.
     event: Option<outbox::Model>,
     /// What waits behind one that is to be deleted.
     behind: Page,
@@ -55,7 +56,7 @@ async fn behind(view: &View<'_>, letter: &outbox::Model) -> Result<Page, Error> 
         ordering_key: Some(ordering_key),
         ..Sought::default()
     };
-    view.admin().search(&waiting, i64::MAX, MOST_BEHIND).await
+    view.admin.search(&waiting, i64::MAX, MOST_BEHIND).await
 }
 
 impl Chosen {
@@ -69,20 +70,18 @@ impl Chosen {
             Some(state @ State::Dead) => state,
             Some(state @ State::Retrying) if act == Act::Retry => state,
             _ => {
-                return Err(ConfigError::new(
-                    "only what failed can be tried again, and only dead letters can be deleted",
-                )
-                .into());
+                let problem = "only what failed can be tried again, and only dead letters can be deleted";
+                return Err(ConfigError::new(problem).into());
             }
         };
         let mut ids = match view.asked.get("event") {
             Some(id) => id.parse().into_iter().collect(),
-            None => view.admin().failed(&sought).await?,
+            None => view.admin.failed(&sought).await?,
         };
         let is_more = ids.len() > MOST_AT_ONCE;
         ids.truncate(MOST_AT_ONCE);
         let event = match ids[..] {
-            [id] => view.admin().show(id).await?.map(|shown| shown.event),
+            [id] => view.admin.show(id).await?.map(|shown| shown.event),
             _ => None,
         };
         let behind = match &event {
@@ -114,18 +113,9 @@ impl Chosen {
             Act::Delete => view.asked.get("mark") == Some(&self.mark()),
         }
     }
-
-    /// `3 dead letters`.
-    fn counted(&self) -> String {
-        let events = self.ids.len() as u64;
-        match self.state {
-            State::Dead => counted(events, "dead letter", "dead letters"),
-            _ => counted(events, "failed event", "failed events"),
-        }
-    }
 }
 
-/// Asks whether it is meant.
+/// The page that asks the operator to confirm a change.
 pub(super) async fn ask(view: &View<'_>) -> Result<Answer, Error> {
     if view.operator.is_none() {
         return Ok(view.refusal(
@@ -135,15 +125,13 @@ pub(super) async fn ask(view: &View<'_>) -> Result<Answer, Error> {
         ));
     }
     match view.asked.get("act") {
-        Some("pause") => return Ok(ask_to_pause(view)),
-        Some("resume") => return ask_to_resume(view).await,
-        _ => {}
+        Some("pause") => Ok(ask_to_pause(view)),
+        Some("resume") => ask_to_resume(view).await,
+        _ => Ok(confirmation(view, &Chosen::of(view).await?, None)),
     }
-    let chosen = Chosen::of(view).await?;
-    Ok(asked(view, &chosen, None))
 }
 
-fn asked(view: &View<'_>, chosen: &Chosen, note: Option<&str>) -> Answer {
+fn confirmation(view: &View<'_>, chosen: &Chosen, note: Option<&str>) -> Answer {
     if chosen.ids.is_empty() {
         return view.refusal(
             StatusCode::NOT_FOUND,
@@ -151,21 +139,25 @@ fn asked(view: &View<'_>, chosen: &Chosen, note: Option<&str>) -> Answer {
             "No failed event is like this now: it was tried again, delivered or deleted meanwhile.",
         );
     }
-    let counted = chosen.counted();
-    let (title, act, text) = match (chosen.act, chosen.state) {
+    let counted = match chosen.state {
+        State::Dead => counted(chosen.ids.len() as u64, "dead letter", "dead letters"),
+        _ => counted(chosen.ids.len() as u64, "failed event", "failed events"),
+    };
+    let (act, class) = match chosen.act {
+        Act::Delete => ("delete", "danger"),
+        Act::Retry => ("retry", ""),
+    };
+    let (title, text) = match (chosen.act, chosen.state) {
         (Act::Delete, _) => (
             format!("Delete {counted}"),
-            "delete",
             "This cannot be undone: nobody will receive what is deleted. What stands behind it goes on.",
         ),
         (Act::Retry, State::Dead) => (
             format!("Deliver {counted} again"),
-            "retry",
             "They are due at once, with all their attempts before them. If what they failed for is not mended, they fail again.",
         ),
         (Act::Retry, _) => (
             format!("Try {counted} now"),
-            "retry",
             "They are due at once, and do not wait for their next attempt.",
         ),
     };
@@ -175,29 +167,17 @@ fn asked(view: &View<'_>, chosen: &Chosen, note: Option<&str>) -> Answer {
             number(MOST_AT_ONCE as u64)
         )
     });
-    let filters = FILTERS.into_iter().chain(["event"]);
-    let described: Html = filters
-        .clone()
-        .filter(|name| *name != "state")
-        .filter_map(|name| {
-            Some(html!(
-                "<dt>{}</dt><dd><code>{}</code></dd>",
-                label(name),
-                view.asked.get(name)?
-            ))
-        })
+    let described: Html = selection(view)
+        .filter_map(|(name, value)| Some(html!("<dt>{}</dt><dd><code>{}</code></dd>", label(name)?, value)))
         .collect();
     let described = match &chosen.event {
-        Some(event) => one(event),
+        Some(event) => event_summary(event),
         None if described.is_empty() => html!("<p>That is every one of this outbox.</p>"),
         None => html!("<dl>{}</dl>", described),
     };
     let (ids, mark) = (chosen.ids.len().to_string(), chosen.mark());
-    let fields: Vec<_> = filters
-        .filter_map(|name| Some((name, view.asked.get(name)?)))
-        .chain([("act", act), ("number", ids.as_str()), ("mark", mark.as_str())])
-        .collect();
-    let class = if chosen.act == Act::Delete { "danger" } else { "" };
+    let agreed = [("act", act), ("number", &ids), ("mark", &mark)];
+    let fields: Vec<_> = selection(view).chain(agreed).collect();
     let body = html!(
         "<section class=\"message\"><h1>{}?</h1>{}{}{}{}<p>{}</p><form method=\"post\">{}<button class=\"{}\">{}</button>\
          <a class=\"button\" href=\"{}\">Cancel</a></form></section>",
@@ -205,7 +185,7 @@ fn asked(view: &View<'_>, chosen: &Chosen, note: Option<&str>) -> Answer {
         note.map(|note| html!("<p class=\"done\">{}</p>", note)),
         described,
         more,
-        warned(view, chosen),
+        warning(view, chosen),
         text,
         view.fields(&fields),
         class,
@@ -215,20 +195,20 @@ fn asked(view: &View<'_>, chosen: &Chosen, note: Option<&str>) -> Answer {
     view.page(Tab::None, &title, body)
 }
 
-/// What an event is, for who is asked about it.
-fn one(event: &outbox::Model) -> Html {
+/// The event that a confirmation is about.
+fn event_summary(event: &outbox::Model) -> Html {
     let error = event.last_error.as_deref();
     html!(
         "<div><b>{}</b> <span class=\"soft\">{}</span><br>{}<br><span class=\"error\">{}</span></div>",
         event.topic,
         event.ordering_key,
         summary(Some(event.payload.as_str())),
-        error.map(|error| short(&without_logins(error)))
+        error.map(short_error)
     )
 }
 
-/// That other events wait for the one that is to be deleted.
-fn warned(view: &View<'_>, chosen: &Chosen) -> Option<Html> {
+/// Warns that other events wait for the one that is to be deleted.
+fn warning(view: &View<'_>, chosen: &Chosen) -> Option<Html> {
     let (waiting, letter) = (&chosen.behind, chosen.ids.first()?.to_string());
     (!waiting.events.is_empty()).then(|| {
         html!(
@@ -236,24 +216,26 @@ fn warned(view: &View<'_>, chosen: &Chosen) -> Option<Html> {
              <div class=\"acts\">{}</div>",
             waiting.next.map(|_| "More than "),
             counted(waiting.events.len() as u64, "event waits", "events wait"),
-            view.button(
-                "Deliver it again",
-                &[("act", "retry"), ("state", "dead"), ("event", &letter)]
-            )
+            view.retry_button("Deliver it again", "dead", &letter)
         )
     })
 }
 
-/// A filter for people.
-fn label(name: &str) -> &str {
-    match name {
+/// The parameters of the request that select events.
+fn selection<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a str, &'a str)> {
+    filters(view).chain(view.asked.get("event").map(|id| ("event", id)))
+}
+
+/// Such a parameter in words; `None` for the state, which is not listed.
+fn label(name: &str) -> Option<&str> {
+    Some(match name {
         "q" => "with the text",
         "key" => "of the ordering key",
         "topic" => "of the topic",
         "event" => "the event",
         "body" => "with, in the payload or headers,",
-        other => other,
-    }
+        _ => return None,
+    })
 }
 
 fn ask_to_pause(view: &View<'_>) -> Answer {
@@ -276,12 +258,10 @@ fn ask_to_pause(view: &View<'_>) -> Answer {
 }
 
 async fn ask_to_resume(view: &View<'_>) -> Result<Answer, Error> {
-    let pauses = view.admin().pauses().await?;
+    let pauses = view.admin.pauses().await?;
     let topic = view.asked.get("topic").unwrap_or_default();
-    let Some(pause) = pauses
-        .iter()
-        .find(|pause| pause.topic == topic && !pause.is_replay)
-    else {
+    let is_meant = |pause: &&TopicPause| pause.topic == topic && !pause.is_replay;
+    let Some(pause) = pauses.iter().find(is_meant) else {
         return Ok(view.refusal(
             StatusCode::NOT_FOUND,
             "It is not paused any more",
@@ -299,9 +279,9 @@ async fn ask_to_resume(view: &View<'_>) -> Result<Answer, Error> {
     Ok(view.page(Tab::None, "Resume a topic", body))
 }
 
-/// Does it.
+/// Makes the change that a POST asks for.
 pub(super) async fn act(view: &View<'_>) -> Result<Answer, Error> {
-    let admin = view.admin();
+    let admin = &view.admin;
     let topic = view.asked.get("topic").unwrap_or_default();
     match view.asked.get("act") {
         Some("pause") => {
@@ -320,35 +300,24 @@ pub(super) async fn act(view: &View<'_>) -> Result<Answer, Error> {
             let done = if is_resumed { "resume-1" } else { "resume-0" };
             Ok(Answer::GoTo(view.link([("done", done)])))
         }
-        Some("retry" | "delete") => {
+        Some(act @ ("retry" | "delete")) => {
             let chosen = Chosen::of(view).await?;
             if !chosen.is_agreed(view) {
                 let note = "There are others than a moment ago. Nothing was done yet.";
-                return Ok(asked(view, &chosen, Some(note)));
+                return Ok(confirmation(view, &chosen, Some(note)));
             }
-            let what = FILTERS
-                .into_iter()
-                .chain(["event"])
-                .filter(|name| *name != "state");
-            let what: Vec<String> = what
-                .filter_map(|name| {
-                    let value = view.asked.get(name)?;
-                    // Of bodies nothing is kept beside the events.
-                    let value = if name == "body" { "a text" } else { value };
-                    Some(format!("{} {value}", label(name)))
-                })
-                .collect();
+            let in_words = |(name, value)| {
+                // Nothing of a payload is stored outside its event.
+                let value = if name == "body" { "a text" } else { value };
+                Some(format!("{} {value}", label(name)?))
+            };
+            let what: Vec<String> = selection(view).filter_map(in_words).collect();
             let what = match &chosen.event {
                 Some(event) => named(event),
                 None if what.is_empty() => "every one".to_owned(),
                 None => what.join(", "),
             };
             let events = admin.act(chosen.act, chosen.state, chosen.ids, what).await?;
-            let act = if chosen.act == Act::Delete {
-                "delete"
-            } else {
-                "retry"
-            };
             Ok(Answer::GoTo(back(view, Some(&format!("{act}-{events}")))))
         }
         _ => Ok(view.refusal(
@@ -359,24 +328,19 @@ pub(super) async fn act(view: &View<'_>) -> Result<Answer, Error> {
     }
 }
 
-/// Which event it was, for who asks when it is gone.
+/// Describes an event for the record of operations, which outlives it.
 fn named(event: &outbox::Model) -> String {
     let key = event.ordering_key.as_deref();
     let key = key.map(|key| format!(" with the key {key}")).unwrap_or_default();
     format!("{OF_EVENT}{} of {}{key}", event.id, event.topic)
 }
 
-/// The page that it was asked on: of the event, unless that is gone, or of the search.
+/// The link back from a change: to the event, unless it was deleted, or else to the search.
 fn back(view: &View<'_>, done: Option<&str>) -> String {
     let is_gone = done.is_some() && view.asked.get("act") == Some("delete");
     let done = ("done", done.unwrap_or_default());
     match view.asked.get("event").filter(|_| !is_gone) {
         Some(id) => view.link([("event", id), done]),
-        None => {
-            let filters = FILTERS
-                .into_iter()
-                .filter_map(|name| Some((name, view.asked.get(name)?)));
-            view.link([("show", "events"), done].into_iter().chain(filters))
-        }
+        None => view.events_link([done].into_iter().chain(filters(view))),
     }
 }

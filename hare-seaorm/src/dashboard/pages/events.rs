@@ -4,10 +4,10 @@ use chrono::Utc;
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
-use super::{Answer, Tab, View};
+use super::{Answer, Tab, View, nav_link};
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::payload::{Fields, short, summary};
-use crate::dashboard::words::{moment, without_logins};
+use crate::dashboard::words::{moment, short_error};
 use crate::error::{ConfigError, Error};
 use crate::outbox::Status;
 use crate::outbox::topics::{TopicFilter, read_patterns};
@@ -26,25 +26,19 @@ const STATES: [(&str, &str, Option<State>); 5] = [
 ];
 
 /// What narrows a search, by its names in links.
-pub(super) const FILTERS: [&str; 5] = ["state", "topic", "key", "q", "body"];
+const FILTERS: [&str; 5] = ["state", "topic", "key", "q", "body"];
 
 /// What is searched for.
 pub(super) fn sought(view: &View<'_>) -> Result<Sought, Error> {
     let state = view.asked.get("state").unwrap_or_default();
-    let topic: Vec<String> = view.asked.get("topic").map(str::to_owned).into_iter().collect();
+    let state = STATES.iter().find(|(name, ..)| *name == state);
     let mut topics = TopicFilter::default();
-    if !topic.is_empty() {
-        let patterns = read_patterns("topic", &topic);
-        topics.included = Some(patterns.map_err(|problems| match ConfigError::all(problems) {
-            Some(error) => Error::from(error),
-            None => ConfigError::new("`topic` is not understood").into(),
-        })?);
+    if let Some(topic) = view.asked.get("topic") {
+        let patterns = read_patterns("topic", &[topic.to_owned()]);
+        topics.included = Some(patterns.map_err(|problems| ConfigError { problems })?);
     }
     Ok(Sought {
-        state: STATES
-            .iter()
-            .find(|(name, ..)| *name == state)
-            .and_then(|(.., state)| *state),
+        state: state.and_then(|(.., state)| *state),
         topics,
         ordering_key: view.asked.get("key").map(str::to_owned),
         text: view.asked.get("q").map(str::to_owned),
@@ -53,7 +47,7 @@ pub(super) fn sought(view: &View<'_>) -> Result<Sought, Error> {
 }
 
 pub(super) async fn page(view: &View<'_>) -> Result<Answer, Error> {
-    let admin = view.admin();
+    let admin = &view.admin;
     let sought = sought(view)?;
     let text = view.asked.get("q").unwrap_or_default();
     if let Ok(id) = text.parse::<Uuid>()
@@ -70,9 +64,9 @@ pub(super) async fn page(view: &View<'_>) -> Result<Answer, Error> {
             html!("<p class=\"none\">None among the events that were looked through so far.</p>")
         }
         true => {
-            // Who looks for an order tries the first field.
+            // People type an order number into the first field, which does not search payloads.
             let in_bodies = view.asked.get("q").filter(|_| sought.body.is_none()).map(|text| {
-                let link = view.link(kept(view, "q").into_iter().chain([("body", text)]));
+                let link = view.events_link(filters_without(view, "q").chain([("body", text)]));
                 html!(" <a href=\"{}\">Look for it in payloads and headers</a>", link)
             });
             html!("<p class=\"none\">No event is like this.{}</p>", in_bodies)
@@ -82,8 +76,8 @@ pub(super) async fn page(view: &View<'_>) -> Result<Answer, Error> {
     let body = html!(
         "<h1 class=\"hidden\">Events</h1>{}{}<div id=\"events\"{}>{}</div>{}",
         form(view),
-        bulk(view, &sought, !page.events.is_empty()),
-        // Who turns pages does not want them to move.
+        bulk(view, &sought).filter(|_| !page.events.is_empty()),
+        // Only the first page refreshes itself: later ones would shift under the reader.
         below.is_none().then(|| html!(" data-live")),
         list,
         pages(view, page.next, page.is_cut, below.is_some())
@@ -91,27 +85,28 @@ pub(super) async fn page(view: &View<'_>) -> Result<Answer, Error> {
     Ok(view.page(Tab::Events, "Events", body))
 }
 
-/// The pairs of a link that keeps what is searched for.
-fn kept<'a>(view: &'a View<'_>, without: &str) -> Vec<(&'a str, &'a str)> {
-    let filters = FILTERS.into_iter().filter(|name| *name != without);
-    [("show", "events")]
-        .into_iter()
-        .chain(filters.filter_map(|name| Some((name, view.asked.get(name)?))))
-        .collect()
+/// The filters of this request, to be kept in a link or a form.
+pub(super) fn filters<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let with_value = |name| Some((name, view.asked.get(name)?));
+    FILTERS.into_iter().filter_map(with_value)
+}
+
+fn filters_without<'a>(view: &View<'a>, without: &str) -> impl Iterator<Item = (&'a str, &'a str)> {
+    filters(view).filter(move |(name, _)| *name != without)
 }
 
 fn form(view: &View<'_>) -> Html {
     let state = view.asked.get("state").unwrap_or_default();
     let states = STATES.iter().map(|(name, label, _)| {
-        let here = (*name == state).then(|| html!(" aria-current=\"true\""));
-        let link = kept(view, "state").into_iter().chain([("state", *name)]);
-        html!("<a href=\"{}\"{}>{}</a>", view.link(link), here, label)
+        let link = view.events_link(filters_without(view, "state").chain([("state", *name)]));
+        nav_link(label, &link, (*name == state).then_some("true"))
     });
-    let key = view.asked.get("key").map(|key| {
+    let key = view.asked.get("key");
+    let chip = key.map(|key| {
         html!(
             "<span class=\"chip\">key <b>{}</b> <a href=\"{}\" aria-label=\"Of every key\">\u{d7}</a></span>",
             key,
-            view.link(kept(view, "key"))
+            view.events_link(filters_without(view, "key"))
         )
     });
     html!(
@@ -120,50 +115,39 @@ fn form(view: &View<'_>) -> Html {
          <label>Topic <input name=\"topic\" value=\"{}\" placeholder=\"mail.*\" size=\"14\" autocapitalize=\"none\"></label>\
          <label>Payload or headers <input name=\"body\" value=\"{}\" placeholder=\"a number, a name\" size=\"14\"></label>\
          <button>Search</button>{}</form><nav class=\"states\" aria-label=\"What became of them\">{}</nav>",
-        view.fields(&[
-            ("show", "events"),
-            ("state", state),
-            ("key", view.asked.get("key").unwrap_or_default())
-        ]),
+        view.fields(&[("show", "events"), ("state", state), ("key", key.unwrap_or(""))]),
         view.asked.get("q"),
         view.asked.get("topic"),
         view.asked.get("body"),
-        key,
+        chip,
         states.collect::<Html>()
     )
 }
 
 /// What can be done with all that failed and match.
-fn bulk(view: &View<'_>, sought: &Sought, is_any: bool) -> Html {
+fn bulk(view: &View<'_>, sought: &Sought) -> Option<Html> {
     let act = |label: &str, act| {
-        let pairs: Vec<_> = kept(view, "").into_iter().skip(1).chain([("act", act)]).collect();
+        let pairs: Vec<_> = filters(view).chain([("act", act)]).collect();
         view.asking_button(label, &pairs)
     };
-    match sought.state {
-        _ if !is_any || view.operator.is_none() => Html::default(),
-        Some(State::Retrying) => html!(
-            "<div class=\"acts\">{}</div>",
-            act("Try all of these now\u{2026}", "retry")
+    let (retry, delete) = match sought.state? {
+        State::Retrying => ("Try all of these now\u{2026}", None),
+        State::Dead => (
+            "Deliver all of these again\u{2026}",
+            act("Delete all of these\u{2026}", "delete"),
         ),
-        Some(State::Dead) => html!(
-            "<div class=\"acts\">{}{}</div>",
-            act("Deliver all of these again\u{2026}", "retry"),
-            act("Delete all of these\u{2026}", "delete")
-        ),
-        _ => Html::default(),
-    }
+        _ => return None,
+    };
+    let retry = act(retry, "retry")?;
+    Some(html!("<div class=\"acts\">{}{}</div>", retry, delete))
 }
 
 fn pages(view: &View<'_>, next: Option<i64>, is_cut: bool, is_later: bool) -> Html {
-    let first = is_later.then(|| {
-        html!(
-            "<a href=\"{}\" rel=\"first\">The newest</a>",
-            view.link(kept(view, ""))
-        )
-    });
+    let newest = view.events_link(filters(view));
+    let first = is_later.then(|| html!("<a href=\"{}\" rel=\"first\">The newest</a>", newest));
     let next = next.map(|next| {
         let next = next.to_string();
-        let link = view.link(kept(view, "").into_iter().chain([("below", next.as_str())]));
+        let link = view.events_link(filters(view).chain([("below", next.as_str())]));
         match is_cut {
             true => html!(
                 "<span class=\"soft\">Older events were not looked through yet.</span><a class=\"button\" href=\"{}\" rel=\"next\">Search on</a>",
@@ -194,7 +178,7 @@ pub(super) fn row(view: &View<'_>, found: &Found, now: DateTimeUtc) -> Html {
         .last_error
         .as_deref()
         .filter(|_| event.status != Status::Published)
-        .map(|error| html!("<span class=\"error\">{}</span>", short(&without_logins(error))));
+        .map(|error| html!("<span class=\"error\">{}</span>", short_error(error)));
     html!(
         "<article><a href=\"{}\" class=\"topic\">{}</a><span class=\"what\">{}{}</span><span class=\"by\">{}</span>\
          <span class=\"key\">{}</span><span class=\"when\">{}</span>{}</article>",
@@ -211,13 +195,11 @@ pub(super) fn row(view: &View<'_>, found: &Found, now: DateTimeUtc) -> Html {
 
 /// What the program said of who wrote it and why: its headers, without those of traces and of the library.
 fn who(headers: &str) -> Html {
-    let headers = Fields::of(headers);
-    let said = headers.shown().filter(|(name, _)| {
-        !["trace", "hare-", "ce-", "baggage"]
-            .iter()
-            .any(|start| name.starts_with(start))
-    });
-    said.take(3)
+    const TECHNICAL: [&str; 4] = ["trace", "hare-", "ce-", "baggage"];
+    Fields::of(headers)
+        .shown()
+        .filter(|(name, _)| !TECHNICAL.iter().any(|start| name.starts_with(start)))
+        .take(3)
         .map(|(name, value)| html!("<span title=\"{}\">{}</span>", name, short(&value)))
         .collect()
 }

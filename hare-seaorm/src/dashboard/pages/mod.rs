@@ -7,36 +7,34 @@ mod operations;
 mod overview;
 mod waits;
 
-use std::error::Error as _;
-
 use axum::http::StatusCode;
 
+use super::Outbox;
 use super::html::{Html, html};
 use super::request::{Asked, link};
 use super::words::{counted, without_logins};
-use super::{Desk, Outbox};
 use crate::admin::OutboxAdmin;
 use crate::error::Error;
+use crate::logs::Chain;
 
 pub(super) enum Answer {
-    Page {
-        status: StatusCode,
-        page: Html,
-    },
+    Page(StatusCode, Html),
     /// After a change, so that a reload does not repeat it.
     GoTo(String),
 }
 
 /// A request, with what it is about.
 pub(super) struct View<'r> {
-    pub(super) desk: &'r Desk,
+    /// All that the dashboard shows, at least one.
+    pub(super) outboxes: &'r [Outbox],
     pub(super) outbox: &'r Outbox,
+    pub(super) admin: OutboxAdmin,
     pub(super) asked: &'r Asked,
     /// Who may change something.
     pub(super) operator: Option<String>,
 }
 
-/// Whatever is not another page is the first one.
+/// Answers a GET: with the overview, unless another page is asked for.
 pub(super) async fn look(view: &View<'_>) -> Answer {
     let shown = match view.asked.get("show") {
         _ if view.asked.get("act").is_some() => acts::ask(view).await,
@@ -61,7 +59,7 @@ pub(super) async fn change(view: &View<'_>) -> Answer {
     }
 }
 
-/// Which of the pages in the head it is.
+/// The tab that is marked as current.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Tab {
     Overview,
@@ -70,53 +68,53 @@ enum Tab {
     None,
 }
 
-impl View<'_> {
-    fn admin(&self) -> OutboxAdmin {
-        self.desk.admin(self.outbox, self.operator.as_deref())
-    }
+fn link_button(label: &str, link: &str) -> Html {
+    html!("<a class=\"button\" href=\"{}\">{}</a>", link, label)
+}
 
+/// A link in a navigation bar. `current`: its `aria-current`, if it leads to what is shown.
+fn nav_link(label: &str, link: &str, current: Option<&str>) -> Html {
+    let current = current.map(|value| html!(" aria-current=\"{}\"", value));
+    html!("<a href=\"{}\"{}>{}</a>", link, current, label)
+}
+
+impl View<'_> {
     /// A link to another page of this outbox.
     fn link<'a>(&'a self, pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
-        link(self.of_outbox().into_iter().chain(pairs))
+        link(self.outbox_parameter(self.outbox).into_iter().chain(pairs))
     }
 
-    /// What names the outbox, unless it is the one that opens.
-    fn of_outbox(&self) -> Option<(&str, &str)> {
-        let is_first = self
-            .desk
-            .outboxes
-            .first()
-            .is_some_and(|first| first.table == self.outbox.table);
-        (!is_first).then_some(("outbox", self.outbox.table.as_str()))
+    /// A link to the list of events with these filters.
+    fn events_link<'a>(&'a self, filters: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+        self.link([("show", "events")].into_iter().chain(filters))
     }
 
-    /// A button that does something at once.
-    fn button(&self, label: &str, fields: &[(&str, &str)]) -> Html {
-        if self.operator.is_none() {
-            return Html::default();
-        }
-        html!(
+    /// The parameter that selects an outbox. The first outbox needs none.
+    fn outbox_parameter<'o>(&self, outbox: &'o Outbox) -> Option<(&'o str, &'o str)> {
+        (outbox.table != self.outboxes[0].table).then_some(("outbox", outbox.table.as_str()))
+    }
+
+    /// A button that has an event tried again at once; for operators only.
+    fn retry_button(&self, label: &str, state: &str, id: &str) -> Option<Html> {
+        let fields = self.fields(&[("act", "retry"), ("state", state), ("event", id)]);
+        let button = html!(
             "<form method=\"post\">{}<button>{}</button></form>",
-            self.fields(fields),
+            fields,
             label
-        )
+        );
+        self.operator.is_some().then_some(button)
     }
 
-    /// A button that asks first.
-    fn asking_button(&self, label: &str, pairs: &[(&str, &str)]) -> Html {
-        if self.operator.is_none() {
-            return Html::default();
-        }
-        html!(
-            "<a class=\"button\" href=\"{}\">{}</a>",
-            self.link(pairs.iter().copied()),
-            label
-        )
+    /// A button that leads to a confirmation page; for operators only.
+    fn asking_button(&self, label: &str, pairs: &[(&str, &str)]) -> Option<Html> {
+        let button = link_button(label, &self.link(pairs.iter().copied()));
+        self.operator.is_some().then_some(button)
     }
 
-    /// What a form says without being asked.
+    /// The hidden fields of a form.
     fn fields(&self, fields: &[(&str, &str)]) -> Html {
-        let fields = self.of_outbox().into_iter().chain(fields.iter().copied());
+        let outbox = self.outbox_parameter(self.outbox);
+        let fields = outbox.iter().chain(fields);
         fields
             .filter(|(_, value)| !value.is_empty())
             .map(|(name, value)| html!("<input type=\"hidden\" name=\"{}\" value=\"{}\">", name, value))
@@ -135,35 +133,15 @@ impl View<'_> {
             (Tab::Operations, "Who did what", "operations"),
         ];
         let tabs = tabs.into_iter().map(|(of, label, show)| {
-            let here = (of == tab).then(|| html!(" aria-current=\"page\""));
-            html!(
-                "<a href=\"{}\"{}>{}</a>",
-                self.link([("show", show)]),
-                here,
-                label
-            )
+            nav_link(label, &self.link([("show", show)]), (of == tab).then_some("page"))
         });
-        let outboxes = self.desk.outboxes.iter().map(|outbox| {
-            let is_first = self
-                .desk
-                .outboxes
-                .first()
-                .is_some_and(|first| first.table == outbox.table);
-            let name = if is_first { "" } else { &outbox.table };
-            let here = (outbox.table == self.outbox.table).then(|| html!(" aria-current=\"true\""));
-            html!(
-                "<a href=\"{}\"{}>{}</a>",
-                link([("outbox", name)]),
-                here,
-                outbox.table
-            )
+        let links = self.outboxes.iter().map(|outbox| {
+            let current = (outbox.table == self.outbox.table).then_some("true");
+            nav_link(&outbox.table, &link(self.outbox_parameter(outbox)), current)
         });
-        let outboxes = match self.desk.outboxes.len() {
-            1 => html!("<span class=\"soft\">{}</span>", self.outbox.table),
-            _ => html!(
-                "<nav aria-label=\"Outboxes\">{}</nav>",
-                outboxes.collect::<Html>()
-            ),
+        let outboxes = match self.outboxes {
+            [only] => html!("<span class=\"soft\">{}</span>", only.table),
+            _ => html!("<nav aria-label=\"Outboxes\">{}</nav>", links.collect::<Html>()),
         };
         let who = match &self.operator {
             Some(name) => html!("<span class=\"who\">{}</span>", name),
@@ -190,10 +168,10 @@ impl View<'_> {
             self.done(),
             body
         );
-        Answer::Page { status, page }
+        Answer::Page(status, page)
     }
 
-    /// What was done a moment ago, as the link says that one is sent to then.
+    /// The notice after a change, from the `done` parameter of the redirect.
     fn done(&self) -> Option<Html> {
         let (act, number) = self.asked.get("done")?.split_once('-')?;
         let events = number.parse().ok()?;
@@ -224,35 +202,17 @@ impl View<'_> {
 
     async fn failure(&self, error: &Error) -> Answer {
         if let Error::Config(problems) = error {
-            return self.refusal(
-                StatusCode::BAD_REQUEST,
-                "This cannot be done",
-                &problems.to_string(),
-            );
+            let text = problems.to_string();
+            return self.refusal(StatusCode::BAD_REQUEST, "This cannot be done", &text);
         }
-        // A table that is missing is said in clearer words.
-        if let Ok(report) = self.admin().check().await
+        let status = StatusCode::INTERNAL_SERVER_ERROR;
+        // The check says in clearer words that a table is missing.
+        if let Ok(report) = self.admin.check().await
             && let Some(problem) = report.problems().first()
         {
-            return self.refusal(
-                StatusCode::INTERNAL_SERVER_ERROR,
-                "This outbox cannot be read",
-                problem,
-            );
+            return self.refusal(status, "This outbox cannot be read", problem);
         }
-        let mut text = error.to_string();
-        let mut next = error.source();
-        while let Some(cause) = next {
-            let more = cause.to_string();
-            if !text.ends_with(&more) {
-                text = format!("{text}: {more}");
-            }
-            next = cause.source();
-        }
-        self.refusal(
-            StatusCode::INTERNAL_SERVER_ERROR,
-            "The database did not do it",
-            &without_logins(&text),
-        )
+        let text = without_logins(&Chain(error).to_string());
+        self.refusal(status, "The database did not do it", &text)
     }
 }

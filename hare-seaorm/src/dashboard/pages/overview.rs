@@ -1,15 +1,12 @@
 //! How an outbox is: what needs somebody, how much there is to do, and what it fails with.
 
-use sea_orm::prelude::DateTimeUtc;
-
 use super::waits::{paused, resume};
-use super::{Answer, Tab, View};
+use super::{Answer, Tab, View, link_button};
 use crate::admin::TopicPause;
 use crate::dashboard::chart;
 use crate::dashboard::figures::Figures;
 use crate::dashboard::html::{Html, html};
-use crate::dashboard::payload::short;
-use crate::dashboard::words::{ago, counted, length, number, without_logins};
+use crate::dashboard::words::{ago, counted, length, number, short_error, without_logins};
 use crate::error::Error;
 use crate::outbox::Status;
 use crate::store::search::{MOST_COUNTED, MOST_READ, SameError};
@@ -24,34 +21,12 @@ const NAMED: usize = 3;
 const SOUGHT: usize = 200;
 
 pub(super) async fn page(view: &View<'_>) -> Result<Answer, Error> {
-    let admin = view.admin();
-    let figures = view.outbox.figures.get(&admin).await?;
-    let pauses = admin.pauses().await?;
-    let is_paused = |topic: &str| pauses.iter().any(|pause| pause.includes(topic));
-    let free = figures.topics.iter().filter(|topic| !is_paused(&topic.topic));
-    let due = free.filter_map(|topic| Some((topic.due_since?, topic.first?, topic.topic.as_str())));
-    let mut due: Vec<_> = due
-        .filter(|(since, ..)| (figures.now - *since).num_seconds() >= LATE)
-        .collect();
-    due.sort_unstable();
-    let mut late = Vec::new();
-    for (since, first, topic) in due.into_iter().take(NAMED) {
-        let event = admin.at(first).await?;
-        // It may have been delivered since it was counted.
-        let event = event.filter(|event| event.status == Status::Pending);
-        let error = event.as_ref().and_then(|event| event.last_error.as_ref());
-        if failing(&figures).any(|failing| Some(&failing.error) == error) {
-            continue;
-        }
-        late.push(Late {
-            since,
-            topic,
-            first: event.map(|event| event.id.to_string()),
-        });
-    }
+    let figures = view.outbox.figures.get(&view.admin).await?;
+    let pauses = view.admin.pauses().await?;
+    let needs = needs(view, &figures, &pauses).await?;
     let body = html!(
         "<h1 class=\"hidden\">Overview</h1><div id=\"overview\" data-live>{}{}{}{}{}</div>",
-        needs(view, &figures, &pauses, &late),
+        needs,
         tiles(view, &figures),
         charts(&figures),
         errors(view, &figures.errors),
@@ -60,13 +35,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Answer, Error> {
     Ok(view.page(Tab::Overview, "Overview", body))
 }
 
-/// The errors that are named, of events that are tried again.
-fn failing(figures: &Figures) -> impl Iterator<Item = &SameError> {
-    let errors = figures.errors.iter();
-    errors.filter(|error| error.retrying > 0).take(NAMED)
-}
-
-/// So many topics, of which this is one, in a few words.
+/// Names `topic`, and counts the rest of so many `topics`.
 fn topics_of(topic: &str, topics: u64) -> String {
     match topics {
         1 => topic.to_owned(),
@@ -83,70 +52,69 @@ fn sought(error: &str) -> String {
     sought.trim().to_owned()
 }
 
-/// A topic whose events wait for long.
-struct Late<'f> {
-    since: DateTimeUtc,
-    topic: &'f str,
-    /// The first of them, if it is still pending.
-    first: Option<String>,
-}
-
 /// What waits for a person, and where to go with it.
-fn needs(view: &View<'_>, figures: &Figures, pauses: &[TopicPause], late: &[Late<'_>]) -> Html {
-    let dead = figures.dead();
-    let mut needs = Vec::new();
-    if dead > 0 {
+async fn needs(view: &View<'_>, figures: &Figures, pauses: &[TopicPause]) -> Result<Html, Error> {
+    let mut needs = Html::default();
+    if figures.dead() > 0 {
         needs.push(html!(
-            "<li class=\"bad\"><p><b>{}</b> for a decision.</p><a class=\"button\" href=\"{}\">See</a></li>",
-            dead_letters(dead),
-            view.link([("show", "events"), ("state", "dead")])
+            "<li class=\"bad\"><p><b>{}</b> for a decision.</p>{}</li>",
+            dead_letters(figures.dead()),
+            link_button("See", &view.events_link([("state", "dead")]))
         ));
     }
-    for failing in failing(figures) {
-        let events = counted(failing.retrying, "event fails", "events fail");
+    let failing = figures.errors.iter().filter(|error| error.retrying > 0);
+    let failing: Vec<_> = failing.take(NAMED).collect();
+    for failing in &failing {
         let topic = match failing.retrying_topics {
             1 => failing.retrying_topic.as_str(),
             _ => "",
         };
         let sought = sought(&failing.error);
+        let link = view.events_link([("state", "retrying"), ("topic", topic), ("q", &sought)]);
         needs.push(html!(
-            "<li><p><b>{}</b> of {}: <q>{}</q></p><a class=\"button\" href=\"{}\">See</a></li>",
-            events,
+            "<li><p><b>{}</b> of {}: <q>{}</q></p>{}</li>",
+            counted(failing.retrying, "event fails", "events fail"),
             topics_of(&failing.retrying_topic, failing.retrying_topics),
-            short(&without_logins(&failing.error)),
-            view.link([
-                ("show", "events"),
-                ("state", "retrying"),
-                ("topic", topic),
-                ("q", sought.as_str())
-            ])
+            short_error(&failing.error),
+            link_button("See", &link)
         ));
     }
-    for Late { since, topic, first } in late {
+    let is_paused = |topic: &str| pauses.iter().any(|pause| pause.includes(topic));
+    let unpaused = figures.topics.iter().filter(|topic| !is_paused(&topic.topic));
+    let mut late: Vec<_> = unpaused
+        .filter_map(|topic| Some((topic.due_since?, topic.first?, topic.topic.as_str())))
+        .filter(|(since, ..)| (figures.now - *since).num_seconds() >= LATE)
+        .collect();
+    late.sort_unstable();
+    for (since, first, topic) in late.into_iter().take(NAMED) {
+        let first = view.admin.at(first).await?;
+        // The event may have been delivered since it was counted.
+        let first = first.filter(|event| event.status == Status::Pending);
+        let error = first.as_ref().and_then(|event| event.last_error.as_ref());
+        if failing.iter().any(|failing| Some(&failing.error) == error) {
+            continue;
+        }
         let link = match first {
-            Some(id) => view.link([("event", id.as_str())]),
-            None => view.link([("show", "events"), ("state", "pending"), ("topic", *topic)]),
+            Some(event) => view.link([("event", event.id.to_string().as_str())]),
+            None => view.events_link([("state", "pending"), ("topic", topic)]),
         };
         needs.push(html!(
-            "<li><p>Events of <b>{}</b> wait: the first was due {}.</p><a class=\"button\" href=\"{}\">See why</a></li>",
-            *topic,
-            ago(*since, figures.now),
-            link
+            "<li><p>Events of <b>{}</b> wait: the first was due {}.</p>{}</li>",
+            topic,
+            ago(since, figures.now),
+            link_button("See why", &link)
         ));
     }
     for pause in pauses {
-        needs.push(html!(
-            "<li><p>{}.</p>{}</li>",
-            paused(pause, figures.now),
-            resume(view, pause)
-        ));
+        let sentence = paused(pause, figures.now);
+        needs.push(html!("<li><p>{}.</p>{}</li>", sentence, resume(view, pause)));
     }
     if needs.is_empty() {
-        return html!(
+        return Ok(html!(
             "<p class=\"calm\">Nothing needs you: no event is late or was given up, and no topic is paused.</p>"
-        );
+        ));
     }
-    html!("<ul class=\"needs\">{}</ul>", needs.into_iter().collect::<Html>())
+    Ok(html!("<ul class=\"needs\">{}</ul>", needs))
 }
 
 /// A number of dead letters with its word.
@@ -168,22 +136,19 @@ fn figure(events: u64, most: usize) -> String {
 fn tiles(view: &View<'_>, figures: &Figures) -> Html {
     let retrying: u64 = figures.topics.iter().map(|topic| topic.retrying).sum();
     let at_least = if figures.is_part() { "at least " } else { "" };
-    let listed = |state| view.link([("show", "events"), ("state", state)]);
-    let oldest = figures.oldest().map_or_else(
-        || "\u{2013}".to_owned(),
-        |oldest| match figures.is_part() {
-            true => format!("\u{2265} {}", length(oldest)),
-            false => length(oldest),
-        },
-    );
-    let rate = figures.rate().map_or_else(
-        || "\u{2013}".to_owned(),
-        |rate| match rate {
-            ..10.0 if rate > 0.0 => format!("{rate:.1}"),
-            _ => number(rate.round() as u64),
-        },
-    );
-    let tile = |label: &str, value: &str, note: Html, link: Option<String>, is_bad: bool| {
+    let oldest = match figures.oldest() {
+        Some(oldest) if figures.is_part() => format!("\u{2265} {}", length(oldest)),
+        Some(oldest) => length(oldest),
+        None => "\u{2013}".to_owned(),
+    };
+    let rate = match figures.rate() {
+        Some(rate @ ..10.0) if rate > 0.0 => format!("{rate:.1}"),
+        Some(rate) => number(rate.round() as u64),
+        None => "\u{2013}".to_owned(),
+    };
+    // A tile with a `state` links to the events in that state.
+    let tile = |label: &str, value: String, note: &str, state: Option<&str>| {
+        let is_bad = state == Some("dead") && figures.dead() > 0;
         let class = if is_bad { "tile bad" } else { "tile" };
         let inside = html!(
             "<span>{}</span><strong>{}</strong><small>{}</small>",
@@ -191,45 +156,25 @@ fn tiles(view: &View<'_>, figures: &Figures) -> Html {
             value,
             note
         );
-        match link {
+        match state.map(|state| view.events_link([("state", state)])) {
             Some(link) => html!("<a class=\"{}\" href=\"{}\">{}</a>", class, link, inside),
             None => html!("<div class=\"{}\">{}</div>", class, inside),
         }
     };
-    let dead = figures.dead();
-    let tiles = [
-        tile(
-            "Pending",
-            &figure(figures.pending, MOST_COUNTED),
-            html!("{}{} of them failed before", at_least, number(retrying)),
-            Some(listed("pending")),
-            false,
-        ),
-        tile(
-            "Oldest",
-            &oldest,
-            html!("since the first one was due"),
-            None,
-            false,
-        ),
+    let pending = figure(figures.pending, MOST_COUNTED);
+    let failed = format!("{at_least}{} of them failed before", number(retrying));
+    let dead = figure(figures.dead(), MOST_READ);
+    html!(
+        "<section class=\"tiles\" aria-label=\"Figures\">{}{}{}{}</section>",
+        tile("Pending", pending, &failed, Some("pending")),
+        tile("Oldest", oldest, "since the first one was due", None),
         tile(
             "Delivered a minute",
-            &rate,
-            html!("in the last 5 minutes"),
-            Some(listed("delivered")),
-            false,
+            rate,
+            "in the last 5 minutes",
+            Some("delivered")
         ),
-        tile(
-            "Dead letters",
-            &figure(dead, MOST_READ),
-            html!("failed for the last time"),
-            Some(listed("dead")),
-            dead > 0,
-        ),
-    ];
-    html!(
-        "<section class=\"tiles\" aria-label=\"Figures\">{}</section>",
-        tiles.into_iter().collect::<Html>()
+        tile("Dead letters", dead, "failed for the last time", Some("dead"))
     )
 }
 
@@ -240,31 +185,28 @@ fn charts(figures: &Figures) -> Html {
             "<p class=\"soft\">The last hour is not drawn: delivered events are not kept here, or there are none yet.</p>"
         );
     }
-    let note = match figures.hour.is_cut {
-        true => format!(
-            "Of the last {} minutes: there were too many events to count more. Counted from the events that are kept; times are UTC.",
-            minutes.len()
-        ),
-        false => "Counted from the events that are kept; times are UTC.".to_owned(),
-    };
+    let cut = figures.hour.is_cut.then(|| {
+        let minutes = minutes.len();
+        format!("Of the last {minutes} minutes: there were too many events to count more. ")
+    });
     html!(
-        "<section class=\"charts\" aria-label=\"The last hour\">{}{}{}<p class=\"soft\">{}</p></section>",
+        "<section class=\"charts\" aria-label=\"The last hour\">{}{}{}\
+         <p class=\"soft\">{}Counted from the events that are kept; times are UTC.</p></section>",
         chart::flow(minutes),
         chart::pending(minutes),
         chart::oldest(minutes),
-        note
+        cut
     )
 }
 
 /// A number that leads to the events which it counts.
-fn cell(view: &View<'_>, label: &str, events: u64, sought: &[(&str, &str)]) -> Html {
-    let link = view.link([("show", "events")].into_iter().chain(sought.iter().copied()));
+fn cell(view: &View<'_>, label: &str, events: u64, state: &str, filter: (&str, &str)) -> Html {
     match events {
         0 => html!("<td class=\"number soft\" data-label=\"{}\">0</td>", label),
         _ => html!(
             "<td class=\"number\" data-label=\"{}\"><a href=\"{}\">{}</a></td>",
             label,
-            link,
+            view.events_link([("state", state), filter]),
             number(events)
         ),
     }
@@ -280,18 +222,8 @@ fn errors(view: &View<'_>, errors: &[SameError]) -> Html {
             "<tr><td class=\"wide error\">{}</td><td class=\"topic\">{}</td>{}{}</tr>",
             without_logins(&error.error),
             topics_of(&error.topic, error.topics),
-            cell(
-                view,
-                "Retrying",
-                error.retrying,
-                &[("state", "retrying"), ("q", sought.as_str())]
-            ),
-            cell(
-                view,
-                "Dead letters",
-                error.dead,
-                &[("state", "dead"), ("q", sought.as_str())]
-            )
+            cell(view, "Retrying", error.retrying, "retrying", ("q", &sought)),
+            cell(view, "Dead letters", error.dead, "dead", ("q", &sought))
         )
     });
     html!(
@@ -306,17 +238,17 @@ fn topics(view: &View<'_>, figures: &Figures, pauses: &[TopicPause]) -> Html {
         let name = topic.topic.as_str();
         let is_paused = pauses.iter().any(|pause| pause.includes(name));
         let pause = match is_paused {
-            true => html!("<span class=\"chip\">paused</span>"),
+            true => Some(html!("<span class=\"chip\">paused</span>")),
             false => view.asking_button("Pause\u{2026}", &[("act", "pause"), ("topic", name)]),
         };
         html!(
             "<tr><td class=\"wide topic\"><a href=\"{}\">{}</a></td>{}<td class=\"number\" data-label=\"Oldest\">{}</td>{}{}<td class=\"act\">{}</td></tr>",
-            view.link([("show", "events"), ("topic", name)]),
+            view.events_link([("topic", name)]),
             name,
-            cell(view, "Pending", topic.pending, &[("state", "pending"), ("topic", name)]),
+            cell(view, "Pending", topic.pending, "pending", ("topic", name)),
             topic.due_since.map(|since| ago(since, figures.now)),
-            cell(view, "Retrying", topic.retrying, &[("state", "retrying"), ("topic", name)]),
-            cell(view, "Dead letters", topic.dead, &[("state", "dead"), ("topic", name)]),
+            cell(view, "Retrying", topic.retrying, "retrying", ("topic", name)),
+            cell(view, "Dead letters", topic.dead, "dead", ("topic", name)),
             pause
         )
     });

@@ -6,8 +6,7 @@ use uuid::Uuid;
 use super::View;
 use crate::admin::{TopicPause, WaitsFor};
 use crate::dashboard::html::{Html, html};
-use crate::dashboard::payload::short;
-use crate::dashboard::words::{ago, counted, without_logins};
+use crate::dashboard::words::{ago, counted, short_error};
 
 /// What has to be known of an event to say why it waits.
 pub(super) struct Waiting<'a> {
@@ -22,23 +21,17 @@ pub(super) struct Waiting<'a> {
 pub(super) fn reason(view: &View<'_>, event: &Waiting<'_>, now: DateTimeUtc) -> Html {
     let id = event.id.to_string();
     let attempts = u64::try_from(event.attempts).unwrap_or(0);
-    let error = event
-        .error
-        .map(|error| html!(" with <q>{}</q>", short(&without_logins(error))));
+    let with = |error| html!(" with <q>{}</q>", short_error(error));
+    let error = event.error.map(with);
+    let delete = [("act", "delete"), ("state", "dead"), ("event", &id)];
     match event.waits_for {
         WaitsFor::Decision => html!(
             "<p>It was given up after {}{}. Mend what its error says and deliver it again; or delete it, and what stands behind it goes on \
              without it.</p><div class=\"acts\">{}{}</div>",
             counted(attempts, "attempt", "attempts"),
             error,
-            view.button(
-                "Deliver again",
-                &[("act", "retry"), ("state", "dead"), ("event", &id)]
-            ),
-            view.asking_button(
-                "Delete\u{2026}",
-                &[("act", "delete"), ("state", "dead"), ("event", &id)]
-            )
+            view.retry_button("Deliver again", "dead", &id),
+            view.asking_button("Delete\u{2026}", &delete)
         ),
         WaitsFor::Time { due_at } if attempts > 0 => html!(
             "<p>It failed {}{} and is tried again {}.</p><div class=\"acts\">{}</div>",
@@ -48,10 +41,7 @@ pub(super) fn reason(view: &View<'_>, event: &Waiting<'_>, now: DateTimeUtc) -> 
             },
             error,
             ago(*due_at, now),
-            view.button(
-                "Try now",
-                &[("act", "retry"), ("state", "retrying"), ("event", &id)]
-            )
+            view.retry_button("Try now", "retrying", &id)
         ),
         WaitsFor::Time { due_at } => html!("<p>It was delayed, and is due {}.</p>", ago(*due_at, now)),
         WaitsFor::Outcome { relay, lease_until } => html!(
@@ -69,10 +59,7 @@ pub(super) fn reason(view: &View<'_>, event: &Waiting<'_>, now: DateTimeUtc) -> 
             waits_for,
         } => {
             let before = earlier.id.to_string();
-            let error = earlier
-                .last_error
-                .as_deref()
-                .map(|error| html!(", which failed with <q>{}</q>", short(&without_logins(error))));
+            let error = earlier.last_error.as_deref();
             let of_earlier = Waiting {
                 id: earlier.id,
                 attempts: earlier.attempts,
@@ -84,7 +71,7 @@ pub(super) fn reason(view: &View<'_>, event: &Waiting<'_>, now: DateTimeUtc) -> 
                  one goes out.</p><div class=\"earlier\"><h3>The event in front</h3>{}</div>",
                 view.link([("event", before.as_str())]),
                 earlier.topic,
-                error,
+                error.map(|error| html!(", which failed{}", with(error))),
                 reason(view, &of_earlier, now)
             )
         }
@@ -97,28 +84,26 @@ pub(super) fn reason(view: &View<'_>, event: &Waiting<'_>, now: DateTimeUtc) -> 
 /// Since when, by whom, until when and why.
 pub(super) fn paused(pause: &TopicPause, now: DateTimeUtc) -> Html {
     let by = pause.operator.as_deref().map(|name| html!(" by <b>{}</b>", name));
+    let since = ago(pause.since, now);
     let until = match pause.until {
-        _ if pause.is_replay => Html::default(),
+        _ if pause.is_replay => html!(", while its old events are delivered again"),
         Some(until) => html!(", it goes on {}", ago(until, now)),
         None => html!(", until somebody resumes it"),
     };
-    let why = match pause.is_replay {
-        true => Some(html!(", while its old events are delivered again")),
-        false => pause.reason.as_deref().map(|reason| html!(": {}", reason)),
-    };
+    let reason = pause.reason.as_deref().filter(|_| !pause.is_replay);
+    let why = reason.map(|reason| html!(": {}", reason));
+    let topic = &pause.topic;
     html!(
         "<code>{}</code> was paused {}{}{}{}",
-        pause.topic,
-        ago(pause.since, now),
+        topic,
+        since,
         by,
         until,
         why
     )
 }
 
-pub(super) fn resume(view: &View<'_>, pause: &TopicPause) -> Html {
-    if pause.is_replay {
-        return Html::default();
-    }
+pub(super) fn resume(view: &View<'_>, pause: &TopicPause) -> Option<Html> {
     view.asking_button("Resume\u{2026}", &[("act", "resume"), ("topic", &pause.topic)])
+        .filter(|_| !pause.is_replay)
 }
