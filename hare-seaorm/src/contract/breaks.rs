@@ -4,13 +4,14 @@
 //! anything, so that new ones break nobody.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
 
 /// The words by which a schema says what texts look like.
 const LOOKS: [&str; 3] = ["format", "contentEncoding", "pattern"];
 
-/// In the order of the topics.
+/// The breaking changes from one document to the other, in the order of the topics.
 pub(super) fn between(earlier: &Json, later: &Json) -> Vec<String> {
     let mut breaks = Vec::new();
     let (Some(channels), Some(now)) = (earlier["channels"].as_object(), later["channels"].as_object()) else {
@@ -79,6 +80,14 @@ struct Comparison<'d> {
 }
 
 impl Comparison<'_> {
+    /// Records what changed about the field at `path`.
+    fn report(&mut self, path: &str, change: impl Display) {
+        self.found.push(match path {
+            "" => format!("the payload {change}"),
+            _ => format!("`{path}` {change}"),
+        });
+    }
+
     fn compare(&mut self, path: &str, earlier: &Json, later: &Json) {
         let (known, possible) = (forms(self.earlier, earlier, None), forms(self.later, later, None));
         if known.iter().any(|form| form.kind == Kind::Any) {
@@ -103,14 +112,13 @@ impl Comparison<'_> {
                     let mut known: Vec<&str> = known.iter().map(|known| known.kind.name()).collect();
                     known.dedup();
                     let (known, kind) = (known.join(" or "), form.kind.name());
-                    self.found
-                        .push(format!("{} was {known}, and may now be {kind}", named(path)));
+                    self.report(path, format!("was {known}, and may now be {kind}"));
                 }
             }
         }
     }
 
-    /// Of two forms of one kind.
+    /// Compares two forms of the same kind.
     fn compare_forms(&mut self, path: &str, earlier: &Form, later: &Form) {
         if let (Some(one), Some(other)) = (&earlier.name, &later.name)
             && !self.compared.insert((one.clone(), other.clone()))
@@ -120,13 +128,9 @@ impl Comparison<'_> {
         let (kind, earlier, later) = (later.kind, &earlier.schema, &later.schema);
         match (earlier.get("const"), later.get("const")) {
             (Some(known), Some(possible)) if known != possible => {
-                self.found
-                    .push(format!("{} may now be `{possible}`", named(path)));
+                self.report(path, format!("may now be `{possible}`"));
             }
-            (Some(_), None) => self.found.push(format!(
-                "{} was one of a few values, and may now be any",
-                named(path)
-            )),
+            (Some(_), None) => self.report(path, "was one of a few values, and may now be any"),
             _ => {}
         }
         match kind {
@@ -134,11 +138,9 @@ impl Comparison<'_> {
             Kind::Integer => {
                 let ((least, most), (now_least, now_most)) = (range(earlier), range(later));
                 if now_most > most {
-                    self.found
-                        .push(format!("{} may now be above {most}", named(path)));
+                    self.report(path, format!("may now be above {most}"));
                 } else if now_least < least {
-                    self.found
-                        .push(format!("{} may now be below {least}", named(path)));
+                    self.report(path, format!("may now be below {least}"));
                 }
             }
             Kind::List => self.compare_lists(path, &earlier["items"], &later["items"]),
@@ -147,15 +149,12 @@ impl Comparison<'_> {
         }
     }
 
-    /// By what they look like. Where the earlier schema does not say it, any text was possible.
+    /// Compares texts by format, encoding and pattern. Where the earlier schema does not say it, any text was possible.
     fn compare_texts(&mut self, path: &str, earlier: &Json, later: &Json) {
         for word in LOOKS {
-            let Some(known) = earlier[word].as_str() else {
+            let Some(known) = earlier[word].as_str().filter(|_| later[word] != earlier[word]) else {
                 continue;
             };
-            if later[word].as_str() == Some(known) {
-                continue;
-            }
             let now = match later.get("const") {
                 // It may look like the others, but that is not worked out here.
                 Some(value) => format!("may now be `{value}`"),
@@ -165,12 +164,11 @@ impl Comparison<'_> {
                     format!("is now `{}`", possible.unwrap_or("any text"))
                 }
             };
-            self.found
-                .push(format!("{} was `{known}`, and {now}", named(path)));
+            self.report(path, format!("was `{known}`, and {now}"));
         }
     }
 
-    /// By what is said of their elements: one schema for all, or one for each place.
+    /// Compares the `items` of two lists: one schema for all, or one for each place.
     fn compare_lists(&mut self, path: &str, earlier: &Json, later: &Json) {
         let places = [earlier, later].map(|items| items.as_array().map(Vec::len));
         let Some(places) = places.into_iter().flatten().min() else {
@@ -193,10 +191,10 @@ impl Comparison<'_> {
                 _ => format!("{path}.{name}"),
             };
             match later["properties"].get(name) {
-                None => self.found.push(format!("{} is gone", named(&path))),
+                None => self.report(&path, "is gone"),
                 Some(now) => {
                     if required(earlier, name) && !required(later, name) {
-                        self.found.push(format!("{} may now be missing", named(&path)));
+                        self.report(&path, "may now be missing");
                     }
                     self.compare(&path, member, now);
                 }
@@ -208,22 +206,6 @@ impl Comparison<'_> {
         {
             self.compare(&format!("{path}.*"), known, possible);
         }
-    }
-}
-
-fn named(path: &str) -> String {
-    match path {
-        "" => "the payload".to_owned(),
-        _ => format!("`{path}`"),
-    }
-}
-
-/// The values that a schema names one by one.
-fn choices(schema: &Json) -> Option<Vec<&Json>> {
-    match (schema.get("const"), schema["enum"].as_array()) {
-        (Some(only), _) => Some(vec![only]),
-        (None, Some(choices)) => Some(choices.iter().collect()),
-        (None, None) => None,
     }
 }
 
@@ -240,16 +222,10 @@ fn range(schema: &Json) -> (i128, i128) {
         Some("uint64") => (0, u64::MAX.into()),
         _ => (i128::MIN, i128::MAX),
     };
-    let said = |word: &str| {
-        schema
-            .get("const")
-            .unwrap_or(&schema[word])
-            .as_i64()
-            .map(i128::from)
-    };
+    let said = |word: &str| schema.get("const").unwrap_or(&schema[word]).as_i64();
     (
-        said("minimum").map_or(least, |said| said.max(least)),
-        said("maximum").map_or(most, |said| said.min(most)),
+        said("minimum").map_or(least, |said| least.max(said.into())),
+        said("maximum").map_or(most, |said| most.min(said.into())),
     )
 }
 
@@ -304,7 +280,7 @@ impl Kind {
         }
     }
 
-    /// Whether who expects this one also reads the other.
+    /// Whether a receiver that expects this kind also reads `other`.
     fn holds(self, other: Self) -> bool {
         self == other || (self, other) == (Self::Number, Self::Integer)
     }
@@ -314,7 +290,7 @@ impl Kind {
 struct Form {
     kind: Kind,
     schema: Json,
-    /// Of which type of the document it is, if it is of one.
+    /// The reference by which the schema was reached, if any.
     name: Option<String>,
 }
 
@@ -332,14 +308,9 @@ fn forms(document: &Json, schema: &Json, name: Option<String>) -> Vec<Form> {
             let alternatives = alternatives.iter().enumerate();
             let forms = alternatives.flat_map(|(place, alternative)| {
                 let name = name.as_ref().map(|name| format!("{name}/{place}"));
-                match says_more {
-                    true => forms(
-                        document,
-                        &joined(document, schema, word, std::slice::from_ref(alternative)),
-                        name,
-                    ),
-                    false => forms(document, alternative, name),
-                }
+                let whole =
+                    says_more.then(|| joined(document, schema, word, std::slice::from_ref(alternative)));
+                forms(document, whole.as_ref().unwrap_or(alternative), name)
             });
             return forms.collect();
         }
@@ -347,13 +318,14 @@ fn forms(document: &Json, schema: &Json, name: Option<String>) -> Vec<Form> {
     if let Some(parts) = schema["allOf"].as_array() {
         return forms(document, &joined(document, schema, "allOf", parts), name);
     }
-    if let Some(choices) = choices(schema) {
+    let only = schema.get("const").map(std::slice::from_ref);
+    if let Some(choices) = only.or(schema["enum"].as_array().map(Vec::as_slice)) {
         let of_choice = |choice: &Json| Form {
             kind: Kind::of_value(choice),
             schema: json!({"const": choice}),
             name: None,
         };
-        return choices.into_iter().map(of_choice).collect();
+        return choices.iter().map(of_choice).collect();
     }
     let of_kind = |kind| Form {
         kind,
@@ -377,21 +349,17 @@ fn joined(document: &Json, schema: &Json, word: &str, parts: &[Json]) -> Json {
     joined.remove(word);
     for part in parts {
         for (word, said) in resolve(document, part).as_object().into_iter().flatten() {
-            join(&mut joined, word, said);
+            match (joined.get_mut(word), said) {
+                (Some(Json::Object(known)), Json::Object(more)) => known.extend(more.clone()),
+                (Some(Json::Array(known)), Json::Array(more)) => known.extend(more.iter().cloned()),
+                (Some(_), _) => {}
+                (None, _) => {
+                    joined.insert(word.clone(), said.clone());
+                }
+            }
         }
     }
     joined.into()
-}
-
-fn join(joined: &mut Map<String, Json>, word: &str, said: &Json) {
-    match (joined.get_mut(word), said) {
-        (Some(Json::Object(known)), Json::Object(more)) => known.extend(more.clone()),
-        (Some(Json::Array(known)), Json::Array(more)) => known.extend(more.iter().cloned()),
-        (Some(_), _) => {}
-        (None, _) => {
-            joined.insert(word.to_owned(), said.clone());
-        }
-    }
 }
 
 #[cfg(test)]
@@ -412,122 +380,69 @@ mod tests {
         })
     }
 
-    fn found(earlier: Json, later: Json) -> Vec<String> {
-        let found = between(&document(earlier), &document(later)).into_iter();
+    fn found(earlier: &Json, later: &Json) -> Vec<String> {
+        let found = between(&document(earlier.clone()), &document(later.clone())).into_iter();
         found
             .map(|found| found.strip_prefix("`t`: ").unwrap().to_owned())
             .collect()
     }
 
-    fn field(schema: Json) -> Json {
+    fn field(schema: &Json) -> Json {
         json!({"type": "object", "properties": {"a": schema}, "required": ["a"]})
     }
 
     #[test]
     fn what_a_receiver_cannot_know_yet_breaks_it() {
-        let text = json!({"type": "string"});
+        let [text, integer, number, object] =
+            ["string", "integer", "number", "object"].map(|kind| json!({"type": kind}));
+        let [int32, int64] = ["int32", "int64"].map(|format| json!({"type": "integer", "format": format}));
+        let [int32_or_null, int64_or_null] =
+            ["int32", "int64"].map(|format| json!({"type": ["integer", "null"], "format": format}));
+        let unsigned = json!({"type": "integer", "format": "int64", "minimum": 0});
+        let [uuid, time] = ["uuid", "date-time"].map(|format| json!({"type": "string", "format": format}));
+        let [uuid_0, uuid_1] =
+            ["^0", "^1"].map(|pattern| json!({"type": "string", "format": "uuid", "pattern": pattern}));
+        let digit = json!({"type": "string", "pattern": "^[0-9]$"});
+        let only_x = json!({"enum": ["x"]});
+        let text_x = json!({"type": "string", "enum": ["x"]});
+        let [texts, integers, tuple] =
+            [&text, &integer, &json!([integer])].map(|items| json!({"type": "array", "items": items}));
         let or_null = json!({"type": ["string", "null"]});
         let row = json!({"$ref": "#/components/schemas/Row"});
+        let row_or_null = json!({"anyOf": [row, {"type": "null"}]});
         for (earlier, later, expected) in [
-            (field(text.clone()), json!({"type": "object"}), "`a` is gone"),
-            (
-                field(text.clone()),
-                json!({"type": "object", "properties": {"a": text}}),
-                "`a` may now be missing",
-            ),
-            (
-                field(text.clone()),
-                field(json!({"type": "integer"})),
-                "`a` was a text, and may now be an integer",
-            ),
-            (
-                field(text.clone()),
-                field(or_null.clone()),
-                "`a` was a text, and may now be null",
-            ),
-            (
-                field(text.clone()),
-                field(json!({})),
-                "`a` was a text, and may now be anything",
-            ),
-            (
-                field(json!({"type": "integer"})),
-                field(json!({"type": "number"})),
-                "`a` was an integer, and may now be a number",
-            ),
-            (
-                field(json!({"enum": ["x"]})),
-                field(json!({"enum": ["x", "y"]})),
-                "`a` may now be `\"y\"`",
-            ),
-            (
-                field(json!({"type": "string", "enum": ["x"]})),
-                field(text.clone()),
-                "`a` was one of a few values, and may now be any",
-            ),
-            (
-                field(json!({"type": "integer", "format": "int32"})),
-                field(json!({"type": "integer", "format": "int64"})),
-                "`a` may now be above 2147483647",
-            ),
-            (
-                field(json!({"type": "string", "format": "uuid"})),
-                field(text.clone()),
-                "`a` was `uuid`, and is now `any text`",
-            ),
-            (
-                field(json!({"type": "string", "pattern": "^[0-9]$"})),
-                field(json!({"type": "string", "format": "date-time"})),
-                "`a` was `^[0-9]$`, and is now `date-time`",
-            ),
-            (
-                field(json!({"type": "string", "format": "uuid", "pattern": "^0"})),
-                field(json!({"type": "string", "format": "uuid", "pattern": "^1"})),
-                "`a` was `^0`, and is now `^1`",
-            ),
-            (
-                field(json!({"type": "string", "pattern": "^[0-9]$"})),
-                field(json!({"enum": ["x"]})),
-                "`a` was `^[0-9]$`, and may now be `\"x\"`",
-            ),
-            (
-                field(json!({"type": "array", "items": text})),
-                field(json!({"type": "array", "items": {"type": "integer"}})),
-                "`a[]` was a text, and may now be an integer",
-            ),
-            (field(row.clone()), field(field(text.clone())), "`a.id` is gone"),
-            (
-                field(json!({"type": "array", "items": [{"type": "integer"}]})),
-                field(json!({"type": "array", "items": text})),
-                "`a[0]` was an integer, and may now be a text",
-            ),
-            (
-                field(json!({"type": "integer", "format": "int64", "minimum": 0})),
-                field(json!({"type": "integer", "format": "int64"})),
-                "`a` may now be below 0",
-            ),
-            (
-                field(json!({"type": ["integer", "null"], "format": "int32"})),
-                field(json!({"type": ["integer", "null"], "format": "int64"})),
-                "`a` may now be above 2147483647",
-            ),
-            (
-                json!({"type": "object", "properties": {"a": text}, "oneOf": [{"type": "object", "properties": {"b": text}}]}),
-                json!({"type": "object", "oneOf": [{"type": "object", "properties": {"b": text}}]}),
-                "`a` is gone",
-            ),
-            (
-                field(row.clone()),
-                field(json!({"anyOf": [row, {"type": "null"}]})),
-                "`a` was an object, and may now be null",
-            ),
-            (
-                json!({"type": "object", "additionalProperties": text}),
-                json!({"type": "object", "additionalProperties": or_null}),
-                "`.*` was a text, and may now be null",
-            ),
+            (&text, &integer, "`a` was a text, and may now be an integer"),
+            (&text, &or_null, "`a` was a text, and may now be null"),
+            (&text, &json!({}), "`a` was a text, and may now be anything"),
+            (&integer, &number, "`a` was an integer, and may now be a number"),
+            (&only_x, &json!({"enum": ["x", "y"]}), "`a` may now be `\"y\"`"),
+            (&text_x, &text, "`a` was one of a few values, and may now be any"),
+            (&int32, &int64, "`a` may now be above 2147483647"),
+            (&uuid, &text, "`a` was `uuid`, and is now `any text`"),
+            (&digit, &time, "`a` was `^[0-9]$`, and is now `date-time`"),
+            (&uuid_0, &uuid_1, "`a` was `^0`, and is now `^1`"),
+            (&digit, &only_x, "`a` was `^[0-9]$`, and may now be `\"x\"`"),
+            (&texts, &integers, "`a[]` was a text, and may now be an integer"),
+            (&row, &field(&text), "`a.id` is gone"),
+            (&tuple, &texts, "`a[0]` was an integer, and may now be a text"),
+            (&unsigned, &int64, "`a` may now be below 0"),
+            (&int32_or_null, &int64_or_null, "`a` may now be above 2147483647"),
+            (&row, &row_or_null, "`a` was an object, and may now be null"),
         ] {
-            assert_eq!(found(earlier, later), [expected]);
+            assert_eq!(found(&field(earlier), &field(later)), [expected]);
+        }
+
+        let [with_a, with_b] = ["a", "b"].map(|name| json!({"type": "object", "properties": {name: text}}));
+        let a_and_b = json!({"type": "object", "properties": {"a": text}, "oneOf": [with_b]});
+        let only_b = json!({"type": "object", "oneOf": [with_b]});
+        let map = |values| json!({"type": "object", "additionalProperties": values});
+        for (earlier, later, expected) in [
+            (field(&text), object, "`a` is gone"),
+            (field(&text), with_a, "`a` may now be missing"),
+            (a_and_b, only_b, "`a` is gone"),
+            (map(&text), map(&or_null), "`.*` was a text, and may now be null"),
+        ] {
+            assert_eq!(found(&earlier, &later), [expected]);
         }
     }
 
@@ -536,42 +451,32 @@ mod tests {
         let tree = json!({"$ref": "#/components/schemas/Tree"});
         let row = json!({"$ref": "#/components/schemas/Row"});
         let comment = json!({"$ref": "#/components/schemas/Comment"});
+        let text = field(&json!({"type": "string"}));
+        let integer = |format| field(&json!({"type": "integer", "format": format}));
+        let unsigned = field(&json!({"type": "integer", "format": "uint32", "minimum": 0}));
+        let digit = field(&json!({"type": "string", "pattern": "^[0-9]$"}));
+        let x_or_y = json!({"oneOf": [{"type": "string", "const": "x"}, {"type": "string", "const": "y"}]});
         for (earlier, later) in [
             (comment.clone(), comment),
             (
-                field(json!({"oneOf": [{"type": "string", "const": "x"}, {"type": "string", "const": "y"}]})),
-                field(json!({"type": "string", "enum": ["x", "y"]})),
+                field(&x_or_y),
+                field(&json!({"type": "string", "enum": ["x", "y"]})),
             ),
+            (integer("int64"), unsigned),
+            (text.clone(), digit),
+            (json!({}), text.clone()),
+            (json!({"type": "object"}), text.clone()),
+            (field(&json!({"type": ["string", "null"]})), text),
+            (field(&json!({"type": "number"})), integer("int32")),
+            (integer("int64"), integer("int32")),
+            (field(&json!({"enum": ["x", "y"]})), field(&json!({"const": "y"}))),
             (
-                field(json!({"type": "integer", "format": "int64"})),
-                field(json!({"type": "integer", "format": "uint32", "minimum": 0})),
-            ),
-            (
-                field(json!({"type": "string"})),
-                field(json!({"type": "string", "pattern": "^[0-9]$"})),
-            ),
-            (json!({}), field(json!({"type": "string"}))),
-            (json!({"type": "object"}), field(json!({"type": "string"}))),
-            (
-                field(json!({"type": ["string", "null"]})),
-                field(json!({"type": "string"})),
-            ),
-            (
-                field(json!({"type": "number"})),
-                field(json!({"type": "integer", "format": "int32"})),
-            ),
-            (
-                field(json!({"type": "integer", "format": "int64"})),
-                field(json!({"type": "integer", "format": "int32"})),
-            ),
-            (field(json!({"enum": ["x", "y"]})), field(json!({"const": "y"}))),
-            (
-                field(json!({"anyOf": [row, {"type": "null"}]})),
-                field(json!({"allOf": [row], "description": "a row"})),
+                field(&json!({"anyOf": [row, {"type": "null"}]})),
+                field(&json!({"allOf": [row], "description": "a row"})),
             ),
             (tree.clone(), tree),
         ] {
-            assert_eq!(found(earlier, later), Vec::<String>::new());
+            assert_eq!(found(&earlier, &later), Vec::<String>::new());
         }
     }
 
@@ -583,7 +488,7 @@ mod tests {
             document["components"]["messages"]["M"]["headers"] = headers;
             document
         };
-        let known = with_headers(field(json!({"type": "string"})));
+        let known = with_headers(field(&json!({"type": "string"})));
         let renamed = with_headers(json!({"type": "object", "properties": {"b": {"type": "string"}}}));
         assert_eq!(between(&known, &renamed), ["`t`: `headers.a` is gone"]);
         // A document that does not speak of them promises none.

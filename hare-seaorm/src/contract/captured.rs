@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
 
 use super::column::values_of;
 use super::{Channel, Message, SCHEMAS, id_of};
@@ -36,7 +36,7 @@ impl EventKind {
     }
 }
 
-/// One for each kind of event that its writes make; its row's schema is entered beside the others.
+/// A message for each kind of event that the entity's writes make. Adds the schema of its row to `schemas`.
 pub(super) fn messages_of(
     entity: &AnyEntity,
     tells_snapshots: bool,
@@ -48,14 +48,12 @@ pub(super) fn messages_of(
     if entity.payload != Payload::Keys {
         schemas.insert(row_name(entity), object(&entity.name, entity.held()));
     }
-    let changes = [Operation::Insert, Operation::Update, Operation::Delete];
-    let changes = changes
+    [Operation::Insert, Operation::Update, Operation::Delete]
         .into_iter()
-        .filter(|operation| entity.operations.contains(*operation));
-    changes
+        .filter(|operation| entity.operations.contains(*operation))
         .map(EventKind::Change)
         .chain(tells_snapshots.then_some(EventKind::Snapshot))
-        .map(|told| message(entity, told))
+        .map(|kind| message(entity, kind))
         .collect()
 }
 
@@ -64,20 +62,20 @@ fn row_name(entity: &AnyEntity) -> String {
     id_of(&entity.label).replace('.', "_")
 }
 
-fn message(entity: &AnyEntity, told: EventKind) -> Message {
-    let (_, done) = told.words();
+fn message(entity: &AnyEntity, kind: EventKind) -> Message {
+    let (_, done) = kind.words();
     let (first, rest) = done.split_at(1);
     let title = format!("{}{}{rest}", entity.name, first.to_uppercase());
     let topic = topic_of(entity, done);
     let payload = match entity.envelope {
-        EnvelopeForm::Plain => envelope(entity, told, &title),
+        EnvelopeForm::Plain => envelope(entity, kind, &title),
         EnvelopeForm::CloudEvents => {
-            let data = envelope(entity, told, &format!("{title}Data"));
+            let data = envelope(entity, kind, &format!("{title}Data"));
             let of_type = match entity.topic_with {
                 Some(_) => json!({"type": "string"}),
                 None => json!({"const": topic}),
             };
-            cloud_event(entity, &title, &of_type, &data)
+            cloud_event(entity, &title, of_type, data)
         }
     };
     Message {
@@ -91,14 +89,14 @@ fn message(entity: &AnyEntity, told: EventKind) -> Message {
     }
 }
 
-fn envelope(entity: &AnyEntity, told: EventKind, title: &str) -> Json {
-    let (operation, _) = told.words();
+fn envelope(entity: &AnyEntity, kind: EventKind, title: &str) -> Json {
+    let (operation, _) = kind.words();
     let mut key = entity.key();
     let key = match (key.next(), key.next()) {
         (Some(column), None) => values(column),
         _ => object(&format!("{}Key", entity.name), entity.key()),
     };
-    let changed = match told {
+    let changed = match kind {
         EventKind::Change(Operation::Update) => json!({"type": "array", "items": {"type": "string"}}),
         _ => json!({"type": "null"}),
     };
@@ -109,7 +107,7 @@ fn envelope(entity: &AnyEntity, told: EventKind, title: &str) -> Json {
         ("changed", changed),
     ];
     if entity.payload != Payload::Keys {
-        let images = told.images(entity.payload).map(|is_there| match is_there {
+        let images = kind.images(entity.payload).map(|is_there| match is_there {
             true => json!({"$ref": format!("{SCHEMAS}{}", row_name(entity))}),
             false => json!({"type": "null"}),
         });
@@ -120,15 +118,15 @@ fn envelope(entity: &AnyEntity, told: EventKind, title: &str) -> Json {
 }
 
 /// See [`EnvelopeForm::CloudEvents`].
-fn cloud_event(entity: &AnyEntity, title: &str, of_type: &Json, data: &Json) -> Json {
-    let members = vec![
+fn cloud_event(entity: &AnyEntity, title: &str, of_type: Json, data: Json) -> Json {
+    let members = [
         ("specversion", json!({"const": "1.0"})),
         ("id", json!({"type": "string", "format": "uuid"})),
         ("source", json!({"const": source_of(entity.app, &entity.name)})),
-        ("type", of_type.clone()),
+        ("type", of_type),
         ("time", json!({"type": "string", "format": "date-time"})),
         ("datacontenttype", json!({"const": "application/json"})),
-        ("data", data.clone()),
+        ("data", data),
     ];
     let mut event = all_required(title, members);
     event["properties"]["subject"] = json!({"type": "string"});
@@ -136,18 +134,12 @@ fn cloud_event(entity: &AnyEntity, title: &str, of_type: &Json, data: &Json) -> 
 }
 
 fn object<'c>(title: &str, columns: impl Iterator<Item = &'c Column>) -> Json {
-    all_required(
-        title,
-        columns.map(|column| (column.field, values(column))).collect(),
-    )
+    all_required(title, columns.map(|column| (column.field, values(column))))
 }
 
-fn all_required(title: &str, members: Vec<(&str, Json)>) -> Json {
-    let required: Vec<&str> = members.iter().map(|(name, _)| *name).collect();
-    let members = members.iter();
-    let properties: Map<String, Json> = members
-        .map(|(name, schema)| ((*name).to_owned(), schema.clone()))
-        .collect();
+fn all_required<'n>(title: &str, members: impl IntoIterator<Item = (&'n str, Json)>) -> Json {
+    let (required, schemas): (Vec<&str>, Vec<Json>) = members.into_iter().unzip();
+    let properties: Json = required.iter().copied().zip(schemas).collect();
     json!({"title": title, "type": "object", "properties": properties, "required": required})
 }
 

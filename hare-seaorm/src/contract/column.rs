@@ -79,7 +79,7 @@ fn pattern(kind: &ArrayType) -> Option<&'static str> {
     })
 }
 
-/// JSON has no number for three of them.
+/// JSON has no number for NaN and the infinities: they are texts.
 fn float() -> Json {
     json!({"anyOf": [{"type": "number"}, {"type": "string", "enum": ["NaN", "Infinity", "-Infinity"]}]})
 }
@@ -98,12 +98,10 @@ fn or_null(mut value: Json) -> Json {
     value
 }
 
-/// Those of an enumeration that the database knows.
+/// The variants of a column whose type is an enum of the database.
 fn variants(column: &ColumnType) -> Option<Vec<String>> {
     match column {
-        ColumnType::Enum { variants, .. } => {
-            Some(variants.iter().map(|variant| variant.to_string()).collect())
-        }
+        ColumnType::Enum { variants, .. } => Some(variants.iter().map(ToString::to_string).collect()),
         ColumnType::Array(element) => self::variants(element),
         _ => None,
     }

@@ -152,30 +152,26 @@ impl Contract {
     /// The whole service as an AsyncAPI 3 document. `{:#}` prints it in lines.
     pub fn async_api(&self) -> Json {
         let (messages, schemas) = self.parts();
-        let (mut channels, mut operations, mut told) = (Map::new(), Map::new(), Map::new());
+        let (mut channels, mut operations, mut by_id) = (Map::new(), json!({}), Map::new());
         let mut of_channel: BTreeMap<Channel, Map<String, Json>> = BTreeMap::new();
         for message in messages {
-            let id = free_id(&told, &message.id);
+            let id = free_id(&by_id, &message.id);
             let reference = json!({"$ref": format!("#/components/messages/{id}")});
             let messages = of_channel.entry(message.channel).or_default();
             messages.insert(id.clone(), reference);
-            told.insert(
-                id,
-                json!({
-                    "name": message.id,
-                    "title": message.title,
-                    "contentType": "application/json",
-                    "headers": {"$ref": format!("{SCHEMAS}{HEADERS}")},
-                    "payload": message.payload,
-                }),
-            );
+            let message = json!({
+                "name": message.id,
+                "title": message.title,
+                "contentType": "application/json",
+                "headers": {"$ref": format!("{SCHEMAS}{HEADERS}")},
+                "payload": message.payload,
+            });
+            by_id.insert(id, message);
         }
         for (channel, messages) in of_channel {
             let id = free_id(&channels, channel.name());
-            operations.insert(
-                format!("send.{id}"),
-                json!({"action": "send", "channel": {"$ref": format!("#/channels/{id}")}}),
-            );
+            operations[format!("send.{id}")] =
+                json!({"action": "send", "channel": {"$ref": format!("#/channels/{id}")}});
             let channel = match channel {
                 Channel::Topic(topic) => json!({"address": topic, "messages": messages}),
                 Channel::Chosen(entity) => json!({
@@ -198,7 +194,7 @@ impl Contract {
             "defaultContentType": "application/json",
             "channels": channels,
             "operations": operations,
-            "components": {"messages": told, "schemas": schemas},
+            "components": {"messages": by_id, "schemas": schemas},
         })
     }
 
@@ -255,15 +251,13 @@ impl Contract {
     }
 }
 
-/// A name as a key of the document may be.
+/// The name with `_` for each character that a key of the document may not have.
 fn id_of(name: &str) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
-    name.chars()
-        .map(|letter| if is_plain(letter) { letter } else { '_' })
-        .collect()
+    name.replace(|letter| !is_plain(letter), "_")
 }
 
-/// One that none of these has: `a/b` and `a_b` are two topics.
+/// An id for `name` that is not `taken`: `a/b` and `a_b` are two topics.
 fn free_id(taken: &Map<String, Json>, name: &str) -> String {
     let id = id_of(name);
     let others = (2..).map(|number| format!("{id}_{number}"));
@@ -271,7 +265,7 @@ fn free_id(taken: &Map<String, Json>, name: &str) -> String {
     ids.find(|id| !taken.contains_key(id)).unwrap_or(id)
 }
 
-/// A payload's schema with those that it refers to in itself.
+/// A payload's schema, with the schemas that it refers to copied into its `definitions`.
 fn standing_alone(mut payload: Json, schemas: &BTreeMap<String, Json>) -> Json {
     let (mut definitions, mut referred) = (Map::new(), Vec::new());
     let inside = |referred: &mut Vec<String>, reference: &str| {
@@ -287,19 +281,16 @@ fn standing_alone(mut payload: Json, schemas: &BTreeMap<String, Json>) -> Json {
             definitions.insert(name, schema);
         }
     }
-    if let Json::Object(payload) = &mut payload {
-        payload.insert(
-            "$schema".to_owned(),
-            json!("http://json-schema.org/draft-07/schema#"),
-        );
+    if payload.is_object() {
+        payload["$schema"] = json!("http://json-schema.org/draft-07/schema#");
         if !definitions.is_empty() {
-            payload.insert("definitions".to_owned(), definitions.into());
+            payload["definitions"] = definitions.into();
         }
     }
     payload
 }
 
-/// Has references lead to where `to` says, if it does.
+/// Replaces each `$ref` for which `to` gives another target.
 fn redirect(schema: &mut Json, to: &mut impl FnMut(&str) -> Option<String>) {
     match schema {
         Json::Object(members) => {
