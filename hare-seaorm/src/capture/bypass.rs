@@ -111,18 +111,9 @@ pub struct Bypass {
 
 impl fmt::Display for Bypass {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            table,
-            entities,
-            kind,
-            sql,
-            times,
-        } = self;
-        write!(
-            f,
-            "{kind} on `{table}` ({}), {times} times: {sql}",
-            entities.join(", ")
-        )
+        let Self { table, kind, sql, .. } = self;
+        let entities = self.entities.join(", ");
+        write!(f, "{kind} on `{table}` ({entities}), {} times: {sql}", self.times)
     }
 }
 
@@ -165,7 +156,7 @@ impl fmt::Display for BypassKind {
 }
 
 /// The most different statements that are kept.
-const MOST: usize = 1_000;
+const MOST_KEPT: usize = 1_000;
 
 impl BypassDetector {
     /// One that watches nothing yet.
@@ -254,50 +245,34 @@ impl BypassDetector {
             if expected::has_come(statement, info.failed) {
                 return;
             }
-            self.add(Bypass {
-                table,
-                entities,
-                kind: written.kind,
-                sql: without_values(&statement.sql, statement.db_backend),
-                times: 1,
-            });
+            let sql = without_values(&statement.sql, statement.db_backend);
+            self.add(table, entities, written.kind, sql);
         }
     }
 
-    fn add(&self, bypass: Bypass) {
+    fn add(&self, table: String, entities: Vec<String>, kind: BypassKind, sql: String) {
         let mut found = self.lock();
-        let is_same = |known: &&mut Bypass| {
-            (&known.table, known.kind, &known.sql) == (&bypass.table, bypass.kind, &bypass.sql)
-        };
+        let is_same = |known: &&mut Bypass| known.table == table && known.kind == kind && known.sql == sql;
         if let Some(known) = found.iter_mut().find(is_same) {
             known.times += 1;
-            return;
+        } else if found.len() < MOST_KEPT {
+            tracing::warn!(name: "hare.bypass_found", %table, ?entities, %kind, %sql, "a captured table was changed without an event");
+            found.push(Bypass {
+                table,
+                entities,
+                kind,
+                sql,
+                times: 1,
+            });
         }
-        if found.len() >= MOST {
-            return;
-        }
-        let Bypass {
-            table,
-            entities,
-            kind,
-            sql,
-            ..
-        } = &bypass;
-        tracing::warn!(name: "hare.bypass_found", %table, ?entities, %kind, %sql, "a captured table was changed without an event");
-        found.push(bypass);
     }
 }
 
 /// The captured table that is written, and the labels of those entities that capture what is done to it.
 fn captured(written: &WrittenTable, backend: DbBackend) -> Option<(String, Vec<String>)> {
-    // Where one of the two names no schema, nobody but the database knows.
+    // Where only the statement or only the entity names a schema, the tables are taken for the same: the database cannot be asked here.
     let table = registry::table(&written.name, backend)?.table();
-    let Operations {
-        insert,
-        update,
-        delete,
-    } = written.operations;
-    let captures = |of: Operations| insert && of.insert || update && of.update || delete && of.delete;
+    let captures = |declared: Operations| written.operations.iter().any(|done| declared.contains(*done));
     let entities = table.entities.iter().filter(|entity| captures(entity.operations));
     let mut labels: Vec<String> = entities.map(|entity| entity.label.clone()).collect();
     labels.sort();

@@ -48,20 +48,14 @@ impl Rendered {
     pub(crate) fn of<S: QueryStatementWriter>(statement: &S, backend: DbBackend) -> Self {
         let mut rendered = Self::default();
         match backend {
-            DbBackend::Postgres => {
-                statement.build_collect_into(PostgresQueryBuilder, &mut rendered);
-            }
-            DbBackend::MySql => {
-                statement.build_collect_into(MysqlQueryBuilder, &mut rendered);
-            }
-            _ => {
-                statement.build_collect_into(SqliteQueryBuilder, &mut rendered);
-            }
+            DbBackend::Postgres => statement.build_collect_into(PostgresQueryBuilder, &mut rendered),
+            DbBackend::MySql => statement.build_collect_into(MysqlQueryBuilder, &mut rendered),
+            _ => statement.build_collect_into(SqliteQueryBuilder, &mut rendered),
         }
         rendered
     }
 
-    /// A text with a [`PARAMETER`] for each of these.
+    /// `text` has a [`PARAMETER`] for each of `parameters`.
     pub(crate) fn from_parts(text: String, parameters: Vec<Value>) -> Self {
         Self { text, parameters }
     }
@@ -76,7 +70,7 @@ impl Rendered {
         self.text.push_str(text);
     }
 
-    /// Adds another.
+    /// Adds text with its parameters.
     pub(crate) fn append(&mut self, more: Self) {
         self.text.push_str(&more.text);
         self.parameters.extend(more.parameters);
@@ -144,7 +138,7 @@ impl Rendered {
         Statement::from_sql_and_values(backend, self.with_placeholders(backend, 0), self.parameters)
     }
 
-    /// Its text, with a placeholder for each parameter; before the first there are `others`, where they are numbered.
+    /// Its text, with a placeholder for each parameter; on PostgreSQL their numbers begin after `others`.
     pub(crate) fn with_placeholders(&self, backend: DbBackend, others: usize) -> String {
         let mut text = String::with_capacity(self.text.len() + 2 * self.parameters.len());
         for (number, part) in self.text.split(PARAMETER).enumerate() {
@@ -173,10 +167,7 @@ impl Rendered {
     }
 
     pub(crate) fn from_text(text: impl Into<String>) -> Self {
-        Self {
-            text: text.into(),
-            parameters: Vec::new(),
-        }
+        Self::from_parts(text.into(), Vec::new())
     }
 
     /// A PostgreSQL upsert that updates a row only if this holds too.
@@ -184,54 +175,43 @@ impl Rendered {
         let (upsert, returning) = self.split_at_word(&["RETURNING"]);
         let (insert, update) = upsert.split_at_word(&["DO UPDATE"]);
         let (assignments, own) = update.split_at_word(&["WHERE"]);
-        let condition = Self::from_text(condition);
-        let condition = match own.after(&Self::from_text("WHERE ")) {
-            Some(own) => own
-                .trimmed()
-                .in_brackets()
-                .followed_by(Self::from_text(" AND "))
-                .followed_by(condition),
-            None => condition,
-        };
-        let parts = [
-            assignments.trimmed(),
-            Self::from_text(" WHERE "),
-            condition,
-            Self::from_text(" "),
-            returning,
-        ];
-        parts.into_iter().fold(insert, Self::followed_by)
+        let mut upsert = insert.followed_by(assignments.trimmed());
+        upsert.push(" WHERE ");
+        if let Some(own) = own.after("WHERE ") {
+            upsert.append(own.trimmed().in_brackets());
+            upsert.push(" AND ");
+        }
+        upsert.push(condition);
+        upsert.push(" ");
+        upsert.followed_by(returning)
     }
 
-    /// A MySQL upsert that evaluates this condition, which never holds, before it assigns anything to a row that it meets. One that leaves such
-    /// rows as they are gives `idle` its own value. `None` if it is none.
+    /// A MySQL upsert that evaluates this condition, which never holds, before it assigns anything to a row that it meets. An upsert that leaves
+    /// such rows as they are assigns the column `idle` to itself instead. `None` if this is no upsert.
     pub(crate) fn looking_first(self, condition: &str, idle: Option<&str>) -> Option<Self> {
-        let head = Self::from_text("ON DUPLICATE KEY UPDATE ");
-        let (insert, update) = self.split_at_word(&["ON DUPLICATE KEY"]);
-        let mut assignments = update.after(&head)?.split_at_commas();
-        let is_idle = |assignment: &Self| {
-            Assignment::of(assignment.clone()).is_some_and(|assignment| assignment.changes_nothing())
-        };
+        const HEAD: &str = "ON DUPLICATE KEY UPDATE ";
+        let (mut upsert, update) = self.split_at_word(&["ON DUPLICATE KEY"]);
+        let mut assignments = update.after(HEAD)?.split_at_commas();
+        let is_idle = |text: &Self| Assignment::of(text).is_some_and(|read| read.changes_nothing());
         if let Some(idle) = idle.filter(|_| assignments.iter().all(is_idle)) {
             let idle = format!("`{}`", idle.replace('`', "``"));
             assignments = vec![Self::from_text(format!("{idle} = {idle}"))];
         }
         let mut assignments = assignments.into_iter();
         let first = assignments.next()?;
-        let value = Assignment::of(first.clone())?.expr;
-        let column = first.split(first.text.len() - value.text.len()).0;
-        let first = [
-            head,
-            column,
-            Self::from_text(format!("IF({condition}, NULL, ")),
-            value,
-            Self::from_text(")"),
-        ];
-        let others = assignments.flat_map(|assignment| [Self::from_text(","), assignment]);
-        Some(first.into_iter().chain(others).fold(insert, Self::followed_by))
+        let value = Assignment::of(&first)?.expr;
+        let column = &first.text[..first.text.len() - value.text.len()];
+        upsert.push(&format!("{HEAD}{column}IF({condition}, NULL, "));
+        upsert.append(value);
+        upsert.push(")");
+        for other in assignments {
+            upsert.push(",");
+            upsert.append(other);
+        }
+        Some(upsert)
     }
 
-    /// A MySQL UPDATE that finds its rows by this index. `None` if it is none.
+    /// A MySQL UPDATE that finds its rows by this index. `None` if this is no UPDATE.
     pub(crate) fn updating_by_index(self, index: &str) -> Option<Self> {
         let (table, rest) = self.split_at_word(&["SET"]);
         let hint = Self::from_text(format!("FORCE INDEX (`{index}`) "));
@@ -243,29 +223,22 @@ impl Rendered {
         self
     }
 
-    /// What follows `head`, which both begin with.
-    fn after(&self, head: &Self) -> Option<Self> {
-        let text = self.text.strip_prefix(&head.text)?;
-        let parameters = self.parameters.get(head.parameters.len()..)?;
-        Some(Self {
-            text: text.to_owned(),
-            parameters: parameters.to_vec(),
-        })
+    /// What follows these words, if it begins with them.
+    fn after(&self, words: &str) -> Option<Self> {
+        let text = self.text.strip_prefix(words)?;
+        Some(Self::from_parts(text.to_owned(), self.parameters.clone()))
     }
 
-    /// Parts it at a byte of its text.
+    /// Splits it at a byte of its text.
     fn split(&self, at: usize) -> (Self, Self) {
         let (before, after) = self.text.split_at(at);
         let parameters = before.matches(PARAMETER).count();
         let (first, second) = self.parameters.split_at(parameters.min(self.parameters.len()));
-        let part = |text: &str, parameters: &[Value]| Self {
-            text: text.to_owned(),
-            parameters: parameters.to_vec(),
-        };
+        let part = |text: &str, values: &[Value]| Self::from_parts(text.to_owned(), values.to_vec());
         (part(before, first), part(after, second))
     }
 
-    /// Parts it where one of these words begins, outside of quotes and brackets; the first one that is found counts.
+    /// Splits it where one of these words begins, outside of quotes and brackets; the first one that is found counts.
     fn split_at_word(&self, words: &[&str]) -> (Self, Self) {
         let found = outside(&self.text).find(|(at, _)| {
             let rest = &self.text[*at..];
@@ -275,26 +248,17 @@ impl Rendered {
         self.split(found.map_or(self.text.len(), |(at, _)| at))
     }
 
-    /// Parts it at every comma outside of quotes and brackets.
+    /// Splits it at every comma outside of quotes and brackets.
     fn split_at_commas(self) -> Vec<Self> {
-        let mut commas = outside(&self.text)
-            .filter(|(_, letter)| *letter == ',')
-            .map(|(at, _)| at)
-            .collect::<Vec<_>>()
-            .into_iter();
+        let commas = outside(&self.text).filter(|(_, letter)| *letter == ',');
         let mut parameters = self.parameters.into_iter();
-        let mut parts = vec![Self::default()];
-        let mut comma = commas.next();
-        for (at, letter) in self.text.char_indices() {
-            if comma == Some(at) {
-                comma = commas.next();
-                parts.push(Self::default());
-            } else if let Some(part) = parts.last_mut() {
-                part.text.push(letter);
-                if letter == PARAMETER {
-                    part.parameters.extend(parameters.next());
-                }
-            }
+        let mut parts = Vec::new();
+        let mut start = 0;
+        for end in commas.map(|(at, _)| at).chain([self.text.len()]) {
+            let text = &self.text[start..end];
+            let own = parameters.by_ref().take(text.matches(PARAMETER).count());
+            parts.push(Self::from_parts(text.to_owned(), own.collect()));
+            start = end + 1;
         }
         parts
     }
@@ -302,10 +266,7 @@ impl Rendered {
     /// What is inside the brackets that this is.
     fn inside_brackets(self) -> Option<Self> {
         let text = self.text.trim().strip_prefix('(')?.strip_suffix(')')?;
-        Some(Self {
-            text: text.to_owned(),
-            parameters: self.parameters,
-        })
+        Some(Self::from_parts(text.to_owned(), self.parameters))
     }
 }
 
@@ -317,30 +278,21 @@ fn starts_with_word(text: &str, word: &str) -> bool {
 
 /// The letters that stand outside of quotes and brackets, with their places. A bracket itself counts as outside.
 fn outside(text: &str) -> impl Iterator<Item = (usize, char)> {
-    let mut quote = None;
+    let mut quote: Option<char> = None;
     let mut depth = 0_usize;
     text.char_indices().filter(move |(_, letter)| {
-        if let Some(open) = quote {
-            if *letter == open {
-                quote = None;
-            }
+        if quote.is_some() {
+            quote.take_if(|open| open == letter);
             return false;
         }
+        let was_outside = depth == 0;
         match letter {
-            '\'' | '"' | '`' => {
-                quote = Some(*letter);
-                depth == 0
-            }
-            '(' => {
-                depth += 1;
-                depth == 1
-            }
-            ')' => {
-                depth = depth.saturating_sub(1);
-                depth == 0
-            }
-            _ => depth == 0,
+            '\'' | '"' | '`' => quote = Some(*letter),
+            '(' => depth += 1,
+            ')' => depth = depth.saturating_sub(1),
+            _ => {}
         }
+        was_outside || depth == 0
     })
 }
 
@@ -351,17 +303,14 @@ fn quoted_name(text: &str) -> Option<(String, &str)> {
     let mut name = String::new();
     let mut rest = &text[1..];
     loop {
-        let end = rest.find(quote)?;
-        name.push_str(&rest[..end]);
-        rest = &rest[end + 1..];
-        // A doubled quote is one of the name's.
-        match rest.strip_prefix(quote) {
-            Some(after) => {
-                name.push(quote);
-                rest = after;
-            }
-            None => return Some((name, rest)),
+        let (part, after) = rest.split_once(quote)?;
+        name.push_str(part);
+        // A doubled quote belongs to the name.
+        if !after.starts_with(quote) {
+            return Some((name, after));
         }
+        name.push(quote);
+        rest = &after[1..];
     }
 }
 
@@ -408,14 +357,17 @@ impl Aim {
     }
 
     fn of(whole: &Rendered, head: &Rendered) -> Option<Self> {
-        let tail = whole.after(head)?;
+        let tail = Rendered {
+            text: whole.text.strip_prefix(&head.text)?.to_owned(),
+            parameters: whole.parameters.get(head.parameters.len()..)?.to_vec(),
+        };
         let (aim, _returning) = tail.split_at_word(&["RETURNING"]);
         let (aim, limit) = aim.split_at_word(&["LIMIT"]);
         let (aim, order) = aim.split_at_word(&["ORDER BY"]);
         let part = |part: Rendered| (!part.is_empty()).then_some(part);
         let condition = match part(aim) {
             None => None,
-            Some(aim) => Some(aim.after(&Rendered::from_text(" WHERE "))?.trimmed()),
+            Some(aim) => Some(aim.after(" WHERE ")?.trimmed()),
         };
         Some(Self {
             condition,
@@ -470,7 +422,7 @@ impl Inserted {
         let (head, source) = insert.split_at_word(&["VALUES", "SELECT", "DEFAULT VALUES"]);
         let columns = column_names(&head.text)?;
         let is_select = starts_with_word(&source.text, "SELECT");
-        let rows = match source.after(&Rendered::from_text("VALUES ")) {
+        let rows = match source.after("VALUES ") {
             // `VALUES ()`, or `DEFAULT VALUES`: no column is given.
             _ if columns.is_empty() || is_select => None,
             Some(values) => Some(rows_of(values)?),
@@ -502,7 +454,7 @@ fn rows_of(source: Rendered) -> Option<Vec<Vec<Rendered>>> {
         .collect()
 }
 
-/// The names in the brackets after the table's name. None are `()` or nothing at all.
+/// The names in the brackets after the table's name. Empty for `()`, and where there are no brackets.
 fn column_names(head: &str) -> Option<Vec<String>> {
     let Some((open, _)) = outside(head).find(|(_, letter)| *letter == '(') else {
         return Some(Vec::new());
@@ -525,33 +477,25 @@ fn conflict_of(on_conflict: &Rendered, backend: DbBackend) -> Option<Conflict> {
     if !nothing.is_empty() {
         return Some(Conflict::Skips);
     }
-    let (_, update) = on_conflict.split_at_word(&["DO UPDATE SET ", "UPDATE "]);
-    let assignments = ["DO UPDATE SET ", "UPDATE "]
-        .iter()
-        .find_map(|words| update.after(&Rendered::from_text(*words)))?;
+    let heads = ["DO UPDATE SET ", "UPDATE "];
+    let (_, update) = on_conflict.split_at_word(&heads);
+    let assignments = heads.iter().find_map(|head| update.after(head))?;
     let (assignments, _condition) = assignments.split_at_word(&["WHERE"]);
-    let assignments = assignments
-        .split_at_commas()
-        .into_iter()
-        .map(Assignment::of)
-        .collect::<Option<Vec<_>>>()?;
+    let assignments = assignments.split_at_commas();
+    let assignments: Vec<_> = assignments.iter().map(Assignment::of).collect::<Option<_>>()?;
     // How SeaORM says on MySQL that nothing shall be done. Elsewhere the rows are written, and given back.
-    let skips = backend == DbBackend::MySql && assignments.iter().all(Assignment::changes_nothing);
-    Some(if skips {
-        Conflict::Skips
-    } else {
-        Conflict::Updates(assignments)
-    })
+    if backend == DbBackend::MySql && assignments.iter().all(Assignment::changes_nothing) {
+        return Some(Conflict::Skips);
+    }
+    Some(Conflict::Updates(assignments))
 }
 
 impl Assignment {
-    fn of(rendered: Rendered) -> Option<Self> {
+    fn of(rendered: &Rendered) -> Option<Self> {
         let (column, rest) = quoted_name(&rendered.text)?;
         let head = rendered.text.len() - rest.strip_prefix(" = ")?.len();
-        Some(Self {
-            column,
-            expr: rendered.split(head).1,
-        })
+        let (_, expr) = rendered.split(head);
+        Some(Self { column, expr })
     }
 
     fn changes_nothing(&self) -> bool {
@@ -577,19 +521,12 @@ mod tests {
     #[test]
     fn the_condition_of_an_update_is_read_with_its_values() {
         for backend in [DbBackend::MySql, DbBackend::Sqlite] {
+            let mut inner = Query::select().column("c").from("u").limit(1).take();
+            inner.and_where(Expr::col("d").gt(7));
             let mut update = bare();
             update
                 .and_where(Expr::col(("t", "b")).eq("x ORDER BY"))
-                .and_where(
-                    Expr::col("c").in_subquery(
-                        Query::select()
-                            .column("c")
-                            .from("u")
-                            .and_where(Expr::col("d").gt(7))
-                            .limit(1)
-                            .take(),
-                    ),
-                );
+                .and_where(Expr::col("c").in_subquery(inner));
             let aim = Aim::of_update(&update, &bare(), backend).unwrap();
             let condition = aim.condition.clone().unwrap();
             let values = &condition.parameters;
@@ -604,7 +541,7 @@ mod tests {
                 .take();
             let rendered = Rendered::of(&select, backend);
             let (_, again) = rendered.split_at_word(&["WHERE"]);
-            assert_eq!(again.after(&Rendered::from_text("WHERE ")).unwrap(), condition);
+            assert_eq!(again.after("WHERE ").unwrap(), condition);
         }
     }
 
@@ -689,49 +626,47 @@ mod tests {
         }
     }
 
+    fn upsert(on_conflict: &OnConflict) -> InsertStatement {
+        insert()
+            .on_conflict(on_conflict.clone())
+            .returning_all()
+            .to_owned()
+    }
+
     #[test]
     fn an_upsert_can_be_told_more_about_the_rows_that_it_meets() {
-        let mut on_conflict = OnConflict::column("b").update_column("b").to_owned();
-        let mut statement = insert();
-        statement.on_conflict(on_conflict.clone()).returning_all();
-        let end = |backend, change: &dyn Fn(Rendered) -> Rendered, statement: &InsertStatement| {
-            let changed = change(Rendered::of(statement, backend)).text;
+        let changed = |backend, on_conflict: &OnConflict| {
+            let rendered = Rendered::of(&upsert(on_conflict), backend);
+            let changed = match backend {
+                DbBackend::Postgres => rendered.updating_only_if("x").text,
+                _ => rendered.looking_first("x", Some("i")).unwrap().text,
+            };
             changed[changed.find("ON ").unwrap()..].to_owned()
         };
-        let only = |upsert: Rendered| upsert.updating_only_if("x");
+        let mut updating = OnConflict::column("b").update_column("b").to_owned();
         assert_eq!(
-            end(DbBackend::Postgres, &only, &statement),
+            changed(DbBackend::Postgres, &updating),
             r#"ON CONFLICT ("b") DO UPDATE SET "b" = "excluded"."b" WHERE x RETURNING *"#
         );
-        let first = |upsert: Rendered| upsert.looking_first("x", Some("i")).unwrap();
         assert_eq!(
-            end(DbBackend::MySql, &first, &statement),
+            changed(DbBackend::MySql, &updating),
             "ON DUPLICATE KEY UPDATE `b` = IF(x, NULL, VALUES(`b`))"
         );
-        let mut skipping = insert();
-        skipping.on_conflict(OnConflict::new().do_nothing_on(["a", "b"]).to_owned());
         assert_eq!(
-            end(DbBackend::MySql, &first, &skipping),
+            changed(DbBackend::MySql, OnConflict::new().do_nothing_on(["a", "b"])),
             "ON DUPLICATE KEY UPDATE `i` = IF(x, NULL, `i`)"
         );
-        let mut both = insert();
-        both.on_conflict(
-            OnConflict::new()
-                .value("b", Expr::cust_with_values("f(?, ?)", [1, 2]))
-                .update_column("a")
-                .to_owned(),
-        );
+        let call = Expr::cust_with_values("f(?, ?)", [1, 2]);
+        let both = OnConflict::new().value("b", call).update_column("a").to_owned();
         assert_eq!(
-            end(DbBackend::MySql, &first, &both),
+            changed(DbBackend::MySql, &both),
             "ON DUPLICATE KEY UPDATE `b` = IF(x, NULL, f(\u{0}, \u{0})), `a` = VALUES(`a`)"
         );
         let own = Expr::col(("t", "b"))
             .ne("WHERE")
             .or(Expr::col(("t", "b")).is_null());
-        on_conflict.action_and_where(own);
-        statement.on_conflict(on_conflict);
         assert_eq!(
-            end(DbBackend::Postgres, &only, &statement),
+            changed(DbBackend::Postgres, updating.action_and_where(own)),
             "ON CONFLICT (\"b\") DO UPDATE SET \"b\" = \"excluded\".\"b\" WHERE (\"t\".\"b\" <> \u{0} OR \"t\".\"b\" IS NULL) AND x \
              RETURNING *"
         );
@@ -740,11 +675,7 @@ mod tests {
     #[test]
     fn what_happens_on_a_conflict_is_read() {
         for backend in BACKENDS {
-            let with = |on_conflict: &mut OnConflict| {
-                let mut statement = insert();
-                statement.on_conflict(on_conflict.to_owned()).returning_all();
-                Inserted::of(&statement, backend).unwrap()
-            };
+            let with = |on_conflict: &OnConflict| Inserted::of(&upsert(on_conflict), backend).unwrap();
             let updates = with(
                 OnConflict::column("a,(")
                     .update_columns(["b", "c"])
@@ -753,10 +684,7 @@ mod tests {
             let Conflict::Updates(assignments) = &updates.conflict else {
                 panic!("{updates:?}");
             };
-            let columns: Vec<_> = assignments
-                .iter()
-                .map(|assignment| assignment.column.as_str())
-                .collect();
+            let columns: Vec<_> = assignments.iter().map(|assignment| &assignment.column).collect();
             assert_eq!(columns, ["b", "c", "d"]);
             assert_eq!(assignments[2].expr.as_value(), Some(&Value::from("x, y")));
             assert_eq!(updates.rows.unwrap().len(), 2);

@@ -18,6 +18,12 @@ pub(super) enum Token<'a> {
     Mark(char),
 }
 
+impl Token<'_> {
+    pub(super) fn is_word(self, word: &str) -> bool {
+        matches!(self, Self::Word(own) if own.eq_ignore_ascii_case(word))
+    }
+}
+
 /// Reads a statement piece by piece.
 #[derive(Debug, Clone)]
 pub(super) struct Tokens<'a> {
@@ -49,7 +55,7 @@ impl<'a> Tokens<'a> {
             let trimmed = rest.trim_start();
             self.at += rest.len() - trimmed.len();
             let is_mysql = self.backend == DbBackend::MySql;
-            // MySQL wants a space after `--`, or it is a difference.
+            // MySQL wants a space after `--`, or it reads two minus signs.
             let is_line = trimmed.starts_with('#') && is_mysql
                 || trimmed.strip_prefix("--").is_some_and(|rest| {
                     !is_mysql
@@ -100,10 +106,12 @@ impl<'a> Tokens<'a> {
         let start = self.at;
         let rest = self.rest();
         let first = rest.chars().next()?;
+        let escapes = self.backend == DbBackend::MySql;
         let (token, length) = match first {
-            '\'' => (Token::Literal, self.quoted_length(rest, '\'')),
-            '"' | '`' => self.quoted(rest, first, first),
-            '[' if self.backend == DbBackend::Sqlite => self.quoted(rest, '[', ']'),
+            '\'' => (Token::Literal, quoted_length(rest, '\'', escapes)),
+            '"' => quoted(rest, '"', '"', escapes),
+            '`' => quoted(rest, '`', '`', false),
+            '[' if self.backend == DbBackend::Sqlite => quoted(rest, '[', ']', false),
             '$' => dollar(rest),
             '?' => (Token::Mark('?'), 1 + digits(&rest[1..])),
             _ if first.is_ascii_digit() => (Token::Literal, number_length(rest)),
@@ -114,38 +122,17 @@ impl<'a> Tokens<'a> {
         Some((token, start..self.at))
     }
 
-    fn quoted(&self, rest: &'a str, open: char, close: char) -> (Token<'a>, usize) {
-        let length = self.quoted_length(rest, close);
-        let end = if length > 1 && rest[..length].ends_with(close) {
-            length - 1
-        } else {
-            length
-        };
-        (Token::Quoted(&rest[1..end], open), length)
-    }
-
-    /// The length of what begins with a quote, with its end. A doubled quote, and on MySQL one after a backslash, is inside.
-    fn quoted_length(&self, text: &str, close: char) -> usize {
-        let escapes = self.backend == DbBackend::MySql && matches!(close, '\'' | '"');
-        quoted_length(text, close, escapes)
-    }
-
     fn word(&self, rest: &'a str) -> (Token<'a>, usize) {
         let length = rest
             .find(|c: char| !is_word_start(c) && !c.is_ascii_digit() && c != '$')
             .unwrap_or(rest.len());
-        let word = &rest[..length];
+        let (word, after) = rest.split_at(length);
         // `E'..'`, `x'..'`, `N'..'`, `U&'..'`, `_utf8mb4'..'`: a text in another form. Only `E` reads backslashes on PostgreSQL.
-        let after = &rest[length..];
         let ampersand = usize::from(word.eq_ignore_ascii_case("u") && after.starts_with("&'"));
-        let is_prefix = word.len() == 1 || word.starts_with('_');
-        if after[ampersand..].starts_with('\'') && (is_prefix || ampersand == 1) {
-            let text = &after[ampersand..];
+        let (prefix, text) = rest.split_at(length + ampersand);
+        if text.starts_with('\'') && (word.len() == 1 || word.starts_with('_')) {
             let escapes = self.backend == DbBackend::MySql || word.eq_ignore_ascii_case("e");
-            return (
-                Token::Literal,
-                length + ampersand + quoted_length(text, '\'', escapes),
-            );
+            return (Token::Literal, prefix.len() + quoted_length(text, '\'', escapes));
         }
         (Token::Word(word), length)
     }
@@ -163,23 +150,27 @@ fn is_word_start(c: char) -> bool {
     c.is_alphabetic() || c == '_' || !c.is_ascii() && !c.is_whitespace()
 }
 
+fn quoted(rest: &str, open: char, close: char, escapes: bool) -> (Token<'_>, usize) {
+    let length = quoted_length(rest, close, escapes);
+    let name = &rest[1..length];
+    let name = name.strip_suffix(close).unwrap_or(name);
+    (Token::Quoted(name, open), length)
+}
+
+/// The length of what begins with a quote, with its end. A doubled quote is inside, and with `escapes` one after a backslash.
 fn quoted_length(text: &str, close: char, escapes: bool) -> usize {
     let mut letters = text.char_indices().skip(1).peekable();
     while let Some((at, letter)) = letters.next() {
         if letter == '\\' && escapes {
             letters.next();
-        } else if letter == close {
-            if letters.peek().is_some_and(|(_, next)| *next == close) {
-                letters.next();
-            } else {
-                return at + close.len_utf8();
-            }
+        } else if letter == close && letters.next_if(|(_, next)| *next == close).is_none() {
+            return at + close.len_utf8();
         }
     }
     text.len()
 }
 
-/// The length of `/*!50100 ` or `/*M!100100 `, what is behind which is run.
+/// The length of `/*!50100 ` or `/*M!100100 `, the start of a comment whose content MySQL runs.
 fn run_comment(text: &str) -> Option<usize> {
     let rest = text.strip_prefix("/*!").or_else(|| text.strip_prefix("/*M!"))?;
     Some(text.len() - rest.len() + digits(rest))
@@ -194,10 +185,8 @@ fn dollar(rest: &str) -> (Token<'_>, usize) {
     {
         let delimiter = &rest[..tag + 2];
         let end = rest[delimiter.len()..].find(delimiter);
-        return (
-            Token::Literal,
-            end.map_or(rest.len(), |end| end + 2 * delimiter.len()),
-        );
+        let length = end.map_or(rest.len(), |end| end + 2 * delimiter.len());
+        return (Token::Literal, length);
     }
     (Token::Mark('$'), 1 + digits(&rest[1..]))
 }
@@ -233,7 +222,7 @@ pub(in crate::capture) fn without_values(sql: &str, backend: DbBackend) -> Strin
         end = place.end;
         match token {
             Token::Literal => shown.push('?'),
-            // A text there, unless the session says otherwise.
+            // MySQL reads it as a text, unless the session has `ANSI_QUOTES`.
             Token::Quoted(_, '"') if backend == DbBackend::MySql => shown.push('?'),
             _ => shown.push_str(&sql[place]),
         }

@@ -7,7 +7,7 @@ use sea_orm::DbBackend;
 
 use super::tokens::{Token, Tokens};
 use crate::capture::bypass::BypassKind;
-use crate::capture::declaration::Operations;
+use crate::capture::declaration::Operation::{self, Delete, Insert, Update};
 use crate::capture::registry::TableName;
 
 /// A table that a statement writes.
@@ -16,29 +16,13 @@ pub(in crate::capture) struct WrittenTable {
     pub(in crate::capture) name: TableName,
     pub(in crate::capture) kind: BypassKind,
     /// What it may do to rows: an upsert also updates.
-    pub(in crate::capture) operations: Operations,
+    pub(in crate::capture) operations: Vec<Operation>,
 }
-
-const INSERT: Operations = Operations {
-    insert: true,
-    update: false,
-    delete: false,
-};
-const UPDATE: Operations = Operations {
-    insert: false,
-    update: true,
-    delete: false,
-};
-const DELETE: Operations = Operations {
-    insert: false,
-    update: false,
-    delete: true,
-};
 
 /// Every table that the text writes, in its order.
 pub(in crate::capture) fn written_tables(sql: &str, backend: DbBackend) -> Vec<WrittenTable> {
     let tokens: Vec<Token<'_>> = Tokens::of(sql, backend).collect();
-    // What a trigger or a procedure does is not done when it is made.
+    // The body of a trigger or a procedure does not run when it is defined.
     if Reader::new(&tokens, backend).word_is_any(&["create", "alter", "drop", "do", "prepare", "declare"]) {
         return Vec::new();
     }
@@ -48,15 +32,34 @@ pub(in crate::capture) fn written_tables(sql: &str, backend: DbBackend) -> Vec<W
         .collect()
 }
 
-/// A name as it was written, its parts apart.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Name(Vec<String>);
+/// The parts of a name, as they stand between its dots.
+type Name = Vec<String>;
 
-impl Name {
-    fn last(&self) -> &str {
-        self.0.last().map_or("", String::as_str)
-    }
+/// The tables of these names, each written in the same way.
+fn written(
+    kind: BypassKind,
+    operations: &[Operation],
+    names: impl IntoIterator<Item = Name>,
+) -> Vec<WrittenTable> {
+    let table = |mut name: Name| WrittenTable {
+        name: TableName {
+            table: name.pop().unwrap_or_default(),
+            // Of `database.schema.table` the schema.
+            schema: name.pop(),
+        },
+        kind,
+        operations: operations.to_vec(),
+    };
+    names.into_iter().map(table).collect()
 }
+
+/// A table in which rows are replaced: the old ones are deleted.
+fn replaced(name: Option<Name>) -> Vec<WrittenTable> {
+    written(BypassKind::Replace, &[Insert, Delete], name)
+}
+
+/// The clauses that may end an UPDATE or a DELETE.
+const LAST_CLAUSES: &[&str] = &["where", "order", "limit", "returning"];
 
 /// A table in a list of tables, with the name it goes by there.
 #[derive(Debug, Clone)]
@@ -66,12 +69,12 @@ struct TableRef {
 }
 
 impl TableRef {
-    /// Whether `name` means this one.
-    fn is_meant_by(&self, name: &Name) -> bool {
+    /// Whether `name` refers to this table.
+    fn is_meant_by(&self, name: &[String]) -> bool {
         match &self.alias {
-            Some(alias) => name.0.len() == 1 && alias.eq_ignore_ascii_case(name.last()),
+            Some(alias) => matches!(name, [only] if alias.eq_ignore_ascii_case(only)),
             None => {
-                let mut parts = self.name.0.iter().rev().zip(name.0.iter().rev());
+                let mut parts = self.name.iter().rev().zip(name.iter().rev());
                 parts.all(|(own, other)| own.eq_ignore_ascii_case(other))
             }
         }
@@ -99,7 +102,7 @@ impl<'t, 'a> Reader<'t, 'a> {
     }
 
     fn word_is(&self, word: &str) -> bool {
-        matches!(self.peek(), Some(Token::Word(next)) if next.eq_ignore_ascii_case(word))
+        self.peek().is_some_and(|next| next.is_word(word))
     }
 
     fn word_is_any(&self, words: &[&str]) -> bool {
@@ -130,49 +133,42 @@ impl<'t, 'a> Reader<'t, 'a> {
         }
     }
 
-    /// Moves on to the first of these words that is in no parentheses. To the end, if there is none.
-    fn find(&mut self, words: &[&str]) -> bool {
+    /// Moves on to the first token outside of parentheses that `is_end`, or to the end if there is none. Gives the tokens before it.
+    fn until(&mut self, is_end: impl Fn(Token<'_>) -> bool) -> Self {
         let mut depth = 0_usize;
-        while let Some(token) = self.peek() {
+        let end = self.tokens.iter().position(|token| {
+            let is_outside = depth == 0;
             match token {
                 Token::Mark('(') => depth += 1,
                 Token::Mark(')') => depth = depth.saturating_sub(1),
-                _ if depth == 0 && self.word_is_any(words) => return true,
                 _ => {}
             }
-            self.skip();
-        }
-        false
+            is_outside && is_end(*token)
+        });
+        let (before, rest) = self.tokens.split_at(end.unwrap_or(self.tokens.len()));
+        self.tokens = rest;
+        Self::new(before, self.backend)
     }
 
-    /// What is before the first of these words that is in no parentheses, and moves on to it.
-    fn before(&mut self, words: &[&str]) -> Reader<'t, 'a> {
-        let all = self.tokens;
-        self.find(words);
-        Reader::new(&all[..all.len() - self.tokens.len()], self.backend)
+    /// As [`until`](Self::until), to the first of these words.
+    fn before(&mut self, words: &[&str]) -> Self {
+        self.until(|token| words.iter().any(|word| token.is_word(word)))
     }
 
-    /// What is between the parentheses that are next.
-    fn parenthesised(&mut self) -> Option<Reader<'t, 'a>> {
+    /// Moves behind this word, outside of parentheses; `false`, and to the end, if it does not come.
+    fn skip_past(&mut self, word: &str) -> bool {
+        self.before(&[word]);
+        self.take(word)
+    }
+
+    /// Takes the parentheses that are next, and gives what is between them.
+    fn parenthesised(&mut self) -> Option<Self> {
         if !self.take_mark('(') {
             return None;
         }
-        let inner = self.tokens;
-        let mut depth = 1_usize;
-        while let Some(token) = self.peek() {
-            match token {
-                Token::Mark('(') => depth += 1,
-                Token::Mark(')') => depth -= 1,
-                _ => {}
-            }
-            if depth == 0 {
-                let length = inner.len() - self.tokens.len();
-                self.skip();
-                return Some(Reader::new(&inner[..length], self.backend));
-            }
-            self.skip();
-        }
-        Some(Reader::new(inner, self.backend))
+        let inner = self.until(|token| token == Token::Mark(')'));
+        self.skip();
+        Some(inner)
     }
 
     /// A name without quotes is of lower case on PostgreSQL.
@@ -190,17 +186,14 @@ impl<'t, 'a> Reader<'t, 'a> {
 
     /// `a`, `b.a`, `c.b.a`, and `a.*` of a DELETE of several tables.
     fn name(&mut self) -> Option<Name> {
-        let mut name = Name(vec![self.identifier()?]);
-        while self.take_mark('.') {
-            if self.take_mark('*') {
-                break;
-            }
-            name.0.push(self.identifier()?);
+        let mut name = vec![self.identifier()?];
+        while self.take_mark('.') && !self.take_mark('*') {
+            name.push(self.identifier()?);
         }
         Some(name)
     }
 
-    /// `ONLY a *`, `ONLY (a)`: PostgreSQL's, with or without its heirs.
+    /// `ONLY a *`, `ONLY (a)`: PostgreSQL's, with or without the tables that inherit from it.
     fn table(&mut self) -> Option<Name> {
         let is_only = self.word_is("only")
             && !matches!(self.tokens.get(1), None | Some(Token::Mark('.' | '*' | ',')))
@@ -233,13 +226,9 @@ impl<'t, 'a> Reader<'t, 'a> {
         let mut refs = Vec::new();
         let mut expects_table = true;
         while self.peek().is_some() {
-            if self.take_mark(',') {
+            if self.take_mark(',') || self.take("join") || self.take("straight_join") {
                 expects_table = true;
-            } else if self.word_is_any(&["join", "straight_join"]) {
-                self.skip();
-                expects_table = true;
-            } else if self.peek() == Some(Token::Mark('(')) {
-                let Some(inner) = self.parenthesised() else { break };
+            } else if let Some(inner) = self.parenthesised() {
                 // A list of tables, a query whose tables are only read, or the condition of a join.
                 if expects_table && !inner.word_is_any(&["select", "with", "values"]) {
                     refs.extend(inner.table_refs());
@@ -247,10 +236,8 @@ impl<'t, 'a> Reader<'t, 'a> {
                 expects_table = false;
             } else if expects_table && !self.take("lateral") {
                 let Some(name) = self.name() else { break };
-                refs.push(TableRef {
-                    name,
-                    alias: self.alias(),
-                });
+                let alias = self.alias();
+                refs.push(TableRef { name, alias });
                 expects_table = false;
             } else {
                 self.skip();
@@ -260,27 +247,11 @@ impl<'t, 'a> Reader<'t, 'a> {
     }
 
     fn alias(&mut self) -> Option<String> {
-        const NO_ALIAS: [&str; 17] = [
-            "join",
-            "inner",
-            "left",
-            "right",
-            "cross",
-            "natural",
-            "full",
-            "straight_join",
-            "on",
-            "using",
-            "use",
-            "force",
-            "ignore",
-            "partition",
-            "where",
-            "set",
-            "for",
-        ];
+        const JOINS: &[&str] = &["join", "inner", "left", "right", "cross", "natural", "full"];
+        const HINTS: &[&str] = &["straight_join", "use", "force", "ignore", "partition"];
+        const CLAUSES: &[&str] = &["on", "using", "where", "set", "for"];
         self.take("as");
-        if self.word_is_any(&NO_ALIAS) {
+        if self.word_is_any(JOINS) || self.word_is_any(HINTS) || self.word_is_any(CLAUSES) {
             return None;
         }
         self.identifier()
@@ -288,33 +259,28 @@ impl<'t, 'a> Reader<'t, 'a> {
 
     fn statement(mut self) -> Vec<WrittenTable> {
         self.skip_explain();
-        let mut written = Vec::new();
+        let mut tables = Vec::new();
         if self.take("with") {
-            written = self.common_tables();
+            tables = self.common_tables();
         }
         if self.take("insert") {
-            written.extend(self.insert());
+            tables.extend(self.insert());
         } else if self.take("replace") {
             self.take_all(&["low_priority", "delayed", "into"]);
-            written.extend(self.table().map(|name| of(BypassKind::Replace, REPLACE, name)));
+            tables.extend(replaced(self.table()));
         } else if self.take("update") {
-            written.extend(self.update());
+            tables.extend(self.update());
         } else if self.take("delete") {
-            written.extend(self.delete());
+            tables.extend(self.delete());
         } else if self.take("truncate") {
             self.take("table");
-            let tables = self.tables();
-            written.extend(
-                tables
-                    .into_iter()
-                    .map(|name| of(BypassKind::Truncate, DELETE, name)),
-            );
+            tables.extend(written(BypassKind::Truncate, &[Delete], self.tables()));
         } else if self.take("merge") {
-            written.extend(self.merge());
+            tables.extend(self.merge());
         } else if self.word_is_any(&["copy", "load"]) {
-            written.extend(self.load());
+            tables.extend(self.load());
         }
-        written
+        tables
     }
 
     /// `EXPLAIN ANALYZE` and MariaDB's `ANALYZE` run what they explain; `SET STATEMENT .. FOR` is MariaDB's, too.
@@ -323,12 +289,10 @@ impl<'t, 'a> Reader<'t, 'a> {
         let mut explained = self.clone();
         if self.word_is_any(&["explain", "analyze"]) {
             let head = explained.before(&RUN).tokens;
-            let is_analyze = |token: &Token<'_>| matches!(token, Token::Word(word) if word.eq_ignore_ascii_case("analyze"));
-            if head.iter().any(is_analyze) {
+            if head.iter().any(|token| token.is_word("analyze")) {
                 self.tokens = explained.tokens;
             }
-        } else if explained.take("set") && explained.take("statement") && explained.find(&["for"]) {
-            explained.skip();
+        } else if explained.take("set") && explained.take("statement") && explained.skip_past("for") {
             self.tokens = explained.tokens;
         }
     }
@@ -346,7 +310,7 @@ impl<'t, 'a> Reader<'t, 'a> {
             written.extend(query.statement());
             // `SEARCH` and `CYCLE` of a recursive one.
             if self.word_is_any(&["search", "cycle"]) {
-                self.find(&["insert", "update", "delete", "merge", "select"]);
+                self.before(&["insert", "update", "delete", "merge", "select"]);
             }
             if !self.take_mark(',') {
                 break;
@@ -355,25 +319,22 @@ impl<'t, 'a> Reader<'t, 'a> {
         written
     }
 
-    fn insert(&mut self) -> Option<WrittenTable> {
+    fn insert(&mut self) -> Vec<WrittenTable> {
         let replaces = self.or_action();
         self.take_all(&["low_priority", "delayed", "high_priority", "ignore", "into"]);
-        let name = self.table()?;
+        let name = self.table();
         if replaces {
-            return Some(of(BypassKind::Replace, REPLACE, name));
+            return replaced(name);
         }
-        let updates = self.clone().upserts();
-        Some(of(
-            BypassKind::Insert,
-            Operations {
-                update: updates,
-                ..INSERT
-            },
-            name,
-        ))
+        let operations: &[_] = if self.upserts() {
+            &[Insert, Update]
+        } else {
+            &[Insert]
+        };
+        written(BypassKind::Insert, operations, name)
     }
 
-    /// SQLite's `OR REPLACE` and the like; whether it is that one.
+    /// Takes SQLite's `OR IGNORE` and the like, and tells whether it was `OR REPLACE`.
     fn or_action(&mut self) -> bool {
         if !self.take("or") {
             return false;
@@ -384,18 +345,11 @@ impl<'t, 'a> Reader<'t, 'a> {
     }
 
     /// Whether a row that is there is updated: `ON CONFLICT .. DO UPDATE`, `ON DUPLICATE KEY UPDATE`.
-    fn upserts(mut self) -> bool {
-        while self.find(&["on"]) {
-            self.skip();
-            if self.take("duplicate") {
+    fn upserts(&mut self) -> bool {
+        while self.skip_past("on") {
+            if self.take("duplicate") || self.take("conflict") && self.skip_past("do") && self.take("update")
+            {
                 return true;
-            }
-            if self.take("conflict") {
-                self.find(&["do"]);
-                self.skip();
-                if self.word_is("update") {
-                    return true;
-                }
             }
         }
         false
@@ -404,58 +358,33 @@ impl<'t, 'a> Reader<'t, 'a> {
     fn update(&mut self) -> Vec<WrittenTable> {
         let replaces = self.or_action();
         self.take_all(&["low_priority", "ignore"]);
-        let operations = if replaces {
-            Operations {
-                delete: true,
-                ..UPDATE
-            }
-        } else {
-            UPDATE
-        };
-        if self.backend == DbBackend::MySql {
-            let refs = self.before(&["set"]).table_refs();
-            self.skip();
-            let assigned = self.assigned(&refs);
-            return assigned
-                .into_iter()
-                .map(|name| of(BypassKind::Update, operations, name))
-                .collect();
+        let operations: &[_] = if replaces { &[Update, Delete] } else { &[Update] };
+        if self.backend != DbBackend::MySql {
+            return written(BypassKind::Update, operations, self.table());
         }
-        self.table()
-            .map(|name| of(BypassKind::Update, operations, name))
-            .into_iter()
-            .collect()
+        let mut refs = self.before(&["set"]).table_refs();
+        self.skip();
+        let assigned = self.before(LAST_CLAUSES).assigned_tables();
+        // A column without its table may belong to any of them.
+        refs.retain(|table| {
+            assigned
+                .iter()
+                .any(|name| name.is_empty() || table.is_meant_by(name))
+        });
+        let names = refs.into_iter().map(|table| table.name);
+        written(BypassKind::Update, operations, names)
     }
 
-    /// Those of the tables that a SET assigns columns of. A column without its table may be any's.
-    fn assigned(&mut self, refs: &[TableRef]) -> Vec<Name> {
-        let mut assigned = self.before(&["where", "order", "limit", "returning"]);
-        let mut tables = vec![false; refs.len()];
-        loop {
-            let mut column = assigned.name().unwrap_or_default();
-            column.0.pop();
-            for (table, is_assigned) in refs.iter().zip(&mut tables) {
-                *is_assigned |= column.0.is_empty() || table.is_meant_by(&column);
-            }
-            if !assigned.find_comma() {
-                break;
-            }
+    /// For each assignment of a SET the table of its column; an empty name where the column stands alone.
+    fn assigned_tables(mut self) -> Vec<Name> {
+        let mut tables = Vec::new();
+        while tables.is_empty() || self.take_mark(',') {
+            let mut assignment = self.until(|token| token == Token::Mark(','));
+            let mut name = assignment.name().unwrap_or_default();
+            name.pop();
+            tables.push(name);
         }
-        let assigned = refs.iter().zip(tables).filter(|(_, is_assigned)| *is_assigned);
-        assigned.map(|(table, _)| table.name.clone()).collect()
-    }
-
-    /// Moves behind the next comma that is in no parentheses.
-    fn find_comma(&mut self) -> bool {
-        while self.peek().is_some() {
-            if self.take_mark(',') {
-                return true;
-            }
-            if self.parenthesised().is_none() {
-                self.skip();
-            }
-        }
-        false
+        tables
     }
 
     fn delete(&mut self) -> Vec<WrittenTable> {
@@ -464,70 +393,40 @@ impl<'t, 'a> Reader<'t, 'a> {
         let named = self.tables();
         let mut refs = Vec::new();
         if self.backend == DbBackend::MySql && (names_first && self.take("from") || self.take("using")) {
-            refs = self
-                .before(&["where", "order", "limit", "returning"])
-                .table_refs();
+            refs = self.before(LAST_CLAUSES).table_refs();
         }
         let meant = |name: Name| {
             let table = refs.iter().find(|table| table.is_meant_by(&name));
             table.map_or(name, |table| table.name.clone())
         };
-        let tables = named.into_iter().map(meant);
-        tables.map(|name| of(BypassKind::Delete, DELETE, name)).collect()
+        written(BypassKind::Delete, &[Delete], named.into_iter().map(meant))
     }
 
-    fn merge(&mut self) -> Option<WrittenTable> {
+    fn merge(&mut self) -> Vec<WrittenTable> {
         self.take("into");
-        let name = self.table()?;
-        let mut operations = Operations {
-            insert: false,
-            ..INSERT
-        };
-        while self.find(&["then"]) {
-            self.skip();
-            operations.insert |= self.word_is("insert");
-            operations.update |= self.word_is("update");
-            operations.delete |= self.word_is("delete");
+        let name = self.table();
+        let mut operations = Vec::new();
+        while self.skip_past("then") {
+            let is_next = |operation: &Operation| self.word_is(operation.as_str());
+            operations.extend([Insert, Update, Delete].into_iter().find(is_next));
         }
-        Some(of(BypassKind::Merge, operations, name))
+        written(BypassKind::Merge, &operations, name)
     }
 
     /// PostgreSQL's `COPY t FROM`, MySQL's `LOAD DATA .. INTO TABLE t`.
-    fn load(&mut self) -> Option<WrittenTable> {
+    fn load(&mut self) -> Vec<WrittenTable> {
         if self.take("copy") {
-            let name = self.name()?;
+            let name = self.name();
             self.parenthesised();
-            return self.take("from").then(|| of(BypassKind::Insert, INSERT, name));
+            return written(BypassKind::Insert, &[Insert], name.filter(|_| self.take("from")));
         }
         let head = self.before(&["into"]).tokens;
-        let replaces = matches!(head.last(), Some(Token::Word(word)) if word.eq_ignore_ascii_case("replace"));
         self.skip();
         self.take("table");
-        let name = self.name()?;
-        Some(if replaces {
-            of(BypassKind::Replace, REPLACE, name)
-        } else {
-            of(BypassKind::Insert, INSERT, name)
-        })
-    }
-}
-
-const REPLACE: Operations = Operations {
-    insert: true,
-    update: false,
-    delete: true,
-};
-
-fn of(kind: BypassKind, operations: Operations, mut name: Name) -> WrittenTable {
-    let table = name.0.pop().unwrap_or_default();
-    WrittenTable {
-        name: TableName {
-            // Of `database.schema.table` the schema.
-            schema: name.0.pop(),
-            table,
-        },
-        kind,
-        operations,
+        if head.last().is_some_and(|token| token.is_word("replace")) {
+            return replaced(self.name());
+        }
+        written(BypassKind::Insert, &[Insert], self.name())
     }
 }
 
@@ -539,29 +438,23 @@ mod tests {
 
     const ALL: &[DbBackend] = &[Postgres, MySql, Sqlite];
 
-    /// `insert t`, `update s.t`; an operation beside the kind's own after a `+`.
-    fn told(sql: &str, backend: DbBackend) -> Vec<String> {
-        let tell = |written: WrittenTable| {
-            let Operations {
-                insert,
-                update,
-                delete,
-            } = written.operations;
-            let operations = [(insert, "i"), (update, "u"), (delete, "d")];
-            let operations: String = operations
-                .iter()
-                .filter(|(does, _)| *does)
-                .map(|(_, word)| *word)
-                .collect();
-            format!("{} {} {operations}", written.kind, written.name)
-        };
-        written_tables(sql, backend).into_iter().map(tell).collect()
+    /// Kind, table, and the initials of the operations: `INSERT s.t iu`.
+    fn described(table: &WrittenTable) -> String {
+        let mut operations = vec![Insert, Update, Delete];
+        operations.retain(|operation| table.operations.contains(operation));
+        let initials = String::from_iter(operations.iter().map(|operation| &operation.as_str()[..1]));
+        format!("{} {} {initials}", table.kind, table.name)
     }
 
-    fn check(cases: &[(&[DbBackend], &str, &[&str])]) {
-        for (backends, sql, expected) in cases {
-            for backend in *backends {
-                assert_eq!(told(sql, *backend), *expected, "{backend:?}: {sql}");
+    /// Each case is `backends | statement | the tables that it writes`.
+    fn check(cases: &[&str]) {
+        for case in cases {
+            let (backends, rest) = case.split_once(" | ").unwrap();
+            let (sql, expected) = rest.split_once(" |").unwrap();
+            for name in backends.replace("all", "Postgres MySql Sqlite").split(' ') {
+                let backend = ALL.iter().find(|backend| format!("{backend:?}") == name).unwrap();
+                let found = Vec::from_iter(written_tables(sql, *backend).iter().map(described));
+                assert_eq!(found.join(", "), expected.trim(), "{name}: {sql}");
             }
         }
     }
@@ -569,236 +462,112 @@ mod tests {
     #[test]
     fn inserts() {
         check(&[
-            (ALL, "INSERT INTO t (a) VALUES (1)", &["INSERT t i"]),
-            (ALL, "insert into s . t select * from b", &["INSERT s.t i"]),
-            (
-                &[Postgres],
-                r#"INSERT INTO "S"."T" ("a") VALUES ($1) RETURNING "a""#,
-                &["INSERT S.T i"],
-            ),
-            (&[Postgres], "INSERT INTO S.T VALUES (1)", &["INSERT s.t i"]),
-            (&[Sqlite], "INSERT INTO [a b] VALUES (1)", &["INSERT a b i"]),
-            (&[MySql], "INSERT t VALUES (1)", &["INSERT t i"]),
-            (
-                &[MySql],
-                "INSERT LOW_PRIORITY IGNORE INTO `a``b` SET c = 1",
-                &["INSERT a`b i"],
-            ),
-            (
-                &[Sqlite],
-                "INSERT OR REPLACE INTO t VALUES (1)",
-                &["REPLACE t id"],
-            ),
-            (&[Sqlite], "INSERT OR IGNORE INTO t VALUES (1)", &["INSERT t i"]),
-            (&[MySql, Sqlite], "REPLACE INTO t VALUES (1)", &["REPLACE t id"]),
-            (&[MySql], "REPLACE DELAYED t VALUES (1)", &["REPLACE t id"]),
-            (
-                &[Postgres, Sqlite],
-                "INSERT INTO t VALUES (1) ON CONFLICT DO NOTHING",
-                &["INSERT t i"],
-            ),
-            (
-                &[Postgres, Sqlite],
-                "INSERT INTO t SELECT 1 FROM a JOIN b ON a.c = b.c WHERE true ON CONFLICT (id) WHERE x > 1 DO UPDATE SET a = 1",
-                &["INSERT t iu"],
-            ),
-            (
-                &[MySql],
-                "INSERT INTO t VALUES (1) ON DUPLICATE KEY UPDATE a = 1",
-                &["INSERT t iu"],
-            ),
-            (&[Postgres], "COPY s.t (a, b) FROM '/tmp/x'", &["INSERT s.t i"]),
-            (&[Postgres], "COPY t TO '/tmp/x'", &[]),
-            (
-                &[MySql],
-                "LOAD DATA INFILE 'x' INTO TABLE t FIELDS TERMINATED BY ','",
-                &["INSERT t i"],
-            ),
-            (
-                &[MySql],
-                "LOAD DATA LOCAL INFILE 'x' REPLACE INTO TABLE t",
-                &["REPLACE t id"],
-            ),
+            "all | INSERT INTO t (a) VALUES (1) | INSERT t i",
+            "all | insert into s . t select * from b | INSERT s.t i",
+            r#"Postgres | INSERT INTO "S"."T" ("a") VALUES ($1) RETURNING "a" | INSERT S.T i"#,
+            "Postgres | INSERT INTO S.T VALUES (1) | INSERT s.t i",
+            "Sqlite | INSERT INTO [a b] VALUES (1) | INSERT a b i",
+            "MySql | INSERT t VALUES (1) | INSERT t i",
+            "MySql | INSERT LOW_PRIORITY IGNORE INTO `a``b` SET c = 1 | INSERT a`b i",
+            "Sqlite | INSERT OR REPLACE INTO t VALUES (1) | REPLACE t id",
+            "Sqlite | INSERT OR IGNORE INTO t VALUES (1) | INSERT t i",
+            "MySql Sqlite | REPLACE INTO t VALUES (1) | REPLACE t id",
+            "MySql | REPLACE DELAYED t VALUES (1) | REPLACE t id",
+            "Postgres Sqlite | INSERT INTO t VALUES (1) ON CONFLICT DO NOTHING | INSERT t i",
+            "Postgres Sqlite | INSERT INTO t SELECT 1 FROM a JOIN b ON a.c = b.c WHERE true ON CONFLICT (id) WHERE x > 1 DO UPDATE SET a = 1 | INSERT t iu",
+            "MySql | INSERT INTO t VALUES (1) ON DUPLICATE KEY UPDATE a = 1 | INSERT t iu",
+            "Postgres | COPY s.t (a, b) FROM '/tmp/x' | INSERT s.t i",
+            "Postgres | COPY t TO '/tmp/x' |",
+            "MySql | LOAD DATA INFILE 'x' INTO TABLE t FIELDS TERMINATED BY ',' | INSERT t i",
+            "MySql | LOAD DATA LOCAL INFILE 'x' REPLACE INTO TABLE t | REPLACE t id",
         ]);
     }
 
     #[test]
     fn updates() {
         check(&[
-            (
-                ALL,
-                "UPDATE t SET a = 1 WHERE b IN (SELECT b FROM c)",
-                &["UPDATE t u"],
-            ),
-            (
-                ALL,
-                "UPDATE t AS x SET a = (SELECT max(a) FROM b), c = 2",
-                &["UPDATE t u"],
-            ),
-            (
-                &[Postgres],
-                "UPDATE ONLY t * AS x SET a = 1 FROM b",
-                &["UPDATE t u"],
-            ),
-            (&[Postgres], "UPDATE ONLY (t) SET a = 1", &["UPDATE t u"]),
-            (&[Postgres], "UPDATE only SET a = 1", &["UPDATE set u"]),
-            (&[Sqlite], "UPDATE OR IGNORE t SET a = 1 FROM b", &["UPDATE t u"]),
-            (&[Sqlite], "UPDATE OR REPLACE t SET a = 1", &["UPDATE t ud"]),
-            (
-                &[MySql],
-                "UPDATE LOW_PRIORITY IGNORE `t` SET `a` = ?",
-                &["UPDATE t u"],
-            ),
-            (
-                &[MySql],
-                "UPDATE a, b SET a.x = b.x WHERE a.id = b.id",
-                &["UPDATE a u"],
-            ),
-            (
-                &[MySql],
-                "UPDATE a x JOIN s.b AS y ON x.id = y.id SET y.c = f(1, 2), y.d = 1",
-                &["UPDATE s.b u"],
-            ),
-            (
-                &[MySql],
-                "UPDATE a JOIN (SELECT * FROM b) c USING (id) SET a.x = 1, s.a.y = 2",
-                &["UPDATE a u"],
-            ),
-            (
-                &[MySql],
-                "UPDATE (a, b) LEFT JOIN c ON a.id = c.id SET a.x = 1, c.y = 1",
-                &["UPDATE a u", "UPDATE c u"],
-            ),
-            (&[MySql], "UPDATE a, b SET x = 1", &["UPDATE a u", "UPDATE b u"]),
-            (&[MySql], r#"UPDATE "t" SET a = 1"#, &["UPDATE t u"]),
+            "all | UPDATE t SET a = 1 WHERE b IN (SELECT b FROM c) | UPDATE t u",
+            "all | UPDATE t AS x SET a = (SELECT max(a) FROM b), c = 2 | UPDATE t u",
+            "Postgres | UPDATE ONLY t * AS x SET a = 1 FROM b | UPDATE t u",
+            "Postgres | UPDATE ONLY (t) SET a = 1 | UPDATE t u",
+            "Postgres | UPDATE only SET a = 1 | UPDATE set u",
+            "Sqlite | UPDATE OR IGNORE t SET a = 1 FROM b | UPDATE t u",
+            "Sqlite | UPDATE OR REPLACE t SET a = 1 | UPDATE t ud",
+            "MySql | UPDATE LOW_PRIORITY IGNORE `t` SET `a` = ? | UPDATE t u",
+            "MySql | UPDATE a, b SET a.x = b.x WHERE a.id = b.id | UPDATE a u",
+            "MySql | UPDATE a x JOIN s.b AS y ON x.id = y.id SET y.c = f(1, 2), y.d = 1 | UPDATE s.b u",
+            "MySql | UPDATE a JOIN (SELECT * FROM b) c USING (id) SET a.x = 1, s.a.y = 2 | UPDATE a u",
+            "MySql | UPDATE (a, b) LEFT JOIN c ON a.id = c.id SET a.x = 1, c.y = 1 | UPDATE a u, UPDATE c u",
+            "MySql | UPDATE a, b SET x = 1 | UPDATE a u, UPDATE b u",
+            r#"MySql | UPDATE "t" SET a = 1 | UPDATE t u"#,
         ]);
     }
 
     #[test]
     fn deletes() {
         check(&[
-            (ALL, "DELETE FROM t WHERE a = 1", &["DELETE t d"]),
-            (ALL, "DELETE FROM s.t", &["DELETE s.t d"]),
-            (
-                &[Postgres],
-                "DELETE FROM ONLY a AS x USING b, c WHERE x.id = b.id",
-                &["DELETE a d"],
-            ),
-            (
-                &[MySql],
-                "DELETE QUICK IGNORE FROM t ORDER BY a LIMIT 1",
-                &["DELETE t d"],
-            ),
-            (
-                &[MySql],
-                "DELETE x, b FROM a AS x JOIN b ON x.id = b.id WHERE x.c = 1",
-                &["DELETE a d", "DELETE b d"],
-            ),
-            (
-                &[MySql],
-                "DELETE s.a.*, c.* FROM s.a JOIN b JOIN c",
-                &["DELETE s.a d", "DELETE c d"],
-            ),
-            (
-                &[MySql],
-                "DELETE FROM x USING a AS x JOIN b WHERE x.id = b.id",
-                &["DELETE a d"],
-            ),
-            (&[MySql], "DELETE a FROM s.a, b", &["DELETE s.a d"]),
-            (&[Postgres, MySql], "TRUNCATE TABLE t", &["TRUNCATE t d"]),
-            (
-                &[Postgres],
-                "TRUNCATE ONLY a, s.b * RESTART IDENTITY",
-                &["TRUNCATE a d", "TRUNCATE s.b d"],
-            ),
+            "all | DELETE FROM t WHERE a = 1 | DELETE t d",
+            "all | DELETE FROM s.t | DELETE s.t d",
+            "Postgres | DELETE FROM ONLY a AS x USING b, c WHERE x.id = b.id | DELETE a d",
+            "MySql | DELETE QUICK IGNORE FROM t ORDER BY a LIMIT 1 | DELETE t d",
+            "MySql | DELETE x, b FROM a AS x JOIN b ON x.id = b.id WHERE x.c = 1 | DELETE a d, DELETE b d",
+            "MySql | DELETE s.a.*, c.* FROM s.a JOIN b JOIN c | DELETE s.a d, DELETE c d",
+            "MySql | DELETE FROM x USING a AS x JOIN b WHERE x.id = b.id | DELETE a d",
+            "MySql | DELETE a FROM s.a, b | DELETE s.a d",
+            "Postgres MySql | TRUNCATE TABLE t | TRUNCATE t d",
+            "Postgres | TRUNCATE ONLY a, s.b * RESTART IDENTITY | TRUNCATE a d, TRUNCATE s.b d",
         ]);
     }
 
     #[test]
     fn merges_by_what_they_do() {
         check(&[
-            (
-                &[Postgres],
-                "MERGE INTO ONLY t AS x USING b ON x.id = b.id WHEN MATCHED AND b.c > 1 THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (1)",
-                &["MERGE t id"],
-            ),
-            (
-                &[Postgres],
-                "MERGE INTO t USING b ON true WHEN MATCHED THEN UPDATE SET a = 1 WHEN NOT MATCHED THEN DO NOTHING",
-                &["MERGE t u"],
-            ),
+            "Postgres | MERGE INTO ONLY t AS x USING b ON x.id = b.id WHEN MATCHED AND b.c > 1 THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (1) | MERGE t id",
+            "Postgres | MERGE INTO t USING b ON true WHEN MATCHED THEN UPDATE SET a = 1 WHEN NOT MATCHED THEN DO NOTHING | MERGE t u",
         ]);
     }
 
     #[test]
     fn what_is_inside_a_with() {
         check(&[
-            (
-                ALL,
-                "WITH RECURSIVE a (x, y) AS (SELECT 1), b AS (SELECT 2) UPDATE t SET a = 1",
-                &["UPDATE t u"],
-            ),
-            (
-                &[Postgres],
-                "WITH gone AS NOT MATERIALIZED (DELETE FROM a RETURNING *), n AS (INSERT INTO b SELECT * FROM gone) SELECT 1",
-                &["DELETE a d", "INSERT b i"],
-            ),
-            (
-                &[Postgres],
-                "WITH RECURSIVE a AS (SELECT 1) SEARCH DEPTH FIRST BY x SET y INSERT INTO t SELECT 1",
-                &["INSERT t i"],
-            ),
-            (ALL, "WITH a AS (SELECT 1) SELECT * FROM a", &[]),
+            "all | WITH RECURSIVE a (x, y) AS (SELECT 1), b AS (SELECT 2) UPDATE t SET a = 1 | UPDATE t u",
+            "Postgres | WITH gone AS NOT MATERIALIZED (DELETE FROM a RETURNING *), n AS (INSERT INTO b SELECT * FROM gone) SELECT 1 | DELETE a d, INSERT b i",
+            "Postgres | WITH RECURSIVE a AS (SELECT 1) SEARCH DEPTH FIRST BY x SET y INSERT INTO t SELECT 1 | INSERT t i",
+            "all | WITH a AS (SELECT 1) SELECT * FROM a |",
         ]);
     }
 
     #[test]
     fn what_an_explain_runs() {
         check(&[
-            (
-                &[Postgres],
-                "EXPLAIN (ANALYZE, BUFFERS) UPDATE t SET a = 1",
-                &["UPDATE t u"],
-            ),
-            (&[MySql], "ANALYZE FORMAT=JSON DELETE FROM t", &["DELETE t d"]),
-            (
-                &[MySql],
-                "SET STATEMENT max_statement_time=1 FOR DELETE FROM t",
-                &["DELETE t d"],
-            ),
-            (ALL, "EXPLAIN DELETE FROM t", &[]),
-            (&[Postgres, Sqlite], "ANALYZE t", &[]),
-            (&[MySql], "SET names = 'utf8mb4'", &[]),
+            "Postgres | EXPLAIN (ANALYZE, BUFFERS) UPDATE t SET a = 1 | UPDATE t u",
+            "MySql | ANALYZE FORMAT=JSON DELETE FROM t | DELETE t d",
+            "MySql | SET STATEMENT max_statement_time=1 FOR DELETE FROM t | DELETE t d",
+            "all | EXPLAIN DELETE FROM t |",
+            "Postgres Sqlite | ANALYZE t |",
+            "MySql | SET names = 'utf8mb4' |",
         ]);
     }
 
     #[test]
     fn what_writes_no_row_of_a_table_it_names() {
         check(&[
-            (ALL, "SELECT * FROM t FOR UPDATE", &[]),
-            (ALL, "SELECT 'UPDATE t SET a = 1'", &[]),
-            (ALL, "/* UPDATE t SET a = 1 */ SELECT 1 -- ; DELETE FROM t", &[]),
-            (ALL, "CREATE TABLE t (a int)", &[]),
-            (
-                ALL,
-                "CREATE TRIGGER x AFTER INSERT ON t BEGIN UPDATE t SET a = 1; END",
-                &[],
-            ),
-            (ALL, "SAVEPOINT hare_write", &[]),
-            (ALL, "", &[]),
+            "all | SELECT * FROM t FOR UPDATE |",
+            "all | SELECT 'UPDATE t SET a = 1' |",
+            "all | /* UPDATE t SET a = 1 */ SELECT 1 -- ; DELETE FROM t |",
+            "all | CREATE TABLE t (a int) |",
+            "all | CREATE TRIGGER x AFTER INSERT ON t BEGIN UPDATE t SET a = 1; END |",
+            "all | SAVEPOINT hare_write |",
+            "all |  |",
         ]);
     }
 
     #[test]
     fn comments_and_several_statements() {
         check(&[
-            (ALL, "/* a */ UPDATE /* b */ t -- c\n SET a = 1", &["UPDATE t u"]),
-            (
-                ALL,
-                "SELECT 1; DELETE FROM a; INSERT INTO b VALUES (';')",
-                &["DELETE a d", "INSERT b i"],
-            ),
-            (&[MySql], "/*!50000 DELETE */ FROM t # x", &["DELETE t d"]),
+            "all | /* a */ UPDATE /* b */ t -- c\n SET a = 1 | UPDATE t u",
+            "all | SELECT 1; DELETE FROM a; INSERT INTO b VALUES (';') | DELETE a d, INSERT b i",
+            "MySql | /*!50000 DELETE */ FROM t # x | DELETE t d",
         ]);
     }
 
