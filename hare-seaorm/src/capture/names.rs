@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::any_entity::AnyEntity;
-use super::declaration::{Code, Operations};
+use super::declaration::Code;
 use super::registry::{TableName, all};
 
 /// An entity whose events are written to an outbox.
@@ -21,12 +21,9 @@ struct NamedEntity {
 
 impl NamedEntity {
     fn of(entity: &AnyEntity) -> Option<Self> {
-        let Operations {
-            insert,
-            update,
-            delete,
-        } = entity.operations;
-        let makes_events = (insert || update || delete) && entity.code != Code::Sink;
+        let captures = entity.operations;
+        let makes_events =
+            (captures.insert || captures.update || captures.delete) && entity.code != Code::Sink;
         makes_events.then(|| Self {
             label: entity.label.clone(),
             module: entity.module,
@@ -43,8 +40,7 @@ pub(crate) fn problems_of(entities: impl Iterator<Item = &'static AnyEntity>) ->
 
 /// What is wrong with the names of the entities whose events are in this outbox.
 pub(crate) fn problems_in(outbox: &TableName) -> Vec<String> {
-    let told = all().filter_map(NamedEntity::of);
-    problems(told.filter(|told| told.outbox == *outbox).collect())
+    problems_of(all().filter(|entity| entity.outbox.table == *outbox))
 }
 
 fn problems(mut entities: Vec<NamedEntity>) -> Vec<String> {
@@ -52,10 +48,8 @@ fn problems(mut entities: Vec<NamedEntity>) -> Vec<String> {
     let mut names: BTreeMap<(&str, &TableName), Vec<&NamedEntity>> = BTreeMap::new();
     for entity in &entities {
         let of_name = names.entry((&entity.label, &entity.outbox)).or_default();
-        if !of_name
-            .iter()
-            .any(|other| may_be_one(&other.table, &entity.table))
-        {
+        let has_its_table = |other: &&NamedEntity| may_be_one(&other.table, &entity.table);
+        if !of_name.iter().any(has_its_table) {
             of_name.push(entity);
         }
     }
@@ -89,30 +83,25 @@ mod tests {
     use super::*;
 
     fn table(name: &str) -> TableName {
-        let (schema, table) = name
-            .split_once('.')
-            .map_or((None, name), |(schema, table)| (Some(schema), table));
+        let mut parts = name.rsplit('.').map(str::to_owned);
         TableName {
-            schema: schema.map(str::to_owned),
-            table: table.to_owned(),
+            table: parts.next().unwrap(),
+            schema: parts.next(),
         }
     }
 
-    fn told(module: &'static str, of: &str, outbox: &str) -> NamedEntity {
+    fn item(module: &'static str, table_name: &str) -> NamedEntity {
         NamedEntity {
             label: "shop.Item".to_owned(),
             module,
-            table: table(of),
-            outbox: table(outbox),
+            table: table(table_name),
+            outbox: table("outbox"),
         }
     }
 
     #[test]
     fn entities_of_different_tables_need_different_names() {
-        let found = problems(vec![
-            told("b::item", "item_b", "outbox"),
-            told("a::item", "item_a", "outbox"),
-        ]);
+        let found = problems(vec![item("b::item", "item_b"), item("a::item", "item_a")]);
         let [problem] = found.as_slice() else {
             panic!("{found:?}")
         };
@@ -122,38 +111,25 @@ mod tests {
             )
         );
         assert!(problem.contains("name = "));
-        let renamed = NamedEntity {
-            label: "shop.Other".to_owned(),
-            ..told("b::item", "item_b", "outbox")
-        };
-        assert_eq!(
-            problems(vec![told("a::item", "item_a", "outbox"), renamed]),
-            Vec::<String>::new()
-        );
-        let schemas = vec![
-            told("a::item", "a.item", "outbox"),
-            told("b::item", "b.item", "outbox"),
-        ];
+        let mut renamed = vec![item("a::item", "item_a"), item("b::item", "item_b")];
+        renamed[1].label = "shop.Other".to_owned();
+        assert_eq!(problems(renamed), Vec::<String>::new());
+        let schemas = vec![item("a::item", "a.item"), item("b::item", "b.item")];
         assert_eq!(problems(schemas).len(), 1);
     }
 
     #[test]
     fn entities_of_one_table_may_share_a_name() {
         for other in ["item", "ITEM", "public.item"] {
-            let both = vec![
-                told("a::item", "item", "outbox"),
-                told("b::item", other, "outbox"),
-            ];
+            let both = vec![item("a::item", "item"), item("b::item", other)];
             assert_eq!(problems(both), Vec::<String>::new(), "{other}");
         }
     }
 
     #[test]
     fn entities_of_different_outboxes_may_share_a_name() {
-        let both = vec![
-            told("a::item", "item_a", "outbox"),
-            told("b::item", "item_b", "other_outbox"),
-        ];
+        let mut both = vec![item("a::item", "item_a"), item("b::item", "item_b")];
+        both[1].outbox = table("other_outbox");
         assert_eq!(problems(both), Vec::<String>::new());
     }
 }

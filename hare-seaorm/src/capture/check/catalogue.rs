@@ -2,11 +2,14 @@
 //!
 //! A table without a schema is the one that a statement with that name would find.
 
+use std::collections::BTreeMap;
+
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
 
-use crate::capture::Operation;
-use crate::capture::registry::TableName;
+use crate::capture::Operations;
+use crate::capture::registry::{TableName, same_name};
 use crate::connection::Conn;
+use crate::store::layout::NeededIndex;
 
 /// An index as the database has it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -15,6 +18,30 @@ pub(super) struct Index {
     pub(super) columns: Vec<Option<String>>,
     pub(super) is_unique: bool,
     pub(super) is_partial: bool,
+}
+
+impl Index {
+    /// Whether it is a unique key over all rows.
+    pub(super) fn is_key(&self) -> bool {
+        self.is_unique && !self.is_partial
+    }
+
+    pub(super) fn has_column(&self, name: &str, backend: DbBackend) -> bool {
+        let mut columns = self.columns.iter().flatten();
+        columns.any(|column| same_name(column, name, backend))
+    }
+
+    /// A longer index serves as well, but not a longer unique key.
+    pub(super) fn serves(&self, needed: &NeededIndex, backend: DbBackend) -> bool {
+        if needed.is_unique {
+            let has_all = needed.columns.iter().all(|name| self.has_column(name, backend));
+            return self.is_key() && has_all && self.columns.len() == needed.columns.len();
+        }
+        let mut columns = self.columns.iter();
+        let is_next =
+            |name: &&str| matches!(columns.next(), Some(Some(own)) if same_name(own, name, backend));
+        self.is_partial == needed.is_partial && needed.columns.iter().all(is_next)
+    }
 }
 
 /// The columns of a table or view; none, if there is no such table.
@@ -70,22 +97,15 @@ pub(super) async fn indexes(conn: Conn<'_>, table: &TableName) -> Result<Vec<Ind
         }
     };
     let rows = conn.query_all_raw(about(conn, sql, table)).await?;
-    let mut indexes: Vec<(String, Index)> = Vec::new();
+    let mut by_name: BTreeMap<String, Index> = BTreeMap::new();
     for row in &rows {
-        let name: String = row.try_get_by_index(0)?;
-        if indexes.last().is_none_or(|(last, _)| *last != name) {
-            let index = Index {
-                columns: Vec::new(),
-                is_unique: flag(row, 2)?,
-                is_partial: flag(row, 3)?,
-            };
-            indexes.push((name, index));
-        }
-        if let Some((_, index)) = indexes.last_mut() {
-            index.columns.push(row.try_get_by_index(1)?);
-        }
+        let (name, column) = row.try_get_many_by_index()?;
+        let index = by_name.entry(name).or_default();
+        index.columns.push(column);
+        index.is_unique = flag(row, 2)?;
+        index.is_partial = flag(row, 3)?;
     }
-    Ok(indexes.into_iter().map(|(_, index)| index).collect())
+    Ok(by_name.into_values().collect())
 }
 
 /// What may keep a row from its table, by a trigger or a rule, before a statement has written it.
@@ -95,7 +115,7 @@ pub(super) struct Diversion {
     pub(super) name: String,
     /// The table it is on: the captured one, or one of its partitions.
     pub(super) table: String,
-    pub(super) operations: Vec<Operation>,
+    pub(super) operations: Operations,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -147,24 +167,19 @@ async fn postgres_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Di
          ORDER BY 1, 2";
     let rows = conn.query_all_raw(about(conn, sql, table)).await?;
     let diversion = |row: &QueryResult| {
-        let operations = [
-            (Operation::Insert, row.try_get_by_index::<bool>(3)?),
-            (Operation::Update, row.try_get_by_index::<bool>(4)?),
-            (Operation::Delete, row.try_get_by_index::<bool>(5)?),
-        ];
-        let kind = if row.try_get_by_index(0)? {
-            DiversionKind::Rule
-        } else {
-            DiversionKind::NoRow
-        };
+        let (is_rule, name, table, insert, update, delete) = row.try_get_many_by_index()?;
         Ok(Diversion {
-            kind,
-            name: row.try_get_by_index(1)?,
-            table: row.try_get_by_index(2)?,
-            operations: operations
-                .into_iter()
-                .filter_map(|(operation, is_met)| is_met.then_some(operation))
-                .collect(),
+            kind: match is_rule {
+                true => DiversionKind::Rule,
+                false => DiversionKind::NoRow,
+            },
+            name,
+            table,
+            operations: Operations {
+                insert,
+                update,
+                delete,
+            },
         })
     };
     rows.iter().map(diversion).collect()
@@ -172,21 +187,20 @@ async fn postgres_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Di
 
 /// SQLite keeps the text of a trigger (<https://www.sqlite.org/lang_createtrigger.html>), and nothing else of it.
 async fn sqlite_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Diversion>, DbErr> {
-    let schema = quoted(table.schema.as_deref().unwrap_or("main"));
+    let schema = table.schema.as_deref().unwrap_or("main").replace('"', "\"\"");
     let sql = format!(
-        "SELECT name, tbl_name, sql FROM {schema}.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE ORDER BY name"
+        "SELECT name, tbl_name, sql FROM \"{schema}\".sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE ORDER BY name"
     );
     let statement = Statement::from_sql_and_values(conn.backend(), sql, [table.table.clone().into()]);
     let mut diversions = Vec::new();
     for row in conn.query_all_raw(statement).await? {
-        let (name, table): (String, String) = (row.try_get_by_index(0)?, row.try_get_by_index(1)?);
-        let text: String = row.try_get_by_index(2)?;
-        if let Some(operation) = ignored_operation(&text, &name) {
+        let (name, table, text): (String, String, String) = row.try_get_many_by_index()?;
+        if let Some(operations) = ignored_operation(&text, &name) {
             diversions.push(Diversion {
                 kind: DiversionKind::Ignored,
                 name,
                 table,
-                operations: vec![operation],
+                operations,
             });
         }
     }
@@ -195,7 +209,7 @@ async fn sqlite_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Dive
 
 /// What `CREATE TRIGGER name [BEFORE | AFTER | INSTEAD OF] operation ...` may leave out. The name may have such words in it, so it is not
 /// looked at.
-fn ignored_operation(text: &str, name: &str) -> Option<Operation> {
+fn ignored_operation(text: &str, name: &str) -> Option<Operations> {
     let text = text.replacen(name, "", 1).to_lowercase();
     let words: Vec<&str> = text
         .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
@@ -204,19 +218,15 @@ fn ignored_operation(text: &str, name: &str) -> Option<Operation> {
     if !words.windows(2).any(|pair| pair == ["raise", "ignore"]) {
         return None;
     }
-    words.iter().find_map(|word| match *word {
-        "insert" => Some(Operation::Insert),
-        "update" => Some(Operation::Update),
-        "delete" => Some(Operation::Delete),
-        _ => None,
+    let is_operation = |word: &&str| ["insert", "update", "delete"].contains(word);
+    words.into_iter().find(is_operation).map(|word| Operations {
+        insert: word == "insert",
+        update: word == "update",
+        delete: word == "delete",
     })
 }
 
-fn quoted(name: &str) -> String {
-    format!("\"{}\"", name.replace('"', "\"\""))
-}
-
-/// MariaDB and SQLite have numbers for it.
+/// Reads a truth value, which MariaDB and SQLite give as a number.
 fn flag(row: &QueryResult, index: usize) -> Result<bool, DbErr> {
     row.try_get_by_index::<bool>(index)
         .or_else(|_| Ok(row.try_get_by_index::<i64>(index)? != 0))
@@ -232,16 +242,15 @@ pub(super) async fn sqlite_enforces_foreign_keys(conn: Conn<'_>) -> Result<bool,
 /// Whether a MariaDB or MySQL server writes a binary log of statements on this connection.
 pub(super) async fn logs_statements(conn: Conn<'_>) -> Result<bool, DbErr> {
     let ask = "SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'binlog_format')";
-    let rows = conn
-        .query_all_raw(Statement::from_string(conn.backend(), ask))
-        .await?;
+    let statement = Statement::from_string(conn.backend(), ask);
+    let rows = conn.query_all_raw(statement).await?;
     let values = rows.iter().map(|row| row.try_get_by_index::<String>(1));
     let values = values.collect::<Result<Vec<_>, DbErr>>()?;
-    Ok(["ON", "STATEMENT"]
-        .iter()
-        .all(|wanted| values.iter().any(|value| value == wanted)))
+    let has = |wanted: &str| values.iter().any(|value| value == wanted);
+    Ok(has("ON") && has("STATEMENT"))
 }
 
+/// A query whose parameters are the name and the schema of a table.
 fn about(conn: Conn<'_>, sql: &str, table: &TableName) -> Statement {
     let values: [Value; 2] = [table.table.clone().into(), table.schema.clone().into()];
     Statement::from_sql_and_values(conn.backend(), sql, values)

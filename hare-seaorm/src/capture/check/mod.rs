@@ -9,7 +9,8 @@ use std::fmt;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr};
 
 use super::any_entity::{AnyEntity, AnyOutbox, columns_of};
-use super::declaration::{OnPool, Operation, Operations};
+use super::declaration::Operation::{Delete, Insert, Update};
+use super::declaration::{OnPool, Operations};
 use super::engine::cascade::{Cause, ForeignKey, foreign_keys};
 use super::names;
 use super::registry::{self, TableName, same_name};
@@ -50,10 +51,7 @@ impl Report {
     /// # Errors
     /// [`Error::Config`] with every problem, if there is one.
     pub fn into_result(self) -> Result<(), Error> {
-        match ConfigError::all(self.problems) {
-            Some(problems) => Err(problems.into()),
-            None => Ok(()),
-        }
+        ConfigError::all(self.problems).map_or(Ok(()), |problems| Err(problems.into()))
     }
 }
 
@@ -125,7 +123,7 @@ pub(crate) async fn check_outbox(db: &DatabaseConnection, table: &TableName) -> 
 /// Looks whether this version can deliver from an outbox table at all.
 pub(crate) async fn check_format<E: OutboxEntity>(db: &DatabaseConnection) -> Result<(), Error> {
     let (db, table, columns) = (db.clone(), TableName::of::<E>(), columns_of::<E>());
-    // Whoever asks may be dropped meanwhile, and where there is no runtime.
+    // The caller may be dropped during the query, even where there is no runtime.
     let read = uncut(async move {
         let mut check = Check::of(Conn::new(&db));
         check.outbox_columns(&table, &columns, "").await?;
@@ -161,14 +159,17 @@ impl<'a> Check<'a> {
         for problem in names::problems_of(captured.iter().copied()) {
             self.problem(problem);
         }
-        self.outboxes(captured).await?;
         for (position, one) in captured.iter().enumerate() {
+            let earlier = &captured[..position];
+            if !earlier.iter().any(|other| other.outbox.id == one.outbox.id) {
+                self.outbox(&one.outbox, captured).await?;
+            }
+        }
+        for one in captured {
             if let Some(refusal) = &one.refusal {
                 self.problem(format!("nothing is captured of `{}`: {refusal}", one.label));
             }
-            if !captured[..position].iter().any(|other| other.table == one.table) {
-                self.tables_of_several(captured, one);
-            }
+            self.shared_table(captured, one);
             self.captured_table(one).await?;
         }
         self.generic_code(captured);
@@ -177,14 +178,14 @@ impl<'a> Check<'a> {
         self.enforcement().await
     }
 
-    /// Whether there is such code nobody can see before it runs.
+    /// Notes which entities generic code cannot write on a pool. Whether the program has such code cannot be seen before it runs.
     fn generic_code(&mut self, captured: &[&'static AnyEntity]) {
         const MOST: usize = 5;
         let refused = captured.iter().filter(|one| {
             let Operations { insert, delete, .. } = one.operations;
             (insert || delete) && one.on_pool == OnPool::Refuse
         });
-        let labels: Vec<String> = refused.map(|one| quoted(&one.label)).collect();
+        let labels: Vec<_> = refused.map(|one| &one.label).collect();
         if labels.is_empty() || self.conn.captures_statements() {
             return;
         }
@@ -195,7 +196,7 @@ impl<'a> Check<'a> {
         self.report.notes.push(format!(
             "functions that are generic over `ActiveModelTrait` cannot insert or delete rows of {}{more} on a pool: they fail before anything is \
              written. If the application has some, give them a `hare_seaorm::Connection` or a transaction",
-            labels[..labels.len().min(MOST)].join(", ")
+            listed(labels.iter().take(MOST))
         ));
     }
 
@@ -211,7 +212,7 @@ impl<'a> Check<'a> {
     }
 
     fn problem(&mut self, problem: String) {
-        // Of two entities that share everything.
+        // Two entities of one label and table have the same problems.
         if !self.report.problems.contains(&problem) {
             self.report.problems.push(problem);
         }
@@ -223,25 +224,8 @@ impl<'a> Check<'a> {
         }
     }
 
-    async fn outboxes(&mut self, captured: &[&'static AnyEntity]) -> Result<(), DbErr> {
-        for (position, one) in captured.iter().enumerate() {
-            let is_same = |other: &&&'static AnyEntity| other.outbox.id == one.outbox.id;
-            if captured[..position].iter().any(|other| is_same(&other)) {
-                continue;
-            }
-            let mut labels: Vec<String> = captured
-                .iter()
-                .filter(is_same)
-                .map(|other| quoted(&other.label))
-                .collect();
-            labels.dedup();
-            self.outbox(&one.outbox, &labels.join(", ")).await?;
-        }
-        Ok(())
-    }
-
-    /// One outbox, with the entities that write to it.
-    async fn outbox(&mut self, outbox: &AnyOutbox, writers: &str) -> Result<(), DbErr> {
+    /// An outbox that some of the captured entities write to.
+    async fn outbox(&mut self, outbox: &AnyOutbox, captured: &[&'static AnyEntity]) -> Result<(), DbErr> {
         let table = &outbox.table;
         if let Some(wakeup) = (outbox.wakeup)()
             && let Err(error) = wakeup.check(self.conn.backend())
@@ -250,7 +234,10 @@ impl<'a> Check<'a> {
                 "the wakeup of the outbox `{table}` does not fit this database: {error}"
             ));
         }
-        let purpose = format!(", for the events of {writers},");
+        let writers = captured.iter().filter(|one| one.outbox.id == outbox.id);
+        let mut labels: Vec<_> = writers.map(|one| &one.label).collect();
+        labels.dedup();
+        let purpose = format!(", for the events of {},", listed(labels));
         self.outbox_table(table, &outbox.columns, &outbox.conflict_columns, &purpose)
             .await?;
         Ok(())
@@ -265,17 +252,13 @@ impl<'a> Check<'a> {
         let conflict = if is_built_in { [KEY].as_slice() } else { &[] };
         let mut columns = columns_of::<outbox::Entity>();
         if !is_built_in {
-            // Later formats have columns of these names; one of a user's own may be of the first.
+            // Later formats add the `hare_` columns; a user's own outbox may still be of format 1.
             columns.retain(|column| !column.starts_with("hare_"));
         }
         let Some(indexes) = self.outbox_table(table, &columns, conflict, "").await? else {
             return Ok(());
         };
-        let backend = self.conn.backend();
-        let holds_key = |index: &Index| {
-            let mut columns = index.columns.iter().flatten();
-            index.is_unique && !index.is_partial && columns.any(|column| same_name(column, KEY, backend))
-        };
+        let holds_key = |index: &Index| index.is_key() && index.has_column(KEY, self.conn.backend());
         if !is_built_in && !indexes.iter().any(holds_key) {
             self.warning(format!(
                 "the outbox table `{table}` has no unique key with `{KEY}` in it: right only if its declaration says `conflict()`"
@@ -288,7 +271,7 @@ impl<'a> Check<'a> {
     async fn outbox_table(
         &mut self,
         table: &TableName,
-        columns: &[&'static str],
+        columns: &[&str],
         conflict: &[&'static str],
         purpose: &str,
     ) -> Result<Option<Vec<Index>>, DbErr> {
@@ -296,19 +279,20 @@ impl<'a> Check<'a> {
             return Ok(None);
         }
         let indexes = catalogue::indexes(self.conn, table).await?;
-        for needed in needed_indexes(self.conn.backend(), conflict) {
-            if !indexes.iter().any(|index| self.serves(index, &needed)) {
+        let backend = self.conn.backend();
+        for needed in needed_indexes(backend, conflict) {
+            if !indexes.iter().any(|index| index.serves(&needed, backend)) {
                 self.index_is_missing(table, &needed);
             }
         }
         Ok(Some(indexes))
     }
 
-    /// Its format, and its columns; `false` if there is no such table.
+    /// The format and the columns of an outbox table; `false` if there is no such table.
     async fn outbox_columns(
         &mut self,
         table: &TableName,
-        columns: &[&'static str],
+        columns: &[&str],
         purpose: &str,
     ) -> Result<bool, DbErr> {
         let there = self.columns(table).await?;
@@ -340,42 +324,17 @@ impl<'a> Check<'a> {
     }
 
     fn index_is_missing(&mut self, table: &TableName, needed: &NeededIndex) {
-        let columns: Vec<String> = needed.columns.iter().map(|column| quoted(column)).collect();
-        let columns = columns.join(", ");
+        let columns = listed(&needed.columns);
         if needed.is_unique {
             self.problem(format!(
                 "the outbox table `{table}` has no unique key of {columns}: {MIGRATE}"
             ));
             return;
         }
-        let partial = if needed.is_partial {
-            "partial index"
-        } else {
-            "index"
-        };
+        let partial = if needed.is_partial { "partial " } else { "" };
         self.warning(format!(
-            "the outbox table `{table}` has no {partial} on {columns}, so relays and cleanups read more of it than they need: {MIGRATE}"
+            "the outbox table `{table}` has no {partial}index on {columns}, so relays and cleanups read more of it than they need: {MIGRATE}"
         ));
-    }
-
-    /// A longer index serves as well, but not a longer unique key.
-    fn serves(&self, index: &Index, needed: &NeededIndex) -> bool {
-        let is = |column: &Option<String>, name: &str| {
-            column
-                .as_ref()
-                .is_some_and(|column| same_name(column, name, self.conn.backend()))
-        };
-        if needed.is_unique {
-            let in_key = |name: &&str| index.columns.iter().any(|column| is(column, name));
-            return index.is_unique
-                && !index.is_partial
-                && index.columns.len() == needed.columns.len()
-                && needed.columns.iter().all(in_key);
-        }
-        let mut pairs = index.columns.iter().zip(&needed.columns);
-        index.is_partial == needed.is_partial
-            && index.columns.len() >= needed.columns.len()
-            && pairs.all(|(column, name)| is(column, name))
     }
 
     async fn captured_table(&mut self, captured: &AnyEntity) -> Result<(), DbErr> {
@@ -400,36 +359,33 @@ impl<'a> Check<'a> {
 
     /// Triggers and rules that may keep a row from its table: of what they write in its place no event tells.
     async fn diversions(&mut self, captured: &AnyEntity) -> Result<(), DbErr> {
-        let operations = captured.operations;
         for diversion in catalogue::diversions(self.conn, &captured.table).await? {
-            let captures = |operation: &&Operation| operations.contains(**operation);
-            let kept: Vec<&str> = diversion
-                .operations
-                .iter()
-                .filter(captures)
-                .map(in_words)
-                .collect();
+            let mut kept = Vec::new();
+            for (operation, words) in [(Insert, "an insert"), (Update, "an update"), (Delete, "a delete")] {
+                if diversion.operations.contains(operation) && captured.operations.contains(operation) {
+                    kept.push(words);
+                }
+            }
             if kept.is_empty() {
                 continue;
             }
-            let (does, way_out) = match diversion.kind {
+            let (what, does, way_out) = match diversion.kind {
                 DiversionKind::NoRow => (
+                    "trigger",
                     "may keep the row from the table (`RETURN NULL`)",
                     "let it return the row, use partitions where it spreads rows over tables, or capture the table that it writes to and \
                      write there",
                 ),
                 DiversionKind::Ignored => (
+                    "trigger",
                     "may keep the row from the table (`RAISE(IGNORE)`)",
                     "let it fail with `RAISE(ABORT, ...)`, or capture the table that it writes to and write there",
                 ),
                 DiversionKind::Rule => (
+                    "rule",
                     "has something else done, of which a statement is given no row",
                     "end it in `RETURNING`, without a condition, or capture the table that it writes to and write there",
                 ),
-            };
-            let what = match diversion.kind {
-                DiversionKind::Rule => "rule",
-                _ => "trigger",
             };
             self.warning(format!(
                 "the {what} `{}` of `{}` {does} at {} of `{}`: no event tells of what it writes instead; {way_out}",
@@ -447,70 +403,47 @@ impl<'a> Check<'a> {
         let keys = foreign_keys(self.conn).await?;
         let backend = self.conn.backend();
         for one in captured {
-            let to_uncaptured = |key: &&ForeignKey| {
-                key.child.is(&one.table, backend) && key.parent.entities(backend).next().is_none()
-            };
-            for key in keys.all.iter().filter(to_uncaptured) {
-                self.uncaptured_parent(one, key);
+            for key in keys.all.iter() {
+                if key.child.is(&one.table, backend) && key.parent.entities(backend).next().is_none() {
+                    let key_change = key.referenced.iter().map(|column| (column.clone(), None));
+                    self.uncaptured_parent(one, key, &Cause::Delete);
+                    self.uncaptured_parent(one, key, &Cause::Update(key_change.collect()));
+                }
             }
         }
         Ok(())
     }
 
-    fn uncaptured_parent(&mut self, captured: &AnyEntity, key: &ForeignKey) {
-        let operations = captured.operations;
+    /// Warns if this change of the key's parent table does something to the entity's rows that it captures.
+    fn uncaptured_parent(&mut self, captured: &AnyEntity, key: &ForeignKey, cause: &Cause) {
+        let does = match cause.passed_on(key, self.conn.backend()) {
+            Some(Cause::Delete) if captured.operations.delete => "deletes",
+            Some(Cause::Update(_)) if captured.operations.update => "changes",
+            _ => return,
+        };
+        let (what, happens, rule, action) = match cause {
+            Cause::Delete => ("rows of", "are deleted", "ON DELETE", key.on_delete),
+            Cause::Update(_) => ("a key of", "is changed", "ON UPDATE", key.on_update),
+        };
         let parent = &key.parent.name.table;
-        let causes = [
-            (
-                "rows of",
-                "are deleted",
-                "ON DELETE",
-                Cause::Delete,
-                key.on_delete,
-            ),
-            (
-                "a key of",
-                "is changed",
-                "ON UPDATE",
-                Cause::Update(
-                    key.referenced
-                        .iter()
-                        .map(|column| (column.clone(), None))
-                        .collect(),
-                ),
-                key.on_update,
-            ),
-        ];
-        for (what, happens, rule, cause, action) in causes {
-            let Some(done) = cause.passed_on(key, self.conn.backend()) else {
-                continue;
-            };
-            if !operations.contains(done.operation()) {
-                continue;
-            }
-            let does = match done {
-                Cause::Delete => "deletes",
-                Cause::Update(_) => "changes",
-            };
-            self.warning(format!(
-                "a foreign key {does} rows of `{}` when {what} `{parent}` {happens} ({rule} {}), and nobody captures `{parent}`: an event \
-                 tells it only if that is done through a `hare_seaorm::Connection`, or the entity of `{parent}` derives `ChangeCapture`, \
-                 with `operations()` if it needs no events of its own",
-                captured.label,
-                action.as_str()
-            ));
-        }
+        self.warning(format!(
+            "a foreign key {does} rows of `{}` when {what} `{parent}` {happens} ({rule} {}), and nobody captures `{parent}`: an event \
+             tells it only if that is done through a `hare_seaorm::Connection`, or the entity of `{parent}` derives `ChangeCapture`, \
+             with `operations()` if it needs no events of its own",
+            captured.label,
+            action.as_str()
+        ));
     }
 
-    fn tables_of_several(&mut self, captured: &[&'static AnyEntity], one: &AnyEntity) {
+    fn shared_table(&mut self, captured: &[&'static AnyEntity], one: &AnyEntity) {
         let same = captured.iter().filter(|other| other.table == one.table);
-        let labels: Vec<String> = same.map(|other| quoted(&other.label)).collect();
+        let labels: Vec<_> = same.map(|other| &other.label).collect();
         if labels.len() > 1 {
             self.warning(format!(
                 "the table `{}` is captured by {} entities, {}: a write makes the events of the one it goes through, and of no other",
                 one.table,
                 labels.len(),
-                labels.join(", ")
+                listed(&labels)
             ));
         }
     }
@@ -527,7 +460,7 @@ impl<'a> Check<'a> {
         Ok(())
     }
 
-    /// None, if there is no such table.
+    /// The columns of a table; empty if there is no such table.
     async fn columns(&self, table: &TableName) -> Result<Vec<String>, DbErr> {
         if self.conn.backend() == DbBackend::Sqlite
             && let Some(schema) = &table.schema
@@ -539,25 +472,15 @@ impl<'a> Check<'a> {
     }
 
     /// Those of the columns that are not there.
-    fn missing(&self, there: &[String], wanted: &[&'static str]) -> String {
-        let is_there = |name: &str| {
-            there
-                .iter()
-                .any(|column| same_name(column, name, self.conn.backend()))
-        };
-        let missing = wanted.iter().filter(|name| !is_there(name));
-        missing.map(|name| quoted(name)).collect::<Vec<_>>().join(", ")
+    fn missing(&self, there: &[String], wanted: &[&str]) -> String {
+        let backend = self.conn.backend();
+        let is_there = |name: &str| there.iter().any(|column| same_name(column, name, backend));
+        listed(wanted.iter().filter(|name| !is_there(name)))
     }
 }
 
-fn in_words(operation: &Operation) -> &'static str {
-    match operation {
-        Operation::Insert => "an insert",
-        Operation::Update => "an update",
-        Operation::Delete => "a delete",
-    }
-}
-
-fn quoted(name: &str) -> String {
-    format!("`{name}`")
+/// Names in backticks, with commas between them.
+fn listed(names: impl IntoIterator<Item = impl fmt::Display>) -> String {
+    let quoted: Vec<_> = names.into_iter().map(|name| format!("`{name}`")).collect();
+    quoted.join(", ")
 }
