@@ -1,13 +1,13 @@
-//! The statements that SeaORM runs between its two hooks: whose they are, though they do not tell.
+//! The statements that SeaORM runs between its two hooks, and the entity that each belongs to.
 //!
 //! Nothing ties a statement to the hooks around it. So the before-hook tells the very statement that SeaORM is about to run, text and
 //! values, and the task it will come from; the first such statement is the one.
 //!
-//! Two want to know. A detector of uncaptured writes, because such a statement is captured although it is not ours: there the after-hook
-//! takes back what never came, because it ran on a connection that no detector watches. And a connection that captures statements by their
-//! tables, where several entities are declared on one: that takes the statement's entity from here when it comes.
+//! The bypass detector asks, because such a statement is captured although the library does not run it; the after-hook removes an entry whose
+//! statement ran on a connection that no detector watches. A connection that captures statements by their tables asks where several entities
+//! are declared on one table, to learn the statement's entity.
 //!
-//! A write whose future is dropped between the two leaves its statement expected: the task may run it once, and it is taken for that one.
+//! A write whose future is dropped between the two leaves its statement expected: the task may run it once, and it counts as that write.
 
 use std::any::TypeId;
 use std::collections::VecDeque;
@@ -27,7 +27,7 @@ struct Expected {
     entity: &'static AnyEntity,
     origin: Origin,
     operation: Operation,
-    /// What SeaORM will run, but for a RETURNING and, of links, a rule for those that are there.
+    /// What SeaORM will run, but for a RETURNING and, for rows of a junction, a conflict clause.
     statement: Statement,
     has_come: bool,
 }
@@ -56,9 +56,9 @@ impl Expected {
     }
 }
 
-/// The places of those that this statement of this task is. It is one; or, for links, several, because SeaORM runs the before-hooks of all and
+/// The places of the entries that this statement of this task matches: one, or several for links, because SeaORM runs the before-hooks of all and
 /// then one statement for their rows.
-fn come_with(expected: &VecDeque<Expected>, statement: &Statement) -> Vec<usize> {
+fn matching(expected: &VecDeque<Expected>, statement: &Statement) -> Vec<usize> {
     let origin = Origin::current();
     let is_waited_for = |(_, entry): &(usize, &Expected)| entry.origin == origin && !entry.has_come;
     let waited_for = || expected.iter().enumerate().filter(is_waited_for);
@@ -78,7 +78,7 @@ fn come_with(expected: &VecDeque<Expected>, statement: &Statement) -> Vec<usize>
 /// How many detectors watch a connection. Without any, nothing is expected of most entities, and nothing is spent on it.
 static DETECTORS: AtomicUsize = AtomicUsize::new(0);
 
-/// Counted from its making to its end.
+/// Counts as one of the [`DETECTORS`] until it is dropped.
 #[derive(Debug)]
 pub(super) struct Watching(());
 
@@ -104,7 +104,7 @@ impl Drop for Watching {
     }
 }
 
-/// Of the oldest writes that were dropped half-way, no more than this are kept.
+/// The most entries that are kept. Writes that were dropped half-way leave theirs behind; the oldest go first.
 const MOST: usize = 1_024;
 
 fn expected() -> MutexGuard<'static, VecDeque<Expected>> {
@@ -112,49 +112,32 @@ fn expected() -> MutexGuard<'static, VecDeque<Expected>> {
     EXPECTED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// SeaORM is about to insert this.
-pub(super) fn expect_insert<A>(conn: Conn<'_>, active_model: &A)
+/// Notes the statement that SeaORM is about to run for this model. It runs none to update or delete without a key, or with nothing to set.
+pub(super) fn expect<A>(conn: Conn<'_>, active_model: &A, operation: Operation)
 where
     A: ActiveModelTrait,
     A::Entity: CapturedEntity,
 {
     let entity = A::Entity::captured();
-    if is_wanted(conn, entity) {
-        let statement = Insert::one(active_model.clone()).build(conn.backend());
-        expect(entity, Operation::Insert, statement);
+    if !is_wanted(conn, entity) {
+        return;
     }
+    let (active_model, backend) = (active_model.clone(), conn.backend());
+    let statement = match operation {
+        Operation::Insert => Insert::one(active_model).build(backend),
+        Operation::Update => match Update::one(active_model).validate() {
+            Ok(update) if !update.as_query().get_values().is_empty() => update.build(backend),
+            _ => return,
+        },
+        Operation::Delete => match Delete::one::<A::Entity, A, A>(active_model).validate() {
+            Ok(delete) => delete.build(backend),
+            Err(_) => return,
+        },
+    };
+    add(entity, operation, statement);
 }
 
-/// SeaORM is about to update this. Without a key, or with nothing to set, it runs no statement.
-pub(super) fn expect_update<A>(conn: Conn<'_>, active_model: &A)
-where
-    A: ActiveModelTrait,
-    A::Entity: CapturedEntity,
-{
-    let entity = A::Entity::captured();
-    if is_wanted(conn, entity)
-        && let Ok(update) = Update::one(active_model.clone()).validate()
-        && !update.as_query().get_values().is_empty()
-    {
-        expect(entity, Operation::Update, update.build(conn.backend()));
-    }
-}
-
-/// SeaORM is about to delete this. Without a key it runs no statement.
-pub(super) fn expect_delete<A>(conn: Conn<'_>, active_model: &A)
-where
-    A: ActiveModelTrait,
-    A::Entity: CapturedEntity,
-{
-    let entity = A::Entity::captured();
-    if is_wanted(conn, entity)
-        && let Ok(delete) = Delete::one::<A::Entity, A, A>(active_model.clone()).validate()
-    {
-        expect(entity, Operation::Delete, delete.build(conn.backend()));
-    }
-}
-
-fn expect(entity: &'static AnyEntity, operation: Operation, statement: Statement) {
+fn add(entity: &'static AnyEntity, operation: Operation, statement: Statement) {
     let mut expected = expected();
     if expected.len() >= MOST {
         expected.pop_front();
@@ -168,9 +151,9 @@ fn expect(entity: &'static AnyEntity, operation: Operation, statement: Statement
     });
 }
 
-/// SeaORM has run one: whatever of it is still expected is not any more.
+/// Removes the entry of a write whose statement SeaORM has run.
 pub(super) fn expect_no_more(conn: Conn<'_>, entity: &AnyEntity, operation: Operation) {
-    // Otherwise who asked has taken it.
+    // A connection that captures statements has removed the entry, by `entity_of`.
     if conn.captures_statements() || !is_wanted(conn, entity) {
         return;
     }
@@ -185,10 +168,10 @@ pub(super) fn expect_no_more(conn: Conn<'_>, entity: &AnyEntity, operation: Oper
     }
 }
 
-/// Whether this statement of this task is expected, which it then is no more. No after-hook comes after one that failed.
+/// Whether this statement of this task was expected; each entry matches once. The entry of a failed statement is removed: no after-hook follows.
 pub(super) fn has_come(statement: &Statement, failed: bool) -> bool {
     let mut expected = expected();
-    let places = come_with(&expected, statement);
+    let places = matching(&expected, statement);
     for place in places.iter().rev() {
         if failed {
             expected.remove(*place);
@@ -199,13 +182,10 @@ pub(super) fn has_come(statement: &Statement, failed: bool) -> bool {
     !places.is_empty()
 }
 
-/// Of which entity this statement of this task is, if it is expected, which it then is no more.
+/// The entity for which this statement of this task was expected, if any. Removes its entries.
 pub(super) fn entity_of(statement: &Statement) -> Option<TypeId> {
     let mut expected = expected();
-    let places = come_with(&expected, statement);
-    let removed = places
-        .into_iter()
-        .rev()
-        .filter_map(|place| expected.remove(place));
+    let places = matching(&expected, statement);
+    let removed = places.iter().rev().filter_map(|place| expected.remove(*place));
     removed.map(|entry| entry.entity.id).last()
 }

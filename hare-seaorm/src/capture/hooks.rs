@@ -1,4 +1,4 @@
-//! Layer 2: what the derive's `ActiveModelBehavior` does, for code that is generic over `ActiveModelTrait`.
+//! What the derive's `ActiveModelBehavior` does, for code that is generic over `ActiveModelTrait`.
 //!
 //! SeaORM runs a hook, its own statement, and another hook; nothing is shared between the two, and nothing needs to be:
 //!
@@ -33,7 +33,7 @@ use super::engine::find::{LockFor, locking};
 use super::engine::plan::{Route, Write, plan, route};
 use super::engine::tell::{events_of, write_events};
 use super::envelope::Change;
-use super::expected::{expect_delete, expect_insert, expect_no_more, expect_update};
+use super::expected::{expect, expect_no_more};
 use super::key::Key;
 use super::row::Row;
 use super::write::{ModelOf, update_row};
@@ -90,13 +90,13 @@ where
             Savepoint::open_between_hooks(&exclusive).await?.hand_over();
         }
         if halves != Halves::Plain || conn.captures_statements() {
-            expect_insert(conn, &active_model);
+            expect(conn, &active_model, Operation::Insert);
         }
         return Ok(active_model);
     }
     if conn.captures_statements() {
         let active_model = CaptureBehavior::before_save(active_model, db, false).await?;
-        expect_update(conn, &active_model);
+        expect(conn, &active_model, Operation::Update);
         return Ok(active_model);
     }
     // Refuses before the user's hook.
@@ -146,7 +146,7 @@ where
     let halves = halves(conn, entity, Operation::Delete)?;
     let active_model = CaptureBehavior::before_delete(active_model, db).await?;
     if conn.captures_statements() {
-        expect_delete(conn, &active_model);
+        expect(conn, &active_model, Operation::Delete);
         return Ok(active_model);
     }
     let Some(key) = key_of(&active_model) else {
@@ -161,7 +161,7 @@ where
         // Nothing to capture: no column `Unchanged`, so the after-hook leaves it alone.
         None => active_model.reset_all(),
     };
-    expect_delete(conn, &active_model);
+    expect(conn, &active_model, Operation::Delete);
     Ok(active_model)
 }
 
@@ -180,7 +180,7 @@ async fn locked_row(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Re
     row.map(|row| Row::read(entity, &row)).transpose()
 }
 
-/// SeaORM's own statement comes next, and whether it succeeds is not known before: what would go with the row cannot be told.
+/// Refuses a delete whose foreign keys reach captured rows: their events would have to be written before SeaORM's statement, which may fail.
 async fn refuse_cascade(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<(), DbErr> {
     let Some(cascades) = cascades(conn, entity, Cause::Delete).await? else {
         return Ok(());
@@ -219,10 +219,7 @@ async fn lock_row(
             savepoint.hand_over();
             Ok(Some(row))
         }
-        Ok(None) => {
-            savepoint.release().await?;
-            Ok(None)
-        }
+        Ok(None) => savepoint.release().await.map(|()| None),
         Err(error) => Err(savepoint.roll_back(error).await),
     }
 }
@@ -247,22 +244,8 @@ where
     CaptureBehavior::after_delete(active_model, db).await
 }
 
-/// Whether a trigger kept a row that SeaORM has just deleted. MySQL has none that can.
-async fn is_kept(conn: Conn<'_>, entity: &'static AnyEntity, deleted: Option<&Key>) -> Result<bool, DbErr> {
-    match deleted {
-        Some(key) if conn.backend() != DbBackend::MySql => {
-            let there = still_there(conn, entity, std::slice::from_ref(key)).await?;
-            Ok(!there.is_empty())
-        }
-        _ => Ok(false),
-    }
-}
-
-/// Writes the event of the statement that SeaORM ran between the hooks, and ends the savepoint held since.
+/// Writes the event of the statement that SeaORM ran between the hooks, and ends the savepoint held since. Not for [`Halves::Plain`].
 fn tell<'c>(conn: Conn<'c>, halves: Halves, change: Change<'_>) -> BoxFuture<'c, Result<(), DbErr>> {
-    if halves == Halves::Plain {
-        return Box::pin(std::future::ready(Ok(())));
-    }
     let entity = change.entity;
     let deleted = (change.operation == Operation::Delete).then(|| change.key.clone());
     let events = events_of(entity, &[change]);
@@ -276,7 +259,11 @@ fn tell<'c>(conn: Conn<'c>, halves: Halves, change: Change<'_>) -> BoxFuture<'c,
         let conn = resumed.conn();
         let savepoint = Savepoint::resume(&resumed);
         let written = async {
-            if is_kept(conn, entity, deleted.as_ref()).await? {
+            // A trigger may have kept the row that SeaORM deleted. MySQL has none that can.
+            if let Some(key) = deleted
+                && conn.backend() != DbBackend::MySql
+                && !still_there(conn, entity, &[key]).await?.is_empty()
+            {
                 return Ok(());
             }
             deliver_signals(conn, write_events(conn, events).await?).await

@@ -78,16 +78,13 @@ where
             // Not the engine's own transaction, which runs as a task: hooks see the caller's task-locals.
             Kind::Pool(pool) => {
                 let transaction = begin(pool).await?;
-                match one_by_one(&transaction, models).await {
-                    Ok(rows) => {
-                        transaction.commit().await?;
-                        Ok(rows)
-                    }
-                    Err(cause) => {
-                        report_rollback(transaction.rollback().await);
-                        Err(cause)
-                    }
+                let updated = one_by_one(&transaction, models).await;
+                if updated.is_ok() {
+                    transaction.commit().await?;
+                } else {
+                    report_rollback(transaction.rollback().await);
                 }
+                updated
             }
             _ => {
                 let updated = atomic(conn, move |conn| {

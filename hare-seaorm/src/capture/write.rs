@@ -1,9 +1,10 @@
-//! Layer 1: the writes that the derive's inherent methods hand over. The user's hooks run here, around the engine.
+//! The writes that the derive's inherent methods hand over. The user's hooks run here, around the engine.
 //!
 //! The hooks get the caller's own connection and run outside the savepoint, as they would under SeaORM: an error in
 //! `after_save` leaves the row, and its event.
 
 use futures_util::future::BoxFuture;
+use sea_orm::sea_query::{DeleteStatement, UpdateStatement};
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DbErr, Delete, DeleteResult, EntityTrait, Insert, IntoActiveModel,
     QueryTrait, Update, UpdateResult,
@@ -12,44 +13,41 @@ use sea_orm::{
 use super::declaration::Operation;
 use super::engine::plan::{Want, Write, route};
 use super::engine::write::{capture, count};
-use super::{CaptureBehavior, CapturedEntity};
+use super::{AnyEntity, CaptureBehavior, CapturedEntity};
 use crate::connection::Conn;
 
 /// The model of an active model.
 pub(super) type ModelOf<A> = <<A as ActiveModelTrait>::Entity as EntityTrait>::Model;
 
-/// SeaORM's result of an update of so many rows.
-pub(super) fn updated(rows: u64) -> UpdateResult {
-    let mut result = UpdateResult::default();
-    result.rows_affected = rows;
-    result
+/// Runs a captured update; `None` if nothing is captured, or nothing is set, and SeaORM shall run it.
+pub(super) async fn updated(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    statement: &UpdateStatement,
+) -> Result<Option<UpdateResult>, DbErr> {
+    if statement.get_values().is_empty() {
+        return Ok(None);
+    }
+    let affected = count(conn, entity, Write::Update(statement.clone())).await?;
+    Ok(affected.map(|rows| {
+        let mut result = UpdateResult::default();
+        result.rows_affected = rows;
+        result
+    }))
 }
 
-/// SeaORM's result of a delete of so many rows.
-pub(super) fn deleted(rows: u64) -> DeleteResult {
-    let mut result = DeleteResult::empty();
-    result.rows_affected = rows;
-    result
-}
-
-/// Inserts a row and gives it back as it is stored.
-fn insert_row<A>(conn: Conn<'_>, active_model: A) -> BoxFuture<'_, Result<ModelOf<A>, DbErr>>
-where
-    A: ActiveModelTrait + Send + 'static,
-    A::Entity: CapturedEntity,
-    ModelOf<A>: IntoActiveModel<A> + 'static,
-{
-    let insert = Insert::one(active_model);
-    Box::pin(async move {
-        let write = Write::Insert(insert.as_query().clone());
-        match capture(conn, A::Entity::captured(), write, Want::Rows).await? {
-            // As SeaORM says it.
-            Some(outcome) => outcome
-                .into_model::<A::Entity>()?
-                .ok_or_else(|| DbErr::RecordNotFound("Failed to find inserted item".to_owned())),
-            None => insert.exec_with_returning(&conn).await,
-        }
-    })
+/// Runs a captured delete; `None` if nothing is captured, and SeaORM shall run it.
+pub(super) async fn deleted(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    statement: &DeleteStatement,
+) -> Result<Option<DeleteResult>, DbErr> {
+    let affected = count(conn, entity, Write::Delete(statement.clone())).await?;
+    Ok(affected.map(|rows| {
+        let mut result = DeleteResult::empty();
+        result.rows_affected = rows;
+        result
+    }))
 }
 
 /// Updates a row by its primary key and gives it back as it is stored.
@@ -75,45 +73,6 @@ where
     })
 }
 
-/// Updates a row by its primary key.
-fn update_row_only<A>(conn: Conn<'_>, active_model: A) -> BoxFuture<'_, Result<UpdateResult, DbErr>>
-where
-    A: ActiveModelTrait + Send + 'static,
-    A::Entity: CapturedEntity,
-{
-    let update = Update::one(active_model).validate();
-    Box::pin(async move {
-        let (update, entity) = (update?, A::Entity::captured());
-        route(conn, entity, Operation::Update)?;
-        let statement = update.as_query().clone();
-        if statement.get_values().is_empty() {
-            return update.exec_without_returning(&conn).await; // as above
-        }
-        match count(conn, entity, Write::Update(statement)).await? {
-            Some(0) => Err(DbErr::RecordNotUpdated),
-            Some(affected) => Ok(updated(affected)),
-            None => update.exec_without_returning(&conn).await,
-        }
-    })
-}
-
-/// Deletes a row by its primary key.
-fn delete_row<A>(conn: Conn<'_>, active_model: A) -> BoxFuture<'_, Result<DeleteResult, DbErr>>
-where
-    A: ActiveModelTrait + Send + 'static,
-    A::Entity: CapturedEntity,
-{
-    let delete = Delete::one::<A::Entity, A, A>(active_model).validate();
-    Box::pin(async move {
-        let delete = delete?;
-        let write = Write::Delete(delete.as_query().clone());
-        match count(conn, A::Entity::captured(), write).await? {
-            Some(affected) => Ok(deleted(affected)),
-            None => delete.exec(&conn).await,
-        }
-    })
-}
-
 /// `ActiveModel::insert`.
 pub fn insert<'a, A, C>(active_model: A, db: &'a C) -> BoxFuture<'a, Result<ModelOf<A>, DbErr>>
 where
@@ -124,7 +83,15 @@ where
 {
     Box::pin(async move {
         let active_model = CaptureBehavior::before_save(active_model, db, true).await?;
-        let row = insert_row(Conn::new(db), active_model).await?;
+        let (conn, insert) = (Conn::new(db), Insert::one(active_model));
+        let write = Write::Insert(insert.as_query().clone());
+        let row = match capture(conn, A::Entity::captured(), write, Want::Rows).await? {
+            // The error is SeaORM's own.
+            Some(outcome) => outcome
+                .into_model::<A::Entity>()?
+                .ok_or_else(|| DbErr::RecordNotFound("Failed to find inserted item".to_owned()))?,
+            None => insert.exec_with_returning(&conn).await?,
+        };
         <A as CaptureBehavior>::after_save(row, db, true).await
     })
 }
@@ -156,7 +123,14 @@ where
 {
     Box::pin(async move {
         let active_model = CaptureBehavior::before_save(active_model, db, false).await?;
-        update_row_only(Conn::new(db), active_model).await
+        let (conn, entity) = (Conn::new(db), A::Entity::captured());
+        let update = Update::one(active_model).validate()?;
+        route(conn, entity, Operation::Update)?;
+        match updated(conn, entity, update.as_query()).await? {
+            Some(result) if result.rows_affected == 0 => Err(DbErr::RecordNotUpdated),
+            Some(result) => Ok(result),
+            None => update.exec_without_returning(&conn).await,
+        }
     })
 }
 
@@ -185,7 +159,12 @@ where
 {
     Box::pin(async move {
         let active_model = CaptureBehavior::before_delete(active_model, db).await?;
-        let result = delete_row(Conn::new(db), active_model.clone()).await?;
+        let conn = Conn::new(db);
+        let delete = Delete::one::<A::Entity, A, A>(active_model.clone()).validate()?;
+        let result = match deleted(conn, A::Entity::captured(), delete.as_query()).await? {
+            Some(result) => result,
+            None => delete.exec(&conn).await?,
+        };
         CaptureBehavior::after_delete(active_model, db).await?;
         Ok(result)
     })

@@ -2,42 +2,29 @@
 //! are run on.
 
 mod connections;
+#[cfg(feature = "stream")]
+mod stream;
 mod target;
 
 use sea_orm::sea_query::Query;
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, Statement, StatementBuilder};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
-#[cfg(feature = "stream")]
-use self::target::tables_of;
 use self::target::{WrittenTable, target_of};
 use super::any_entity::{AnyEntity, Column};
-#[cfg(feature = "stream")]
-use super::engine::cascade::{Cause, cascades_of_table};
 use super::engine::plan::{Want, Write, plan};
 use super::engine::uncaptured::{self, Answer};
 use super::engine::write::run;
-#[cfg(feature = "stream")]
-use super::registry;
 use super::registry::TableName;
 use super::sql::anatomy;
-use crate::connection::{Conn, DataStatement, downcast_statement};
+use crate::connection::{Conn, DataStatement};
 use crate::error::Error;
 
 /// A connection whose writing statements are captured; others go through.
+#[derive(Clone, Copy)]
 pub(crate) struct CapturingConnection<'a> {
     conn: Conn<'a>,
-    whose: Whose,
-}
-
-/// Which entity a writing statement is on.
-#[derive(Clone, Copy)]
-enum Whose {
-    /// This one: the statement comes from its own builder. What `execute` has to answer.
-    Entity(&'static AnyEntity, Want),
-    /// The one whose table it names.
-    ByTable,
-    /// Nobody asked for it to be captured.
-    Nobody,
+    /// The entity whose builder runs the statements, and what `execute` has to answer. `None`: each statement's table tells its entity.
+    builder: Option<(&'static AnyEntity, Want)>,
 }
 
 /// What a statement's caller reads of its answer.
@@ -49,20 +36,23 @@ enum Reads {
 
 impl<'a> CapturingConnection<'a> {
     /// For a builder of this entity.
-    pub(crate) fn of_entity(conn: Conn<'a>, entity: &'static AnyEntity, result: Want) -> Self {
+    pub(crate) fn of_entity(db: &'a impl ConnectionTrait, entity: &'static AnyEntity, result: Want) -> Self {
         Self {
-            conn,
-            whose: Whose::Entity(entity, result),
+            conn: Conn::new(db),
+            builder: Some((entity, result)),
         }
     }
 
     /// For statements whose tables tell whose they are, if the connection captures statements.
-    pub(crate) fn by_table(conn: Conn<'a>) -> Self {
-        let whose = match conn.captures_statements() {
-            true => Whose::ByTable,
-            false => Whose::Nobody,
-        };
-        Self { conn, whose }
+    fn by_table(db: &'a impl ConnectionTrait) -> Self {
+        Self {
+            conn: Conn::new(db),
+            builder: None,
+        }
+    }
+
+    fn conn(&self) -> Conn<'a> {
+        self.conn
     }
 
     /// Runs a statement that makes events; `None` if it makes none.
@@ -72,10 +62,10 @@ impl<'a> CapturingConnection<'a> {
         else {
             return Ok(None);
         };
-        let (entity, result) = match self.whose {
-            Whose::Nobody => return Ok(None),
-            Whose::Entity(entity, result) => (entity, result),
-            Whose::ByTable => match target_of(self.conn, statement).await? {
+        let (entity, result) = match self.builder {
+            Some(builder) => builder,
+            None if !self.conn.captures_statements() => return Ok(None),
+            None => match target_of(self.conn, statement).await? {
                 WrittenTable::Nothing => return Ok(None),
                 WrittenTable::Uncaptured(table) => return self.run_uncaptured(table, statement, reads).await,
                 WrittenTable::Captured(entity) => (entity, Want::Result),
@@ -85,8 +75,8 @@ impl<'a> CapturingConnection<'a> {
             return Ok(None);
         };
         let mut answers = Ok(());
-        if matches!(self.whose, Whose::ByTable) {
-            // It may have been named with its schema, and the entity without, or the other way round.
+        if self.builder.is_none() {
+            // The statement may name the table with its schema, and the entity without, or the other way round.
             write.name_table(entity.table_ref.clone());
             if reads == Reads::Rows {
                 answers = check_answer(entity, &write, self.conn.backend());
@@ -95,6 +85,7 @@ impl<'a> CapturingConnection<'a> {
         let Some(planned) = plan(self.conn, entity, write).await? else {
             return Ok(None);
         };
+        // Only a statement that makes events is refused for its RETURNING.
         answers?;
         Ok(Some(match reads {
             Reads::Result => {
@@ -114,57 +105,11 @@ impl<'a> CapturingConnection<'a> {
         let Some(write) = Write::of(statement) else {
             return Ok(None);
         };
-        match uncaptured::reaching(self.conn, &table, &write).await? {
-            Some(cascades) => {
-                let reads_rows = reads == Reads::Rows;
-                let answer = uncaptured::run(self.conn, table, write, cascades, reads_rows);
-                answer.await.map(Some)
-            }
-            None => Ok(None),
-        }
-    }
-}
-
-#[async_trait::async_trait]
-impl ConnectionTrait for CapturingConnection<'_> {
-    fn get_database_backend(&self) -> DbBackend {
-        self.conn.backend()
-    }
-    fn support_returning(&self) -> bool {
-        self.conn.returns_rows()
-    }
-    fn is_mock_connection(&self) -> bool {
-        self.conn.is_mock()
-    }
-    async fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
-        self.conn.execute_raw(statement).await
-    }
-    async fn execute_unprepared(&self, sql: &str) -> Result<ExecResult, DbErr> {
-        self.conn.execute_unprepared(sql).await
-    }
-    async fn query_one_raw(&self, statement: Statement) -> Result<Option<QueryResult>, DbErr> {
-        self.conn.query_one_raw(statement).await
-    }
-    async fn query_all_raw(&self, statement: Statement) -> Result<Vec<QueryResult>, DbErr> {
-        self.conn.query_all_raw(statement).await
-    }
-    async fn execute<S: StatementBuilder>(&self, statement: &S) -> Result<ExecResult, DbErr> {
-        match self.run(downcast_statement(statement), Reads::Result).await? {
-            Some(Answer::Result(result)) => Ok(result),
-            _ => self.conn.execute(statement).await,
-        }
-    }
-    async fn query_one<S: StatementBuilder>(&self, statement: &S) -> Result<Option<QueryResult>, DbErr> {
-        match self.run(downcast_statement(statement), Reads::Rows).await? {
-            Some(Answer::Rows(rows)) => Ok(rows.into_iter().next()),
-            _ => self.conn.query_one(statement).await,
-        }
-    }
-    async fn query_all<S: StatementBuilder>(&self, statement: &S) -> Result<Vec<QueryResult>, DbErr> {
-        match self.run(downcast_statement(statement), Reads::Rows).await? {
-            Some(Answer::Rows(rows)) => Ok(rows),
-            _ => self.conn.query_all(statement).await,
-        }
+        let Some(cascades) = uncaptured::reaching(self.conn, &table, &write).await? else {
+            return Ok(None);
+        };
+        let answer = uncaptured::run(self.conn, table, write, cascades, reads == Reads::Rows);
+        answer.await.map(Some)
     }
 }
 
@@ -184,61 +129,13 @@ fn check_answer(entity: &AnyEntity, write: &Write, backend: DbBackend) -> Result
         entity.returning(backend, false),
         Query::returning().exprs(entity.columns.iter().map(as_enums)),
     ];
-    let is_known = known.into_iter().any(|known| {
-        let bare = Query::delete()
-            .from_table(entity.table_ref.clone())
-            .returning(known)
-            .take();
-        anatomy::returning(&bare, backend) == asked
-    });
-    if is_known {
+    let mut bare = Query::delete().from_table(entity.table_ref.clone()).take();
+    let is_asked = |known| anatomy::returning(&*bare.returning(known), backend) == asked;
+    if known.into_iter().any(is_asked) {
         return Ok(());
     }
     Err(Error::unsupported(
         format!("a RETURNING of its own, of a statement on `{}`", entity.label),
         "its events need other columns; use SeaORM's `exec_with_returning`, or read the rows afterwards",
     ))
-}
-
-/// A statement whose rows are to be streamed.
-#[cfg(feature = "stream")]
-pub(crate) struct Streamed {
-    statement: Statement,
-    /// The table that it writes, and what it does there.
-    written: Option<(TableName, Cause)>,
-}
-
-#[cfg(feature = "stream")]
-impl Streamed {
-    pub(crate) fn of<S: StatementBuilder>(statement: &S, backend: DbBackend) -> Self {
-        let written = downcast_statement(statement).and_then(|statement| {
-            // An insert may replace rows.
-            let cause = Write::of(statement)?.cause().unwrap_or(Cause::Delete);
-            Some((tables_of(statement, backend).into_iter().next()?, cause))
-        });
-        Self {
-            statement: backend.build(statement),
-            written,
-        }
-    }
-
-    /// The statement as it is.
-    ///
-    /// # Errors
-    /// [`Error::Unsupported`] if it writes captured rows, by itself or through foreign keys: they would be there before their events.
-    pub(crate) async fn checked(self, conn: Conn<'_>) -> Result<Statement, DbErr> {
-        let Some((table, cause)) = self.written else {
-            return Ok(self.statement);
-        };
-        if registry::table(&table, conn.backend()).is_none()
-            && cascades_of_table(conn, &table, cause).await?.is_none()
-        {
-            return Ok(self.statement);
-        }
-        Err(Error::unsupported(
-            format!("a stream of the rows that a statement on `{table}` writes"),
-            "events of captured rows are written after its last row; fetch them all",
-        )
-        .into())
-    }
 }

@@ -1,7 +1,5 @@
 //! Which captured entity a statement writes, told by the table that it names.
 
-use std::any::TypeId;
-
 use sea_orm::sea_query::TableName as QueryTableName;
 use sea_orm::sea_query::audit::{AccessType, AuditTrait, QueryAccessAudit};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, Value};
@@ -19,7 +17,7 @@ pub(super) enum WrittenTable {
     Nothing,
     /// This table, which nobody captures.
     Uncaptured(TableName),
-    /// The table of this one.
+    /// The table of this entity.
     Captured(&'static AnyEntity),
 }
 
@@ -31,15 +29,15 @@ pub(super) async fn target_of(conn: Conn<'_>, statement: DataStatement<'_>) -> R
     let written = tables_of(statement, conn.backend());
     let mut captured = None;
     for name in &written {
-        if let Some(table) = table_named(conn, name).await? {
-            captured = Some(table);
+        match registry::table(name, conn.backend()) {
+            Some(Named::Is(table)) => captured = Some(table),
+            Some(Named::MayBe(table)) if is_same(conn, &table.name, name).await? => captured = Some(table),
+            _ => {}
         }
     }
     let Some(table) = captured else {
-        return Ok(match written.into_iter().next() {
-            Some(table) => WrittenTable::Uncaptured(table),
-            None => WrittenTable::Nothing,
-        });
+        let first = written.into_iter().next();
+        return Ok(first.map_or(WrittenTable::Nothing, WrittenTable::Uncaptured));
     };
     if written.len() > 1 || matches!(statement, DataStatement::With(_)) {
         return Err(Error::unsupported(
@@ -48,16 +46,7 @@ pub(super) async fn target_of(conn: Conn<'_>, statement: DataStatement<'_>) -> R
         )
         .into());
     }
-    entity_on(table, statement, conn.preferred(), conn.backend()).map(WrittenTable::Captured)
-}
-
-/// The captured table that a name means on this connection.
-async fn table_named(conn: Conn<'_>, name: &TableName) -> Result<Option<&'static CapturedTable>, DbErr> {
-    match registry::table(name, conn.backend()) {
-        None => Ok(None),
-        Some(Named::Is(table)) => Ok(Some(table)),
-        Some(Named::MayBe(table)) => Ok(is_same(conn, &table.name, name).await?.then_some(table)),
-    }
+    entity_on(conn, table, statement).map(WrittenTable::Captured)
 }
 
 /// Whether two names mean one table, of which one has a schema and the other none.
@@ -75,26 +64,22 @@ async fn is_same(conn: Conn<'_>, one: &TableName, other: &TableName) -> Result<b
     };
     let statement = Statement::from_sql_and_values(conn.backend(), sql, values);
     let row = conn.query_one_raw(statement).await?;
-    Ok(row
-        .map(|row| row.try_get_by_index::<Option<bool>>(0))
-        .transpose()?
-        .flatten()
-        .unwrap_or_default())
+    let is_same: Option<bool> = row.map_or(Ok(None), |row| row.try_get_by_index(0))?;
+    Ok(is_same == Some(true))
 }
 
 /// The entity whose events a statement on this table makes.
 fn entity_on(
+    conn: Conn<'_>,
     table: &'static CapturedTable,
     statement: DataStatement<'_>,
-    preferred: Option<TypeId>,
-    backend: DbBackend,
 ) -> Result<&'static AnyEntity, DbErr> {
     if let [entity] = table.entities.as_slice() {
         return Ok(*entity);
     }
-    let known = preferred.or_else(|| expected::entity_of(&built(statement, backend)));
-    let is_known = |entity: &&&'static AnyEntity| Some(entity.id) == known;
-    if let Some(entity) = table.entities.iter().find(is_known) {
+    let from_hook = || expected::entity_of(&built(statement, conn.backend()));
+    let known = conn.preferred().or_else(from_hook);
+    if let Some(entity) = table.entities.iter().find(|entity| Some(entity.id) == known) {
         return Ok(*entity);
     }
     let does = |operations: Operations| match statement {
@@ -130,7 +115,7 @@ pub(super) fn tables_of(statement: DataStatement<'_>, backend: DbBackend) -> Vec
     if let Ok(audit) = audited {
         return written_in(&audit);
     }
-    // Something in it has no form that is known: its text says what it writes.
+    // sea-query cannot audit a part of the statement, so its text is read.
     let written = written_tables(&built(statement, backend).sql, backend);
     written.into_iter().map(|written| written.name).collect()
 }
@@ -146,23 +131,15 @@ fn built(statement: DataStatement<'_>, backend: DbBackend) -> Statement {
 }
 
 fn written_in(audit: &QueryAccessAudit) -> Vec<TableName> {
-    let writes = |access: AccessType| {
-        matches!(
-            access,
-            AccessType::Insert | AccessType::Update | AccessType::Delete
-        )
-    };
-    let requests = audit
-        .requests
-        .iter()
-        .filter(|request| writes(request.access_type));
-    requests
-        .map(|request| {
+    let mut tables = Vec::new();
+    for request in &audit.requests {
+        if let AccessType::Insert | AccessType::Update | AccessType::Delete = request.access_type {
             let QueryTableName(schema, table) = &request.schema_table;
-            TableName {
+            tables.push(TableName {
                 schema: schema.as_ref().map(|schema| schema.1.to_string()),
                 table: table.to_string(),
-            }
-        })
-        .collect()
+            });
+        }
+    }
+    tables
 }

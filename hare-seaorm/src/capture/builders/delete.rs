@@ -1,18 +1,17 @@
 //! DELETE.
 
 use futures_util::future::BoxFuture;
-use sea_orm::sea_query::DeleteStatement;
+use sea_orm::sea_query::{DeleteStatement, ValueTuple};
 use sea_orm::{
-    ActiveModelTrait, ConnectionTrait, DbErr, DeleteResult, EntityTrait, IntoActiveModel, PrimaryKeyTrait,
-    QueryTrait,
+    ActiveModelTrait, ConnectionTrait, DbBackend, DbErr, DeleteResult, EntityTrait, IntoActiveModel,
+    PrimaryKeyTrait, QueryTrait,
 };
 
 use super::{query_filter, query_trait};
 use crate::capture::any_statement::CapturingConnection;
 use crate::capture::declaration::CapturedEntity;
-use crate::capture::engine::plan::{Want, Write};
-use crate::capture::engine::write::count;
-use crate::capture::write;
+use crate::capture::engine::plan::Want;
+use crate::capture::write::deleted;
 use crate::connection::Conn;
 
 /// A delete of one row by its primary key: SeaORM's [`sea_orm::DeleteOne`], captured.
@@ -58,9 +57,7 @@ impl<E: CapturedEntity> DeleteOne<E> {
     /// # Errors
     /// SeaORM's, if it is not.
     pub fn validate(self) -> Result<ValidatedDeleteOne<E>, DbErr> {
-        Ok(ValidatedDeleteOne {
-            inner: self.inner.validate()?,
-        })
+        self.inner.validate().map(|inner| ValidatedDeleteOne { inner })
     }
 
     /// Deletes the row and answers how many there were.
@@ -105,7 +102,7 @@ impl<E: CapturedEntity> ValidatedDeleteOne<E> {
         C: ConnectionTrait,
     {
         Box::pin(async move {
-            match deleted::<E, C>(db, self.inner.as_query()).await? {
+            match deleted(Conn::new(db), E::captured(), self.inner.as_query()).await? {
                 Some(result) => Ok(result),
                 None => self.inner.exec(db).await,
             }
@@ -118,7 +115,7 @@ impl<E: CapturedEntity> ValidatedDeleteOne<E> {
         C: ConnectionTrait,
     {
         Box::pin(async move {
-            let capturing = CapturingConnection::of_entity(Conn::new(db), E::captured(), Want::Result);
+            let capturing = CapturingConnection::of_entity(db, E::captured(), Want::Result);
             self.inner.exec_with_returning(&capturing).await
         })
     }
@@ -143,11 +140,7 @@ impl<E: CapturedEntity> DeleteMany<E> {
 
     /// As SeaORM's: for its own junctions.
     #[doc(hidden)]
-    pub fn filter_by_value_tuples(
-        mut self,
-        keys: &[sea_orm::sea_query::ValueTuple],
-        backend: sea_orm::DbBackend,
-    ) -> Self {
+    pub fn filter_by_value_tuples(mut self, keys: &[ValueTuple], backend: DbBackend) -> Self {
         self.inner = self.inner.filter_by_value_tuples(keys, backend);
         self
     }
@@ -158,7 +151,7 @@ impl<E: CapturedEntity> DeleteMany<E> {
         C: ConnectionTrait,
     {
         Box::pin(async move {
-            match deleted::<E, C>(db, self.inner.as_query()).await? {
+            match deleted(Conn::new(db), E::captured(), self.inner.as_query()).await? {
                 Some(result) => Ok(result),
                 None => self.inner.exec(db).await,
             }
@@ -171,17 +164,8 @@ impl<E: CapturedEntity> DeleteMany<E> {
         C: ConnectionTrait,
     {
         Box::pin(async move {
-            let capturing = CapturingConnection::of_entity(Conn::new(db), E::captured(), Want::Result);
+            let capturing = CapturingConnection::of_entity(db, E::captured(), Want::Result);
             self.inner.exec_with_returning(&capturing).await
         })
     }
-}
-
-/// How many rows were deleted; `None` if nothing is captured, and SeaORM shall do it.
-async fn deleted<E: CapturedEntity, C: ConnectionTrait>(
-    db: &C,
-    statement: &DeleteStatement,
-) -> Result<Option<DeleteResult>, DbErr> {
-    let affected = count(Conn::new(db), E::captured(), Write::Delete(statement.clone())).await?;
-    Ok(affected.map(write::deleted))
 }

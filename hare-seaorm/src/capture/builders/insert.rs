@@ -55,14 +55,14 @@ macro_rules! exec {
             A: 'a,
         {
             Box::pin(async move {
-                let capturing = CapturingConnection::of_entity(Conn::new(db), A::Entity::captured(), Want::InsertId);
+                let capturing = CapturingConnection::of_entity(db, A::Entity::captured(), Want::InsertId);
                 self.inner.$inner(&capturing).await
             })
         }
     };
 }
 
-/// What both kinds of insert can be told of conflicts.
+/// The methods for conflicts that `Insert` and `InsertMany` share. `$is_empty` tells whether a builder has no rows.
 macro_rules! conflicts {
     ($is_empty:expr) => {
         /// What happens to a row that is there already. Those that are updated make events of updates.
@@ -76,18 +76,12 @@ macro_rules! conflicts {
         where
             I: IntoIterator<Item = ColumnOf<A>>,
         {
-            TryInsert {
-                is_empty: $is_empty(&self),
-                inner: self.inner.on_conflict_do_nothing_on(columns),
-            }
+            self.try_insert().on_conflict_do_nothing_on(columns)
         }
 
         /// Leaves a row alone that has its primary key already.
         pub fn on_conflict_do_nothing(self) -> TryInsert<A> {
-            TryInsert {
-                is_empty: $is_empty(&self),
-                inner: self.inner.on_conflict_do_nothing(),
-            }
+            self.try_insert().on_conflict_do_nothing()
         }
 
         /// Answers, instead of failing, when nothing is inserted.

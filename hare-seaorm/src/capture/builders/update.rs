@@ -9,9 +9,8 @@ use sea_orm::{
 use super::{query_filter, query_trait};
 use crate::capture::any_statement::CapturingConnection;
 use crate::capture::declaration::CapturedEntity;
-use crate::capture::engine::plan::{Want, Write};
-use crate::capture::engine::write::count;
-use crate::capture::write::{self, ModelOf};
+use crate::capture::engine::plan::Want;
+use crate::capture::write::{ModelOf, updated};
 use crate::connection::Conn;
 
 /// An update of one row by its primary key: SeaORM's [`sea_orm::UpdateOne`], captured.
@@ -62,9 +61,7 @@ where
     /// # Errors
     /// SeaORM's, if it is not.
     pub fn validate(self) -> Result<ValidatedUpdateOne<A>, DbErr> {
-        Ok(ValidatedUpdateOne {
-            inner: self.inner.validate()?,
-        })
+        self.inner.validate().map(|inner| ValidatedUpdateOne { inner })
     }
 
     /// Updates the row; [`DbErr::RecordNotUpdated`] if there is none.
@@ -111,9 +108,9 @@ where
         A: 'a,
     {
         Box::pin(async move {
-            match updated::<A::Entity, C>(db, self.inner.as_query()).await? {
-                Some(0) => Err(DbErr::RecordNotUpdated),
-                Some(affected) => Ok(write::updated(affected)),
+            match updated(Conn::new(db), A::Entity::captured(), self.inner.as_query()).await? {
+                Some(result) if result.rows_affected == 0 => Err(DbErr::RecordNotUpdated),
+                Some(result) => Ok(result),
                 None => self.inner.exec_without_returning(db).await,
             }
         })
@@ -127,8 +124,7 @@ where
         A: 'a,
     {
         Box::pin(async move {
-            let capturing =
-                CapturingConnection::of_entity(Conn::new(db), A::Entity::captured(), Want::Result);
+            let capturing = CapturingConnection::of_entity(db, A::Entity::captured(), Want::Result);
             self.inner.exec(&capturing).await
         })
     }
@@ -166,8 +162,8 @@ impl<E: CapturedEntity> UpdateMany<E> {
         C: ConnectionTrait,
     {
         Box::pin(async move {
-            match updated::<E, C>(db, self.inner.as_query()).await? {
-                Some(affected) => Ok(write::updated(affected)),
+            match updated(Conn::new(db), E::captured(), self.inner.as_query()).await? {
+                Some(result) => Ok(result),
                 None => self.inner.exec(db).await,
             }
         })
@@ -179,19 +175,8 @@ impl<E: CapturedEntity> UpdateMany<E> {
         C: ConnectionTrait,
     {
         Box::pin(async move {
-            let capturing = CapturingConnection::of_entity(Conn::new(db), E::captured(), Want::Result);
+            let capturing = CapturingConnection::of_entity(db, E::captured(), Want::Result);
             self.inner.exec_with_returning(&capturing).await
         })
     }
-}
-
-/// How many rows were updated; `None` if nothing is captured, or nothing is set, and SeaORM shall do it.
-async fn updated<E: CapturedEntity, C: ConnectionTrait>(
-    db: &C,
-    statement: &UpdateStatement,
-) -> Result<Option<u64>, DbErr> {
-    if statement.get_values().is_empty() {
-        return Ok(None);
-    }
-    count(Conn::new(db), E::captured(), Write::Update(statement.clone())).await
 }

@@ -1,0 +1,88 @@
+//! Streams of rows on our own connections. A statement that writes captured rows is refused: they would be there before their events.
+
+use futures_util::future::BoxFuture;
+use sea_orm::{
+    ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr, Statement, StatementBuilder,
+    StreamTrait,
+};
+
+use super::target::tables_of;
+use crate::capture::engine::cascade::{Cause, cascades_of_table};
+use crate::capture::engine::plan::Write;
+use crate::capture::registry::{self, TableName};
+use crate::connection::{Conn, Connection, Transaction, downcast_statement};
+use crate::error::Error;
+
+/// The future that opens a stream on a connection `C`.
+type Opening<'a, C> = BoxFuture<'a, Result<<C as StreamTrait>::Stream<'a>, DbErr>>;
+
+impl StreamTrait for Connection {
+    type Stream<'a> = <DatabaseConnection as StreamTrait>::Stream<'a>;
+
+    fn get_database_backend(&self) -> DbBackend {
+        ConnectionTrait::get_database_backend(self.plain())
+    }
+
+    fn stream_raw<'a>(&'a self, statement: Statement) -> Opening<'a, Self> {
+        self.plain().stream_raw(statement)
+    }
+
+    /// # Errors
+    /// [`Error::Unsupported`](crate::Error) for a statement that writes captured rows: their events are written after its last row.
+    fn stream<'a, S: StatementBuilder + Sync>(&'a self, statement: &S) -> Opening<'a, Self> {
+        checked_stream(self, statement)
+    }
+}
+
+impl StreamTrait for Transaction {
+    type Stream<'a> = <DatabaseTransaction as StreamTrait>::Stream<'a>;
+
+    fn get_database_backend(&self) -> DbBackend {
+        ConnectionTrait::get_database_backend(&**self)
+    }
+
+    fn stream_raw<'a>(&'a self, statement: Statement) -> Opening<'a, Self> {
+        match self.session().check() {
+            Ok(()) => (**self).stream_raw(statement),
+            Err(spoiled) => Box::pin(std::future::ready(Err(spoiled))),
+        }
+    }
+
+    /// # Errors
+    /// [`Error::Unsupported`](crate::Error) for a statement that writes captured rows: their events are written after its last row.
+    fn stream<'a, S: StatementBuilder + Sync>(&'a self, statement: &S) -> Opening<'a, Self> {
+        checked_stream(self, statement)
+    }
+}
+
+fn checked_stream<'a, C>(db: &'a C, statement: &impl StatementBuilder) -> Opening<'a, C>
+where
+    C: ConnectionTrait + StreamTrait,
+{
+    let backend = ConnectionTrait::get_database_backend(db);
+    let written = downcast_statement(statement).and_then(|statement| {
+        // An insert may replace rows.
+        let cause = Write::of(statement)?.cause().unwrap_or(Cause::Delete);
+        Some((tables_of(statement, backend).into_iter().next()?, cause))
+    });
+    let statement = backend.build(statement);
+    Box::pin(async move {
+        if let Some((table, cause)) = written {
+            refuse_captured(Conn::new(db), &table, cause).await?;
+        }
+        db.stream_raw(statement).await
+    })
+}
+
+/// Refuses a write that reaches captured rows, in its own table or through foreign keys.
+async fn refuse_captured(conn: Conn<'_>, table: &TableName, cause: Cause) -> Result<(), DbErr> {
+    let is_captured = registry::table(table, conn.backend()).is_some();
+    if !is_captured && cascades_of_table(conn, table, cause).await?.is_none() {
+        return Ok(());
+    }
+    Err(Error::unsupported(
+        format!("a stream of the rows that a statement on `{table}` writes"),
+        "events of captured rows are written after its last row; fetch them all",
+    )
+    .into())
+}
