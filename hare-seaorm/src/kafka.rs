@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rdkafka::client::ClientContext;
-use rdkafka::config::{ClientConfig, FromClientConfigAndContext};
+use rdkafka::config::ClientConfig;
 use rdkafka::consumer::ConsumerContext;
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::metadata::Metadata;
@@ -20,7 +20,7 @@ use tokio::sync::oneshot;
 /// The longest name of a topic: <https://kafka.apache.org/documentation/#topicconfigs> has what it may hold.
 const LONGEST_TOPIC: usize = 249;
 
-/// How long a producer that is given up may take to forget its messages. One that needs longer does so behind our back.
+/// How long a producer that is given up may take to forget its messages. One that needs longer goes on in the background.
 const FORGOTTEN_WITHIN: Duration = Duration::from_millis(300);
 
 /// How long a producer that is closed may take to send what is left.
@@ -82,11 +82,8 @@ impl Options {
         self.0.clone().into_iter().chain(defaults).collect()
     }
 
-    /// What librdkafka does not accept, as it says when it makes a client; without brokers, so that it connects to none.
-    pub(crate) fn problems<C>(&self, whose: &str, defaults: &[(&str, &str)]) -> Vec<String>
-    where
-        C: FromClientConfigAndContext<Heard> + Send + 'static,
-    {
+    /// What librdkafka does not accept, as it says when it makes a producer; without brokers, so that it connects to none.
+    pub(crate) fn problems(&self, whose: &str, defaults: &[(&str, &str)]) -> Vec<String> {
         let brokers = self.0.get("bootstrap.servers").map_or("", String::as_str);
         let is_address = |broker: &str| !broker.trim().is_empty() && !broker.contains('@');
         let mut problems = Vec::new();
@@ -98,7 +95,7 @@ impl Options {
         }
         let mut config = self.config(defaults);
         config.remove("bootstrap.servers");
-        match config.create_with_context::<_, C>(Heard::default()) {
+        match config.create_with_context::<_, FutureProducer<LastError>>(LastError::default()) {
             Ok(client) => drop(Detached::new(client)),
             Err(error) => problems.push(format!(
                 "an `option` of `{whose}` cannot work: {}",
@@ -129,24 +126,24 @@ fn is_secret(name: &str) -> bool {
 
 /// What librdkafka last said of its connections: why a broker cannot be reached.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Heard(Arc<Mutex<Option<String>>>);
+pub(crate) struct LastError(Arc<Mutex<Option<String>>>);
 
-impl Heard {
-    fn last(&self) -> Option<String> {
+impl LastError {
+    fn get(&self) -> Option<String> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
-impl ClientContext for Heard {
+impl ClientContext for LastError {
     fn error(&self, error: KafkaError, reason: &str) {
-        // That says only how many are down.
+        // `AllBrokersDown` says only how many brokers are down, not why.
         if error.rdkafka_error_code() != Some(RDKafkaErrorCode::AllBrokersDown) {
             *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(reason.to_owned());
         }
     }
 }
 
-impl ConsumerContext for Heard {}
+impl ConsumerContext for LastError {}
 
 /// A client whose end waits for its threads, and so takes place on a thread of its own.
 pub(crate) struct Detached<T: Send + 'static>(Option<T>);
@@ -168,15 +165,17 @@ impl<T: Send + 'static> Deref for Detached<T> {
 impl<T: Send + 'static> Drop for Detached<T> {
     fn drop(&mut self) {
         let client = self.0.take();
-        // Without a thread to be had, it ends here.
+        // If no thread can be started, the client is dropped on this one.
         drop(std::thread::Builder::new().spawn(move || drop(client)));
     }
 }
 
 /// A producer, whatever its context.
-trait Produce: Send + Sync {
+pub(crate) trait Produce: Send + Sync {
+    /// Hands a message over, to be sent soon. [`confirmed`] waits for the outcome.
     fn send(&self, record: FutureRecord<'_, [u8], [u8]>) -> KafkaResult<DeliveryFuture>;
     fn metadata(&self, topic: &str, within: Duration) -> KafkaResult<Metadata>;
+    /// Why it can send nothing any more: an idempotent producer gives up rather than risk a gap.
     fn fatal_error(&self) -> Option<(RDKafkaErrorCode, String)>;
     fn flush(&self, within: Duration) -> KafkaResult<()>;
     fn purge(&self);
@@ -200,32 +199,33 @@ impl<C: ClientContext + 'static> Produce for Detached<FutureProducer<C>> {
     }
 }
 
+/// Waits until a message was confirmed, or given up.
+pub(crate) async fn confirmed(sent: DeliveryFuture) -> KafkaResult<()> {
+    let outcome = sent.await.map_err(|_| KafkaError::Canceled)?;
+    outcome.map(drop).map_err(|(error, _)| error)
+}
+
 /// A producer that is in use. Clones are the same one.
 #[derive(Clone)]
 pub(crate) struct Producer {
-    inner: Arc<dyn Produce>,
-    heard: Heard,
+    pub(crate) client: Arc<dyn Produce>,
+    last_error: LastError,
 }
 
 impl Producer {
-    fn new<C: ClientContext + 'static>(producer: FutureProducer<C>, heard: Heard) -> Self {
+    fn new<C: ClientContext + 'static>(producer: FutureProducer<C>, last_error: LastError) -> Self {
         Self {
-            inner: Arc::new(Detached::new(producer)),
-            heard,
+            client: Arc::new(Detached::new(producer)),
+            last_error,
         }
-    }
-
-    /// Hands a message over, to be sent soon. The answer comes once it was confirmed, or given up.
-    pub(crate) fn send(&self, record: FutureRecord<'_, [u8], [u8]>) -> KafkaResult<DeliveryFuture> {
-        self.inner.send(record)
     }
 
     /// Why messages for a topic cannot be confirmed, whatever they are, as the brokers tell it now. Blocks for at most `within`.
     pub(crate) fn is_away(&self, topic: &str, within: Duration) -> Option<String> {
-        let metadata = match self.inner.metadata(topic, within) {
+        let metadata = match self.client.metadata(topic, within) {
             Ok(metadata) => metadata,
             Err(error) => {
-                let reason = self.heard.last().unwrap_or_else(|| error.to_string());
+                let reason = self.last_error.get().unwrap_or_else(|| error.to_string());
                 return Some(format!("no broker answers: {reason}"));
             }
         };
@@ -242,11 +242,6 @@ impl Producer {
             }
         }
         None
-    }
-
-    /// Why it can send nothing any more: an idempotent producer gives up rather than risk a gap.
-    pub(crate) fn fatal_error(&self) -> Option<(RDKafkaErrorCode, String)> {
-        self.inner.fatal_error()
     }
 }
 
@@ -268,7 +263,7 @@ impl Producers {
 
     pub(crate) fn given<C: ClientContext + 'static>(producer: FutureProducer<C>) -> Self {
         Self {
-            given: Some(Producer::new(producer, Heard::default())),
+            given: Some(Producer::new(producer, LastError::default())),
             ..Self::default()
         }
     }
@@ -290,15 +285,15 @@ impl Producers {
         if let Some(producer) = &*opened {
             return Ok(producer.clone());
         }
-        let heard = Heard::default();
-        let producer: FutureProducer<Heard> =
-            self.options.config(defaults).create_with_context(heard.clone())?;
-        Ok(opened.insert(Producer::new(producer, heard)).clone())
+        let last_error = LastError::default();
+        let config = self.options.config(defaults);
+        let producer: FutureProducer<LastError> = config.create_with_context(last_error.clone())?;
+        Ok(opened.insert(Producer::new(producer, last_error)).clone())
     }
 
     /// Has the next use open another producer than this one, which whoever uses it may go on with.
     pub(crate) fn set_apart(&self, producer: &Producer) {
-        let is_same = |known: &mut Producer| Arc::ptr_eq(&known.inner, &producer.inner);
+        let is_same = |known: &mut Producer| Arc::ptr_eq(&known.client, &producer.client);
         drop(self.opened().take_if(is_same));
     }
 
@@ -308,10 +303,10 @@ impl Producers {
         let (done, forgotten) = oneshot::channel();
         if !self.is_given() {
             self.set_apart(producer);
-            let inner = Arc::clone(&producer.inner);
+            let client = Arc::clone(&producer.client);
             let forget = move || {
-                inner.purge();
-                // Nobody may wait.
+                client.purge();
+                // Fails if nobody waits any more.
                 let _ = done.send(());
             };
             drop(std::thread::Builder::new().spawn(forget));
@@ -325,11 +320,8 @@ impl Producers {
             return Ok(());
         };
         let flushing = tokio::task::spawn_blocking(move || {
-            let flushed = producer.inner.flush(FLUSHED_WITHIN);
-            if flushed.is_err() {
-                producer.inner.purge();
-            }
-            flushed
+            let flushed = producer.client.flush(FLUSHED_WITHIN);
+            flushed.inspect_err(|_| producer.client.purge())
         });
         flushing.await.unwrap_or(Err(KafkaError::Canceled))
     }

@@ -22,9 +22,10 @@ use lapin::uri::AMQPUri;
 use lapin::{
     BasicProperties, Channel, Confirmation, Connection, ConnectionProperties, ErrorKind, ExchangeKind,
 };
-use tokio::task::JoinHandle;
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use super::batch::{Answer, fail_all, in_order, split_failures};
 use super::limits::Turn;
 use super::{BatchLimits, DeliveryError, Receipt};
 
@@ -49,9 +50,9 @@ const LONGEST_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// Which broker, and who opens the connection.
 #[derive(Clone)]
 pub(crate) enum Broker {
-    /// Ours, to this address; or why it is none, without the text itself.
+    /// The library connects to this address. The error says why the URL is unusable, without quoting it.
     At(Result<Box<AMQPUri>, String>),
-    /// The application's, which is never closed here.
+    /// The application's connection, which is never closed here.
     Own(Arc<Connection>),
 }
 
@@ -112,12 +113,12 @@ pub(crate) async fn declare_fanout(channel: &Channel, exchange: &ShortString) ->
         .await
 }
 
-/// What is wrong with a name or a routing key that is given as `option`, if anything.
-pub(crate) fn name_problem(option: &str, name: &str, longest: usize) -> Option<String> {
+/// What is wrong with a name or a routing key that is given as an `option` of `owner`, if anything.
+pub(crate) fn name_problem(owner: &str, option: &str, name: &str, longest: usize) -> Option<String> {
     let is_good = name.len() <= longest && is_sendable_short_string(name);
     (!is_good).then(|| {
         let shown = beginning(name);
-        format!("{option} begins with {shown:?}: it must have at most {longest} bytes, and no NUL")
+        format!("the `{option}` of `{owner}` begins with {shown:?}: it must have at most {longest} bytes, and no NUL")
     })
 }
 
@@ -128,7 +129,8 @@ pub(crate) struct Message {
     routing_key: ShortString,
     properties: BasicProperties,
     body: Vec<u8>,
-    is_mandatory: bool,
+    /// Whether it fails if no queue takes it.
+    pub(crate) is_mandatory: bool,
 }
 
 impl Message {
@@ -153,12 +155,6 @@ impl Message {
         })
     }
 
-    /// Whether it fails if no queue takes it.
-    pub(crate) fn mandatory(mut self, is_mandatory: bool) -> Self {
-        self.is_mandatory = is_mandatory;
-        self
-    }
-
     /// Why it cannot be sent in frames of this size. The client would close the connection over it.
     fn refusal(&self, frame_max: usize) -> Option<PublishError> {
         let written = gen_properties(&self.properties)(Vec::<u8>::new().into());
@@ -177,15 +173,13 @@ impl Message {
 /// # Errors
 /// [`DeliveryError::failed`] if it is too long or holds a NUL.
 pub(crate) fn short(text: &str) -> Result<ShortString, DeliveryError> {
-    let short = ShortString::try_new(text).ok();
-    short
-        .filter(|_| is_sendable_short_string(text))
-        .ok_or_else(|| {
-            DeliveryError::failed(format!(
-                "{:?} begins a name or a routing key that AMQP does not allow: it must have at most {LONGEST_NAME} bytes, and no NUL",
-                beginning(text)
-            ))
-        })
+    match ShortString::try_new(text) {
+        Ok(short) if is_sendable_short_string(text) => Ok(short),
+        _ => Err(DeliveryError::failed(format!(
+            "{:?} begins a name or a routing key that AMQP does not allow: it must have at most {LONGEST_NAME} bytes, and no NUL",
+            beginning(text)
+        ))),
+    }
 }
 
 /// What is shown of a text of any length.
@@ -231,9 +225,9 @@ impl From<PublishError> for DeliveryError {
 
 /// Publishes messages and waits until they are confirmed.
 pub(crate) struct Publisher {
-    broker: Broker,
+    pub(crate) broker: Broker,
     /// A fanout exchange that each channel declares before it is used.
-    declared: Option<ShortString>,
+    pub(crate) declared: Option<ShortString>,
     opened: Mutex<Option<Opened>>,
     /// Held while a connection is opened, so that it is only one.
     opening: tokio::sync::Mutex<()>,
@@ -243,26 +237,8 @@ struct Opened {
     connection: Arc<Connection>,
     /// Channels on which nothing is awaited.
     idle: Vec<Channel>,
-    carrier: Carrier,
-}
-
-/// Whether the runtime is still there that reads and writes for a connection: a connection does not notice its end.
-struct Carrier(JoinHandle<()>);
-
-impl Carrier {
-    fn current() -> Self {
-        Self(tokio::spawn(std::future::pending()))
-    }
-
-    fn is_gone(&self) -> bool {
-        self.0.is_finished()
-    }
-}
-
-impl Drop for Carrier {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
+    /// Closed when the runtime that reads and writes for the connection has ended, which the connection itself does not notice.
+    runtime: oneshot::Sender<()>,
 }
 
 impl fmt::Debug for Publisher {
@@ -281,17 +257,7 @@ impl Publisher {
         }
     }
 
-    /// Declares this fanout exchange before anything is published.
-    pub(crate) fn declaring(mut self, exchange: ShortString) -> Self {
-        self.declared = Some(exchange);
-        self
-    }
-
-    pub(crate) fn broker(&self) -> &Broker {
-        &self.broker
-    }
-
-    /// Publishes messages to an exchange, all at once, and answers for each in place. What is no message keeps its error. Connecting
+    /// Publishes messages to an exchange, all at once, and answers for each in place. An error in `messages` is its own answer. Connecting
     /// is within `limits.timeout`, too.
     ///
     /// # Cancel safety
@@ -301,15 +267,10 @@ impl Publisher {
         exchange: &str,
         messages: Vec<Result<Message, DeliveryError>>,
         mut limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    ) -> Vec<Answer> {
         let exchange = match short(exchange) {
             Ok(exchange) => exchange,
-            Err(error) => {
-                let failed = messages
-                    .iter()
-                    .map(|_| Err(DeliveryError::failed(error.to_string())));
-                return failed.collect();
-            }
+            Err(error) => return fail_all(&messages, || DeliveryError::failed(error.to_string())),
         };
         let timeout = limits.timeout.min(LONGEST_TIMEOUT);
         let call = Call {
@@ -322,18 +283,8 @@ impl Publisher {
         let _waiting = turn
             .as_ref()
             .map(|turn| turn.sends_of(std::ptr::from_ref(self).addr()));
-        let mut groups = vec![Vec::new()];
-        let mut answers: Vec<Option<Result<Receipt, DeliveryError>>> = Vec::with_capacity(messages.len());
-        for message in messages {
-            let place = answers.len();
-            answers.push(match message {
-                Ok(message) => {
-                    groups[0].push((place, message));
-                    None
-                }
-                Err(error) => Some(Err(error)),
-            });
-        }
+        let (messages, mut answers) = split_failures(messages.into_iter());
+        let mut groups = vec![messages];
         while let Some(group) = groups.pop() {
             if group.is_empty() {
                 continue;
@@ -342,28 +293,20 @@ impl Publisher {
             let mut suspects = Vec::new();
             for ((place, message), outcome) in group.into_iter().zip(outcomes) {
                 match outcome {
-                    Outcome::Known(answer) => {
-                        answers[place] = Some(answer.map(|()| Receipt::default()).map_err(Into::into));
-                    }
+                    Outcome::Confirmed => answers.push((place, Ok(Receipt::default()))),
+                    Outcome::Failed(error) => answers.push((place, Err(error.into()))),
                     Outcome::OneOfThem => suspects.push((place, message)),
                 }
             }
             let others = suspects.split_off(suspects.len() / 2);
             groups.extend([others, suspects]);
         }
-        let unanswered = || Err(DeliveryError::failed("what became of the message is unknown"));
-        answers
-            .into_iter()
-            .map(|answer| answer.unwrap_or_else(unanswered))
-            .collect()
+        in_order(answers)
     }
 
     /// Sends messages on a channel of their own.
     async fn send(&self, call: &Call, messages: &[(usize, Message)], turn: Option<Turn>) -> Vec<Outcome> {
-        let all = |error: PublishError| {
-            let outcomes = messages.iter().map(|_| Outcome::Known(Err(error.clone())));
-            outcomes.collect()
-        };
+        let all = |error| vec![Outcome::Failed(error); messages.len()];
         if Instant::now() >= call.until {
             return all(PublishError::Unconfirmed(call.timeout));
         }
@@ -376,20 +319,15 @@ impl Publisher {
             }
         };
         let frame_max = usize::try_from(connection.configuration().frame_max()).unwrap_or(usize::MAX);
-        let mut sent: Vec<Option<Sent>> = messages
-            .iter()
-            .map(|(_, message)| message.refusal(frame_max).map(Err))
-            .collect();
-
-        let mut confirmations: FuturesUnordered<_> = messages
-            .iter()
-            .enumerate()
-            .filter(|(index, _)| sent[*index].is_none())
-            .map(|(index, (_, message))| {
+        let mut sent: Vec<Option<Sent>> = Vec::with_capacity(messages.len());
+        let mut confirmations = FuturesUnordered::new();
+        for (index, (_, message)) in messages.iter().enumerate() {
+            sent.push(message.refusal(frame_max).map(Err));
+            if sent[index].is_none() {
                 let publishing = publish(&channel, &call.exchange, message, turn.clone());
-                async move { (index, publishing.await) }
-            })
-            .collect();
+                confirmations.push(async move { (index, publishing.await) });
+            }
+        }
         drop(turn);
         let mut blocked = pin!(blocked(&connection));
         let mut end = PublishError::Unconfirmed(call.timeout);
@@ -440,13 +378,8 @@ impl Publisher {
             opened = self.open_channel(&connection) => opened,
             () = blocked(&connection) => return Err(PublishError::Blocked),
         };
-        match opened {
-            Ok(channel) => Ok((connection, channel)),
-            Err(error) => {
-                self.forget();
-                Err(PublishError::Unreachable(error))
-            }
-        }
+        let opened = opened.inspect_err(|_| self.forget());
+        Ok((connection, opened.map_err(PublishError::Unreachable)?))
     }
 
     async fn open_channel(&self, connection: &Connection) -> lapin::Result<Channel> {
@@ -467,10 +400,13 @@ impl Publisher {
             return Ok(connection);
         }
         let connection = self.broker.connect().await?;
+        let (runtime, ended) = oneshot::channel();
+        // This task ends with the runtime, or when `Opened` is dropped.
+        tokio::spawn(ended);
         *self.opened() = Some(Opened {
             connection: Arc::clone(&connection),
             idle: Vec::new(),
-            carrier: Carrier::current(),
+            runtime,
         });
         Ok(connection)
     }
@@ -482,14 +418,8 @@ impl Publisher {
     /// The connection, if there is one and it was not lost.
     fn connected(&self) -> Option<Arc<Connection>> {
         let mut opened = self.opened();
-        let Opened {
-            connection, carrier, ..
-        } = opened.as_ref()?;
-        if connection.status().connected() && !carrier.is_gone() {
-            return Some(Arc::clone(connection));
-        }
-        *opened = None;
-        None
+        opened.take_if(|opened| !opened.connection.status().connected() || opened.runtime.is_closed());
+        Some(Arc::clone(&opened.as_ref()?.connection))
     }
 
     fn idle(&self, connection: &Arc<Connection>) -> Option<Channel> {
@@ -515,7 +445,7 @@ impl Publisher {
         *self.opened() = None;
     }
 
-    /// Closes the connection if it was opened here. One that is still used closes when it is not.
+    /// Closes the connection if it was opened here. If calls still use it, it closes when the last of them ends.
     ///
     /// # Cancel safety
     /// Cancel safe: dropped, it is closed all the same.
@@ -587,9 +517,10 @@ async fn blocked(connection: &Connection) {
 type Sent = Result<lapin::Result<Confirmation>, PublishError>;
 
 /// What became of a message.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 enum Outcome {
-    Known(Result<(), PublishError>),
+    Confirmed,
+    Failed(PublishError),
     /// The broker refused one of several, this or another, and lost the rest.
     OneOfThem,
 }
@@ -597,26 +528,23 @@ enum Outcome {
 /// Whom an error of the client's concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Blame {
-    /// The message that it answers.
+    /// The message that it answers: that cannot be encoded, or its exchange, the same for all of a call, is missing.
     This,
-    /// One of those on the channel.
+    /// One of the messages on the channel.
     OneOfThem,
-    /// All of a call: they go to the same exchange.
-    All,
-    /// The connection.
-    Nobody,
+    Connection,
 }
 
 fn blame(error: &lapin::Error) -> Blame {
     match error.kind() {
         ErrorKind::SerialisationError(_) => Blame::This,
         ErrorKind::ProtocolError(error) => match error.kind() {
-            AMQPErrorKind::Soft(AMQPSoftError::NOTFOUND) => Blame::All,
+            AMQPErrorKind::Soft(AMQPSoftError::NOTFOUND) => Blame::This,
             // The broker stops, or a person closed the connection.
-            AMQPErrorKind::Hard(AMQPHardError::CONNECTIONFORCED) => Blame::Nobody,
+            AMQPErrorKind::Hard(AMQPHardError::CONNECTIONFORCED) => Blame::Connection,
             _ => Blame::OneOfThem,
         },
-        _ => Blame::Nobody,
+        _ => Blame::Connection,
     }
 }
 
@@ -633,28 +561,28 @@ fn judge(ids: &[&ShortString], sent: Vec<Sent>, is_complete: bool) -> Vec<Outcom
     let is_alone = ids.len() == 1;
     let judged = ids.iter().zip(sent).map(|(id, sent)| {
         if let Some((_, reason)) = returned.iter().find(|(returned, _)| returned == *id) {
-            return Outcome::Known(Err(PublishError::Returned(reason.clone())));
+            return Outcome::Failed(PublishError::Returned(reason.clone()));
         }
         let error = match sent {
-            Ok(Ok(Confirmation::Ack(None))) => return Outcome::Known(Ok(())),
-            Ok(Ok(Confirmation::Ack(Some(_)))) if is_complete => return Outcome::Known(Ok(())),
+            Ok(Ok(Confirmation::Ack(None))) => return Outcome::Confirmed,
+            Ok(Ok(Confirmation::Ack(Some(_)))) if is_complete => return Outcome::Confirmed,
             // It came with the return of another, so its own may be among what is missing.
             Ok(Ok(Confirmation::Ack(Some(_)))) => PublishError::Unclear,
             Ok(Ok(Confirmation::Nack(_) | Confirmation::NotRequested)) => PublishError::Nacked,
             Ok(Err(error)) => {
                 let error = match &closed_by {
-                    Some(cause) if blame(&error) == Blame::Nobody => cause.clone(),
+                    Some(cause) if blame(&error) == Blame::Connection => cause.clone(),
                     _ => error,
                 };
                 match blame(&error) {
                     Blame::OneOfThem if !is_alone => return Outcome::OneOfThem,
-                    Blame::This | Blame::All | Blame::OneOfThem => PublishError::Refused(error),
-                    Blame::Nobody => PublishError::Unreachable(error),
+                    Blame::This | Blame::OneOfThem => PublishError::Refused(error),
+                    Blame::Connection => PublishError::Unreachable(error),
                 }
             }
             Err(error) => error,
         };
-        Outcome::Known(Err(error))
+        Outcome::Failed(error)
     });
     judged.collect()
 }
@@ -691,11 +619,8 @@ mod tests {
     }
 
     fn closed(kind: AMQPErrorKind) -> Sent {
-        Ok(Err(ErrorKind::ProtocolError(AMQPError::new(
-            kind,
-            "closed".into(),
-        ))
-        .into()))
+        let error = AMQPError::new(kind, "closed".into());
+        Ok(Err(ErrorKind::ProtocolError(error).into()))
     }
 
     fn late() -> Sent {
@@ -707,9 +632,9 @@ mod tests {
         let ids: Vec<ShortString> = (0..sent.len()).map(|place| place.to_string().into()).collect();
         let judged = judge(&ids.iter().collect::<Vec<_>>(), sent, is_complete);
         let say = |outcome| match outcome {
-            Outcome::Known(Ok(())) => OK,
+            Outcome::Confirmed => OK,
             Outcome::OneOfThem => "one of them",
-            Outcome::Known(Err(error)) => match error {
+            Outcome::Failed(error) => match error {
                 PublishError::Returned(_) => "returned",
                 PublishError::Unclear => "unclear",
                 PublishError::Refused(_) => "refused",
@@ -738,22 +663,17 @@ mod tests {
     #[test]
     fn who_is_to_blame_for_a_closed_channel() {
         let soft = |error| closed(AMQPErrorKind::Soft(error));
+        let invalid = || soft(AMQPSoftError::PRECONDITIONFAILED);
         let after = || Ok(Err(ErrorKind::InvalidChannel(1).into()));
         assert_eq!(
             judged(vec![ack(None), soft(AMQPSoftError::NOTFOUND), after()], false),
             [OK, "refused", "refused"]
         );
         assert_eq!(
-            judged(
-                vec![after(), soft(AMQPSoftError::PRECONDITIONFAILED), ack(None)],
-                false
-            ),
+            judged(vec![after(), invalid(), ack(None)], false),
             ["one of them", "one of them", OK]
         );
-        assert_eq!(
-            judged(vec![soft(AMQPSoftError::PRECONDITIONFAILED)], false),
-            ["refused"]
-        );
+        assert_eq!(judged(vec![invalid()], false), ["refused"]);
         let stopped = closed(AMQPErrorKind::Hard(AMQPHardError::CONNECTIONFORCED));
         assert_eq!(
             judged(vec![stopped, after(), late()], false),

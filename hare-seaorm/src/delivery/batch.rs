@@ -11,6 +11,12 @@ use futures_util::FutureExt;
 use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, Stop, panic_text};
 use crate::outbox::OutboxEvent;
 
+/// What became of one event.
+pub(super) type Answer = Result<Receipt, DeliveryError>;
+
+/// Items, each with the place of its event in the batch.
+pub(super) type Placed<T> = Vec<(usize, T)>;
+
 /// Calls [`OutboxDelivery::deliver_batch`], for no longer than a delivery that keeps to its limits can take.
 ///
 /// # Cancel safety
@@ -19,7 +25,7 @@ pub(crate) async fn deliver_batch<M: OutboxEvent>(
     delivery: &dyn OutboxDelivery<M>,
     events: &[M],
     limits: BatchLimits,
-) -> Vec<Result<Receipt, DeliveryError>> {
+) -> Vec<Answer> {
     let one_send = limits.timeout.saturating_add(limits.grace);
     let overdue = overdue(longest(events.len(), &limits), one_send, limits.stop.clone());
     let inner = limits.inside();
@@ -37,30 +43,32 @@ pub(crate) async fn deliver_batch<M: OutboxEvent>(
         },
         overdue = overdue => overdue,
     };
-    events
-        .iter()
-        .map(|_| Err(DeliveryError::failed(refusal.clone())))
-        .collect()
+    fail_all(events, || DeliveryError::failed(refusal.clone()))
 }
 
-/// [`OutboxDelivery::deliver`] of a delivery that sends batches: a batch of one. A relay calls `deliver_batch`, with its own limits.
-#[cfg(any(
-    feature = "kafka",
-    feature = "nats",
-    feature = "rabbitmq",
-    feature = "redis",
-    feature = "sns",
-    feature = "sqs"
-))]
-pub(crate) async fn deliver_one<M: OutboxEvent>(
-    delivery: &dyn OutboxDelivery<M>,
-    event: &M,
-) -> Result<Receipt, DeliveryError> {
-    let limits = BatchLimits::new(1, Duration::from_secs(30));
-    let mut answers = delivery.deliver_batch(std::slice::from_ref(event), limits).await;
-    answers
-        .pop()
-        .unwrap_or_else(|| Err(DeliveryError::failed("the event was not sent")))
+/// The same failure for every item of a batch.
+pub(super) fn fail_all<T>(batch: &[T], error: impl Fn() -> DeliveryError) -> Vec<Answer> {
+    batch.iter().map(|_| Err(error())).collect()
+}
+
+/// Splits a batch into what can be sent, and the answers for what has failed already.
+pub(super) fn split_failures<T>(
+    batch: impl ExactSizeIterator<Item = Result<T, DeliveryError>>,
+) -> (Placed<T>, Placed<Answer>) {
+    let (mut ready, mut answers) = (Vec::with_capacity(batch.len()), Vec::with_capacity(batch.len()));
+    for (place, item) in batch.enumerate() {
+        match item {
+            Ok(item) => ready.push((place, item)),
+            Err(error) => answers.push((place, Err(error))),
+        }
+    }
+    (ready, answers)
+}
+
+/// Puts answers back into the order of their events.
+pub(super) fn in_order(mut answers: Placed<Answer>) -> Vec<Answer> {
+    answers.sort_unstable_by_key(|(place, _)| *place);
+    answers.into_iter().map(|(_, answer)| answer).collect()
 }
 
 /// Waits until a call has taken too long, and says so. Once the relay stops nothing more is begun: what is under way has the time of one
@@ -78,7 +86,7 @@ async fn overdue(longest: Duration, one_send: Duration, stop: Stop) -> String {
 
 /// The longest a call may take: as long as its events one after the other, `concurrency` at a time, and a little more, so that
 /// a delivery that keeps to its limits is never cut off with answers in hand. Where batches take turns, the last sends of the one
-/// before may keep it waiting for once.
+/// before may keep it waiting for the time of one more send.
 fn longest(events: usize, limits: &BatchLimits) -> Duration {
     let turns = events.div_ceil(limits.concurrency.max(1)) + usize::from(limits.turn.is_some());
     let turns = u32::try_from(turns).unwrap_or(u32::MAX);

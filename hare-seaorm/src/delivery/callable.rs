@@ -2,8 +2,9 @@
 
 use std::any::Any;
 use std::error::Error as StdError;
-use std::fmt;
 use std::marker::PhantomData;
+
+use derive_where::derive_where;
 
 use super::{DeliveryError, OutboxDelivery, Receipt};
 use crate::outbox::OutboxEvent;
@@ -22,6 +23,8 @@ use crate::outbox::OutboxEvent;
 /// });
 /// # let _: &dyn hare_seaorm::OutboxDelivery = &delivery;
 /// ```
+#[derive_where(Debug)]
+#[derive_where(skip_inner)]
 pub struct CallableDelivery<F, M> {
     function: F,
     events: PhantomData<fn(M)>,
@@ -43,12 +46,6 @@ impl<F, M> CallableDelivery<F, M> {
     }
 }
 
-impl<F, M> fmt::Debug for CallableDelivery<F, M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("CallableDelivery").finish_non_exhaustive()
-    }
-}
-
 #[async_trait::async_trait]
 impl<F, M, Called, T, E> OutboxDelivery<M> for CallableDelivery<F, M>
 where
@@ -59,16 +56,9 @@ where
     E: Into<Box<dyn StdError + Send + Sync>> + 'static,
 {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        match (self.function)(event.clone()).await {
-            Ok(value) => {
-                let value: Box<dyn Any + Send> = Box::new(value);
-                Ok(value
-                    .downcast::<Receipt>()
-                    .map(|receipt| *receipt)
-                    .unwrap_or_default())
-            }
-            Err(error) => Err(DeliveryError::from_any(error)),
-        }
+        let called = (self.function)(event.clone()).await;
+        let value: Box<dyn Any> = Box::new(called.map_err(DeliveryError::from_any)?);
+        Ok(value.downcast().map(|receipt| *receipt).unwrap_or_default())
     }
 }
 

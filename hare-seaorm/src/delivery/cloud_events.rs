@@ -19,7 +19,7 @@ const STRUCTURED: &str = "application/cloudevents+json";
 pub(super) struct Content<'p> {
     pub(super) body: Cow<'p, str>,
     pub(super) content_type: Cow<'static, str>,
-    /// Those of a CloudEvent that are sent beside the body.
+    /// The attributes of a CloudEvent that are sent beside the body.
     pub(super) attributes: Vec<(String, String)>,
     pub(super) is_cloud_event: bool,
 }
@@ -36,7 +36,7 @@ impl<'p> Content<'p> {
         let Some(members) = cloud_event(payload) else {
             return whole(JSON, false);
         };
-        // Bytes have no form in the text that they could be sent in.
+        // The body is text, so binary data stays in its envelope, in base64.
         if !is_binary || members.contains_key("data_base64") {
             return whole(STRUCTURED, true);
         }
@@ -67,15 +67,9 @@ fn cloud_event(payload: &str) -> Option<BTreeMap<String, &RawValue>> {
         return None;
     }
     let members: BTreeMap<String, &RawValue> = serde_json::from_str(payload).ok()?;
-    let is_text = |name: &&str| {
-        members
-            .get(*name)
-            .is_some_and(|value| value.get().starts_with('"'))
-    };
-    ["specversion", "id", "source", "type"]
-        .iter()
-        .all(is_text)
-        .then_some(members)
+    let is_text = |name| members.get(name).is_some_and(|json| json.get().starts_with('"'));
+    let required = ["specversion", "id", "source", "type"];
+    required.into_iter().all(is_text).then_some(members)
 }
 
 /// A text as it is, any other value as JSON.

@@ -8,6 +8,7 @@
 //! mismatch goes back to the last `*` only, because an earlier one could do nothing that the last cannot.
 
 use std::ops::RangeInclusive;
+use std::str::Chars;
 
 /// A checked pattern.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,11 +40,7 @@ impl Glob {
             tokens.push(match next {
                 '*' => Token::Any,
                 '?' => Token::One,
-                '[' => {
-                    let (set, after) = set(rest.as_str())?;
-                    rest = after.chars();
-                    set
-                }
+                '[' => set(&mut rest)?,
                 plain => Token::This(plain),
             });
         }
@@ -67,16 +64,12 @@ impl Glob {
                     again = Some((tokens, rest.clone()));
                     continue;
                 }
-                Some((token, following)) => {
-                    if let Some(next) = rest.next()
-                        && token.accepts(next)
-                    {
-                        tokens = following;
-                        continue;
-                    }
+                Some((token, following)) if rest.next().is_some_and(|next| token.accepts(next)) => {
+                    tokens = following;
+                    continue;
                 }
                 None if rest.as_str().is_empty() => return true,
-                None => {}
+                _ => {}
             }
             let Some((following, from)) = &mut again else {
                 return false;
@@ -102,37 +95,31 @@ impl Token {
     }
 }
 
-/// The set that begins after an opening bracket, and what follows its closing one.
-fn set(after_bracket: &str) -> Result<(Token, &str), String> {
-    let (is_negated, mut rest) = match after_bracket.strip_prefix('!') {
-        Some(rest) => (true, rest),
-        None => (false, after_bracket),
-    };
+/// Reads the set that begins after an opening bracket, with its closing one.
+fn set(rest: &mut Chars<'_>) -> Result<Token, String> {
+    let is_negated = rest.as_str().starts_with('!');
+    if is_negated {
+        rest.next();
+    }
     let mut ranges = Vec::new();
-    loop {
-        let mut characters = rest.chars();
-        let first = characters
-            .next()
-            .ok_or_else(|| "a `[` is not closed (for the character itself write `[[]`)".to_owned())?;
-        let after_first = characters.as_str();
+    while let Some(first) = rest.next() {
         if first == ']' && !ranges.is_empty() {
-            return Ok((Token::Set { ranges, is_negated }, after_first));
+            return Ok(Token::Set { ranges, is_negated });
         }
-        let last = match (characters.next(), characters.next()) {
+        let mut ahead = rest.clone();
+        let last = match (ahead.next(), ahead.next()) {
             (Some('-'), Some(last)) if last != ']' => {
-                rest = characters.as_str();
+                *rest = ahead;
                 last
             }
-            _ => {
-                rest = after_first;
-                first
-            }
+            _ => first,
         };
         if last < first {
             return Err(format!("the range `{first}-{last}` ends before it begins"));
         }
         ranges.push(first..=last);
     }
+    Err("a `[` is not closed (for the character itself write `[[]`)".to_owned())
 }
 
 #[cfg(test)]

@@ -72,24 +72,19 @@ impl HeaderNames {
     /// # Errors
     /// [`DeliveryError::failed`] if the stored headers are no JSON object, which only another program can have written.
     pub fn headers_of<M: OutboxEvent>(&self, event: &M) -> Result<Vec<(String, String)>, DeliveryError> {
-        let stored: BTreeMap<String, Box<RawValue>> = event
+        let mut stored: BTreeMap<String, Box<RawValue>> = event
             .headers()
             .parse()
             .map_err(|_| DeliveryError::failed("the stored headers of the event are no JSON object"))?;
-        let mut added = vec![
-            (self.event_id(), event.id().to_string()),
-            (self.topic(), event.topic().to_owned()),
+        let ours = [
+            (self.event_id(), Some(event.id().to_string())),
+            (self.topic(), Some(event.topic().to_owned())),
+            (self.idempotency_key(), event.idempotency_key().map(str::to_owned)),
         ];
-        if let Some(key) = event.idempotency_key() {
-            added.push((self.idempotency_key(), key.to_owned()));
-        }
-        let ours = [self.event_id(), self.topic(), self.idempotency_key()];
-        let is_ours = |name: &str| ours.iter().any(|known| known.eq_ignore_ascii_case(name));
-        let own = stored.into_iter().filter(|(name, _)| !is_ours(name));
-        Ok(own
-            .map(|(name, value)| (name, text_of(value.get())))
-            .chain(added)
-            .collect())
+        stored.retain(|name, _| !ours.iter().any(|(known, _)| known.eq_ignore_ascii_case(name)));
+        let own = stored.into_iter().map(|(name, json)| (name, text_of(json.get())));
+        let added = ours.into_iter().filter_map(|(name, value)| Some((name, value?)));
+        Ok(own.chain(added).collect())
     }
 }
 

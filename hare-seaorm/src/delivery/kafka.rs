@@ -19,15 +19,16 @@ use futures_util::stream::FuturesUnordered;
 use rdkafka::client::ClientContext;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
 use rdkafka::message::{Header, OwnedHeaders};
-use rdkafka::producer::future_producer::{DeliveryFuture, OwnedDeliveryResult};
+use rdkafka::producer::future_producer::DeliveryFuture;
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use tokio::time::Instant;
 
+use super::batch::fail_all;
 use super::cloud_events::Content;
 use super::limits::time_to_answer;
 use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one};
 use crate::error::ConfigError;
-use crate::kafka::{Heard, Options, Producer, Producers, is_topic, topic_problem};
+use crate::kafka::{Options, Producer, Producers, confirmed, is_topic, topic_problem};
 use crate::outbox::OutboxEvent;
 
 /// The longest that a call may take, as long as a relay's longest timeout.
@@ -48,7 +49,7 @@ const QUEUE_FULL: Duration = Duration::from_millis(20);
 /// What is set unless the user does. `acks=all` follows from the first.
 const DEFAULTS: [(&str, &str); 5] = [
     ("enable.idempotence", "true"),
-    // A day: whoever waits says how long, and has what is left forgotten.
+    // A day: each call has its own deadline, and then has the producer forget what is left.
     ("message.timeout.ms", "86400000"),
     // A batch is handed over at once: nothing more is to come.
     ("linger.ms", "1"),
@@ -182,21 +183,17 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
     }
 
     async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<Result<Receipt, DeliveryError>> {
-        let begun: Vec<usize> = (0..events.len())
+        let mut unsent: Vec<usize> = (0..events.len())
             .filter(|place| limits.may_begin(&events[*place]))
             .collect();
-        if begun.is_empty() {
-            return events.iter().map(|_| Err(DeliveryError::not_begun())).collect();
+        if unsent.is_empty() {
+            return fail_all(events, DeliveryError::not_begun);
         }
         let producer = match self.producers.get(&DEFAULTS) {
             Ok(producer) => producer,
-            Err(error) => {
-                let unavailable = |_| Err(DeliveryError::unavailable(error.clone()));
-                return events.iter().map(unavailable).collect();
-            }
+            Err(error) => return fail_all(events, || DeliveryError::unavailable(error.clone())),
         };
         let mut batch = Batch::new(self, events, producer, limits.timeout.min(LONGEST));
-        let mut unsent = begun;
         while !unsent.is_empty() {
             batch.send_all(unsent).await;
             unsent = batch.begin_again(&limits);
@@ -211,7 +208,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
         }
         let options = &self.producers.options;
         if !self.producers.is_given() {
-            problems.extend(options.problems::<FutureProducer<Heard>>("KafkaDelivery", &DEFAULTS));
+            problems.extend(options.problems("KafkaDelivery", &DEFAULTS));
         } else if !options.is_empty() {
             problems.push(format!(
                 "{options:?}: an `option` of `KafkaDelivery` changes nothing in a producer of your own; set it where that is made"
@@ -256,12 +253,6 @@ struct Away {
     reason: String,
 }
 
-/// What the brokers said when they were asked.
-struct Asked {
-    at: Instant,
-    away: HashMap<String, String>,
-}
-
 /// One call: what became of its events so far.
 struct Batch<'a, M> {
     delivery: &'a KafkaDelivery,
@@ -272,7 +263,7 @@ struct Batch<'a, M> {
     answers: Vec<Option<Result<Receipt, DeliveryError>>>,
     away: HashMap<String, Away>,
     /// Some messages were given up and may still be in the producer's queue.
-    has_left: bool,
+    has_given_up: bool,
     /// The places of events that the producer forgot for another call's sake.
     forgotten: Vec<usize>,
     /// Some of those are sent again, and so have less than the whole time.
@@ -292,7 +283,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
                 .map(|_| Some(Err(DeliveryError::not_begun())))
                 .collect(),
             away: HashMap::new(),
-            has_left: false,
+            has_given_up: false,
             forgotten: Vec::new(),
             has_begun_again: false,
         }
@@ -325,7 +316,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
             }
         }
         under_way.is_over = true;
-        if std::mem::take(&mut self.has_left) || self.producer.fatal_error().is_some() {
+        if std::mem::take(&mut self.has_given_up) || self.producer.client.fatal_error().is_some() {
             producers.forget(&self.producer).await;
         }
     }
@@ -337,7 +328,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
         // Those of a topic that is away would have been given up here, too.
         places.retain(|place| !self.away.contains_key(self.topic(*place)));
         let producers = &self.delivery.producers;
-        // Only the application itself has a producer of its own forget messages.
+        // If the application's own producer forgot messages, the application wanted that.
         if places.is_empty() || producers.is_given() || self.is_over() {
             return Vec::new();
         }
@@ -372,7 +363,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
         loop {
             while let Some(place) = unsent.front().copied() {
                 match self.hand_over(place) {
-                    Ok(confirmation) => waiting.push(confirmed(place, confirmation)),
+                    Ok(sent) => waiting.push(async move { (place, confirmed(sent).await) }),
                     Err(None) => break,
                     Err(Some(error)) => self.answers[place] = Some(Err(error)),
                 }
@@ -383,8 +374,8 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
             }
             tokio::select! {
                 Some((place, outcome)) = waiting.next() => refused.extend(self.settle(place, outcome)),
-                asked = &mut asking => {
-                    self.learn(&topics, asked);
+                found = &mut asking => {
+                    self.note_away(&topics, found);
                     if self.is_hopeless(&places) {
                         break;
                     }
@@ -397,7 +388,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
                 () = tokio::time::sleep_until(self.deadline) => break,
             }
         }
-        self.has_left = true;
+        self.has_given_up = true;
         for place in places {
             if self.answers[place].is_none() {
                 self.answers[place] = Some(Err(self.unconfirmed(place)));
@@ -437,23 +428,19 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
             .ordering_key()
             .filter(|key| !key.is_empty())
             .map(str::as_bytes);
-        self.producer
-            .send(record)
-            .map_err(|error| match error.rdkafka_error_code() {
-                Some(Code::QueueFull) => None,
-                _ => Some(self.error(place, error)),
-            })
+        let sent = self.producer.client.send(record);
+        sent.map_err(|error| match error.rdkafka_error_code() {
+            Some(Code::QueueFull) => None,
+            _ => Some(self.error(place, error)),
+        })
     }
 
     /// Keeps what became of an event. Gives its place if it was refused for what may be the fault of another.
-    fn settle(&mut self, place: usize, outcome: Result<OwnedDeliveryResult, KafkaError>) -> Option<usize> {
-        let error = match outcome {
-            Ok(Ok(_)) => {
-                self.away.remove(self.topic(place));
-                self.answers[place] = Some(Ok(Receipt::default()));
-                return None;
-            }
-            Ok(Err((error, _))) | Err(error) => error,
+    fn settle(&mut self, place: usize, outcome: Result<(), KafkaError>) -> Option<usize> {
+        let Err(error) = outcome else {
+            self.away.remove(self.topic(place));
+            self.answers[place] = Some(Ok(Receipt::default()));
+            return None;
         };
         if let Some(Code::PurgeInflight | Code::PurgeQueue) = error.rdkafka_error_code() {
             self.forgotten.push(place);
@@ -470,7 +457,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
                 other => DeliveryError::failed(other),
             };
         };
-        let fatal = self.producer.fatal_error().filter(|_| code == Code::Fatal);
+        let fatal = self.producer.client.fatal_error().filter(|_| code == Code::Fatal);
         let (code, error) = match fatal {
             Some((cause, reason)) => (cause, format!("the producer had to give up: {reason}")),
             None => (code, error.to_string()),
@@ -499,44 +486,37 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
     }
 
     /// Asks the brokers, after a while, which of these topics are away.
-    fn ask(&self, topics: &BTreeSet<String>) -> impl Future<Output = Asked> + Send + use<M> {
+    fn ask(&self, topics: &BTreeSet<String>) -> impl Future<Output = HashMap<String, Away>> + Send + use<M> {
         let (producer, topics) = (self.producer.clone(), topics.clone());
-        // With a short time, so that there is an answer before it is over.
+        // Shorter waits under a short timeout, so that the answer comes before the deadline.
         let part = self.timeout / 5;
         let (patience, within) = (PATIENCE.min(part), ANSWERED_WITHIN.min(part));
         async move {
             tokio::time::sleep(patience).await;
-            let at = Instant::now();
+            let since = Instant::now();
             let asking = tokio::task::spawn_blocking(move || {
                 let mut away = HashMap::new();
                 for topic in topics.into_iter().filter(|topic| is_topic(topic)) {
-                    // The time is for all of them: with it gone, the rest is no better off.
-                    let left = within.saturating_sub(at.elapsed()).max(Duration::from_millis(1));
-                    if let Some(reason) = producer.is_away(&topic, left) {
-                        away.insert(topic, reason);
+                    // All topics share `within`: brokers that used it up would not answer for the rest either.
+                    let left = within.saturating_sub(since.elapsed());
+                    if let Some(reason) = producer.is_away(&topic, left.max(Duration::from_millis(1))) {
+                        away.insert(topic, Away { since, reason });
                     }
                 }
                 away
             });
-            let away = asking.await.unwrap_or_default();
-            Asked { at, away }
+            asking.await.unwrap_or_default()
         }
     }
 
-    fn learn(&mut self, topics: &BTreeSet<String>, mut asked: Asked) {
+    /// Records which of `topics` were `found` away. One that was away before keeps its time.
+    fn note_away(&mut self, topics: &BTreeSet<String>, mut found: HashMap<String, Away>) {
         for topic in topics {
-            match (asked.away.remove(topic), self.away.get_mut(topic)) {
-                (Some(reason), Some(known)) => known.reason = reason,
-                (Some(reason), None) => {
-                    let away = Away {
-                        since: asked.at,
-                        reason,
-                    };
-                    self.away.insert(topic.clone(), away);
-                }
-                (None, _) => drop(self.away.remove(topic)),
+            if let (Some(before), Some(away)) = (self.away.remove(topic), found.get_mut(topic)) {
+                away.since = before.since;
             }
         }
+        self.away.extend(found);
     }
 
     /// Whether this call may come to have its producer forget what is left.
@@ -554,13 +534,6 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
             away.is_some_and(|away| away.since.elapsed() >= enough)
         })
     }
-}
-
-async fn confirmed(
-    place: usize,
-    confirmation: DeliveryFuture,
-) -> (usize, Result<OwnedDeliveryResult, KafkaError>) {
-    (place, confirmation.await.map_err(|_| KafkaError::Canceled))
 }
 
 /// What an error says of the event that it was answered for.

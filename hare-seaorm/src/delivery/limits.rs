@@ -44,11 +44,9 @@ impl BatchLimits {
     }
 
     /// The limits of a call within a call: it is given up earlier, so that its neighbours' answers are not lost with it.
-    pub(super) fn inside(self) -> Self {
-        Self {
-            grace: self.grace / 2,
-            ..self
-        }
+    pub(super) fn inside(mut self) -> Self {
+        self.grace /= 2;
+        self
     }
 
     pub(crate) fn in_turn(mut self, turn: Option<Turn>) -> Self {
@@ -81,13 +79,6 @@ impl BatchLimits {
     }
 
     /// The answer for an event that [may not](Self::may_begin) be begun any more, as an error.
-    #[cfg(any(
-        feature = "nats",
-        feature = "rabbitmq",
-        feature = "redis",
-        feature = "sns",
-        feature = "sqs"
-    ))]
     pub(crate) fn begin(&self, event: &impl OutboxEvent) -> Result<(), super::DeliveryError> {
         match self.may_begin(event) {
             true => Ok(()),
@@ -96,7 +87,7 @@ impl BatchLimits {
     }
 }
 
-/// A little less than `timeout`: what was found out by then is told, and not only that time was up.
+/// A little less than `timeout`: a delivery that stops waiting then can still say why, before the relay cuts it off.
 #[cfg(any(
     feature = "kafka",
     feature = "nats",
@@ -162,7 +153,7 @@ pub(crate) struct Turn {
 }
 
 impl Turn {
-    /// What single sends of the delivery at this address wait for. A call keeps it for as long as it takes.
+    /// The semaphore that limits single sends of the delivery at this address. A call keeps it until it ends: [`Turns::waiting`] counts on that.
     pub(super) fn sends_of(&self, address: usize) -> Arc<Semaphore> {
         let mut of_delivery = self.sends.of_delivery();
         let sends = of_delivery
@@ -186,14 +177,8 @@ impl Sends {
 }
 
 /// A request to stop, seen by everything that one run of a relay does. Clones share it; it is never taken back.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Stop(Arc<watch::Sender<bool>>);
-
-impl Default for Stop {
-    fn default() -> Self {
-        Self(Arc::new(watch::Sender::new(false)))
-    }
-}
 
 impl Stop {
     pub(crate) fn request(&self) {

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use derive_where::derive_where;
 use tokio::sync::watch;
 
 use super::{DeliveryError, OutboxDelivery, Receipt};
@@ -22,46 +23,20 @@ use crate::outbox::{self, OutboxEvent};
 /// assert!(receiver.events().is_empty());
 /// # fn is_delivery(_: &impl OutboxDelivery) {} is_delivery(&receiver);
 /// ```
+#[derive_where(Clone, Default)]
 pub struct MemoryDelivery<M = outbox::Model> {
-    inner: Arc<Inner<M>>,
-}
-
-struct Inner<M> {
-    state: Mutex<State<M>>,
+    state: Arc<Mutex<State<M>>>,
     /// How many events have arrived in all.
     arrived: watch::Sender<usize>,
 }
 
 type Refusal<M> = Box<dyn FnMut(&M) -> Option<DeliveryError> + Send>;
 
+#[derive_where(Default)]
 struct State<M> {
     events: Vec<M>,
     next_failures: VecDeque<DeliveryError>,
     refusal: Option<Refusal<M>>,
-}
-
-impl<M> Clone for MemoryDelivery<M> {
-    fn clone(&self) -> Self {
-        Self {
-            inner: Arc::clone(&self.inner),
-        }
-    }
-}
-
-impl<M> Default for MemoryDelivery<M> {
-    fn default() -> Self {
-        let state = State {
-            events: Vec::new(),
-            next_failures: VecDeque::new(),
-            refusal: None,
-        };
-        Self {
-            inner: Arc::new(Inner {
-                state: Mutex::new(state),
-                arrived: watch::Sender::new(0),
-            }),
-        }
-    }
 }
 
 impl<M> fmt::Debug for MemoryDelivery<M> {
@@ -82,7 +57,7 @@ impl MemoryDelivery {
 
 impl<M> MemoryDelivery<M> {
     fn state(&self) -> MutexGuard<'_, State<M>> {
-        self.inner.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Fails the next `count` sends, whatever they are.
@@ -113,7 +88,7 @@ impl<M> MemoryDelivery<M> {
     /// # Cancel safety
     /// Cancel safe.
     pub async fn wait_for(&self, count: usize) {
-        let mut arrived = self.inner.arrived.subscribe();
+        let mut arrived = self.arrived.subscribe();
         // Only fails once the sender is gone, and `self` holds it.
         drop(arrived.wait_for(|arrived| *arrived >= count).await);
     }
@@ -143,17 +118,14 @@ impl<M: OutboxEvent> MemoryDelivery<M> {
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for MemoryDelivery<M> {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        {
-            let mut state = self.state();
-            if let Some(error) = state.next_failures.pop_front() {
-                return Err(error);
-            }
-            if let Some(error) = state.refusal.as_mut().and_then(|refusal| refusal(event)) {
-                return Err(error);
-            }
-            state.events.push(event.clone());
+        let mut state = self.state();
+        let failure = state.next_failures.pop_front();
+        if let Some(error) = failure.or_else(|| state.refusal.as_mut()?(event)) {
+            return Err(error);
         }
-        self.inner.arrived.send_modify(|arrived| *arrived += 1);
+        state.events.push(event.clone());
+        drop(state);
+        self.arrived.send_modify(|arrived| *arrived += 1);
         Ok(Receipt::default())
     }
 }

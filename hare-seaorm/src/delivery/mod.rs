@@ -48,15 +48,6 @@ pub use amazon::SnsDelivery;
 #[cfg(feature = "sqs")]
 pub use amazon::SqsDelivery;
 pub(crate) use batch::deliver_batch;
-#[cfg(any(
-    feature = "kafka",
-    feature = "nats",
-    feature = "rabbitmq",
-    feature = "redis",
-    feature = "sns",
-    feature = "sqs"
-))]
-pub(crate) use batch::deliver_one;
 pub use callable::CallableDelivery;
 pub use headers::HeaderNames;
 #[cfg(feature = "kafka")]
@@ -105,7 +96,7 @@ pub trait OutboxDelivery<M: OutboxEvent = outbox::Model>: Send + Sync + 'static 
     ///
     /// A call holds at most one event per ordering key, unless [`keeps_key_order`](Self::keeps_key_order) is true.
     async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<Result<Receipt, DeliveryError>> {
-        one_by_one(self, events, limits).await
+        one_by_one(self.address(), &|event| self.deliver(event), events, limits).await
     }
 
     /// True only if a refused event can never be overtaken by a later one of its key in the same call of
@@ -174,6 +165,26 @@ impl<M: OutboxEvent, D: OutboxDelivery<M> + ?Sized> OutboxDelivery<M> for Arc<D>
     async fn close(&self) -> Result<(), DeliveryError> {
         (**self).close().await
     }
+}
+
+/// [`OutboxDelivery::deliver`] of a delivery that sends batches: a batch of one. A relay calls `deliver_batch`, with its own limits.
+#[cfg(any(
+    feature = "kafka",
+    feature = "nats",
+    feature = "rabbitmq",
+    feature = "redis",
+    feature = "sns",
+    feature = "sqs"
+))]
+pub(crate) async fn deliver_one<M: OutboxEvent>(
+    delivery: &dyn OutboxDelivery<M>,
+    event: &M,
+) -> batch::Answer {
+    let limits = BatchLimits::new(1, Duration::from_secs(30));
+    let mut answers = delivery.deliver_batch(std::slice::from_ref(event), limits).await;
+    answers
+        .pop()
+        .unwrap_or_else(|| Err(DeliveryError::failed("the event was not sent")))
 }
 
 /// What a receiver said of a delivered event.
@@ -342,12 +353,10 @@ impl DeliveryError {
         self.is_unavailable() && self.is_answer
     }
 
-    /// The same as the event's own failure.
-    pub(crate) fn of_the_event(self) -> Self {
-        Self {
-            kind: Kind::Failed,
-            ..self
-        }
+    /// Turns any error into a failure of the event, which counts as an attempt.
+    pub(crate) fn of_the_event(mut self) -> Self {
+        self.kind = Kind::Failed;
+        self
     }
 
     /// Whether the event was not begun to be sent; see [`not_begun`](Self::not_begun).

@@ -19,6 +19,7 @@ use percent_encoding::percent_decode_str;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
+use super::batch::{fail_all, in_order};
 use super::cloud_events::Content;
 use super::headers::{encoded_name, encoded_value};
 use super::limits::time_to_answer;
@@ -182,7 +183,7 @@ impl NatsDelivery {
     }
 }
 
-/// `Nats-Expected-Stream`, for one, has the server refuse a message: none of these is an event's to say.
+/// Whether an event must not set this header, because the delivery does or the server obeys it: `Nats-Expected-Stream` can have a message refused.
 fn is_of_nats(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     name.starts_with("nats-") || name == "content-type"
@@ -297,7 +298,7 @@ async fn end(client: &Client, connected: u64, deadline: Instant) -> End {
 /// Waits until the stream has stored the message.
 async fn confirmed(
     context: &Context,
-    subject: &str,
+    subject: String,
     confirmation: PublishAckFuture,
     end: impl Future<Output = End>,
 ) -> Result<Receipt, DeliveryError> {
@@ -312,9 +313,9 @@ async fn confirmed(
     match answer {
         Ok(_) => Ok(Receipt::default()),
         Err(error) if error.kind() == PublishErrorKind::StreamNotFound => {
-            Err(without_stream(context, subject).await)
+            Err(without_stream(context, &subject).await)
         }
-        Err(error) => Err(refusal(subject, &error)),
+        Err(error) => Err(refusal(&subject, &error)),
     }
 }
 
@@ -340,20 +341,17 @@ fn refusal(subject: &str, error: &PublishError) -> DeliveryError {
             "NATS did not confirm the event in time: may this user publish to `{subject}`?"
         )),
         (PublishErrorKind::MaxPayloadExceeded, _) => DeliveryError::failed(Chain(error).to_string()),
-        // <https://github.com/nats-io/nats-server/blob/main/server/errors.json>
-        (_, Some(said))
-            if said.code() >= 500 || said.error_code() == ErrorCode::ACCOUNT_RESOURCES_EXCEEDED =>
-        {
-            DeliveryError::busy(format!("NATS answered: {said}"))
+        (_, Some(said)) => {
+            let text = format!("NATS answered: {said}");
+            // <https://github.com/nats-io/nats-server/blob/main/server/errors.json>
+            match (said.code(), said.error_code()) {
+                (500.., _) | (_, ErrorCode::ACCOUNT_RESOURCES_EXCEEDED) => DeliveryError::busy(text),
+                (_, ErrorCode::STREAM_TOO_MANY_REQUESTS) => DeliveryError::unavailable(text),
+                // The stream is still storing a message of the same id, perhaps for as long as it knows ids: the other events go on.
+                (_, ErrorCode::STREAM_DUPLICATE_MESSAGE_CONFLICT) => DeliveryError::failed(text).untried(),
+                _ => DeliveryError::failed(text),
+            }
         }
-        (_, Some(said)) if said.error_code() == ErrorCode::STREAM_TOO_MANY_REQUESTS => {
-            DeliveryError::unavailable(format!("NATS answered: {said}"))
-        }
-        // It is still storing a message of the same id, perhaps for as long as it knows ids: the other events go on.
-        (_, Some(said)) if said.error_code() == ErrorCode::STREAM_DUPLICATE_MESSAGE_CONFLICT => {
-            DeliveryError::failed(format!("NATS answered: {said}")).untried()
-        }
-        (_, Some(said)) => DeliveryError::failed(format!("NATS answered: {said}")),
         _ => DeliveryError::unavailable(Lost(format!(": {}", Chain(error)))),
     }
 }
@@ -381,17 +379,14 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
             .unwrap_or_else(|_| Err(DeliveryError::unavailable("no connection to NATS in time")));
         let mut context = match connected {
             Ok(context) => context,
-            Err(error) => {
-                let unavailable = || Err(DeliveryError::unavailable(error.to_string()));
-                return events.iter().map(|_| unavailable()).collect();
-            }
+            Err(error) => return fail_all(events, || DeliveryError::unavailable(error.to_string())),
         };
-        // A little longer than there is time. `end` tells when that is over, to those first that are not sent yet.
+        // The client's own timeout comes after `end`, so that events not yet sent are given up before it makes room for them.
         context.set_timeout(deadline.saturating_duration_since(Instant::now()) + LOOK);
 
         let client = context.client();
         let end = end(&client, connects(&client), deadline).shared();
-        let mut answers: Vec<(usize, Result<Receipt, DeliveryError>)> = Vec::with_capacity(events.len());
+        let mut answers = Vec::with_capacity(events.len());
         let mut awaited = FuturesUnordered::new();
         for (place, event) in events.iter().enumerate() {
             let mut publishing = pin!(self.publish(&context, event, &limits, end.clone()));
@@ -405,11 +400,8 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
             };
             match published {
                 Ok((subject, confirmation)) => {
-                    let (context, end) = (&context, end.clone());
-                    awaited.push(async move {
-                        let answer = confirmed(context, &subject, confirmation, end).await;
-                        (place, answer)
-                    });
+                    let confirming = confirmed(&context, subject, confirmation, end.clone());
+                    awaited.push(async move { (place, confirming.await) });
                 }
                 Err(error) => answers.push((place, Err(error))),
             }
@@ -417,8 +409,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
         while let Some(answer) = awaited.next().await {
             answers.push(answer);
         }
-        answers.sort_unstable_by_key(|(place, _)| *place);
-        let answers: Vec<_> = answers.into_iter().map(|(_, answer)| answer).collect();
+        let answers = in_order(answers);
         if answers.iter().any(|answer| answer.as_ref().is_err_and(is_lost)) {
             self.server.close().await;
         }

@@ -126,23 +126,6 @@ impl RabbitMqDelivery {
         let id = event.id().to_string();
         Message::new(&id, routing_key, properties, &*content.body)
     }
-
-    fn problems(&self) -> Vec<String> {
-        let names = [
-            ("the `exchange`", &*self.exchange, LONGEST_NAME),
-            (
-                "the `routing_key`",
-                self.routing_key.as_deref().unwrap_or_default(),
-                LONGEST_NAME,
-            ),
-            ("the `header_prefix`", self.headers.prefix(), 200),
-        ];
-        let names = names.into_iter().filter_map(|(option, value, longest)| {
-            name_problem(&format!("{option} of `RabbitMqDelivery`"), value, longest)
-        });
-        let url = self.publisher.broker().problem("RabbitMqDelivery");
-        url.into_iter().chain(names).collect()
-    }
 }
 
 #[async_trait::async_trait]
@@ -158,7 +141,13 @@ impl<M: OutboxEvent> OutboxDelivery<M> for RabbitMqDelivery {
     }
 
     fn check(&self) -> Result<(), ConfigError> {
-        ConfigError::all(self.problems()).map_or(Ok(()), Err)
+        const OWNER: &str = "RabbitMqDelivery";
+        let routing_key = self.routing_key.as_deref().unwrap_or_default();
+        let mut problems = Vec::from_iter(self.publisher.broker.problem(OWNER));
+        problems.extend(name_problem(OWNER, "exchange", &self.exchange, LONGEST_NAME));
+        problems.extend(name_problem(OWNER, "routing_key", routing_key, LONGEST_NAME));
+        problems.extend(name_problem(OWNER, "header_prefix", self.headers.prefix(), 200));
+        ConfigError::all(problems).map_or(Ok(()), Err)
     }
 
     async fn close(&self) -> Result<(), DeliveryError> {

@@ -9,7 +9,7 @@
 //! a stalled server holds may yet come late: an event that was delivered again meanwhile, or given up.
 
 use std::collections::BTreeMap;
-use std::fmt;
+use std::iter::zip;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -23,6 +23,7 @@ use redis::{
 use tokio::time::{Instant, timeout};
 
 use super::DeliveryError;
+use super::batch::{Answer, in_order, split_failures};
 use crate::cryptography::choose_cryptography;
 
 /// A connection that was silent for longer is asked for a sign of life before anything is sent.
@@ -47,27 +48,13 @@ const UNAVAILABLE: [&str; 12] = [
 
 /// Why a command has no result, in words that hold no password and nothing of what was sent.
 #[derive(Debug, Clone, thiserror::Error)]
-#[error("{text}")]
-pub(crate) struct RedisFault {
-    text: String,
-    is_unavailable: bool,
+#[error("{0}")]
+pub(crate) enum RedisFault {
+    Failed(String),
+    Unavailable(String),
 }
 
 impl RedisFault {
-    fn failed(text: impl Into<String>) -> Self {
-        Self {
-            text: text.into(),
-            is_unavailable: false,
-        }
-    }
-
-    fn unavailable(text: impl Into<String>) -> Self {
-        Self {
-            text: text.into(),
-            is_unavailable: true,
-        }
-    }
-
     /// What the server replied; `None` if the error is another.
     fn of_reply(error: &RedisError) -> Option<Self> {
         let code = error.code()?;
@@ -78,43 +65,41 @@ impl RedisFault {
             "ASK" | "MOVED" => ": this is a node of a cluster, so give the delivery a `ClusterConnection`",
             _ => "",
         };
-        Some(Self {
-            text: format!(
-                "{}{way_out}",
-                format!("Redis answered: {code} {details}").trim_end()
-            ),
-            is_unavailable: UNAVAILABLE.contains(&code),
+        let said = format!("Redis answered: {code} {details}");
+        let text = format!("{}{way_out}", said.trim_end());
+        Some(match UNAVAILABLE.contains(&code) {
+            true => Self::Unavailable(text),
+            false => Self::Failed(text),
         })
     }
 
     /// Whatever keeps a connection from being opened, a refused password too, has nothing to do with what was to be sent.
     fn of_opening(error: &RedisError) -> Self {
-        let cause = Self::of_reply(error).map_or_else(|| error.to_string(), |reply| reply.text);
-        Self::unavailable(format!("no connection to Redis: {cause}"))
+        let cause = Self::of_reply(error).map_or_else(|| error.to_string(), |reply| reply.to_string());
+        Self::Unavailable(format!("no connection to Redis: {cause}"))
     }
 
     fn of_sending(error: &RedisError) -> Self {
         Self::of_reply(error)
-            .unwrap_or_else(|| Self::unavailable(format!("the connection to Redis was lost: {error}")))
+            .unwrap_or_else(|| Self::Unavailable(format!("the connection to Redis was lost: {error}")))
     }
 
     fn silent(within: Duration) -> Self {
-        Self::failed(format!("Redis did not answer within {within:?}"))
+        Self::Failed(format!("Redis did not answer within {within:?}"))
     }
 }
 
 impl From<RedisFault> for DeliveryError {
     fn from(fault: RedisFault) -> Self {
-        if fault.is_unavailable {
-            Self::unavailable(fault)
-        } else {
-            Self::failed(fault)
+        match fault {
+            RedisFault::Unavailable(_) => Self::unavailable(fault),
+            RedisFault::Failed(_) => Self::failed(fault),
         }
     }
 }
 
 /// What became of a command.
-pub(crate) type Answer = Result<Value, RedisFault>;
+pub(crate) type Reply = Result<Value, RedisFault>;
 
 /// Where a delivery sends its commands: a server by its address, or a connection of the user's own, which is never closed here.
 pub(crate) enum Redis {
@@ -131,59 +116,48 @@ impl Redis {
         Self::Connection(Box::new(connection))
     }
 
-    /// What is wrong with the address.
-    pub(crate) fn problem(&self) -> Option<String> {
+    /// What is wrong with the address of `owner`.
+    pub(crate) fn problem(&self, owner: &str) -> Option<String> {
         match self {
-            Self::Server(server) => server.problem(),
+            Self::Server(server) => server.problem(owner),
             Self::Connection(_) => None,
         }
     }
 
     /// Sends all commands at once, and answers for each, in place. One that is refused fails alone; without a connection, or without an
-    /// answer `within` this time, which connecting is part of, all fail.
+    /// answer `within` this time, which connecting is part of, all fail. An error in `commands` is its own answer; `receipt` reads the
+    /// result of the others.
     ///
     /// # Cancel safety
     /// Dropped, what was sent may or may not be carried out.
-    pub(crate) async fn run(&self, commands: Pipeline, within: Duration) -> Vec<Answer> {
-        match self {
-            _ if commands.is_empty() => Vec::new(),
-            Self::Server(server) => server.run(commands, within).await,
-            Self::Connection(connection) => {
-                let mut answers = vec![Err(RedisFault::failed("Redis did not answer")); commands.len()];
-                let parts = by_key(&commands).into_values().map(|(places, commands)| async {
-                    let answers = run_on(&**connection, commands, within).await;
-                    places.into_iter().zip(answers)
-                });
-                for (place, answer) in join_all(parts).await.into_iter().flatten() {
-                    answers[place] = answer;
-                }
-                answers
-            }
-        }
-    }
-
-    /// Sends the commands that could be made, as [`run`](Self::run) does, and answers for each in place; the others keep their errors.
-    pub(crate) async fn run_made(
+    pub(crate) async fn deliver(
         &self,
-        commands: impl IntoIterator<Item = Result<Cmd, DeliveryError>>,
+        commands: Vec<Result<Cmd, DeliveryError>>,
         within: Duration,
-    ) -> Vec<Result<Value, DeliveryError>> {
-        let mut pipeline = Pipeline::new();
-        let made: Vec<Result<(), DeliveryError>> = commands
-            .into_iter()
-            .map(|command| {
-                pipeline.add_command(command?);
-                Ok(())
-            })
-            .collect();
-        let mut answers = self.run(pipeline, within).await.into_iter();
-        let answer = |made: Result<(), DeliveryError>| {
-            made?;
-            let answer = answers.next();
-            let answer = answer.unwrap_or_else(|| Err(RedisFault::failed("Redis did not answer")));
-            answer.map_err(Into::into)
-        };
-        made.into_iter().map(answer).collect()
+        receipt: fn(Value) -> Answer,
+    ) -> Vec<Answer> {
+        let (commands, mut answers) = split_failures(commands.into_iter());
+        let mut pipelines: BTreeMap<Vec<u8>, (Vec<usize>, Pipeline)> = BTreeMap::new();
+        for (place, command) in commands {
+            // The user's connection may be one to a cluster, where a pipeline goes to one node: each key, the first argument, gets its own.
+            let key = match (self, command.args_iter().nth(1)) {
+                (Self::Connection(_), Some(Arg::Simple(key))) => key.to_vec(),
+                _ => Vec::new(),
+            };
+            let (places, pipeline) = pipelines.entry(key).or_default();
+            places.push(place);
+            pipeline.add_command(command);
+        }
+        let runs = pipelines.into_values().map(|(places, pipeline)| async move {
+            match self {
+                Self::Server(server) => zip(places, server.run(pipeline, within).await),
+                Self::Connection(connection) => zip(places, run_on(&**connection, pipeline, within).await),
+            }
+        });
+        for (place, reply) in join_all(runs).await.into_iter().flatten() {
+            answers.push((place, reply.map_err(Into::into).and_then(receipt)));
+        }
+        in_order(answers)
     }
 
     /// Closes what was opened here. The next use opens it again.
@@ -194,33 +168,14 @@ impl Redis {
     }
 }
 
-/// Commands by the key that each of them is for, which is their first argument, with their places. The connection may be one to a cluster, where a
-/// pipeline goes to one node.
-fn by_key(commands: &Pipeline) -> BTreeMap<Vec<u8>, (Vec<usize>, Pipeline)> {
-    let mut parts: BTreeMap<Vec<u8>, (Vec<usize>, Pipeline)> = BTreeMap::new();
-    for (place, command) in commands.cmd_iter().enumerate() {
-        let key = match command.args_iter().nth(1) {
-            Some(Arg::Simple(key)) => key.to_vec(),
-            _ => Vec::new(),
-        };
-        let (places, part) = parts.entry(key).or_default();
-        places.push(place);
-        part.add_command(command.clone());
-    }
-    parts
-}
-
-async fn run_on(connection: &dyn Connection, commands: Pipeline, within: Duration) -> Vec<Answer> {
+async fn run_on(connection: &dyn Connection, commands: Pipeline, within: Duration) -> Vec<Reply> {
     let count = commands.len();
     let answers = match timeout(within, send(connection, commands)).await {
-        Ok(answers) => answers.map_err(|error| {
-            // The connection has a limit of its own.
-            if error.is_timeout() {
-                RedisFault::failed("Redis did not answer within the connection's own time")
-            } else {
-                RedisFault::of_sending(&error)
-            }
-        }),
+        // The connection has a limit of its own.
+        Ok(Err(error)) if error.is_timeout() => Err(RedisFault::Failed(
+            "Redis did not answer within the connection's own time".to_owned(),
+        )),
+        Ok(answers) => answers.map_err(|error| RedisFault::of_sending(&error)),
         Err(_) => Err(RedisFault::silent(within)),
     };
     in_place(answers, count)
@@ -239,7 +194,7 @@ impl<C: ConnectionLike + Clone + Send + Sync + 'static> Connection for C {
     }
 }
 
-async fn send(connection: &dyn Connection, mut commands: Pipeline) -> RedisResult<Vec<Answer>> {
+async fn send(connection: &dyn Connection, mut commands: Pipeline) -> RedisResult<Vec<Reply>> {
     // Else one refusal would hide the other answers.
     commands.ignore_errors();
     let answers = connection.send(&commands).await?;
@@ -248,15 +203,12 @@ async fn send(connection: &dyn Connection, mut commands: Pipeline) -> RedisResul
 }
 
 /// One answer per command, also if all of them failed together.
-fn in_place(answers: Result<Vec<Answer>, RedisFault>, count: usize) -> Vec<Answer> {
+fn in_place(answers: Result<Vec<Reply>, RedisFault>, count: usize) -> Vec<Reply> {
     match answers {
         Ok(answers) if answers.len() == count => answers,
         Ok(answers) => {
-            let fault = RedisFault::failed(format!(
-                "Redis gave {} answers to {count} commands",
-                answers.len()
-            ));
-            vec![Err(fault); count]
+            let text = format!("Redis gave {} answers to {count} commands", answers.len());
+            vec![Err(RedisFault::Failed(text)); count]
         }
         Err(fault) => vec![Err(fault); count],
     }
@@ -269,13 +221,6 @@ pub(crate) struct RedisServer {
     opened: tokio::sync::Mutex<Option<Opened>>,
 }
 
-impl fmt::Debug for RedisServer {
-    /// Without the address, which may hold a password.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("RedisServer").finish_non_exhaustive()
-    }
-}
-
 impl RedisServer {
     pub(crate) fn at(url: &str) -> Self {
         // Small messages are not held back. Closed, the connection forgets what it has not sent; whatever is closed in good order has its
@@ -286,40 +231,37 @@ impl RedisServer {
         let client = url
             .into_connection_info()
             .and_then(|address| Client::open(address.set_tcp_settings(settings)));
-        Self::with(client.map_err(|error| {
+        Self::new(client.map_err(|error| {
             format!("is not of the form `redis://[user[:password]@]host[:port][/database]`, or `rediss://` for TLS ({error})")
         }))
     }
 
-    pub(crate) fn of(client: Client) -> Self {
-        Self::with(Ok(client))
-    }
-
-    fn with(client: Result<Client, String>) -> Self {
+    pub(crate) fn new(client: Result<Client, String>) -> Self {
         Self {
             client,
             opened: tokio::sync::Mutex::default(),
         }
     }
 
-    /// What is wrong with the address; to be said of the option that it was given as.
-    pub(crate) fn problem(&self) -> Option<String> {
-        self.client.as_ref().err().cloned()
+    /// What is wrong with the address of `owner`.
+    pub(crate) fn problem(&self, owner: &str) -> Option<String> {
+        let problem = self.client.as_ref().err()?;
+        Some(format!("the address of `{owner}` {problem}"))
     }
 
     fn client(&self) -> Result<&Client, RedisFault> {
         let client = self
             .client
             .as_ref()
-            .map_err(|problem| RedisFault::failed(format!("the address of Redis {problem}")))?;
+            .map_err(|problem| RedisFault::Failed(format!("the address of Redis {problem}")))?;
         if matches!(client.get_connection_info().addr(), ConnectionAddr::TcpTls { .. }) {
             choose_cryptography();
         }
         Ok(client)
     }
 
-    /// As [`Redis::run`].
-    pub(crate) async fn run(&self, commands: Pipeline, within: Duration) -> Vec<Answer> {
+    /// Sends the commands as [`Redis::deliver`] does, and gives the reply to each.
+    pub(crate) async fn run(&self, commands: Pipeline, within: Duration) -> Vec<Reply> {
         let count = commands.len();
         let mut is_sent = false;
         let sending = async {
@@ -332,12 +274,12 @@ impl RedisServer {
         let answers = match timeout(within, sending).await {
             Ok(answers) => answers,
             Err(_) if is_sent => Err(RedisFault::silent(within)),
-            Err(_) => Err(RedisFault::unavailable(format!(
+            Err(_) => Err(RedisFault::Unavailable(format!(
                 "no connection to Redis within {within:?}"
             ))),
         };
         let answers = in_place(answers, count);
-        let is_turned_away = |answer: &Answer| answer.as_ref().is_err_and(|fault| fault.is_unavailable);
+        let is_turned_away = |reply: &Reply| matches!(reply, Err(RedisFault::Unavailable(_)));
         if answers.iter().any(is_turned_away)
             && let Ok(mut opened) = self.opened.try_lock()
         {
@@ -357,7 +299,7 @@ impl RedisServer {
             return Ok(opened.clone());
         }
         *opened = None;
-        // Whoever sends has a limit for all of it.
+        // `run` has one time limit for connecting and sending together.
         let unlimited = AsyncConnectionConfig::new()
             .set_connection_timeout(None)
             .set_response_timeout(None);
@@ -365,12 +307,8 @@ impl RedisServer {
             .get_multiplexed_async_connection_with_config(&unlimited)
             .await;
         let connection = connection.map_err(|error| RedisFault::of_opening(&error))?;
-        Ok(opened
-            .insert(Opened {
-                connection,
-                heard: Arc::new(Mutex::new(Some(Instant::now()))),
-            })
-            .clone())
+        let heard = Arc::new(Mutex::new(Some(Instant::now())));
+        Ok(opened.insert(Opened { connection, heard }).clone())
     }
 
     /// Subscribes to a channel, on a connection of its own.
@@ -381,12 +319,10 @@ impl RedisServer {
             subscription.subscribe(channel).await?;
             Ok(subscription)
         };
-        match timeout(within, subscribing).await {
-            Ok(subscribed) => subscribed.map_err(|error| RedisFault::of_opening(&error)),
-            Err(_) => Err(RedisFault::unavailable(format!(
-                "no subscription at Redis within {within:?}"
-            ))),
-        }
+        timeout(within, subscribing)
+            .await
+            .map_err(|_| RedisFault::Unavailable(format!("no subscription at Redis within {within:?}")))?
+            .map_err(|error| RedisFault::of_opening(&error))
     }
 
     pub(crate) async fn close(&self) {
@@ -420,6 +356,14 @@ impl Opened {
             .await
             .is_ok_and(|answer| answer.is_ok())
     }
+}
+
+/// The command that adds an entry to a stream, up to the entry's fields.
+pub(crate) fn xadd(stream: &str, max_length: Option<u64>) -> Cmd {
+    let mut command = redis::cmd("XADD");
+    let trim = max_length.map(|entries| ("MAXLEN", "~", entries));
+    command.arg(stream).arg(trim).arg("*");
+    command
 }
 
 /// What is wrong with the most entries that `owner` leaves in a stream.
@@ -457,8 +401,8 @@ mod tests {
         ] {
             let answer = redis::parse_redis_value(format!("-{reply}\r\n").as_bytes());
             let error = answer.and_then(Value::extract_error).unwrap_err();
-            let fault = RedisFault::of_reply(&error).unwrap();
-            assert_eq!(fault.is_unavailable, is_unavailable, "{fault}");
+            let fault = DeliveryError::from(RedisFault::of_reply(&error).unwrap());
+            assert_eq!(fault.is_unavailable(), is_unavailable, "{fault}");
         }
     }
 }

@@ -7,7 +7,7 @@ use redis::{Cmd, Value};
 use serde::Serialize;
 use uuid::Uuid;
 
-use super::redis_server::{Redis, max_length_problem};
+use super::redis_server::{Redis, max_length_problem, xadd};
 use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one};
 use crate::error::ConfigError;
 use crate::json::JsonText;
@@ -132,12 +132,7 @@ impl RedisStreamsDelivery {
             payload: event.payload(),
         };
         let entry = serde_json::to_vec(&entry).map_err(DeliveryError::failed)?;
-        let mut command = redis::cmd("XADD");
-        command.arg(self.stream.as_deref().unwrap_or(event.topic()));
-        if let Some(entries) = self.max_length {
-            command.arg("MAXLEN").arg("~").arg(entries);
-        }
-        command.arg("*");
+        let mut command = xadd(self.stream.as_deref().unwrap_or(event.topic()), self.max_length);
         command.arg(self.names.event_id()).arg(event.id().to_string());
         command.arg("event").arg(entry);
         if let Some(key) = event.idempotency_key() {
@@ -148,8 +143,8 @@ impl RedisStreamsDelivery {
 }
 
 /// Redis confirms an entry with its id.
-fn receipt(answer: Result<Value, DeliveryError>) -> Result<Receipt, DeliveryError> {
-    match answer? {
+fn receipt(reply: Value) -> Result<Receipt, DeliveryError> {
+    match reply {
         Value::BulkString(_) | Value::SimpleString(_) => Ok(Receipt::default()),
         _ => Err(DeliveryError::failed("Redis did not confirm the entry")),
     }
@@ -174,18 +169,12 @@ impl<M: OutboxEvent> OutboxDelivery<M> for RedisStreamsDelivery {
 
     async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<Result<Receipt, DeliveryError>> {
         let command = |event| limits.begin(event).and_then(|()| self.add(event));
-        let answers = self
-            .redis
-            .run_made(events.iter().map(command), limits.timeout)
-            .await;
-        answers.into_iter().map(receipt).collect()
+        let commands = events.iter().map(command).collect();
+        self.redis.deliver(commands, limits.timeout, receipt).await
     }
 
     fn check(&self) -> Result<(), ConfigError> {
-        let mut problems = Vec::new();
-        if let Some(problem) = self.redis.problem() {
-            problems.push(format!("the address of `RedisStreamsDelivery` {problem}"));
-        }
+        let mut problems = Vec::from_iter(self.redis.problem("RedisStreamsDelivery"));
         if self.stream.as_deref() == Some("") {
             problems.push(
                 "the `stream` of `RedisStreamsDelivery` is empty: name one, or leave it out to take the event's topic".to_owned(),

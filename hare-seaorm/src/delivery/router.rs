@@ -3,16 +3,17 @@
 //! Invariant: deliveries do not see each other. One that panics, hangs or miscounts its answers fails its own events; what the
 //! others answered stands. Upheld in `batch::deliver_batch`; tested in `tests/it/relay/router.rs`.
 
-use std::collections::HashMap;
-use std::fmt;
+use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::iter::zip;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
+use derive_where::derive_where;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 
-use super::batch::deliver_batch;
+use super::batch::{deliver_batch, in_order, split_failures};
 use super::glob::Glob;
 use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, panic_text};
 use crate::error::ConfigError;
@@ -49,35 +50,16 @@ use crate::outbox::{self, OutboxEvent};
 /// [`topics`](crate::OutboxRelay::topics).
 ///
 /// A bad pattern fails the start of the relay.
+#[derive_where(Debug, Default)]
 pub struct TopicRouter<M = outbox::Model> {
     exact: HashMap<String, usize>,
     /// In the order given.
     patterns: Vec<(String, Glob, usize)>,
     default: Option<usize>,
+    #[derive_where(skip)]
     deliveries: Vec<Arc<dyn OutboxDelivery<M>>>,
+    #[derive_where(skip)]
     problems: Vec<String>,
-}
-
-impl<M> fmt::Debug for TopicRouter<M> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TopicRouter")
-            .field("exact", &self.exact)
-            .field("patterns", &self.patterns)
-            .field("default", &self.default)
-            .finish_non_exhaustive()
-    }
-}
-
-impl<M> Default for TopicRouter<M> {
-    fn default() -> Self {
-        Self {
-            exact: HashMap::new(),
-            patterns: Vec::new(),
-            default: None,
-            deliveries: Vec::new(),
-            problems: Vec::new(),
-        }
-    }
 }
 
 impl TopicRouter {
@@ -157,15 +139,8 @@ impl<M: OutboxEvent> TopicRouter<M> {
     }
 
     /// The columns that reports are written to, each once.
-    fn report_columns(&self) -> Vec<&str> {
-        let mut columns: Vec<&str> = self
-            .deliveries
-            .iter()
-            .filter_map(|delivery| delivery.report_column())
-            .collect();
-        columns.sort_unstable();
-        columns.dedup();
-        columns
+    fn report_columns(&self) -> BTreeSet<&str> {
+        self.deliveries.iter().filter_map(Arc::report_column).collect()
     }
 }
 
@@ -177,35 +152,20 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
 
     async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<Result<Receipt, DeliveryError>> {
         let mut groups: HashMap<usize, (Vec<usize>, Vec<M>)> = HashMap::new();
-        let mut answers: Vec<Option<Result<Receipt, DeliveryError>>> = Vec::with_capacity(events.len());
-        for (place, event) in events.iter().enumerate() {
-            answers.push(match self.chosen(event) {
-                Ok(delivery) => {
-                    let (places, group) = groups.entry(delivery).or_default();
-                    places.push(place);
-                    group.push(event.clone());
-                    None
-                }
-                Err(error) => Some(Err(error)),
-            });
+        let (routed, mut answers) = split_failures(events.iter().map(|event| self.chosen(event)));
+        for (place, delivery) in routed {
+            let (places, group) = groups.entry(delivery).or_default();
+            places.push(place);
+            group.push(events[place].clone());
         }
-        let calls: Vec<_> = groups
-            .into_iter()
-            .map(|(delivery, (places, group))| {
-                let (delivery, limits) = (&*self.deliveries[delivery], limits.clone());
-                async move {
-                    places
-                        .into_iter()
-                        .zip(deliver_batch(delivery, &group, limits).await)
-                }
-            })
-            .collect();
-        // The batch's turn is over when theirs are.
+        let calls = join_all(groups.into_iter().map(|(delivery, (places, group))| {
+            let (delivery, limits) = (&*self.deliveries[delivery], limits.clone());
+            async move { zip(places, deliver_batch(delivery, &group, limits).await) }
+        }));
+        // Only the calls hold the batch's turn now: it ends when the last of them gives it up.
         drop(limits);
-        for (place, answer) in join_all(calls).await.into_iter().flatten() {
-            answers[place] = Some(answer);
-        }
-        answers.into_iter().flatten().collect()
+        answers.extend(calls.await.into_iter().flatten());
+        in_order(answers)
     }
 
     /// What is wrong with the routes, and with the deliveries behind them.
@@ -218,14 +178,11 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
         if columns.len() > 1 {
             problems.push(format!(
                 "the deliveries of a router write their reports to one column, not to `{}`",
-                columns.join("` and `")
+                Vec::from_iter(columns).join("` and `")
             ));
         }
-        let theirs = self
-            .deliveries
-            .iter()
-            .filter_map(|delivery| delivery.check().err());
-        problems.extend(theirs.flat_map(|error| error.problems));
+        let checked = self.deliveries.iter().map(|delivery| delivery.check());
+        problems.extend(checked.filter_map(Result::err).flat_map(|error| error.problems));
         ConfigError::all(problems).map_or(Ok(()), Err)
     }
 
@@ -244,16 +201,11 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
     /// Closes each delivery once, all of them even if one fails.
     async fn close(&self) -> Result<(), DeliveryError> {
         let closing = self.deliveries.iter().map(|delivery| async move {
-            match AssertUnwindSafe(delivery.close()).catch_unwind().await {
-                Ok(closed) => closed,
-                Err(panic) => Err(DeliveryError::failed(panic_text(&*panic))),
-            }
+            let closed = AssertUnwindSafe(delivery.close()).catch_unwind().await;
+            closed.map_err(|panic| DeliveryError::failed(panic_text(&*panic)))?
         });
-        let mut errors: Vec<DeliveryError> = join_all(closing)
-            .await
-            .into_iter()
-            .filter_map(Result::err)
-            .collect();
+        let closed = join_all(closing).await;
+        let mut errors: Vec<_> = closed.into_iter().filter_map(Result::err).collect();
         match errors.len() {
             0 => Ok(()),
             1 => Err(errors.remove(0)),

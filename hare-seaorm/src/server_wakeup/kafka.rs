@@ -6,17 +6,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
+use rdkafka::config::FromClientConfigAndContext;
 use rdkafka::consumer::{Consumer, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
 use rdkafka::message::Message;
-use rdkafka::producer::{FutureProducer, FutureRecord};
+use rdkafka::producer::FutureRecord;
 use rdkafka::{Offset, TopicPartitionList};
 use sea_orm::{DatabaseConnection, DbBackend};
 
 use super::message;
 use super::sender::{Channel, Sender};
 use crate::error::ConfigError;
-use crate::kafka::{Detached, Heard, Options, Producers, topic_problem};
+use crate::kafka::{Detached, LastError, Options, Producers, confirmed, topic_problem};
 use crate::wakeup::{OutboxWakeup, Signals, WakeupError};
 
 /// How long the brokers have for an answer.
@@ -57,11 +58,11 @@ const CONSUMER: [(&str, &str); 5] = [
 ///
 /// Encryption and logins need features of the crate `rdkafka`: see [`KafkaDelivery`](crate::KafkaDelivery).
 pub struct KafkaWakeup {
-    sender: Arc<Sender<Telling>>,
+    sender: Arc<Sender<SignalTopic>>,
 }
 
-/// Where it tells.
-struct Telling {
+/// The Kafka topic that signals go to.
+struct SignalTopic {
     producers: Producers,
     topic: String,
     retention: Option<Duration>,
@@ -72,11 +73,11 @@ struct Telling {
 impl fmt::Debug for KafkaWakeup {
     /// Without the values of options, which may be secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let telling = self.sender.channel();
+        let channel = &self.sender.channel;
         f.debug_struct("KafkaWakeup")
-            .field("options", &telling.producers.options)
-            .field("topic", &telling.topic)
-            .field("retention", &telling.retention)
+            .field("options", &channel.producers.options)
+            .field("topic", &channel.topic)
+            .field("retention", &channel.retention)
             .finish_non_exhaustive()
     }
 }
@@ -90,7 +91,7 @@ impl KafkaWakeup {
 
     fn of(options: Options, topic: String, retention: Option<Duration>) -> Self {
         Self {
-            sender: Sender::new(Telling {
+            sender: Sender::new(SignalTopic {
                 producers: Producers::new(options),
                 topic,
                 retention,
@@ -103,17 +104,17 @@ impl KafkaWakeup {
     /// through theirs.
     #[must_use]
     pub fn topic(self, name: impl Into<String>) -> Self {
-        let telling = self.sender.channel();
-        Self::of(telling.producers.options.clone(), name.into(), telling.retention)
+        let channel = &self.sender.channel;
+        Self::of(channel.producers.options.clone(), name.into(), channel.retention)
     }
 
     /// How long the topic keeps messages, if it is created here; `None` leaves that to the brokers. Default one minute, at least a
     /// second.
     #[must_use]
     pub fn retention(self, time: impl Into<Option<Duration>>) -> Self {
-        let telling = self.sender.channel();
-        let options = telling.producers.options.clone();
-        Self::of(options, telling.topic.clone(), time.into())
+        let channel = &self.sender.channel;
+        let options = channel.producers.options.clone();
+        Self::of(options, channel.topic.clone(), time.into())
     }
 
     /// Sets an option of librdkafka, by the name and within the range that
@@ -121,10 +122,10 @@ impl KafkaWakeup {
     /// `security.protocol`.
     #[must_use]
     pub fn option(self, name: impl Into<String>, value: impl Into<String>) -> Self {
-        let telling = self.sender.channel();
-        let mut options = telling.producers.options.clone();
+        let channel = &self.sender.channel;
+        let mut options = channel.producers.options.clone();
         options.set(name.into(), value.into());
-        Self::of(options, telling.topic.clone(), telling.retention)
+        Self::of(options, channel.topic.clone(), channel.retention)
     }
 }
 
@@ -135,11 +136,11 @@ impl OutboxWakeup for KafkaWakeup {
     }
 
     fn check(&self, _backend: DbBackend) -> Result<(), ConfigError> {
-        let telling = self.sender.channel();
-        let options = &telling.producers.options;
-        let mut problems = options.problems::<FutureProducer<Heard>>("KafkaWakeup", &PRODUCER);
-        problems.extend(topic_problem("KafkaWakeup", &telling.topic));
-        if let Some(retention) = telling.retention.filter(|time| *time < Duration::from_secs(1)) {
+        let channel = &self.sender.channel;
+        let options = &channel.producers.options;
+        let mut problems = options.problems("KafkaWakeup", &PRODUCER);
+        problems.extend(topic_problem("KafkaWakeup", &channel.topic));
+        if let Some(retention) = channel.retention.filter(|time| *time < Duration::from_secs(1)) {
             problems.push(format!(
                 "the `retention` of `KafkaWakeup` is {retention:?}: it must be at least a second, or `None`"
             ));
@@ -148,16 +149,16 @@ impl OutboxWakeup for KafkaWakeup {
     }
 
     async fn listen(&self, _db: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {
-        let telling = self.sender.channel();
-        telling.is_created.store(false, Ordering::Relaxed);
-        let refusal = telling.create().await?;
-        let consumer = telling.consumer(refusal).await?;
+        let channel = &self.sender.channel;
+        channel.is_created.store(false, Ordering::Relaxed);
+        let refusal = channel.create().await?;
+        let consumer = channel.consumer(refusal).await?;
         // Anything may have been written before it listened.
         signals.merge(&[]);
         loop {
             match consumer.recv().await {
                 Ok(message) => signals.merge(&message::read(message.payload().unwrap_or_default())),
-                // It connects again by itself, and goes on where it was.
+                // The consumer connects again by itself, and goes on where it was.
                 Err(error) if error.rdkafka_error_code().is_some_and(is_passing) => {}
                 Err(error) => return Err(WakeupError::new(error)),
             }
@@ -170,7 +171,7 @@ impl OutboxWakeup for KafkaWakeup {
 }
 
 #[async_trait::async_trait]
-impl Channel for Telling {
+impl Channel for SignalTopic {
     fn name(&self) -> &str {
         &self.topic
     }
@@ -179,7 +180,7 @@ impl Channel for Telling {
         let refusal = self.create().await?;
         let told = self.send(&message::write(topics)).await;
         told.map_err(|error| {
-            // It may have been deleted.
+            // The topic may have been deleted.
             self.is_created.store(false, Ordering::Relaxed);
             refusal.unwrap_or_else(|| WakeupError::new(error))
         })
@@ -191,18 +192,20 @@ impl Channel for Telling {
     }
 }
 
-impl Telling {
+impl SignalTopic {
+    fn client<C>(&self, defaults: &[(&str, &str)]) -> Result<Detached<C>, WakeupError>
+    where
+        C: FromClientConfigAndContext<LastError> + Send,
+    {
+        let config = self.producers.options.config(defaults);
+        let client = config.create_with_context(LastError::default());
+        client.map(Detached::new).map_err(WakeupError::new)
+    }
+
     async fn send(&self, message: &str) -> Result<(), KafkaError> {
         let producer = self.producers.get(&PRODUCER)?;
         let record = FutureRecord::to(&self.topic).payload(message.as_bytes());
-        let sent = match producer.send(record) {
-            Ok(confirmation) => match confirmation.await {
-                Ok(Ok(_)) => Ok(()),
-                Ok(Err((error, _))) => Err(error),
-                Err(_) => Err(KafkaError::Canceled),
-            },
-            Err(error) => Err(error),
-        };
+        let sent = async { confirmed(producer.client.send(record)?).await }.await;
         if sent.is_err() {
             self.producers.forget(&producer).await;
         }
@@ -215,13 +218,7 @@ impl Telling {
         if self.is_created.load(Ordering::Relaxed) {
             return Ok(None);
         }
-        let admin: AdminClient<Heard> = self
-            .producers
-            .options
-            .config(&[])
-            .create_with_context(Heard::default())
-            .map_err(WakeupError::new)?;
-        let admin = Detached::new(admin);
+        let admin = self.client::<AdminClient<LastError>>(&[])?;
         let retention = self.retention.map(|time| time.as_millis().to_string());
         // As many replicas as the brokers give by default.
         let mut topic = NewTopic::new(&self.topic, 1, TopicReplication::Fixed(-1));
@@ -250,14 +247,9 @@ impl Telling {
     async fn consumer(
         &self,
         refusal: Option<WakeupError>,
-    ) -> Result<Detached<StreamConsumer<Heard>>, WakeupError> {
-        let consumer: StreamConsumer<Heard> = self
-            .producers
-            .options
-            .config(&CONSUMER)
-            .create_with_context(Heard::default())
-            .map_err(WakeupError::new)?;
-        let (consumer, topic) = (Detached::new(consumer), self.topic.clone());
+    ) -> Result<Detached<StreamConsumer<LastError>>, WakeupError> {
+        let consumer = self.client::<StreamConsumer<LastError>>(&CONSUMER)?;
+        let topic = self.topic.clone();
         let assigning = tokio::task::spawn_blocking(move || {
             let metadata = consumer.fetch_metadata(Some(&topic), ANSWERED_WITHIN)?;
             let mut ends = TopicPartitionList::new();
@@ -273,10 +265,8 @@ impl Telling {
             consumer.assign(&ends)?;
             Ok(consumer)
         });
-        match assigning.await.map_err(WakeupError::new)? {
-            Ok(consumer) => Ok(consumer),
-            Err(error) => Err(refusal.unwrap_or_else(|| WakeupError::new(error))),
-        }
+        let assigned = assigning.await.map_err(WakeupError::new)?;
+        assigned.map_err(|error| refusal.unwrap_or_else(|| WakeupError::new(error)))
     }
 }
 

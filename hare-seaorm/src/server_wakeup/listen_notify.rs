@@ -13,7 +13,8 @@ use sea_orm::sqlx::{self, Executor, Row};
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, Statement, Value};
 use tokio::runtime::Handle;
 
-use super::sender::{Channel, Sender};
+use super::health_check_problem;
+use super::sender::{Channel, Sender, within};
 use crate::connection::postgres_pool;
 use crate::error::ConfigError;
 use crate::wakeup::{OutboxWakeup, Signals, WakeupError};
@@ -27,7 +28,7 @@ const LONGEST_CHANNEL: usize = 63;
 /// How long it may take to open a connection, and then to listen on it.
 const CONNECTED_WITHIN: Duration = Duration::from_secs(30);
 
-/// How often it is looked at whose session a listening connection has. The first time tells where little else runs.
+/// How many times the listener's session is compared with one of the relay's pool. Behind a quiet pooler once is enough.
 const LOOKS: usize = 10;
 
 /// How long the relay's pool may take to show another session.
@@ -35,8 +36,6 @@ const SHOWN_WITHIN: Duration = Duration::from_secs(5);
 
 /// What a listening connection is called in `pg_stat_activity`.
 const APPLICATION_NAME: &str = "hare-seaorm listener";
-
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Wakes relays of all processes through PostgreSQL's `LISTEN` and `NOTIFY`, on the channel `hare_outbox`. There is one
 /// notification per topic, its payload the topic; an empty payload wakes every relay.
@@ -104,10 +103,10 @@ pub struct ListenNotifyWakeup {
     health_check: Duration,
 }
 
-/// Where it notifies.
+/// The database and the channel that signals go to.
 struct Notifying {
     db: DatabaseConnection,
-    channel: String,
+    name: String,
 }
 
 impl ListenNotifyWakeup {
@@ -117,7 +116,7 @@ impl ListenNotifyWakeup {
         Self {
             sender: Sender::new(Notifying {
                 db: db.clone(),
-                channel: "hare_outbox".to_owned(),
+                name: "hare_outbox".to_owned(),
             }),
             health_check: Duration::from_secs(30),
         }
@@ -127,8 +126,8 @@ impl ListenNotifyWakeup {
     #[must_use]
     pub fn channel(self, name: impl Into<String>) -> Self {
         let sender = Sender::new(Notifying {
-            db: self.notifying().db.clone(),
-            channel: name.into(),
+            db: self.sender.channel.db.clone(),
+            name: name.into(),
         });
         Self { sender, ..self }
     }
@@ -140,39 +139,13 @@ impl ListenNotifyWakeup {
         self.health_check = every;
         self
     }
-
-    fn notifying(&self) -> &Notifying {
-        self.sender.channel()
-    }
-
-    fn problems(&self) -> Vec<String> {
-        let Notifying { db, channel } = self.notifying();
-        let mut problems = Vec::new();
-        if postgres_pool(db).is_none() {
-            problems.push(
-                "`ListenNotifyWakeup` was made with a connection that is no pool of PostgreSQL".to_owned(),
-            );
-        }
-        if channel.is_empty() || channel.len() > LONGEST_CHANNEL || channel.contains('\0') {
-            problems.push(format!(
-                "the channel of `ListenNotifyWakeup` is {channel:?}: it must have from 1 to {LONGEST_CHANNEL} bytes, and no NUL"
-            ));
-        }
-        if self.health_check.is_zero() || self.health_check > DAY {
-            problems.push(format!(
-                "the `health_check` of `ListenNotifyWakeup` is {:?}: it must be above zero and at most a day",
-                self.health_check
-            ));
-        }
-        problems
-    }
 }
 
 impl fmt::Debug for ListenNotifyWakeup {
     /// Without the pool, whose options hold a password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ListenNotifyWakeup")
-            .field("channel", &self.notifying().channel)
+            .field("channel", &self.sender.channel.name)
             .field("health_check", &self.health_check)
             .finish_non_exhaustive()
     }
@@ -186,11 +159,23 @@ impl OutboxWakeup for ListenNotifyWakeup {
 
     fn in_transaction(&self, backend: DbBackend, topics: &[String]) -> Option<Statement> {
         let payloads = payloads(topics)?;
-        (backend == DbBackend::Postgres).then(|| notify(&self.notifying().channel, payloads))
+        (backend == DbBackend::Postgres).then(|| notify(&self.sender.channel.name, payloads))
     }
 
     fn check(&self, backend: DbBackend) -> Result<(), ConfigError> {
-        let mut problems = self.problems();
+        let Notifying { db, name } = &self.sender.channel;
+        let mut problems = Vec::new();
+        if postgres_pool(db).is_none() {
+            problems.push(
+                "`ListenNotifyWakeup` was made with a connection that is no pool of PostgreSQL".to_owned(),
+            );
+        }
+        if name.is_empty() || name.len() > LONGEST_CHANNEL || name.contains('\0') {
+            problems.push(format!(
+                "the channel of `ListenNotifyWakeup` is {name:?}: it must have from 1 to {LONGEST_CHANNEL} bytes, and no NUL"
+            ));
+        }
+        problems.extend(health_check_problem("ListenNotifyWakeup", self.health_check));
         if backend != DbBackend::Postgres {
             problems.push(format!(
                 "`ListenNotifyWakeup` needs PostgreSQL, not {backend:?}: use `InProcessWakeup` there"
@@ -202,15 +187,25 @@ impl OutboxWakeup for ListenNotifyWakeup {
     async fn listen(&self, db: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {
         let pool = postgres_pool(db)
             .ok_or_else(|| WakeupError::new("the relay's database is no pool of PostgreSQL"))?;
-        let mut listener = Listener::connect(pool, &self.notifying().channel, self.health_check).await?;
+        let mut listener = Listener::connect(pool).await?;
+        let listener = listener.inner.as_mut().ok_or_else(lost)?;
+        let silent = || "the connection that listens does not answer any more".to_owned();
+        if !within(CONNECTED_WITHIN, has_a_session(listener, pool), silent).await? {
+            return Err(without_session());
+        }
+        let channel = &self.sender.channel.name;
+        within(CONNECTED_WITHIN, listener.listen(channel), silent).await?;
         // Anything may have been written before it listened.
         signals.merge(&[]);
         loop {
-            let payload = listener.next().await?;
-            if payload.is_empty() {
-                signals.merge(&[]);
-            } else {
-                signals.merge(&[payload]);
+            let Ok(received) = tokio::time::timeout(self.health_check, listener.try_recv()).await else {
+                // What is notified meanwhile is kept for the next round.
+                within(self.health_check, listener.execute("SELECT 1"), silent).await?;
+                continue;
+            };
+            match received.map_err(WakeupError::new)?.ok_or_else(lost)?.payload() {
+                "" => signals.merge(&[]),
+                topic => signals.merge(&[topic.to_owned()]),
             }
         }
     }
@@ -223,14 +218,14 @@ impl OutboxWakeup for ListenNotifyWakeup {
 #[async_trait::async_trait]
 impl Channel for Notifying {
     fn name(&self) -> &str {
-        &self.channel
+        &self.name
     }
 
     async fn tell(&self, topics: &[String]) -> Result<(), WakeupError> {
         let Some(payloads) = payloads(topics) else {
             return Ok(());
         };
-        let sent = self.db.execute_raw(notify(&self.channel, payloads)).await;
+        let sent = self.db.execute_raw(notify(&self.name, payloads)).await;
         sent.map(drop).map_err(WakeupError::new)
     }
 }
@@ -262,15 +257,14 @@ fn notify(channel: &str, payloads: Vec<String>) -> Statement {
 /// A connection that listens. Dropped, it is closed, by the runtime that opened it.
 struct Listener {
     inner: Option<PgListener>,
-    /// The connection's own; closed before it, so that it is not kept.
+    /// A pool for this connection alone. It is closed first, or it would keep the connection open.
     pool: PgPool,
     runtime: Handle,
-    health_check: Duration,
 }
 
 impl Listener {
-    /// Listens on a connection like those of `relays`.
-    async fn connect(relays: &PgPool, channel: &str, health_check: Duration) -> Result<Self, WakeupError> {
+    /// Opens a connection like those of `relays`.
+    async fn connect(relays: &PgPool) -> Result<Self, WakeupError> {
         let runtime = Handle::try_current().map_err(WakeupError::new)?;
         let options = (*relays.connect_options())
             .clone()
@@ -281,53 +275,11 @@ impl Listener {
             .idle_timeout(None)
             .acquire_timeout(CONNECTED_WITHIN)
             .connect_lazy_with(options);
-        let inner = PgListener::connect_with(&pool).await.map_err(WakeupError::new)?;
-        let mut listener = Self {
-            inner: Some(inner),
-            pool,
-            runtime,
-            health_check,
-        };
-        let inner = listener.inner()?;
-        // Opened again here it would lose what was notified in between, and nobody would know.
-        inner.eager_reconnect(false);
-        match tokio::time::timeout(CONNECTED_WITHIN, has_a_session(inner, relays)).await {
-            Ok(Ok(true)) => {}
-            Ok(Ok(false)) => return Err(without_session()),
-            Ok(Err(error)) => return Err(WakeupError::new(error)),
-            Err(_) => return Err(silent()),
-        }
-        match tokio::time::timeout(CONNECTED_WITHIN, inner.listen(channel)).await {
-            Ok(listening) => listening.map_err(WakeupError::new)?,
-            Err(_) => return Err(silent()),
-        }
-        Ok(listener)
-    }
-
-    fn inner(&mut self) -> Result<&mut PgListener, WakeupError> {
-        self.inner.as_mut().ok_or_else(lost)
-    }
-
-    /// The next payload.
-    ///
-    /// # Cancel safety
-    /// Cancel safe.
-    async fn next(&mut self) -> Result<String, WakeupError> {
-        let health_check = self.health_check;
-        let inner = self.inner()?;
-        loop {
-            match tokio::time::timeout(health_check, inner.try_recv()).await {
-                Ok(Ok(Some(notification))) => return Ok(notification.payload().to_owned()),
-                Ok(Ok(None)) => return Err(lost()),
-                Ok(Err(error)) => return Err(WakeupError::new(error)),
-                // What is notified meanwhile is kept for the next call.
-                Err(_) => match tokio::time::timeout(health_check, inner.execute("SELECT 1")).await {
-                    Ok(Ok(_)) => {}
-                    Ok(Err(error)) => return Err(WakeupError::new(error)),
-                    Err(_) => return Err(silent()),
-                },
-            }
-        }
+        let mut listener = PgListener::connect_with(&pool).await.map_err(WakeupError::new)?;
+        // If sqlx reconnected by itself, what was notified in between would be lost unnoticed.
+        listener.eager_reconnect(false);
+        let inner = Some(listener);
+        Ok(Self { inner, pool, runtime })
     }
 }
 
@@ -362,10 +314,6 @@ fn without_session() -> WakeupError {
         "LISTEN needs a session of its own, and a pooler stands before the server that hands out its sessions for one transaction at a time \
          (`pool_mode = transaction` of PgBouncer): give the relay a connection to the server itself, or to a pooler of sessions",
     )
-}
-
-fn silent() -> WakeupError {
-    WakeupError::new("the connection that listens does not answer any more")
 }
 
 impl Drop for Listener {

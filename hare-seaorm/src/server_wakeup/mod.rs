@@ -26,3 +26,12 @@ pub use kafka::KafkaWakeup;
 pub use listen_notify::ListenNotifyWakeup;
 #[cfg(feature = "rabbitmq")]
 pub use rabbitmq::RabbitMqWakeup;
+
+/// What is wrong with how often `owner` asks a listening connection for a sign of life.
+#[cfg(any(feature = "redis", feature = "sqlx-postgres"))]
+fn health_check_problem(owner: &str, every: std::time::Duration) -> Option<String> {
+    let is_bad = every.is_zero() || every > std::time::Duration::from_hours(24);
+    is_bad.then(|| {
+        format!("the `health_check` of `{owner}` is {every:?}: it must be above zero and at most a day")
+    })
+}

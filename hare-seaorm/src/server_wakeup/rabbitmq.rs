@@ -12,7 +12,7 @@ use sea_orm::{DatabaseConnection, DbBackend};
 use uuid::Uuid;
 
 use super::message;
-use super::sender::{Channel, Sender};
+use super::sender::{Channel, Sender, within};
 use crate::delivery::BatchLimits;
 use crate::delivery::amqp::{Broker, Message, Publisher, declare_fanout, name_problem, short};
 use crate::error::ConfigError;
@@ -69,10 +69,8 @@ impl RabbitMqWakeup {
 
     fn to(broker: Broker, exchange: &str) -> Self {
         let mut publisher = Publisher::new(broker);
-        // One that cannot be named is refused by `check`.
-        if let Ok(name) = short(exchange) {
-            publisher = publisher.declaring(name);
-        }
+        // A name that AMQP does not allow is refused by `check`.
+        publisher.declared = short(exchange).ok();
         Self {
             sender: Sender::new(Exchange {
                 publisher,
@@ -89,65 +87,42 @@ impl RabbitMqWakeup {
     }
 
     fn broker(&self) -> &Broker {
-        self.sender.channel().publisher.broker()
+        &self.sender.channel.publisher.broker
     }
 
-    fn problems(&self) -> Vec<String> {
-        const OPTION: &str = "the `exchange` of `RabbitMqWakeup`";
-        let name = &self.sender.channel().name;
-        let is_reserved = name.is_empty() || name.starts_with("amq.");
-        let reserved = is_reserved.then(|| {
-            format!("{OPTION} is {name:?}: it must not be empty, nor begin with `amq.`, which only RabbitMQ declares")
-        });
-        let url = self.broker().problem("RabbitMqWakeup");
-        url.into_iter()
-            .chain(reserved)
-            .chain(name_problem(OPTION, name, LONGEST_EXCHANGE))
-            .collect()
-    }
-
-    /// Has a queue of its own, and what is needed to keep it.
-    async fn subscribe(&self) -> Result<Subscription, WakeupError> {
-        let exchange = short(&self.sender.channel().name).map_err(WakeupError::new)?;
-        let subscribing = async {
-            let connection = self.broker().connect().await?;
-            let channel = connection.create_channel().await?;
-            declare_fanout(&channel, &exchange).await?;
-            // With a name of ours: a connection that recovers declares it again, and must not do so with one of the broker's.
-            let queue = ShortString::truncated(format!("{exchange}.{}", Uuid::now_v7()));
-            let options = QueueDeclareOptions::exclusive().auto_delete();
-            channel
-                .queue_declare(queue.clone(), options, FieldTable::default())
-                .await?;
-            channel
-                .queue_bind(
-                    queue.clone(),
-                    exchange,
-                    ShortString::default(),
-                    QueueBindOptions::default(),
-                    FieldTable::default(),
-                )
-                .await?;
-            let options = BasicConsumeOptions {
-                no_ack: true,
-                exclusive: true,
-                ..Default::default()
-            };
-            let consumer = channel
-                .basic_consume(queue, ShortString::default(), options, FieldTable::default())
-                .await?;
-            Ok::<_, lapin::Error>(Subscription {
-                consumer,
-                _channel: channel,
-                _connection: connection,
-            })
+    /// Binds a new queue to the exchange, and consumes from it.
+    async fn subscribe(&self, exchange: ShortString) -> lapin::Result<Subscription> {
+        let connection = self.broker().connect().await?;
+        let channel = connection.create_channel().await?;
+        declare_fanout(&channel, &exchange).await?;
+        // With a name of ours: a connection that recovers declares it again, and must not do so with one of the broker's.
+        let queue = ShortString::truncated(format!("{exchange}.{}", Uuid::now_v7()));
+        let options = QueueDeclareOptions::exclusive().auto_delete();
+        channel
+            .queue_declare(queue.clone(), options, FieldTable::default())
+            .await?;
+        channel
+            .queue_bind(
+                queue.clone(),
+                exchange,
+                ShortString::default(),
+                QueueBindOptions::default(),
+                FieldTable::default(),
+            )
+            .await?;
+        let options = BasicConsumeOptions {
+            no_ack: true,
+            exclusive: true,
+            ..Default::default()
         };
-        match tokio::time::timeout(DONE_WITHIN, subscribing).await {
-            Ok(subscribed) => subscribed.map_err(WakeupError::new),
-            Err(_) => Err(WakeupError::new(format!(
-                "RabbitMQ did not let it listen within {DONE_WITHIN:?}"
-            ))),
-        }
+        let consumer = channel
+            .basic_consume(queue, ShortString::default(), options, FieldTable::default())
+            .await?;
+        Ok(Subscription {
+            consumer,
+            _channel: channel,
+            _connection: connection,
+        })
     }
 }
 
@@ -164,7 +139,7 @@ impl fmt::Debug for RabbitMqWakeup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RabbitMqWakeup")
             .field("broker", self.broker())
-            .field("exchange", &self.sender.channel().name)
+            .field("exchange", &self.sender.channel.name)
             .finish_non_exhaustive()
     }
 }
@@ -176,11 +151,21 @@ impl OutboxWakeup for RabbitMqWakeup {
     }
 
     fn check(&self, _backend: DbBackend) -> Result<(), ConfigError> {
-        ConfigError::all(self.problems()).map_or(Ok(()), Err)
+        let name = &self.sender.channel.name;
+        let mut problems = Vec::from_iter(self.broker().problem("RabbitMqWakeup"));
+        if name.is_empty() || name.starts_with("amq.") {
+            problems.push(format!(
+                "the `exchange` of `RabbitMqWakeup` is {name:?}: it must not be empty, nor begin with `amq.`, which only RabbitMQ declares"
+            ));
+        }
+        problems.extend(name_problem("RabbitMqWakeup", "exchange", name, LONGEST_EXCHANGE));
+        ConfigError::all(problems).map_or(Ok(()), Err)
     }
 
     async fn listen(&self, _db: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {
-        let mut subscription = self.subscribe().await?;
+        let exchange = short(&self.sender.channel.name).map_err(WakeupError::new)?;
+        let late = || format!("RabbitMQ did not let it listen within {DONE_WITHIN:?}");
+        let mut subscription = within(DONE_WITHIN, self.subscribe(exchange), late).await?;
         // Anything may have been written before it listened.
         signals.merge(&[]);
         // A connection that recovers by itself ends this too: signals went by unheard.
@@ -203,12 +188,13 @@ impl Channel for Exchange {
     }
 
     async fn tell(&self, topics: &[String]) -> Result<(), WakeupError> {
-        // Nobody has to listen.
         let id = Uuid::now_v7().to_string();
-        let message = Message::new(&id, "", BasicProperties::default(), message::write(topics))
-            .map(|message| message.mandatory(false));
-        let limits = BatchLimits::new(1, DONE_WITHIN);
-        let sent = self.publisher.publish(&self.name, vec![message], limits).await;
+        let message = Message::new(&id, "", BasicProperties::default(), message::write(topics));
+        let mut message = message.map_err(WakeupError::new)?;
+        // A signal that no relay listens to is no failure.
+        message.is_mandatory = false;
+        let (messages, limits) = (vec![Ok(message)], BatchLimits::new(1, DONE_WITHIN));
+        let sent = self.publisher.publish(&self.name, messages, limits).await;
         sent.into_iter()
             .try_for_each(|sent| sent.map(drop))
             .map_err(WakeupError::new)

@@ -5,12 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use redis::aio::PubSub;
-use redis::{Client, Msg, Value};
+use redis::{Client, Value};
 use sea_orm::{DatabaseConnection, DbBackend};
 
-use super::message;
-use super::sender::{Channel, Sender};
+use super::sender::{Channel, Sender, within};
+use super::{health_check_problem, message};
 use crate::delivery::redis_server::RedisServer;
 use crate::error::ConfigError;
 use crate::wakeup::{OutboxWakeup, Signals, WakeupError};
@@ -20,8 +19,6 @@ const SUBSCRIBED_WITHIN: Duration = Duration::from_secs(30);
 
 /// How long it may take to connect and publish; less than a sender waits.
 const PUBLISHED_WITHIN: Duration = Duration::from_secs(20);
-
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Wakes relays of all processes through a Redis server, whatever the database: on the channel `hare_outbox`, with the topics of new
 /// events as lines of a message. An empty message wakes every relay.
@@ -46,10 +43,10 @@ pub struct RedisWakeup {
     health_check: Duration,
 }
 
-/// Where it publishes.
+/// The server and the channel that signals go to.
 struct Publishing {
     server: Arc<RedisServer>,
-    channel: String,
+    name: String,
 }
 
 impl RedisWakeup {
@@ -62,14 +59,14 @@ impl RedisWakeup {
     /// Uses a client of your own, for certificates that the operating system does not know or other settings. It is asked for connections,
     /// which the wakeup opens and closes.
     pub fn with_client(client: Client) -> Self {
-        Self::on(RedisServer::of(client))
+        Self::on(RedisServer::new(Ok(client)))
     }
 
     fn on(server: RedisServer) -> Self {
         Self {
             sender: Sender::new(Publishing {
                 server: Arc::new(server),
-                channel: "hare_outbox".to_owned(),
+                name: "hare_outbox".to_owned(),
             }),
             health_check: Duration::from_secs(30),
         }
@@ -80,8 +77,8 @@ impl RedisWakeup {
     #[must_use]
     pub fn channel(self, name: impl Into<String>) -> Self {
         let sender = Sender::new(Publishing {
-            server: Arc::clone(&self.publishing().server),
-            channel: name.into(),
+            server: Arc::clone(&self.sender.channel.server),
+            name: name.into(),
         });
         Self { sender, ..self }
     }
@@ -93,38 +90,13 @@ impl RedisWakeup {
         self.health_check = every;
         self
     }
-
-    fn publishing(&self) -> &Publishing {
-        self.sender.channel()
-    }
-
-    /// The next message.
-    async fn next(&self, subscription: &mut PubSub) -> Result<Msg, WakeupError> {
-        loop {
-            let next = tokio::time::timeout(self.health_check, subscription.on_message().next()).await;
-            match next {
-                Ok(Some(message)) => return Ok(message),
-                Ok(None) => return Err(WakeupError::new("the subscription at Redis was closed")),
-                // What is published meanwhile is kept for the next call.
-                Err(_) => match tokio::time::timeout(self.health_check, subscription.ping::<Value>()).await {
-                    Ok(Ok(_)) => {}
-                    Ok(Err(error)) => return Err(WakeupError::new(error)),
-                    Err(_) => {
-                        return Err(WakeupError::new(
-                            "the subscription at Redis does not answer any more",
-                        ));
-                    }
-                },
-            }
-        }
-    }
 }
 
 impl fmt::Debug for RedisWakeup {
     /// Without the address, which may hold a password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RedisWakeup")
-            .field("channel", &self.publishing().channel)
+            .field("channel", &self.sender.channel.name)
             .field("health_check", &self.health_check)
             .finish_non_exhaustive()
     }
@@ -137,34 +109,33 @@ impl OutboxWakeup for RedisWakeup {
     }
 
     fn check(&self, _: DbBackend) -> Result<(), ConfigError> {
-        let mut problems = Vec::new();
-        if let Some(problem) = self.publishing().server.problem() {
-            problems.push(format!("the address of `RedisWakeup` {problem}"));
-        }
-        if self.publishing().channel.is_empty() {
+        let Publishing { server, name } = &self.sender.channel;
+        let mut problems = Vec::from_iter(server.problem("RedisWakeup"));
+        if name.is_empty() {
             problems.push(
                 "the channel of `RedisWakeup` is empty: name one, or leave it out to take `hare_outbox`"
                     .to_owned(),
             );
         }
-        if self.health_check.is_zero() || self.health_check > DAY {
-            problems.push(format!(
-                "the `health_check` of `RedisWakeup` is {:?}: it must be above zero and at most a day",
-                self.health_check
-            ));
-        }
+        problems.extend(health_check_problem("RedisWakeup", self.health_check));
         ConfigError::all(problems).map_or(Ok(()), Err)
     }
 
     async fn listen(&self, _: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {
-        let Publishing { server, channel } = self.publishing();
-        let subscribed = server.subscribe(channel, SUBSCRIBED_WITHIN).await;
+        let Publishing { server, name } = &self.sender.channel;
+        let subscribed = server.subscribe(name, SUBSCRIBED_WITHIN).await;
         let mut subscription = subscribed.map_err(WakeupError::new)?;
         // Anything may have been written before it listened.
         signals.merge(&[]);
+        let silent = || "the subscription at Redis does not answer any more".to_owned();
         loop {
-            let message = self.next(&mut subscription).await?;
-            signals.merge(&message::read(message.get_payload_bytes()));
+            let next = tokio::time::timeout(self.health_check, subscription.on_message().next()).await;
+            match next {
+                Ok(Some(message)) => signals.merge(&message::read(message.get_payload_bytes())),
+                Ok(None) => return Err(WakeupError::new("the subscription at Redis was closed")),
+                // What is published meanwhile is kept for the next round.
+                Err(_) => drop(within(self.health_check, subscription.ping::<Value>(), silent).await?),
+            }
         }
     }
 
@@ -176,15 +147,12 @@ impl OutboxWakeup for RedisWakeup {
 #[async_trait::async_trait]
 impl Channel for Publishing {
     fn name(&self) -> &str {
-        &self.channel
+        &self.name
     }
 
     async fn tell(&self, topics: &[String]) -> Result<(), WakeupError> {
         let mut commands = redis::pipe();
-        commands
-            .cmd("PUBLISH")
-            .arg(&self.channel)
-            .arg(message::write(topics));
+        commands.publish(&self.name, message::write(topics));
         let answers = self.server.run(commands, PUBLISHED_WITHIN).await;
         let published = answers.into_iter().collect::<Result<Vec<_>, _>>();
         published.map(drop).map_err(WakeupError::new)

@@ -3,7 +3,7 @@
 //! Invariant: a writer never waits for a message, nor fails with it; and whatever ends a task that sends, the next signal finds nobody
 //! sending and starts one.
 
-use std::fmt::Display;
+use std::error::Error as StdError;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -36,10 +36,21 @@ pub(super) trait Channel: Send + Sync + 'static {
     async fn close(&self) {}
 }
 
+/// Waits for a server's answer for at most `limit`. `late` gives the text of the error after that.
+pub(super) async fn within<T, E: StdError + Send + Sync + 'static>(
+    limit: Duration,
+    answer: impl Future<Output = Result<T, E>>,
+    late: impl FnOnce() -> String,
+) -> Result<T, WakeupError> {
+    match tokio::time::timeout(limit, answer).await {
+        Ok(answer) => answer.map_err(WakeupError::new),
+        Err(_) => Err(WakeupError::new(late())),
+    }
+}
+
 /// Gathers signals and sends them through a channel.
-#[derive(Debug)]
 pub(super) struct Sender<C> {
-    channel: C,
+    pub(super) channel: C,
     gathered: Mutex<Gathered>,
     /// Held while a message is under way, so that `close` waits for it.
     sending: tokio::sync::Mutex<()>,
@@ -59,10 +70,6 @@ impl<C: Channel> Sender<C> {
             gathered: Mutex::default(),
             sending: tokio::sync::Mutex::default(),
         })
-    }
-
-    pub(super) fn channel(&self) -> &C {
-        &self.channel
     }
 
     /// Has these topics sent within a few milliseconds, by a task of the current runtime. No topics: anything may be due.
@@ -116,15 +123,13 @@ impl<C: Channel> Sender<C> {
             return;
         }
         let topics = Vec::from_iter(pending.topics);
-        let failure: Box<dyn Display + Send> =
-            match tokio::time::timeout(SENT_WITHIN, self.channel.tell(&topics)).await {
-                Ok(Ok(())) => return,
-                Ok(Err(error)) => Box::new(Chain(&error).to_string()),
-                Err(_) => Box::new(format!("it was not sent within {SENT_WITHIN:?}")),
-            };
+        let late = || format!("it was not sent within {SENT_WITHIN:?}");
+        let Err(error) = within(SENT_WITHIN, self.channel.tell(&topics), late).await else {
+            return;
+        };
         tracing::warn!(
             name: "hare.notification_failed", target: "hare_seaorm::wakeup::sender",
-            error = %failure,
+            error = %Chain(&error),
             channel = self.channel.name(),
             "relays could not be notified; they find the events by polling"
         );

@@ -12,7 +12,7 @@ use redis::{Cmd, Value};
 
 use super::message::TaskMessage;
 use crate::delivery::amqp::{Broker, LONGEST_NAME, Message, PERSISTENT, Publisher, name_problem, short};
-use crate::delivery::redis_server::{Redis, max_length_problem};
+use crate::delivery::redis_server::{Redis, max_length_problem, xadd};
 use crate::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, deliver_one};
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
@@ -156,12 +156,8 @@ impl TaskiqDelivery {
             // Workers take from the other end.
             return Ok(Cmd::lpush(queue, task.to_json()?));
         }
-        let mut command = redis::cmd("XADD");
-        command.arg(queue);
-        if let Some(entries) = self.max_length {
-            command.arg("MAXLEN").arg("~").arg(entries);
-        }
-        command.arg("*").arg("data").arg(task.to_json()?);
+        let mut command = xadd(queue, self.max_length);
+        command.arg("data").arg(task.to_json()?);
         Ok(command)
     }
 
@@ -175,13 +171,10 @@ impl TaskiqDelivery {
         let mut are_delayed = Vec::with_capacity(events.len());
         for event in events {
             let message = limits.begin(event).and_then(|()| self.message(event));
-            let (is_delayed, message) = match message {
-                Ok((is_delayed, message)) => (is_delayed, Ok(message)),
-                Err(error) => (false, Err(error)),
-            };
+            let is_delayed = matches!(message, Ok((true, _)));
             are_delayed.push(is_delayed);
             let messages = if is_delayed { &mut delayed } else { &mut at_once };
-            messages.push(message);
+            messages.push(message.map(|(_, message)| message));
         }
         let exchange = self.exchange.as_deref().unwrap_or("taskiq");
         // A delay queue is bound to no exchange: the one without a name brings messages to it.
@@ -213,12 +206,12 @@ impl TaskiqDelivery {
         let mut properties = BasicProperties::default()
             .with_delivery_mode(PERSISTENT)
             .with_headers(headers);
-        if let Some(priority) = priority(&task)? {
-            properties = properties.with_priority(priority);
+        if let Some(label) = task.number("priority") {
+            properties = properties.with_priority(priority(label)?);
         }
         let by_label = task.label(QUEUE_LABEL).filter(|_| self.is_queue_by_label);
         let mut routing_key = by_label.unwrap_or(&self.queue);
-        let delay = delay(&task)?;
+        let delay = task.number("delay").map(delay).transpose()?;
         if let Some(delay) = delay {
             properties = properties.with_expiration(short(&delay.as_millis().to_string())?);
             routing_key = self.delay_queue.as_deref().ok_or_else(|| {
@@ -233,12 +226,10 @@ impl TaskiqDelivery {
 
     fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
-        let mut options = vec![("queue", Some(&self.queue))];
+        let mut options = vec![("queue", &self.queue)];
         match &self.server {
             Server::List(redis) | Server::Stream(redis) => {
-                if let Some(problem) = redis.problem() {
-                    problems.push(format!("the address of `TaskiqDelivery` {problem}"));
-                }
+                problems.extend(redis.problem("TaskiqDelivery"));
                 if self.exchange.is_some() || self.delay_queue.is_some() || self.is_queue_by_label {
                     problems.push(
                         "`exchange`, `delay_queue` and `queue_by_label` of `TaskiqDelivery` are for RabbitMQ: leave them out for Redis".to_owned(),
@@ -246,22 +237,16 @@ impl TaskiqDelivery {
                 }
             }
             Server::RabbitMq(publisher) => {
-                problems.extend(publisher.broker().problem("TaskiqDelivery"));
-                options.extend([
-                    ("exchange", self.exchange.as_ref()),
-                    ("delay_queue", self.delay_queue.as_ref()),
-                ]);
-                problems.extend(options.iter().filter_map(|(option, name)| {
-                    name_problem(
-                        &format!("the `{option}` of `TaskiqDelivery`"),
-                        name.as_ref()?,
-                        LONGEST_NAME,
-                    )
-                }));
+                problems.extend(publisher.broker.problem("TaskiqDelivery"));
+                options.extend(self.exchange.iter().map(|name| ("exchange", name)));
+                options.extend(self.delay_queue.iter().map(|name| ("delay_queue", name)));
+                for (option, name) in &options {
+                    problems.extend(name_problem("TaskiqDelivery", option, name, LONGEST_NAME));
+                }
             }
         }
         for (option, name) in options {
-            if name.is_some_and(String::is_empty) {
+            if name.is_empty() {
                 problems.push(format!(
                     "the `{option}` of `TaskiqDelivery` is empty: name the one that the workers have, or leave it out"
                 ));
@@ -278,37 +263,21 @@ impl TaskiqDelivery {
 }
 
 /// Redis answers with the length of the list, or the id of the entry.
-fn receipt(answer: Result<Value, DeliveryError>) -> Result<Receipt, DeliveryError> {
-    match answer? {
+fn receipt(reply: Value) -> Result<Receipt, DeliveryError> {
+    match reply {
         Value::Int(_) | Value::BulkString(_) | Value::SimpleString(_) => Ok(Receipt::default()),
         _ => Err(DeliveryError::failed("Redis did not confirm the task")),
     }
 }
 
-/// What taskiq makes of the label: nothing, if it is no whole number.
-fn priority(task: &TaskMessage) -> Result<Option<u8>, DeliveryError> {
-    let label = task.label("priority").map(|label| label.trim().parse::<i64>());
-    let Some(Ok(priority)) = label else {
-        return Ok(None);
-    };
-    let priority = u8::try_from(priority).map_err(|_| {
-        DeliveryError::failed(format!(
-            "the label `priority` is {priority}: RabbitMQ takes one from 0 to 255"
-        ))
-    })?;
-    Ok(Some(priority))
+fn priority(label: i64) -> Result<u8, DeliveryError> {
+    let problem = || format!("the label `priority` is {label}: RabbitMQ takes one from 0 to 255");
+    u8::try_from(label).map_err(|_| DeliveryError::failed(problem()))
 }
 
-/// What taskiq makes of the label: nothing, if it is no number.
-fn delay(task: &TaskMessage) -> Result<Option<Duration>, DeliveryError> {
-    let label = task.label("delay").map(|label| label.trim().parse::<f64>());
-    let Some(Ok(seconds)) = label else { return Ok(None) };
-    let delay = Duration::try_from_secs_f64(seconds).map_err(|_| {
-        DeliveryError::failed(format!(
-            "the label `delay` is {seconds}: it must be a number of seconds from 0"
-        ))
-    })?;
-    Ok(Some(delay))
+fn delay(seconds: f64) -> Result<Duration, DeliveryError> {
+    let problem = || format!("the label `delay` is {seconds}: it must be a number of seconds from 0");
+    Duration::try_from_secs_f64(seconds).map_err(|_| DeliveryError::failed(problem()))
 }
 
 impl fmt::Debug for TaskiqDelivery {
@@ -338,8 +307,8 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TaskiqDelivery {
         match &self.server {
             Server::List(redis) | Server::Stream(redis) => {
                 let command = |event| limits.begin(event).and_then(|()| self.command(event));
-                let answers = redis.run_made(events.iter().map(command), limits.timeout).await;
-                answers.into_iter().map(receipt).collect()
+                let commands = events.iter().map(command).collect();
+                redis.deliver(commands, limits.timeout, receipt).await
             }
             Server::RabbitMq(publisher) => self.publish(publisher, events, limits).await,
         }

@@ -68,8 +68,8 @@ impl TaskMessage {
             task_name: call.name,
             labels,
             labels_types,
-            args: beginning_with('[', call.args, "[]")?,
-            kwargs: beginning_with('{', call.kwargs, "{}")?,
+            args: or_empty(call.args, "[]")?,
+            kwargs: or_empty(call.kwargs, "{}")?,
         })
     }
 
@@ -82,6 +82,11 @@ impl TaskMessage {
         let value = self.labels.get(name)?.as_str();
         (!value.is_empty()).then_some(value)
     }
+
+    /// The value of a label as a number. One that is no such number is ignored, as taskiq does.
+    pub(super) fn number<T: std::str::FromStr>(&self, name: &str) -> Option<T> {
+        self.label(name)?.trim().parse().ok()
+    }
 }
 
 fn refusal() -> DeliveryError {
@@ -90,14 +95,10 @@ fn refusal() -> DeliveryError {
     )
 }
 
-/// A list or an object, to the letter; or the empty one.
-fn beginning_with(
-    start: char,
-    value: Option<Box<RawValue>>,
-    empty: &str,
-) -> Result<Box<RawValue>, DeliveryError> {
+/// The value to the letter, which must be a list or an object as `empty` is; without a value, `empty`.
+fn or_empty(value: Option<Box<RawValue>>, empty: &str) -> Result<Box<RawValue>, DeliveryError> {
     match value {
-        Some(value) if value.get().starts_with(start) => Ok(value),
+        Some(value) if value.get().starts_with(&empty[..1]) => Ok(value),
         Some(_) => Err(refusal()),
         None => RawValue::from_string(empty.to_owned()).map_err(DeliveryError::failed),
     }

@@ -37,7 +37,7 @@ impl Message {
     }
 }
 
-/// A key that is no name of a group by its hash.
+/// The message group of an ordering key: the key itself, or its hash if a group cannot have that name.
 fn group(key: &str) -> String {
     let is_name = (1..=GROUP).contains(&key.len()) && key.chars().all(|letter| letter.is_ascii_graphic());
     if is_name {
@@ -57,7 +57,7 @@ fn attributes(headers: Vec<(String, String)>, all: &str) -> Vec<(String, String)
     }
     let together: BTreeMap<_, _> = headers.iter().cloned().collect();
     let together = carried(&serde_json::json!(together).to_string());
-    // The library's own are the last.
+    // From the end, where the library's own headers are: they must be kept.
     let kept = headers.into_iter().rev().filter(fits).take(ATTRIBUTES - 1);
     kept.chain([(all.to_owned(), together)]).collect()
 }
@@ -69,9 +69,8 @@ fn is_name(name: &str) -> bool {
     (1..=256).contains(&name.len())
         && name.chars().all(is_letter)
         && !name.split('.').any(str::is_empty)
-        && !["aws.", "amazon."]
-            .iter()
-            .any(|reserved| lower.starts_with(reserved))
+        && !lower.starts_with("aws.")
+        && !lower.starts_with("amazon.")
 }
 
 fn is_carried(letter: char) -> bool {

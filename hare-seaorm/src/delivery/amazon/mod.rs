@@ -45,6 +45,7 @@ use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 
+use super::batch::{Answer, in_order, split_failures};
 use super::limits::time_to_answer;
 use super::{BatchLimits, DeliveryError, HeaderNames, Receipt};
 use crate::logs::Chain;
@@ -58,7 +59,7 @@ pub use sqs::SqsDelivery;
 /// How many messages one request takes.
 const MESSAGES: usize = 10;
 
-/// How many bytes it takes: SNS's limit, which is the lower one
+/// How many bytes one request takes: SNS's limit, which is the lower one
 /// (<https://docs.aws.amazon.com/sns/latest/api/API_PublishBatch.html>).
 const BYTES: usize = 256 * 1024;
 
@@ -78,7 +79,7 @@ const OF_A_MESSAGE: [&str; 10] = [
     "ValidationError",
 ];
 
-/// One of the two.
+/// SQS or SNS.
 #[async_trait::async_trait]
 trait Service: Sync {
     const NAME: &'static str;
@@ -162,7 +163,7 @@ async fn deliver_batch<M: OutboxEvent, S: Service>(
     names: &HeaderNames,
     events: &[M],
     limits: &BatchLimits,
-) -> Vec<Result<Receipt, DeliveryError>> {
+) -> Vec<Answer> {
     let call = Call {
         service,
         names,
@@ -208,26 +209,17 @@ struct Call<'a, S> {
 }
 
 impl<S: Service> Call<'_, S> {
-    async fn request<M: OutboxEvent>(&self, events: &[M]) -> Vec<Result<Receipt, DeliveryError>> {
-        let mut answers = Vec::with_capacity(events.len());
-        let (mut places, mut messages) = (Vec::new(), Vec::new());
-        for (place, event) in events.iter().enumerate() {
-            answers.push(self.message(event).map(|message| {
-                places.push(place);
-                messages.push(message);
-                Receipt::default()
-            }));
-        }
+    async fn request<M: OutboxEvent>(&self, events: &[M]) -> Vec<Answer> {
+        let (messages, mut answers) = split_failures(events.iter().map(|event| self.message(event)));
+        let (places, messages): (Vec<_>, Vec<_>) = messages.into_iter().unzip();
         for (place, taken) in places.into_iter().zip(self.taken(&messages).await) {
-            if let Err(refusal) = taken {
-                if let Refusal::NoAnswer(why) = &refusal {
-                    // Another request may have said it already.
-                    let _ = self.away.set(why.clone());
-                }
-                answers[place] = Err(refusal.into_error(S::NAME));
+            if let Err(Refusal::NoAnswer(why)) = &taken {
+                self.away.get_or_init(|| why.clone());
             }
+            let taken = taken.map_err(|refusal| refusal.into_error(S::NAME));
+            answers.push((place, taken.map(|()| Receipt::default())));
         }
-        answers
+        in_order(answers)
     }
 
     fn message<M: OutboxEvent>(&self, event: &M) -> Result<Message, DeliveryError> {
@@ -245,13 +237,11 @@ impl<S: Service> Call<'_, S> {
         let deadline = Instant::now() + time_to_answer(self.limits.timeout);
         match self.send(messages, deadline).await {
             Ok(taken) => taken,
-            // It does not say which.
+            // The service does not say which message it refused, so each is sent alone.
             Err(refusal) if refusal.is_of_a_message() && messages.len() > 1 => {
                 let alone = messages.chunks(1).map(|message| self.send(message, deadline));
-                let taken = join_all(alone).await.into_iter();
-                taken
-                    .map(|taken| taken.and_then(|taken| taken.into_iter().collect()))
-                    .collect()
+                let answers = join_all(alone).await.into_iter();
+                answers.map(|taken| taken?.into_iter().collect()).collect()
             }
             Err(refusal) => vec![Err(refusal); messages.len()],
         }

@@ -78,9 +78,7 @@ impl Service for SnsDelivery {
         let failed = sent.failed().iter();
         Ok(taken(
             messages.len(),
-            sent.successful()
-                .iter()
-                .map(|entry| entry.id().unwrap_or_default()),
+            sent.successful().iter().filter_map(|entry| entry.id()),
             failed.map(|entry| (entry.id(), Refusal::said(entry.code(), entry.message()))),
         ))
     }

@@ -95,9 +95,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for SqsDelivery {
     }
 
     fn check(&self) -> Result<(), ConfigError> {
-        let is_url = ["https://", "http://"]
-            .iter()
-            .any(|scheme| self.queue_url.starts_with(scheme));
+        let is_url = self.queue_url.starts_with("https://") || self.queue_url.starts_with("http://");
         let problem = (!is_url).then(|| {
             format!(
                 "`{}` is no queue of SQS: `SqsDelivery` needs its URL, like `https://sqs.eu-central-1.amazonaws.com/123456789012/events`",

@@ -15,7 +15,7 @@ const LONGEST_TEXT: usize = 4000;
 /// The longest part of a body in an error, in characters.
 const LONGEST_EXCERPT: usize = 500;
 
-/// What is shorter may be part of any text.
+/// Shorter secrets are not redacted: they may be part of any text by chance.
 const SHORTEST_SECRET: usize = 6;
 
 /// How much of a body is kept: enough for the longest text, whatever its characters.
@@ -30,7 +30,7 @@ const READ_WITHIN: Duration = Duration::from_secs(5);
 pub(super) struct Answer {
     status: StatusCode,
     retry_after: Option<Duration>,
-    /// Its beginning.
+    /// The first [`KEPT`] bytes.
     body: Vec<u8>,
 }
 
@@ -83,26 +83,18 @@ impl Answer {
         if self.status.is_success() {
             return None;
         }
-        let hint = if self.status.is_redirection() {
-            ": redirects are not followed"
-        } else {
-            ""
-        };
-        let text = format!("{place} answered {}{hint}", self.status);
+        let text = format!("{place} answered {}", self.status);
         let mut error = match self.status {
-            // Of all events together there are too many.
+            // A rate limit concerns all events, not this one.
             StatusCode::TOO_MANY_REQUESTS => DeliveryError::unavailable(text),
             _ if self.is_of_gateway() => DeliveryError::busy(text),
+            status if status.is_redirection() => DeliveryError::failed(text + ": redirects are not followed"),
             _ => DeliveryError::failed(text),
         };
         let said = excerpt(&String::from_utf8_lossy(&self.body), secrets);
-        if !said.is_empty() {
-            error = error.answer(said);
-        }
-        Some(match self.wait() {
-            Some(wait) => error.retry_after(wait),
-            None => error,
-        })
+        error.answer = Some(said).filter(|said| !said.is_empty());
+        error.retry_after = self.wait();
+        Some(error)
     }
 }
 
@@ -121,7 +113,7 @@ fn excerpt<'s>(body: &str, secrets: impl Iterator<Item = &'s str>) -> String {
         .flat_map(|secret| [secret].into_iter().chain(secret.split_whitespace()))
         .filter(|secret| secret.len() >= SHORTEST_SECRET)
         .collect();
-    // One may hold another.
+    // The longest first: one secret may contain another.
     secrets.sort_unstable_by_key(|secret| std::cmp::Reverse(secret.len()));
     let mut text = body.to_owned();
     for secret in secrets {
@@ -133,16 +125,8 @@ fn excerpt<'s>(body: &str, secrets: impl Iterator<Item = &'s str>) -> String {
 
 /// PostgreSQL's JSON takes no NUL.
 fn kept_text(text: &str) -> String {
-    text.chars()
-        .take(LONGEST_TEXT)
-        .map(|letter| {
-            if letter == '\0' {
-                char::REPLACEMENT_CHARACTER
-            } else {
-                letter
-            }
-        })
-        .collect()
+    let without_nul = |letter| if letter == '\0' { '\u{fffd}' } else { letter };
+    text.chars().take(LONGEST_TEXT).map(without_nul).collect()
 }
 
 /// The wait that `Retry-After` names: seconds, or a date in any of HTTP's three forms

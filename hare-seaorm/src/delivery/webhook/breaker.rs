@@ -24,7 +24,7 @@ use crate::delivery::LONGEST_ASKED;
 /// The most endpoints remembered. Of one that was forgotten, the count begins anew.
 const MOST_ENDPOINTS: usize = 10_000;
 
-/// The longest pause. It may begin longer.
+/// The length up to which pauses double, unless the first is longer.
 const LONGEST: Duration = Duration::from_secs(60);
 
 /// An endpoint as the breaker tells it from others.
@@ -33,7 +33,7 @@ pub(super) type Endpoint = u64;
 /// What is known of endpoints that gave no answer lately.
 pub(super) struct Breaker(Mutex<LruCache<Endpoint, Silence>>);
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 struct Silence {
     /// In a row.
     count: u32,
@@ -44,7 +44,7 @@ struct Silence {
 struct Pause {
     length: Duration,
     began: Instant,
-    /// Until when nothing is sent. Later, while somebody asks.
+    /// Until when nothing is sent. Moved on while one request tries the endpoint.
     until: Instant,
 }
 
@@ -68,7 +68,7 @@ impl Breaker {
         match pause {
             Some(pause) if now < pause.until => Err(pause.until - now),
             Some(pause) => {
-                // The others wait for its answer. If it is dropped, one of them asks then.
+                // This request tries the endpoint, and others wait for its answer. If it is dropped, another tries after `longest`.
                 pause.until = now + longest;
                 Ok(())
             }
@@ -76,24 +76,20 @@ impl Breaker {
         }
     }
 
-    /// It answered.
+    /// The endpoint answered.
     pub(super) fn answered(&self, endpoint: Endpoint) {
         self.silences().remove(&endpoint);
     }
 
-    /// It answered that nothing should come for so long.
+    /// The endpoint answered that nothing should come for so long.
     pub(super) fn asked_to_wait(&self, endpoint: Endpoint, now: Instant, wait: Duration) {
         let wait = wait.min(LONGEST_ASKED);
-        let pause = Pause {
+        let pause = Some(Pause {
             length: wait.min(LONGEST),
             began: now,
             until: now + wait,
-        };
-        let silence = Silence {
-            count: 0,
-            pause: Some(pause),
-        };
-        self.silences().insert(endpoint, silence);
+        });
+        self.silences().insert(endpoint, Silence { count: 0, pause });
     }
 
     /// A request that was sent at `sent` was not answered. `allowed` silences in a row begin a pause, at first of this length.
@@ -106,14 +102,11 @@ impl Breaker {
         first: Duration,
     ) {
         let mut silences = self.silences();
-        let mut silence = silences.get(&endpoint).copied().unwrap_or(Silence {
-            count: 0,
-            pause: None,
-        });
+        let mut silence = silences.get(&endpoint).copied().unwrap_or_default();
         silence.count = silence.count.saturating_add(1);
         let length = match silence.pause {
             None => (silence.count >= allowed).then_some(first),
-            // It says what was known when the pause began.
+            // A request from before the pause tells nothing new.
             Some(pause) if sent < pause.began => None,
             Some(pause) => Some((pause.length * 2).min(LONGEST.max(first))),
         };

@@ -93,18 +93,11 @@ impl Checked {
 
 impl Resolve for Checked {
     fn resolve(&self, name: Name) -> Resolving {
-        let addresses = self
-            .hosts()
-            .get(name.as_str())
-            .and_then(|held| held.last().cloned());
-        let found = match addresses {
+        let found = match self.hosts().get(name.as_str()).and_then(|held| held.last()) {
             Some(addresses) => {
                 // With port 0, the URL's is taken.
-                let addresses: Vec<_> = addresses
-                    .iter()
-                    .map(|address| SocketAddr::new(*address, 0))
-                    .collect();
-                Ok(Box::new(addresses.into_iter()) as Addrs)
+                let addresses = Vec::clone(addresses).into_iter();
+                Ok(Box::new(addresses.map(|address| SocketAddr::new(address, 0))) as Addrs)
             }
             // A connection that nobody waits for any more.
             None => Err("no checked address".into()),

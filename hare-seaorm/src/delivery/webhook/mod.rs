@@ -18,9 +18,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::Utc;
-use futures_util::FutureExt;
+use derive_where::derive_where;
 use futures_util::future::BoxFuture;
-use reqwest::Method;
+use futures_util::{FutureExt, TryFutureExt};
 use reqwest::header::HeaderMap;
 #[doc(no_inline)]
 pub use reqwest::{ClientBuilder, Url};
@@ -75,6 +75,7 @@ const HOUR: Duration = Duration::from_secs(60 * 60);
 /// error that is [`for_good`](DeliveryError::for_good).
 ///
 /// Clones share their connections.
+#[derive_where(Clone)]
 pub struct WebhookDelivery<M = outbox::Model> {
     source: Source<M>,
     options: Arc<Options>,
@@ -85,6 +86,7 @@ pub struct WebhookDelivery<M = outbox::Model> {
 type FindTarget<M> = dyn Fn(M) -> BoxFuture<'static, Result<Target, DeliveryError>> + Send + Sync;
 
 /// Where targets come from.
+#[derive_where(Clone)]
 enum Source<M> {
     One(Arc<Target>),
     Each(Arc<FindTarget<M>>),
@@ -109,25 +111,6 @@ struct State {
     breaker: Breaker,
     /// Endpoints are remembered by number, so that no URL is kept.
     endpoints: RandomState,
-}
-
-impl<M> Clone for Source<M> {
-    fn clone(&self) -> Self {
-        match self {
-            Self::One(target) => Self::One(Arc::clone(target)),
-            Self::Each(find) => Self::Each(Arc::clone(find)),
-        }
-    }
-}
-
-impl<M> Clone for WebhookDelivery<M> {
-    fn clone(&self) -> Self {
-        Self {
-            source: self.source.clone(),
-            options: Arc::clone(&self.options),
-            state: Arc::clone(&self.state),
-        }
-    }
 }
 
 impl<M> fmt::Debug for WebhookDelivery<M> {
@@ -158,20 +141,13 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         E: Into<Box<dyn StdError + Send + Sync>> + 'static,
     {
         Self::from_source(Source::Each(Arc::new(move |event| {
-            target(event)
-                .map(|found| found.map_err(DeliveryError::from_any))
-                .boxed()
+            target(event).map_err(DeliveryError::from_any).boxed()
         })))
     }
 
     fn from_source(source: Source<M>) -> Self {
         let options = Options {
-            common: Common {
-                headers: Vec::new(),
-                names: HeaderNames::default(),
-                signature_header: None,
-                sends_binary: false,
-            },
+            common: Common::default(),
             time_limit: Duration::from_secs(20),
             longest_payload: 16 * 1024 * 1024,
             silences: 5,
@@ -306,16 +282,14 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         let deadline = began + limit;
         let target = self.target_of(event, began + limit / 2).await?;
         let url = target.checked().map_err(DeliveryError::failed)?;
-        let content = Content::of(event.payload().as_str(), self.options.common.sends_binary);
+        let common = &self.options.common;
+        let content = Content::of(event.payload().as_str(), common.sends_binary);
         let (body, longest) = (&*content.body, self.options.longest_payload);
         if body.len() > longest {
             let error = format!("the payload has {} bytes: at most {longest} are sent", body.len());
             return Err(DeliveryError::failed(error));
         }
-        let headers = self
-            .options
-            .common
-            .headers_for(event, &content, &target, Utc::now().timestamp())?;
+        let headers = common.headers_for(event, &content, &target, Utc::now().timestamp())?;
 
         let place = place(url);
         let endpoint = matches!(self.source, Source::Each(_)).then(|| self.endpoint(url));
@@ -338,12 +312,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             self.note(endpoint, sent, answer.as_ref().ok());
         }
         let answer = answer?;
-        let for_all = self
-            .options
-            .common
-            .headers
-            .iter()
-            .map(|(_, value)| value.as_str());
+        let for_all = common.headers.iter().map(|(_, value)| value.as_str());
         let refusal = answer.refusal(&place, target.secrets().chain(for_all));
         Ok((answer, refusal))
     }
@@ -380,13 +349,11 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         let Some(policy) = &self.options.policy else {
             return Ok(Allowed::anywhere());
         };
-        let unknown = || {
+        let unknown = |_| {
             let error = format!("whether events may be sent to {place} was not known in time");
             DeliveryError::unavailable(error)
         };
-        let allowed = timeout_at(deadline, policy.allow(url))
-            .await
-            .map_err(|_| unknown())??;
+        let allowed = timeout_at(deadline, policy.allow(url)).await.map_err(unknown)??;
         // An address in the URL is connected to as it is.
         match (policy::address_of(url), &allowed.addresses) {
             (Some(address), Some(addresses)) if !addresses.contains(&address) => Err(DeliveryError::failed(
@@ -411,43 +378,17 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             .map_err(|error| DeliveryError::failed(format!("no HTTP client: {}", Chain(&error))))?;
         let host = url.host_str().unwrap_or_default();
         let _held = allowed.addresses.map(|addresses| clients.hold(host, addresses));
-        let request = client
-            .request(Method::POST, url.clone())
-            .headers(headers)
-            .body(body.to_owned());
-        match timeout_at(deadline, request.send()).await {
-            Ok(Ok(response)) => Ok(Answer::read(response, deadline).await),
-            Ok(Err(error)) => {
-                let is_away = error.is_connect();
-                let error = error.without_url();
-                let cause = Chain(&error);
-                Err(if is_away {
-                    DeliveryError::unavailable(format!("{place} cannot be reached: {cause}"))
-                } else {
-                    DeliveryError::failed(format!("{place} gave no answer: {cause}"))
-                })
+        let request = client.post(url.clone()).headers(headers).body(body.to_owned());
+        let late = |_| DeliveryError::failed(format!("{place} gave no answer within {limit:?}"));
+        let sent = timeout_at(deadline, request.send()).await.map_err(late)?;
+        let response = sent.map_err(reqwest::Error::without_url).map_err(|error| {
+            let cause = Chain(&error);
+            match error.is_connect() {
+                true => DeliveryError::unavailable(format!("{place} cannot be reached: {cause}")),
+                false => DeliveryError::failed(format!("{place} gave no answer: {cause}")),
             }
-            Err(_) => Err(DeliveryError::failed(format!(
-                "{place} gave no answer within {limit:?}"
-            ))),
-        }
-    }
-}
-
-/// The delivery as one batch has it: with no more time than the relay gives.
-struct Within<M> {
-    delivery: WebhookDelivery<M>,
-    limit: Duration,
-    address: usize,
-}
-
-#[async_trait::async_trait]
-impl<M: OutboxEvent> OutboxDelivery<M> for Within<M> {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        self.delivery.deliver_within(event, self.limit).await
-    }
-    fn address(&self) -> usize {
-        self.address
+        })?;
+        Ok(Answer::read(response, deadline).await)
     }
 }
 
@@ -458,12 +399,9 @@ impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
     }
 
     async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<Result<Receipt, DeliveryError>> {
-        let within = Within {
-            delivery: self.clone(),
-            limit: self.options.time_limit.min(time_to_answer(limits.timeout)),
-            address: OutboxDelivery::<M>::address(self),
-        };
-        one_by_one(&within, events, limits).await
+        let limit = self.options.time_limit.min(time_to_answer(limits.timeout));
+        let deliver = move |event| self.deliver_within(event, limit).boxed();
+        one_by_one(self.address(), &deliver, events, limits).await
     }
 
     fn report_column(&self) -> Option<&str> {
@@ -473,11 +411,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
     fn check(&self) -> Result<(), ConfigError> {
         let options = &self.options;
         let mut problems = match &self.source {
-            Source::One(target) => target
-                .checked()
-                .err()
-                .map(|error| error.problems)
-                .unwrap_or_default(),
+            Source::One(target) => target.problems(),
             Source::Each(_) => Vec::new(),
         };
         problems.extend(problems_of_headers(&options.common.headers));

@@ -207,12 +207,8 @@ impl UrlPolicy for PublicUrlPolicy {
             None => {
                 let host = url.host_str().unwrap_or_default().to_owned();
                 let found = (self.lookup)(host).await;
-                found.map_err(|error| {
-                    DeliveryError::unavailable(format!(
-                        "the name of {} cannot be looked up: {error}",
-                        place(url)
-                    ))
-                })?
+                let unknown = |error| format!("the name of {} cannot be looked up: {error}", place(url));
+                found.map_err(unknown).map_err(DeliveryError::unavailable)?
             }
         };
         if addresses.is_empty() {

@@ -11,7 +11,7 @@ use crate::outbox::OutboxEvent;
 const STANDARD: [&str; 3] = ["webhook-id", "webhook-timestamp", "webhook-signature"];
 
 /// What all requests of a delivery have in common.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Common {
     pub(super) headers: Vec<(String, String)>,
     pub(super) names: HeaderNames,
@@ -41,13 +41,10 @@ impl Common {
         timestamp: i64,
     ) -> Result<HeaderMap, DeliveryError> {
         let signature_header = self.signature_header();
-        // None of these is an event's to say, whether or not the request gets one.
+        // An event must not set these headers, even if the request is not signed.
         let is_reserved = |name: &str| {
-            let signatures = STANDARD.iter().copied().chain([signature_header.as_str()]);
-            is_of_transport(name)
-                || signatures
-                    .into_iter()
-                    .any(|known| known.eq_ignore_ascii_case(name))
+            let mut signatures = STANDARD.into_iter().chain([signature_header.as_str()]);
+            is_of_transport(name) || signatures.any(|known| known.eq_ignore_ascii_case(name))
         };
         let of_event = self.names.headers_of(event)?;
         let of_event = of_event

@@ -39,11 +39,11 @@ const OF_TRANSPORT: [&str; 12] = [
 /// ```
 #[derive(Clone)]
 pub struct Target {
-    /// Or what is wrong with it, without its text.
+    /// The error says what is wrong with the URL, without quoting it.
     url: Result<Url, String>,
     pub(super) headers: Vec<(String, String)>,
     secret: Option<String>,
-    /// What they stand for; `None` for what is no base64.
+    /// The decoded standard secrets; `None` for one that is no base64.
     standard_keys: Vec<Option<Vec<u8>>>,
 }
 
@@ -102,7 +102,14 @@ impl Target {
     /// # Errors
     /// What cannot work, of everything that the target holds.
     pub(super) fn checked(&self) -> Result<&Url, ConfigError> {
-        let mut problems = problems_of_headers(&self.headers);
+        let problems = self.problems();
+        let url = self.url.as_ref().ok().filter(|_| problems.is_empty());
+        url.ok_or(ConfigError { problems })
+    }
+
+    pub(super) fn problems(&self) -> Vec<String> {
+        let mut problems = Vec::from_iter(self.url.as_ref().err().cloned());
+        problems.extend(problems_of_headers(&self.headers));
         if self.secret.as_ref().is_some_and(String::is_empty) {
             problems.push("the `secret` of a webhook is empty: anybody could sign with it".to_owned());
         }
@@ -113,27 +120,14 @@ impl Target {
                     .to_owned(),
             );
         }
-        match &self.url {
-            Ok(url) if problems.is_empty() => Ok(url),
-            Ok(_) => Err(ConfigError { problems }),
-            Err(problem) => {
-                problems.insert(0, problem.clone());
-                Err(ConfigError { problems })
-            }
-        }
+        problems
     }
 
-    /// What is for this receiver alone and its answers may repeat.
+    /// The texts to redact where the receiver's answer repeats them.
     pub(super) fn secrets(&self) -> impl Iterator<Item = &str> {
-        let url = self.url.as_ref().ok();
-        let of_url = url.into_iter().flat_map(|url| {
-            let parts = [
-                Some(url.path()),
-                url.query(),
-                Some(url.username()),
-                url.password(),
-            ];
-            parts.into_iter().flatten()
+        let of_url = self.url.iter().flat_map(|url| {
+            let parts = [url.path()].into_iter().chain(url.query());
+            parts.chain([url.username()]).chain(url.password())
         });
         let values = self.headers.iter().map(|(_, value)| value.as_str());
         of_url.chain(values).chain(self.secret.as_deref())
@@ -141,19 +135,13 @@ impl Target {
 
     /// The plain signature of a body, if there is a secret for it.
     pub(super) fn plain_signature(&self, body: &[u8]) -> Option<String> {
-        self.secret
-            .as_ref()
-            .map(|secret| signature::plain(secret.as_bytes(), body))
+        Some(signature::plain(self.secret.as_ref()?.as_bytes(), body))
     }
 
     /// The standard signatures of a message, if there are secrets for them.
     pub(super) fn standard_signature(&self, id: &str, timestamp: &str, body: &[u8]) -> Option<String> {
-        let signatures: Vec<String> = self
-            .standard_keys
-            .iter()
-            .flatten()
-            .map(|key| signature::standard(key, id, timestamp, body))
-            .collect();
+        let sign = |key: &Vec<u8>| signature::standard(key, id, timestamp, body);
+        let signatures: Vec<String> = self.standard_keys.iter().flatten().map(sign).collect();
         (!signatures.is_empty()).then(|| signatures.join(" "))
     }
 }
