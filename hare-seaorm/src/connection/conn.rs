@@ -4,7 +4,7 @@ use std::any::TypeId;
 
 use futures_util::future::BoxFuture;
 #[cfg(feature = "rbac")]
-use sea_orm::sea_query::{Query, TableRef};
+use sea_orm::sea_query::{Asterisk, Query, TableRef};
 use sea_orm::{
     ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, ExecResult, QueryResult, Statement,
     StatementBuilder,
@@ -25,15 +25,15 @@ pub(crate) struct Conn<'a> {
     inner: &'a dyn DynConnection,
     kind: Kind<'a>,
     may_be_deferred: bool,
-    /// How many captured writes it is inside of: their code was given it.
+    /// How many captured writes are running around the code that has this connection.
     depth: u8,
     /// Whether the statements that its owner runs are captured by themselves.
     captures_statements: bool,
     /// Where several entities are captured on the table that a statement names, this one is meant.
     preferred: Option<TypeId>,
-    /// Only connections of ours have one.
+    /// `None` unless the connection is our pool or our transaction.
     schema_cache: Option<&'a SchemaCache>,
-    /// Who writes, if it is not everybody's.
+    /// The user whose permissions apply, on a restricted connection.
     #[cfg(feature = "rbac")]
     user: Option<&'a sea_orm::RestrictedConnection>,
 }
@@ -71,44 +71,32 @@ impl<'a> Conn<'a> {
         }
     }
 
-    /// This one, while the turn of its session is held.
-    pub(crate) fn while_held<'h>(&self, held: &'h SessionGuard<'_>) -> Conn<'h> {
-        Conn {
+    /// This connection for a write that holds the session's turn: its statements do not wait for the turn again.
+    pub(super) fn while_held(self, held: &'a SessionGuard<'_>) -> Self {
+        Self {
             inner: held,
-            kind: Kind::OurTransaction(held.session()),
-            may_be_deferred: false,
-            depth: 0,
-            captures_statements: self.captures_statements,
             preferred: None,
-            schema_cache: Some(held.session().schema_cache()),
+            schema_cache: Some(&held.session.pool().schema_cache),
             #[cfg(feature = "rbac")]
             user: None,
+            ..self
         }
     }
 
     #[cfg(feature = "rbac")]
-    pub(super) fn restricted_to(self, user: &'a sea_orm::RestrictedConnection) -> Self {
-        Self {
-            user: Some(user),
-            ..self
-        }
+    pub(super) fn restricted_to(mut self, user: &'a sea_orm::RestrictedConnection) -> Self {
+        self.user = Some(user);
+        self
     }
 
     /// SeaORM's refusal for a user who may not read this table.
     #[cfg(feature = "rbac")]
     pub(crate) fn check_reading(&self, table: &TableRef) -> Result<(), DbErr> {
-        match self.user {
-            Some(user) => user.user_can_run(
-                &Query::select()
-                    .column(sea_orm::sea_query::Asterisk)
-                    .from(table.clone())
-                    .take(),
-            ),
-            None => Ok(()),
-        }
+        let Some(user) = self.user else { return Ok(()) };
+        user.user_can_run(&Query::select().column(Asterisk).from(table.clone()).take())
     }
 
-    /// Who writes, if it is not everybody's.
+    /// The user whose permissions apply, on a restricted connection.
     #[cfg(feature = "rbac")]
     pub(crate) fn user(&self) -> Option<&'a sea_orm::RestrictedConnection> {
         self.user
@@ -144,19 +132,15 @@ impl<'a> Conn<'a> {
         self.captures_statements
     }
 
-    /// For a transaction of our own on behalf of another connection: what its owner's code is given captures as that does.
-    pub(crate) fn capturing_statements(self, captures_statements: bool) -> Self {
-        Self {
-            captures_statements,
-            ..self
-        }
+    /// Sets [`Self::captures_statements`]: a transaction that we begin on a caller's pool captures if that pool does.
+    pub(crate) fn capturing_statements(mut self, captures_statements: bool) -> Self {
+        self.captures_statements = captures_statements;
+        self
     }
 
-    pub(crate) fn preferring(self, entity: TypeId) -> Self {
-        Self {
-            preferred: Some(entity),
-            ..self
-        }
+    pub(crate) fn preferring(mut self, entity: TypeId) -> Self {
+        self.preferred = Some(entity);
+        self
     }
 
     pub(crate) fn preferred(&self) -> Option<TypeId> {
@@ -185,7 +169,7 @@ impl<'a> Conn<'a> {
     pub(crate) async fn server_version(&self) -> u32 {
         match self.kind {
             Kind::Pool(pool) => version(pool).await,
-            Kind::OurTransaction(session) => session.server_version(),
+            Kind::OurTransaction(session) => session.pool().server_version,
             Kind::Transaction(_) | Kind::Unknown(_) => 0,
         }
     }
@@ -209,7 +193,7 @@ impl<'a> Conn<'a> {
         if let Some(transaction) = self.streaming() {
             return stream_at_most(transaction, statement, most).await;
         }
-        let rows = self.inner.query_all_data(statement).await?;
+        let rows = self.inner.fetch_all(Sql::Typed(statement)).await?;
         Ok((rows.len() <= most).then_some(rows))
     }
 
@@ -218,7 +202,7 @@ impl<'a> Conn<'a> {
     fn streaming(&self) -> Option<&'a DatabaseTransaction> {
         match self.kind {
             Kind::Transaction(plain) => plain.sea_orm,
-            Kind::OurTransaction(session) => Some(session.sea_orm()),
+            Kind::OurTransaction(session) => Some(session.inner()),
             Kind::Pool(_) | Kind::Unknown(_) => None,
         }
     }
@@ -227,7 +211,7 @@ impl<'a> Conn<'a> {
     pub(crate) fn is_mock(&self) -> bool {
         match self.kind {
             Kind::Pool(pool) => pool.is_mock_connection(),
-            Kind::OurTransaction(session) => session.is_mock(),
+            Kind::OurTransaction(session) => session.pool().is_mock,
             _ => self.inner.mock(),
         }
     }
@@ -246,6 +230,32 @@ impl<'a> ConnForCode<'a> {
     }
 }
 
+/// A statement on its way through a [`DynConnection`].
+enum Sql<'s> {
+    Typed(DataStatement<'s>),
+    Raw(Statement),
+}
+
+impl<'s> Sql<'s> {
+    fn of<S: StatementBuilder>(statement: &'s S, conn: &Conn<'_>) -> Self {
+        downcast_statement(statement).map_or_else(|| Self::Raw(conn.backend().build(statement)), Self::Typed)
+    }
+}
+
+/// Gives an [`Sql`] to SeaORM's method for typed statements, or to that for raw ones.
+macro_rules! send {
+    ($connection:expr, $typed:ident, $raw:ident, $sql:expr) => {
+        match $sql {
+            Sql::Typed(DataStatement::Insert(statement)) => $connection.$typed(statement),
+            Sql::Typed(DataStatement::Update(statement)) => $connection.$typed(statement),
+            Sql::Typed(DataStatement::Delete(statement)) => $connection.$typed(statement),
+            Sql::Typed(DataStatement::Select(statement)) => $connection.$typed(statement),
+            Sql::Typed(DataStatement::With(statement)) => $connection.$typed(statement),
+            Sql::Raw(statement) => $connection.$raw(statement),
+        }
+    };
+}
+
 #[cfg(feature = "stream")]
 async fn stream_at_most(
     transaction: &DatabaseTransaction,
@@ -255,25 +265,17 @@ async fn stream_at_most(
     use futures_util::TryStreamExt;
     use sea_orm::StreamTrait;
 
-    let mut stream = match statement {
-        DataStatement::Insert(statement) => transaction.stream(statement),
-        DataStatement::Update(statement) => transaction.stream(statement),
-        DataStatement::Delete(statement) => transaction.stream(statement),
-        DataStatement::Select(statement) => transaction.stream(statement),
-        DataStatement::With(statement) => transaction.stream(statement),
-    }
-    .await?;
+    let mut stream = send!(transaction, stream, stream_raw, Sql::Typed(statement)).await?;
     let mut rows = Vec::new();
-    let mut is_within = true;
     while let Some(row) = stream.try_next().await? {
-        is_within &= rows.len() < most;
-        if is_within {
-            rows.push(row);
-        } else {
-            rows.clear();
+        if rows.len() == most {
+            drop(rows);
+            while stream.try_next().await?.is_some() {}
+            return Ok(None);
         }
+        rows.push(row);
     }
-    Ok(is_within.then_some(rows))
+    Ok(Some(rows))
 }
 
 /// The error for a connection type that nobody registered.
@@ -290,37 +292,10 @@ trait DynConnection: Sync {
     fn backend(&self) -> DbBackend;
     fn returning(&self) -> bool;
     fn mock(&self) -> bool;
-    fn execute_data<'s>(&'s self, statement: DataStatement<'s>) -> BoxFuture<'s, Result<ExecResult, DbErr>>;
-    fn query_one_data<'s>(
-        &'s self,
-        statement: DataStatement<'s>,
-    ) -> BoxFuture<'s, Result<Option<QueryResult>, DbErr>>;
-    fn query_all_data<'s>(
-        &'s self,
-        statement: DataStatement<'s>,
-    ) -> BoxFuture<'s, Result<Vec<QueryResult>, DbErr>>;
-    fn execute_statement<'s>(&'s self, statement: Statement) -> BoxFuture<'s, Result<ExecResult, DbErr>>;
-    fn execute_text<'s>(&'s self, sql: &'s str) -> BoxFuture<'s, Result<ExecResult, DbErr>>;
-    fn query_one_statement<'s>(
-        &'s self,
-        statement: Statement,
-    ) -> BoxFuture<'s, Result<Option<QueryResult>, DbErr>>;
-    fn query_all_statement<'s>(
-        &'s self,
-        statement: Statement,
-    ) -> BoxFuture<'s, Result<Vec<QueryResult>, DbErr>>;
-}
-
-macro_rules! typed {
-    ($connection:expr, $method:ident, $statement:expr) => {
-        match $statement {
-            DataStatement::Insert(statement) => $connection.$method(statement),
-            DataStatement::Update(statement) => $connection.$method(statement),
-            DataStatement::Delete(statement) => $connection.$method(statement),
-            DataStatement::Select(statement) => $connection.$method(statement),
-            DataStatement::With(statement) => $connection.$method(statement),
-        }
-    };
+    fn run<'s>(&'s self, sql: Sql<'s>) -> BoxFuture<'s, Result<ExecResult, DbErr>>;
+    fn run_text<'s>(&'s self, sql: &'s str) -> BoxFuture<'s, Result<ExecResult, DbErr>>;
+    fn fetch_one<'s>(&'s self, sql: Sql<'s>) -> BoxFuture<'s, Result<Option<QueryResult>, DbErr>>;
+    fn fetch_all<'s>(&'s self, sql: Sql<'s>) -> BoxFuture<'s, Result<Vec<QueryResult>, DbErr>>;
 }
 
 impl<C: ConnectionTrait> DynConnection for C {
@@ -333,38 +308,17 @@ impl<C: ConnectionTrait> DynConnection for C {
     fn mock(&self) -> bool {
         self.is_mock_connection()
     }
-    fn execute_data<'s>(&'s self, statement: DataStatement<'s>) -> BoxFuture<'s, Result<ExecResult, DbErr>> {
-        typed!(self, execute, statement)
+    fn run<'s>(&'s self, sql: Sql<'s>) -> BoxFuture<'s, Result<ExecResult, DbErr>> {
+        send!(self, execute, execute_raw, sql)
     }
-    fn query_one_data<'s>(
-        &'s self,
-        statement: DataStatement<'s>,
-    ) -> BoxFuture<'s, Result<Option<QueryResult>, DbErr>> {
-        typed!(self, query_one, statement)
-    }
-    fn query_all_data<'s>(
-        &'s self,
-        statement: DataStatement<'s>,
-    ) -> BoxFuture<'s, Result<Vec<QueryResult>, DbErr>> {
-        typed!(self, query_all, statement)
-    }
-    fn execute_statement<'s>(&'s self, statement: Statement) -> BoxFuture<'s, Result<ExecResult, DbErr>> {
-        self.execute_raw(statement)
-    }
-    fn execute_text<'s>(&'s self, sql: &'s str) -> BoxFuture<'s, Result<ExecResult, DbErr>> {
+    fn run_text<'s>(&'s self, sql: &'s str) -> BoxFuture<'s, Result<ExecResult, DbErr>> {
         self.execute_unprepared(sql)
     }
-    fn query_one_statement<'s>(
-        &'s self,
-        statement: Statement,
-    ) -> BoxFuture<'s, Result<Option<QueryResult>, DbErr>> {
-        self.query_one_raw(statement)
+    fn fetch_one<'s>(&'s self, sql: Sql<'s>) -> BoxFuture<'s, Result<Option<QueryResult>, DbErr>> {
+        send!(self, query_one, query_one_raw, sql)
     }
-    fn query_all_statement<'s>(
-        &'s self,
-        statement: Statement,
-    ) -> BoxFuture<'s, Result<Vec<QueryResult>, DbErr>> {
-        self.query_all_raw(statement)
+    fn fetch_all<'s>(&'s self, sql: Sql<'s>) -> BoxFuture<'s, Result<Vec<QueryResult>, DbErr>> {
+        send!(self, query_all, query_all_raw, sql)
     }
 }
 
@@ -380,45 +334,24 @@ impl ConnectionTrait for Conn<'_> {
         self.is_mock()
     }
     async fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
-        self.inner.execute_statement(statement).await
+        self.inner.run(Sql::Raw(statement)).await
     }
     async fn execute_unprepared(&self, sql: &str) -> Result<ExecResult, DbErr> {
-        self.inner.execute_text(sql).await
+        self.inner.run_text(sql).await
     }
     async fn query_one_raw(&self, statement: Statement) -> Result<Option<QueryResult>, DbErr> {
-        self.inner.query_one_statement(statement).await
+        self.inner.fetch_one(Sql::Raw(statement)).await
     }
     async fn query_all_raw(&self, statement: Statement) -> Result<Vec<QueryResult>, DbErr> {
-        self.inner.query_all_statement(statement).await
+        self.inner.fetch_all(Sql::Raw(statement)).await
     }
     async fn execute<S: StatementBuilder>(&self, statement: &S) -> Result<ExecResult, DbErr> {
-        match downcast_statement(statement) {
-            Some(data) => self.inner.execute_data(data).await,
-            None => {
-                self.inner
-                    .execute_statement(self.backend().build(statement))
-                    .await
-            }
-        }
+        self.inner.run(Sql::of(statement, self)).await
     }
     async fn query_one<S: StatementBuilder>(&self, statement: &S) -> Result<Option<QueryResult>, DbErr> {
-        match downcast_statement(statement) {
-            Some(data) => self.inner.query_one_data(data).await,
-            None => {
-                self.inner
-                    .query_one_statement(self.backend().build(statement))
-                    .await
-            }
-        }
+        self.inner.fetch_one(Sql::of(statement, self)).await
     }
     async fn query_all<S: StatementBuilder>(&self, statement: &S) -> Result<Vec<QueryResult>, DbErr> {
-        match downcast_statement(statement) {
-            Some(data) => self.inner.query_all_data(data).await,
-            None => {
-                self.inner
-                    .query_all_statement(self.backend().build(statement))
-                    .await
-            }
-        }
+        self.inner.fetch_all(Sql::of(statement, self)).await
     }
 }

@@ -2,7 +2,7 @@
 //! the one would undo the other.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError, Weak};
 
 use sea_orm::DbErr;
 use tokio::sync::OwnedMutexGuard;
@@ -14,8 +14,10 @@ use super::{Conn, Kind};
 #[derive(Debug)]
 pub(crate) struct Exclusive<'a> {
     conn: Conn<'a>,
+    /// The turn, in a transaction of ours.
     held: Option<SessionGuard<'a>>,
-    _alone: Option<OwnedMutexGuard<()>>,
+    /// The lock, in a plain transaction.
+    _lock: Option<OwnedMutexGuard<()>>,
 }
 
 impl<'a> Exclusive<'a> {
@@ -24,32 +26,22 @@ impl<'a> Exclusive<'a> {
     /// # Errors
     /// In a transaction of ours: that it is spoiled, or that a generic write is unfinished in it.
     pub(crate) async fn take(conn: Conn<'a>) -> Result<Self, DbErr> {
-        match conn.kind() {
-            // The write that it is inside of has the transaction to itself.
-            _ if conn.depth() > 0 => Ok(Self {
-                conn,
-                held: None,
-                _alone: None,
-            }),
-            Kind::OurTransaction(session) => Ok(Self::held(conn, session.hold().await?)),
-            Kind::Transaction(plain) => Ok(Self {
-                conn,
-                held: None,
-                _alone: Some(lock_of(plain.address).lock_owned().await),
-            }),
-            Kind::Pool(_) | Kind::Unknown(_) => Ok(Self {
-                conn,
-                held: None,
-                _alone: None,
-            }),
-        }
+        let (held, _lock) = match conn.kind() {
+            // The surrounding write has the transaction to itself already.
+            _ if conn.depth() > 0 => (None, None),
+            Kind::OurTransaction(session) => (Some(session.hold().await?), None),
+            Kind::Transaction(plain) => (None, Some(lock_of(plain.address).lock_owned().await)),
+            Kind::Pool(_) | Kind::Unknown(_) => (None, None),
+        };
+        Ok(Self { conn, held, _lock })
     }
 
+    /// For a caller that has the turn of `conn`'s session already, and is inside no other write.
     pub(crate) fn held(conn: Conn<'a>, held: SessionGuard<'a>) -> Self {
         Self {
             conn,
             held: Some(held),
-            _alone: None,
+            _lock: None,
         }
     }
 
@@ -64,18 +56,15 @@ impl<'a> Exclusive<'a> {
 
 type Locks = Mutex<HashMap<usize, Weak<tokio::sync::Mutex<()>>>>;
 
-/// The lock of a plain transaction, which is told by its address: it is borrowed for as long as a write uses it.
+/// The lock of a plain transaction, which is identified by its address: it is borrowed for as long as a write uses it.
 fn lock_of(address: usize) -> Arc<tokio::sync::Mutex<()>> {
-    static LOCKS: OnceLock<Locks> = OnceLock::new();
-    const FEW: usize = 64;
-    let mut locks = LOCKS
-        .get_or_init(Locks::default)
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
+    static LOCKS: LazyLock<Locks> = LazyLock::new(Locks::default);
+    const PRUNE_AT: usize = 64;
+    let mut locks = LOCKS.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(lock) = locks.get(&address).and_then(Weak::upgrade) {
         return lock;
     }
-    if locks.len() >= FEW {
+    if locks.len() >= PRUNE_AT {
         locks.retain(|_, lock| lock.strong_count() > 0);
     }
     let lock = Arc::default();

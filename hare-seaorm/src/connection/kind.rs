@@ -10,7 +10,7 @@
 
 use std::any::TypeId;
 use std::collections::HashMap;
-use std::sync::{OnceLock, PoisonError, RwLock};
+use std::sync::{LazyLock, PoisonError, RwLock};
 
 use sea_orm::sea_query::{DeleteStatement, InsertStatement, SelectStatement, UpdateStatement, WithQuery};
 use sea_orm::{ConnectionTrait, DatabaseConnection, DatabaseExecutor, DatabaseTransaction};
@@ -34,10 +34,10 @@ pub(crate) enum Kind<'a> {
     Unknown(&'static str),
 }
 
-/// A transaction of which nobody but its owner sees the end.
+/// A transaction that is not ours: the library does not see its commit.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Plain<'a> {
-    /// What it is told by.
+    /// Identifies the transaction while it is borrowed.
     pub(crate) address: usize,
     /// SeaORM's own; `None` for a registered type.
     #[cfg_attr(not(feature = "stream"), expect(dead_code, reason = "only streams need it"))]
@@ -54,18 +54,10 @@ pub enum ConnectionRef<'a> {
     Transaction,
 }
 
-type Look = Box<dyn Fn(*const ()) -> Erased + Send + Sync>;
+/// Gives the pool behind a connection of a registered type, or `None` for a transaction. [`of`] gives the pointer its lifetime back.
+type PoolOf = Box<dyn Fn(*const ()) -> Option<*const DatabaseConnection> + Send + Sync>;
 
-/// A [`ConnectionRef`] without its lifetime; given it back in [`of`].
-enum Erased {
-    Pool(*const DatabaseConnection),
-    Transaction,
-}
-
-fn registry() -> &'static RwLock<HashMap<TypeId, Look>> {
-    static REGISTRY: OnceLock<RwLock<HashMap<TypeId, Look>>> = OnceLock::new();
-    REGISTRY.get_or_init(RwLock::default)
-}
+static REGISTRY: LazyLock<RwLock<HashMap<TypeId, PoolOf>>> = LazyLock::new(RwLock::default);
 
 /// Teaches the library a connection type of your own, so that captured writes can go through it.
 ///
@@ -93,42 +85,40 @@ fn registry() -> &'static RwLock<HashMap<TypeId, Look>> {
 /// unsafe { register::<Audited>(|audited| ConnectionRef::Pool(&audited.pool)) };
 /// ```
 pub unsafe fn register<C: ConnectionTrait + 'static>(look: fn(&C) -> ConnectionRef<'_>) {
-    let erased: Look = Box::new(move |connection| {
+    let pool_of: PoolOf = Box::new(move |connection| {
         // SAFETY: `of` calls this only under the `TypeId` of `C`, with a pointer made from a live `&C`; that no lifetime of `C` is
         // lost in between is the caller's promise.
         match look(unsafe { &*connection.cast::<C>() }) {
-            ConnectionRef::Pool(pool) => Erased::Pool(pool),
-            ConnectionRef::Transaction => Erased::Transaction,
+            ConnectionRef::Pool(pool) => Some(std::ptr::from_ref(pool)),
+            ConnectionRef::Transaction => None,
         }
     });
-    registry()
-        .write()
-        .unwrap_or_else(PoisonError::into_inner)
-        .insert(TypeId::of::<C>(), erased);
+    let mut registry = REGISTRY.write().unwrap_or_else(PoisonError::into_inner);
+    registry.insert(TypeId::of::<C>(), pool_of);
+}
+
+/// `value` as a `T`, if that is its type. Only for a `T` without a lifetime parameter, so it stays private to this file.
+fn cast<T: 'static, V>(value: &V) -> Option<&T> {
+    // SAFETY: equal ids mean the same type up to lifetimes, and no `T` that this file asks for has one.
+    (typeid::of::<V>() == TypeId::of::<T>()).then(|| unsafe { &*std::ptr::from_ref(value).cast() })
 }
 
 /// What `connection` is.
 pub(crate) fn of<C: ConnectionTrait>(connection: &C) -> Kind<'_> {
+    if let Some(pool) = cast::<DatabaseConnection, C>(connection) {
+        return Kind::Pool(pool);
+    }
+    if let Some(transaction) = cast::<DatabaseTransaction, C>(connection) {
+        return of_transaction(transaction);
+    }
+    if let Some(ours) = cast::<Transaction, C>(connection) {
+        return Kind::OurTransaction(ours.session());
+    }
+    if let Some(ours) = cast::<Connection, C>(connection) {
+        return Kind::Pool(ours.plain());
+    }
     let id = typeid::of::<C>();
     let address = std::ptr::from_ref(connection).cast::<()>();
-    if id == TypeId::of::<DatabaseConnection>() {
-        // SAFETY: `C` is `DatabaseConnection`, which has no lifetime parameter.
-        return Kind::Pool(unsafe { &*address.cast() });
-    }
-    if id == TypeId::of::<DatabaseTransaction>() {
-        // SAFETY: `C` is `DatabaseTransaction`, which has no lifetime parameter.
-        return of_transaction(unsafe { &*address.cast() });
-    }
-    if id == TypeId::of::<Transaction>() {
-        // SAFETY: `C` is `Transaction`, which has no lifetime parameter.
-        let transaction: &Transaction = unsafe { &*address.cast() };
-        return Kind::OurTransaction(transaction.session());
-    }
-    if id == TypeId::of::<Connection>() {
-        // SAFETY: `C` is `Connection`, which has no lifetime parameter.
-        let connection: &Connection = unsafe { &*address.cast() };
-        return Kind::Pool(connection.plain());
-    }
     if id == typeid::of::<DatabaseExecutor<'_>>() {
         // SAFETY: `C` is `DatabaseExecutor<'x>` with `'x` outliving the borrow; it is covariant in `'x` (it holds `&'x`
         // references only), so it may be seen with the borrow's shorter lifetime.
@@ -139,76 +129,48 @@ pub(crate) fn of<C: ConnectionTrait>(connection: &C) -> Kind<'_> {
             DatabaseExecutor::OwnedTransaction(transaction) => of_transaction(transaction),
         };
     }
-    match registry()
-        .read()
-        .unwrap_or_else(PoisonError::into_inner)
-        .get(&id)
-        .map(|look| look(address))
-    {
-        // SAFETY: `look` derived the pointer from `connection` with its lifetime, which is the lifetime given back here.
-        Some(Erased::Pool(pool)) => Kind::Pool(unsafe { &*pool }),
-        Some(Erased::Transaction) => Kind::Transaction(Plain {
+    let registry = REGISTRY.read().unwrap_or_else(PoisonError::into_inner);
+    let Some(pool_of) = registry.get(&id) else {
+        return Kind::Unknown(std::any::type_name::<C>());
+    };
+    match pool_of(address) {
+        // SAFETY: `pool_of` derived the pointer from `connection` with its lifetime, which is the lifetime given back here.
+        Some(pool) => Kind::Pool(unsafe { &*pool }),
+        None => Kind::Transaction(Plain {
             address: address.addr(),
             sea_orm: None,
         }),
-        None => Kind::Unknown(std::any::type_name::<C>()),
     }
 }
 
 /// The cache of a connection of ours; `None` for any other, whose statements are not captured.
 pub(crate) fn schema_cache<C: ConnectionTrait>(connection: &C) -> Option<&SchemaCache> {
-    let address = std::ptr::from_ref(connection).cast::<()>();
-    let id = typeid::of::<C>();
-    if id == TypeId::of::<Connection>() {
-        // SAFETY: `C` is `Connection`, which has no lifetime parameter.
-        let connection: &Connection = unsafe { &*address.cast() };
-        return Some(connection.schema_cache());
+    match cast::<Transaction, C>(connection) {
+        Some(ours) => Some(&ours.session().pool().schema_cache),
+        None => cast::<Connection, C>(connection).map(|ours| &*ours.schema_cache),
     }
-    if id == TypeId::of::<Transaction>() {
-        // SAFETY: `C` is `Transaction`, which has no lifetime parameter.
-        let transaction: &Transaction = unsafe { &*address.cast() };
-        return Some(transaction.session().schema_cache());
-    }
-    None
 }
 
-/// The view that a connection is made of already: the code of a captured write was given one.
+/// The [`Conn`] inside a wrapper of ours: a restricted connection, or what the code of a captured write was given.
 pub(crate) fn conn_in<C: ConnectionTrait>(connection: &C) -> Option<Conn<'_>> {
-    let address = std::ptr::from_ref(connection).cast::<()>();
     #[cfg(feature = "rbac")]
-    if let Some(restricted) = restricted(connection) {
-        return Some(restricted);
+    if let Some(restricted) = cast::<Restricted<Connection>, C>(connection) {
+        return Some(restricted.conn());
+    } else if let Some(restricted) = cast::<Restricted<Transaction>, C>(connection) {
+        return Some(restricted.conn());
     }
     if typeid::of::<C>() != typeid::of::<ConnForCode<'_>>() {
         return None;
     }
     // SAFETY: `C` is `ConnForCode<'x>` with `'x` outliving the borrow; it holds a `Conn<'x>`, whose `&'x dyn` reference and `Kind<'x>`
     // are covariant, so it may be seen with the borrow's shorter lifetime.
-    let given: &ConnForCode<'_> = unsafe { &*address.cast() };
+    let given: &ConnForCode<'_> = unsafe { &*std::ptr::from_ref(connection).cast() };
     Some(given.conn())
-}
-
-/// One of ours that is restricted to what a user may run.
-#[cfg(feature = "rbac")]
-fn restricted<C: ConnectionTrait>(connection: &C) -> Option<Conn<'_>> {
-    let address = std::ptr::from_ref(connection).cast::<()>();
-    let id = typeid::of::<C>();
-    if id == TypeId::of::<Restricted<Connection>>() {
-        // SAFETY: `C` is `Restricted<Connection>`, which has no lifetime parameter.
-        let restricted: &Restricted<Connection> = unsafe { &*address.cast() };
-        return Some(Conn::new(restricted.inner()).restricted_to(restricted.user()));
-    }
-    if id == TypeId::of::<Restricted<Transaction>>() {
-        // SAFETY: `C` is `Restricted<Transaction>`, which has no lifetime parameter.
-        let restricted: &Restricted<Transaction> = unsafe { &*address.cast() };
-        return Some(Conn::new(restricted.inner()).restricted_to(restricted.user()));
-    }
-    None
 }
 
 /// A transaction of SeaORM's may be the one inside ours, reached through `Deref`.
 fn of_transaction(transaction: &DatabaseTransaction) -> Kind<'_> {
-    match sessions::find(transaction) {
+    match session_of(transaction) {
         Some(session) => Kind::OurTransaction(session),
         None => Kind::Transaction(Plain {
             address: std::ptr::from_ref(transaction).addr(),
@@ -218,50 +180,33 @@ fn of_transaction(transaction: &DatabaseTransaction) -> Kind<'_> {
 }
 
 /// Our sessions, by the address of the SeaORM transaction inside.
-pub(crate) mod sessions {
-    use std::collections::HashMap;
-    use std::sync::{OnceLock, PoisonError, RwLock};
+static SESSIONS: LazyLock<RwLock<HashMap<usize, SessionAddress>>> = LazyLock::new(RwLock::default);
 
-    use sea_orm::DatabaseTransaction;
+struct SessionAddress(*const Session);
 
-    use crate::connection::session::Session;
+// SAFETY: it is used as a `&Session` only, and the bound has the compiler check that threads may share one.
+unsafe impl Send for SessionAddress where Session: Send + Sync {}
+// SAFETY: as above.
+unsafe impl Sync for SessionAddress where Session: Send + Sync {}
 
-    struct SessionAddress(*const Session);
+/// Remembers where the session of `inner` is. The session is boxed, and calls [`forget_session`] before it is dropped.
+pub(super) fn remember_session(inner: &DatabaseTransaction, session: &Session) {
+    let mut sessions = SESSIONS.write().unwrap_or_else(PoisonError::into_inner);
+    sessions.insert(std::ptr::from_ref(inner).addr(), SessionAddress(session));
+}
 
-    // SAFETY: a `Session` may be shared between threads (it is `Sync`: it holds locks and an `Arc`).
-    unsafe impl Send for SessionAddress {}
-    // SAFETY: as above.
-    unsafe impl Sync for SessionAddress {}
+pub(super) fn forget_session(inner: &DatabaseTransaction) {
+    let mut sessions = SESSIONS.write().unwrap_or_else(PoisonError::into_inner);
+    sessions.remove(&std::ptr::from_ref(inner).addr());
+}
 
-    const _: () = {
-        const fn may_be_shared<T: Send + Sync>() {}
-        may_be_shared::<Session>();
-    };
-
-    fn places() -> &'static RwLock<HashMap<usize, SessionAddress>> {
-        static PLACES: OnceLock<RwLock<HashMap<usize, SessionAddress>>> = OnceLock::new();
-        PLACES.get_or_init(RwLock::default)
-    }
-
-    /// Remembers where the session of `inner` is. It is boxed, and forgets itself before it goes.
-    pub(crate) fn add(inner: &DatabaseTransaction, session: &Session) {
-        let mut places = places().write().unwrap_or_else(PoisonError::into_inner);
-        places.insert(std::ptr::from_ref(inner).addr(), SessionAddress(session));
-    }
-
-    pub(crate) fn remove(inner: &DatabaseTransaction) {
-        let mut places = places().write().unwrap_or_else(PoisonError::into_inner);
-        places.remove(&std::ptr::from_ref(inner).addr());
-    }
-
-    pub(crate) fn find(inner: &DatabaseTransaction) -> Option<&Session> {
-        let places = places().read().unwrap_or_else(PoisonError::into_inner);
-        let place = places.get(&std::ptr::from_ref(inner).addr())?;
-        // SAFETY: the address is that of a transaction that is alive and borrowed. Only one lives there, and a borrow of the one
-        // inside a session can only come from the `Deref` of the `Transaction` that owns the session, so the session lives as
-        // long as the borrow.
-        Some(unsafe { &*place.0 })
-    }
+fn session_of(inner: &DatabaseTransaction) -> Option<&Session> {
+    let sessions = SESSIONS.read().unwrap_or_else(PoisonError::into_inner);
+    let session = sessions.get(&std::ptr::from_ref(inner).addr())?;
+    // SAFETY: the address is that of a transaction that is alive and borrowed. Only one lives there, and a borrow of the one
+    // inside a session can only come from the `Deref` of the `Transaction` that owns the session, so the session lives as
+    // long as the borrow.
+    Some(unsafe { &*session.0 })
 }
 
 /// The one of SeaORM's data statements that `S` is.
@@ -277,10 +222,6 @@ pub(crate) enum DataStatement<'a> {
 /// Recognises a typed statement behind the generic `S: StatementBuilder`, so that it can pass through an object-safe
 /// connection still typed.
 pub(crate) fn downcast_statement<S>(statement: &S) -> Option<DataStatement<'_>> {
-    fn cast<S, T: 'static>(statement: &S) -> Option<&T> {
-        // SAFETY: equal ids mean the same type up to lifetimes, and `T: 'static` has none.
-        (typeid::of::<S>() == TypeId::of::<T>()).then(|| unsafe { &*std::ptr::from_ref(statement).cast() })
-    }
     None.or_else(|| cast(statement).map(DataStatement::Insert))
         .or_else(|| cast(statement).map(DataStatement::Update))
         .or_else(|| cast(statement).map(DataStatement::Delete))

@@ -1,4 +1,4 @@
-//! Whose statement it is that runs at this moment, for the detector of uncaptured writes.
+//! Marks the library's own statements while they run, for the detector of uncaptured writes.
 //!
 //! SeaORM tells of a statement where it ends, on the thread that polls it. So what marks a statement is set only while its future is
 //! polled, or dropped: other futures of the same task do not see it, and nothing is left behind. A task that we spawn for a
@@ -13,7 +13,7 @@ use std::task::{Context, Poll};
 use std::thread::ThreadId;
 
 /// What is known of the statement that a thread is running.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy)]
 struct Running {
     is_ours: bool,
     /// Where a task that we spawned was spawned from.
@@ -32,7 +32,7 @@ pub(crate) enum Origin {
 }
 
 impl Origin {
-    /// The one that is polled on this thread.
+    /// The origin of the work that this thread is polling.
     pub(crate) fn current() -> Self {
         RUNNING.get().origin.unwrap_or_else(|| {
             tokio::task::try_id().map_or_else(|| Self::Thread(std::thread::current().id()), Self::Task)
@@ -47,49 +47,46 @@ pub(crate) fn is_ours() -> bool {
 
 /// Marks what `work` runs as ours.
 pub(crate) async fn ours<F: Future>(work: F) -> F::Output {
-    polled(work, |surrounding| Running {
-        is_ours: true,
-        ..surrounding
-    })
-    .await
+    Marked::new(work, true, None).await
 }
 
 /// Takes the mark from what `work` runs: code of a user's that a captured write calls.
 pub(crate) async fn not_ours<F: Future>(work: F) -> F::Output {
-    polled(work, |surrounding| Running {
-        is_ours: false,
-        ..surrounding
-    })
-    .await
+    Marked::new(work, false, None).await
 }
 
 /// Marks what `work` runs as it would be here, wherever it is polled.
 pub(crate) fn as_here<F: Future>(work: F) -> impl Future<Output = F::Output> {
-    let here = Running {
-        is_ours: is_ours(),
-        origin: Some(Origin::current()),
-    };
-    polled(work, move |_| here)
+    Marked::new(work, is_ours(), Some(Origin::current()))
 }
 
-async fn polled<F: Future>(work: F, running: impl Fn(Running) -> Running) -> F::Output {
-    let mut marked = Marked {
-        work: Some(Box::pin(work)),
-        running,
-    };
-    std::future::poll_fn(|context| marked.poll(context)).await
-}
-
-/// A future under a mark, and its end too: SeaORM tells of a stream of rows when that is dropped.
-struct Marked<F, R: Fn(Running) -> Running> {
-    /// There until it is dropped.
+/// A future that is marked while it is polled, and while it is dropped: SeaORM reports a stream of rows when that is dropped.
+struct Marked<F> {
+    /// `None` only while it is dropped.
     work: Option<Pin<Box<F>>>,
-    running: R,
+    /// Without an origin, the surrounding one stays.
+    mark: Running,
 }
 
-impl<F: Future, R: Fn(Running) -> Running> Marked<F, R> {
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<F::Output> {
-        let _restored = set(&self.running);
+impl<F> Marked<F> {
+    fn new(work: F, is_ours: bool, origin: Option<Origin>) -> Self {
+        Self {
+            work: Some(Box::pin(work)),
+            mark: Running { is_ours, origin },
+        }
+    }
+
+    fn enter(&self) -> Restored {
+        let origin = self.mark.origin.or(RUNNING.get().origin);
+        Restored(RUNNING.replace(Running { origin, ..self.mark }))
+    }
+}
+
+impl<F: Future> Future for Marked<F> {
+    type Output = F::Output;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+        let _restored = self.enter();
         match &mut self.work {
             Some(work) => work.as_mut().poll(context),
             None => Poll::Pending,
@@ -97,17 +94,11 @@ impl<F: Future, R: Fn(Running) -> Running> Marked<F, R> {
     }
 }
 
-impl<F, R: Fn(Running) -> Running> Drop for Marked<F, R> {
+impl<F> Drop for Marked<F> {
     fn drop(&mut self) {
-        let _restored = set(&self.running);
+        let _restored = self.enter();
         self.work = None;
     }
-}
-
-fn set(running: impl Fn(Running) -> Running) -> Restored {
-    let surrounding = RUNNING.get();
-    RUNNING.set(running(surrounding));
-    Restored(surrounding)
 }
 
 /// Sets the thread back, also after a panic.
@@ -157,10 +148,8 @@ mod tests {
             let _ends = Ends(&marked);
             std::future::pending::<()>().await;
         }));
-        let polled = work
-            .as_mut()
-            .poll(&mut Context::from_waker(std::task::Waker::noop()));
-        assert!(polled.is_pending() && marked.get().is_none());
+        let polled = futures_util::FutureExt::now_or_never(&mut work);
+        assert!(polled.is_none() && marked.get().is_none());
         drop(work);
         assert_eq!((marked.get(), is_ours()), (Some(true), false));
     }

@@ -5,9 +5,6 @@
 //! MySQL's also takes the answer of a cut statement for that of the next one. So our own work on a pool runs as a task, which
 //! goes on to its end when the caller is dropped.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use futures_util::future::BoxFuture;
 use sea_orm::{
     AccessMode, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr, IsolationLevel, RuntimeErr,
@@ -28,19 +25,17 @@ where
     T: Send + 'static,
 {
     let (answer, answered) = oneshot::channel();
-    // Without its type: else the runtime's code for tasks would be compiled again for each kind of work.
+    // Boxed: else the runtime's code for tasks would be compiled again for each kind of work.
     run_to_its_end(Box::pin(async move { drop(answer.send(work.await)) })).await?;
     answered.await.unwrap_or_else(|_| Err(shut_down()))
 }
 
 async fn run_to_its_end(work: BoxFuture<'static, ()>) -> Result<(), DbErr> {
-    match tokio::spawn(carried(mark::as_here(work)).in_current_span()).await {
-        Ok(()) => Ok(()),
-        Err(ended) => match ended.try_into_panic() {
-            Ok(panic) => std::panic::resume_unwind(panic),
-            Err(_) => Err(shut_down()),
-        },
-    }
+    let task = tokio::spawn(carried(mark::as_here(work)).in_current_span());
+    task.await.map_err(|ended| match ended.try_into_panic() {
+        Ok(panic) => std::panic::resume_unwind(panic),
+        Err(_) => shut_down(),
+    })
 }
 
 fn shut_down() -> DbErr {
@@ -86,14 +81,14 @@ where
     W: for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>> + Send + 'static,
 {
     let pool = pool.clone();
-    let caller = Caller::default();
-    let is_gone = Arc::clone(&caller.is_gone);
+    // Nothing is sent: the channel closes when the caller drops this future.
+    let (caller, _waiting) = oneshot::channel::<()>();
     uncut(async move {
         let options = TransactionOptions {
             isolation_level,
             ..TransactionOptions::default()
         };
-        let is_wanted = || match is_gone.load(Ordering::Acquire) {
+        let is_wanted = || match caller.is_closed() {
             true => Err(DbErr::Custom(
                 "nobody waits for this write any more; it is rolled back".to_owned(),
             )),
@@ -106,34 +101,19 @@ where
             is_wanted()?;
             Ok(value)
         };
-        let cause = match worked.await {
-            Ok(value) => {
-                transaction.commit().await?;
-                return Ok(value);
-            }
-            Err(cause) => cause,
-        };
-        report_rollback(transaction.rollback().await);
-        Err(cause)
+        let outcome = worked.await;
+        match outcome {
+            Ok(_) => transaction.commit().await?,
+            Err(_) => report_rollback(transaction.rollback().await),
+        }
+        outcome
     })
     .await
 }
 
-/// Logs a rollback that failed: its caller gets the cause of it.
+/// Logs a rollback that failed. The error to return is the one that caused the rollback.
 pub(crate) fn report_rollback(rolled_back: Result<(), DbErr>) {
     if let Err(error) = rolled_back {
         tracing::warn!(name: "hare.rollback_failed", error = %Chain(&error), "a transaction could not be rolled back; the end of its connection does it");
-    }
-}
-
-/// Who waits for work that runs as a task. Gone, the work is not committed any more.
-#[derive(Debug, Default)]
-struct Caller {
-    is_gone: Arc<AtomicBool>,
-}
-
-impl Drop for Caller {
-    fn drop(&mut self) {
-        self.is_gone.store(true, Ordering::Release);
     }
 }

@@ -1,15 +1,11 @@
 //! Our own pool: what is written through it is captured, whoever built the statement. That is `capture/any_statement/connections.rs`.
 
-use std::pin::Pin;
 use std::sync::Arc;
 
-use sea_orm::{
-    AccessMode, DatabaseConnection, DbErr, IsolationLevel, SchemaBuilder, TransactionError,
-    TransactionOptions, TransactionTrait,
-};
+use sea_orm::{DatabaseConnection, DbErr, SchemaBuilder, TransactionOptions, TransactionTrait};
 
 use super::schema_cache::SchemaCache;
-use super::transaction::{Transaction, begin_with_options, run_in};
+use super::transaction::{Transaction, begin_with_options, impl_transaction_trait};
 
 /// SeaORM's pool, capturing every typed INSERT, UPDATE and DELETE on a captured table that is run on it.
 ///
@@ -69,11 +65,11 @@ use super::transaction::{Transaction, begin_with_options, run_in};
 #[derive(Debug, Clone)]
 pub struct Connection {
     pool: DatabaseConnection,
-    schema_cache: Arc<SchemaCache>,
+    pub(super) schema_cache: Arc<SchemaCache>,
 }
 
 impl Connection {
-    /// Captures what is written through this pool from now on, if it is written through the answer.
+    /// Wraps a pool. What is written through the returned connection is captured.
     pub fn new(pool: DatabaseConnection) -> Self {
         Self {
             pool,
@@ -81,8 +77,8 @@ impl Connection {
         }
     }
 
-    pub(crate) fn schema_cache(&self) -> &SchemaCache {
-        &self.schema_cache
+    async fn start_transaction(&self, options: TransactionOptions) -> Result<Transaction, DbErr> {
+        begin_with_options(&self.pool, options, Arc::clone(&self.schema_cache)).await
     }
 
     /// SeaORM's own pool: for functions that take no other. There only the methods of captured entities are captured.
@@ -143,48 +139,4 @@ impl From<DatabaseConnection> for Connection {
     }
 }
 
-#[async_trait::async_trait]
-impl TransactionTrait for Connection {
-    type Transaction = Transaction;
-
-    async fn begin(&self) -> Result<Transaction, DbErr> {
-        self.begin_with_options(TransactionOptions::default()).await
-    }
-    async fn begin_with_config(
-        &self,
-        isolation_level: Option<IsolationLevel>,
-        access_mode: Option<AccessMode>,
-    ) -> Result<Transaction, DbErr> {
-        let options = TransactionOptions {
-            isolation_level,
-            access_mode,
-            ..TransactionOptions::default()
-        };
-        self.begin_with_options(options).await
-    }
-    async fn begin_with_options(&self, options: TransactionOptions) -> Result<Transaction, DbErr> {
-        begin_with_options(&self.pool, options, Arc::clone(&self.schema_cache)).await
-    }
-    async fn transaction<F, T, E>(&self, callback: F) -> Result<T, TransactionError<E>>
-    where
-        F: for<'c> FnOnce(&'c Transaction) -> Pin<Box<dyn Future<Output = Result<T, E>> + Send + 'c>> + Send,
-        T: Send,
-        E: std::fmt::Display + std::fmt::Debug + Send,
-    {
-        self.transaction_with_config(callback, None, None).await
-    }
-    async fn transaction_with_config<F, T, E>(
-        &self,
-        callback: F,
-        isolation_level: Option<IsolationLevel>,
-        access_mode: Option<AccessMode>,
-    ) -> Result<T, TransactionError<E>>
-    where
-        F: for<'c> FnOnce(&'c Transaction) -> Pin<Box<dyn Future<Output = Result<T, E>> + Send + 'c>> + Send,
-        T: Send,
-        E: std::fmt::Display + std::fmt::Debug + Send,
-    {
-        let begun = self.begin_with_config(isolation_level, access_mode).await;
-        run_in(begun.map_err(TransactionError::Connection)?, callback).await
-    }
-}
+impl_transaction_trait!(Transaction, impl TransactionTrait for Connection);

@@ -1,16 +1,13 @@
 //! A capturing connection for one user of SeaORM's role-based access control.
 
-use std::pin::Pin;
-
 use sea_orm::rbac::RbacUserId;
 use sea_orm::{
-    AccessMode, ConnectionTrait, DbBackend, DbErr, ExecResult, IsolationLevel, QueryResult,
-    RestrictedConnection, Statement, StatementBuilder, TransactionError, TransactionOptions,
-    TransactionSession, TransactionTrait,
+    ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, RestrictedConnection, Statement,
+    StatementBuilder, TransactionOptions, TransactionSession, TransactionTrait,
 };
 
-use super::Connection;
-use super::transaction::{Transaction, run_in};
+use super::transaction::{Transaction, impl_transaction_trait};
+use super::{Conn, Connection};
 
 /// A [`Connection`], or a [`Transaction`] of one, that runs only what a user may run: what SeaORM's own `RestrictedConnection` is to a pool.
 /// Made by [`Connection::restricted_for`].
@@ -36,20 +33,9 @@ impl Connection {
     }
 }
 
-impl<C> Restricted<C> {
-    pub(super) fn inner(&self) -> &C {
-        &self.inner
-    }
-
-    pub(super) fn user(&self) -> &RestrictedConnection {
-        &self.user
-    }
-
-    fn begun(&self, transaction: Transaction) -> Restricted<Transaction> {
-        Restricted {
-            inner: transaction,
-            user: self.user.clone(),
-        }
+impl<C: ConnectionTrait> Restricted<C> {
+    pub(super) fn conn(&self) -> Conn<'_> {
+        Conn::new(&self.inner).restricted_to(&self.user)
     }
 }
 
@@ -86,7 +72,7 @@ impl<C: ConnectionTrait> ConnectionTrait for Restricted<C> {
     fn is_mock_connection(&self) -> bool {
         self.inner.is_mock_connection()
     }
-    // SeaORM's own refuses these, in its own words.
+    // Raw SQL goes to SeaORM's `RestrictedConnection`, which refuses it with its own error.
     async fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
         self.user.execute_raw(statement).await
     }
@@ -123,49 +109,16 @@ impl TransactionSession for Restricted<Transaction> {
     }
 }
 
-#[async_trait::async_trait]
-impl<C> TransactionTrait for Restricted<C>
-where
-    C: TransactionTrait<Transaction = Transaction> + Send,
-{
-    type Transaction = Restricted<Transaction>;
-
-    async fn begin(&self) -> Result<Self::Transaction, DbErr> {
-        Ok(self.begun(self.inner.begin().await?))
-    }
-    async fn begin_with_config(
-        &self,
-        isolation_level: Option<IsolationLevel>,
-        access_mode: Option<AccessMode>,
-    ) -> Result<Self::Transaction, DbErr> {
-        let begun = self.inner.begin_with_config(isolation_level, access_mode);
-        Ok(self.begun(begun.await?))
-    }
-    async fn begin_with_options(&self, options: TransactionOptions) -> Result<Self::Transaction, DbErr> {
-        Ok(self.begun(self.inner.begin_with_options(options).await?))
-    }
-    async fn transaction<F, T, E>(&self, callback: F) -> Result<T, TransactionError<E>>
-    where
-        F: for<'c> FnOnce(&'c Self::Transaction) -> Pin<Box<dyn Future<Output = Result<T, E>> + Send + 'c>>
-            + Send,
-        T: Send,
-        E: std::fmt::Display + std::fmt::Debug + Send,
-    {
-        self.transaction_with_config(callback, None, None).await
-    }
-    async fn transaction_with_config<F, T, E>(
-        &self,
-        callback: F,
-        isolation_level: Option<IsolationLevel>,
-        access_mode: Option<AccessMode>,
-    ) -> Result<T, TransactionError<E>>
-    where
-        F: for<'c> FnOnce(&'c Self::Transaction) -> Pin<Box<dyn Future<Output = Result<T, E>> + Send + 'c>>
-            + Send,
-        T: Send,
-        E: std::fmt::Display + std::fmt::Debug + Send,
-    {
-        let begun = self.begin_with_config(isolation_level, access_mode).await;
-        run_in(begun.map_err(TransactionError::Connection)?, callback).await
+impl<C: TransactionTrait<Transaction = Transaction>> Restricted<C> {
+    async fn start_transaction(&self, options: TransactionOptions) -> Result<Restricted<Transaction>, DbErr> {
+        Ok(Restricted {
+            inner: self.inner.begin_with_options(options).await?,
+            user: self.user.clone(),
+        })
     }
 }
+
+impl_transaction_trait!(
+    Restricted<Transaction>,
+    impl<C> TransactionTrait for Restricted<C> where C: TransactionTrait<Transaction = Transaction> + Send
+);

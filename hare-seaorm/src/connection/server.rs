@@ -6,27 +6,23 @@ use sea_orm::DatabaseConnection;
 /// (<https://www.postgresql.org/docs/18/release-18.html>).
 pub(crate) const RETURNS_OLD: u32 = 180_000;
 
-/// What was found out of pools, by the options of their connections, which each pool has its own of. One that is gone leaves its place to
-/// no other.
+/// A cached answer per pool. A pool is identified by the address of its connect options; the `Weak` keeps a later pool from getting the same
+/// address.
 #[cfg(feature = "sqlx-postgres")]
-struct Known<T>(std::sync::Mutex<Vec<(std::sync::Weak<sea_orm::sqlx::postgres::PgConnectOptions>, T)>>);
+struct PerPool<T>(std::sync::Mutex<Vec<(std::sync::Weak<sea_orm::sqlx::postgres::PgConnectOptions>, T)>>);
 
 #[cfg(feature = "sqlx-postgres")]
-impl<T: Copy> Known<T> {
+impl<T: Copy> PerPool<T> {
     const fn new() -> Self {
         Self(std::sync::Mutex::new(Vec::new()))
     }
 
-    /// What is known of this pool, or what `find` tells of it; of a `None` nothing is kept.
+    /// The cached answer for this pool, or else that of `find`. A `None` is not cached.
     async fn get_or(&self, pool: &sea_orm::sqlx::PgPool, find: impl Future<Output = Option<T>>) -> Option<T> {
         let options = std::sync::Arc::downgrade(&pool.connect_options());
         let known = || self.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let found = known()
-            .iter()
-            .find(|(other, _)| other.ptr_eq(&options))
-            .map(|(_, found)| *found);
-        if found.is_some() {
-            return found;
+        if let Some((_, found)) = known().iter().find(|(other, _)| other.ptr_eq(&options)) {
+            return Some(*found);
         }
         let found = find.await?;
         let mut known = known();
@@ -40,18 +36,13 @@ impl<T: Copy> Known<T> {
 /// be had that tells it.
 #[cfg(feature = "sqlx-postgres")]
 pub(crate) async fn version(db: &DatabaseConnection) -> u32 {
-    static VERSIONS: Known<u32> = Known::new();
+    static VERSIONS: PerPool<u32> = PerPool::new();
     let Some(pool) = postgres_pool(db) else {
         return 0;
     };
     let find = async {
-        Some(
-            pool.acquire()
-                .await
-                .ok()?
-                .server_version_num()
-                .unwrap_or_default(),
-        )
+        let connection = pool.acquire().await.ok()?;
+        Some(connection.server_version_num().unwrap_or_default())
     };
     VERSIONS.get_or(pool, find).await.unwrap_or_default()
 }
@@ -61,22 +52,20 @@ pub(crate) async fn version(_: &DatabaseConnection) -> u32 {
     0
 }
 
-/// Whether transactions on this pool are stricter than READ COMMITTED where nobody says how they are.
+/// Whether transactions on this pool are stricter than READ COMMITTED by default.
 #[cfg(feature = "sqlx-postgres")]
 pub(crate) async fn is_strict(db: &DatabaseConnection) -> bool {
     use sea_orm::{ConnectionTrait, DbBackend, Statement};
 
-    static STRICT: Known<bool> = Known::new();
+    static STRICT: PerPool<bool> = PerPool::new();
     let Some(pool) = postgres_pool(db) else {
         return false;
     };
     let find = async {
         let ask =
             "SELECT current_setting('default_transaction_isolation') IN ('repeatable read', 'serializable')";
-        let row = db
-            .query_one_raw(Statement::from_string(DbBackend::Postgres, ask))
-            .await;
-        row.ok()??.try_get_by_index(0).ok()
+        let ask = Statement::from_string(DbBackend::Postgres, ask);
+        db.query_one_raw(ask).await.ok()??.try_get_by_index(0).ok()
     };
     STRICT.get_or(pool, find).await.unwrap_or_default()
 }

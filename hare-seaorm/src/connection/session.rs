@@ -5,20 +5,17 @@
 //! hooks cannot be told from others; there the session remembers that a write is open ([`Session::hand_over`]), counts what else
 //! is written, and refuses to commit rather than undo it.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::{Context, Poll, Waker};
 
 use sea_orm::{ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, ExecResult, QueryResult, Statement};
 use tokio::sync::OwnedMutexGuard;
 
-use super::kind::sessions;
+use super::kind::{forget_session, remember_session};
 use super::own::uncut;
 use super::schema_cache::SchemaCache;
 use crate::error::{Error, Fault, GONE};
 use crate::wakeup::Signalled;
-
-/// One at a time on a connection. Nested transactions share it.
-pub(super) type Turn = Arc<tokio::sync::Mutex<()>>;
 
 /// SeaORM's transaction, with what we know of it. Found again by the address of SeaORM's transaction (see `connection/kind.rs`),
 /// so that it also guards a write that was given that one.
@@ -26,29 +23,31 @@ pub(super) type Turn = Arc<tokio::sync::Mutex<()>>;
 pub(crate) struct Session {
     /// Shared with statements that go on to their end when their caller is dropped. There until the transaction ends.
     inner: Option<Arc<DatabaseTransaction>>,
-    turn: Turn,
-    state: Arc<State>,
+    /// Lets one statement or captured write at a time use the connection. Nested transactions share it.
+    turn: Arc<tokio::sync::Mutex<()>>,
+    pool: PoolFacts,
+    pub(super) state: Arc<State>,
 }
 
 /// What outlives the transaction's handle.
 #[derive(Debug, Default)]
 pub(super) struct State {
     signals: Mutex<Signalled>,
-    spoiled: Mutex<Option<Spoiled>>,
-    /// A write whose statement is SeaORM's, between its two hooks.
-    open_write: Mutex<Option<OpenWrite>>,
+    /// The first reason not to commit.
+    spoiled: OnceLock<Spoiled>,
+    /// `Some` while a write is between SeaORM's two hooks: how many statements other than reads have run since. One is SeaORM's.
+    open_write: Mutex<Option<usize>>,
     pub(super) parent: Option<Arc<State>>,
-    /// It belongs to SeaORM's mock, on which capture is off.
-    is_mock: bool,
-    schema_cache: Arc<SchemaCache>,
-    /// See [`version`](super::server::version).
-    server_version: u32,
 }
 
-#[derive(Debug, Default)]
-struct OpenWrite {
-    /// Statements since, reads left out. One is SeaORM's.
-    statements: usize,
+/// What a transaction knows of the pool that it was begun on.
+#[derive(Debug, Clone)]
+pub(super) struct PoolFacts {
+    /// The pool is SeaORM's mock, on which capture is off.
+    pub(super) is_mock: bool,
+    pub(super) schema_cache: Arc<SchemaCache>,
+    /// See [`version`](super::server::version).
+    pub(super) server_version: u32,
 }
 
 /// Why a transaction must not commit.
@@ -97,40 +96,17 @@ impl Spoiled {
 }
 
 impl State {
-    pub(super) fn of_pool(is_mock: bool, schema_cache: Arc<SchemaCache>, server_version: u32) -> Self {
-        Self {
-            is_mock,
-            schema_cache,
-            server_version,
-            ..Self::default()
-        }
-    }
-
-    pub(super) fn nested_in(parent: Arc<Self>) -> Self {
-        Self {
-            is_mock: parent.is_mock,
-            schema_cache: Arc::clone(&parent.schema_cache),
-            server_version: parent.server_version,
-            parent: Some(parent),
-            ..Self::default()
-        }
-    }
-
     pub(super) fn signals(&self) -> MutexGuard<'_, Signalled> {
         self.signals.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn spoiled(&self) -> MutexGuard<'_, Option<Spoiled>> {
-        self.spoiled.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn open_write(&self) -> MutexGuard<'_, Option<OpenWrite>> {
+    fn open_write(&self) -> MutexGuard<'_, Option<usize>> {
         self.open_write.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A cut write is undone with the innermost savepoint; what was rolled back as a whole takes the outer transactions with it.
     pub(super) fn spoil(&self, spoiled: Spoiled) {
-        self.spoiled().get_or_insert(spoiled);
+        self.spoiled.get_or_init(|| spoiled);
         if matches!(spoiled, Spoiled::FailedBegin | Spoiled::Gone)
             && let Some(parent) = &self.parent
         {
@@ -141,13 +117,17 @@ impl State {
 
 impl Session {
     /// Boxed, because it is found by its address.
-    pub(super) fn new(inner: DatabaseTransaction, turn: Turn, state: State) -> Box<Self> {
+    pub(super) fn new(inner: DatabaseTransaction, pool: PoolFacts, parent: Option<&Self>) -> Box<Self> {
         let session = Box::new(Self {
             inner: Some(Arc::new(inner)),
-            turn,
-            state: Arc::new(state),
+            turn: parent.map(|parent| Arc::clone(&parent.turn)).unwrap_or_default(),
+            pool,
+            state: Arc::new(State {
+                parent: parent.map(|parent| Arc::clone(&parent.state)),
+                ..State::default()
+            }),
         });
-        sessions::add(session.inner(), &session);
+        remember_session(session.inner(), &session);
         session
     }
 
@@ -156,36 +136,12 @@ impl Session {
         self.inner.as_ref().expect("there until the transaction ends")
     }
 
-    /// SeaORM's own, for a statement under a turn that is held.
-    #[cfg(feature = "stream")]
-    pub(crate) fn sea_orm(&self) -> &DatabaseTransaction {
-        self.inner()
-    }
-
-    pub(super) fn state(&self) -> &Arc<State> {
-        &self.state
-    }
-
-    pub(super) fn shared_turn(&self) -> Turn {
-        Arc::clone(&self.turn)
-    }
-
     pub(super) fn turn(&self) -> impl Future<Output = OwnedMutexGuard<()>> + Send + 'static {
         Arc::clone(&self.turn).lock_owned()
     }
 
-    pub(crate) fn is_mock(&self) -> bool {
-        self.state.is_mock
-    }
-
-    /// See [`version`](super::server::version).
-    pub(crate) fn server_version(&self) -> u32 {
-        self.state.server_version
-    }
-
-    /// What was found out through its connection a moment ago.
-    pub(crate) fn schema_cache(&self) -> &SchemaCache {
-        &self.state.schema_cache
+    pub(super) fn pool(&self) -> &PoolFacts {
+        &self.pool
     }
 
     /// Keeps signals until the commit.
@@ -200,7 +156,7 @@ impl Session {
 
     /// Whether statements may still run.
     pub(crate) fn check(&self) -> Result<(), DbErr> {
-        match *self.state.spoiled() {
+        match self.state.spoiled.get() {
             Some(spoiled) => Err(spoiled.error(None).into()),
             None => Ok(()),
         }
@@ -214,7 +170,7 @@ impl Session {
         self.check()
     }
 
-    /// The transaction, for its end. Whose turn it is knows that no statement is under way on it.
+    /// Takes SeaORM's transaction out to commit or roll it back. The caller holds the turn, so no statement shares it.
     pub(super) fn end(&mut self) -> Result<DatabaseTransaction, DbErr> {
         let inner = self.take().and_then(Arc::into_inner);
         inner.ok_or_else(|| DbErr::Custom("the transaction is still in use".to_owned()))
@@ -222,14 +178,20 @@ impl Session {
 
     fn take(&mut self) -> Option<Arc<DatabaseTransaction>> {
         let inner = self.inner.take()?;
-        sessions::remove(&inner);
+        forget_session(&inner);
         Some(inner)
+    }
+
+    /// Waits for the turn, and then refuses if the transaction is spoiled.
+    async fn guard(&self) -> Result<SessionGuard<'_>, DbErr> {
+        let turn = Arc::new(self.turn().await);
+        self.check()?;
+        Ok(SessionGuard { session: self, turn })
     }
 
     /// Takes the session's turn for a write of ours, from its savepoint to its release.
     pub(crate) async fn hold(&self) -> Result<SessionGuard<'_>, DbErr> {
-        let turn = Arc::new(self.turn().await);
-        self.check()?;
+        let guard = self.guard().await?;
         if self.state.open_write().is_some() {
             return Err(Error::unsupported(
                 "a captured write, or writing several events, while a generic write is unfinished in the same transaction",
@@ -238,23 +200,22 @@ impl Session {
             )
             .into());
         }
-        Ok(SessionGuard { session: self, turn })
+        Ok(guard)
     }
 
     /// Leaves a write open for SeaORM's own statement; [`resume`](Self::resume) goes on.
     pub(crate) fn hand_over(&self) {
-        *self.state.open_write() = Some(OpenWrite::default());
+        *self.state.open_write() = Some(0);
     }
 
     /// Goes on with the write that was handed over, and tells whether others wrote beside it.
     pub(crate) async fn resume(&self) -> Result<(SessionGuard<'_>, bool), DbErr> {
-        let turn = Arc::new(self.turn().await);
-        self.check()?;
-        let Some(open) = self.state.open_write().take() else {
+        let guard = self.guard().await?;
+        let Some(statements) = self.state.open_write().take() else {
             self.spoil(Spoiled::CutWrite);
             return Err(Spoiled::CutWrite.error(None).into());
         };
-        Ok((SessionGuard { session: self, turn }, open.statements > 1))
+        Ok((guard, statements > 1))
     }
 
     /// Runs a statement in its turn.
@@ -267,51 +228,16 @@ impl Session {
         T: Send + 'static,
         F: Future<Output = Result<T, DbErr>> + Send + 'static,
     {
-        let turn = Arc::new(self.turn().await);
-        self.check()?;
-        if writes && let Some(open) = self.state.open_write().as_mut() {
-            open.statements += 1;
+        let guard = self.guard().await?;
+        if writes && let Some(statements) = self.state.open_write().as_mut() {
+            *statements += 1;
         }
-        let outcome = self.run(turn, run).await;
+        let outcome = guard.run(run).await;
         if outcome.is_err() {
             // SeaORM's statement failed and wrote nothing; no after-hook will come.
             self.state.open_write().take();
         }
         outcome
-    }
-
-    /// Runs a statement under a turn that is held.
-    ///
-    /// On MySQL it goes on to its end when the caller is dropped, and keeps the turn until then: sqlx's connection there would
-    /// take its answer for the next statement's.
-    async fn run<T, F>(
-        &self,
-        turn: Arc<OwnedMutexGuard<()>>,
-        run: impl FnOnce(Arc<DatabaseTransaction>) -> F + Send,
-    ) -> Result<T, DbErr>
-    where
-        T: Send + 'static,
-        F: Future<Output = Result<T, DbErr>> + Send + 'static,
-    {
-        let running = run(Arc::clone(self.inner()));
-        if self.get_database_backend() != DbBackend::MySql {
-            return running.await;
-        }
-        let state = Arc::clone(&self.state);
-        uncut(async move {
-            let _until_the_end = turn;
-            let outcome = running.await;
-            // InnoDB ends a deadlock by rolling back the whole transaction, savepoints too: what came next would commit by itself
-            // (https://dev.mysql.com/doc/refman/8.4/en/innodb-deadlock-detection.html).
-            if outcome
-                .as_ref()
-                .is_err_and(|error| Fault::of(error) == Some(Fault::Retryable))
-            {
-                state.spoil(Spoiled::Gone);
-            }
-            outcome
-        })
-        .await
     }
 }
 
@@ -350,52 +276,63 @@ impl ConnectionTrait for Session {
         self.inner().support_returning()
     }
     fn is_mock_connection(&self) -> bool {
-        self.is_mock()
+        self.pool.is_mock
     }
     async fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
         let writes = !is_read(&statement.sql);
-        self.statement(writes, |inner| async move { inner.execute_raw(statement).await })
-            .await
+        let run = |inner: Arc<DatabaseTransaction>| async move { inner.execute_raw(statement).await };
+        self.statement(writes, run).await
     }
     async fn execute_unprepared(&self, sql: &str) -> Result<ExecResult, DbErr> {
-        let sql = sql.to_owned();
-        self.statement(!is_read(&sql), |inner| async move {
-            inner.execute_unprepared(&sql).await
-        })
-        .await
+        let owned = sql.to_owned();
+        let run = |inner: Arc<DatabaseTransaction>| async move { inner.execute_unprepared(&owned).await };
+        self.statement(!is_read(sql), run).await
     }
     async fn query_one_raw(&self, statement: Statement) -> Result<Option<QueryResult>, DbErr> {
         let writes = !is_read(&statement.sql);
-        self.statement(
-            writes,
-            |inner| async move { inner.query_one_raw(statement).await },
-        )
-        .await
+        let run = |inner: Arc<DatabaseTransaction>| async move { inner.query_one_raw(statement).await };
+        self.statement(writes, run).await
     }
     async fn query_all_raw(&self, statement: Statement) -> Result<Vec<QueryResult>, DbErr> {
         let writes = !is_read(&statement.sql);
-        self.statement(
-            writes,
-            |inner| async move { inner.query_all_raw(statement).await },
-        )
-        .await
+        let run = |inner: Arc<DatabaseTransaction>| async move { inner.query_all_raw(statement).await };
+        self.statement(writes, run).await
     }
 }
 
-/// A session whose turn a captured write holds.
-#[derive(Debug)]
+/// A session whose turn is held, until the last clone is dropped.
+#[derive(Debug, Clone)]
 pub(crate) struct SessionGuard<'a> {
-    session: &'a Session,
+    pub(super) session: &'a Session,
     turn: Arc<OwnedMutexGuard<()>>,
 }
 
-impl<'a> SessionGuard<'a> {
-    pub(crate) fn session(&self) -> &'a Session {
-        self.session
-    }
-
-    fn turn(&self) -> Arc<OwnedMutexGuard<()>> {
-        Arc::clone(&self.turn)
+impl SessionGuard<'_> {
+    /// Runs a statement under the turn.
+    ///
+    /// On MySQL it goes on to its end when the caller is dropped, and keeps the turn until then: sqlx's connection there would
+    /// take its answer for the next statement's.
+    async fn run<T, F>(self, run: impl FnOnce(Arc<DatabaseTransaction>) -> F + Send) -> Result<T, DbErr>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, DbErr>> + Send + 'static,
+    {
+        let running = run(Arc::clone(self.session.inner()));
+        if self.get_database_backend() != DbBackend::MySql {
+            return running.await;
+        }
+        let (turn, state) = (self.turn, Arc::clone(&self.session.state));
+        uncut(async move {
+            let _until_the_end = turn;
+            let outcome = running.await;
+            // InnoDB ends a deadlock by rolling back the whole transaction, savepoints too: what came next would commit by itself
+            // (https://dev.mysql.com/doc/refman/8.4/en/innodb-deadlock-detection.html).
+            if outcome.as_ref().err().and_then(Fault::of) == Some(Fault::Retryable) {
+                state.spoil(Spoiled::Gone);
+            }
+            outcome
+        })
+        .await
     }
 }
 
@@ -409,19 +346,19 @@ impl ConnectionTrait for SessionGuard<'_> {
     }
     async fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
         let run = |inner: Arc<DatabaseTransaction>| async move { inner.execute_raw(statement).await };
-        self.session.run(self.turn(), run).await
+        self.clone().run(run).await
     }
     async fn execute_unprepared(&self, sql: &str) -> Result<ExecResult, DbErr> {
         let sql = sql.to_owned();
         let run = |inner: Arc<DatabaseTransaction>| async move { inner.execute_unprepared(&sql).await };
-        self.session.run(self.turn(), run).await
+        self.clone().run(run).await
     }
     async fn query_one_raw(&self, statement: Statement) -> Result<Option<QueryResult>, DbErr> {
         let run = |inner: Arc<DatabaseTransaction>| async move { inner.query_one_raw(statement).await };
-        self.session.run(self.turn(), run).await
+        self.clone().run(run).await
     }
     async fn query_all_raw(&self, statement: Statement) -> Result<Vec<QueryResult>, DbErr> {
         let run = |inner: Arc<DatabaseTransaction>| async move { inner.query_all_raw(statement).await };
-        self.session.run(self.turn(), run).await
+        self.clone().run(run).await
     }
 }

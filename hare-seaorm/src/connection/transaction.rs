@@ -7,19 +7,18 @@
 //! transaction (or nested transaction) it ran in. Upheld in [`Transaction::commit`]; tested in `tests/it/capture/abort.rs`.
 
 use std::ops::Deref;
-use std::pin::Pin;
 use std::sync::Arc;
 
 use sea_orm::{
-    AccessMode, ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbErr, IsolationLevel,
-    TransactionError, TransactionOptions, TransactionSession, TransactionTrait,
+    ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbErr, TransactionOptions, TransactionSession,
+    TransactionTrait,
 };
 use tokio::sync::OwnedMutexGuard;
 
 use super::own;
 use super::schema_cache::SchemaCache;
 use super::server::version;
-use super::session::{Session, Spoiled, State, Turn};
+use super::session::{PoolFacts, Session, Spoiled};
 
 /// Begins a transaction whose events wake the relays right after its commit.
 ///
@@ -33,18 +32,19 @@ pub async fn begin(db: &DatabaseConnection) -> Result<Transaction, DbErr> {
     begin_with_options(db, TransactionOptions::default(), Arc::default()).await
 }
 
-/// As [`begin`], with options of the caller's own, and what was found out through its connection a moment ago.
+/// As [`begin`], with options of the caller's own, and the schema cache of its pool.
 pub(crate) async fn begin_with_options(
     db: &DatabaseConnection,
     options: TransactionOptions,
     schema_cache: Arc<SchemaCache>,
 ) -> Result<Transaction, DbErr> {
-    let server_version = version(db).await;
-    let state = State::of_pool(db.is_mock_connection(), schema_cache, server_version);
-    let inner = own::begin(db, options).await?;
-    Ok(Transaction {
-        session: Session::new(inner, Turn::default(), state),
-    })
+    let pool = PoolFacts {
+        server_version: version(db).await,
+        is_mock: db.is_mock_connection(),
+        schema_cache,
+    };
+    let session = Session::new(own::begin(db, options).await?, pool, None);
+    Ok(Transaction { session })
 }
 
 /// A SeaORM transaction, usable wherever one is, that also carries the signals of its events, and captures every typed INSERT, UPDATE
@@ -62,7 +62,7 @@ pub struct Transaction {
     session: Box<Session>,
 }
 
-/// A nested transaction that nobody has taken yet. Dropped, it is rolled back while it is still its turn: in this order.
+/// A nested transaction on its way to the caller. The order of the fields matters: dropped, it rolls back before it gives up the turn.
 struct Begun {
     nested: DatabaseTransaction,
     turn: OwnedMutexGuard<()>,
@@ -90,9 +90,9 @@ impl Transaction {
             }
             return Err(spoiled);
         }
-        let state = Arc::clone(self.session.state());
         self.session.end()?.commit().await?;
         drop(turn);
+        let state = &self.session.state;
         let signalled = std::mem::take(&mut *state.signals());
         match &state.parent {
             Some(parent) => parent.signals().join(signalled),
@@ -116,50 +116,23 @@ impl Transaction {
     ///
     /// SeaORM's own beginning survives neither being dropped nor a failure: it rolls back outer transactions and leaves their
     /// handles in autocommit.
-    async fn nest<F>(&self, begin: impl FnOnce(Arc<DatabaseTransaction>) -> F + Send) -> Result<Self, DbErr>
-    where
-        F: Future<Output = Result<DatabaseTransaction, DbErr>> + Send + 'static,
-    {
+    async fn start_transaction(&self, options: TransactionOptions) -> Result<Self, DbErr> {
         let turn = self.session.turn().await;
         self.session.check()?;
-        let beginning = begin(Arc::clone(self.session.inner()));
-        let state = Arc::clone(self.session.state());
+        let outer = Arc::clone(self.session.inner());
+        // A future of its own, so that `outer` is let go before the turn is: whoever has the turn next may end the transaction.
+        let beginning = async move { outer.begin_with_options(options).await };
+        let state = Arc::clone(&self.session.state);
         let Begun { nested, turn } = own::uncut(async move {
-            let begun = beginning.await;
-            if begun.is_err() {
-                state.spoil(Spoiled::FailedBegin);
-            }
-            Ok(Begun { nested: begun?, turn })
+            let nested = beginning
+                .await
+                .inspect_err(|_| state.spoil(Spoiled::FailedBegin))?;
+            Ok(Begun { nested, turn })
         })
         .await?;
         drop(turn);
-        let state = State::nested_in(Arc::clone(self.session.state()));
-        Ok(Self {
-            session: Session::new(nested, self.session.shared_turn(), state),
-        })
-    }
-}
-
-/// Runs `callback` in a transaction; commits if it succeeds, else rolls back.
-pub(crate) async fn run_in<X, F, T, E>(transaction: X, callback: F) -> Result<T, TransactionError<E>>
-where
-    X: TransactionSession + Send,
-    F: for<'c> FnOnce(&'c X) -> Pin<Box<dyn Future<Output = Result<T, E>> + Send + 'c>> + Send,
-    T: Send,
-    E: std::fmt::Display + std::fmt::Debug + Send,
-{
-    match callback(&transaction).await {
-        Ok(value) => {
-            transaction.commit().await.map_err(TransactionError::Connection)?;
-            Ok(value)
-        }
-        Err(error) => {
-            transaction
-                .rollback()
-                .await
-                .map_err(TransactionError::Connection)?;
-            Err(TransactionError::Transaction(error))
-        }
+        let session = Session::new(nested, self.session.pool().clone(), Some(&self.session));
+        Ok(Self { session })
     }
 }
 
@@ -181,49 +154,64 @@ impl TransactionSession for Transaction {
     }
 }
 
-#[async_trait::async_trait]
-impl TransactionTrait for Transaction {
-    type Transaction = Self;
+/// Implements SeaORM's five ways to begin a transaction by one method of the type, `start_transaction`. Takes the type of the transaction
+/// and the head of the `impl`.
+macro_rules! impl_transaction_trait {
+    ($transaction:ty, $($head:tt)+) => {
+        #[async_trait::async_trait]
+        $($head)+ {
+            type Transaction = $transaction;
 
-    async fn begin(&self) -> Result<Self, DbErr> {
-        self.nest(|inner| async move { inner.begin().await }).await
-    }
-    async fn begin_with_config(
-        &self,
-        isolation_level: Option<IsolationLevel>,
-        access_mode: Option<AccessMode>,
-    ) -> Result<Self, DbErr> {
-        self.nest(move |inner| async move { inner.begin_with_config(isolation_level, access_mode).await })
-            .await
-    }
-    async fn begin_with_options(&self, options: TransactionOptions) -> Result<Self, DbErr> {
-        self.nest(move |inner| async move { inner.begin_with_options(options).await })
-            .await
-    }
-    async fn transaction<F, T, E>(&self, callback: F) -> Result<T, TransactionError<E>>
-    where
-        F: for<'c> FnOnce(&'c Self) -> Pin<Box<dyn Future<Output = Result<T, E>> + Send + 'c>> + Send,
-        T: Send,
-        E: std::fmt::Display + std::fmt::Debug + Send,
-    {
-        let nested = self.begin().await.map_err(TransactionError::Connection)?;
-        run_in(nested, callback).await
-    }
-    async fn transaction_with_config<F, T, E>(
-        &self,
-        callback: F,
-        isolation_level: Option<IsolationLevel>,
-        access_mode: Option<AccessMode>,
-    ) -> Result<T, TransactionError<E>>
-    where
-        F: for<'c> FnOnce(&'c Self) -> Pin<Box<dyn Future<Output = Result<T, E>> + Send + 'c>> + Send,
-        T: Send,
-        E: std::fmt::Display + std::fmt::Debug + Send,
-    {
-        let nested = self
-            .begin_with_config(isolation_level, access_mode)
-            .await
-            .map_err(TransactionError::Connection)?;
-        run_in(nested, callback).await
-    }
+            async fn begin(&self) -> Result<$transaction, DbErr> {
+                self.start_transaction(TransactionOptions::default()).await
+            }
+            async fn begin_with_config(
+                &self,
+                isolation_level: Option<sea_orm::IsolationLevel>,
+                access_mode: Option<sea_orm::AccessMode>,
+            ) -> Result<$transaction, DbErr> {
+                let options = TransactionOptions {
+                    isolation_level,
+                    access_mode,
+                    ..TransactionOptions::default()
+                };
+                self.start_transaction(options).await
+            }
+            async fn begin_with_options(&self, options: TransactionOptions) -> Result<$transaction, DbErr> {
+                self.start_transaction(options).await
+            }
+            async fn transaction<F, T, E>(&self, callback: F) -> Result<T, sea_orm::TransactionError<E>>
+            where
+                F: for<'c> FnOnce(&'c $transaction) -> futures_util::future::BoxFuture<'c, Result<T, E>> + Send,
+                T: Send,
+                E: std::fmt::Display + std::fmt::Debug + Send,
+            {
+                self.transaction_with_config(callback, None, None).await
+            }
+            async fn transaction_with_config<F, T, E>(
+                &self,
+                callback: F,
+                isolation_level: Option<sea_orm::IsolationLevel>,
+                access_mode: Option<sea_orm::AccessMode>,
+            ) -> Result<T, sea_orm::TransactionError<E>>
+            where
+                F: for<'c> FnOnce(&'c $transaction) -> futures_util::future::BoxFuture<'c, Result<T, E>> + Send,
+                T: Send,
+                E: std::fmt::Display + std::fmt::Debug + Send,
+            {
+                let begun = self.begin_with_config(isolation_level, access_mode).await;
+                let transaction = begun.map_err(sea_orm::TransactionError::Connection)?;
+                let outcome = callback(&transaction).await;
+                let ended = match outcome {
+                    Ok(_) => transaction.commit().await,
+                    Err(_) => transaction.rollback().await,
+                };
+                ended.map_err(sea_orm::TransactionError::Connection)?;
+                outcome.map_err(sea_orm::TransactionError::Transaction)
+            }
+        }
+    };
 }
+pub(super) use impl_transaction_trait;
+
+impl_transaction_trait!(Self, impl TransactionTrait for Transaction);

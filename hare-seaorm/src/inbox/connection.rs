@@ -43,17 +43,14 @@ pub struct Scope<'c, X>(Nesting<'c, X>);
 #[derive(Debug)]
 enum Nesting<'c, X> {
     Own(X),
-    Within {
-        transaction: &'c X,
-        savepoint: Savepoint<'c>,
-    },
+    Within(&'c X, Savepoint<'c>),
 }
 
 impl<X: ConnectionTrait + TransactionSession + Send + 'static> Scope<'_, X> {
     pub(super) fn transaction(&self) -> &X {
         match &self.0 {
             Nesting::Own(transaction) => transaction,
-            Nesting::Within { transaction, .. } => transaction,
+            Nesting::Within(transaction, _) => transaction,
         }
     }
 
@@ -64,7 +61,7 @@ impl<X: ConnectionTrait + TransactionSession + Send + 'static> Scope<'_, X> {
     pub(super) async fn keep(self) -> Result<(), DbErr> {
         match self.0 {
             Nesting::Own(transaction) => uncut(async move { transaction.commit().await }).await,
-            Nesting::Within { savepoint, .. } => savepoint.release().await,
+            Nesting::Within(_, savepoint) => savepoint.release().await,
         }
     }
 
@@ -72,7 +69,11 @@ impl<X: ConnectionTrait + TransactionSession + Send + 'static> Scope<'_, X> {
     pub(super) async fn undo(self) {
         match self.0 {
             Nesting::Own(transaction) => report_rollback(transaction.rollback().await),
-            Nesting::Within { savepoint, .. } => savepoint.roll_back_code().await,
+            Nesting::Within(_, savepoint) => {
+                // The real cause has the caller's error type.
+                let cause = DbErr::Custom("the code in it failed".to_owned());
+                savepoint.roll_back(cause).await;
+            }
         }
     }
 }
@@ -109,9 +110,7 @@ impl InboxConnection for DatabaseTransaction {
     type Transaction = DatabaseTransaction;
 
     async fn open(&self) -> Result<Scope<'_, DatabaseTransaction>, DbErr> {
-        Ok(Scope(Nesting::Within {
-            transaction: self,
-            savepoint: Savepoint::open_around_code(Conn::new(self)).await?,
-        }))
+        let savepoint = Savepoint::open_around_code(Conn::new(self)).await?;
+        Ok(Scope(Nesting::Within(self, savepoint)))
     }
 }

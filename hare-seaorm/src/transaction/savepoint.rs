@@ -19,7 +19,7 @@ const NAME: &str = "hare_write";
 /// The savepoint between two of SeaORM's hooks, in which another captured write may run.
 const NAME_BETWEEN_HOOKS: &str = "hare_hook";
 
-/// MySQL forgets a savepoint when another gets its name.
+/// The name for a write at this depth: MySQL forgets a savepoint when another gets its name.
 fn named(name: &'static str, conn: Conn<'_>) -> Cow<'static, str> {
     match conn.depth() {
         0 => Cow::Borrowed(name),
@@ -39,22 +39,18 @@ pub(crate) struct Savepoint<'a> {
 
 impl<'a> Savepoint<'a> {
     pub(crate) async fn open(exclusive: &'a Exclusive<'_>) -> Result<Self, DbErr> {
-        Self::begin(exclusive.conn(), NAME).await
+        Self::begin(exclusive.conn(), named(NAME, exclusive.conn())).await
     }
 
-    /// One around code of the caller's. It does not have the transaction to itself: captured writes in it open savepoints of their own,
+    /// Opens a savepoint around code of the caller's. It does not have the transaction to itself: captured writes in it open savepoints of their own,
     /// and another one of this kind may be inside it, so each has its own name.
     pub(crate) async fn open_around_code(conn: Conn<'a>) -> Result<Self, DbErr> {
         static COUNT: AtomicU64 = AtomicU64::new(0);
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
-        Self::begin_named(conn, Cow::Owned(format!("hare_code_{number}"))).await
+        Self::begin(conn, Cow::Owned(format!("hare_code_{number}"))).await
     }
 
-    async fn begin(conn: Conn<'a>, name: &'static str) -> Result<Self, DbErr> {
-        Self::begin_named(conn, named(name, conn)).await
-    }
-
-    async fn begin_named(conn: Conn<'a>, name: Cow<'static, str>) -> Result<Self, DbErr> {
+    async fn begin(conn: Conn<'a>, name: Cow<'static, str>) -> Result<Self, DbErr> {
         conn.execute_unprepared(&format!("SAVEPOINT {name}")).await?;
         Ok(Self {
             conn,
@@ -64,12 +60,12 @@ impl<'a> Savepoint<'a> {
         })
     }
 
-    /// One that is left open for a statement of SeaORM's.
+    /// Opens a savepoint that stays open for a statement of SeaORM's.
     pub(crate) async fn open_between_hooks(exclusive: &'a Exclusive<'_>) -> Result<Self, DbErr> {
-        Self::begin(exclusive.conn(), NAME_BETWEEN_HOOKS).await
+        Self::begin(exclusive.conn(), named(NAME_BETWEEN_HOOKS, exclusive.conn())).await
     }
 
-    /// Leaves it to the after-hook.
+    /// Leaves the open savepoint to the after-hook.
     pub(crate) fn hand_over(mut self) {
         self.open = false;
         if let Kind::OurTransaction(session) = self.conn.kind()
@@ -79,7 +75,7 @@ impl<'a> Savepoint<'a> {
         }
     }
 
-    /// Takes it over from the before-hook.
+    /// Takes the open savepoint over from the before-hook.
     pub(crate) fn resume(exclusive: &'a Resumed<'_>) -> Self {
         let conn = exclusive.exclusive.conn();
         Self {
@@ -98,15 +94,9 @@ impl<'a> Savepoint<'a> {
             self.open = false;
             return Ok(());
         }
-        let released = self
-            .conn
-            .execute_unprepared(&format!("RELEASE SAVEPOINT {}", self.name))
-            .await;
+        let released = self.execute("RELEASE").await;
         self.open = false;
-        if released.is_err() {
-            self.spoil(Spoiled::LostSavepoint);
-        }
-        released.map(drop)
+        released.inspect_err(|_| self.spoil(Spoiled::LostSavepoint))
     }
 
     /// Undoes what was written since, because of `cause`, and gives the error that the caller is to see.
@@ -115,13 +105,6 @@ impl<'a> Savepoint<'a> {
         // Either it is undone, or the transaction is marked, or the database will not let it commit.
         self.open = false;
         outcome
-    }
-
-    /// The same, where only the caller's code knows the cause.
-    pub(crate) async fn roll_back_code(self) {
-        let _ = self
-            .roll_back(DbErr::Custom("the code in it failed".to_owned()))
-            .await;
     }
 
     async fn undo(&self, cause: DbErr) -> DbErr {
@@ -139,18 +122,19 @@ impl<'a> Savepoint<'a> {
             return cause;
         }
         let rolled_back = async {
-            self.conn
-                .execute_unprepared(&format!("ROLLBACK TO SAVEPOINT {}", self.name))
-                .await?;
-            self.conn
-                .execute_unprepared(&format!("RELEASE SAVEPOINT {}", self.name))
-                .await
+            self.execute("ROLLBACK TO").await?;
+            self.execute("RELEASE").await
         };
         if let Err(error) = rolled_back.await {
             tracing::error!(name: "hare.savepoint_lost", error = %Chain(&error), "a failed write could not be rolled back to its savepoint");
             self.spoil(Spoiled::LostSavepoint);
         }
         cause
+    }
+
+    async fn execute(&self, command: &str) -> Result<(), DbErr> {
+        let sql = [command, " SAVEPOINT ", &self.name].concat();
+        self.conn.execute_unprepared(&sql).await.map(drop)
     }
 
     fn spoil(&self, spoiled: Spoiled) {
@@ -186,19 +170,14 @@ pub(crate) struct Resumed<'a> {
 impl<'a> Resumed<'a> {
     /// Goes on with a write that was handed over.
     pub(crate) async fn take(conn: Conn<'a>) -> Result<Self, DbErr> {
-        match conn.kind() {
+        let (exclusive, is_shared) = match conn.kind() {
             Kind::OurTransaction(session) if conn.depth() == 0 => {
                 let (held, is_shared) = session.resume().await?;
-                Ok(Self {
-                    exclusive: Exclusive::held(conn, held),
-                    is_shared,
-                })
+                (Exclusive::held(conn, held), is_shared)
             }
-            _ => Ok(Self {
-                exclusive: Exclusive::take(conn).await?,
-                is_shared: false,
-            }),
-        }
+            _ => (Exclusive::take(conn).await?, false),
+        };
+        Ok(Self { exclusive, is_shared })
     }
 
     pub(crate) fn conn(&self) -> Conn<'_> {

@@ -22,6 +22,15 @@ impl<T> Written<T> {
             signalled: Signalled::default(),
         }
     }
+
+    /// Sends the signals on a pool, where the write is committed, or leaves them to the commit of the transaction. Gives the value.
+    async fn signal(self, conn: Conn<'_>) -> Result<T, DbErr> {
+        match conn.kind() {
+            Kind::Pool(_) => mark::not_ours(self.signalled.send()).await,
+            _ => deliver_signals(conn, self.signalled).await?,
+        }
+        Ok(self.value)
+    }
 }
 
 /// Runs `work` so that all it writes is kept or none of it.
@@ -36,7 +45,24 @@ where
     T: Send + 'static,
     W: for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<T>, DbErr>> + Send + 'static,
 {
-    mark::ours(run(conn, work)).await
+    let written = async move {
+        if let Kind::Pool(pool) = conn.kind() {
+            let captures_statements = conn.captures_statements();
+            let written = in_own_transaction(pool, None, move |transaction| {
+                work(Conn::own(transaction).capturing_statements(captures_statements))
+            });
+            return written.await?.signal(conn).await;
+        }
+        let exclusive = Exclusive::take(conn).await?;
+        let conn = exclusive.conn();
+        let savepoint = Savepoint::open(&exclusive).await?;
+        let written = async { work(conn).await?.signal(conn).await };
+        match written.await {
+            Ok(value) => savepoint.release().await.map(|()| value),
+            Err(cause) => Err(savepoint.roll_back(cause).await),
+        }
+    };
+    mark::ours(written).await
 }
 
 /// Runs `work` that is one statement, and so kept whole or not at all without anything around it.
@@ -52,49 +78,11 @@ where
     W: for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<T>, DbErr>> + Send,
 {
     let written = async {
-        if let Kind::Pool(_) = conn.kind() {
-            let written = work(conn).await?;
-            mark::not_ours(written.signalled.send()).await;
-            return Ok(written.value);
-        }
         let exclusive = Exclusive::take(conn).await?;
         let conn = exclusive.conn();
-        let written = work(conn).await?;
-        deliver_signals(conn, written.signalled).await?;
-        Ok(written.value)
+        work(conn).await?.signal(conn).await
     };
     mark::ours(written).await
-}
-
-async fn run<T, W>(conn: Conn<'_>, work: W) -> Result<T, DbErr>
-where
-    T: Send + 'static,
-    W: for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<T>, DbErr>> + Send + 'static,
-{
-    if let Kind::Pool(pool) = conn.kind() {
-        let captures_statements = conn.captures_statements();
-        let written = in_own_transaction(pool, None, move |transaction| {
-            work(Conn::own(transaction).capturing_statements(captures_statements))
-        });
-        let written = written.await?;
-        mark::not_ours(written.signalled.send()).await;
-        return Ok(written.value);
-    }
-    let exclusive = Exclusive::take(conn).await?;
-    let conn = exclusive.conn();
-    let savepoint = Savepoint::open(&exclusive).await?;
-    let written = async {
-        let written = work(conn).await?;
-        deliver_signals(conn, written.signalled).await?;
-        Ok(written.value)
-    };
-    match written.await {
-        Ok(value) => {
-            savepoint.release().await?;
-            Ok(value)
-        }
-        Err(cause) => Err(savepoint.roll_back(cause).await),
-    }
 }
 
 /// Hands the signals of events written inside a transaction to whoever can send them at its commit.
