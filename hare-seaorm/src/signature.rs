@@ -22,45 +22,37 @@ pub(crate) fn standard_key(secret: &str) -> Option<Vec<u8>> {
 /// The plain signature of a body.
 #[cfg(any(feature = "webhook", test))]
 pub(crate) fn plain(key: &[u8], body: &[u8]) -> String {
-    use std::fmt::Write;
-
-    let mut signature = PLAIN.to_owned();
-    for byte in mac(key, &[body]).finalize().into_bytes() {
-        // Writing to a string cannot fail.
-        let _ = write!(signature, "{byte:02x}");
-    }
-    signature
+    let signature = mac(key, &[body]).finalize().into_bytes();
+    format!("{PLAIN}{}", hex::encode(signature))
 }
 
 /// The standard signature of a message. `timestamp`: seconds since 1970, as in its header.
 #[cfg(any(feature = "webhook", test))]
 pub(crate) fn standard(key: &[u8], id: &str, timestamp: &str, body: &[u8]) -> String {
-    let signature = mac(key, &signed_parts(id, timestamp, body))
-        .finalize()
-        .into_bytes();
+    let signature = standard_mac(key, id, timestamp, body).finalize().into_bytes();
     format!("{STANDARD}{}", BASE64_STANDARD.encode(signature))
 }
 
-/// Whether this is the body's plain signature. Takes as long for a wrong one as for another.
+/// Whether this is the body's plain signature. Compares in constant time.
 pub(crate) fn is_plain(signature: &str, key: &[u8], body: &[u8]) -> bool {
-    let given = signature.strip_prefix(PLAIN).and_then(from_hex);
-    given.is_some_and(|given| mac(key, &[body]).verify_slice(&given).is_ok())
+    let given = signature.strip_prefix(PLAIN).map(hex::decode);
+    matches!(given, Some(Ok(given)) if mac(key, &[body]).verify_slice(&given).is_ok())
 }
 
-/// Whether one of these signatures, with spaces between them, is the message's standard one. Takes as long for a wrong one as for another.
+/// Whether one of these signatures, with spaces between them, is the message's standard one. Compares in constant time.
 pub(crate) fn is_standard(signatures: &str, key: &[u8], id: &str, timestamp: &str, body: &[u8]) -> bool {
     let given = signatures
         .split(' ')
         .filter_map(|signature| BASE64_STANDARD.decode(signature.strip_prefix(STANDARD)?).ok());
-    let expected = mac(key, &signed_parts(id, timestamp, body));
+    let expected = standard_mac(key, id, timestamp, body);
     // All are tried, also after one that fits.
     given.fold(false, |found, given| {
         found | expected.clone().verify_slice(&given).is_ok()
     })
 }
 
-fn signed_parts<'a>(id: &'a str, timestamp: &'a str, body: &'a [u8]) -> [&'a [u8]; 5] {
-    [id.as_bytes(), b".", timestamp.as_bytes(), b".", body]
+fn standard_mac(key: &[u8], id: &str, timestamp: &str, body: &[u8]) -> Hmac<Sha256> {
+    mac(key, &[id.as_bytes(), b".", timestamp.as_bytes(), b".", body])
 }
 
 #[expect(clippy::expect_used, reason = "HMAC takes a key of any length")]
@@ -68,18 +60,6 @@ fn mac(key: &[u8], parts: &[&[u8]]) -> Hmac<Sha256> {
     let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("a key of any length");
     parts.iter().for_each(|part| mac.update(part));
     mac
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digits: Vec<u32> = text
-        .chars()
-        .map(|letter| letter.to_digit(16))
-        .collect::<Option<_>>()?;
-    let pairs = digits.chunks(2).map(|pair| match pair {
-        [high, low] => u8::try_from(high * 16 + low).ok(),
-        _ => None,
-    });
-    pairs.collect()
 }
 
 #[cfg(test)]

@@ -1,13 +1,14 @@
 //! What a history is not to keep: what is too old, and what people have a right to have forgotten.
 
-use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
+use itertools::Itertools;
 use sea_orm::ConnectionTrait;
 use serde_json::value::RawValue;
 
 use super::change::Change;
 use super::entity::Entity;
+use super::image::{Image, json};
 use super::read::names_of;
 use crate::capture::registry::TableName;
 #[cfg(feature = "rbac")]
@@ -31,14 +32,11 @@ use crate::store::{attempts, history as store};
 /// Dropped half-way, some may be erased; do it again.
 pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), Error> {
     let conn = Conn::new(db);
-    let mut outboxes: HashMap<&TableName, Vec<i64>> = HashMap::new();
-    for change in changes {
-        let events = outboxes.entry(&change.place.outbox).or_default();
-        events.push(change.place.sequence);
-    }
+    let places = changes.iter().map(|change| &change.place);
+    let events = places.map(|place| (&place.outbox, place.sequence));
     let failed = |source| Error::database("erasing a history", source);
     let mut erased = Vec::new();
-    for (outbox, events) in outboxes {
+    for (outbox, events) in events.into_group_map() {
         #[cfg(feature = "rbac")]
         check_permission(conn, &table_ref(outbox), Operation::Update).map_err(failed)?;
         let names = names_of(conn, outbox);
@@ -64,13 +62,13 @@ pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), 
     Ok(())
 }
 
-/// An envelope as one with `payload = "keys"` is, or a CloudEvent around it. `None` if it is none.
+/// Cuts an envelope, also inside a CloudEvent, down to what `payload = "keys"` writes. `None` if the payload is no envelope.
 fn without_values(payload: &JsonText) -> Option<String> {
     const KEPT: [&str; 5] = ["model", "operation", "pk", "changed", "occurred_at"];
-    let mut keys: BTreeMap<String, Box<RawValue>> = payload.parse().ok()?;
+    let mut keys: Image = payload.parse().ok()?;
     match keys.get("data").filter(|_| keys.contains_key("specversion")) {
         Some(data) => {
-            let data = without_values(&JsonText::from_trusted(data.get().to_owned()))?;
+            let data = without_values(&json(data))?;
             keys.insert("data".to_owned(), RawValue::from_string(data).ok()?);
         }
         None => keys.retain(|name, _| KEPT.contains(&name.as_str())),
@@ -91,10 +89,9 @@ fn without_values(payload: &JsonText) -> Option<String> {
 pub async fn cleanup(older_than: Duration, db: &impl ConnectionTrait) -> Result<u64, Error> {
     const BATCH: usize = 1_000;
     let conn = Conn::new(db);
-    #[cfg(feature = "rbac")]
-    check_permission(conn, &table_ref(&TableName::of::<Entity>()), Operation::Delete)
-        .map_err(|source| Error::database("cleaning up the history", source))?;
     let failed = |source| Error::database("cleaning up the history", source);
+    #[cfg(feature = "rbac")]
+    check_permission(conn, &table_ref(&TableName::of::<Entity>()), Operation::Delete).map_err(failed)?;
     let names = names_of(conn, &TableName::of::<Entity>());
     let (mut deleted, mut after) = (0, 0);
     loop {

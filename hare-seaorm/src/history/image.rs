@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools;
 use sea_orm::sea_query::{ArrayType, ColumnType, Expr, ExprTrait};
 use sea_orm::{DbBackend, Value};
 use serde::de::DeserializeOwned;
@@ -20,7 +21,7 @@ pub(super) fn json(part: &RawValue) -> JsonText {
     JsonText::from_trusted(part.get().to_owned())
 }
 
-/// None, where there is no row.
+/// The members of a JSON object. Empty if there is no text, or it is no object.
 pub(super) fn image_in(text: Option<&JsonText>) -> Image {
     text.and_then(|text| text.parse().ok()).unwrap_or_default()
 }
@@ -44,12 +45,8 @@ pub(super) fn is_same(one: &RawValue, other: &RawValue) -> bool {
         return true;
     }
     match texts.map(|text| text.as_bytes().first()) {
-        [Some(b'{'), Some(b'{')] => read::<Image>(texts).is_some_and(|[one, other]| {
-            one.len() == other.len()
-                && one
-                    .iter()
-                    .all(|(name, value)| other.get(name).is_some_and(|other| is_same(value, other)))
-        }),
+        [Some(b'{'), Some(b'{')] => read::<Image>(texts)
+            .is_some_and(|[one, other]| one.keys().eq(other.keys()) && agree(&one, &other)),
         [Some(b'['), Some(b'[')] => read::<Vec<Box<RawValue>>>(texts).is_some_and(|[one, other]| {
             one.len() == other.len() && one.iter().zip(&other).all(|(one, other)| is_same(one, other))
         }),
@@ -69,17 +66,12 @@ pub(super) fn agree(one: &Image, other: &Image) -> bool {
 
 /// The columns that differ, by name.
 pub(super) fn differences(before: &Image, after: &Image) -> Vec<Difference> {
-    let mut names: Vec<&String> = before.keys().chain(after.keys()).collect();
-    names.sort();
-    names.dedup();
+    let names = before.keys().merge(after.keys()).dedup();
     names
-        .into_iter()
         .filter_map(|name| {
             let (before, after) = (before.get(name), after.get(name));
-            let is_one = before
-                .zip(after)
-                .is_some_and(|(before, after)| is_same(before, after));
-            (!is_one).then(|| Difference {
+            let has_stayed = matches!((before, after), (Some(before), Some(after)) if is_same(before, after));
+            (!has_stayed).then(|| Difference {
                 column: name.clone(),
                 before: before.map(|value| json(value)),
                 after: after.map(|value| json(value)),
@@ -99,7 +91,7 @@ pub(super) fn value_of(column: &Column, text: &RawValue) -> Option<Value> {
         .flatten()
 }
 
-/// The same as the column takes it. A document stays text: parsed, it would have its long numbers rounded.
+/// As [`value_of`], but as an expression to write to the column. A document stays text: parsed, it would have its long numbers rounded.
 pub(super) fn saved(column: &Column, text: &RawValue, backend: DbBackend) -> Option<Expr> {
     let kind = column.kind.as_ref()?;
     let is_document = kind.is_document && !kind.is_list && kind.element == ArrayType::Json;
@@ -115,8 +107,7 @@ pub(super) fn saved(column: &Column, text: &RawValue, backend: DbBackend) -> Opt
 
 /// The primary key that an event names.
 pub(super) fn key_in(entity: &AnyEntity, pk: &JsonText) -> Option<Key> {
-    let mut columns = entity.key();
-    if let (1, Some(column)) = (columns.len(), columns.next()) {
+    if let Ok(column) = entity.key().exactly_one() {
         let value: Box<RawValue> = pk.parse().ok()?;
         return Some(Key::from_iter([value_told(column, value.get(), false)?]));
     }
@@ -126,10 +117,7 @@ pub(super) fn key_in(entity: &AnyEntity, pk: &JsonText) -> Option<Key> {
 /// The primary key in an image; `None` if that does not hold it, or hides it in a form of its own (`json_with`).
 pub(super) fn key_of(entity: &AnyEntity, image: &Image) -> Option<Key> {
     let is_hidden = entity.key().any(|column| column.json_with.is_some());
-    if is_hidden {
-        return None;
-    }
-    key_among(entity, image)
+    if is_hidden { None } else { key_among(entity, image) }
 }
 
 fn key_among(entity: &AnyEntity, values: &Image) -> Option<Key> {

@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 
+use itertools::Itertools;
 use sea_orm::{DbBackend, DbErr};
 
 use super::change::Change;
@@ -15,10 +16,7 @@ use crate::connection::Conn;
 /// writer's own time does not help where foreign keys act: what they do to other rows is told first, and has a later time. So there the keys
 /// themselves say what came first.
 pub(super) async fn in_order(conn: Conn<'_>, mut changes: Vec<Change>) -> Result<Vec<Change>, DbErr> {
-    changes.sort_by(|one, other| {
-        let place = |change: &Change| (change.place.outbox.clone(), change.place.sequence);
-        place(one).cmp(&place(other))
-    });
+    changes.sort_by_key(|change| (change.place.outbox.clone(), change.place.sequence));
     changes.dedup_by_key(|change| change.event_id);
     let mut outboxes: Vec<_> = changes
         .chunk_by(|one, other| one.place.outbox == other.place.outbox)
@@ -43,19 +41,16 @@ pub(super) async fn in_order(conn: Conn<'_>, mut changes: Vec<Change>) -> Result
 }
 
 fn compare(keys: &[ForeignKey], one: &Change, other: &Change) -> Ordering {
-    let by_key = || match (is_below(keys, one, other), is_below(keys, other, one)) {
-        (true, false) => Ordering::Less,
-        (false, true) => Ordering::Greater,
-        _ => Ordering::Equal,
-    };
+    // What a foreign key did comes before its cause.
+    let by_key = || may_result_from(keys, other, one).cmp(&may_result_from(keys, one, other));
     let by_time = one.place.created_at.cmp(&other.place.created_at);
     by_time
         .then_with(by_key)
         .then(one.occurred_at.cmp(&other.occurred_at))
 }
 
-/// Whether foreign keys may have made one change for the other.
-fn is_below(keys: &[ForeignKey], one: &Change, other: &Change) -> bool {
+/// Whether `one` may be what foreign keys did because of `other`.
+fn may_result_from(keys: &[ForeignKey], one: &Change, other: &Change) -> bool {
     let is_insert = |change: &Change| change.operation == Operation::Insert;
     if keys.is_empty() || is_insert(one) || is_insert(other) {
         return false;
@@ -71,10 +66,7 @@ fn refers(keys: &[ForeignKey], child: &TableName, parent: &TableName) -> bool {
     let mut reached = vec![parent];
     let mut next = 0;
     while let Some(table) = reached.get(next).copied() {
-        for key in keys {
-            if !key.parent.is(table, DbBackend::Sqlite) {
-                continue;
-            }
+        for key in keys.iter().filter(|key| key.parent.is(table, DbBackend::Sqlite)) {
             if key.child.is(child, DbBackend::Sqlite) {
                 return true;
             }
@@ -87,13 +79,9 @@ fn refers(keys: &[ForeignKey], child: &TableName, parent: &TableName) -> bool {
     false
 }
 
-/// Several entities may share a label, on one table: then one that writes to the same outbox.
+/// The entity of a change. Of several that share its label, one that writes to the change's outbox is preferred.
 pub(super) fn entity_of(change: &Change) -> Option<&'static AnyEntity> {
-    let mut of_name = capture::all_captured().filter(|entity| entity.label == change.model);
-    let first = of_name.next()?;
-    let is_same = |entity: &&AnyEntity| entity.outbox.table == change.place.outbox;
-    std::iter::once(first)
-        .chain(of_name)
-        .find(is_same)
-        .or(Some(first))
+    capture::all_captured()
+        .filter(|entity| entity.label == change.model)
+        .find_or_first(|entity| entity.outbox.table == change.place.outbox)
 }

@@ -3,7 +3,7 @@
 //! An event is found by the key that its row had after the change. So a row that was given another key has events under both, and under the old one
 //! none tells that it is gone.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -21,16 +21,19 @@ use super::order::in_order;
 use crate::capture::declaration::Code;
 use crate::capture::registry::TableName;
 use crate::capture::{
-    self, AnyEntity, CapturedEntity, Key, Operation, Row, as_stored, is_one_of, selecting, value_told,
+    self, AnyEntity, CapturedEntity, Key, Operation, Row, as_stored, is_one_of, selecting, table_ref,
+    value_told,
 };
 use crate::connection::{Conn, Kind};
 use crate::error::Error;
 use crate::json::JsonText;
 use crate::outbox;
 use crate::store::history as store;
-use crate::store::table::{TableNames, table_ref};
+use crate::store::table::TableNames;
 
-const READING: &str = "reading the history";
+fn failed(source: DbErr) -> Error {
+    Error::database("reading the history", source)
+}
 
 /// What is known of a row's past.
 pub struct History<E: EntityTrait> {
@@ -89,17 +92,14 @@ pub async fn with_header<T: Serialize + ?Sized>(
     db: &impl ConnectionTrait,
 ) -> Result<Vec<Change>, Error> {
     let (conn, value) = (Conn::new(db), JsonText::of(value)?);
-    let mut outboxes: Vec<&TableName> = capture::all_captured()
+    let outboxes: BTreeSet<&TableName> = capture::all_captured()
         .filter(|entity| entity.code != Code::Sink)
         .map(|entity| &entity.outbox.table)
         .collect();
-    outboxes.sort();
-    outboxes.dedup();
     let mut changes = Vec::new();
     for outbox in outboxes {
         check_reading(conn, outbox)?;
         let names = names_of(conn, outbox);
-        let failed = |source| Error::database(READING, source);
         // Some entities of a program may live in another database.
         if !store::is_there(conn, &names).await.map_err(failed)? {
             continue;
@@ -110,30 +110,23 @@ pub async fn with_header<T: Serialize + ?Sized>(
         let told = events.into_iter().filter_map(|event| Change::of(outbox, event));
         changes.extend(told.filter(|change| has_header(change, name, &value)));
     }
-    in_order(conn, changes)
-        .await
-        .map_err(|source| Error::database(READING, source))
+    in_order(conn, changes).await.map_err(failed)
 }
 
 fn has_header(change: &Change, name: &str, value: &JsonText) -> bool {
     let headers = image_in(Some(&change.headers));
-    let wanted = value.parse::<Box<serde_json::value::RawValue>>().ok();
-    headers
-        .get(name)
-        .zip(wanted.as_ref())
-        .is_some_and(|(found, wanted)| is_same(found, wanted))
+    let wanted = value.parse::<Box<serde_json::value::RawValue>>();
+    matches!((headers.get(name), wanted), (Some(found), Ok(wanted)) if is_same(found, &wanted))
 }
 
 pub(super) fn names_of(conn: Conn<'_>, outbox: &TableName) -> TableNames {
-    let table = table_ref(outbox.schema.clone(), outbox.table.clone());
-    TableNames::of::<outbox::Entity>(conn.backend()).in_table(table)
+    TableNames::of::<outbox::Entity>(conn.backend()).in_table(table_ref(outbox))
 }
 
-/// Only a restricted connection refuses.
+/// Refuses if the user of a restricted connection may not read this table.
 fn check_reading(conn: Conn<'_>, outbox: &TableName) -> Result<(), Error> {
     #[cfg(feature = "rbac")]
-    conn.check_reading(&table_ref(outbox.schema.clone(), outbox.table.clone()))
-        .map_err(|source| Error::database(READING, source))?;
+    conn.check_reading(&table_ref(outbox)).map_err(failed)?;
     #[cfg(not(feature = "rbac"))]
     let _ = (conn, outbox);
     Ok(())
@@ -148,10 +141,8 @@ fn ordering_key(entity: &'static AnyEntity, key: Key) -> Result<String, Error> {
     };
     if entity.code == Code::Sink {
         let what = format!("the history of `{}`", entity.label);
-        return Err(Error::unsupported(
-            what,
-            "its declaration hands changes to a `sink`, so no outbox keeps them",
-        ));
+        let reason = "its declaration hands changes to a `sink`, so no outbox keeps them";
+        return Err(Error::unsupported(what, reason));
     }
     if entity.ordering_key_with.is_some() {
         return Err(refused(
@@ -245,14 +236,12 @@ impl<E: CapturedEntity> History<E> {
             (None, Some(next)) if next.is_snapshot => (next, &next.after, true),
             (None, Some(next)) => (next, &next.before, next.operation != Operation::Insert),
         };
+        let Change { model, event_id, .. } = change;
         match (is_there, image) {
             (false, _) => Ok(None),
             (true, Some(image)) => Ok(Some(image)),
             (true, None) => Err(Error::unsupported(
-                format!(
-                    "a row of `{}` as it was, from the event {}",
-                    change.model, change.event_id
-                ),
+                format!("a row of `{model}` as it was, from the event {event_id}"),
                 "the event does not hold the row: it was erased, or the entity's declaration has another `payload` than \"before_and_after\"",
             )),
         }
@@ -269,14 +258,12 @@ impl<E: CapturedEntity> History<E> {
             Some(next) => is_new(next).then_some(next.occurred_at),
             None => self.missed_at,
         };
+        let Change { model, event_id, .. } = last;
         match missed_at.filter(|_| time > last.occurred_at) {
             None => Ok(true),
             Some(missed_at) if missed_at <= time => Ok(false),
             Some(_) => Err(Error::unsupported(
-                format!(
-                    "a row of `{}` as it was some time after the event {}",
-                    last.model, last.event_id
-                ),
+                format!("a row of `{model}` as it was some time after the event {event_id}"),
                 "it is gone since, and no event under its key tells when: it was given another key, under which its history goes on, or was \
                  deleted without an event; ask for the time of that event to have the row as it was last",
             )),
@@ -341,7 +328,7 @@ async fn changes_under(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) ->
     let ordering_key = ordering_key(entity, key.clone())?;
     let events = store::of_keys(conn, &names_of(conn, outbox), &[ordering_key], 0, false)
         .await
-        .map_err(|source| Error::database(READING, source))?;
+        .map_err(failed)?;
     let wanted = key_text(entity, key.clone())?;
     let is_of_row = |change: &Change| {
         let key = key_in(entity, &change.pk).and_then(|key| key_text(entity, key).ok());
@@ -351,25 +338,23 @@ async fn changes_under(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) ->
     Ok(told.filter(is_of_row).collect())
 }
 
-/// Whether a row has this key. Who may read its events but not its table is told that it has.
+/// Whether a row has this key. If the look-up fails on a pool, the answer is yes: a user may read the events and not the table.
 async fn is_there(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<bool, Error> {
     match select_row(conn, entity, key, false).await {
         Ok(row) => Ok(row.is_some()),
         // In a transaction PostgreSQL answers nothing more after an error.
         Err(_) if matches!(conn.kind(), Kind::Pool(_)) => Ok(true),
-        Err(source) => Err(Error::database(READING, source)),
+        Err(source) => Err(failed(source)),
     }
 }
 
 /// The row as it is, with what events hold of it.
 async fn row_now(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Result<Option<JsonText>, Error> {
     check_reading(conn, &entity.table)?;
-    let read = async {
-        let row = select_row(conn, entity, key, true).await?;
-        row.map(|row| Row::read(entity, &row)).transpose()
-    };
-    let row = read.await.map_err(|source| Error::database(READING, source))?;
-    row.map(|row| text_of(&row)).transpose()
+    match select_row(conn, entity, key, true).await.map_err(failed)? {
+        Some(row) => text_of(&Row::read(entity, &row).map_err(failed)?).map(Some),
+        None => Ok(None),
+    }
 }
 
 impl<E: EntityTrait> Clone for History<E> {

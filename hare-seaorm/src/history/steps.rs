@@ -1,8 +1,9 @@
-//! The writes that undo changes: those alike, side by side, are one statement.
+//! The writes that undo changes: neighbouring steps that are alike become one statement.
+
+use std::sync::Arc;
 
 use sea_orm::sea_query::{Expr, ExprTrait, Query};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, SqlErr};
-use uuid::Uuid;
 
 use super::change::Change;
 use super::image::{Image, differences, is_same, saved, value_of};
@@ -18,50 +19,32 @@ use crate::store::insert::BIND_LIMIT;
 /// One change, the other way round.
 pub(super) struct Step {
     pub(super) entity: &'static AnyEntity,
-    what: What,
+    change: Arc<Change>,
     /// The row's key; also the one that the row had before, if that was another.
     keys: Vec<Key>,
-    back: Back,
+    reversal: Reversal,
 }
 
 /// What is done to the row.
-enum Back {
+enum Reversal {
     /// With these values of its columns.
     Insert(Vec<(&'static str, Expr)>),
     Update(Vec<(&'static str, Expr)>),
-    /// It was this.
+    /// With the row as it was inserted.
     Delete(Image),
 }
 
-/// A change by the names that an error has for it: without the row's key, which may be a value.
-#[derive(Clone)]
-pub(super) struct What {
-    operation: Operation,
-    model: String,
-    event_id: Uuid,
-}
-
-impl What {
-    pub(super) fn of(change: &Change) -> Self {
-        Self {
-            operation: change.operation,
-            model: change.model.clone(),
-            event_id: change.event_id,
-        }
-    }
-
+/// Why a change cannot be undone. No error names the row's key, which may be a sensitive value.
+impl Change {
     pub(super) fn refused(&self, reason: impl Into<String>) -> Error {
-        let Self {
-            operation,
-            model,
-            event_id,
-        } = self;
-        let what =
-            format!("undoing the {operation} of a row of `{model}`, of which the event {event_id} tells,");
+        let what = format!(
+            "undoing the {} of a row of `{}`, of which the event {} tells,",
+            self.operation, self.model, self.event_id
+        );
         Error::unsupported(what, reason)
     }
 
-    fn is_gone(&self, column: &str) -> Error {
+    fn unknown_field(&self, column: &str) -> Error {
         self.refused(format!(
             "the entity has no field `{column}` any more, which the event tells of; write the row yourself"
         ))
@@ -86,8 +69,7 @@ impl Step {
     /// can write.
     pub(super) fn of(
         entity: &'static AnyEntity,
-        what: What,
-        change: &Change,
+        change: Arc<Change>,
         (old_key, key): (Key, Key),
         images: (Option<Image>, Option<Image>),
         generated: &[String],
@@ -101,18 +83,18 @@ impl Step {
         let told = |column: &Column, image: &Image| {
             let text = image.get(column.field);
             text.and_then(|text| saved(column, text, backend))
-                .ok_or_else(|| what.lacks(column.field))
+                .ok_or_else(|| change.lacks(column.field))
         };
         let is_unknown = |name: &&str| !entity.stored().any(|column| column.field == *name);
-        let back = match images {
+        let reversal = match images {
             (None, None) => return Ok(None),
-            (None, Some(after)) => Back::Delete(after),
+            (None, Some(after)) => Reversal::Delete(after),
             (Some(before), None) => {
                 if let Some(name) = before.keys().map(String::as_str).find(is_unknown) {
-                    return Err(what.is_gone(name));
+                    return Err(change.unknown_field(name));
                 }
                 let values = written.map(|column| Ok((column.name, told(column, &before)?)));
-                Back::Insert(values.collect::<Result<_, Error>>()?)
+                Reversal::Insert(values.collect::<Result<_, Error>>()?)
             }
             (Some(before), Some(after)) => {
                 let mut values = Vec::new();
@@ -123,13 +105,12 @@ impl Step {
                     .map(|difference| difference.column.as_str())
                     .chain(changed.clone().map(String::as_str));
                 if let Some(name) = told_of.find(is_unknown) {
-                    return Err(what.is_gone(name));
+                    return Err(change.unknown_field(name));
                 }
                 for column in written {
-                    let is_told = before.contains_key(column.field);
                     let has_stayed = match (before.get(column.field), after.get(column.field)) {
                         (Some(before), Some(after)) => is_same(before, after),
-                        _ => !is_told && !changed.clone().any(|name| name == column.field),
+                        (before, _) => before.is_none() && !changed.clone().any(|name| name == column.field),
                     };
                     if !has_stayed {
                         values.push((column.name, told(column, &before)?));
@@ -138,7 +119,7 @@ impl Step {
                 if values.is_empty() {
                     return Ok(None);
                 }
-                Back::Update(values)
+                Reversal::Update(values)
             }
         };
         // A foreign key may have given the row its old key already, when the change of another row was undone.
@@ -149,41 +130,73 @@ impl Step {
         };
         Ok(Some(Self {
             entity,
-            what,
+            change,
             keys,
-            back,
+            reversal,
         }))
     }
 
     pub(super) fn operation(&self) -> Operation {
-        match self.back {
-            Back::Insert(_) => Operation::Insert,
-            Back::Update(_) => Operation::Update,
-            Back::Delete(_) => Operation::Delete,
+        match self.reversal {
+            Reversal::Insert(_) => Operation::Insert,
+            Reversal::Update(_) => Operation::Update,
+            Reversal::Delete(_) => Operation::Delete,
         }
     }
 
     /// Whether one statement can do both.
     pub(super) fn is_alike(&self, other: &Self) -> bool {
         self.entity.id == other.entity.id
-            && match (&self.back, &other.back) {
-                (Back::Insert(_), Back::Insert(_)) | (Back::Delete(_), Back::Delete(_)) => true,
-                (Back::Update(one), Back::Update(another)) => {
+            && match (&self.reversal, &other.reversal) {
+                (Reversal::Insert(_), Reversal::Insert(_)) | (Reversal::Delete(_), Reversal::Delete(_)) => {
+                    true
+                }
+                (Reversal::Update(one), Reversal::Update(another)) => {
                     one == another && self.keys.len() == 1 && other.keys.len() == 1
                 }
                 _ => false,
             }
     }
+
+    /// The condition that a row refers to this step's row by a foreign key. `None` if a referenced column is null, so that none can.
+    fn referring(
+        &self,
+        key: &ForeignKey,
+        image: &Image,
+        backend: DbBackend,
+    ) -> Result<Option<Condition>, Error> {
+        let mut condition = Condition::all();
+        for (own, referenced) in key.columns.iter().zip(&key.referenced) {
+            let mut stored = self.entity.stored();
+            let column = stored.find(|column| same_name(column.name, referenced, backend));
+            let value = column.and_then(|column| value_of(column, image.get(column.field)?));
+            let (column, value) = column.zip(value).ok_or_else(|| self.change.lacks(referenced))?;
+            if value == value.as_null() {
+                return Ok(None);
+            }
+            condition = condition.add(Expr::col(own.clone()).eq(column.saved(value)));
+        }
+        Ok(Some(condition))
+    }
 }
 
-/// Takes steps that are [alike](Step::is_alike). `keys` are the foreign keys to their table.
-pub(super) async fn run(conn: Conn<'_>, keys: &[&ForeignKey], alike: &[Step]) -> Result<(), DbErr> {
-    check_alone(conn, keys, alike).await?;
-    match write(conn, alike).await {
+/// Takes one or more steps that are [alike](Step::is_alike). `foreign_keys` are those that refer to their table.
+pub(super) async fn run(conn: Conn<'_>, foreign_keys: &[&ForeignKey], alike: &[Step]) -> Result<(), DbErr> {
+    let first = &alike[0];
+    let mut keys = Vec::new();
+    if first.operation() != Operation::Insert {
+        let told = alike.iter().flat_map(|step| &step.keys);
+        keys = as_stored(conn, first.entity, told.cloned().collect()).await?;
+    }
+    for foreign_key in foreign_keys {
+        check_unreferenced(conn, foreign_key, alike, &keys).await?;
+    }
+    match write(conn, alike, &keys).await {
         // InnoDB looks at each row by itself, and at a parent perhaps before its child.
         Err(error) if alike.len() > 1 && conn.backend() == DbBackend::MySql && is_of_foreign_key(&error) => {
             for step in alike {
-                write(conn, std::slice::from_ref(step)).await?;
+                // Only SQLite stores keys in other forms than events tell them.
+                write(conn, std::slice::from_ref(step), &step.keys).await?;
             }
             Ok(())
         }
@@ -195,36 +208,34 @@ fn is_of_foreign_key(error: &DbErr) -> bool {
     matches!(error.sql_err(), Some(SqlErr::ForeignKeyConstraintViolation(_)))
 }
 
-async fn write(conn: Conn<'_>, alike: &[Step]) -> Result<(), DbErr> {
-    let Some(first) = alike.first() else {
-        return Ok(());
-    };
+/// Runs the one statement of these steps. `keys` are those of their rows, as they are stored.
+async fn write(conn: Conn<'_>, alike: &[Step], keys: &[Key]) -> Result<(), DbErr> {
+    let first = &alike[0];
     let entity = first.entity;
-    let keys: Vec<Key> = alike.iter().flat_map(|step| step.keys.iter().cloned()).collect();
-    let write = match &first.back {
-        Back::Insert(values) => {
+    let write = match &first.reversal {
+        Reversal::Insert(values) => {
             let mut insert = Query::insert();
             insert
                 .into_table(entity.table_ref.clone())
                 .columns(values.iter().map(|(column, _)| *column));
             for step in alike {
-                if let Back::Insert(values) = &step.back {
+                if let Reversal::Insert(values) = &step.reversal {
                     insert.values_panic(values.iter().map(|(_, value)| value.clone()));
                 }
             }
             Write::Insert(insert)
         }
-        Back::Update(values) => Write::Update(
+        Reversal::Update(values) => Write::Update(
             Query::update()
                 .table(entity.table_ref.clone())
                 .values(values.iter().cloned())
-                .cond_where(is_one_of(entity, &as_stored(conn, entity, keys).await?))
+                .cond_where(is_one_of(entity, keys))
                 .take(),
         ),
-        Back::Delete(_) => Write::Delete(
+        Reversal::Delete(_) => Write::Delete(
             Query::delete()
                 .from_table(entity.table_ref.clone())
-                .cond_where(is_one_of(entity, &as_stored(conn, entity, keys).await?))
+                .cond_where(is_one_of(entity, keys))
                 .take(),
         ),
     };
@@ -240,77 +251,51 @@ async fn write(conn: Conn<'_>, alike: &[Step]) -> Result<(), DbErr> {
     };
     if written < alike.len() as u64 {
         let reason = "a row is gone: a trigger or a foreign key has taken it away; write the rows yourself";
-        return Err(first.what.refused(reason).into());
+        return Err(first.change.refused(reason).into());
     }
     Ok(())
 }
 
 /// Refuses to delete rows to which others refer that the database would delete or change with them: they are somebody else's.
-async fn check_alone(conn: Conn<'_>, keys: &[&ForeignKey], alike: &[Step]) -> Result<(), DbErr> {
-    for key in keys {
-        // Where it does nothing to them, the database refuses.
-        if Cause::Delete.passed_on(key, conn.backend()).is_none() {
-            continue;
+async fn check_unreferenced(
+    conn: Conn<'_>,
+    key: &ForeignKey,
+    alike: &[Step],
+    deleted: &[Key],
+) -> Result<(), DbErr> {
+    // If the foreign key does nothing to referring rows, the database itself refuses.
+    if Cause::Delete.passed_on(key, conn.backend()).is_none() {
+        return Ok(());
+    }
+    let mut referring = Condition::any();
+    for step in alike {
+        if let Reversal::Delete(image) = &step.reversal {
+            referring = referring.add_option(step.referring(key, image, conn.backend())?);
         }
-        let mut referring = Condition::any();
-        let mut deleted = Vec::new();
-        for step in alike {
-            if let Back::Delete(image) = &step.back {
-                referring = referring.add_option(step.referring(key, image, conn.backend())?);
-                deleted.extend(step.keys.iter().cloned());
-            }
-        }
-        let Some(first) = alike.first().filter(|_| !referring.is_empty()) else {
-            continue;
-        };
-        let deleted = as_stored(conn, first.entity, deleted).await?;
-        if conn.backend() == DbBackend::Sqlite {
-            // It compares values as they are stored, which events do not tell.
-            let parents = Query::select()
-                .columns(key.referenced.iter().cloned())
-                .from(first.entity.table_ref.clone())
-                .cond_where(is_one_of(first.entity, &deleted))
-                .take();
-            let own = Expr::tuple(key.columns.iter().cloned().map(Expr::col));
-            referring = referring.add(own.in_subquery(parents));
-        }
-        let mut condition = Condition::all().add(referring);
-        if key.child.is(&first.entity.table, conn.backend()) {
-            condition = condition.add(is_one_of(first.entity, &deleted).not());
-        }
-        let child = &key.child.name;
-        if lock_and_count(conn, table_ref(child), condition).await? > 0 {
-            let reason = format!(
-                "rows of `{child}` refer to it that somebody else has written, and would be deleted or changed with it; take care of them first"
-            );
-            return Err(first.what.refused(reason).into());
-        }
+    }
+    let Some(first) = alike.first().filter(|_| !referring.is_empty()) else {
+        return Ok(());
+    };
+    if conn.backend() == DbBackend::Sqlite {
+        // SQLite compares values as they are stored, which events do not tell.
+        let parents = Query::select()
+            .columns(key.referenced.iter().cloned())
+            .from(first.entity.table_ref.clone())
+            .cond_where(is_one_of(first.entity, deleted))
+            .take();
+        let own = Expr::tuple(key.columns.iter().cloned().map(Expr::col));
+        referring = referring.add(own.in_subquery(parents));
+    }
+    let mut condition = Condition::all().add(referring);
+    if key.child.is(&first.entity.table, conn.backend()) {
+        condition = condition.add(is_one_of(first.entity, deleted).not());
+    }
+    let child = &key.child.name;
+    if lock_and_count(conn, table_ref(child), condition).await? > 0 {
+        let reason = format!(
+            "rows of `{child}` refer to it that somebody else has written, and would be deleted or changed with it; take care of them first"
+        );
+        return Err(first.change.refused(reason).into());
     }
     Ok(())
-}
-
-impl Step {
-    /// That a row refers to this one by a foreign key. `None` if none can, for a null.
-    fn referring(
-        &self,
-        key: &ForeignKey,
-        image: &Image,
-        backend: DbBackend,
-    ) -> Result<Option<Condition>, Error> {
-        let mut condition = Condition::all();
-        for (own, referenced) in key.columns.iter().zip(&key.referenced) {
-            let mut stored = self.entity.stored();
-            let column = stored.find(|column| same_name(column.name, referenced, backend));
-            let value = column.and_then(|column| {
-                let value = value_of(column, image.get(column.field)?)?;
-                Some((column, value))
-            });
-            let (column, value) = value.ok_or_else(|| self.what.lacks(referenced))?;
-            if value == value.as_null() {
-                return Ok(None);
-            }
-            condition = condition.add(Expr::col(own.clone()).eq(column.saved(value)));
-        }
-        Ok(Some(condition))
-    }
 }

@@ -4,9 +4,10 @@
 //! written, and everything is one transaction. Tested in `tests/history/undo.rs`.
 
 use std::any::TypeId;
-use std::collections::hash_map::Entry;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
+use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 use uuid::Uuid;
 
@@ -14,7 +15,7 @@ use super::change::Change;
 use super::image::{Image, agree, image_in, key_in, key_of, key_text, text_of};
 use super::order::{entity_of, in_order};
 use super::read::names_of;
-use super::steps::{Step, What, most_at_once, run};
+use super::steps::{Step, most_at_once, run};
 use crate::capture::registry::TableName;
 use crate::capture::{
     AnyEntity, ForeignKey, Key, LockFor, as_stored, by_keys, check_capture, chunk_of, foreign_keys, route,
@@ -82,11 +83,9 @@ type Generated = HashMap<&'static TableName, Vec<String>>;
 async fn generated_columns(conn: Conn<'_>, changes: &[Change]) -> Result<Generated, DbErr> {
     let mut generated = Generated::new();
     for change in changes {
-        if let Some(entity) = entity_of(change)
-            && let Entry::Vacant(table) = generated.entry(&entity.table)
-        {
+        if let Some(entity) = entity_of(change).filter(|entity| !generated.contains_key(&entity.table)) {
             let columns = store::generated_columns(conn, &names_of(conn, &entity.table)).await?;
-            table.insert(columns);
+            generated.insert(&entity.table, columns);
         }
     }
     Ok(generated)
@@ -103,12 +102,11 @@ struct Plan {
 /// A row as the last of its changes left it, under each key that it had.
 struct Expected {
     entity: &'static AnyEntity,
-    what: What,
+    /// The row's last change under this key.
+    change: Arc<Change>,
     key: Key,
     key_text: String,
     image: Option<Image>,
-    outbox: TableName,
-    ordering_key: Option<String>,
     /// The sequence of its first change.
     first: i64,
     /// The sequence of the change that gave it another key, if that is undone, too: then it is not looked for under this one.
@@ -120,57 +118,54 @@ const WAY_OUT: &str = "undo that, too, or write the row yourself";
 
 impl Plan {
     fn of(changes: Vec<Change>, generated: &Generated, backend: DbBackend) -> Result<Self, Error> {
-        let mut plan = Self {
-            steps: Vec::new(),
-            rows: Vec::new(),
-            events: changes.iter().map(|change| change.event_id).collect(),
-        };
+        let events = changes.iter().map(|change| change.event_id).collect();
+        let (mut steps, mut rows) = (Vec::new(), Vec::<Expected>::new());
         // The rows as they are once the changes so far are undone, each with the sequence of the one that was undone last.
         let mut now: HashMap<(TypeId, String), (Option<Image>, i64)> = HashMap::new();
-        let mut first: HashMap<(TypeId, String), i64> = HashMap::new();
-        for change in changes.iter().rev().filter(|change| !change.is_snapshot) {
-            let what = What::of(change);
-            let entity = entity_of(change).ok_or_else(|| {
-                what.refused("no captured entity that is linked into this program has that name")
+        // Where each row is in `rows`.
+        let mut positions: HashMap<(TypeId, String), usize> = HashMap::new();
+        for change in changes.into_iter().rev().filter(|change| !change.is_snapshot) {
+            let change = Arc::new(change);
+            let entity = entity_of(&change).ok_or_else(|| {
+                change.refused("no captured entity that is linked into this program has that name")
             })?;
             let [before, after] = change.images().map_err(|side| {
-                what.refused(format!(
+                change.refused(format!(
                     "the event does not hold the row {side} it: it was erased, or the entity's declaration had another `payload` than \
                      \"before_and_after\""
                 ))
             })?;
             let key = key_in(entity, &change.pk).ok_or_else(|| {
-                what.refused("the primary key has another type since; write the row yourself")
+                change.refused("the primary key has another type since; write the row yourself")
             })?;
             let text = key_text(entity, key.clone())?;
             let sequence = change.place.sequence;
             let next = now.get(&(entity.id, text.clone()));
-            if next.is_some_and(|(state, _)| !are_one(state.as_ref(), after.as_ref())) {
+            if next.is_some_and(|(state, _)| !states_agree(state.as_ref(), after.as_ref())) {
                 let reason =
                     format!("somebody else has changed the row before the next of these changes; {WAY_OUT}");
-                return Err(what.refused(reason));
+                return Err(change.refused(reason));
             }
-            // Later events of the row are not found.
+            // Without an ordering key the row's later events cannot be found, so only an image of all columns shows that it is unchanged.
             if next.is_none()
                 && change.place.ordering_key.is_none()
                 && let Some(after) = &after
                 && let Some(unseen) = entity.stored().find(|column| !after.contains_key(column.field))
             {
-                return Err(what.lacks(unseen.field));
+                return Err(change.lacks(unseen.field));
             }
-            let is_last_under_key = first.insert((entity.id, text.clone()), sequence).is_none();
-            if is_last_under_key {
-                plan.rows.push(Expected {
+            let position = *positions.entry((entity.id, text.clone())).or_insert(rows.len());
+            match rows.get_mut(position) {
+                Some(row) => row.first = sequence,
+                None => rows.push(Expected {
                     entity,
-                    what: what.clone(),
+                    change: Arc::clone(&change),
                     key: key.clone(),
                     key_text: text.clone(),
                     image: after.clone(),
-                    outbox: change.place.outbox.clone(),
-                    ordering_key: change.place.ordering_key.clone(),
-                    first: 0,
+                    first: sequence,
                     moved: next.map(|(_, moved)| *moved),
-                });
+                }),
             }
             let old_key = before.as_ref().and_then(|before| key_of(entity, before));
             let old_key = old_key.unwrap_or_else(|| key.clone());
@@ -178,16 +173,10 @@ impl Plan {
             now.insert((entity.id, text), (None, sequence));
             now.insert((entity.id, old_text), (before.clone(), sequence));
             let (keys, images) = ((old_key, key), (before, after));
-            let generated = generated.get(&entity.table).map(Vec::as_slice);
-            let generated = generated.unwrap_or_default();
-            plan.steps
-                .extend(Step::of(entity, what, change, keys, images, generated, backend)?);
+            let generated = generated.get(&entity.table).map_or(&[][..], Vec::as_slice);
+            steps.extend(Step::of(entity, change, keys, images, generated, backend)?);
         }
-        for row in &mut plan.rows {
-            let first = first.get(&(row.entity.id, row.key_text.clone()));
-            row.first = first.copied().unwrap_or_default();
-        }
-        Ok(plan)
+        Ok(Self { steps, rows, events })
     }
 
     async fn run(self, conn: Conn<'_>) -> Result<(), DbErr> {
@@ -195,9 +184,7 @@ impl Plan {
         self.check_events(conn).await?;
         let keys = foreign_keys(conn).await?;
         for alike in self.steps.chunk_by(Step::is_alike) {
-            let Some(Step { entity, .. }) = alike.first() else {
-                continue;
-            };
+            let entity = alike[0].entity;
             let to_table: Vec<&ForeignKey> = keys.to(&entity.table).collect();
             for alike in alike.chunks(most_at_once(entity)) {
                 run(conn, &to_table, alike).await?;
@@ -208,13 +195,8 @@ impl Plan {
 
     /// Locks the rows, and looks whether they are as they were left.
     async fn check_rows(&self, conn: Conn<'_>) -> Result<(), DbErr> {
-        let mut entities: Vec<&'static AnyEntity> = Vec::new();
-        for row in &self.rows {
-            if !entities.iter().any(|known| known.id == row.entity.id) {
-                entities.push(row.entity);
-            }
-        }
-        for entity in entities {
+        let first_rows = self.rows.iter().unique_by(|row| row.entity.id).collect_vec();
+        for &Expected { entity, .. } in first_rows {
             let of_entity = |row: &&Expected| row.entity.id == entity.id && row.moved.is_none();
             let rows: Vec<&Expected> = self.rows.iter().filter(of_entity).collect();
             for rows in rows.chunks(chunk_of(entity)) {
@@ -227,9 +209,9 @@ impl Plan {
                     now.insert(key_text(entity, key)?, image_in(text.as_ref()));
                 }
                 for row in rows {
-                    if !are_one(now.get(&row.key_text), row.image.as_ref()) {
+                    if !states_agree(now.get(&row.key_text), row.image.as_ref()) {
                         let reason = format!("somebody else has changed the row since; {WAY_OUT}");
-                        return Err(row.what.refused(reason).into());
+                        return Err(row.change.refused(reason).into());
                     }
                 }
             }
@@ -239,13 +221,10 @@ impl Plan {
 
     /// Looks for other changes of the rows since the first of these: of columns that events do not hold, above all.
     async fn check_events(&self, conn: Conn<'_>) -> Result<(), DbErr> {
-        let mut outboxes: HashMap<&TableName, Vec<&Expected>> = HashMap::new();
-        for row in &self.rows {
-            outboxes.entry(&row.outbox).or_default().push(row);
-        }
+        let outboxes = self.rows.iter().into_group_map_by(|row| &row.change.place.outbox);
         for (outbox, rows) in outboxes {
-            let keys = rows.iter().filter_map(|row| row.ordering_key.clone());
-            let keys: Vec<String> = keys.collect::<BTreeSet<_>>().into_iter().collect();
+            let keys = rows.iter().flat_map(|row| &row.change.place.ordering_key);
+            let keys = keys.sorted().dedup().cloned().collect_vec();
             let first = rows.iter().map(|row| row.first).min();
             let rows: HashMap<(TypeId, &str), &Expected> = rows
                 .into_iter()
@@ -271,7 +250,7 @@ impl Plan {
                         "somebody else has changed the row since, as the event {} tells; {WAY_OUT}",
                         other.event_id
                     );
-                    return Err(row.what.refused(reason).into());
+                    return Err(row.change.refused(reason).into());
                 }
             }
         }
@@ -279,7 +258,8 @@ impl Plan {
     }
 }
 
-fn are_one(one: Option<&Image>, other: Option<&Image>) -> bool {
+/// Whether two states of a row may be the same one. `None`: the row is not there.
+fn states_agree(one: Option<&Image>, other: Option<&Image>) -> bool {
     match (one, other) {
         (Some(one), Some(other)) => agree(one, other),
         (None, None) => true,
