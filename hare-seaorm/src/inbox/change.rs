@@ -114,20 +114,17 @@ impl<T: DeserializeOwned> ReceivedChange<T> {
             event_id = Some(take(&mut keys, "id")?);
             keys = take(&mut keys, "data")?;
         }
-        let mut operation: String = take(&mut keys, "operation")?;
-        let is_snapshot = operation == SNAPSHOT;
-        if is_snapshot {
-            operation = Operation::Insert.as_str().to_owned();
-        }
-        let operations = [Operation::Insert, Operation::Update, Operation::Delete];
+        let word: String = take(&mut keys, "operation")?;
+        let is_snapshot = word == SNAPSHOT;
+        let operation = [Operation::Insert, Operation::Update, Operation::Delete]
+            .into_iter()
+            .find(|known| known.as_str() == word)
+            .or(is_snapshot.then_some(Operation::Insert));
         let change = Self {
             model: take(&mut keys, "model")?,
-            operation: operations
-                .into_iter()
-                .find(|known| known.as_str() == operation)
-                .ok_or_else(|| {
-                    serde_json::Error::custom("`operation` is not `insert`, `update`, `delete` or `snapshot`")
-                })?,
+            operation: operation.ok_or_else(|| {
+                serde_json::Error::custom("`operation` is not `insert`, `update`, `delete` or `snapshot`")
+            })?,
             is_snapshot,
             changed: take_optional(&mut keys, "changed")?,
             before: take_optional(&mut keys, "before")?,
@@ -155,10 +152,7 @@ fn take<V: DeserializeOwned>(keys: &mut Keys, key: &'static str) -> serde_json::
 
 /// `None` for null as for what is not there.
 fn take_optional<V: DeserializeOwned>(keys: &mut Keys, key: &str) -> serde_json::Result<Option<V>> {
-    match keys.remove(key) {
-        Some(raw) => parse(key, &raw),
-        None => Ok(None),
-    }
+    keys.remove(key).map_or(Ok(None), |raw| parse(key, &raw))
 }
 
 fn parse<V: DeserializeOwned>(key: &str, raw: &RawValue) -> serde_json::Result<V> {
@@ -166,37 +160,29 @@ fn parse<V: DeserializeOwned>(key: &str, raw: &RawValue) -> serde_json::Result<V
         .map_err(|error| de::Error::custom(format_args!("`{key}`: {}", without_value(&error))))
 }
 
-/// What serde says of a value that does not fit, without the value, which may be nobody's business who reads logs.
+/// What serde says of a value that does not fit, without the value, which must stay out of logs.
 fn without_value(error: &serde_json::Error) -> String {
     let text = error.to_string();
-    for (start, told) in [
-        ("invalid type: ", "invalid type"),
-        ("invalid value: ", "invalid value"),
-        ("unknown variant ", "unknown variant"),
-    ] {
+    for start in ["invalid type: ", "invalid value: ", "unknown variant "] {
         if text.starts_with(start) {
-            // The last one: the value may hold these words too.
+            // The last match: the value may hold these words too.
             let expected = text.rfind(", expected ").map_or("", |place| &text[place..]);
-            return format!("{told}{expected}");
+            return format!("{}{expected}", start.trim_end_matches([':', ' ']));
         }
     }
-    // These are about names. What other code says may quote anything.
-    let is_about_names = [
+    // These messages quote only names. Any other may quote a value.
+    let harmless = [
         "missing field ",
         "unknown field ",
         "duplicate field ",
         "invalid length ",
+        crate::json::NOT_A_COLUMN,
     ];
-    if is_about_names.iter().any(|start| text.starts_with(start))
-        || text.starts_with(crate::json::NOT_A_COLUMN)
-    {
+    if harmless.iter().any(|start| text.starts_with(start)) {
         return text;
     }
-    format!(
-        "a value does not fit, at line {} column {}",
-        error.line(),
-        error.column()
-    )
+    let (line, column) = (error.line(), error.column());
+    format!("a value does not fit, at line {line} column {column}")
 }
 
 /// Without the row: values stay out of logs.
@@ -250,15 +236,11 @@ mod tests {
             status: status.to_owned(),
             days,
         };
-        assert_eq!(
-            (change.model.as_str(), change.operation),
-            ("library.Loan", Operation::Update)
-        );
+        assert_eq!(change.model, "library.Loan");
+        assert_eq!(change.operation, Operation::Update);
         assert_eq!(change.changed.as_deref(), Some(&["status".to_owned()][..]));
-        assert_eq!(
-            (&change.before, &change.after),
-            (&Some(loan("open", 3)), &Some(loan("lost", 0)))
-        );
+        assert_eq!(change.before, Some(loan("open", 3)));
+        assert_eq!(change.after, Some(loan("lost", 0)));
         assert_eq!(change.row(), change.after.as_ref());
         assert_eq!(change.occurred_at.timestamp_subsec_micros(), 5);
         assert_eq!(change.pk::<BTreeMap<String, i32>>().unwrap()["number"], 2);
@@ -284,10 +266,8 @@ mod tests {
         let body =
             json!({"specversion": "1.0", "id": "event-1", "source": "/library/Loan", "data": envelope()});
         let change = read(&body).unwrap();
-        assert_eq!(
-            (change.event_id.as_deref(), change.operation),
-            (Some("event-1"), Operation::Update)
-        );
+        assert_eq!(change.event_id.as_deref(), Some("event-1"));
+        assert_eq!(change.operation, Operation::Update);
         assert_eq!(change.extension::<String>("source").unwrap(), None);
     }
 
@@ -310,12 +290,8 @@ mod tests {
         }
         let mut body = envelope();
         body.as_object_mut().unwrap().remove("pk");
-        assert!(
-            read(&body)
-                .unwrap_err()
-                .to_string()
-                .starts_with("missing field `pk`")
-        );
+        let text = read(&body).unwrap_err().to_string();
+        assert!(text.starts_with("missing field `pk`"), "{text}");
         assert!(!format!("{:?}", read(&envelope()).unwrap()).contains("lost"));
         let told = read(&envelope()).unwrap().extension::<bool>("actor").unwrap_err();
         assert!(

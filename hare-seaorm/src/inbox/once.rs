@@ -165,20 +165,15 @@ impl Inbox {
                 return Ok(Some(scope));
             }
             scope.undo().await;
-            match added {
-                Ok(_) => return Ok(None),
-                // When the first of three rolls back, InnoDB may end the waiting of the others as a deadlock
-                // (https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html).
-                Err(error)
-                    if is_pool && attempt < ATTEMPTS && Fault::of(&error) == Some(Fault::Retryable) =>
-                {
-                    attempt += 1;
-                }
-                Err(error) => {
-                    let error = Error::database("writing the id of a received event", error);
-                    return Err(unprocessed(error));
-                }
+            let Err(error) = added else { return Ok(None) };
+            // When the first of three rolls back, InnoDB may end the waiting of the others as a deadlock
+            // (https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html).
+            let can_retry = is_pool && attempt < ATTEMPTS && Fault::of(&error) == Some(Fault::Retryable);
+            if !can_retry {
+                let error = Error::database("writing the id of a received event", error);
+                return Err(unprocessed(error));
             }
+            attempt += 1;
         }
     }
 
@@ -215,8 +210,7 @@ impl Inbox {
         previous_event_id: impl ToString,
     ) -> Result<bool, Error> {
         let id = previous_event_id.to_string();
-        let written_at = id.parse::<Uuid>().ok().as_ref().and_then(time_of);
-        let written_at = written_at.ok_or_else(|| {
+        let written_at = time_of(&id).ok_or_else(|| {
             Error::validation(format!("the event's id `{id}`"), "events have UUIDs of version 7")
         })?;
         let (is_processed, is_older) = inbox::remembers(Conn::new(db), &self.consumer, &id, written_at)
@@ -270,11 +264,9 @@ impl Inbox {
 }
 
 /// When an event got its id, which begins with the time.
-fn time_of(id: &Uuid) -> Option<DateTimeUtc> {
-    let (seconds, nanoseconds) = id
-        .get_timestamp()
-        .filter(|_| id.get_version_num() == 7)?
-        .to_unix();
+fn time_of(id: &str) -> Option<DateTimeUtc> {
+    let id = id.parse::<Uuid>().ok().filter(|id| id.get_version_num() == 7)?;
+    let (seconds, nanoseconds) = id.get_timestamp()?.to_unix();
     DateTimeUtc::from_timestamp(i64::try_from(seconds).ok()?, nanoseconds)
 }
 

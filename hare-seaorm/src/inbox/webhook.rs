@@ -1,4 +1,4 @@
-//! Whether a webhook comes from who it says, and is of now.
+//! Checks that a webhook is signed with a known secret, and is recent.
 
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -108,13 +108,8 @@ impl WebhookVerifier {
     /// If there is no secret, or one that is not base64, with the prefix `whsec_` or without.
     pub fn standard(secrets: impl IntoIterator<Item: AsRef<str>>) -> Result<Self, ConfigError> {
         let keys = secrets.into_iter().map(|secret| standard_key(secret.as_ref()));
-        let names = HeaderNames::with_prefix("webhook-");
-        Self::new(
-            Form::Standard,
-            names,
-            keys,
-            "is not base64, with `whsec_` before it or without, or is empty",
-        )
+        let wrong = "is not base64, with `whsec_` before it or without, or is empty";
+        Self::new(Form::Standard, HeaderNames::with_prefix("webhook-"), keys, wrong)
     }
 
     fn new(
@@ -191,57 +186,40 @@ impl WebhookVerifier {
     }
 
     /// `now`: since 1970.
-    fn verify_at<N, V>(
+    fn verify_at(
         &self,
         now: Duration,
-        headers: impl IntoIterator<Item = (N, V)>,
+        headers: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<[u8]>)>,
         body: &[u8],
-    ) -> Result<String, WebhookError>
-    where
-        N: AsRef<str>,
-        V: AsRef<[u8]>,
-    {
-        let signature_name = self
-            .signature
-            .clone()
-            .unwrap_or_else(|| self.names.name("signature"));
-        let [id, signature, timestamp] = match self.form {
+    ) -> Result<String, WebhookError> {
+        let name = |suffix| self.names.name(suffix);
+        let signature_name = self.signature.clone().unwrap_or_else(|| name("signature"));
+        match self.form {
             Form::Plain => {
-                let names = [self.names.event_id(), signature_name];
-                let [id, signature] = read(names, headers)?;
-                [id, signature, String::new()]
+                let [id, signature] = read([self.names.event_id(), signature_name], headers)?;
+                self.check_signature(|key| is_plain(&signature, key, body))?;
+                Ok(id)
             }
             Form::Standard => {
-                let names = [
-                    self.names.name("id"),
-                    signature_name,
-                    self.names.name("timestamp"),
-                ];
-                read(names, headers)?
+                let names = [name("id"), signature_name, name("timestamp")];
+                let [id, signature, timestamp] = read(names, headers)?;
+                self.check_signature(|key| is_standard(&signature, key, &id, &timestamp, body))?;
+                self.check_time(now, &timestamp)?;
+                Ok(id)
             }
-        };
-        // Every secret is tried, also after one that fits.
-        let is_signed = self.keys.iter().fold(false, |found, key| {
-            let fits = match self.form {
-                Form::Plain => is_plain(&signature, key, body),
-                Form::Standard => is_standard(&signature, key, &id, &timestamp, body),
-            };
-            found | fits
-        });
-        if !is_signed {
-            return Err(WebhookError::WrongSignature);
         }
-        if self.form == Form::Standard {
-            self.check_time(now, &timestamp)?;
-        }
-        Ok(id)
+    }
+
+    /// Tries every secret, also after one that fits, so that the time it takes does not tell which.
+    fn check_signature(&self, fits: impl Fn(&[u8]) -> bool) -> Result<(), WebhookError> {
+        let is_signed = self.keys.iter().fold(false, |found, key| found | fits(key));
+        is_signed.then_some(()).ok_or(WebhookError::WrongSignature)
     }
 
     fn check_time(&self, now: Duration, timestamp: &str) -> Result<(), WebhookError> {
-        let signed_at = timestamp.parse().map_err(|_| WebhookError::InvalidHeader {
-            name: self.names.name("timestamp"),
-        })?;
-        let signed_at = Duration::from_secs(signed_at);
+        let Ok(signed_at) = timestamp.parse().map(Duration::from_secs) else {
+            return Err(invalid(&self.names.name("timestamp")));
+        };
         let allowed = self.tolerance;
         let (age, ahead) = (now.saturating_sub(signed_at), signed_at.saturating_sub(now));
         if age > allowed {
@@ -261,31 +239,27 @@ fn read<N: AsRef<str>, V: AsRef<[u8]>, const COUNT: usize>(
 ) -> Result<[String; COUNT], WebhookError> {
     let mut found = [const { None }; COUNT];
     for (name, value) in headers {
-        let Some(place) = names
-            .iter()
-            .position(|known| known.eq_ignore_ascii_case(name.as_ref()))
-        else {
-            continue;
-        };
-        let text = std::str::from_utf8(value.as_ref())
-            .ok()
-            .filter(|_| found[place].is_none());
-        let Some(text) = text else {
-            return Err(WebhookError::InvalidHeader {
-                name: names[place].clone(),
-            });
-        };
-        found[place] = Some(text.trim().to_owned());
+        let is_named = |known: &String| known.eq_ignore_ascii_case(name.as_ref());
+        if let Some(place) = names.iter().position(is_named) {
+            match std::str::from_utf8(value.as_ref()) {
+                Ok(text) if found[place].is_none() => found[place] = Some(text.trim().to_owned()),
+                _ => return Err(invalid(&names[place])),
+            }
+        }
     }
-    if let Some(place) = found
-        .iter()
-        .position(|value| value.as_deref().unwrap_or_default().is_empty())
-    {
-        return Err(WebhookError::MissingHeader {
-            name: names[place].clone(),
-        });
+    let found = found.map(Option::unwrap_or_default);
+    match found.iter().position(String::is_empty) {
+        Some(place) => Err(missing(&names[place])),
+        None => Ok(found),
     }
-    Ok(found.map(Option::unwrap_or_default))
+}
+
+fn missing(name: &str) -> WebhookError {
+    WebhookError::MissingHeader { name: name.into() }
+}
+
+fn invalid(name: &str) -> WebhookError {
+    WebhookError::InvalidHeader { name: name.into() }
 }
 
 /// Without the secrets.
@@ -310,32 +284,15 @@ mod tests {
     const NEW: &str = "bmV3IHNlY3JldA==";
 
     /// The headers of a standard webhook, signed with these secrets.
-    fn signed(timestamp: &str, secrets: &[&str]) -> Vec<(String, String)> {
-        let signatures: Vec<String> = secrets
-            .iter()
-            .map(|secret| standard(&standard_key(secret).unwrap(), "event-1", timestamp, BODY))
-            .collect();
-        let headers = [
-            ("Webhook-ID", "event-1"),
-            ("webhook-timestamp", timestamp),
-            ("WEBHOOK-SIGNATURE", &signatures.join(" ")),
-            ("content-type", "application/json"),
-        ];
-        headers
-            .map(|(name, value)| (name.to_owned(), value.to_owned()))
-            .to_vec()
-    }
-
-    fn missing(name: &str) -> WebhookError {
-        WebhookError::MissingHeader {
-            name: name.to_owned(),
-        }
-    }
-
-    fn invalid(name: &str) -> WebhookError {
-        WebhookError::InvalidHeader {
-            name: name.to_owned(),
-        }
+    fn signed(timestamp: &str, secrets: &[&str]) -> Vec<(&'static str, String)> {
+        let sign = |secret: &&str| standard(&standard_key(secret).unwrap(), "event-1", timestamp, BODY);
+        let signatures: Vec<String> = secrets.iter().map(sign).collect();
+        vec![
+            ("Webhook-ID", "event-1".to_owned()),
+            ("webhook-timestamp", timestamp.to_owned()),
+            ("WEBHOOK-SIGNATURE", signatures.join(" ")),
+            ("content-type", "application/json".to_owned()),
+        ]
     }
 
     fn at(seconds: i64) -> String {
@@ -381,17 +338,12 @@ mod tests {
         for near in [-300, -1, 0, 300] {
             verify(&verifier, near).unwrap();
         }
-        let old = WebhookError::TooOld {
-            age: Duration::from_secs(301),
-            allowed,
-        };
+        let age = Duration::from_secs(301);
+        let old = WebhookError::TooOld { age, allowed };
         assert_eq!(old.to_string(), "it was signed 301 s ago, and 300 s are allowed");
         assert_eq!(verify(&verifier, -301), Err(old));
-        let ahead = Duration::from_secs(301);
-        assert_eq!(
-            verify(&verifier, 301),
-            Err(WebhookError::FromTheFuture { ahead, allowed })
-        );
+        let early = WebhookError::FromTheFuture { ahead: age, allowed };
+        assert_eq!(verify(&verifier, 301), Err(early));
 
         let patient = verifier.tolerance(Duration::from_secs(1000));
         verify(&patient, -1000).unwrap();

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use itertools::Itertools;
+
 use super::{event, json, soon};
 use crate::delivery::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt};
 use crate::json::JsonText;
@@ -25,16 +27,11 @@ impl Arrived {
     /// # Panics
     /// If it is there more than once.
     pub fn header(&self, name: &str) -> Option<&str> {
-        let mut found = self
-            .headers
-            .iter()
-            .filter(|(known, _)| known.eq_ignore_ascii_case(name));
-        let value = found.next().map(|(_, value)| value.as_str());
-        assert!(
-            found.next().is_none(),
-            "the header `{name}` arrived more than once"
-        );
-        value
+        let is_named = |(known, _): &&(String, String)| known.eq_ignore_ascii_case(name);
+        match self.headers.iter().filter(is_named).at_most_one() {
+            Ok(found) => found.map(|(_, value)| value.as_str()),
+            Err(_) => panic!("the header `{name}` arrived more than once"),
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! What a test says of the events that its code has written.
 
-use std::fmt::{self, Write};
+use std::fmt;
 use std::ops::Deref;
 
 use sea_orm::ConnectionTrait;
@@ -65,12 +65,8 @@ pub async fn written<C: ConnectionTrait>(db: &C) -> Events {
 /// If they cannot be read.
 pub async fn written_to<E: OutboxEntity, C: ConnectionTrait>(db: &C) -> Events<E::Model> {
     let read = E::find().all(db).await;
-    let mut events = read.unwrap_or_else(|error| {
-        panic!(
-            "the events of `{}` were not read: {error}",
-            E::default().table_name()
-        )
-    });
+    let table = E::default().table_name();
+    let mut events = read.unwrap_or_else(|error| panic!("the events of `{table}` were not read: {error}"));
     events.sort_unstable_by_key(OutboxEvent::sequence);
     Events(events)
 }
@@ -93,14 +89,14 @@ impl<M: OutboxEvent> Events<M> {
         let part = serde_json::to_value(part)
             .unwrap_or_else(|error| panic!("the payload has no JSON form: {error}"));
         let mut found = self.of(topic).filter(|event| has(*event, &part));
+        let wanted = match &part {
+            Value::Null => format!("`{topic}`"),
+            part => format!("`{topic}` with {part}"),
+        };
         match (found.next(), found.count()) {
             (Some(event), 0) => event,
-            (None, _) => panic!("no event `{topic}`{}; there are {self:?}", with(&part)),
-            (Some(_), more) => panic!(
-                "{} events `{topic}`{}, not one; there are {self:?}",
-                more + 1,
-                with(&part)
-            ),
+            (None, _) => panic!("no event {wanted}; there are {self:?}"),
+            (Some(_), more) => panic!("{} events {wanted}, not one; there are {self:?}", more + 1),
         }
     }
 
@@ -126,13 +122,6 @@ impl<M: OutboxEvent> Events<M> {
     fn of(&self, topic: &str) -> impl Iterator<Item = &M> {
         let pattern = TopicPattern::parse(topic).unwrap_or_else(|problem| panic!("the topic {problem}"));
         self.0.iter().filter(move |event| pattern.matches(event.topic()))
-    }
-}
-
-fn with(part: &Value) -> String {
-    match part {
-        Value::Null => String::new(),
-        part => format!(" with {part}"),
     }
 }
 
@@ -176,8 +165,7 @@ impl<M: OutboxEvent> fmt::Debug for Events<M> {
             if let Some(key) = event.ordering_key() {
                 write!(f, " [{key}]")?;
             }
-            f.write_char(' ')?;
-            f.write_str(event.payload().as_str())?;
+            write!(f, " {}", event.payload().as_str())?;
         }
         Ok(())
     }
@@ -229,23 +217,12 @@ mod tests {
         keyed.ordering_key = Some("k".to_owned());
         let events = Events::from(vec![keyed, event("c", &"x")]);
         let there = "there are 2:\n  a.b [k] {\"id\":1}\n  c \"x\"";
-        let failures = [
-            (
-                message(|| _ = events.assert_one("c", json!({"id": 2}))),
-                "no event `c` with {\"id\":2}; ",
-            ),
-            (
-                message(|| _ = events.assert_one("*", ())),
-                "2 events `*`, not one; ",
-            ),
-            (
-                message(|| events.assert_none("a*")),
-                "no event `a*` should be there; ",
-            ),
-        ];
-        for (message, begins) in failures {
-            assert_eq!(message, format!("{begins}{there}"));
-        }
+        let missing = message(|| _ = events.assert_one("c", json!({"id": 2})));
+        assert_eq!(missing, format!("no event `c` with {{\"id\":2}}; {there}"));
+        let several = message(|| _ = events.assert_one("*", ()));
+        assert_eq!(several, format!("2 events `*`, not one; {there}"));
+        let unwanted = message(|| events.assert_none("a*"));
+        assert_eq!(unwanted, format!("no event `a*` should be there; {there}"));
         let none = Events::<outbox::Model>::from(Vec::new());
         assert!(message(|| _ = none.assert_one("a", ())).ends_with("there are none"));
     }

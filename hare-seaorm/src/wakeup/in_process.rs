@@ -13,7 +13,7 @@ use super::{OutboxWakeup, Signals, WakeupError};
 /// How soon, and how often at most, relays look for what was written in a transaction whose commit nobody sees.
 const SOONEST: Duration = Duration::from_millis(25);
 
-/// How long they do. Later commits are found at the relay's interval.
+/// For how long after such a write relays keep looking. Later commits are found at the relay's interval.
 const LONGEST: Duration = Duration::from_secs(60);
 
 /// Wakes every relay of this process that listens to it, right after the commit.
@@ -46,7 +46,7 @@ struct Listener {
 }
 
 impl Listener {
-    /// Hints, after such a write, until its transaction has most likely ended.
+    /// After each write in a plain transaction, wakes the relay again and again until that transaction has most likely ended.
     async fn look_for_commits(&self) -> Infallible {
         loop {
             self.uncommitted.notified().await;

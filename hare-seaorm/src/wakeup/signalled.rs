@@ -28,8 +28,7 @@ impl std::fmt::Debug for Signalled {
 
 impl Signalled {
     pub(crate) fn add(&mut self, wakeup: &Arc<dyn OutboxWakeup>, topics: impl IntoIterator<Item = String>) {
-        let same = |known: &Arc<dyn OutboxWakeup>| std::ptr::addr_eq(Arc::as_ptr(known), Arc::as_ptr(wakeup));
-        match self.0.iter_mut().find(|(known, _)| same(known)) {
+        match self.0.iter_mut().find(|(known, _)| Arc::ptr_eq(known, wakeup)) {
             Some((_, all)) => all.extend(topics),
             None => self.0.push((Arc::clone(wakeup), topics.into_iter().collect())),
         }
