@@ -39,22 +39,20 @@ impl OwnColumns {
     /// # Errors
     /// [`Error::Validation`] for such a column, and for a value that is not of the type of its column's field.
     pub(crate) fn check(&self, refuse_nul: bool, instead: fn(&str) -> String) -> Result<(), Error> {
-        for OwnValue {
-            column, value, fits, ..
-        } in &self.0
-        {
+        for own in &self.0 {
+            let column = own.column;
             let what = || format!("the column `{column}`");
             // The built-in outbox has the library's columns and no others.
-            if entity::Column::iter().any(|library| library.as_str() == *column) {
+            if entity::Column::iter().any(|library| library.as_str() == column) {
                 return Err(Error::validation(what(), instead(column)));
             }
-            if !fits {
+            if !own.fits {
                 return Err(Error::validation(
                     what(),
                     "its field is of another type than the value",
                 ));
             }
-            if let Value::String(Some(text)) = value
+            if let Value::String(Some(text)) = &own.value
                 && refuse_nul
                 && text.contains('\0')
             {

@@ -50,7 +50,7 @@ pub struct OutboxMessage<E = entity::Entity> {
 }
 
 /// A message as it was given.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct Draft {
     id: Option<Uuid>,
     topic: String,
@@ -109,16 +109,9 @@ impl OutboxMessage {
         }
         Ok(OutboxMessage {
             draft: Draft {
-                id: None,
                 topic: topic.into(),
                 payload,
-                headers: Headers::default(),
-                ordering_key: None,
-                idempotency_key: None,
-                not_before: None,
-                max_attempts: None,
-                own: OwnColumns::default(),
-                wakeup: None,
+                ..Draft::default()
             },
             outbox: PhantomData,
         })
@@ -136,8 +129,7 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     /// Sequence order is commit order only for writers that exclude each other: lock or write a common row before writing
     /// events that share a key, or a later one may commit, and be delivered, first.
     pub fn ordering_key(self, key: impl Into<String>) -> Self {
-        let key = key.into();
-        self.with(|draft| draft.ordering_key = Some(key))
+        self.with(|draft| draft.ordering_key = Some(key.into()))
     }
 
     /// At most one event exists per key: the first one written under it stays, and writing again gives that one back. At most
@@ -146,16 +138,14 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     /// A key is used for as long as its event is in the table, delivered or not. Cleaning up frees it, so the time that delivered
     /// events are kept is the time in which a repetition is recognised.
     pub fn idempotency_key(self, key: impl Into<String>) -> Self {
-        let key = key.into();
-        self.with(|draft| draft.idempotency_key = Some(key))
+        self.with(|draft| draft.idempotency_key = Some(key.into()))
     }
 
     /// The event is not delivered before this time, and holds back later ones of its ordering key until then like any that is
     /// undelivered. Compared with the database's clock. From the year 1000 to 9999. A relay finds that the time has come at its next
     /// poll, its [`poll_interval`](crate::OutboxRelay::poll_interval) later at most if it has nothing else to do.
     pub fn not_before(self, time: impl Into<DateTimeUtc>) -> Self {
-        let time = time.into();
-        self.with(|draft| draft.not_before = Some(time))
+        self.with(|draft| draft.not_before = Some(time.into()))
     }
 
     /// How often the event may fail before it is a dead letter, in place of the relay's own number. From 1 to 10,000.
@@ -177,8 +167,7 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     /// Sets a column that the outbox has beside the library's, to a value of its field's type; an integer may have another width. A
     /// column that is not set has its default, or NULL. Given twice, the last value counts.
     pub fn set(self, column: E::Column, value: impl Into<Value>) -> Self {
-        let value = value.into();
-        self.with(|draft| draft.own.set::<E>(column, value))
+        self.with(|draft| draft.own.set::<E>(column, value.into()))
     }
 
     /// The event's id, where the caller knows it already. A UUID of version 7; a new one by default.
