@@ -17,17 +17,14 @@ pub(crate) enum TopicPattern {
 impl TopicPattern {
     /// Reads a pattern, or answers what is wrong with it.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let (prefix, is_prefix) = match text.strip_suffix('*') {
-            Some(prefix) => (prefix, true),
-            None => (text, false),
-        };
+        let prefix = text.strip_suffix('*');
         if text.is_empty() {
             Err("holds an empty pattern: no event has an empty topic".to_owned())
-        } else if prefix.contains(['*', '?']) {
+        } else if prefix.unwrap_or(text).contains(['*', '?']) {
             Err(format!(
                 "holds `{text}`: a pattern is a topic's name, or its beginning with one `*` at the end; `?` means nothing"
             ))
-        } else if is_prefix {
+        } else if let Some(prefix) = prefix {
             Ok(Self::Prefix(prefix.to_owned()))
         } else {
             Ok(Self::Name(text.to_owned()))
@@ -121,6 +118,19 @@ pub(crate) fn read_patterns(option: &str, given: &[String]) -> Result<Vec<TopicP
 mod tests {
     use super::*;
 
+    fn patterns(texts: &[&str]) -> Vec<TopicPattern> {
+        Vec::from_iter(texts.iter().map(|text| TopicPattern::parse(text).unwrap()))
+    }
+
+    impl TopicFilter {
+        pub(crate) fn of_patterns(included: &[&str], excluded: &[&str]) -> Self {
+            Self {
+                included: Some(patterns(included)),
+                excluded: patterns(excluded),
+            }
+        }
+    }
+
     #[test]
     fn a_star_may_only_stand_at_the_end_and_a_question_mark_nowhere() {
         for wrong in ["", "a*b", "*a", "**", "a**", "a?", "?", "a?*"] {
@@ -137,25 +147,16 @@ mod tests {
 
     #[test]
     fn what_is_taken_out_is_gone_and_may_be_everything() {
-        let patterns = |texts: &[&str]| -> Vec<TopicPattern> {
-            let parsed = texts.iter().map(|text| TopicPattern::parse(text));
-            parsed.collect::<Result<_, _>>().unwrap()
-        };
-        let served = |included: Option<&[&str]>| TopicFilter {
-            included: included.map(patterns),
-            excluded: Vec::new(),
-        };
-        let left = served(Some(&["mail.*", "shop.order"])).without(&patterns(&["mail.*"]));
+        let served = |included: &[&str]| TopicFilter::of_patterns(included, &[]);
+        let all = TopicFilter::default;
+        let left = served(&["mail.*", "shop.order"]).without(&patterns(&["mail.*"]));
         assert!(left.includes("shop.order") && !left.includes("mail.sent") && !left.is_nothing());
-        let left = served(None).without(&patterns(&["mail.*"]));
+        let left = all().without(&patterns(&["mail.*"]));
         assert!(left.includes("shop.order") && !left.includes("mail.sent") && !left.is_nothing());
-        assert!(served(None).without(&patterns(&["a", "*"])).is_nothing());
-        assert!(
-            served(Some(&["a.b", "a.c.*"]))
-                .without(&patterns(&["a.*"]))
-                .is_nothing()
-        );
-        assert!(!served(Some(&["a.*"])).without(&patterns(&["a.b"])).is_nothing());
+        assert!(all().without(&patterns(&["a", "*"])).is_nothing());
+        let left = served(&["a.b", "a.c.*"]).without(&patterns(&["a.*"]));
+        assert!(left.is_nothing());
+        assert!(!served(&["a.*"]).without(&patterns(&["a.b"])).is_nothing());
     }
 
     #[test]

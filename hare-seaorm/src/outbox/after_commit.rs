@@ -33,7 +33,11 @@ where
     if let Some(wakeup) = Entity::wakeup() {
         signalled.add(&wakeup, topics);
     }
-    let conn = Conn::new(db);
+    signal(Conn::new(db), signalled).await
+}
+
+/// Sends signals at once on a pool, and else leaves them to the transaction.
+pub(super) async fn signal(conn: Conn<'_>, signalled: Signalled) -> Result<(), Error> {
     match conn.kind() {
         Kind::Pool(_) => signalled.send().await,
         _ => deliver_signals(conn, signalled)

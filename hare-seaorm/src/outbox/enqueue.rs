@@ -4,16 +4,17 @@ use std::sync::Arc;
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
+use super::after_commit::signal;
 use super::idempotency;
 use super::message::OutboxMessage;
 use crate::connection::{Conn, Kind, check_driver, in_own_transaction, uncut, unknown_connection};
 use crate::error::Error;
 use crate::event::{OutboxEntity, OutboxEvent};
 use crate::store::insert::NewEvent;
-use crate::transaction::{Written, atomic, deliver_signals};
+use crate::transaction::{Written, atomic};
 use crate::wakeup::{OutboxWakeup, Signalled};
 
-const DURING: &str = "writing an event";
+pub(super) const DURING: &str = "writing an event";
 
 /// An event that [`enqueue`] or [`enqueue_many`] was asked to write.
 #[derive(Debug, Clone, PartialEq)]
@@ -75,13 +76,7 @@ where
         }
         _ => idempotency::write::<E>(conn, &events).await?,
     };
-    let signalled = signals(&written, &wakeups);
-    match conn.kind() {
-        Kind::Pool(_) => signalled.send().await,
-        _ => deliver_signals(conn, signalled)
-            .await
-            .map_err(|source| Error::database("signalling relays", source))?,
-    }
+    signal(conn, signals(&written, &wakeups)).await?;
     written
         .pop()
         .ok_or_else(|| Error::database(DURING, DbErr::RecordNotInserted))
@@ -132,12 +127,9 @@ where
     }
     let write = atomic(conn, move |conn| {
         Box::pin(async move {
-            let written = idempotency::write::<E>(conn, &events).await?;
-            let signalled = signals(&written, &wakeups);
-            Ok(Written {
-                value: written,
-                signalled,
-            })
+            let value = idempotency::write::<E>(conn, &events).await?;
+            let signalled = signals(&value, &wakeups);
+            Ok(Written { value, signalled })
         })
     });
     write
@@ -146,6 +138,7 @@ where
 }
 
 /// Messages with everything checked that can be checked without the database, and who is told of each.
+#[derive(Default)]
 struct Prepared {
     events: Vec<NewEvent>,
     wakeups: Vec<Option<Arc<dyn OutboxWakeup>>>,
@@ -160,10 +153,7 @@ impl Prepared {
             return Err(unknown_connection(type_name));
         }
         check_driver(conn.backend())?;
-        let mut prepared = Self {
-            events: Vec::new(),
-            wakeups: Vec::new(),
-        };
+        let mut prepared = Self::default();
         for message in messages {
             let wakeup = message.wakeup_or_default();
             if let Some(wakeup) = &wakeup {

@@ -12,15 +12,13 @@ use std::collections::{HashMap, HashSet};
 
 use sea_orm::{ColumnTrait, ColumnType, DbBackend, DbErr, IdenStatic, ModelTrait, Value};
 
-use super::enqueue::Enqueued;
+use super::enqueue::{DURING, Enqueued};
 use super::message::no_unique_key;
 use crate::connection::Conn;
 use crate::error::{ConfigError, Error, Fault, is_invisible_conflict, is_of_key, is_without_unique_key};
 use crate::event::{OutboxEntity, OutboxEvent};
 use crate::store::idempotency::{find, is_lost_by_reading_later_rows, is_unique, key_of};
-use crate::store::insert::{InsertedNew, NewEvent, insert_new, insert_returning};
-
-const DURING: &str = "writing an event";
+use crate::store::insert::{InsertedNew, NewEvent, insert_new};
 
 const INVISIBLE: &str = "its idempotency key is held by an event that this transaction cannot see, because it was committed after the \
                          transaction's snapshot; run the transaction again";
@@ -56,8 +54,12 @@ pub(super) async fn write<E: OutboxEntity>(
         .filter_map(|(place, new)| Some((new.as_ref()?.sequence(), place)))
         .collect();
     for taken in &taken {
-        let holder = holders.get(&taken.place).map(OutboxEvent::sequence);
-        taken.check_holder(holder.and_then(|sequence| new.get(&sequence)))?;
+        // If this call wrote the holder at a later place, another rule than the key's has refused the event.
+        if let (Some(refused), Some(holder)) = (&taken.refused, holders.get(&taken.place))
+            && new.get(&holder.sequence()).is_some_and(|at| *at > taken.place)
+        {
+            return Err(Error::database(DURING, refused.clone()));
+        }
     }
     let answers = written.into_iter().enumerate().map(|(place, new)| match new {
         Some(event) => Ok(Enqueued { event, is_new: true }),
@@ -75,18 +77,6 @@ struct Taken<'e> {
     place: usize,
     /// What the database said, where it says anything.
     refused: Option<DbErr>,
-}
-
-impl Taken<'_> {
-    /// Refuses a holder that the same call wrote at a later place: another rule than its key's has refused this event.
-    fn check_holder(&self, written_at: Option<&usize>) -> Result<(), Error> {
-        match (&self.refused, written_at) {
-            (Some(refused), Some(place)) if *place > self.place => {
-                Err(Error::database(DURING, refused.clone()))
-            }
-            _ => Ok(()),
-        }
-    }
 }
 
 /// Consecutive events that are alike. None of a run has another's id, by which the run's answers are told apart.
@@ -107,17 +97,11 @@ async fn insert_run<E: OutboxEntity>(
     conn: Conn<'_>,
     run: &[NewEvent],
 ) -> Result<InsertedNew<E::Model>, Error> {
-    if run.iter().all(|event| event.idempotency_key.is_none()) {
-        return match insert_returning::<E>(conn, run).await {
-            Ok(new) => Ok(InsertedNew {
-                new,
-                refused: HashMap::new(),
-            }),
-            Err(source) => Err(Error::writing_to(E::default().table_name(), DURING, source)),
-        };
-    }
+    let is_keyed = run.iter().any(|event| event.idempotency_key.is_some());
+    let failed = |source| Error::writing_to(E::default().table_name(), DURING, source);
     match insert_new::<E>(conn, run).await {
         Ok(inserted) => Ok(inserted),
+        Err(source) if !is_keyed => Err(failed(source)),
         Err(source) if is_invisible_conflict(&source) => Err(Error::Integrity {
             reason: INVISIBLE.to_owned(),
             source: Some(source),
@@ -127,7 +111,7 @@ async fn insert_run<E: OutboxEntity>(
             check_unique::<E>(conn).await?;
             Err(Error::database(DURING, source))
         }
-        Err(source) => Err(Error::writing_to(E::default().table_name(), DURING, source)),
+        Err(source) => Err(failed(source)),
     }
 }
 
@@ -147,29 +131,23 @@ async fn holders<E: OutboxEntity>(
         by_key.entry(stored.idempotency_key()).or_default().push(stored);
     }
     let mut holders = HashMap::with_capacity(taken.len());
-    for Taken {
-        event,
-        place,
-        refused,
-    } in taken
-    {
-        let same_key = by_key
-            .get(&event.idempotency_key.as_deref())
-            .into_iter()
-            .flatten();
-        if let Some(holder) = same_key.into_iter().find(|stored| holds::<E>(stored, event)) {
-            holders.insert(*place, (*holder).clone());
+    for taken in taken {
+        let event = taken.event;
+        let same_key = by_key.get(&event.idempotency_key.as_deref());
+        let same_key = same_key.map(Vec::as_slice).unwrap_or_default();
+        if let Some(holder) = same_key.iter().find(|stored| holds::<E>(stored, event)) {
+            holders.insert(taken.place, (*holder).clone());
             continue;
         }
         // Written differently than it compares, or committed after this transaction's snapshot.
         let is_isolated = conn.backend() == DbBackend::MySql && is_lost_by_reading_later_rows(conn).await;
         let mut found = find::<E>(conn, &[event], !is_isolated).await.map_err(read)?;
-        match (found.pop(), refused) {
+        match (found.pop(), &taken.refused) {
             (Some(holder), _) => {
                 if let Some(column) = column_that_differs::<E>(&holder, event) {
                     return Err(not_to_the_letter::<E>(column).into());
                 }
-                holders.insert(*place, holder);
+                holders.insert(taken.place, holder);
             }
             (None, Some(refused)) if is_isolated && is_of_key(refused, "idempotency_key") => {
                 return Err(Error::Retryable {

@@ -7,19 +7,19 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
-use super::clock::Clock;
 use super::run::Store;
-use super::sql::{CHUNK, Fragment, number, padded, sql};
+use super::sql::{CHUNK, Fragment, if_usable, number, padded, sql, statement, table_sql};
+use super::table::TableNames;
 use crate::connection::Conn;
 use crate::error::{Error, is_denied};
 
-/// How long they are kept.
+/// How long failed attempts are kept.
 const KEPT: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// The most old ones that one statement deletes: more than are added at once.
 const FORGOTTEN: u64 = 2 * CHUNK as u64;
 
-/// One that has just failed.
+/// An attempt that has just failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct NewAttempt {
     pub(crate) event_id: Uuid,
@@ -43,28 +43,24 @@ pub struct FailedAttempt {
 }
 
 impl Store {
-    /// Whether there is a table for them. On PostgreSQL: one on which this role has the `right`.
+    /// Whether there is a table for failed attempts. On PostgreSQL: one on which this role has the `right`.
     pub(crate) async fn has_table_of_attempts(&self, right: &'static str) -> Result<bool, Error> {
-        self.exists(
-            "looking for the table of failed attempts",
-            table_statement(self.backend(), right),
-        )
-        .await
+        const DURING: &str = "looking for the table of failed attempts";
+        self.exists(DURING, table_statement(self.backend(), right)).await
     }
 
     /// Adds what has just failed, and deletes as many old ones.
     pub(crate) async fn add_attempts(&self, relay: &str, attempts: &[NewAttempt]) -> Result<(), Error> {
         const DURING: &str = "keeping failed attempts";
-        let (backend, clock) = (self.backend(), &self.clock);
+        let names = &self.names;
         for chunk in attempts.chunks(CHUNK) {
-            self.execute(DURING, add_statement(backend, clock, relay, chunk))
-                .await?;
-            self.execute(DURING, forget_statement(backend, clock)).await?;
+            self.execute(DURING, add_statement(names, relay, chunk)).await?;
+            self.execute(DURING, forget_statement(names)).await?;
         }
         Ok(())
     }
 
-    /// Those of an event, the first one first; none where they may not be read.
+    /// The failed attempts of an event, the first one first; none where they may not be read.
     pub(crate) async fn failed_attempts(&self, event_id: Uuid) -> Result<Vec<FailedAttempt>, Error> {
         if !self.has_table_of_attempts("SELECT").await? {
             return Ok(Vec::new());
@@ -77,7 +73,7 @@ impl Store {
                 error: row.try_get("", "error")?,
             })
         };
-        let statement = of_statement(self.backend(), event_id);
+        let statement = list_statement(self.backend(), event_id);
         match self.all("reading failed attempts", statement, read).await {
             // MySQL lists a table to whoever has any right on it.
             Err(Error::Database { source, .. }) if is_denied(&source) => Ok(Vec::new()),
@@ -87,39 +83,31 @@ impl Store {
 }
 
 fn table_statement(backend: DbBackend, right: &'static str) -> Statement {
-    let template = match backend {
-        DbBackend::Postgres => {
-            "SELECT 1 AS one WHERE has_table_privilege(to_regclass('hare_attempt'), {right})"
-        }
-        DbBackend::MySql => {
-            "SELECT 1 AS one FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'hare_attempt'"
-        }
-        _ => "SELECT 1 AS one FROM sqlite_master WHERE type = 'table' AND name = 'hare_attempt'",
-    };
-    sql!(template, right = Fragment::value(right)).into_statement(backend)
+    let if_usable = if_usable(backend, "hare_attempt", right);
+    sql!("SELECT 1 AS one {if_usable}", if_usable).into_statement(backend)
 }
 
-fn add_statement(backend: DbBackend, clock: &Clock, relay: &str, attempts: &[NewAttempt]) -> Statement {
+fn add_statement(names: &TableNames, relay: &str, attempts: &[NewAttempt]) -> Statement {
     let rows = attempts.iter().map(|attempt| {
-        sql!(
+        table_sql!(
+            names,
             "({id}, {event}, {number}, {now}, {relay}, {error})",
-            id = Fragment::value(Uuid::now_v7()),
-            event = Fragment::value(attempt.event_id),
-            number = Fragment::value(attempt.number),
-            now = clock.now(backend),
-            relay = Fragment::value(relay),
-            error = Fragment::value(attempt.error.as_str()),
+            id = Uuid::now_v7(),
+            event = attempt.event_id,
+            number = attempt.number,
+            relay,
+            error = attempt.error,
         )
     });
-    sql!(
+    statement!(
+        names,
         "INSERT INTO hare_attempt (id, event_id, attempt, failed_at, relay, error)\nVALUES {rows}",
         rows = Fragment::joined(", ", rows),
     )
-    .into_statement(backend)
 }
 
-fn forget_statement(backend: DbBackend, clock: &Clock) -> Statement {
-    let template = match backend {
+fn forget_statement(names: &TableNames) -> Statement {
+    let template = match names.backend {
         DbBackend::MySql => {
             "DELETE FROM hare_attempt WHERE failed_at < {before} ORDER BY failed_at LIMIT {limit}"
         }
@@ -128,15 +116,11 @@ fn forget_statement(backend: DbBackend, clock: &Clock) -> Statement {
              \n  SELECT id FROM hare_attempt WHERE failed_at < {before} ORDER BY failed_at LIMIT {limit})"
         }
     };
-    sql!(
-        template,
-        before = clock.before(backend, KEPT),
-        limit = number(FORGOTTEN)
-    )
-    .into_statement(backend)
+    let (before, limit) = (names.before(KEPT), number(FORGOTTEN));
+    statement!(names, template, before, limit)
 }
 
-/// Deletes those of these events.
+/// Deletes the failed attempts of these events.
 pub(crate) async fn remove(conn: Conn<'_>, event_ids: &[Uuid]) -> Result<(), DbErr> {
     let table = table_statement(conn.backend(), "DELETE");
     if event_ids.is_empty() || conn.query_one_raw(table).await?.is_none() {
@@ -149,17 +133,14 @@ pub(crate) async fn remove(conn: Conn<'_>, event_ids: &[Uuid]) -> Result<(), DbE
 }
 
 fn remove_statement(backend: DbBackend, event_ids: &[Uuid]) -> Statement {
-    sql!(
-        "DELETE FROM hare_attempt WHERE event_id IN ({events})",
-        events = padded(event_ids)
-    )
-    .into_statement(backend)
+    let events = padded(event_ids);
+    sql!("DELETE FROM hare_attempt WHERE event_id IN ({events})", events).into_statement(backend)
 }
 
-fn of_statement(backend: DbBackend, event_id: Uuid) -> Statement {
+fn list_statement(backend: DbBackend, event_id: Uuid) -> Statement {
     sql!(
         "SELECT attempt, failed_at, relay, error FROM hare_attempt WHERE event_id = {event} ORDER BY failed_at, id",
-        event = Fragment::value(event_id),
+        event = event_id,
     )
     .into_statement(backend)
 }
@@ -168,21 +149,19 @@ fn of_statement(backend: DbBackend, event_id: Uuid) -> Statement {
 mod tests {
     use super::*;
 
-    fn every_statement(backend: DbBackend) -> String {
-        let clock = Clock::default();
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
         let failed = NewAttempt {
             event_id: Uuid::nil(),
             number: 1,
             error: "no answer".to_owned(),
         };
-        let statements = [
-            table_statement(backend, "INSERT"),
-            add_statement(backend, &clock, "relay", &[failed.clone(), failed]),
-            forget_statement(backend, &clock),
-            of_statement(backend, Uuid::nil()),
-            remove_statement(backend, &[Uuid::nil()]),
-        ];
-        statements.map(|statement| statement.sql).join("\n\n")
+        vec![
+            table_statement(names.backend, "INSERT"),
+            add_statement(names, "relay", &[failed.clone(), failed]),
+            forget_statement(names),
+            list_statement(names.backend, Uuid::nil()),
+            remove_statement(names.backend, &[Uuid::nil()]),
+        ]
     }
 
     reviewed_sql!(every_statement);

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-use sea_orm::Statement;
 use sea_orm::prelude::DateTimeUtc;
+use sea_orm::{DbErr, QueryResult, Statement};
 
-use super::clock::Clock;
 use super::run::{Store, count};
-use super::sql::{Fragment, no_primary, sql, statement};
+use super::sql::{Fragment, statement, table_sql};
 use super::table::TableNames;
 use super::topics::and_topics;
 use super::waiting::{due_since, has_been_due};
@@ -18,12 +17,11 @@ use crate::event::topics::TopicFilter;
 impl Store {
     /// Counts the events of these topics that are not published. Locks nothing.
     pub(crate) async fn backlog(&self, topics: &TopicFilter) -> Result<Backlog, Error> {
-        let statement = statement(&self.names, &self.clock, topics);
+        let statement = statement(&self.names, topics);
         self.one("counting the backlog", statement, |row| {
-            let pending = count(row, "pending")?;
             Ok(Backlog {
-                pending,
-                oldest_pending_age: age(pending, row.try_get("", "oldest")?, row.try_get("", "hare_now")?),
+                pending: count(row, "pending")?,
+                oldest_pending_age: oldest_pending_age(row)?,
                 dead_lettered: count(row, "dead_lettered")?,
             })
         })
@@ -31,17 +29,16 @@ impl Store {
     }
 }
 
-/// How long something is due of which `oldest` is the first, if anything is pending.
-pub(super) fn age(pending: u64, oldest: Option<DateTimeUtc>, now: DateTimeUtc) -> Option<Duration> {
+/// How long the first pending event has been due, if any is pending: from the columns `pending`, `oldest` and `hare_now`.
+pub(super) fn oldest_pending_age(row: &QueryResult) -> Result<Option<Duration>, DbErr> {
+    let oldest: Option<DateTimeUtc> = row.try_get("", "oldest")?;
+    let now: DateTimeUtc = row.try_get("", "hare_now")?;
     // All may be delayed. One that was written by a clock ahead of ours is new.
-    let age = oldest.map_or(Duration::ZERO, |oldest| {
-        (now - oldest).to_std().unwrap_or_default()
-    });
-    (pending > 0).then_some(age)
+    let age = oldest.and_then(|oldest| (now - oldest).to_std().ok());
+    Ok((count(row, "pending")? > 0).then_some(age.unwrap_or_default()))
 }
 
-fn statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Statement {
-    let now = clock.now(names.backend);
+fn statement(names: &TableNames, topics: &TopicFilter) -> Statement {
     // The sequence in a form that no index fits: by the primary key, all delivered events would be read first.
     statement!(
         names,
@@ -51,18 +48,16 @@ fn statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Stateme
          \n  {now} AS hare_now",
         pending = events(names, "IS NULL", topics),
         dead = events(names, "IS NOT NULL", topics),
-        since = due_since(names.backend, "o"),
-        is_due = has_been_due(names.backend, &now, "o"),
-        now,
+        since = due_since(names, "o"),
+        is_due = has_been_due(names, "o"),
     )
 }
 
 /// The unpublished rows of these topics that are, or are not, dead letters; in the words of the partial indexes.
 fn events(names: &TableNames, dead: &str, topics: &TopicFilter) -> Fragment {
-    sql!(
-        "FROM {table} AS o{hint} WHERE o.published_at IS NULL AND o.dead_lettered_at {dead}{topics}",
-        table = names.table,
-        hint = no_primary(names.backend),
+    table_sql!(
+        names,
+        "FROM {table} AS o{no_primary} WHERE o.published_at IS NULL AND o.dead_lettered_at {dead}{topics}",
         dead = Fragment::text(dead),
         topics = and_topics(names.backend, "o.", topics),
     )
@@ -70,15 +65,7 @@ fn events(names: &TableNames, dead: &str, topics: &TopicFilter) -> Fragment {
 
 #[cfg(test)]
 mod tests {
-    use sea_orm::DbBackend;
-
     use super::*;
-    use crate::outbox;
 
-    fn sql(backend: DbBackend) -> String {
-        let names = TableNames::of::<outbox::Entity>(backend);
-        statement(&names, &Clock::default(), &TopicFilter::default()).sql
-    }
-
-    reviewed_sql!(sql);
+    reviewed_sql!(|names| vec![statement(names, &TopicFilter::default())]);
 }

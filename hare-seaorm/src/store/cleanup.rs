@@ -11,11 +11,11 @@ use std::time::Duration;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 
-use super::clock::{Clock, time_value};
+use super::clock::time_value;
 use super::run::{Store, count, sequence};
-use super::sql::{Fragment, no_primary, number, padded, sql, statement};
+use super::sql::{Fragment, number, padded, sql, statement, table_sql};
 use super::table::TableNames;
-use super::topics::and_topics;
+use super::topics::{and_each, and_topics};
 use crate::error::Error;
 use crate::event::topics::TopicFilter;
 
@@ -55,36 +55,22 @@ impl Store {
     /// Deletes at most `limit` of the oldest rows.
     pub(crate) async fn delete_old(&self, old: &Old, start: Start, limit: u64) -> Result<Batch, Error> {
         const DURING: &str = "cleaning up";
-        let (names, clock) = (&self.names, &self.clock);
-        if names.backend != DbBackend::MySql {
-            let statement = delete_statement(names, clock, old, start, limit);
-            let deleted = self.rows(DURING, statement).await?;
-            return Ok(Batch {
-                deleted: deleted.len() as u64,
-                next: next(&deleted, start, limit),
-            });
-        }
-        // A DELETE that searched for its rows would lock all that it passes, gaps included, and wait for writers.
-        let statement = find_statement(names, clock, old, start, limit);
+        let statement = batch_statement(&self.names, old, start, limit);
         let rows = self.rows(DURING, statement).await?;
-        let found: Result<Vec<i64>, DbErr> = rows.iter().map(sequence).collect();
-        let found = found.map_err(|error| Error::database(DURING, error))?;
-        let deleted = match found.is_empty() {
-            true => 0,
-            false => {
-                self.execute(DURING, mysql_delete_statement(names, clock, old, &found))
-                    .await?
-            }
-        };
-        Ok(Batch {
-            deleted,
-            next: next(&rows, start, limit),
-        })
+        let mut deleted = rows.len() as u64;
+        if self.backend() == DbBackend::MySql && !rows.is_empty() {
+            let found: Result<Vec<i64>, DbErr> = rows.iter().map(sequence).collect();
+            let found = found.map_err(|error| Error::database(DURING, error))?;
+            let statement = mysql_delete_statement(&self.names, old, &found);
+            deleted = self.execute(DURING, statement).await?;
+        }
+        let next = next(&rows, start, limit);
+        Ok(Batch { deleted, next })
     }
 
     /// Counts what a cleanup would delete. Locks nothing.
     pub(crate) async fn count_old(&self, old: &Old) -> Result<u64, Error> {
-        let statement = count_statement(&self.names, &self.clock, old);
+        let statement = count_statement(&self.names, old);
         self.one("counting old events", statement, |row| count(row, "old"))
             .await
     }
@@ -104,122 +90,94 @@ fn next(rows: &[QueryResult], start: Start, limit: u64) -> Option<Start> {
     (!is_last).then(|| times.max().map_or(start, Start::At))
 }
 
-fn count_statement(names: &TableNames, clock: &Clock, old: &Old) -> Statement {
+fn count_statement(names: &TableNames, old: &Old) -> Statement {
     statement!(
         names,
         "SELECT COUNT(*) AS old FROM {table} AS o\nWHERE {condition}",
-        condition = condition(names, clock, old),
+        condition = condition(names, old),
     )
 }
 
 fn keeps_statement(names: &TableNames, topics: &TopicFilter, events: u64) -> Statement {
     statement!(
         names,
-        "SELECT o.sequence FROM {table} AS o{hint}\
+        "SELECT o.sequence FROM {table} AS o{no_primary}\
          \nWHERE o.published_at IS NOT NULL{topics}\
          \nORDER BY o.published_at LIMIT 1 OFFSET {before}",
-        hint = no_primary(names.backend),
         topics = and_topics(names.backend, "o.", topics),
         before = number(events.saturating_sub(1)),
     )
 }
 
-/// Whether the row `of` is to go; in the words of the partial indexes.
-fn condition(names: &TableNames, clock: &Clock, old: &Old) -> Fragment {
+/// Whether the row `o` is to be deleted; in the words of the partial indexes.
+fn condition(names: &TableNames, old: &Old) -> Fragment {
     let template = match old.over {
         Over::Published => "o.published_at IS NOT NULL AND o.published_at < {before}{topics}",
         Over::DeadLettered => {
             "o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL AND o.dead_lettered_at < {before}{topics}"
         }
     };
-    let topics = old
-        .topics
-        .iter()
-        .map(|filter| and_topics(names.backend, "o.", filter));
-    sql!(
-        template,
-        before = clock.before(names.backend, old.older_than),
-        topics = Fragment::joined("", topics),
-    )
+    let topics = and_each(names.backend, &old.topics);
+    sql!(template, before = names.before(old.older_than), topics)
 }
 
-/// The column that says since when a row is over.
-fn since(over: Over) -> Fragment {
-    Fragment::text(match over {
+/// Deletes a batch, and answers since when each row was over. On MySQL it only finds the batch.
+fn batch_statement(names: &TableNames, old: &Old, start: Start, limit: u64) -> Statement {
+    let since = Fragment::text(match old.over {
         Over::Published => "published_at",
         Over::DeadLettered => "dead_lettered_at",
-    })
-}
-
-fn find(names: &TableNames, clock: &Clock, old: &Old, start: Start, limit: u64, columns: &str) -> Fragment {
-    let since = since(old.over);
+    });
     let from = match start {
         Start::Oldest => None,
-        Start::Ago(length) => Some(clock.before(names.backend, length)),
+        Start::Ago(length) => Some(names.before(length)),
         Start::At(time) => Some(Fragment::value(time_value(names.backend, Some(time)))),
     };
     let from = from.map(|from| sql!(" AND o.{since} >= {from}", since, from));
-    sql!(
-        "SELECT {columns} FROM {table} AS o\
+    let batch = table_sql!(
+        names,
+        "FROM {table} AS o\
          \n  WHERE {condition}{from}\
          \n  ORDER BY o.{since} LIMIT {limit}",
-        columns = Fragment::text(columns),
-        table = names.table,
-        condition = condition(names, clock, old),
+        condition = condition(names, old),
         from = from.unwrap_or_default(),
         since,
         limit = number(limit),
-    )
-}
-
-fn find_statement(names: &TableNames, clock: &Clock, old: &Old, start: Start, limit: u64) -> Statement {
-    let columns = match old.over {
-        Over::Published => "o.sequence, o.published_at AS since",
-        Over::DeadLettered => "o.sequence, o.dead_lettered_at AS since",
-    };
-    find(names, clock, old, start, limit, columns).into_statement(names.backend)
-}
-
-/// One statement. On PostgreSQL the rows are locked as they are found, so that one that has changed meanwhile is looked at again,
-/// and one that somebody holds is left for the next time.
-fn delete_statement(names: &TableNames, clock: &Clock, old: &Old, start: Start, limit: u64) -> Statement {
+    );
     let template = match names.backend {
+        // Rows are locked as they are found: one that has changed meanwhile is looked at again, one that somebody holds is left for the next time.
         DbBackend::Postgres => {
             "DELETE FROM {table} WHERE sequence = ANY (ARRAY(\
-             \n  {find}\
+             \n  SELECT o.sequence {batch}\
              \n  FOR UPDATE OF o SKIP LOCKED))\
              \nRETURNING {since} AS since"
         }
-        _ => "DELETE FROM {table} WHERE sequence IN (\n  {find})\nRETURNING {since} AS since",
+        // A DELETE that searched for its rows would lock all that it passes, gaps included, and wait for writers.
+        DbBackend::MySql => "SELECT o.sequence, o.{since} AS since {batch}",
+        _ => {
+            "DELETE FROM {table} WHERE sequence IN (\n  SELECT o.sequence {batch})\nRETURNING {since} AS since"
+        }
     };
-    statement!(
-        names,
-        template,
-        find = find(names, clock, old, start, limit, "o.sequence"),
-        since = since(old.over),
-    )
+    statement!(names, template, batch, since)
 }
 
 /// Deletes rows by their keys, if they are still to go. In the form for several tables, the only one with an index hint.
-fn mysql_delete_statement(names: &TableNames, clock: &Clock, old: &Old, sequences: &[i64]) -> Statement {
+fn mysql_delete_statement(names: &TableNames, old: &Old, sequences: &[i64]) -> Statement {
     statement!(
         names,
         "DELETE o FROM {table} AS o FORCE INDEX (PRIMARY)\
          \nWHERE o.sequence IN ({sequences}) AND {condition}",
         sequences = padded(sequences),
-        condition = condition(names, clock, old),
+        condition = condition(names, old),
     )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outbox;
 
-    fn every_statement(backend: DbBackend) -> String {
-        let names = TableNames::of::<outbox::Entity>(backend);
-        let clock = Clock::default();
-        let statements = [Over::Published, Over::DeadLettered].map(|over| {
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let mut statements = Vec::new();
+        for over in [Over::Published, Over::DeadLettered] {
             let old = Old {
                 over,
                 older_than: Duration::from_secs(60),
@@ -230,19 +188,14 @@ mod tests {
                 Start::Ago(Duration::from_secs(120)),
                 Start::At(DateTimeUtc::UNIX_EPOCH),
             ];
-            let batches = starts.map(|start| match backend {
-                DbBackend::MySql => find_statement(&names, &clock, &old, start, 1000).sql,
-                _ => delete_statement(&names, &clock, &old, start, 1000).sql,
-            });
-            let mut statements = batches.to_vec();
-            if backend == DbBackend::MySql {
-                statements.push(mysql_delete_statement(&names, &clock, &old, &[1, 2]).sql);
+            statements.extend(starts.map(|start| batch_statement(names, &old, start, 1000)));
+            if names.backend == DbBackend::MySql {
+                statements.push(mysql_delete_statement(names, &old, &[1, 2]));
             }
-            statements.push(count_statement(&names, &clock, &old).sql);
-            statements
-        });
-        let keeps = keeps_statement(&names, &TopicFilter::default(), 1_000_000).sql;
-        [statements.concat(), vec![keeps]].concat().join("\n\n")
+            statements.push(count_statement(names, &old));
+        }
+        statements.push(keeps_statement(names, &TopicFilter::default(), 1_000_000));
+        statements
     }
 
     reviewed_sql!(every_statement);

@@ -17,36 +17,38 @@ pub(crate) struct Clock {
     shift: Option<TestClock>,
 }
 
-/// SQLite compares times as text: always this width.
-const SQLITE_TIME: &str = "'%Y-%m-%d %H:%M:%f000+00:00', 'now'";
-
 impl Clock {
     /// The expression for now.
     pub(crate) fn now(&self, backend: DbBackend) -> Fragment {
-        match self.offset() {
-            Some(offset) => plus(backend, None, &Fragment::value(span(backend, offset))),
-            None => bare(backend),
-        }
+        self.plus(backend, None)
     }
 
     /// The expression for `span` from now, where `span` is a value or expression made with [`span`]; null if that is null.
-    pub(crate) fn after(&self, backend: DbBackend, span_from_now: &Fragment) -> Fragment {
-        plus(backend, self.offset(), span_from_now)
+    pub(crate) fn after(&self, backend: DbBackend, span_from_now: Fragment) -> Fragment {
+        self.plus(backend, Some(span_from_now))
     }
 
     /// The expression for `length` before now. More than a thousand years are a thousand: databases have a first day.
     pub(crate) fn before(&self, backend: DbBackend, length: Duration) -> Fragment {
         const LONGEST: Duration = Duration::from_secs(1_000 * 365 * 24 * 60 * 60);
-        let length = length.min(LONGEST);
-        let back = match backend {
-            DbBackend::Sqlite => Value::from(format!(
-                "-{}.{:06} seconds",
-                length.as_secs(),
-                length.subsec_micros()
-            )),
-            _ => Value::from(-i64::try_from(length.as_micros()).unwrap_or(i64::MAX)),
+        let back = signed_span(backend, true, length.min(LONGEST));
+        self.after(backend, Fragment::value(back))
+    }
+
+    /// The database's time, plus a test's offset, plus `more`.
+    fn plus(&self, backend: DbBackend, more: Option<Fragment>) -> Fragment {
+        let offset = self.offset().map(|by| Fragment::value(span(backend, Some(by))));
+        let is_shifted = offset.is_some() || more.is_some();
+        let (time, addition) = match backend {
+            DbBackend::Postgres if !is_shifted => return Fragment::text("now()"),
+            DbBackend::Postgres => ("(now(){spans})", " + ({span}) * interval '1 microsecond'"),
+            DbBackend::MySql if !is_shifted => return Fragment::text("UTC_TIMESTAMP(6)"),
+            DbBackend::MySql => ("(UTC_TIMESTAMP(6){spans})", " + INTERVAL ({span}) MICROSECOND"),
+            // SQLite compares times as text: always this width.
+            _ => ("strftime('%Y-%m-%d %H:%M:%f000+00:00', 'now'{spans})", ", {span}"),
         };
-        plus(backend, self.offset(), &Fragment::value(back))
+        let spans = offset.into_iter().chain(more).map(|span| sql!(addition, span));
+        sql!(time, spans = Fragment::joined("", spans))
     }
 
     fn offset(&self) -> Option<Duration> {
@@ -97,23 +99,20 @@ impl Clock {
     }
 }
 
-/// A length of time as a value that [`Clock::after`] can add; rounded up to what the database can tell apart.
-pub(crate) fn span(backend: DbBackend, length: Duration) -> Value {
-    match backend {
-        DbBackend::Sqlite => Value::from(format!(
-            "+{}.{:06} seconds",
-            length.as_secs(),
-            length.subsec_micros()
-        )),
-        _ => Value::from(i64::try_from(length.as_micros()).unwrap_or(i64::MAX)),
+/// A length of time, in whole microseconds, as a value that [`Clock::after`] can add; null for `None`.
+pub(crate) fn span(backend: DbBackend, length: Option<Duration>) -> Value {
+    match length {
+        Some(length) => signed_span(backend, false, length),
+        None => signed_span(backend, false, Duration::ZERO).as_null(),
     }
 }
 
-/// The null that stands for no [`span`].
-pub(crate) fn no_span(backend: DbBackend) -> Value {
+fn signed_span(backend: DbBackend, is_negative: bool, length: Duration) -> Value {
+    let (sign, factor) = if is_negative { ('-', -1) } else { ('+', 1) };
+    let (seconds, micros) = (length.as_secs(), length.subsec_micros());
     match backend {
-        DbBackend::Sqlite => Value::String(None),
-        _ => Value::BigInt(None),
+        DbBackend::Sqlite => Value::from(format!("{sign}{seconds}.{micros:06} seconds")),
+        _ => Value::from(factor * i64::try_from(length.as_micros()).unwrap_or(i64::MAX)),
     }
 }
 
@@ -128,34 +127,13 @@ pub(crate) fn time_value(backend: DbBackend, time: Option<DateTimeUtc>) -> Value
     }
 }
 
-fn bare(backend: DbBackend) -> Fragment {
-    match backend {
-        DbBackend::Postgres => Fragment::text("now()"),
-        DbBackend::MySql => Fragment::text("UTC_TIMESTAMP(6)"),
-        _ => sql!("strftime({time})", time = Fragment::text(SQLITE_TIME)),
-    }
-}
-
-fn plus(backend: DbBackend, offset: Option<Duration>, more: &Fragment) -> Fragment {
-    let spans = offset
-        .map(|offset| Fragment::value(span(backend, offset)))
-        .into_iter()
-        .chain([more.clone()]);
-    match backend {
-        DbBackend::Postgres => {
-            let spans = spans.map(|span| sql!(" + ({span}) * interval '1 microsecond'", span));
-            sql!("(now(){spans})", spans = Fragment::joined("", spans))
-        }
-        DbBackend::MySql => {
-            let spans = spans.map(|span| sql!(" + INTERVAL ({span}) MICROSECOND", span));
-            sql!("(UTC_TIMESTAMP(6){spans})", spans = Fragment::joined("", spans))
-        }
-        _ => sql!(
-            "strftime({time}, {spans})",
-            time = Fragment::text(SQLITE_TIME),
-            spans = Fragment::joined(", ", spans),
-        ),
-    }
+/// The `next_attempt_at` of an event that is [parked](super::waiting). Nobody asks for just this time.
+pub(crate) fn parked(backend: DbBackend) -> Fragment {
+    Fragment::text(match backend {
+        DbBackend::Postgres => "timestamptz '9999-01-01 00:00:00.000001+00'",
+        DbBackend::MySql => "timestamp '9999-01-01 00:00:00.000001'",
+        _ => "'9999-01-01 00:00:00.000001+00:00'",
+    })
 }
 
 /// Moves a relay's time in tests: what is due, whose lease has ended, how long to wait. Clones share it.

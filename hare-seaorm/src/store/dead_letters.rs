@@ -4,16 +4,14 @@
 //! Invariant: nothing here touches a row that is in another state when the statement writes; each says so in its own condition,
 //! whatever an earlier read has seen. Rows are found without locks and changed by their keys.
 
-use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
-use super::clock::Clock;
-use super::run::{Store, model, sequence};
+use super::run::{Store, model};
 use super::settle::delete;
-use super::sql::{Fragment, by_primary, number, of_found, padded, sql, statement};
+use super::sql::{Fragment, number, of_found, padded, sql, statement, table_sql};
 use super::table::TableNames;
-use super::topics::and_topics;
-use super::waiting::parked;
+use super::topics::and_each;
 use crate::error::Error;
 use crate::event::topics::TopicFilter;
 use crate::event::{DeadLetter, OutboxEvent};
@@ -27,7 +25,7 @@ pub(crate) enum Failed {
     Waits,
 }
 
-/// Some of these: those that every part of it names.
+/// The failed events that meet all of these conditions.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Selection {
     pub(crate) failed: Failed,
@@ -44,7 +42,7 @@ impl Selection {
 }
 
 /// An event, as far as a change needs to know it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, FromQueryResult)]
 pub(crate) struct FailedEvent {
     pub(crate) sequence: i64,
     pub(crate) topic: String,
@@ -61,7 +59,7 @@ impl Store {
         if selection.is_empty() {
             return Ok(Vec::new());
         }
-        let statement = list_statement(&self.names, selection, after, limit);
+        let statement = page(&self.names, DEAD_LETTER, selection, after, limit);
         self.all("listing dead letters", statement, read).await
     }
 
@@ -84,17 +82,11 @@ impl Store {
         if selection.is_empty() {
             return Ok(Vec::new());
         }
-        let statement = failed_statement(&self.names, &self.clock, selection, after, limit);
-        self.all("listing failed events", statement, |row| {
-            Ok(FailedEvent {
-                sequence: sequence(row)?,
-                topic: row.try_get("", "topic")?,
-            })
-        })
-        .await
+        let statement = page(&self.names, FAILED_EVENT, selection, after, limit);
+        self.all("listing failed events", statement, model).await
     }
 
-    /// Has the named events tried at once that have failed so, and answers how many. The error of the last failure stays.
+    /// Makes those of the named events due that are in the state `failed`, and answers how many. The error of the last failure stays.
     ///
     /// What waited keeps its count of attempts; a dead letter is pending again, as if it had not been tried. They are due from now on: with a due
     /// time they are found by every claim, wherever it begins to look for others, and have not waited for their receiver yet, however old they are.
@@ -103,7 +95,7 @@ impl Store {
             Failed::ForGood => "retrying dead letters",
             Failed::Waits => "retrying events",
         };
-        let statement = retry_statement(&self.names, &self.clock, failed, sequences);
+        let statement = retry_statement(&self.names, failed, sequences);
         self.execute(during, statement).await
     }
 
@@ -113,6 +105,12 @@ impl Store {
         self.execute("removing dead letters", statement).await
     }
 }
+
+/// The columns of a [`FailedEvent`].
+const FAILED_EVENT: &str = "o.sequence, o.topic";
+
+/// The columns of a [`DeadLetter`].
+const DEAD_LETTER: &str = "o.sequence, o.id, o.topic, o.ordering_key, o.created_at, o.dead_lettered_at, o.attempts, o.last_error, o.releases_key";
 
 fn read(row: &QueryResult) -> Result<DeadLetter, DbErr> {
     Ok(DeadLetter {
@@ -128,64 +126,37 @@ fn read(row: &QueryResult) -> Result<DeadLetter, DbErr> {
     })
 }
 
-fn list_statement(names: &TableNames, selection: &Selection, after: i64, limit: u64) -> Statement {
-    const COLUMNS: &str = "o.sequence, o.id, o.topic, o.ordering_key, o.created_at, o.dead_lettered_at, o.attempts, o.last_error, \
-                           o.releases_key";
-    page(names, &Clock::default(), COLUMNS, selection, after, limit).into_statement(names.backend)
-}
-
 fn find_statement(names: &TableNames, selection: &Selection) -> Statement {
     statement!(
         names,
-        "SELECT {columns} FROM {table} AS o\nWHERE {selected}",
-        columns = names.columns(Some("o")),
-        selected = selected(names, &Clock::default(), selection),
+        "SELECT {all_columns} FROM {table} AS o\nWHERE {selected}",
+        selected = selected(names, selection),
     )
 }
 
-fn failed_statement(
-    names: &TableNames,
-    clock: &Clock,
-    selection: &Selection,
-    after: i64,
-    limit: u64,
-) -> Statement {
-    page(names, clock, "o.sequence, o.topic", selection, after, limit).into_statement(names.backend)
-}
-
-fn retry_statement(names: &TableNames, clock: &Clock, failed: Failed, sequences: &[i64]) -> Statement {
+fn retry_statement(names: &TableNames, failed: Failed, sequences: &[i64]) -> Statement {
     let template = match failed {
         Failed::ForGood => {
             "attempts = 0, claims = 0, next_attempt_at = {now}, dead_lettered_at = NULL, releases_key = {no}"
         }
         Failed::Waits => "next_attempt_at = {now}",
     };
-    let fresh = sql!(
-        template,
-        now = clock.now(names.backend),
-        no = Fragment::value(false)
-    );
     statement!(
         names,
-        "UPDATE {table}{hint} SET {fresh}\nWHERE {named}",
-        hint = by_primary(names.backend),
-        fresh,
-        named = named(names.backend, clock, "", failed, sequences),
+        "UPDATE {table}{by_primary} SET {fresh}\nWHERE {named}",
+        fresh = table_sql!(names, template, no = false),
+        named = named(names, "", failed, sequences),
     )
 }
 
 fn remove_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     let (delete, of) = delete(names);
-    statement!(
-        names,
-        "{delete}\nWHERE {named}",
-        delete,
-        named = named(names.backend, &Clock::default(), of, Failed::ForGood, sequences),
-    )
+    let named = named(names, of, Failed::ForGood, sequences);
+    statement!(names, "{delete}\nWHERE {named}", delete, named)
 }
 
-/// Whether a row has failed so, now.
-fn has_failed(backend: DbBackend, clock: &Clock, of: &str, failed: Failed) -> Fragment {
+/// Whether a row is in the state `failed` now.
+fn has_failed(names: &TableNames, of: &str, failed: Failed) -> Fragment {
     let template = match failed {
         Failed::ForGood => "{of}published_at IS NULL AND {of}dead_lettered_at IS NOT NULL",
         Failed::Waits => {
@@ -193,76 +164,49 @@ fn has_failed(backend: DbBackend, clock: &Clock, of: &str, failed: Failed) -> Fr
              AND {of}next_attempt_at > {now} AND {of}next_attempt_at <> {parked}"
         }
     };
-    sql!(
-        template,
-        of = Fragment::text(of),
-        now = clock.now(backend),
-        parked = parked(backend)
-    )
+    table_sql!(names, template, of = Fragment::text(of))
 }
 
-/// Whether a row is one of these and has failed so, now.
-fn named(backend: DbBackend, clock: &Clock, of: &str, failed: Failed, sequences: &[i64]) -> Fragment {
+/// Whether a row is one of these and in the state `failed` now.
+fn named(names: &TableNames, of: &str, failed: Failed, sequences: &[i64]) -> Fragment {
     sql!(
         "{of}sequence IN ({sequences}) AND {has_failed}",
         of = Fragment::text(of),
         sequences = padded(sequences),
-        has_failed = of_found(backend, &has_failed(backend, clock, of, failed)),
+        has_failed = of_found(names.backend, &has_failed(names, of, failed)),
     )
 }
 
-fn page(
-    names: &TableNames,
-    clock: &Clock,
-    columns: &str,
-    selection: &Selection,
-    after: i64,
-    limit: u64,
-) -> Fragment {
+fn page(names: &TableNames, columns: &str, selection: &Selection, after: i64, limit: u64) -> Statement {
     // The sequence in a form that no index fits: by the primary key, all delivered events would be read first.
-    sql!(
+    statement!(
+        names,
         "SELECT {columns} FROM {table} AS o\
          \nWHERE {selected} AND o.sequence + 0 > {after}\
          \nORDER BY o.sequence + 0 LIMIT {limit}",
         columns = Fragment::text(columns),
-        table = names.table,
-        selected = selected(names, clock, selection),
-        after = Fragment::value(after),
+        selected = selected(names, selection),
+        after,
         limit = number(limit),
     )
 }
 
 /// Whether the row `o` is one that the selection names; in the words of the partial indexes.
-fn selected(names: &TableNames, clock: &Clock, selection: &Selection) -> Fragment {
-    let topics = selection
-        .topics
-        .iter()
-        .map(|filter| and_topics(names.backend, "o.", filter));
+fn selected(names: &TableNames, selection: &Selection) -> Fragment {
     let ids = match &selection.ids {
         Some(ids) => sql!(" AND o.id IN ({ids})", ids = padded(ids)),
         None => Fragment::default(),
     };
-    sql!(
-        "{has_failed}{topics}{ids}",
-        has_failed = has_failed(names.backend, clock, "o.", selection.failed),
-        topics = Fragment::joined("", topics),
-        ids,
-    )
+    let has_failed = has_failed(names, "o.", selection.failed);
+    Fragment::joined("", [has_failed, and_each(names.backend, &selection.topics), ids])
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outbox;
-    use crate::outbox::topics::TopicPattern;
 
-    fn every_statement(backend: DbBackend) -> String {
-        let names = TableNames::of::<outbox::Entity>(backend);
-        let shop = TopicFilter {
-            included: Some(vec![TopicPattern::Prefix("shop.".to_owned())]),
-            excluded: vec![],
-        };
-        let clock = Clock::default();
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let shop = TopicFilter::of_patterns(&["shop.*"], &[]);
         let waiting = Selection {
             failed: Failed::Waits,
             ..Selection::default()
@@ -272,17 +216,15 @@ mod tests {
             ids: Some(vec![Uuid::nil()]),
             ..Selection::default()
         };
-        [
-            list_statement(&names, &Selection::default(), 0, 100),
-            find_statement(&names, &selection),
-            failed_statement(&names, &clock, &selection, 7, 100),
-            retry_statement(&names, &clock, Failed::ForGood, &[1, 2]),
-            remove_statement(&names, &[1, 2]),
-            failed_statement(&names, &clock, &waiting, 7, 100),
-            retry_statement(&names, &clock, Failed::Waits, &[1, 2]),
+        vec![
+            page(names, DEAD_LETTER, &Selection::default(), 0, 100),
+            find_statement(names, &selection),
+            page(names, FAILED_EVENT, &selection, 7, 100),
+            retry_statement(names, Failed::ForGood, &[1, 2]),
+            remove_statement(names, &[1, 2]),
+            page(names, FAILED_EVENT, &waiting, 7, 100),
+            retry_statement(names, Failed::Waits, &[1, 2]),
         ]
-        .map(|statement| statement.sql)
-        .join("\n\n")
     }
 
     reviewed_sql!(every_statement);

@@ -6,12 +6,12 @@
 use std::collections::HashMap;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DbErr, QueryResult, Statement, Value};
+use sea_orm::{DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
-use super::clock::{Clock, time_value};
-use super::run::{Store, model, sequence};
-use super::sql::{Fragment, by_primary, long_chunk, no_primary, number, padded, sql, statement};
+use super::clock::time_value;
+use super::run::{Store, model, or_default, sequence};
+use super::sql::{Fragment, long_chunk, number, padded, sql, statement};
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_ever};
 use super::waiting::first_of_key;
@@ -30,13 +30,9 @@ pub(crate) struct Wanted {
 impl Store {
     /// The highest sequence; 0 if there is none.
     pub(crate) async fn newest_sequence(&self) -> Result<i64, Error> {
-        let read = |row: &QueryResult| Ok(row.try_get::<Option<i64>>("", "newest")?.unwrap_or(0));
-        self.one(
-            "looking for the newest event",
-            newest_statement(&self.names),
-            read,
-        )
-        .await
+        let statement = newest_statement(&self.names);
+        let read = |row: &QueryResult| or_default(row, "newest");
+        self.one("looking for the newest event", statement, read).await
     }
 
     /// The first `limit` sequences above `after`, of whatever topic, in order.
@@ -53,7 +49,7 @@ impl Store {
         Ok(events)
     }
 
-    /// The first `limit` of the past, whole, in order.
+    /// The first `limit` of these delivered events, whole, in order.
     pub(crate) async fn delivered<M: OutboxEvent>(
         &self,
         past: &DeliveredFilter,
@@ -78,7 +74,7 @@ impl Store {
         &self,
         id: Uuid,
     ) -> Result<Option<(M, DateTimeUtc)>, Error> {
-        let statement = find_statement(&self.names, &self.clock, id);
+        let statement = find_statement(&self.names, id);
         let read = |row: &QueryResult| Ok((model(row)?, row.try_get("", "hare_now")?));
         self.optional("reading an event", statement, read).await
     }
@@ -113,7 +109,7 @@ fn sequences_statement(names: &TableNames, after: i64, limit: u64) -> Statement 
     statement!(
         names,
         "SELECT o.sequence FROM {table} AS o WHERE o.sequence > {after} ORDER BY o.sequence LIMIT {limit}",
-        after = Fragment::value(after),
+        after,
         limit = number(limit),
     )
 }
@@ -158,28 +154,21 @@ impl Default for DeliveredFilter {
 
 fn delivered_statement(names: &TableNames, past: &DeliveredFilter, limit: usize) -> Statement {
     let time = |time: DateTimeUtc| time_value(names.backend, Some(time));
+    let key = past.ordering_key.as_deref();
+    let (since, before) = (past.since.map(time), past.before.map(time));
     let conditions = [
-        past.ordering_key
-            .clone()
-            .map(|key| (" AND o.ordering_key = {value}", Value::from(key))),
-        past.since
-            .map(|since| (" AND o.created_at >= {value}", time(since))),
-        past.before
-            .map(|before| (" AND o.created_at < {value}", time(before))),
+        key.map(|key| sql!(" AND o.ordering_key = {key}", key)),
+        since.map(|since| sql!(" AND o.created_at >= {since}", since)),
+        before.map(|before| sql!(" AND o.created_at < {before}", before)),
     ];
-    let conditions = conditions
-        .into_iter()
-        .flatten()
-        .map(|(condition, value)| sql!(condition, value = Fragment::value(value)));
     statement!(
         names,
-        "SELECT {columns} FROM {table} AS o\
+        "SELECT {all_columns} FROM {table} AS o\
          \nWHERE o.published_at IS NOT NULL AND o.sequence > {after} AND o.sequence <= {last}{conditions}{topics}\
          \nORDER BY o.sequence LIMIT {limit}",
-        columns = names.columns(Some("o")),
-        after = Fragment::value(past.after),
-        last = Fragment::value(past.last),
-        conditions = Fragment::joined("", conditions),
+        after = past.after,
+        last = past.last,
+        conditions = Fragment::joined("", conditions.into_iter().flatten()),
         topics = and_topics_ever(names.backend, "o.", &past.topics),
         limit = number(limit),
     )
@@ -195,23 +184,20 @@ fn named_statement(names: &TableNames, wanted: &Wanted, sequences: &[i64]) -> St
     )
 }
 
-fn find_statement(names: &TableNames, clock: &Clock, id: Uuid) -> Statement {
+fn find_statement(names: &TableNames, id: Uuid) -> Statement {
     statement!(
         names,
-        "SELECT {columns}, {now} AS hare_now FROM {table} AS o WHERE o.id = {id}",
-        columns = names.columns(Some("o")),
-        now = clock.now(names.backend),
-        id = Fragment::value(id),
+        "SELECT {all_columns}, {now} AS hare_now FROM {table} AS o WHERE o.id = {id}",
+        id,
     )
 }
 
 fn first_statement(names: &TableNames, id: Uuid) -> Statement {
     statement!(
         names,
-        "SELECT {columns} FROM {table} AS i JOIN {table} AS o ON o.sequence = ({first})\nWHERE i.id = {id}",
-        columns = names.columns(Some("o")),
+        "SELECT {all_columns} FROM {table} AS i JOIN {table} AS o ON o.sequence = ({first})\nWHERE i.id = {id}",
         first = first_of_key(names, "i.ordering_key"),
-        id = Fragment::value(id),
+        id,
     )
 }
 
@@ -255,27 +241,17 @@ fn previous_statement(names: &TableNames, sequences: &[i64]) -> Statement {
          \n  ORDER BY p.sequence DESC LIMIT 1\
          \n) AS previous\
          \nFROM {table} AS o{by_primary} WHERE o.sequence IN ({sequences})",
-        no_primary = no_primary(names.backend),
-        by_primary = by_primary(names.backend),
         sequences = padded(sequences),
     )
 }
 
 #[cfg(test)]
 mod tests {
-    use sea_orm::DbBackend;
-
     use super::*;
-    use crate::outbox;
-    use crate::outbox::topics::TopicPattern;
 
-    fn every_statement(backend: DbBackend) -> String {
-        let names = TableNames::of::<outbox::Entity>(backend);
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
         let wanted = Wanted {
-            topics: TopicFilter {
-                included: Some(vec![TopicPattern::Name("shop.order.created".to_owned())]),
-                excluded: vec![],
-            },
+            topics: TopicFilter::of_patterns(&["shop.order.created"], &[]),
             with_payload: true,
         };
         let past = DeliveredFilter {
@@ -285,20 +261,18 @@ mod tests {
             before: Some(DateTimeUtc::UNIX_EPOCH),
             ..DeliveredFilter::default()
         };
-        [
-            newest_statement(&names),
-            sequences_statement(&names, 7, 100),
-            latest_statement(&names, &wanted, 10),
-            latest_statement(&names, &Wanted::default(), 10),
-            named_statement(&names, &wanted, &[1, 2]),
-            delivered_statement(&names, &DeliveredFilter::default(), 100),
-            delivered_statement(&names, &past, 100),
-            find_statement(&names, &Clock::default(), Uuid::nil()),
-            first_statement(&names, Uuid::nil()),
-            previous_statement(&names, &[1, 2]),
+        vec![
+            newest_statement(names),
+            sequences_statement(names, 7, 100),
+            latest_statement(names, &wanted, 10),
+            latest_statement(names, &Wanted::default(), 10),
+            named_statement(names, &wanted, &[1, 2]),
+            delivered_statement(names, &DeliveredFilter::default(), 100),
+            delivered_statement(names, &past, 100),
+            find_statement(names, Uuid::nil()),
+            first_statement(names, Uuid::nil()),
+            previous_statement(names, &[1, 2]),
         ]
-        .map(|statement| statement.sql)
-        .join("\n\n")
     }
 
     reviewed_sql!(every_statement);

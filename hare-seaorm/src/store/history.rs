@@ -7,19 +7,18 @@ use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::{Expr, PostgresQueryBuilder, Query};
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
-use super::clock::Clock;
-use super::sql::{
-    CHUNK, Fragment, by_primary, by_sequence, long_chunk, no_primary, number, padded, sql, statement,
-};
+use super::run::{all, model};
+use super::settle;
+use super::sql::{CHUNK, Fragment, by_sequence, long_chunk, number, padded, sql, statement};
 use super::table::TableNames;
 use crate::connection::Conn;
-use crate::json::JsonText;
+use crate::json::{JsonText, write_string};
 
 /// An event, as far as it tells of a change.
-#[derive(Debug)]
+#[derive(Debug, FromQueryResult)]
 pub(crate) struct Kept {
     pub(crate) sequence: i64,
     pub(crate) id: Uuid,
@@ -27,17 +26,6 @@ pub(crate) struct Kept {
     pub(crate) created_at: DateTimeUtc,
     pub(crate) payload: JsonText,
     pub(crate) headers: JsonText,
-}
-
-fn read(row: &QueryResult) -> Result<Kept, DbErr> {
-    Ok(Kept {
-        sequence: row.try_get("", "sequence")?,
-        id: row.try_get("", "id")?,
-        ordering_key: row.try_get("", "ordering_key")?,
-        created_at: row.try_get("", "created_at")?,
-        payload: row.try_get("", "payload")?,
-        headers: row.try_get("", "headers")?,
-    })
 }
 
 const COLUMNS: &str = "o.sequence, o.id, o.ordering_key, o.created_at, o.payload, o.headers";
@@ -50,53 +38,42 @@ pub(crate) async fn is_there(conn: Conn<'_>, names: &TableNames) -> Result<bool,
 
 fn is_there_statement(names: &TableNames) -> Statement {
     let template = match names.backend {
-        DbBackend::Postgres => "SELECT 1 AS here WHERE to_regclass({quoted}) IS NOT NULL",
+        DbBackend::Postgres => "SELECT 1 AS here WHERE to_regclass({quoted_name}) IS NOT NULL",
         DbBackend::MySql => {
             "SELECT 1 AS here FROM information_schema.tables\
-             \nWHERE table_schema = COALESCE({schema}, DATABASE()) AND table_name = {name}"
+             \nWHERE table_schema = COALESCE({schema_name}, DATABASE()) AND table_name = {table_name}"
         }
         // To ask for a table in a database that is not attached is an error.
         _ if names.plain.0.is_some() => {
-            "SELECT 1 AS here FROM pragma_database_list WHERE name = {schema} COLLATE NOCASE"
+            "SELECT 1 AS here FROM pragma_database_list WHERE name = {schema_name} COLLATE NOCASE"
         }
-        _ => "SELECT 1 AS here FROM pragma_table_xinfo({name}) LIMIT 1",
+        _ => "SELECT 1 AS here FROM pragma_table_xinfo({table_name}) LIMIT 1",
     };
-    about(names, template)
-}
-
-/// A question about a table to the database's catalogue.
-fn about(names: &TableNames, template: &str) -> Statement {
-    let (schema, name) = &names.plain;
-    let parts = [
-        ("quoted", &Fragment::value(names.quoted_table())),
-        ("schema", &Fragment::value(schema.clone())),
-        ("name", &Fragment::value(name.as_str())),
-    ];
-    Fragment::fill(template, &parts).into_statement(names.backend)
+    statement!(names, template)
 }
 
 /// The columns of a table that the database computes from others: it takes no values for them.
 ///
 /// The numbers of `GENERATED ALWAYS AS IDENTITY` are not among them: left out, a deleted row would come back under another number.
 pub(crate) async fn generated_columns(conn: Conn<'_>, names: &TableNames) -> Result<Vec<String>, DbErr> {
-    let rows = conn.query_all_raw(generated_columns_statement(names)).await?;
-    rows.iter().map(|row| row.try_get("", "name")).collect()
+    let statement = generated_columns_statement(names);
+    all(&conn, statement, |row| row.try_get("", "name")).await
 }
 
 fn generated_columns_statement(names: &TableNames) -> Statement {
     let template = match names.backend {
         DbBackend::Postgres => {
             "SELECT a.attname::text AS name FROM pg_catalog.pg_attribute AS a\
-             \nWHERE a.attrelid = to_regclass({quoted}) AND a.attgenerated <> ''"
+             \nWHERE a.attrelid = to_regclass({quoted_name}) AND a.attgenerated <> ''"
         }
         DbBackend::MySql => {
             "SELECT column_name AS name FROM information_schema.columns\
-             \nWHERE table_schema = COALESCE({schema}, DATABASE()) AND table_name = {name} AND generation_expression <> ''"
+             \nWHERE table_schema = COALESCE({schema_name}, DATABASE()) AND table_name = {table_name} AND generation_expression <> ''"
         }
         // <https://www.sqlite.org/pragma.html#pragma_table_xinfo> has the numbers.
-        _ => "SELECT name FROM pragma_table_xinfo({name}, {schema}) WHERE hidden IN (2, 3)",
+        _ => "SELECT name FROM pragma_table_xinfo({table_name}, {schema_name}) WHERE hidden IN (2, 3)",
     };
-    about(names, template)
+    statement!(names, template)
 }
 
 /// The events of these ordering keys above a sequence, those of each key in order. `newest`: as they are committed, also where the transaction began
@@ -110,12 +87,8 @@ pub(crate) async fn of_keys(
 ) -> Result<Vec<Kept>, DbErr> {
     let mut events = Vec::new();
     for chunk in keys.chunks(CHUNK) {
-        let rows = conn
-            .query_all_raw(of_keys_statement(names, chunk, after, newest))
-            .await?;
-        for row in &rows {
-            events.push(read(row)?);
-        }
+        let statement = of_keys_statement(names, chunk, after, newest);
+        events.extend(all(&conn, statement, model::<Kept>).await?);
     }
     Ok(events)
 }
@@ -132,9 +105,8 @@ fn of_keys_statement(names: &TableNames, keys: &[String], after: i64, newest: bo
          \nORDER BY o.sequence{lock}",
         lock = Fragment::text(lock),
         columns = Fragment::text(COLUMNS),
-        no_primary = no_primary(names.backend),
         keys = padded(keys),
-        after = Fragment::value(after),
+        after,
     )
 }
 
@@ -147,10 +119,7 @@ pub(crate) async fn with_header(
     name: &str,
     value: &JsonText,
 ) -> Result<Vec<Kept>, DbErr> {
-    let rows = conn
-        .query_all_raw(with_header_statement(names, name, value))
-        .await?;
-    rows.iter().map(read).collect()
+    all(&conn, with_header_statement(names, name, value), model).await
 }
 
 fn with_header_statement(names: &TableNames, name: &str, value: &JsonText) -> Statement {
@@ -161,13 +130,14 @@ fn with_header_statement(names: &TableNames, name: &str, value: &JsonText) -> St
             let text = text.unwrap_or_else(|_| value.as_str().to_owned());
             // The name is no parameter, or the index would not be found.
             let name = Fragment::text(literal(name));
-            let parts = [("name", &name), ("value", &Fragment::value(text))];
-            Fragment::fill("o.headers ->> {name} = {value}", &parts)
+            sql!("o.headers ->> {name} = {text}", name, text)
         }
         _ => {
             // As the library writes it.
-            let header = format!("{}:{}", quoted(name), value.as_str());
-            sql!("INSTR(o.headers, {header}) > 0", header = Fragment::value(header))
+            let mut header = String::new();
+            write_string(&mut header, name);
+            header.extend([":", value.as_str()]);
+            sql!("INSTR(o.headers, {header}) > 0", header)
         }
     };
     statement!(
@@ -186,12 +156,6 @@ fn literal(text: &str) -> String {
     select.strip_prefix("SELECT ").unwrap_or(&select).to_owned()
 }
 
-fn quoted(name: &str) -> String {
-    let mut text = String::new();
-    crate::json::write_string(&mut text, name);
-    text
-}
-
 /// The payload of an event, and whether it still waits for its delivery or was given up.
 #[derive(Debug)]
 pub(crate) struct Body {
@@ -201,7 +165,7 @@ pub(crate) struct Body {
     pub(crate) is_undelivered: bool,
 }
 
-/// Those of these events that are there.
+/// The payloads of these events, as far as they are still there.
 pub(crate) async fn bodies(
     conn: Conn<'_>,
     names: &TableNames,
@@ -226,7 +190,6 @@ fn bodies_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     statement!(
         names,
         "SELECT o.sequence, o.id, o.payload, o.published_at FROM {table} AS o{by_primary} WHERE o.sequence IN ({sequences})",
-        by_primary = by_primary(names.backend),
         sequences = padded(sequences),
     )
 }
@@ -244,23 +207,15 @@ pub(crate) async fn rewrite(
 }
 
 fn rewrite_statement(names: &TableNames, payloads: &[(i64, String)]) -> Statement {
-    let new = payloads
-        .iter()
-        .map(|(sequence, text)| (*sequence, text.as_str().into()));
     let sequences: Vec<i64> = payloads.iter().map(|(sequence, _)| *sequence).collect();
-    let template = match names.backend {
-        DbBackend::Postgres => {
-            "UPDATE {table} SET payload = CAST({payloads} AS json), last_error = NULL WHERE sequence IN ({sequences})"
-        }
-        _ => {
-            "UPDATE {table}{by_primary} SET payload = {payloads}, last_error = NULL WHERE sequence IN ({sequences})"
-        }
-    };
+    let mut payloads = by_sequence(payloads, Clone::clone);
+    if names.backend == DbBackend::Postgres {
+        payloads = sql!("CAST({payloads} AS json)", payloads);
+    }
     statement!(
         names,
-        template,
-        by_primary = by_primary(names.backend),
-        payloads = by_sequence(new),
+        "UPDATE {table}{by_primary} SET payload = {payloads}, last_error = NULL WHERE sequence IN ({sequences})",
+        payloads,
         sequences = padded(&sequences),
     )
 }
@@ -275,11 +230,8 @@ pub(crate) async fn oldest(
     after: i64,
     limit: u64,
 ) -> Result<Vec<(i64, bool)>, DbErr> {
-    let rows = conn
-        .query_all_raw(oldest_statement(names, older_than, after, limit))
-        .await?;
     let read = |row: &QueryResult| Ok((row.try_get("", "sequence")?, row.try_get("", "is_old")?));
-    rows.iter().map(read).collect()
+    all(&conn, oldest_statement(names, older_than, after, limit), read).await
 }
 
 fn oldest_statement(names: &TableNames, older_than: Duration, after: i64, limit: u64) -> Statement {
@@ -287,8 +239,8 @@ fn oldest_statement(names: &TableNames, older_than: Duration, after: i64, limit:
         names,
         "SELECT o.sequence, o.created_at < {before} AS is_old FROM {table} AS o\
          \nWHERE o.sequence > {after} ORDER BY o.sequence LIMIT {limit}",
-        before = Clock::default().before(names.backend, older_than),
-        after = Fragment::value(after),
+        before = names.before(older_than),
+        after,
         limit = number(limit),
     )
 }
@@ -303,15 +255,10 @@ pub(crate) async fn delete(conn: Conn<'_>, names: &TableNames, sequences: &[i64]
     Ok(deleted)
 }
 
-/// On MySQL in the form for several tables, the only one with an index hint.
 fn delete_statement(names: &TableNames, sequences: &[i64]) -> Statement {
-    let template = match names.backend {
-        DbBackend::MySql => {
-            "DELETE o FROM {table} AS o FORCE INDEX (PRIMARY) WHERE o.sequence IN ({sequences})"
-        }
-        _ => "DELETE FROM {table} WHERE sequence IN ({sequences})",
-    };
-    statement!(names, template, sequences = padded(sequences))
+    let (delete, of) = settle::delete(names);
+    let (of, list) = (Fragment::text(of), padded(sequences));
+    statement!(names, "{delete} WHERE {of}sequence IN ({list})", delete, of, list)
 }
 
 #[cfg(test)]
@@ -319,23 +266,21 @@ mod tests {
     use super::*;
     use crate::history;
 
-    fn every_statement(backend: DbBackend) -> String {
-        let names = TableNames::of::<history::Entity>(backend);
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let names = &TableNames::of::<history::Entity>(names.backend);
         let keys = ["library.Loan:7".to_owned()];
         let payloads = [(1, "{}".to_owned()), (2, "{}".to_owned())];
-        [
-            is_there_statement(&names),
-            generated_columns_statement(&names),
-            of_keys_statement(&names, &keys, 0, true),
-            with_header_statement(&names, "user's", &JsonText::of("Zoë").unwrap()),
-            with_header_statement(&names, "user", &JsonText::of(&17).unwrap()),
-            bodies_statement(&names, &[1, 2]),
-            rewrite_statement(&names, &payloads),
-            oldest_statement(&names, Duration::from_secs(60), 0, 1000),
-            delete_statement(&names, &[1, 2]),
+        vec![
+            is_there_statement(names),
+            generated_columns_statement(names),
+            of_keys_statement(names, &keys, 0, true),
+            with_header_statement(names, "user's", &JsonText::of("Zoë").unwrap()),
+            with_header_statement(names, "user", &JsonText::of(&17).unwrap()),
+            bodies_statement(names, &[1, 2]),
+            rewrite_statement(names, &payloads),
+            oldest_statement(names, Duration::from_secs(60), 0, 1000),
+            delete_statement(names, &[1, 2]),
         ]
-        .map(|statement| statement.sql)
-        .join("\n\n")
     }
 
     reviewed_sql!(every_statement);

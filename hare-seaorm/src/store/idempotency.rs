@@ -7,7 +7,7 @@ use sea_orm::{
 };
 
 use super::insert::{BIND_LIMIT, NewEvent};
-use super::sql::{Fragment, sql};
+use super::sql::{Fragment, number, sql};
 use crate::connection::{About, Conn};
 use crate::event::OutboxEntity;
 
@@ -20,25 +20,17 @@ pub(crate) struct KeyPart<C> {
 
 /// The key that `event` falls under; `None` if the event does not say what a column of it holds.
 pub(crate) fn key_of<O: OutboxEntity>(event: &NewEvent) -> Option<Vec<KeyPart<O::Column>>> {
-    O::conflict_columns()
-        .into_iter()
-        .map(|column| {
-            if column.as_str() == "idempotency_key" {
-                let key = event.idempotency_key.as_deref()?;
-                return Some(KeyPart {
-                    column,
-                    value: Value::from(key),
-                    expr: Expr::val(key),
-                });
-            }
+    let part = |column: O::Column| {
+        let (value, expr) = if column.as_str() == "idempotency_key" {
+            let key = event.idempotency_key.as_deref()?;
+            (Value::from(key), Expr::val(key))
+        } else {
             let own = event.own.iter().find(|own| own.column == column.as_str())?;
-            (own.value != own.value.as_null()).then(|| KeyPart {
-                column,
-                value: own.value.clone(),
-                expr: own.expr.clone(),
-            })
-        })
-        .collect()
+            (own.value.clone(), own.expr.clone())
+        };
+        (value != value.as_null()).then_some(KeyPart { column, value, expr })
+    };
+    O::conflict_columns().into_iter().map(part).collect()
 }
 
 /// The most keys of several columns that are looked for at once: each makes the condition a level deeper, and SQLite follows
@@ -150,7 +142,6 @@ fn mysql_unique_keys(table: &impl EntityName, columns: &[&str]) -> SelectStateme
 
 /// <https://www.sqlite.org/pragma.html#pragma_index_list>
 fn sqlite_unique_keys(table: &impl EntityName, columns: &[&str]) -> Statement {
-    let count = Fragment::value(i64::try_from(columns.len()).unwrap_or(i64::MAX));
     let of = [Some(table.table_name()), table.schema_name()];
     sql!(
         "SELECT k.name FROM pragma_index_list({of}) AS k\
@@ -158,9 +149,9 @@ fn sqlite_unique_keys(table: &impl EntityName, columns: &[&str]) -> Statement {
          \n  AND (SELECT COUNT(*) FROM pragma_index_info(k.name)) = {count}\
          \n  AND (SELECT COUNT(*) FROM pragma_index_info(k.name) AS c WHERE c.name IN ({columns})) = {count}\
          \nLIMIT 1",
-        of = Fragment::list(of.into_iter().flatten().map(Value::from)),
-        count,
-        columns = Fragment::list(columns.iter().map(|column| Value::from(*column))),
+        of = Fragment::list(of.into_iter().flatten()),
+        count = number(columns.len()),
+        columns = Fragment::list(columns.iter().copied()),
     )
     .into_statement(DbBackend::Sqlite)
 }
@@ -179,18 +170,12 @@ mod tests {
             let select = find_statement::<outbox::Entity>(backend, &[&event, &event], as_they_are_now);
             backend.build(&select).sql
         };
+        let columns = ["tenant_id", "idempotency_key"];
         let unique = match backend {
-            DbBackend::MySql => {
-                backend
-                    .build(&mysql_unique_keys(
-                        &outbox::Entity,
-                        &["tenant_id", "idempotency_key"],
-                    ))
-                    .sql
-            }
-            _ => sqlite_unique_keys(&outbox::Entity, &["tenant_id", "idempotency_key"]).sql,
+            DbBackend::MySql => backend.build(&mysql_unique_keys(&outbox::Entity, &columns)),
+            _ => sqlite_unique_keys(&outbox::Entity, &columns),
         };
-        [find(false), find(true), unique].join("\n\n")
+        [find(false), find(true), unique.sql].join("\n\n")
     }
 
     #[test]

@@ -5,9 +5,10 @@
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, SqlErr, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::clock::{Clock, time_value};
+use super::insert::is_duplicate;
 use super::sql::{Fragment, number, padded, sql};
 use crate::connection::Conn;
 use crate::error::is_invisible_conflict;
@@ -16,19 +17,12 @@ use crate::error::is_invisible_conflict;
 ///
 /// What failed on PostgreSQL has ended the transaction; also where the answer is that another has added the id since this one's snapshot.
 pub(crate) async fn add(conn: Conn<'_>, consumer: &str, event_id: &str) -> Result<bool, DbErr> {
-    match conn
-        .execute_raw(add_statement(conn.backend(), consumer, event_id))
-        .await
-    {
+    let backend = conn.backend();
+    match conn.execute_raw(add_statement(backend, consumer, event_id)).await {
         Ok(added) => Ok(added.rows_affected() > 0),
         Err(error) if is_invisible_conflict(&error) => Ok(false),
         // The table has no other unique key. The statement is undone, the transaction goes on.
-        Err(error)
-            if conn.backend() == DbBackend::MySql
-                && matches!(error.sql_err(), Some(SqlErr::UniqueConstraintViolation(_))) =>
-        {
-            Ok(false)
-        }
+        Err(error) if backend == DbBackend::MySql && is_duplicate(&error) => Ok(false),
         Err(error) => Err(error),
     }
 }
@@ -42,11 +36,7 @@ fn add_statement(backend: DbBackend, consumer: &str, event_id: &str) -> Statemen
              \nON CONFLICT (consumer, event_id) DO NOTHING"
         }
     };
-    let parts = [
-        ("consumer", &Fragment::value(consumer)),
-        ("event_id", &Fragment::value(event_id)),
-    ];
-    Fragment::fill(template, &parts).into_statement(backend)
+    sql!(template, consumer, event_id).into_statement(backend)
 }
 
 /// Whether a consumer has processed an event, and whether it remembers any from before the time when that was written.
@@ -72,9 +62,9 @@ fn remembers_statement(
     sql!(
         "SELECT EXISTS (SELECT 1 FROM hare_inbox AS i WHERE i.consumer = {consumer} AND i.event_id = {event_id}) AS this,\
          \n  EXISTS (SELECT 1 FROM hare_inbox AS i WHERE i.consumer = {consumer} AND i.processed_at < {written_at}) AS earlier",
-        consumer = Fragment::value(consumer),
-        event_id = Fragment::value(event_id),
-        written_at = Fragment::value(time_value(backend, Some(written_at))),
+        consumer,
+        event_id,
+        written_at = time_value(backend, Some(written_at)),
     )
     .into_statement(backend)
 }
@@ -99,32 +89,15 @@ pub(crate) struct Old<'a> {
 /// Deletes at most `limit` of a consumer's oldest ids.
 pub(crate) async fn delete(conn: Conn<'_>, old: Old<'_>, limit: u64) -> Result<Batch, DbErr> {
     let backend = conn.backend();
-    if backend != DbBackend::MySql {
-        let deleted = conn.query_all_raw(delete_statement(backend, old, limit)).await?;
-        return Ok(Batch {
-            deleted: deleted.len() as u64,
-            next: next(&deleted, limit)?,
-        });
+    let rows = conn.query_all_raw(batch_statement(backend, old, limit)).await?;
+    let mut deleted = rows.len() as u64;
+    if backend == DbBackend::MySql && !rows.is_empty() {
+        let ids: Result<Vec<String>, DbErr> = rows.iter().map(|row| row.try_get("", "event_id")).collect();
+        let statement = mysql_delete_statement(old, &ids?);
+        deleted = conn.execute_raw(statement).await?.rows_affected();
     }
-    // A DELETE that searched for its rows would wait for an event that is being processed.
-    let found = conn
-        .query_all_raw(find(backend, old, limit).into_statement(backend))
-        .await?;
-    let ids = found
-        .iter()
-        .map(|row| row.try_get("", "event_id"))
-        .collect::<Result<Vec<String>, DbErr>>()?;
-    let deleted = match ids.is_empty() {
-        true => 0,
-        false => conn
-            .execute_raw(mysql_delete_statement(old, &ids))
-            .await?
-            .rows_affected(),
-    };
-    Ok(Batch {
-        deleted,
-        next: next(&found, limit)?,
-    })
+    let next = next(&rows, limit)?;
+    Ok(Batch { deleted, next })
 }
 
 fn next(rows: &[QueryResult], limit: u64) -> Result<Option<DateTimeUtc>, DbErr> {
@@ -136,54 +109,39 @@ fn next(rows: &[QueryResult], limit: u64) -> Result<Option<DateTimeUtc>, DbErr> 
 }
 
 fn condition(backend: DbBackend, old: Old<'_>) -> Fragment {
-    let from = old.from.map(|from| {
-        let from = Fragment::value(time_value(backend, Some(from)));
-        sql!(" AND i.processed_at >= {from}", from)
-    });
+    let from = old.from.map(|from| time_value(backend, Some(from)));
+    let from = from.map(|from| sql!(" AND i.processed_at >= {from}", from));
     sql!(
         "i.consumer = {consumer} AND i.processed_at < {before}{from}",
-        consumer = Fragment::value(old.consumer),
+        consumer = old.consumer,
         before = Clock::default().before(backend, old.older_than),
         from = from.unwrap_or_default(),
     )
 }
 
-fn find(backend: DbBackend, old: Old<'_>, limit: u64) -> Fragment {
-    let template = match backend {
-        DbBackend::MySql => {
-            "SELECT i.event_id, i.processed_at FROM hare_inbox AS i\
-             \nWHERE {condition}\
-             \nORDER BY i.processed_at LIMIT {limit}"
-        }
-        _ => {
-            "SELECT i.event_id FROM hare_inbox AS i\
-             \n  WHERE {condition}\
-             \n  ORDER BY i.processed_at LIMIT {limit}"
-        }
-    };
-    let parts = [("condition", &condition(backend, old)), ("limit", &number(limit))];
-    Fragment::fill(template, &parts)
-}
-
-fn delete_statement(backend: DbBackend, old: Old<'_>, limit: u64) -> Statement {
+/// Deletes a batch, and answers when each event was processed. On MySQL it only finds the batch.
+fn batch_statement(backend: DbBackend, old: Old<'_>, limit: u64) -> Statement {
+    let batch = sql!(
+        "FROM hare_inbox AS i\n  WHERE {condition}\n  ORDER BY i.processed_at LIMIT {limit}",
+        condition = condition(backend, old),
+        limit = number(limit),
+    );
     let template = match backend {
         DbBackend::Postgres => {
             "DELETE FROM hare_inbox WHERE consumer = {consumer} AND event_id = ANY (ARRAY(\
-             \n  {find}\
+             \n  SELECT i.event_id {batch}\
              \n  FOR UPDATE OF i SKIP LOCKED))\
              \nRETURNING processed_at"
         }
+        // A DELETE that searched for its rows would wait for an event that is being processed.
+        DbBackend::MySql => "SELECT i.event_id, i.processed_at {batch}",
         _ => {
             "DELETE FROM hare_inbox WHERE consumer = {consumer} AND event_id IN (\
-             \n  {find})\
+             \n  SELECT i.event_id {batch})\
              \nRETURNING processed_at"
         }
     };
-    let parts = [
-        ("consumer", &Fragment::value(old.consumer)),
-        ("find", &find(backend, old, limit)),
-    ];
-    Fragment::fill(template, &parts).into_statement(backend)
+    sql!(template, consumer = old.consumer, batch).into_statement(backend)
 }
 
 /// In the form for several tables, the only one with an index hint.
@@ -201,7 +159,7 @@ fn mysql_delete_statement(old: Old<'_>, ids: &[String]) -> Statement {
 mod tests {
     use super::*;
 
-    fn every_statement(backend: DbBackend) -> String {
+    fn every_statement(backend: DbBackend) -> Vec<Statement> {
         let old = |from| Old {
             consumer: "billing",
             older_than: Duration::from_secs(60),
@@ -212,16 +170,13 @@ mod tests {
             remembers_statement(backend, "billing", "1", DateTimeUtc::UNIX_EPOCH),
         ];
         for old in [old(None), old(Some(DateTimeUtc::UNIX_EPOCH))] {
+            statements.push(batch_statement(backend, old, 1000));
             if backend == DbBackend::MySql {
-                statements.push(find(backend, old, 1000).into_statement(backend));
                 statements.push(mysql_delete_statement(old, &["1".to_owned(), "2".to_owned()]));
-            } else {
-                statements.push(delete_statement(backend, old, 1000));
             }
         }
-        let texts: Vec<String> = statements.into_iter().map(|statement| statement.sql).collect();
-        texts.join("\n\n")
+        statements
     }
 
-    reviewed_sql!(every_statement);
+    reviewed_sql!(|names| every_statement(names.backend));
 }

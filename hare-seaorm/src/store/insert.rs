@@ -76,7 +76,7 @@ impl NewEvent {
 /// (<https://www.sqlite.org/limits.html>, `SQLITE_MAX_VARIABLE_NUMBER`).
 pub(crate) const BIND_LIMIT: usize = 32_766;
 
-/// The same of one database. [PostgreSQL](https://www.postgresql.org/docs/current/protocol-message-formats.html) and
+/// The bind limit of one database. [PostgreSQL](https://www.postgresql.org/docs/current/protocol-message-formats.html) and
 /// [MySQL](https://dev.mysql.com/doc/dev/mysql-server/latest/page_protocol_com_stmt_prepare.html) count them with 16 bits.
 pub(crate) fn bind_limit(backend: DbBackend) -> usize {
     match backend {
@@ -94,20 +94,7 @@ pub(crate) async fn insert(conn: Conn<'_>, outbox: &TableRef, events: &[NewEvent
     Ok(())
 }
 
-/// Adds events that are alike, in order, and gives them back as they are stored, by their id. Touches no other row.
-pub(crate) async fn insert_returning<O: OutboxEntity>(
-    conn: Conn<'_>,
-    events: &[NewEvent],
-) -> Result<HashMap<Uuid, O::Model>, DbErr> {
-    let mut stored = HashMap::with_capacity(events.len());
-    for chunk in chunks(events) {
-        let insert = statement(O::default().table_ref(), conn.backend(), chunk);
-        stored.extend(run::<O>(conn, insert, chunk).await?);
-    }
-    Ok(stored)
-}
-
-/// What an insert of events with idempotency keys came to.
+/// Which events an insert has written.
 #[derive(Debug)]
 pub(crate) struct InsertedNew<M> {
     /// Those that were written, by their id.
@@ -116,60 +103,42 @@ pub(crate) struct InsertedNew<M> {
     pub(crate) refused: HashMap<Uuid, DbErr>,
 }
 
-/// Adds those of the events, all alike, whose idempotency keys are new, in order. Touches no other row, and waits for another
+/// Adds those of the events, all alike, that have no idempotency key or a new one, in order. Touches no other row, and waits for another
 /// transaction that is writing one of the keys.
+///
+/// MySQL can ignore a conflict only on every unique key alike. So all are tried in one statement, and when that meets a key it
+/// knows (the statement is undone, the transaction goes on), its halves are, in order, down to the events that are refused.
 pub(crate) async fn insert_new<O: OutboxEntity>(
     conn: Conn<'_>,
     events: &[NewEvent],
 ) -> Result<InsertedNew<O::Model>, DbErr> {
-    if conn.backend() == DbBackend::MySql {
-        return insert_new_by_halves::<O>(conn, events).await;
-    }
-    let mut new = HashMap::with_capacity(events.len());
-    for chunk in chunks(events) {
-        let insert = skipping_conflicts::<O>(statement(O::default().table_ref(), conn.backend(), chunk));
-        new.extend(run::<O>(conn, insert, chunk).await?);
-    }
-    Ok(InsertedNew {
-        new,
-        refused: HashMap::new(),
-    })
-}
-
-/// MySQL can ignore a conflict only on every unique key alike. So all are tried in one statement, and when that meets a key it
-/// knows (the statement is undone, the transaction goes on), its halves are, in order, down to the events that are refused.
-async fn insert_new_by_halves<O: OutboxEntity>(
-    conn: Conn<'_>,
-    events: &[NewEvent],
-) -> Result<InsertedNew<O::Model>, DbErr> {
-    let mut inserted = InsertedNew {
-        new: HashMap::with_capacity(events.len()),
-        refused: HashMap::new(),
-    };
-    let mut parts: Vec<&[NewEvent]> = chunks(events).collect();
-    parts.reverse();
-    while let Some(part) = parts.pop() {
-        match run::<O>(
-            conn,
-            statement(O::default().table_ref(), conn.backend(), part),
-            part,
-        )
-        .await
-        {
-            Ok(new) => inserted.new.extend(new),
-            Err(error) if !matches!(error.sql_err(), Some(SqlErr::UniqueConstraintViolation(_))) => {
-                return Err(error);
-            }
-            Err(error) => match part {
-                [event] => drop(inserted.refused.insert(event.id, error)),
+    let is_keyed = events.iter().any(|event| event.idempotency_key.is_some());
+    let is_mysql = conn.backend() == DbBackend::MySql;
+    let (mut new, mut refused) = (HashMap::with_capacity(events.len()), HashMap::new());
+    let (mut chunks, mut halves) = (chunks(events), Vec::new());
+    while let Some(part) = halves.pop().or_else(|| chunks.next()) {
+        let mut insert = statement(O::default().table_ref(), conn.backend(), part);
+        if is_keyed && !is_mysql {
+            insert = skipping_conflicts::<O>(insert);
+        }
+        match run::<O>(conn, insert, part).await {
+            Ok(written) => new.extend(written),
+            Err(error) if is_keyed && is_mysql && is_duplicate(&error) => match part {
+                [event] => drop(refused.insert(event.id, error)),
                 _ => {
                     let (first, second) = part.split_at(part.len() / 2);
-                    parts.extend([second, first]);
+                    halves.extend([second, first]);
                 }
             },
+            Err(error) => return Err(error),
         }
     }
-    Ok(inserted)
+    Ok(InsertedNew { new, refused })
+}
+
+/// Whether a unique key has refused a row.
+pub(super) fn is_duplicate(error: &DbErr) -> bool {
+    matches!(error.sql_err(), Some(SqlErr::UniqueConstraintViolation(_)))
 }
 
 /// The most text of one statement. MariaDB takes no more than 16 MiB by default, and ends the connection
@@ -294,12 +263,12 @@ fn json(backend: DbBackend, text: &str) -> SimpleExpr {
 
 #[cfg(test)]
 mod tests {
-    use sea_orm::EntityName;
+    use sea_orm::{EntityName, Statement};
 
     use super::*;
     use crate::outbox;
 
-    fn every_statement(backend: DbBackend) -> String {
+    fn every_statement(backend: DbBackend) -> Vec<Statement> {
         let plain = NewEvent::default();
         let whole = NewEvent {
             idempotency_key: Some("k".to_owned()),
@@ -322,12 +291,8 @@ mod tests {
         if backend != DbBackend::MySql {
             statements.push(skipping_conflicts::<outbox::Entity>(whole));
         }
-        let texts: Vec<_> = statements
-            .iter()
-            .map(|statement| backend.build(statement).sql)
-            .collect();
-        texts.join("\n\n")
+        statements.iter().map(|insert| backend.build(insert)).collect()
     }
 
-    reviewed_sql!(every_statement);
+    reviewed_sql!(|names| every_statement(names.backend));
 }

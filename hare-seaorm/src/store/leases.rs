@@ -5,9 +5,8 @@ use std::time::Duration;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbErr, QueryResult, Statement};
 
-use super::clock::Clock;
-use super::run::{Store, count};
-use super::sql::{in_queue_order, no_primary, number, sql, statement};
+use super::run::{Store, count, or_default};
+use super::sql::{number, statement, table_sql};
 use super::table::TableNames;
 use super::topics::and_topics;
 use super::waiting::Due;
@@ -29,25 +28,23 @@ pub(crate) struct RelayLeases {
 impl Store {
     /// What relays hold of these topics at the head of the queue; first whose leases last longest.
     pub(crate) async fn leases_by_relay(&self, topics: &TopicFilter) -> Result<Vec<RelayLeases>, Error> {
-        let statement = statement(&self.names, &self.clock, topics);
+        let statement = statement(&self.names, topics);
         self.all("looking for leases", statement, read).await
     }
 
     /// Whether a relay holds any event of these topics, wherever it stands. Reads all that is not delivered.
     pub(crate) async fn has_leases(&self, topics: &TopicFilter) -> Result<bool, Error> {
-        let statement = any_statement(&self.names, &self.clock, topics);
+        let statement = any_statement(&self.names, topics);
         self.exists("looking for leases", statement).await
     }
 }
 
-fn any_statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Statement {
+fn any_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
     statement!(
         names,
-        "SELECT 1 AS held FROM {table} AS o{hint}\
+        "SELECT 1 AS held FROM {table} AS o{no_primary}\
          \nWHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.lease_until >= {now}{topics}\
          \nLIMIT 1",
-        hint = no_primary(names.backend),
-        now = clock.now(names.backend),
         topics = and_topics(names.backend, "o.", topics),
     )
 }
@@ -56,26 +53,22 @@ fn read(row: &QueryResult) -> Result<RelayLeases, DbErr> {
     let (now, ends_at): (DateTimeUtc, DateTimeUtc) =
         (row.try_get("", "hare_now")?, row.try_get("", "ends_at")?);
     Ok(RelayLeases {
-        relay: row
-            .try_get::<Option<String>>("", "leased_by")?
-            .unwrap_or_default(),
+        relay: or_default(row, "leased_by")?,
         events: count(row, "events")?,
         ends_in: (ends_at - now).to_std().unwrap_or_default(),
     })
 }
 
-fn statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Statement {
-    let now = clock.now(names.backend);
+fn statement(names: &TableNames, topics: &TopicFilter) -> Statement {
     let window = |due: Due| {
-        sql!(
+        table_sql!(
+            names,
             "SELECT w.leased_by, w.lease_until FROM (\
-             \n    SELECT o.leased_by, o.lease_until FROM {table} AS o{hint}\
+             \n    SELECT o.leased_by, o.lease_until FROM {table} AS o{in_queue_order}\
              \n    WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {due}{topics}\
              \n    ORDER BY {order} LIMIT {limit}\
              \n  ) AS w",
-            table = names.table,
-            hint = in_queue_order(names.backend),
-            due = due.condition(names.backend, &now),
+            due = due.condition(names),
             topics = and_topics(names.backend, "o.", topics),
             order = due.order(names.backend),
             limit = number(WINDOW),
@@ -89,7 +82,6 @@ fn statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Stateme
          \n  UNION ALL\
          \n  {by_now}\
          \n) AS h WHERE h.lease_until >= {now} GROUP BY h.leased_by ORDER BY 3 DESC, 1",
-        now,
         always = window(Due::Always),
         by_now = window(Due::ByNow),
     )
@@ -97,20 +89,12 @@ fn statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Stateme
 
 #[cfg(test)]
 mod tests {
-    use sea_orm::DbBackend;
-
     use super::*;
-    use crate::outbox;
 
-    fn sql(backend: DbBackend) -> String {
-        let names = TableNames::of::<outbox::Entity>(backend);
-        let (clock, topics) = (Clock::default(), TopicFilter::default());
-        let statements = [
-            statement(&names, &clock, &topics),
-            any_statement(&names, &clock, &topics),
-        ];
-        statements.map(|statement| statement.sql).join("\n\n")
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let topics = TopicFilter::default();
+        vec![statement(names, &topics), any_statement(names, &topics)]
     }
 
-    reviewed_sql!(sql);
+    reviewed_sql!(every_statement);
 }

@@ -2,25 +2,25 @@
 //!
 //! What relays and operators run is a method of [`Store`], in the file of its subject. What runs in a caller's transaction takes that connection.
 
-/// Tests that keep what a function of the test module gives, the SQL of a file, as reviewed snapshots: one per database.
+/// Tests that keep the statements which a function of the test module gives as reviewed snapshots: one per database.
 #[cfg(test)]
 macro_rules! reviewed_sql {
-    ($sql:ident) => {
+    ($statements:expr) => {
         #[test]
         fn reviewed_sql_postgres() {
-            let sql = $sql(sea_orm::DbBackend::Postgres);
+            let sql = $crate::store::table::tests::sql_of(sea_orm::DbBackend::Postgres, $statements);
             insta::assert_snapshot!(sql);
         }
 
         #[test]
         fn reviewed_sql_mysql() {
-            let sql = $sql(sea_orm::DbBackend::MySql);
+            let sql = $crate::store::table::tests::sql_of(sea_orm::DbBackend::MySql, $statements);
             insta::assert_snapshot!(sql);
         }
 
         #[test]
         fn reviewed_sql_sqlite() {
-            let sql = $sql(sea_orm::DbBackend::Sqlite);
+            let sql = $crate::store::table::tests::sql_of(sea_orm::DbBackend::Sqlite, $statements);
             insta::assert_snapshot!(sql);
         }
     };

@@ -6,12 +6,11 @@
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DbBackend, DbErr, QueryResult, Statement, Value};
+use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
-use super::clock::{Clock, no_span, span};
 use super::run::Store;
-use super::sql::{Fragment, number, sql};
+use super::sql::{if_usable, number, sql, statement};
 use super::table::TableNames;
 use crate::error::{Error, is_denied};
 
@@ -68,63 +67,57 @@ impl Store {
         Ok(name)
     }
 
-    /// Adds what holds from now on, for so long, or until somebody ends it.
+    /// Adds a hold that begins now, and answers its id. Without a length it lasts until somebody ends it.
     pub(crate) async fn hold(&self, outbox: &str, new: &NewHold) -> Result<Uuid, Error> {
         let id = Uuid::now_v7();
-        let statement = begin_statement(self.backend(), &self.clock, outbox, id, new);
+        let statement = begin_statement(&self.names, outbox, id, new);
         self.execute("pausing topics", statement).await.map(|_| id)
     }
 
-    /// Has it hold for so long from now on; false if it has ended.
+    /// Makes a hold last so long from now on; false if it has ended.
     pub(crate) async fn prolong_hold(&self, id: Uuid, lasts: Duration) -> Result<bool, Error> {
-        let statement = prolong_statement(self.backend(), &self.clock, id, lasts);
+        let statement = prolong_statement(&self.names, id, lasts);
         Ok(self.execute("pausing topics", statement).await? > 0)
     }
 
-    /// Ends what holds, and answers whether there was any.
+    /// Ends these holds, and answers whether there was any.
     pub(crate) async fn end_hold(&self, ended: &WhichHolds, by: Option<String>) -> Result<bool, Error> {
-        let statement = end_statement(self.backend(), &self.clock, ended, by);
+        let statement = end_statement(&self.names, ended, by);
         Ok(self.execute("resuming topics", statement).await? > 0)
     }
 
-    /// Adds what was done.
+    /// Records a finished operation.
     pub(crate) async fn note(&self, outbox: &str, done: &FinishedOperation) -> Result<(), Error> {
-        let statement = note_statement(self.backend(), &self.clock, outbox, Uuid::now_v7(), done);
+        let statement = note_statement(&self.names, outbox, Uuid::now_v7(), done);
         self.execute("writing down an operation", statement)
             .await
             .map(drop)
     }
 
-    /// What holds now, the oldest first.
+    /// The holds in force, the oldest first.
     pub(crate) async fn holds(&self, outbox: &str) -> Result<Vec<Hold>, Error> {
-        let statement = holds_statement(self.backend(), &self.clock, outbox);
+        let statement = holds_statement(&self.names, outbox);
         self.all("looking for paused topics", statement, read).await
     }
 }
 
 fn name_statement(names: &TableNames) -> Statement {
-    let (schema, name) = &names.plain;
     let template = match names.backend {
         DbBackend::Postgres => {
             "SELECT n.nspname || '.' || c.relname AS outbox\
              \nFROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace\
-             \nWHERE c.oid = to_regclass({quoted}) AND has_table_privilege(to_regclass('hare_operation'), 'SELECT')"
+             \n{if_usable} AND c.oid = to_regclass({quoted_name})"
         }
         DbBackend::MySql => {
-            "SELECT CONCAT(COALESCE({schema}, DATABASE()), '.', {name}) AS outbox\
-             \nFROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'hare_operation'"
+            "SELECT CONCAT(COALESCE({schema_name}, DATABASE()), '.', {table_name}) AS outbox\n{if_usable}"
         }
-        _ => "SELECT {name} AS outbox FROM sqlite_master WHERE type = 'table' AND name = 'hare_operation'",
+        _ => "SELECT {table_name} AS outbox {if_usable}",
     };
-    let parts = [
-        ("quoted", &Fragment::value(names.quoted_table())),
-        ("schema", &Fragment::value(schema.clone())),
-        ("name", &Fragment::value(name.as_str())),
-    ];
-    Fragment::fill(template, &parts).into_statement(names.backend)
+    let if_usable = if_usable(names.backend, "hare_operation", "SELECT");
+    statement!(names, template, if_usable)
 }
 
-/// What is to hold.
+/// A [`Hold`] to be added.
 #[derive(Debug, Clone)]
 pub(crate) struct NewHold {
     pub(crate) action: Action,
@@ -134,38 +127,32 @@ pub(crate) struct NewHold {
     pub(crate) lasts: Option<Duration>,
 }
 
-fn begin_statement(backend: DbBackend, clock: &Clock, outbox: &str, id: Uuid, new: &NewHold) -> Statement {
-    sql!(
+fn begin_statement(names: &TableNames, outbox: &str, id: Uuid, new: &NewHold) -> Statement {
+    statement!(
+        names,
         "INSERT INTO hare_operation (id, outbox, action, topic, operator, reason, holds_until)\
          \nVALUES ({id}, {outbox}, {action}, {topic}, {operator}, {reason}, {until})",
-        id = Fragment::value(id),
-        outbox = Fragment::value(outbox),
-        action = Fragment::value(new.action.name()),
-        topic = Fragment::value(new.topic.as_str()),
-        operator = Fragment::value(new.operator.clone()),
-        reason = Fragment::value(new.reason.clone()),
-        until = until(backend, clock, new.lasts),
+        id,
+        outbox,
+        action = new.action.name(),
+        topic = new.topic,
+        operator = new.operator,
+        reason = new.reason,
+        until = names.after(new.lasts),
     )
-    .into_statement(backend)
 }
 
-fn until(backend: DbBackend, clock: &Clock, lasts: Option<Duration>) -> Fragment {
-    let length: Value = lasts.map_or_else(|| no_span(backend), |lasts| span(backend, lasts));
-    clock.after(backend, &Fragment::value(length))
-}
-
-fn prolong_statement(backend: DbBackend, clock: &Clock, id: Uuid, lasts: Duration) -> Statement {
-    sql!(
+fn prolong_statement(names: &TableNames, id: Uuid, lasts: Duration) -> Statement {
+    statement!(
+        names,
         "UPDATE hare_operation SET holds_until = {until}\
          \nWHERE id = {id} AND ended_at IS NULL AND holds_until > {now}",
-        until = until(backend, clock, Some(lasts)),
-        id = Fragment::value(id),
-        now = clock.now(backend),
+        until = names.after(Some(lasts)),
+        id,
     )
-    .into_statement(backend)
 }
 
-/// Which of what holds is ended.
+/// Which holds are ended.
 #[derive(Debug, Clone)]
 pub(crate) enum WhichHolds {
     One(Uuid),
@@ -176,24 +163,22 @@ pub(crate) enum WhichHolds {
     },
 }
 
-fn end_statement(backend: DbBackend, clock: &Clock, ended: &WhichHolds, by: Option<String>) -> Statement {
-    let now = clock.now(backend);
+fn end_statement(names: &TableNames, ended: &WhichHolds, by: Option<String>) -> Statement {
     let which = match ended {
-        WhichHolds::One(id) => sql!("id = {id}", id = Fragment::value(*id)),
+        WhichHolds::One(id) => sql!("id = {id}", id = *id),
         WhichHolds::PausesOf { outbox, topic } => sql!(
             "outbox = {outbox} AND action = 'pause' AND topic = {topic}",
-            outbox = Fragment::value(outbox.as_str()),
-            topic = Fragment::value(topic.as_str()),
+            outbox,
+            topic,
         ),
     };
-    sql!(
+    statement!(
+        names,
         "UPDATE hare_operation SET ended_at = {now}, ended_by = {by}\
          \nWHERE {which} AND ended_at IS NULL AND (holds_until IS NULL OR holds_until > {now})",
-        now,
-        by = Fragment::value(by),
+        by,
         which,
     )
-    .into_statement(backend)
 }
 
 /// What was done to events and is over.
@@ -206,26 +191,19 @@ pub(crate) struct FinishedOperation {
     pub(crate) events: u64,
 }
 
-fn note_statement(
-    backend: DbBackend,
-    clock: &Clock,
-    outbox: &str,
-    id: Uuid,
-    done: &FinishedOperation,
-) -> Statement {
+fn note_statement(names: &TableNames, outbox: &str, id: Uuid, done: &FinishedOperation) -> Statement {
     // It has ended, and so holds no topic.
-    sql!(
+    statement!(
+        names,
         "INSERT INTO hare_operation (id, outbox, action, operator, reason, events, ended_at)\
          \nVALUES ({id}, {outbox}, {action}, {operator}, {what}, {events}, {now})",
-        id = Fragment::value(id),
-        outbox = Fragment::value(outbox),
-        action = Fragment::value(done.action.name()),
-        operator = Fragment::value(done.operator.as_str()),
-        what = Fragment::value(done.what.as_str()),
+        id,
+        outbox,
+        action = done.action.name(),
+        operator = done.operator,
+        what = done.what,
         events = number(done.events),
-        now = clock.now(backend),
     )
-    .into_statement(backend)
 }
 
 fn read(row: &QueryResult) -> Result<Hold, DbErr> {
@@ -240,16 +218,15 @@ fn read(row: &QueryResult) -> Result<Hold, DbErr> {
     })
 }
 
-fn holds_statement(backend: DbBackend, clock: &Clock, outbox: &str) -> Statement {
-    sql!(
+fn holds_statement(names: &TableNames, outbox: &str) -> Statement {
+    statement!(
+        names,
         "SELECT topic, action, operator, reason, began_at, holds_until FROM hare_operation\
          \nWHERE outbox = {outbox} AND ended_at IS NULL AND (holds_until IS NULL OR holds_until > {now})\
          \n  AND topic IS NOT NULL\
          \nORDER BY began_at, id",
-        outbox = Fragment::value(outbox),
-        now = clock.now(backend),
+        outbox,
     )
-    .into_statement(backend)
 }
 
 #[cfg(test)]
@@ -257,11 +234,9 @@ mod tests {
     use sea_orm::sea_query::IntoTableRef;
 
     use super::*;
-    use crate::outbox;
 
-    fn every_statement(backend: DbBackend) -> String {
-        let names = TableNames::of::<outbox::Entity>(backend);
-        let (clock, id) = (Clock::default(), Uuid::nil());
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let id = Uuid::nil();
         let new = NewHold {
             action: Action::Pause,
             topic: "mail.*".to_owned(),
@@ -279,17 +254,16 @@ mod tests {
             outbox: "public.hare_outbox".to_owned(),
             topic: "mail.*".to_owned(),
         };
-        let statements = [
-            name_statement(&names),
-            name_statement(&names.in_table(("accounts", "outbox").into_table_ref())),
-            begin_statement(backend, &clock, "public.hare_outbox", id, &new),
-            prolong_statement(backend, &clock, id, Duration::from_secs(60)),
-            end_statement(backend, &clock, &WhichHolds::One(id), None),
-            end_statement(backend, &clock, &of_topic, None),
-            holds_statement(backend, &clock, "public.hare_outbox"),
-            note_statement(backend, &clock, "public.hare_outbox", id, &done),
-        ];
-        statements.map(|statement| statement.sql).join("\n\n")
+        vec![
+            name_statement(names),
+            name_statement(&names.clone().in_table(("accounts", "outbox").into_table_ref())),
+            begin_statement(names, "public.hare_outbox", id, &new),
+            prolong_statement(names, id, Duration::from_secs(60)),
+            end_statement(names, &WhichHolds::One(id), None),
+            end_statement(names, &of_topic, None),
+            holds_statement(names, "public.hare_outbox"),
+            note_statement(names, "public.hare_outbox", id, &done),
+        ]
     }
 
     reviewed_sql!(every_statement);

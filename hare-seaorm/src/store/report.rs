@@ -1,10 +1,9 @@
 //! Reports: what a delivery tells of an attempt, kept in a column of an outbox of one's own.
 
-use sea_orm::{Statement, Value};
+use sea_orm::Statement;
 use serde_json::Value as Json;
 
 use super::run::Store;
-use super::settle::update;
 use super::sql::{CHUNK, by_sequence, padded, statement};
 use super::table::TableNames;
 use crate::error::Error;
@@ -22,15 +21,11 @@ impl Store {
 
 fn write_statement(names: &TableNames, column: &str, reports: &[(i64, Json)]) -> Statement {
     let sequences: Vec<i64> = reports.iter().map(|(sequence, _)| *sequence).collect();
-    let values = reports
-        .iter()
-        .map(|(sequence, report)| (*sequence, Value::from(report.clone())));
     statement!(
         names,
-        "{update} {column} = {reports}\nWHERE sequence IN ({sequences})",
-        update = update(names),
+        "UPDATE {table}{by_primary} SET {column} = {reports}\nWHERE sequence IN ({sequences})",
         column = names.column(column),
-        reports = by_sequence(values),
+        reports = by_sequence(reports, Clone::clone),
         sequences = padded(&sequences),
     )
 }
@@ -45,14 +40,10 @@ mod tests {
 
     #[test]
     fn reviewed_sql() {
-        let of = |backend| {
+        let sql = [DbBackend::Postgres, DbBackend::MySql, DbBackend::Sqlite].map(|backend| {
             let names = TableNames::of::<outbox::Entity>(backend);
             write_statement(&names, "last \"result", &[(1, json!({})), (2, json!([]))]).sql
-        };
-        insta::assert_snapshot!(
-            [DbBackend::Postgres, DbBackend::MySql, DbBackend::Sqlite]
-                .map(of)
-                .join("\n\n")
-        );
+        });
+        insta::assert_snapshot!(sql.join("\n\n"));
     }
 }

@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use sea_orm::sea_query::TableRef;
 use sea_orm::{
     ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr, FromQueryResult,
-    IsolationLevel, QueryResult, Statement,
+    IsolationLevel, QueryResult, Statement, TryGetable,
 };
 
 use super::clock::Clock;
@@ -26,7 +26,6 @@ use crate::event::OutboxEntity;
 pub(crate) struct Store {
     db: DatabaseConnection,
     pub(super) names: TableNames,
-    pub(super) clock: Clock,
     outbox: &'static str,
 }
 
@@ -37,17 +36,13 @@ impl Store {
         table: Option<TableRef>,
         clock: Clock,
     ) -> Self {
-        let names = TableNames::of::<E>(db.get_database_backend());
-        let names = match table {
-            Some(table) => names.in_table(table),
-            None => names,
-        };
-        Self {
-            db,
-            names,
-            clock,
-            outbox: E::default().table_name(),
+        let mut names = TableNames::of::<E>(db.get_database_backend());
+        if let Some(table) = table {
+            names = names.in_table(table);
         }
+        names.clock = clock;
+        let outbox = E::default().table_name();
+        Self { db, names, outbox }
     }
 
     pub(crate) fn db(&self) -> &DatabaseConnection {
@@ -55,7 +50,7 @@ impl Store {
     }
 
     pub(crate) fn clock(&self) -> &Clock {
-        &self.clock
+        &self.names.clock
     }
 
     /// The name of the outbox table, for people.
@@ -122,7 +117,7 @@ impl Store {
         read.map_err(|error| Error::database(during, error))
     }
 
-    /// Reads the row of one that gives at most one.
+    /// Reads the row of a statement that gives at most one.
     pub(super) async fn optional<T>(
         &self,
         during: &'static str,
@@ -132,7 +127,7 @@ impl Store {
         Ok(self.all(during, statement, read).await?.pop())
     }
 
-    /// Reads the row of one that always gives one.
+    /// Reads the row of a statement that always gives one.
     pub(super) async fn one<T>(
         &self,
         during: &'static str,
@@ -150,11 +145,8 @@ impl Store {
         work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>> + Send + 'static,
     ) -> Result<T, Error> {
         let db = self.db.clone();
-        to_its_end(
-            during,
-            async move { in_own_transaction(&db, COMMITTED, work).await },
-        )
-        .await
+        let work = async move { in_own_transaction(&db, COMMITTED, work).await };
+        to_its_end(during, work).await
     }
 }
 
@@ -177,6 +169,15 @@ pub(super) async fn to_its_end<T: Send + 'static>(
 /// What is read of a row.
 type Read<T> = fn(&QueryResult) -> Result<T, DbErr>;
 
+/// Reads every row of a statement, on the caller's connection.
+pub(super) async fn all<T>(
+    db: &impl ConnectionTrait,
+    statement: Statement,
+    read: Read<T>,
+) -> Result<Vec<T>, DbErr> {
+    db.query_all_raw(statement).await?.iter().map(read).collect()
+}
+
 pub(super) fn sequence(row: &QueryResult) -> Result<i64, DbErr> {
     row.try_get("", "sequence")
 }
@@ -187,4 +188,9 @@ pub(super) fn model<M: FromQueryResult>(row: &QueryResult) -> Result<M, DbErr> {
 
 pub(super) fn count(row: &QueryResult, column: &str) -> Result<u64, DbErr> {
     Ok(u64::try_from(row.try_get::<i64>("", column)?).unwrap_or(0))
+}
+
+/// Reads a column, and null as 0 or an empty text.
+pub(super) fn or_default<T: TryGetable + Default>(row: &QueryResult, column: &str) -> Result<T, DbErr> {
+    Ok(row.try_get::<Option<T>>("", column)?.unwrap_or_default())
 }

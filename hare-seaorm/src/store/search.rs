@@ -4,13 +4,12 @@
 //! not delivered the first [`MOST_READ`], of everything else a range of sequences. Whoever asks says so where there may be more. Nothing here writes.
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{DbBackend, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
-use super::clock::Clock;
 use super::events::{LISTED, listed};
-use super::run::{Store, count};
-use super::sql::{Fragment, fixed, no_primary, number, sql, statement};
+use super::run::{Store, count, model, or_default};
+use super::sql::{Fragment, fixed, number, sql, statement, table_sql};
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_ever};
 use super::waiting::{due_since, has_been_due};
@@ -126,15 +125,14 @@ impl Store {
     pub(crate) async fn span(&self) -> Result<(i64, i64), Error> {
         let statement = span_statement(&self.names);
         self.one("looking for the newest event", statement, |row| {
-            let get = |column| Ok::<_, DbErr>(row.try_get::<Option<i64>>("", column)?.unwrap_or(0));
-            Ok((get("lowest")?, get("highest")?))
+            Ok((or_default(row, "lowest")?, or_default(row, "highest")?))
         })
         .await
     }
 
     /// Counts what is not delivered, topic by topic; of the pending ones and of the dead letters [`MOST_READ`] and one.
     pub(crate) async fn undelivered(&self) -> Result<Vec<Undelivered>, Error> {
-        let statement = undelivered_statement(&self.names, &self.clock);
+        let statement = undelivered_statement(&self.names);
         self.all("counting the backlog", statement, |row| {
             Ok(Undelivered {
                 topic: row.try_get("", "topic")?,
@@ -157,9 +155,7 @@ impl Store {
                 dead: count(row, "dead")?,
                 topic: row.try_get("", "topic")?,
                 topics: count(row, "topics")?,
-                retrying_topic: row
-                    .try_get::<Option<String>>("", "retrying_topic")?
-                    .unwrap_or_default(),
+                retrying_topic: or_default(row, "retrying_topic")?,
                 retrying_topics: count(row, "retrying_topics")?,
             })
         })
@@ -175,7 +171,7 @@ impl Store {
 
     /// Counts the events that came to this end in the last hour by its minute; [`MOST_COUNTED`] and one, the last ones.
     pub(crate) async fn ended(&self, end: End) -> Result<Vec<Ended>, Error> {
-        self.all(LAST_HOUR, ended_statement(&self.names, &self.clock, end), |row| {
+        self.all(LAST_HOUR, ended_statement(&self.names, end), |row| {
             Ok(Ended {
                 minute: row.try_get("", "minute")?,
                 events: count(row, "events")?,
@@ -186,32 +182,13 @@ impl Store {
     }
 
     pub(crate) async fn kept(&self) -> Result<Kept, Error> {
-        self.one(LAST_HOUR, kept_statement(&self.names, &self.clock), |row| {
-            Ok(Kept {
-                since: row.try_get("", "since")?,
-                now: row.try_get("", "hare_now")?,
-            })
-        })
-        .await
+        self.one(LAST_HOUR, kept_statement(&self.names), model).await
     }
 
     /// What was done last to the outbox of this name, the newest first.
     pub(crate) async fn operations(&self, outbox: &str) -> Result<Vec<Operation>, Error> {
         let statement = operations_statement(self.backend(), outbox);
-        self.all("reading operations", statement, |row| {
-            Ok(Operation {
-                action: row.try_get("", "action")?,
-                topic: row.try_get("", "topic")?,
-                operator: row.try_get("", "operator")?,
-                reason: row.try_get("", "reason")?,
-                events: row.try_get("", "events")?,
-                began_at: row.try_get("", "began_at")?,
-                holds_until: row.try_get("", "holds_until")?,
-                ended_at: row.try_get("", "ended_at")?,
-                ended_by: row.try_get("", "ended_by")?,
-            })
-        })
-        .await
+        self.all("reading operations", statement, model).await
     }
 }
 
@@ -223,13 +200,9 @@ fn found_statement(names: &TableNames, sought: &Sought, part: Part, limit: usize
         _ => "length(CAST(o.{body} AS BLOB))",
     };
     let bodies = ["payload", "headers"].map(|body| {
-        let length = sql!(length, body = Fragment::text(body));
-        sql!(
-            ", CASE WHEN {length} <= {longest} THEN o.{body} END AS {body}",
-            length,
-            longest = fixed(LONGEST_PAYLOAD),
-            body = Fragment::text(body),
-        )
+        let (body, longest) = (Fragment::text(body), fixed(LONGEST_PAYLOAD));
+        let fits = sql!("{length} <= {longest}", length = sql!(length, body), longest);
+        sql!(", CASE WHEN {fits} THEN o.{body} END AS {body}", fits, body)
     });
     let columns = Fragment::joined("", [Fragment::text(LISTED)].into_iter().chain(bodies));
     select(names, &columns, sought, part, limit)
@@ -244,43 +217,34 @@ fn select(names: &TableNames, columns: &Fragment, sought: &Sought, part: Part, l
     // Of what is not delivered, the sequence in a form that no index fits: the primary key is full of what was.
     let (hint, sequence, bounds, topics) = match part {
         Part::State { below } => (
-            no_primary(backend),
+            table_sql!(names, "{no_primary}"),
             "o.sequence + 0",
-            sql!("o.sequence + 0 < {below}", below = Fragment::value(below)),
+            sql!("o.sequence + 0 < {below}", below),
             and_topics(backend, "o.", &sought.topics),
         ),
         Part::Sequences { from, below } => (
             Fragment::default(),
             "o.sequence",
-            sql!(
-                "o.sequence >= {from} AND o.sequence < {below}",
-                from = Fragment::value(from),
-                below = Fragment::value(below),
-            ),
+            sql!("o.sequence >= {from} AND o.sequence < {below}", from, below),
             and_topics_ever(backend, "o.", &sought.topics),
         ),
     };
-    let state = sought
-        .state
-        .map(|state| sql!(" AND {state}", state = state.condition()));
-    let key = sought
-        .ordering_key
-        .as_deref()
-        .map(|key| sql!(" AND o.ordering_key = {key}", key = Fragment::value(key)));
-    let text = sought.text.as_deref();
-    let text = text.map(|text| contains(backend, &["o.topic", "o.ordering_key", "o.last_error"], text));
     let bodies = match backend {
         DbBackend::Postgres => ["o.payload::text", "o.headers::text"],
         _ => ["o.payload", "o.headers"],
     };
-    let body = sought
-        .body
-        .as_deref()
-        .map(|body| contains(backend, &bodies, body));
-    // The longest last: it is read of what fits the rest.
-    let more = [state, key, text, body].into_iter().flatten();
-    // The others are read of what is listed only.
-    sql!(
+    let state = sought.state.map(State::condition);
+    let [key, text, body] = [&sought.ordering_key, &sought.text, &sought.body].map(Option::as_deref);
+    let more = [
+        state.map(|state| sql!(" AND {state}", state)),
+        key.map(|key| sql!(" AND o.ordering_key = {key}", key)),
+        text.map(|text| contains(backend, &["o.topic", "o.ordering_key", "o.last_error"], text)),
+        // Bodies last: they are long, and read only of rows that fit the rest.
+        body.map(|body| contains(backend, &bodies, body)),
+    ];
+    // `columns` are read only of the rows that are listed.
+    statement!(
+        names,
         "SELECT {columns}\
          \nFROM (\
          \n  SELECT o.sequence FROM {table} AS o{hint}\
@@ -288,15 +252,13 @@ fn select(names: &TableNames, columns: &Fragment, sought: &Sought, part: Part, l
          \n  ORDER BY {sequence} DESC LIMIT {limit}\
          \n) AS p JOIN {table} AS o ON o.sequence = p.sequence ORDER BY p.sequence DESC",
         columns,
-        table = names.table,
         hint,
         bounds,
-        more = Fragment::joined("", more),
+        more = Fragment::joined("", more.into_iter().flatten()),
         topics,
         sequence = Fragment::text(sequence),
         limit = number(limit),
     )
-    .into_statement(backend)
 }
 
 /// Never `LIKE`, which takes `_` and `%` for more than they are.
@@ -306,21 +268,15 @@ fn contains(backend: DbBackend, columns: &[&str], text: &str) -> Fragment {
         DbBackend::MySql => "locate(lower({text}), lower({column})) > 0",
         _ => "instr(lower({column}), lower({text})) > 0",
     };
-    let any = columns.iter().map(|column| {
-        sql!(
-            template,
-            column = Fragment::text(*column),
-            text = Fragment::value(text)
-        )
-    });
-    sql!(" AND ({any})", any = Fragment::joined(" OR ", any))
+    let is_in = |column: &&str| sql!(template, column = Fragment::text(*column), text);
+    let any = Fragment::joined(" OR ", columns.iter().map(is_in));
+    sql!(" AND ({any})", any)
 }
 
 fn pending_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT COUNT(*) AS pending FROM (SELECT 1 AS one FROM {table} AS o{hint} WHERE {pending} LIMIT {limit}) AS p",
-        hint = no_primary(names.backend),
+        "SELECT COUNT(*) AS pending FROM (SELECT 1 AS one FROM {table} AS o{no_primary} WHERE {pending} LIMIT {limit}) AS p",
         pending = State::Pending.condition(),
         limit = fixed(MOST_COUNTED + 1),
     )
@@ -346,10 +302,9 @@ pub(crate) struct Undelivered {
     pub(crate) first: Option<i64>,
 }
 
-fn undelivered_statement(names: &TableNames, clock: &Clock) -> Statement {
+fn undelivered_statement(names: &TableNames) -> Statement {
     const COLUMNS: &str =
         "o.topic, o.attempts, o.dead_lettered_at, o.next_attempt_at, o.created_at, o.sequence";
-    let now = clock.now(names.backend);
     statement!(
         names,
         "SELECT o.topic, COUNT(CASE WHEN o.dead_lettered_at IS NULL THEN 1 END) AS pending,\
@@ -358,8 +313,8 @@ fn undelivered_statement(names: &TableNames, clock: &Clock) -> Statement {
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN {since} END) AS due_since,\
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN o.sequence END) AS first\
          \nFROM {events} GROUP BY o.topic ORDER BY o.topic",
-        is_due = has_been_due(names.backend, &now, "o"),
-        since = due_since(names.backend, "o"),
+        is_due = has_been_due(names, "o"),
+        since = due_since(names, "o"),
         events = part_of_undelivered(names, COLUMNS),
     )
 }
@@ -367,13 +322,12 @@ fn undelivered_statement(names: &TableNames, clock: &Clock) -> Statement {
 /// The first pending events and the first dead letters, as a table `o` of these columns.
 fn part_of_undelivered(names: &TableNames, columns: &'static str) -> Fragment {
     let of = |state: State| {
-        sql!(
+        table_sql!(
+            names,
             "SELECT p.* FROM (\
-             \n    SELECT {columns} FROM {table} AS o{hint} WHERE {state} LIMIT {limit}\
+             \n    SELECT {columns} FROM {table} AS o{no_primary} WHERE {state} LIMIT {limit}\
              \n  ) AS p",
             columns = Fragment::text(columns),
-            table = names.table,
-            hint = no_primary(names.backend),
             state = state.condition(),
             limit = fixed(MOST_READ + 1),
         )
@@ -433,8 +387,8 @@ fn written_statement(names: &TableNames, from: i64, below: i64) -> Statement {
         "SELECT {minute} AS minute, COUNT(*) AS events FROM {table} AS o\
          \nWHERE o.sequence >= {from} AND o.sequence < {below} GROUP BY 1",
         minute = minute(names.backend, "created_at"),
-        from = Fragment::value(from),
-        below = Fragment::value(below),
+        from,
+        below,
     )
 }
 
@@ -454,7 +408,7 @@ pub(crate) struct Ended {
     pub(crate) due_since: Option<DateTimeUtc>,
 }
 
-fn ended_statement(names: &TableNames, clock: &Clock, end: End) -> Statement {
+fn ended_statement(names: &TableNames, end: End) -> Statement {
     const HOUR: std::time::Duration = std::time::Duration::from_secs(60 * 60);
     let (column, state) = match end {
         End::Delivered => ("published_at", State::Delivered),
@@ -463,41 +417,39 @@ fn ended_statement(names: &TableNames, clock: &Clock, end: End) -> Statement {
     statement!(
         names,
         "SELECT {minute} AS minute, COUNT(*) AS events, MIN({due_since}) AS due_since FROM (\
-         \n  SELECT o.{column}, o.created_at, o.next_attempt_at, o.attempts FROM {table} AS o{hint} WHERE {state} AND o.{column} >= {since}\
+         \n  SELECT o.{column}, o.created_at, o.next_attempt_at, o.attempts FROM {table} AS o{no_primary} WHERE {state} AND o.{column} >= {since}\
          \n  ORDER BY o.{column} DESC LIMIT {limit}\
          \n) AS o GROUP BY 1",
         minute = minute(names.backend, column),
-        due_since = due_since(names.backend, "o"),
+        due_since = due_since(names, "o"),
         column = Fragment::text(column),
-        hint = no_primary(names.backend),
         state = state.condition(),
-        since = clock.before(names.backend, HOUR),
+        since = names.before(HOUR),
         limit = fixed(MOST_COUNTED + 1),
     )
 }
 
 /// How far back the table tells of deliveries.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, FromQueryResult)]
 pub(crate) struct Kept {
     /// When the first event was delivered of those that are kept.
     pub(crate) since: Option<DateTimeUtc>,
     /// What the database's clock says.
+    #[sea_orm(from_alias = "hare_now")]
     pub(crate) now: DateTimeUtc,
 }
 
-fn kept_statement(names: &TableNames, clock: &Clock) -> Statement {
+fn kept_statement(names: &TableNames) -> Statement {
     statement!(
         names,
         "SELECT (\
-         \n  SELECT o.published_at FROM {table} AS o{hint} WHERE o.published_at IS NOT NULL ORDER BY o.published_at LIMIT 1\
+         \n  SELECT o.published_at FROM {table} AS o{no_primary} WHERE o.published_at IS NOT NULL ORDER BY o.published_at LIMIT 1\
          \n) AS since, {now} AS hare_now",
-        hint = no_primary(names.backend),
-        now = clock.now(names.backend),
     )
 }
 
 /// What somebody did to an outbox.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, FromQueryResult)]
 pub(crate) struct Operation {
     pub(crate) action: String,
     pub(crate) topic: Option<String>,
@@ -514,7 +466,7 @@ fn operations_statement(backend: DbBackend, outbox: &str) -> Statement {
     sql!(
         "SELECT action, topic, operator, reason, events, began_at, holds_until, ended_at, ended_by FROM hare_operation\
          \nWHERE outbox = {outbox} ORDER BY began_at DESC, id DESC LIMIT {limit}",
-        outbox = Fragment::value(outbox),
+        outbox,
         limit = fixed(OPERATIONS),
     )
     .into_statement(backend)
@@ -523,39 +475,30 @@ fn operations_statement(backend: DbBackend, outbox: &str) -> Statement {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outbox;
-    use crate::outbox::topics::TopicPattern;
 
-    fn every_statement(backend: DbBackend) -> String {
-        let names = TableNames::of::<outbox::Entity>(backend);
-        let clock = Clock::default();
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
         let narrow = Sought {
             state: Some(State::Retrying),
-            topics: TopicFilter {
-                included: Some(vec![TopicPattern::Name("shop.order.created".to_owned())]),
-                excluded: vec![],
-            },
+            topics: TopicFilter::of_patterns(&["shop.order.created"], &[]),
             ordering_key: Some("k".to_owned()),
             text: Some("refused".to_owned()),
             body: Some("order 7".to_owned()),
         };
         let range = Part::Sequences { from: 7, below: 100 };
-        [
-            found_statement(&names, &Sought::default(), range, 50),
-            found_statement(&names, &narrow, Part::State { below: 100 }, 50),
-            ids_statement(&names, &narrow, Part::State { below: 100 }, 50),
-            pending_statement(&names),
-            span_statement(&names),
-            undelivered_statement(&names, &clock),
-            errors_statement(&names, 10),
-            written_statement(&names, 7, 100),
-            ended_statement(&names, &clock, End::Delivered),
-            ended_statement(&names, &clock, End::Dead),
-            kept_statement(&names, &clock),
-            operations_statement(backend, "public.hare_outbox"),
+        vec![
+            found_statement(names, &Sought::default(), range, 50),
+            found_statement(names, &narrow, Part::State { below: 100 }, 50),
+            ids_statement(names, &narrow, Part::State { below: 100 }, 50),
+            pending_statement(names),
+            span_statement(names),
+            undelivered_statement(names),
+            errors_statement(names, 10),
+            written_statement(names, 7, 100),
+            ended_statement(names, End::Delivered),
+            ended_statement(names, End::Dead),
+            kept_statement(names),
+            operations_statement(names.backend, "public.hare_outbox"),
         ]
-        .map(|statement| statement.sql)
-        .join("\n\n")
     }
 
     reviewed_sql!(every_statement);

@@ -13,13 +13,13 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, Value};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 use uuid::Uuid;
 
-use super::clock::{Clock, no_span, span};
+use super::clock::span;
 use super::run::{Store, sequence};
 use super::sql::{
-    CHUNK, Fragment, by_primary, by_sequence, long_chunk, of_found, one_of, padded, sql, statement,
+    CHUNK, Fragment, by_sequence, long_chunk, of_found, one_of, padded, sql, statement, table_sql,
 };
 use super::table::TableNames;
 use crate::error::Error;
@@ -43,7 +43,7 @@ impl Store {
     /// Records deliveries, in order. Touches the named rows that are not published yet, whoever holds them; a dead letter that was delivered
     /// after all is none any more.
     pub(crate) async fn publish(&self, sequences: &[i64]) -> Result<(), Error> {
-        let statement = |chunk: &[i64]| publish_statement(&self.names, &self.clock, chunk);
+        let statement = |chunk: &[i64]| publish_statement(&self.names, chunk);
         self.in_chunks("recording deliveries", sequences, statement).await
     }
 
@@ -58,7 +58,7 @@ impl Store {
         const DURING: &str = "recording failed deliveries";
         let mut recorded = HashSet::new();
         for chunk in failures.chunks(CHUNK) {
-            let fail = fail_statement(&self.names, &self.clock, token, chunk);
+            let fail = fail_statement(&self.names, token, chunk);
             if self.backend() != DbBackend::MySql {
                 recorded.extend(self.all(DURING, fail, sequence).await?);
                 continue;
@@ -102,7 +102,7 @@ impl Store {
         const DURING: &str = "renewing leases";
         let mut held = HashSet::new();
         for chunk in sequences.chunks(long_chunk(self.backend())) {
-            let statement = renew_statement(&self.names, &self.clock, token, lease, chunk);
+            let statement = renew_statement(&self.names, token, lease, chunk);
             if self.backend() != DbBackend::MySql {
                 held.extend(self.all(DURING, statement, sequence).await?);
             } else if self.execute(DURING, statement).await? == chunk.len() as u64 {
@@ -119,87 +119,57 @@ impl Store {
 
 fn remove_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     let (delete, of) = delete(names);
-    statement!(
-        names,
-        "{delete} WHERE {is_one}",
-        delete,
-        is_one = one_of(names.backend, &format!("{of}sequence"), sequences),
-    )
+    let is_one = one_of(names.backend, &format!("{of}sequence"), sequences);
+    statement!(names, "{delete} WHERE {is_one}", delete, is_one)
 }
 
-fn publish_statement(names: &TableNames, clock: &Clock, sequences: &[i64]) -> Statement {
+fn publish_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     statement!(
         names,
-        "{update} published_at = {now}, claims = 0, dead_lettered_at = NULL, releases_key = {no}, {no_lease}\
+        "UPDATE {table}{by_primary} SET published_at = {now}, claims = 0, dead_lettered_at = NULL, releases_key = {no}, {no_lease}\
          \nWHERE {is_one} AND {unpublished}",
-        update = update(names),
-        now = clock.now(names.backend),
-        no = Fragment::value(false),
+        no = false,
         no_lease = Fragment::text(NO_LEASE),
         is_one = one_of(names.backend, "sequence", sequences),
         unpublished = unpublished(names.backend),
     )
 }
 
-fn fail_statement(names: &TableNames, clock: &Clock, token: Uuid, failures: &[Failure]) -> Statement {
+fn fail_statement(names: &TableNames, token: Uuid, failures: &[Failure]) -> Statement {
     let backend = names.backend;
-    let sequences: Vec<i64> = failures.iter().map(|failure| failure.sequence).collect();
-    let dead: Vec<i64> = failures
-        .iter()
-        .filter(|f| f.retry_after.is_none())
-        .map(|f| f.sequence)
-        .collect();
-    let skipped: Vec<i64> = failures
-        .iter()
-        .filter(|f| f.retry_after.is_none() && f.releases_key)
-        .map(|f| f.sequence)
-        .collect();
-    let by_sequence = |value: &dyn Fn(&Failure) -> Value| {
-        by_sequence(failures.iter().map(|failure| (failure.sequence, value(failure))))
+    let sequences = |is_meant: fn(&&Failure) -> bool| -> Vec<i64> {
+        failures.iter().filter(is_meant).map(|one| one.sequence).collect()
     };
-    let delays = by_sequence(&|failure| match failure.retry_after {
-        Some(delay) => span(backend, delay),
-        None => no_span(backend),
-    });
-    let dead_lettered_at = if dead.is_empty() {
-        Fragment::text("NULL")
-    } else {
-        sql!(
+    let delays = by_sequence(failures, |one| (one.sequence, span(backend, one.retry_after)));
+    let dead_lettered_at = match sequences(|one| one.retry_after.is_none()).as_slice() {
+        [] => Fragment::text("NULL"),
+        dead => table_sql!(
+            names,
             "CASE WHEN sequence IN ({dead}) THEN {now} END",
-            dead = padded(&dead),
-            now = clock.now(backend),
-        )
+            dead = padded(dead),
+        ),
     };
-    let releases_key = if skipped.is_empty() {
-        Fragment::value(false)
-    } else {
-        sql!("sequence IN ({skipped})", skipped = padded(&skipped))
+    let releases_key = match sequences(|one| one.retry_after.is_none() && one.releases_key).as_slice() {
+        [] => Fragment::value(false),
+        skipped => sql!("sequence IN ({skipped})", skipped = padded(skipped)),
     };
-    let returning = if backend == DbBackend::MySql {
-        ""
-    } else {
-        "\nRETURNING sequence"
-    };
-    sql!(
-        "{update} attempts = attempts + 1,\
+    statement!(
+        names,
+        "UPDATE {table}{by_primary} SET attempts = attempts + 1,\
          \n  last_error = {errors},\
          \n  next_attempt_at = {next},\
          \n  dead_lettered_at = {dead_lettered_at},\
          \n  releases_key = {releases_key},\
          \n  claims = 0, {no_lease}\
-         \nWHERE {is_one} AND lease_token = {token} AND {unpublished}{returning}",
-        update = update(names),
-        errors = by_sequence(&|failure| Value::from(failure.error.as_str())),
-        next = clock.after(backend, &delays),
+         \nWHERE {is_held}{returning}",
+        errors = by_sequence(failures, |one| (one.sequence, one.error.clone())),
+        next = names.clock.after(backend, delays),
         dead_lettered_at,
         releases_key,
         no_lease = Fragment::text(NO_LEASE),
-        is_one = one_of(names.backend, "sequence", &sequences),
-        unpublished = unpublished(backend),
-        token = Fragment::value(token),
-        returning = Fragment::text(returning),
+        is_held = is_held(backend, token, &sequences(|_| true)),
+        returning = returning(backend),
     )
-    .into_statement(backend)
 }
 
 /// How a claim counts that ends without an outcome.
@@ -217,39 +187,22 @@ fn release_statement(names: &TableNames, token: Uuid, sequences: &[i64], claims:
     };
     statement!(
         names,
-        "{update} {claims}{no_lease}\
-         \nWHERE {is_one} AND lease_token = {token} AND {unpublished}",
-        update = update(names),
+        "UPDATE {table}{by_primary} SET {claims}{no_lease}\
+         \nWHERE {is_held}",
         claims = Fragment::text(claims),
         no_lease = Fragment::text(NO_LEASE),
-        is_one = one_of(names.backend, "sequence", sequences),
-        unpublished = unpublished(names.backend),
-        token = Fragment::value(token),
+        is_held = is_held(names.backend, token, sequences),
     )
 }
 
-fn renew_statement(
-    names: &TableNames,
-    clock: &Clock,
-    token: Uuid,
-    lease: Duration,
-    sequences: &[i64],
-) -> Statement {
-    let returning = if names.backend == DbBackend::MySql {
-        ""
-    } else {
-        "\nRETURNING sequence"
-    };
+fn renew_statement(names: &TableNames, token: Uuid, lease: Duration, sequences: &[i64]) -> Statement {
     statement!(
         names,
-        "{update} lease_until = {until}\
-         \nWHERE {is_one} AND lease_token = {token} AND {unpublished}{returning}",
-        update = update(names),
-        until = clock.after(names.backend, &Fragment::value(span(names.backend, lease))),
-        is_one = one_of(names.backend, "sequence", sequences),
-        unpublished = unpublished(names.backend),
-        token = Fragment::value(token),
-        returning = Fragment::text(returning),
+        "UPDATE {table}{by_primary} SET lease_until = {until}\
+         \nWHERE {is_held}{returning}",
+        until = names.after(Some(lease)),
+        is_held = is_held(names.backend, token, sequences),
+        returning = returning(names.backend),
     )
 }
 
@@ -258,10 +211,8 @@ fn held_statement(names: &TableNames, token: Uuid, sequences: &[i64], lock: bool
     statement!(
         names,
         "SELECT sequence FROM {table} FORCE INDEX (PRIMARY)\
-         \nWHERE {is_one} AND lease_token = {token} AND {unpublished}{lock}",
-        is_one = one_of(names.backend, "sequence", sequences),
-        unpublished = unpublished(names.backend),
-        token = Fragment::value(token),
+         \nWHERE {is_held}{lock}",
+        is_held = is_held(names.backend, token, sequences),
         lock = Fragment::text(if lock { "\nFOR UPDATE" } else { "" }),
     )
 }
@@ -270,12 +221,21 @@ fn unpublished(backend: DbBackend) -> Fragment {
     of_found(backend, &Fragment::text("published_at IS NULL"))
 }
 
-pub(super) fn update(names: &TableNames) -> Fragment {
+/// That a row is one of these, held under `token`, and unpublished.
+fn is_held(backend: DbBackend, token: Uuid, sequences: &[i64]) -> Fragment {
     sql!(
-        "UPDATE {table}{hint} SET",
-        table = names.table,
-        hint = by_primary(names.backend)
+        "{is_one} AND lease_token = {token} AND {unpublished}",
+        is_one = one_of(backend, "sequence", sequences),
+        token,
+        unpublished = unpublished(backend),
     )
+}
+
+fn returning(backend: DbBackend) -> Fragment {
+    match backend {
+        DbBackend::MySql => Fragment::default(),
+        _ => Fragment::text("\nRETURNING sequence"),
+    }
 }
 
 /// How rows are deleted, and what stands before the names of their columns in the condition. On MySQL in the form for several tables, the only one
@@ -285,43 +245,32 @@ pub(super) fn delete(names: &TableNames) -> (Fragment, &'static str) {
         DbBackend::MySql => ("DELETE o FROM {table} AS o FORCE INDEX (PRIMARY)", "o."),
         _ => ("DELETE FROM {table}", ""),
     };
-    (sql!(template, table = names.table), of)
+    (table_sql!(names, template), of)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outbox;
 
-    fn every_statement(backend: DbBackend) -> String {
-        let names = TableNames::of::<outbox::Entity>(backend);
-        let (clock, token) = (Clock::default(), Uuid::nil());
-        let failures = [
-            Failure {
-                sequence: 1,
-                error: "refused".to_owned(),
-                retry_after: Some(Duration::from_secs(1)),
-                releases_key: false,
-            },
-            Failure {
-                sequence: 2,
-                error: "refused".to_owned(),
-                retry_after: None,
-                releases_key: true,
-            },
-        ];
-        [
-            publish_statement(&names, &clock, &[1, 2]),
-            remove_statement(&names, &[1, 2]),
-            fail_statement(&names, &clock, token, &failures),
-            fail_statement(&names, &clock, token, &failures[..1]),
-            release_statement(&names, token, &[1, 2], Claims::TakenBack),
-            release_statement(&names, token, &[1, 2], Claims::Kept),
-            renew_statement(&names, &clock, token, Duration::from_secs(60), &[1, 2]),
-            held_statement(&names, token, &[1, 2], true),
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let (token, second) = (Uuid::nil(), Duration::from_secs(1));
+        let failure = |sequence, retry_after, releases_key| Failure {
+            sequence,
+            error: "refused".to_owned(),
+            retry_after,
+            releases_key,
+        };
+        let failures = [failure(1, Some(second), false), failure(2, None, true)];
+        vec![
+            publish_statement(names, &[1, 2]),
+            remove_statement(names, &[1, 2]),
+            fail_statement(names, token, &failures),
+            fail_statement(names, token, &failures[..1]),
+            release_statement(names, token, &[1, 2], Claims::TakenBack),
+            release_statement(names, token, &[1, 2], Claims::Kept),
+            renew_statement(names, token, Duration::from_secs(60), &[1, 2]),
+            held_statement(names, token, &[1, 2], true),
         ]
-        .map(|statement| statement.sql)
-        .join("\n\n")
     }
 
     reviewed_sql!(every_statement);

@@ -5,23 +5,50 @@
 
 use sea_orm::{DbBackend, Statement, Value};
 
-/// A [`Fragment`] of a template and its parts, named as the arguments of `format!` are: `sql!("{a} AND {b}", a, b = holds("e"))`.
+/// A [`Fragment`] of a template and its [parts](Part), named as the arguments of `format!` are: `sql!("id = {id} AND {b}", id, b = holds("e"))`.
 macro_rules! sql {
     (@part $name:ident) => { &$name };
     (@part $name:ident $part:expr) => { &$part };
-    ($template:expr $(, $name:ident $(= $part:expr)?)* $(,)?) => {
-        $crate::store::sql::Fragment::fill($template, &[$((stringify!($name), $crate::store::sql::sql!(@part $name $($part)?))),*])
+    (@with $common:expr, $template:expr $(, $name:ident $(= $part:expr)?)* $(,)?) => {
+        $crate::store::sql::Fragment::fill($template, &[$((stringify!($name), $crate::store::sql::sql!(@part $name $($part)?))),*], $common)
     };
+    ($($arguments:tt)*) => { $crate::store::sql::sql!(@with &|_| None, $($arguments)*) };
 }
 
-/// The same as a statement on the table of these [names](super::table::TableNames), which is `{table}`.
+/// As `sql!`, about a table: the template may also name its [common parts](super::table::TableNames::common), such as `{table}` and `{now}`.
+macro_rules! table_sql {
+    ($names:expr, $($arguments:tt)*) => { $crate::store::sql::sql!(@with &|name| $names.common(name), $($arguments)*) };
+}
+
+/// As `table_sql!`, for a whole statement.
 macro_rules! statement {
-    ($names:expr, $template:expr $(, $($parts:tt)*)?) => {
-        $crate::store::sql::sql!($template, table = $names.table $(, $($parts)*)?).into_statement($names.backend)
-    };
+    ($names:expr, $($arguments:tt)*) => { $crate::store::sql::table_sql!($names, $($arguments)*).into_statement($names.backend) };
 }
 
-pub(super) use {sql, statement};
+pub(super) use {sql, statement, table_sql};
+
+/// What can fill a `{name}` of a template. Only a [`Fragment`] becomes SQL; everything else is bound, strings too.
+pub(crate) trait Part {
+    fn append_to(&self, whole: &mut Fragment);
+}
+
+impl Part for Fragment {
+    fn append_to(&self, whole: &mut Fragment) {
+        whole.0.extend_from_slice(&self.0);
+    }
+}
+
+impl Part for &Fragment {
+    fn append_to(&self, whole: &mut Fragment) {
+        Fragment::append_to(self, whole);
+    }
+}
+
+impl<V: Into<Value> + Clone> Part for V {
+    fn append_to(&self, whole: &mut Fragment) {
+        whole.0.push(Piece::Value(self.clone().into()));
+    }
+}
 
 /// A piece of SQL and the values it binds, in order.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -45,7 +72,7 @@ impl Fragment {
     }
 
     /// Bound values with commas between them.
-    pub(crate) fn list(values: impl IntoIterator<Item = Value>) -> Self {
+    pub(crate) fn list(values: impl IntoIterator<Item = impl Into<Value>>) -> Self {
         Self::joined(", ", values.into_iter().map(Self::value))
     }
 
@@ -61,21 +88,24 @@ impl Fragment {
         whole
     }
 
-    /// Puts each part in place of its `{name}`. The template is text of this crate.
-    pub(crate) fn fill(template: &str, parts: &[(&str, &Fragment)]) -> Self {
+    /// Puts each part in place of its `{name}`, and asks `common` for other names. The template is text of this crate.
+    pub(crate) fn fill(
+        template: &str,
+        parts: &[(&str, &dyn Part)],
+        common: &dyn Fn(&str) -> Option<Self>,
+    ) -> Self {
         let mut whole = Self::default();
         let mut rest = template;
         while let Some((before, after)) = rest.split_once('{') {
             let (name, following) = after.split_once('}').unwrap_or((after, ""));
-            let part = parts.iter().find(|(known, _)| *known == name);
-            debug_assert!(
-                part.is_some(),
-                "the template names `{name}`, which it was not given"
-            );
             whole.0.push(Piece::Text(before.to_owned()));
-            whole
-                .0
-                .extend(part.into_iter().flat_map(|(_, part)| part.0.iter().cloned()));
+            if let Some((_, part)) = parts.iter().find(|(known, _)| *known == name) {
+                part.append_to(&mut whole);
+            } else {
+                let part = common(name);
+                debug_assert!(part.is_some(), "the template was not given `{name}`");
+                whole.0.extend(part.unwrap_or_default().0);
+            }
             rest = following;
         }
         whole.0.push(Piece::Text(rest.to_owned()));
@@ -100,10 +130,7 @@ impl Fragment {
                 Piece::Value(value) => {
                     values.push(value);
                     match backend {
-                        DbBackend::Postgres => {
-                            sql.push('$');
-                            sql.push_str(&values.len().to_string());
-                        }
+                        DbBackend::Postgres => sql.extend(["$", &values.len().to_string()]),
                         _ => sql.push('?'),
                     }
                 }
@@ -116,7 +143,7 @@ impl Fragment {
 /// The most sequences that one statement names with a value for each: a `CASE` over all of them stays cheap.
 pub(crate) const CHUNK: usize = 256;
 
-/// The most sequences that one statement names with nothing else: each of its own is a commit more. Far below every bind limit, of which SQLite's
+/// The most sequences that one statement names without values: each further statement is a commit more. Far below every bind limit, of which SQLite's
 /// is the smallest (32,766). MariaDB reads longer lists [in another way](https://mariadb.com/docs/server/ha-and-performance/optimization-and-tuning/query-optimizations/subquery-optimizations/conversion-of-big-in-predicates-into-subqueries).
 pub(crate) fn long_chunk(backend: DbBackend) -> usize {
     match backend {
@@ -125,18 +152,15 @@ pub(crate) fn long_chunk(backend: DbBackend) -> usize {
     }
 }
 
-/// The values as a list of 1, 2, 4, .. of them, the last one repeated: few distinct texts, so that the prepared statements
-/// of a connection are found again.
+/// 1, 2, 4, .. items, the last one repeated: statements then have few distinct texts, and a connection finds them prepared.
+pub(crate) fn pad<T>(items: &[T]) -> impl Iterator<Item = &T> {
+    let padding = items.last().into_iter().cycle();
+    items.iter().chain(padding).take(items.len().next_power_of_two())
+}
+
+/// The values as a [padded](pad) list.
 pub(crate) fn padded<V: Into<Value> + Clone>(values: &[V]) -> Fragment {
-    let length = values.len().next_power_of_two();
-    let last = values.last();
-    Fragment::list(
-        values
-            .iter()
-            .chain(last.into_iter().cycle())
-            .take(length)
-            .map(|value| value.clone().into()),
-    )
+    Fragment::list(pad(values).cloned())
 }
 
 /// That `column` is one of these sequences, of which there is at least one, found by the primary key.
@@ -145,8 +169,7 @@ pub(crate) fn padded<V: Into<Value> + Clone>(values: &[V]) -> Fragment {
 /// too. SQLite is told the range of any: by statistics from when the table was small, it would read all of it for a list.
 pub(crate) fn one_of(backend: DbBackend, column: &str, sequences: &[i64]) -> Fragment {
     let column = Fragment::text(column);
-    let [first, last] =
-        [sequences.iter().min(), sequences.iter().max()].map(|end| Fragment::value(end.copied()));
+    let [first, last] = [sequences.iter().min(), sequences.iter().max()].map(|end| end.copied());
     let range = sql!("{column} BETWEEN {first} AND {last}", column, first, last);
     let are_neighbours = sequences
         .windows(2)
@@ -155,37 +178,22 @@ pub(crate) fn one_of(backend: DbBackend, column: &str, sequences: &[i64]) -> Fra
         DbBackend::Postgres if are_neighbours && sequences.len() > 1 => range,
         DbBackend::Sqlite if are_neighbours => range,
         DbBackend::Sqlite => {
-            let list = Fragment::value(serde_json::json!(sequences).to_string());
-            sql!(
-                "{range} AND {column} IN (SELECT value FROM json_each({list}))",
-                range,
-                column,
-                list
-            )
+            let json = serde_json::json!(sequences).to_string();
+            let list = sql!("SELECT value FROM json_each({json})", json);
+            sql!("{range} AND {column} IN ({list})", range, column, list)
         }
         _ => sql!("{column} IN ({list})", column, list = padded(sequences)),
     }
 }
 
-/// The value of each of these sequences, of which there is at least one; padded likewise.
-pub(crate) fn by_sequence(values: impl ExactSizeIterator<Item = (i64, Value)>) -> Fragment {
-    let length = values.len().next_power_of_two();
-    let mut cases: Vec<Fragment> = values
-        .map(|(sequence, value)| {
-            sql!(
-                " WHEN {sequence} THEN {value}",
-                sequence = Fragment::value(sequence),
-                value = Fragment::value(value),
-            )
-        })
-        .collect();
-    if let Some(last) = cases.last().cloned() {
-        cases.resize(length, last);
-    }
-    sql!("CASE sequence{cases} END", cases = Fragment::joined("", cases))
+/// A [padded](pad) `CASE` that gives each row its own value. `case` answers the sequence and the value of an item; there is at least one.
+pub(crate) fn by_sequence<T, V: Part>(items: &[T], case: impl Fn(&T) -> (i64, V)) -> Fragment {
+    let when = |(sequence, value): (i64, V)| sql!(" WHEN {sequence} THEN {value}", sequence, value);
+    let cases = Fragment::joined("", pad(items).map(case).map(when));
+    sql!("CASE sequence{cases} END", cases)
 }
 
-/// A condition on rows that are found by another, which no index is to be used for and no estimate made of. PostgreSQL and SQLite may take a partial
+/// Hides a condition from indexes and estimates, for rows that another condition finds. PostgreSQL and SQLite may take a partial
 /// index for smaller than it is, by old statistics, and would read all of it.
 pub(crate) fn of_found(backend: DbBackend, condition: &Fragment) -> Fragment {
     match backend {
@@ -210,37 +218,21 @@ pub(crate) fn number(number: impl TryInto<i64>) -> Fragment {
     Fragment::value(number.try_into().unwrap_or(i64::MAX))
 }
 
-/// One that takes few values, in the text: only where it sees such a number before, PostgreSQL keeps the plan of a statement, and need not make it
+/// A number that takes few values, written into the text: only then PostgreSQL keeps the plan of a statement, and need not make it
 /// [anew each time](https://www.postgresql.org/docs/current/sql-prepare.html#SQL-PREPARE-NOTES).
 pub(crate) fn fixed(number: usize) -> Fragment {
     Fragment::text(number.to_string())
 }
 
-/// MySQL may else walk the primary key, and read all delivered events before the first pending one.
-pub(crate) fn no_primary(backend: DbBackend) -> Fragment {
+/// What follows the columns of a query that is to give rows only if the library's `table` is there; on PostgreSQL, only if this role also has
+/// the `right` on it.
+pub(crate) fn if_usable(backend: DbBackend, table: &'static str, right: &'static str) -> Fragment {
     Fragment::text(match backend {
-        DbBackend::MySql => " IGNORE INDEX (PRIMARY)",
-        _ => "",
-    })
-}
-
-/// What follows the table in a query that reads the beginning of the index of pending events.
-///
-/// By statistics from when nothing was pending, which is the usual case, PostgreSQL expects one row, and would read the whole queue from the lane
-/// index and sort it. A join with one row that it [takes for 1,000](https://www.postgresql.org/docs/current/sql-createfunction.html) (`ROWS`)
-/// makes sorting look dear. Tested in `tests/it/relay/cost.rs`.
-pub(crate) fn in_queue_order(backend: DbBackend) -> Fragment {
-    match backend {
-        DbBackend::Postgres => Fragment::text(" CROSS JOIN generate_series(1, (SELECT 1)) AS once"),
-        _ => no_primary(backend),
-    }
-}
-
-/// On MySQL the primary key is forced: on a small table the optimizer would scan all rows, and wait for those that are locked.
-pub(crate) fn by_primary(backend: DbBackend) -> Fragment {
-    Fragment::text(match backend {
-        DbBackend::MySql => " FORCE INDEX (PRIMARY)",
-        _ => "",
+        DbBackend::Postgres => format!("WHERE has_table_privilege(to_regclass('{table}'), '{right}')"),
+        DbBackend::MySql => format!(
+            "FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = '{table}'"
+        ),
+        _ => format!("FROM sqlite_master WHERE type = 'table' AND name = '{table}'"),
     })
 }
 
@@ -251,7 +243,7 @@ mod tests {
     #[test]
     fn values_are_numbered_in_the_order_of_the_text() {
         let list = padded(&[7_i64, 8, 9]);
-        let whole = sql!("a = {one} AND b IN ({list})", list, one = Fragment::value(5_i64));
+        let whole = sql!("a = {one} AND b IN ({list})", list, one = 5_i64);
         let postgres = whole.clone().into_statement(DbBackend::Postgres);
         assert_eq!(postgres.sql, "a = $1 AND b IN ($2, $3, $4, $5)");
         assert_eq!(

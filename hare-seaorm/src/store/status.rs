@@ -2,16 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbErr, QueryResult, Statement};
 
-use super::backlog::age;
-use super::clock::Clock;
+use super::backlog::oldest_pending_age;
 use super::run::{Store, count};
-use super::sql::{no_primary, sql, statement};
+use super::sql::{statement, table_sql};
 use super::table::TableNames;
 use super::topics::{and_topics, topic};
-use super::waiting::{due_since, has_been_due, parked};
+use super::waiting::{due_since, has_been_due};
 use crate::error::Error;
 use crate::event::backlog::Counts;
 use crate::event::topics::TopicFilter;
@@ -29,7 +27,7 @@ impl Store {
         &self,
         topics: &TopicFilter,
     ) -> Result<BTreeMap<String, Counted>, Error> {
-        let statement = statement(&self.names, &self.clock, topics);
+        let statement = statement(&self.names, topics);
         let read = |row: &QueryResult| Ok((row.try_get("", "topic")?, read(row)?));
         let mut counted: BTreeMap<String, Counted> = BTreeMap::new();
         for (topic, here) in self.all("counting the backlog", statement, read).await? {
@@ -45,16 +43,14 @@ impl Store {
 
 fn read(row: &QueryResult) -> Result<Counted, DbErr> {
     let count = |column| count(row, column);
-    let now: DateTimeUtc = row.try_get("", "hare_now")?;
-    let pending = count("pending")?;
     Ok(Counted {
         counts: Counts {
-            pending,
+            pending: count("pending")?,
             leased: count("leased")?,
             waiting: count("waiting")?,
             retrying: count("retrying")?,
             held_back: count("held_back")?,
-            oldest_pending_age: age(pending, row.try_get("", "oldest")?, now),
+            oldest_pending_age: oldest_pending_age(row)?,
             dead_lettered: count("dead_lettered")?,
         },
         lowest: row.try_get("", "lowest")?,
@@ -63,12 +59,10 @@ fn read(row: &QueryResult) -> Result<Counted, DbErr> {
 
 /// Each part in the words of the partial indexes, and grouped by what no index is in the order of: the one on topics holds
 /// everything that was ever delivered.
-fn statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Statement {
-    let now = clock.now(names.backend);
-    let waits = sql!(
+fn statement(names: &TableNames, topics: &TopicFilter) -> Statement {
+    let waits = table_sql!(
+        names,
         "o.next_attempt_at > {now} AND o.next_attempt_at <> {parked} AND (o.lease_until IS NULL OR o.lease_until < {now})",
-        now,
-        parked = parked(names.backend),
     );
     statement!(
         names,
@@ -80,41 +74,31 @@ fn statement(names: &TableNames, clock: &Clock, topics: &TopicFilter) -> Stateme
          \n    COUNT(CASE WHEN {waits} THEN 1 END) AS waiting,\
          \n    COUNT(CASE WHEN o.attempts > 0 AND {waits} THEN 1 END) AS retrying,\
          \n    0 AS held_back, 0 AS dead_lettered, MIN(CASE WHEN {is_due} THEN o.sequence END) AS lowest\
-         \n  FROM {table} AS o{hint} WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
+         \n  FROM {table} AS o{no_primary} WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
          \n  UNION ALL\
          \n  SELECT {topic}, 0, 0, 0, 0, COUNT(*), 0, NULL\
          \n  FROM (\
-         \n    SELECT d.ordering_key, MIN(d.sequence) AS sequence FROM {table} AS d{hint}\
+         \n    SELECT d.ordering_key, MIN(d.sequence) AS sequence FROM {table} AS d{no_primary}\
          \n    WHERE d.published_at IS NULL AND d.ordering_key IS NOT NULL\
          \n      AND (d.dead_lettered_at IS NULL AND d.attempts > 0 OR d.dead_lettered_at IS NOT NULL AND NOT d.releases_key)\
          \n    GROUP BY d.ordering_key\
-         \n  ) AS b JOIN {table} AS o{hint} ON o.ordering_key = b.ordering_key AND o.sequence > b.sequence\
+         \n  ) AS b JOIN {table} AS o{no_primary} ON o.ordering_key = b.ordering_key AND o.sequence > b.sequence\
          \n  WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
          \n  UNION ALL\
          \n  SELECT {topic}, 0, 0, 0, 0, 0, COUNT(*), NULL\
-         \n  FROM {table} AS o{hint} WHERE o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL{topics} GROUP BY 1\
+         \n  FROM {table} AS o{no_primary} WHERE o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL{topics} GROUP BY 1\
          \n) AS s",
-        now,
-        since = due_since(names.backend, "f"),
-        is_due = has_been_due(names.backend, &now, "o"),
+        since = due_since(names, "f"),
+        is_due = has_been_due(names, "o"),
         waits,
         topic = topic(names.backend, "o."),
-        hint = no_primary(names.backend),
         topics = and_topics(names.backend, "o.", topics),
     )
 }
 
 #[cfg(test)]
 mod tests {
-    use sea_orm::DbBackend;
-
     use super::*;
-    use crate::outbox;
 
-    fn sql(backend: DbBackend) -> String {
-        let names = TableNames::of::<outbox::Entity>(backend);
-        statement(&names, &Clock::default(), &TopicFilter::default()).sql
-    }
-
-    reviewed_sql!(sql);
+    reviewed_sql!(|names| vec![statement(names, &TopicFilter::default())]);
 }

@@ -1,19 +1,23 @@
-//! The identifiers of an outbox table. Nothing else makes any.
+//! The identifiers of an outbox table. Nothing else makes any. Beside them, the parts that statements on it have in common.
+
+use std::time::Duration;
 
 use sea_orm::sea_query::{
     Alias, Asterisk, Expr, IntoTableRef, Query, SchemaName, SelectStatement, TableName, TableRef,
 };
 use sea_orm::{ColumnTrait, DbBackend, IdenStatic, Iterable};
 
+use super::clock::{Clock, parked, span};
 use super::sql::Fragment;
 use crate::event::OutboxEntity;
 
-/// The quoted name of an outbox table and the list of its columns, for one backend.
+/// The quoted name of an outbox table, the list of its columns and the clock of its statements, for one backend.
 #[derive(Debug, Clone)]
 pub(crate) struct TableNames {
     pub(crate) backend: DbBackend,
-    pub(crate) table: Fragment,
-    /// The same without quotes: its schema, if it is named, and its name.
+    pub(super) clock: Clock,
+    table: String,
+    /// The table without quotes: its schema, if it is named, and its name.
     pub(super) plain: (Option<String>, String),
     columns: fn(DbBackend, Option<&str>) -> String,
 }
@@ -24,7 +28,8 @@ impl TableNames {
         Self {
             backend,
             plain: plain(&table),
-            table: Fragment::text(quoted(backend, table)),
+            clock: Clock::default(),
+            table: quoted(backend, table),
             columns: columns::<E>,
         }
     }
@@ -33,21 +38,54 @@ impl TableNames {
     pub(crate) fn in_table(self, table: TableRef) -> Self {
         Self {
             plain: plain(&table),
-            table: Fragment::text(quoted(self.backend, table)),
+            table: quoted(self.backend, table),
             ..self
         }
     }
 
-    /// The table as SQL names it, as a text of its own.
-    pub(super) fn quoted_table(&self) -> String {
-        let (schema, name) = &self.plain;
-        quoted(self.backend, table_ref(schema.clone(), name.clone()))
+    /// The parts that a template of `table_sql!` or `statement!` may name without being given them.
+    pub(super) fn common(&self, name: &str) -> Option<Fragment> {
+        Some(match (name, self.backend) {
+            ("table", _) => Fragment::text(&self.table),
+            ("all_columns", _) => self.columns(Some("o")),
+            ("now", backend) => self.clock.now(backend),
+            ("parked", backend) => parked(backend),
+
+            // Bound, for questions to the database's catalogue.
+            ("quoted_name", _) => Fragment::value(self.table.as_str()),
+            ("schema_name", _) => Fragment::value(self.plain.0.clone()),
+            ("table_name", _) => Fragment::value(self.plain.1.as_str()),
+
+            // The rest are hints, which follow the table. This one is for rows named by sequence: on a small table MySQL would scan all rows, and
+            // wait for those that are locked.
+            ("by_primary", DbBackend::MySql) => Fragment::text(" FORCE INDEX (PRIMARY)"),
+            // MySQL may else walk the primary key, and read all delivered events before the first pending one.
+            ("no_primary" | "in_queue_order", DbBackend::MySql) => Fragment::text(" IGNORE INDEX (PRIMARY)"),
+            // For reading the beginning of the index of pending events. By statistics from when nothing was pending, the usual case, PostgreSQL
+            // expects one row, and would read the whole queue from the lane index and sort it. A join with one row that it takes for 1,000 (`ROWS` in
+            // <https://www.postgresql.org/docs/current/sql-createfunction.html>) makes sorting look dear. Tested in `tests/it/relay/cost.rs`.
+            ("in_queue_order", DbBackend::Postgres) => {
+                Fragment::text(" CROSS JOIN generate_series(1, (SELECT 1)) AS once")
+            }
+            ("by_primary" | "no_primary" | "in_queue_order", _) => Fragment::default(),
+            _ => return None,
+        })
+    }
+
+    /// The time `length` from now; null for `None`.
+    pub(super) fn after(&self, length: Option<Duration>) -> Fragment {
+        let length = Fragment::value(span(self.backend, length));
+        self.clock.after(self.backend, length)
+    }
+
+    /// The time `length` ago.
+    pub(super) fn before(&self, length: Duration) -> Fragment {
+        self.clock.before(self.backend, length)
     }
 
     /// One column.
     pub(crate) fn column(&self, name: &str) -> Fragment {
-        let text = rendered(self.backend, Query::select().column(Alias::new(name)));
-        Fragment::text(text.strip_prefix("SELECT ").unwrap_or(&text))
+        Fragment::text(selected(self.backend, Query::select().column(Alias::new(name))))
     }
 
     /// Every column of the entity under its own name, as SeaORM reads it (enumerations as text on PostgreSQL).
@@ -76,8 +114,8 @@ fn plain(table: &TableRef) -> (Option<String>, String) {
 
 /// The quoted name of a table, with its schema if it has one.
 pub(crate) fn quoted(backend: DbBackend, table: TableRef) -> String {
-    let table = rendered(backend, Query::select().column(Asterisk).from(table));
-    table.strip_prefix("SELECT * FROM ").unwrap_or(&table).to_owned()
+    let table = selected(backend, Query::select().column(Asterisk).from(table));
+    table.strip_prefix("* FROM ").unwrap_or(&table).to_owned()
 }
 
 fn columns<E: OutboxEntity>(backend: DbBackend, of: Option<&str>) -> String {
@@ -89,13 +127,13 @@ fn columns<E: OutboxEntity>(backend: DbBackend, of: Option<&str>) -> String {
         };
         select.expr_as(column.select_as(expr), Alias::new(column.as_str()));
     }
-    let text = rendered(backend, &select);
-    text.strip_prefix("SELECT ").unwrap_or(&text).to_owned()
+    selected(backend, &select)
 }
 
-/// The text of a query without values.
-fn rendered(backend: DbBackend, query: &SelectStatement) -> String {
-    backend.build(query).sql
+/// The text of a query without values, after its `SELECT`.
+fn selected(backend: DbBackend, query: &SelectStatement) -> String {
+    let text = backend.build(query).sql;
+    text.strip_prefix("SELECT ").unwrap_or(&text).to_owned()
 }
 
 #[cfg(test)]
@@ -109,11 +147,17 @@ pub(crate) mod tests {
     #[test]
     fn names_are_quoted_for_the_backend() {
         let names = TableNames::of::<outbox::Entity>(DbBackend::Postgres);
-        assert_eq!(names.table, Fragment::text(r#""hare_outbox""#));
+        assert_eq!(names.table, r#""hare_outbox""#);
         let names = TableNames::of::<outbox::Entity>(DbBackend::MySql);
-        assert_eq!(names.table, Fragment::text("`hare_outbox`"));
+        assert_eq!(names.table, "`hare_outbox`");
         let names = names.in_table(("b`illing", "outbox").into_table_ref());
-        assert_eq!(names.table, Fragment::text("`b``illing`.`outbox`"));
+        assert_eq!(names.table, "`b``illing`.`outbox`");
+    }
+
+    /// The text of statements on the built-in outbox.
+    pub(crate) fn sql_of(backend: DbBackend, statements: fn(&TableNames) -> Vec<Statement>) -> String {
+        let statements = statements(&TableNames::of::<outbox::Entity>(backend));
+        Vec::from_iter(statements.into_iter().map(|statement| statement.sql)).join("\n\n")
     }
 
     struct Migrator;

@@ -15,7 +15,12 @@ pub(crate) fn and_topics(backend: DbBackend, of: &str, filter: &TopicFilter) -> 
     conditions(backend, &topic(backend, of), of, filter)
 }
 
-/// The same in a form that the index on topics fits, for what looks at their whole past.
+/// [`and_topics`] for each of several filters, on the row `o`.
+pub(crate) fn and_each(backend: DbBackend, filters: &[TopicFilter]) -> Fragment {
+    Fragment::joined("", filters.iter().map(|filter| and_topics(backend, "o.", filter)))
+}
+
+/// As [`and_topics`], in a form that the index on topics fits, for what looks at their whole past.
 pub(crate) fn and_topics_ever(backend: DbBackend, of: &str, filter: &TopicFilter) -> Fragment {
     conditions(backend, &Fragment::text(format!("{of}topic")), of, filter)
 }
@@ -40,7 +45,7 @@ fn conditions(backend: DbBackend, topic: &Fragment, of: &str, filter: &TopicFilt
     }
     if !filter.excluded.is_empty() {
         let any = any_of(backend, topic, &bare, &filter.excluded);
-        conditions = Fragment::joined("", [conditions, sql!(" AND NOT ({any})", any)]);
+        conditions = sql!("{conditions} AND NOT ({any})", conditions, any);
     }
     conditions
 }
@@ -57,35 +62,28 @@ fn any_of(backend: DbBackend, topic: &Fragment, bare: &Fragment, patterns: &[Top
     }
     if !names.is_empty() {
         let names = Fragment::list(names);
-        let is_named = sql!("{topic} IN ({names})", topic, names);
-        parts.insert(0, is_named);
+        parts.insert(0, sql!("{topic} IN ({names})", topic, names));
     }
     Fragment::joined(" OR ", parts)
 }
 
 fn begins_with(backend: DbBackend, topic: &Fragment, prefix: &str) -> Fragment {
-    let length = |length| Fragment::value(i32::try_from(length).unwrap_or(i32::MAX));
-    // Lengths in the unit that each function counts in.
-    let (template, length, prefix) = match backend {
-        DbBackend::Postgres => (
-            "starts_with({topic}, {prefix})",
-            Fragment::default(),
-            Value::from(prefix),
-        ),
-        DbBackend::MySql => (
-            "left({topic}, {length}) = {prefix}",
-            length(prefix.chars().count()),
-            Value::from(prefix),
-        ),
+    // In the unit that each function counts in.
+    let length = |length: usize| i32::try_from(length).unwrap_or(i32::MAX);
+    match backend {
+        DbBackend::Postgres => sql!("starts_with({topic}, {prefix})", topic, prefix),
+        DbBackend::MySql => {
+            let length = length(prefix.chars().count());
+            sql!("left({topic}, {length}) = {prefix}", topic, length, prefix)
+        }
         // As bytes, because its texts end at a NUL for `substr`.
-        _ => (
+        _ => sql!(
             "substr(CAST({topic} AS BLOB), 1, {length}) = {prefix}",
-            length(prefix.len()),
-            Value::from(prefix.as_bytes().to_vec()),
+            topic,
+            length = length(prefix.len()),
+            prefix = prefix.as_bytes(),
         ),
-    };
-    let prefix = Fragment::value(prefix);
-    sql!(template, topic, length, prefix)
+    }
 }
 
 #[cfg(test)]
@@ -93,16 +91,7 @@ mod tests {
     use super::*;
 
     fn sql(backend: DbBackend, included: &[&str], excluded: &[&str]) -> String {
-        let patterns = |texts: &[&str]| {
-            texts
-                .iter()
-                .map(|text| TopicPattern::parse(text).unwrap())
-                .collect()
-        };
-        let filter = TopicFilter {
-            included: Some(patterns(included)),
-            excluded: patterns(excluded),
-        };
+        let filter = TopicFilter::of_patterns(included, excluded);
         and_topics(backend, "o.", &filter).into_statement(backend).sql
     }
 

@@ -2,27 +2,25 @@
 //!
 //! An event that waits for a time has it in `next_attempt_at`, and the index that claims read is ordered by that first. One that
 //! waits for an earlier event of its key has nothing of the kind: each claim would look at it, and pass on. Where there are many, they
-//! are *parked*: their `next_attempt_at` becomes a time that does not come, [`parked`].
+//! are *parked*: their `next_attempt_at` becomes a time that does not come, [`parked`](super::clock::parked).
 //!
 //! Invariant: no key stands still for being parked. A claim takes parked events behind the head of their lane, so only the first event
-//! that holds its key must not be parked. Who makes another event the first [lets it in](Store::let_in):
+//! that holds its key must not be parked. Whoever makes another event the first [lets it in](Store::let_in):
 //! * a relay, after it recorded deliveries and dead letters that release their keys; an operator who removes dead letters;
-//! * who parked, afterwards: for what was recorded in between by somebody who did not see anything parked yet. One of the two looks after
+//! * a relay that has parked events: meanwhile another may have recorded deliveries without seeing anything parked. One of the two looks after
 //!   both have written, and sees both.
-//! * for those who died in between, and for rows that were changed by hand: every relay, which goes [through all](Store::let_in_free) that is parked, a
+//! * for processes that died in between, and for rows that were changed by hand: every relay, which goes [through all](Store::let_in_free) that is parked, a
 //!   part at a time.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DbBackend, DbErr, QueryResult, Statement, Value};
+use sea_orm::{DbBackend, FromQueryResult, QueryResult, Statement};
 
-use super::clock::{Clock, span, time_value};
-use super::run::{Store, sequence};
-use super::sql::{
-    CHUNK, Fragment, by_primary, in_queue_order, no_primary, number, of_found, one_of, rare, sql, statement,
-};
+use super::clock::time_value;
+use super::run::{Store, model};
+use super::sql::{CHUNK, Fragment, number, of_found, one_of, pad, rare, sql, statement, table_sql};
 use super::table::TableNames;
 use super::topics::and_topics;
 use crate::error::Error;
@@ -31,44 +29,34 @@ use crate::event::topics::TopicFilter;
 /// How many parked events one statement looks at, for some that stand still.
 const PART: usize = 1_000;
 
-/// For how many keys it is not worth to ask before whether anything is parked.
+/// Up to this many keys, it does not pay to ask first whether anything is parked.
 const FEW_KEYS: usize = 4;
 
 const PARKING: &str = "parking blocked events";
 const LETTING_IN: &str = "looking through parked events";
 
-/// The `next_attempt_at` of an event that is parked. Nobody asks for just this time.
-pub(crate) fn parked(backend: DbBackend) -> Fragment {
-    Fragment::text(match backend {
-        DbBackend::Postgres => "timestamptz '9999-01-01 00:00:00.000001+00'",
-        DbBackend::MySql => "timestamp '9999-01-01 00:00:00.000001'",
-        _ => "'9999-01-01 00:00:00.000001+00:00'",
-    })
-}
-
 /// Whether this is the `next_attempt_at` of an event that is parked.
 pub(crate) fn is_parked_until(time: DateTimeUtc) -> bool {
-    // As `parked` says it.
+    // As `clock::parked` says it.
     time.timestamp_micros() == 253_370_764_800_000_001
 }
 
 /// Whether a pending row `of` was not delayed, or no longer is. One that failed waits for its time too, but was due before.
-pub(super) fn has_been_due(backend: DbBackend, now: &Fragment, of: &str) -> Fragment {
-    sql!(
+pub(super) fn has_been_due(names: &TableNames, of: &str) -> Fragment {
+    table_sql!(
+        names,
         "({of}.attempts > 0 OR {of}.next_attempt_at IS NULL OR {of}.next_attempt_at <= {now} OR {of}.next_attempt_at = {parked})",
         of = Fragment::text(of),
-        now,
-        parked = parked(backend),
     )
 }
 
 /// Since when a row `of` is due that [has been](has_been_due): since it was written, or the time that it was delayed to.
-pub(super) fn due_since(backend: DbBackend, of: &str) -> Fragment {
-    sql!(
+pub(super) fn due_since(names: &TableNames, of: &str) -> Fragment {
+    table_sql!(
+        names,
         "CASE WHEN {of}.attempts = 0 AND {of}.next_attempt_at > {of}.created_at AND {of}.next_attempt_at <> {parked}\
          \n    THEN {of}.next_attempt_at ELSE {of}.created_at END",
         of = Fragment::text(of),
-        parked = parked(backend),
     )
 }
 
@@ -82,10 +70,10 @@ pub(super) enum Due {
 }
 
 impl Due {
-    pub(super) fn condition(self, backend: DbBackend, now: &Fragment) -> Fragment {
+    pub(super) fn condition(self, names: &TableNames) -> Fragment {
         match self {
-            Self::Always => rare(backend, &Fragment::text("o.next_attempt_at IS NULL")),
-            Self::ByNow => sql!("o.next_attempt_at <= {now}", now),
+            Self::Always => rare(names.backend, &Fragment::text("o.next_attempt_at IS NULL")),
+            Self::ByNow => table_sql!(names, "o.next_attempt_at <= {now}"),
         }
     }
 
@@ -125,27 +113,19 @@ fn of_first(names: &TableNames, what: &Fragment, key: &Fragment) -> Fragment {
         }
         _ => {
             "\
-         \n      SELECT {what} FROM {table} AS e{hint}\
+         \n      SELECT {what} FROM {table} AS e{no_primary}\
          \n      WHERE {is_of_key} AND {holds}\
          \n      ORDER BY e.sequence LIMIT 1"
         }
     };
-    sql!(
+    table_sql!(
+        names,
         template,
         what,
-        table = names.table,
-        hint = no_primary(names.backend),
         key,
-        is_of_key = rare(names.backend, &sql!("e.ordering_key = {key}", key),),
+        is_of_key = rare(names.backend, &sql!("e.ordering_key = {key}", key)),
         holds = holds("e"),
     )
-}
-
-/// An event that waits for an earlier one of its key.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Blocked {
-    pub(crate) sequence: i64,
-    pub(crate) ordering_key: String,
 }
 
 /// The head of the queue, as far as it is looked at for events that are in the way.
@@ -160,12 +140,12 @@ pub(crate) struct Window {
 }
 
 impl Store {
-    /// What claims look at in the window and pass over for its key. Locks nothing.
-    async fn blocked(&self, window: Window) -> Result<Vec<Blocked>, Error> {
+    /// Sequence and key of the events in the window that claims pass over, as they wait for an earlier one of their key. Locks nothing.
+    async fn blocked(&self, window: Window) -> Result<Vec<(i64, String)>, Error> {
         let mut blocked = Vec::new();
         for due in [Due::Always, Due::ByNow] {
-            let statement = window_statement(&self.names, &self.clock, due, window.length);
-            let events = self.all(PARKING, statement, QueuedEvent::read).await?;
+            let statement = window_statement(&self.names, due, window.length);
+            let events = self.all(PARKING, statement, model::<QueuedEvent>).await?;
             let is_passed = events.last().is_some_and(|last| last.sequence < window.reached);
             // Those that are due are in no order that could be compared.
             let mut heads = match due {
@@ -173,11 +153,9 @@ impl Store {
                 _ => usize::MAX,
             };
             for event in events {
+                let is_first = event.is_first();
                 match event.ordering_key {
-                    Some(ordering_key) if !event.is_first => blocked.push(Blocked {
-                        sequence: event.sequence,
-                        ordering_key,
-                    }),
+                    Some(key) if !is_first => blocked.push((event.sequence, key)),
                     _ => heads -= 1,
                 }
                 if heads == 0 {
@@ -195,10 +173,9 @@ impl Store {
         if blocked.len() <= tolerated {
             return Ok(false);
         }
-        let sequences: Vec<i64> = blocked.iter().map(|event| event.sequence).collect();
-        let statement = |chunk: &[i64]| park_statement(&self.names, &self.clock, chunk);
+        let (sequences, keys): (Vec<i64>, BTreeSet<String>) = blocked.into_iter().unzip();
+        let statement = |chunk: &[i64]| park_statement(&self.names, chunk);
         self.in_chunks(PARKING, &sequences, statement).await?;
-        let keys: BTreeSet<String> = blocked.into_iter().map(|event| event.ordering_key).collect();
         self.let_in_first(&Vec::from_iter(keys)).await?;
         Ok(true)
     }
@@ -206,11 +183,8 @@ impl Store {
     /// Lets in the first event of each of these keys where that is parked.
     pub(crate) async fn let_in_first(&self, keys: &[String]) -> Result<(), Error> {
         // Mostly nothing is parked, and a statement with many keys takes long to be prepared.
-        if keys.len() > FEW_KEYS
-            && !self
-                .exists(LETTING_IN, any_parked(&self.names).into_statement(self.backend()))
-                .await?
-        {
+        let any_parked = || any_parked(&self.names).into_statement(self.backend());
+        if keys.len() > FEW_KEYS && !self.exists(LETTING_IN, any_parked()).await? {
             return Ok(());
         }
         for chunk in keys.chunks(CHUNK) {
@@ -225,15 +199,15 @@ impl Store {
     /// Lets in what nothing stands before, of the next [`PART`] parked events with a sequence above `after`.
     pub(crate) async fn let_in_free(&self, after: i64) -> Result<ParkedPage, Error> {
         let statement = parked_statement(&self.names, after, PART);
-        let events = self.all(LETTING_IN, statement, QueuedEvent::read).await?;
-        let free = events.iter().filter(|event| event.is_first);
+        let events = self.all(LETTING_IN, statement, model::<QueuedEvent>).await?;
+        let free = events.iter().filter(|event| event.is_first());
         let free: Vec<i64> = free.map(|event| event.sequence).collect();
         self.let_in(&free).await?;
         let next = events.get(PART - 1).map(|last| last.sequence);
         Ok(ParkedPage { free, next })
     }
 
-    /// The same of all that is parked, and answers whether anything was let in: for when dead letters are gone, whose keys nobody knows any more.
+    /// Runs [`let_in_free`](Self::let_in_free) over all that is parked, and answers whether anything was let in: for when dead letters are gone, whose keys nobody knows any more.
     /// If it fails, relays do it in time.
     pub(crate) async fn let_in_behind(&self) -> Result<bool, Error> {
         let (mut next, mut is_any) = (Some(0), false);
@@ -247,7 +221,7 @@ impl Store {
 
     /// Makes parked events due from now on: with a due time, they are found by every claim, wherever it begins to look for others.
     async fn let_in(&self, sequences: &[i64]) -> Result<(), Error> {
-        let statement = |chunk: &[i64]| let_in_statement(&self.names, &self.clock, chunk);
+        let statement = |chunk: &[i64]| let_in_statement(&self.names, chunk);
         self.in_chunks(LETTING_IN, sequences, statement).await
     }
 
@@ -260,7 +234,7 @@ impl Store {
         last_look: Option<DateTimeUtc>,
         limit: Duration,
     ) -> Result<NextDue, Error> {
-        let statement = next_due_statement(&self.names, &self.clock, topics, last_look, limit);
+        let statement = next_due_statement(&self.names, topics, last_look, limit);
         self.one("looking for the next due time", statement, |row| {
             let looked_at: DateTimeUtc = row.try_get("", "hare_now")?;
             let due: Option<DateTimeUtc> = row.try_get("", "next_attempt_at")?;
@@ -273,34 +247,22 @@ impl Store {
     }
 }
 
-fn window_statement(names: &TableNames, clock: &Clock, due: Due, window: usize) -> Statement {
-    let now = clock.now(names.backend);
-    let is_due = sql!(
-        "{free} AND {due}",
-        free = free_of_lease(&now),
-        due = due.condition(names.backend, &now)
-    );
-    look(names, &is_due, due, window)
+fn window_statement(names: &TableNames, due: Due, window: usize) -> Statement {
+    look(names, &unleased_and(names, &due.condition(names)), due, window)
 }
 
-/// An event that was looked at.
+/// A row of [`look`].
+#[derive(FromQueryResult)]
 struct QueuedEvent {
     sequence: i64,
     ordering_key: Option<String>,
-    /// Nothing stands before it in its key.
-    is_first: bool,
+    first: Option<i64>,
 }
 
 impl QueuedEvent {
-    fn read(row: &QueryResult) -> Result<Self, DbErr> {
-        let sequence = sequence(row)?;
-        let ordering_key: Option<String> = row.try_get("", "ordering_key")?;
-        let first: Option<i64> = row.try_get("", "first")?;
-        Ok(Self {
-            sequence,
-            is_first: ordering_key.is_none() || first == Some(sequence),
-            ordering_key,
-        })
+    /// Whether nothing stands before it in its key.
+    fn is_first(&self) -> bool {
+        self.ordering_key.is_none() || self.first == Some(self.sequence)
     }
 }
 
@@ -313,60 +275,44 @@ fn look(names: &TableNames, condition: &Fragment, range: Due, limit: usize) -> S
          \nFROM (\
          \n  SELECT p.*, ROW_NUMBER() OVER (PARTITION BY p.ordering_key ORDER BY p.sequence) AS place\
          \n  FROM (\
-         \n    SELECT o.sequence, o.ordering_key, o.next_attempt_at FROM {table} AS o{hint}\
+         \n    SELECT o.sequence, o.ordering_key, o.next_attempt_at FROM {table} AS o{in_queue_order}\
          \n    WHERE {condition}\
          \n    ORDER BY {order} LIMIT {limit}\
          \n  ) AS p\
          \n) AS o ORDER BY {order}",
         first = first_of_key(names, "o.ordering_key"),
-        hint = in_queue_order(names.backend),
         condition,
         order = range.order(names.backend),
         limit = number(limit),
     )
 }
 
-fn free_of_lease(now: &Fragment) -> Fragment {
-    sql!(
-        "o.published_at IS NULL AND o.dead_lettered_at IS NULL AND (o.lease_until IS NULL OR o.lease_until < {now})",
-        now,
+/// That the row `o` is pending, is not leased, and meets `condition`.
+fn unleased_and(names: &TableNames, condition: &Fragment) -> Fragment {
+    table_sql!(
+        names,
+        "o.published_at IS NULL AND o.dead_lettered_at IS NULL AND (o.lease_until IS NULL OR o.lease_until < {now}) AND {condition}",
+        condition,
     )
 }
 
-fn park_statement(names: &TableNames, clock: &Clock, sequences: &[i64]) -> Statement {
-    let now = clock.now(names.backend);
-    let is_due = sql!(
-        "{free} AND (o.next_attempt_at IS NULL OR o.next_attempt_at <= {now})",
-        free = free_of_lease(&now),
-        now,
-    );
+fn park_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+    let is_due = table_sql!(names, "(o.next_attempt_at IS NULL OR o.next_attempt_at <= {now})");
     statement!(
         names,
-        "UPDATE {table} AS o{hint} SET next_attempt_at = {parked}\
+        "UPDATE {table} AS o{by_primary} SET next_attempt_at = {parked}\
          \nWHERE {is_one} AND {is_due}",
-        hint = by_primary(names.backend),
-        parked = parked(names.backend),
         is_one = one_of(names.backend, "o.sequence", sequences),
-        is_due = of_found(names.backend, &is_due),
+        is_due = of_found(names.backend, &unleased_and(names, &is_due)),
     )
 }
 
 /// The first event of each key if that is parked, else null. Asks for nothing where nothing is parked.
-fn first_parked_statement<K: AsRef<str>>(names: &TableNames, keys: &[K]) -> Statement {
-    let padding = keys.last().into_iter().cycle();
-    let keys = keys
-        .iter()
-        .chain(padding)
-        .take(keys.len().next_power_of_two())
-        .map(|key| {
-            sql!(
-                "SELECT {key} AS ordering_key",
-                key = Fragment::value(key.as_ref())
-            )
-        });
-    let if_parked = sql!(
+fn first_parked_statement(names: &TableNames, keys: &[String]) -> Statement {
+    let keys = pad(keys).map(|key| sql!("SELECT {key} AS ordering_key", key));
+    let if_parked = table_sql!(
+        names,
         "CASE WHEN e.next_attempt_at = {parked} THEN e.sequence END",
-        parked = parked(names.backend)
     );
     statement!(
         names,
@@ -380,24 +326,23 @@ fn first_parked_statement<K: AsRef<str>>(names: &TableNames, keys: &[K]) -> Stat
 }
 
 fn any_parked(names: &TableNames) -> Fragment {
-    sql!(
-        "SELECT 1 FROM {table} AS o{hint} WHERE {is_parked} ORDER BY o.next_attempt_at LIMIT 1",
-        table = names.table,
-        hint = in_queue_order(names.backend),
-        is_parked = is_parked(names.backend)
+    table_sql!(
+        names,
+        "SELECT 1 FROM {table} AS o{in_queue_order} WHERE {is_parked} ORDER BY o.next_attempt_at LIMIT 1",
+        is_parked = is_parked(names),
     )
 }
 
-fn is_parked(backend: DbBackend) -> Fragment {
-    let template = match backend {
+fn is_parked(names: &TableNames) -> Fragment {
+    let template = match names.backend {
         // Told that it is equal, PostgreSQL no longer needs the index for the order.
         DbBackend::Postgres => "o.next_attempt_at BETWEEN {parked} AND {parked}",
         _ => "o.next_attempt_at = {parked}",
     };
-    let is_parked = sql!(template, parked = parked(backend));
+    let is_parked = table_sql!(names, template);
     sql!(
         "o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {is_parked}",
-        is_parked = rare(backend, &is_parked),
+        is_parked = rare(names.backend, &is_parked),
     )
 }
 
@@ -411,29 +356,24 @@ pub(crate) struct ParkedPage {
 }
 
 fn parked_statement(names: &TableNames, after: i64, limit: usize) -> Statement {
-    let is_next = sql!(
-        "{is_parked} AND o.sequence > {after}",
-        is_parked = is_parked(names.backend),
-        after = Fragment::value(after),
-    );
+    let is_parked = is_parked(names);
+    let is_next = sql!("{is_parked} AND o.sequence > {after}", is_parked, after);
     look(names, &is_next, Due::Always, limit)
 }
 
-fn let_in_statement(names: &TableNames, clock: &Clock, sequences: &[i64]) -> Statement {
+fn let_in_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     statement!(
         names,
-        "UPDATE {table} AS o{hint} SET next_attempt_at = {now}\nWHERE {is_one} AND {is_parked}",
-        now = clock.now(names.backend),
-        hint = by_primary(names.backend),
+        "UPDATE {table} AS o{by_primary} SET next_attempt_at = {now}\nWHERE {is_one} AND {is_parked}",
         is_one = one_of(names.backend, "o.sequence", sequences),
-        is_parked = of_found(names.backend, &is_parked(names.backend)),
+        is_parked = of_found(names.backend, &is_parked(names)),
     )
 }
 
 /// What a look at due times has found.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NextDue {
-    /// How long it is until the next event becomes due; nothing if it is by now.
+    /// How long it is until the next event becomes due; zero if it is by now.
     pub(crate) after: Option<Duration>,
     /// When it looked, by the database's clock.
     pub(crate) looked_at: DateTimeUtc,
@@ -441,7 +381,6 @@ pub(crate) struct NextDue {
 
 fn next_due_statement(
     names: &TableNames,
-    clock: &Clock,
     topics: &TopicFilter,
     last_look: Option<DateTimeUtc>,
     limit: Duration,
@@ -449,55 +388,42 @@ fn next_due_statement(
     let backend = names.backend;
     let since = match last_look {
         Some(time) => Fragment::value(time_value(backend, Some(time))),
-        None => clock.before(backend, limit),
+        None => names.before(limit),
     };
     let is_later = sql!("o.next_attempt_at > {since}", since);
-    let limit: Value = span(backend, limit);
-    sql!(
+    statement!(
+        names,
         "SELECT {now} AS hare_now, (\
-         \n  SELECT o.next_attempt_at FROM {table} AS o{hint}\
+         \n  SELECT o.next_attempt_at FROM {table} AS o{in_queue_order}\
          \n  WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL\
          \n    AND {is_later} AND o.next_attempt_at < {until}{topics}\
          \n  ORDER BY o.next_attempt_at, o.sequence LIMIT 1\
          \n) AS next_attempt_at",
-        now = clock.now(backend),
-        table = names.table,
-        hint = in_queue_order(backend),
         is_later = rare(backend, &is_later),
-        until = clock.after(backend, &Fragment::value(limit)),
+        until = names.after(Some(limit)),
         topics = and_topics(backend, "o.", topics),
     )
-    .into_statement(backend)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outbox;
     use crate::store::table::tests::assert_indexes_are_used;
 
     fn looking(names: &TableNames) -> Vec<Statement> {
-        let clock = Clock::default();
         let (topics, minute) = (TopicFilter::default(), Duration::from_secs(60));
         vec![
-            window_statement(names, &clock, Due::Always, 2000),
-            window_statement(names, &clock, Due::ByNow, 2000),
-            first_parked_statement(names, &["a", "b"]),
+            window_statement(names, Due::Always, 2000),
+            window_statement(names, Due::ByNow, 2000),
+            first_parked_statement(names, &["a", "b"].map(str::to_owned)),
             parked_statement(names, 7, 1000),
-            next_due_statement(names, &clock, &topics, None, minute),
+            next_due_statement(names, &topics, None, minute),
         ]
     }
 
-    fn every_statement(backend: DbBackend) -> String {
-        let names = TableNames::of::<outbox::Entity>(backend);
-        let mut statements = looking(&names);
-        let clock = Clock::default();
-        statements.extend([
-            park_statement(&names, &clock, &[1, 2]),
-            let_in_statement(&names, &clock, &[1, 2]),
-        ]);
-        let texts: Vec<String> = statements.into_iter().map(|statement| statement.sql).collect();
-        texts.join("\n\n")
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let writing = vec![park_statement(names, &[1, 2]), let_in_statement(names, &[1, 2])];
+        [looking(names), writing].concat()
     }
 
     reviewed_sql!(every_statement);

@@ -36,12 +36,11 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, QueryResult};
 use uuid::Uuid;
 
-use super::clock::{Clock, span};
 use super::run::{Store, sequence, to_its_end};
-use super::sql::{Fragment, by_primary, fixed, in_queue_order, of_found, padded, sql};
+use super::sql::{Fragment, fixed, of_found, padded, sql, table_sql};
 use super::table::TableNames;
-use super::topics::and_topics;
-use super::waiting::{Due, first_of_key, holds, parked};
+use super::topics::{and_topics, topic};
+use super::waiting::{Due, first_of_key, holds};
 use crate::error::{Error, said_by};
 use crate::event::OutboxEvent;
 use crate::event::topics::TopicFilter;
@@ -96,7 +95,7 @@ pub(crate) struct Claimed<E = QueryResult> {
 }
 
 impl Claimed {
-    /// What one took that did not look.
+    /// A claim that took nothing.
     pub(crate) fn none() -> Self {
         Self {
             rows: Vec::new(),
@@ -160,21 +159,17 @@ impl Store {
     /// Dropped half-way, it leaves the table as it was, or leases that nobody renews.
     pub(crate) async fn claim(&self, request: &Request) -> Result<Claimed, Error> {
         if self.backend() == DbBackend::Postgres {
-            let statement = postgres::statement(&Parts::new(&self.names, &self.clock, request));
+            let statement = postgres::statement(&Parts::new(&self.names, request));
             let rows = self.rows(DURING, statement).await?;
             return postgres::read(rows).map_err(|error| Error::database(DURING, error));
         }
-        let (store, request) = (self.clone(), request.clone());
+        let (names, request) = (self.names.clone(), request.clone());
         if self.backend() == DbBackend::Sqlite {
-            return to_its_end(DURING, async move {
-                steps::claim(store.db(), Parts::new(&store.names, &store.clock, &request)).await
-            })
-            .await;
+            let db = self.db().clone();
+            return to_its_end(DURING, async move { steps::claim(&db, &names, &request).await }).await;
         }
         self.in_transaction(DURING, move |transaction| {
-            Box::pin(async move {
-                steps::claim(transaction, Parts::new(&store.names, &store.clock, &request)).await
-            })
+            Box::pin(async move { steps::claim(transaction, &names, &request).await })
         })
         .await
     }
@@ -213,36 +208,30 @@ fn caught<T>(read: impl FnOnce() -> Result<T, DbErr>) -> Result<T, DbErr> {
 /// The parts that the statements have in common.
 struct Parts<'a> {
     names: &'a TableNames,
-    clock: &'a Clock,
     request: &'a Request,
-    now: Fragment,
-    /// What has the database read heads from their index.
+    /// The hint that makes the database read heads from the index of pending events.
     hint: Fragment,
 }
 
 impl<'a> Parts<'a> {
-    fn new(names: &'a TableNames, clock: &'a Clock, request: &'a Request) -> Self {
-        Self {
-            names,
-            now: clock.now(names.backend),
-            clock,
-            request,
-            hint: in_queue_order(names.backend),
-        }
+    fn new(names: &'a TableNames, request: &'a Request) -> Self {
+        let hint = table_sql!(names, "{in_queue_order}");
+        Self { names, request, hint }
     }
 
     /// The condition of a claim that does not begin at the beginning. Elsewhere it says nothing, so that PostgreSQL can plan it once.
     fn further_on(&self) -> Fragment {
         match self.request.from {
             0 => Fragment::default(),
-            from => sql!(" AND o.sequence >= {from}", from = Fragment::value(from)),
+            from => sql!(" AND o.sequence >= {from}", from),
         }
     }
 
     /// The sequences of the heads among the next `window` events without a due time, in order. Only the first event of each key there is asked
     /// whether it is the first of all. Locks nothing.
     fn heads_in(&self, window: usize) -> Fragment {
-        sql!(
+        table_sql!(
+            self.names,
             "SELECT f.sequence FROM (\
              \n    SELECT MIN(b.sequence) AS sequence, b.ordering_key FROM (\
              \n      SELECT o.sequence, o.ordering_key FROM {table} AS o{hint}\
@@ -252,10 +241,9 @@ impl<'a> Parts<'a> {
              \n  ) AS f\
              \n  WHERE CASE WHEN f.ordering_key IS NULL THEN true ELSE f.sequence = ({first}) END\
              \n  ORDER BY f.sequence LIMIT {heads}",
-            table = self.names.table,
             hint = self.hint,
             open = self.open("o"),
-            due = Due::Always.condition(self.names.backend, &self.now),
+            due = Due::Always.condition(self.names),
             from = self.further_on(),
             order = Due::Always.order(self.names.backend),
             window = fixed(window),
@@ -264,75 +252,62 @@ impl<'a> Parts<'a> {
         )
     }
 
-    /// The condition that a claim's narrowing adds, if any. Padded to few lengths.
-    fn narrowed(&self, of: &Fragment) -> Fragment {
-        let (operator, topics) = match &self.request.narrowing {
-            Narrowing::Only(topics) => ("IN", topics),
+    /// The condition that a claim's narrowing adds, if any. Padded to few lengths. `of`: the table's alias and a dot.
+    fn narrowed(&self, of: &str) -> Fragment {
+        let (template, topics) = match &self.request.narrowing {
+            Narrowing::Only(topics) => (" AND {topic} IN ({topics})", topics),
             Narrowing::Without(topics) if topics.is_empty() => return Fragment::default(),
-            Narrowing::Without(topics) => ("NOT IN", topics),
+            Narrowing::Without(topics) => (" AND {topic} NOT IN ({topics})", topics),
         };
-        // In a form that no index fits, see `claimable`.
-        let topic = match self.names.backend {
-            DbBackend::MySql => "CONCAT({of}.topic)",
-            DbBackend::Sqlite => "+{of}.topic",
-            _ => "{of}.topic",
-        };
-        sql!(
-            " AND {topic} {operator} ({topics})",
-            topic = sql!(topic, of),
-            operator = Fragment::text(operator),
-            topics = padded(topics),
-        )
+        let topic = topic(self.names.backend, of);
+        sql!(template, topic, topics = padded(topics))
     }
 
     /// Whether the row `of` may be taken, if its time has come and whatever else its key holds. Says itself that it is unpublished, in
     /// the words of the partial index.
     fn open(&self, of: &str) -> Fragment {
-        let topics = and_topics(self.names.backend, &format!("{of}."), &self.request.topics);
-        let of = Fragment::text(of);
+        let (prefix, of) = (format!("{of}."), Fragment::text(of));
         let except = self.request.except.map_or_else(Fragment::default, |except| {
-            let except = Fragment::value(except);
             sql!(" AND {of}.sequence <> {except}", of, except)
         });
-        sql!(
+        table_sql!(
+            self.names,
             "{of}.published_at IS NULL AND {of}.dead_lettered_at IS NULL\
              \n    AND ({of}.lease_until IS NULL OR {of}.lease_until < {now}){topics}{narrowed}{except}",
             of,
-            now = self.now,
-            topics,
-            narrowed = self.narrowed(&of),
+            topics = and_topics(self.names.backend, &prefix, &self.request.topics),
+            narrowed = self.narrowed(&prefix),
             except,
         )
     }
 
     /// Whether the row `of` may be taken with all that stands before it in its key. What was parked only waits for that.
     fn claimable(&self, of: &str) -> Fragment {
-        sql!(
+        table_sql!(
+            self.names,
             "{open}\
              \n    AND ({of}.next_attempt_at IS NULL OR {of}.next_attempt_at <= {now} OR {of}.next_attempt_at = {parked})",
             open = self.open(of),
             of = Fragment::text(of),
-            now = self.now,
-            parked = parked(self.names.backend),
         )
     }
 
     /// Whether nothing stands before the row `o` in its key.
     fn is_first(&self) -> Fragment {
         let is_first = match self.names.backend {
-            // Backwards, where one that is no head finds another at once: forwards, each would pass all that was delivered of its key since the
+            // Backwards, so that an event that is no head finds an earlier one at once: forwards, each would pass all that was delivered of its key since the
             // last vacuum.
-            DbBackend::Postgres => sql!(
+            DbBackend::Postgres => table_sql!(
+                self.names,
                 "(\
                  \n      SELECT e.sequence FROM {table} AS e\
                  \n      WHERE (e.ordering_key, e.sequence) < (o.ordering_key, o.sequence) AND e.ordering_key >= o.ordering_key AND {holds}\
                  \n      ORDER BY e.ordering_key DESC, e.sequence DESC LIMIT 1) IS NULL",
-                table = self.names.table,
                 holds = holds("e"),
             ),
             _ => sql!(
                 "o.sequence = ({first})",
-                first = first_of_key(self.names, "o.ordering_key")
+                first = first_of_key(self.names, "o.ordering_key"),
             ),
         };
         sql!("(o.ordering_key IS NULL OR {is_first})", is_first)
@@ -344,16 +319,16 @@ impl<'a> Parts<'a> {
             Due::Always => self.further_on(),
             Due::ByNow => Fragment::default(),
         };
-        sql!(
+        table_sql!(
+            self.names,
             "FROM {table} AS o{hint}\
              \n  WHERE {open}\
              \n    AND {due}{from}\
              \n    AND {is_first}\
              \n  ORDER BY {order} LIMIT {limit}",
-            table = self.names.table,
             hint = self.hint,
             open = self.open("o"),
-            due = due.condition(self.names.backend, &self.now),
+            due = due.condition(self.names),
             from,
             order = due.order(self.names.backend),
             // Not taken for rare, or PostgreSQL would read and sort the whole range instead of its beginning.
@@ -362,13 +337,12 @@ impl<'a> Parts<'a> {
         )
     }
 
-    /// The same of heads without a due time that were found before: those for which `is_one` holds.
+    /// As [`heads`](Self::heads), for heads without a due time that were found before: those for which `is_one` holds.
     fn named_heads(&self, is_one: &Fragment) -> Fragment {
         let is_open = sql!("{open} AND o.next_attempt_at IS NULL", open = self.open("o"));
-        sql!(
-            "FROM {table} AS o{hint}\n  WHERE {is_one} AND {is_open}",
-            table = self.names.table,
-            hint = by_primary(self.names.backend),
+        table_sql!(
+            self.names,
+            "FROM {table} AS o{by_primary}\n  WHERE {is_one} AND {is_open}",
             is_one,
             is_open = of_found(self.names.backend, &is_open),
         )
@@ -376,20 +350,19 @@ impl<'a> Parts<'a> {
 
     /// What a claim writes.
     fn lease(&self, may_be_parked: bool) -> Fragment {
-        let (backend, request) = (self.names.backend, self.request);
+        let (names, request) = (self.names, self.request);
         let unparked = match may_be_parked {
             true => ",\n  next_attempt_at = NULLIF(next_attempt_at, {parked})",
             false => "",
         };
-        let length = Fragment::value(span(backend, request.lease));
         sql!(
             "lease_token = {token}, lease_until = {until}, leased_by = {name},\
              \n  claims = CASE WHEN claims < {most} THEN claims + 1 ELSE claims END{unparked}",
-            token = Fragment::value(request.token),
-            until = self.clock.after(backend, &length),
-            name = Fragment::value(request.name.as_str()),
-            most = Fragment::value(request.most_claims),
-            unparked = sql!(unparked, parked = parked(backend)),
+            token = request.token,
+            until = names.after(Some(request.lease)),
+            name = request.name,
+            most = request.most_claims,
+            unparked = table_sql!(names, unparked),
         )
     }
 }
@@ -398,7 +371,6 @@ impl<'a> Parts<'a> {
 mod tests {
     use super::*;
     use crate::outbox;
-    use crate::outbox::topics::TopicPattern;
 
     pub(super) fn request() -> Request {
         Request {
@@ -406,10 +378,7 @@ mod tests {
             heads: 50,
             lane_length: 25,
             together: 5,
-            topics: TopicFilter {
-                included: Some(vec![TopicPattern::Name("shop.order.created".to_owned())]),
-                excluded: vec![TopicPattern::Prefix("shop.test.".to_owned())],
-            },
+            topics: TopicFilter::of_patterns(&["shop.order.created"], &["shop.test.*"]),
             narrowing: Narrowing::Without(Vec::new()),
             except: None,
             lease: Duration::from_secs(60),
@@ -428,14 +397,12 @@ mod tests {
             narrowing,
             ..request()
         };
-        let (only, without) = (
-            with(Narrowing::Only(topics.clone())),
-            with(Narrowing::Without(topics)),
-        );
-        let (clock, plain) = (Clock::default(), request());
+        let only = with(Narrowing::Only(topics.clone()));
+        let without = with(Narrowing::Without(topics));
+        let plain = request();
         let looked_at = |backend, request| {
             let names = TableNames::of::<outbox::Entity>(backend);
-            let parts = Parts::new(&names, &clock, request);
+            let parts = Parts::new(&names, request);
             [parts.open("o"), parts.claimable("o")].map(|condition| condition.into_statement(backend).sql)
         };
         for (backend, topic) in [

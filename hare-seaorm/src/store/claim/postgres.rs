@@ -7,7 +7,7 @@
 use sea_orm::{DbErr, QueryResult, Statement};
 
 use super::{Claimed, Parts};
-use crate::store::sql::{Fragment, fixed, of_found, sql, statement};
+use crate::store::sql::{Fragment, fixed, of_found, sql, statement, table_sql};
 use crate::store::waiting::{Due, holds};
 
 pub(super) fn read(events: Vec<QueryResult>) -> Result<Claimed, DbErr> {
@@ -23,7 +23,7 @@ pub(super) fn statement(parts: &Parts<'_>) -> Statement {
     let ready = match request.window {
         Some(window) => parts.named_heads(&sql!(
             "o.sequence = ANY (ARRAY({heads}))",
-            heads = parts.heads_in(window)
+            heads = parts.heads_in(window),
         )),
         None => parts.heads(Due::Always),
     };
@@ -53,7 +53,7 @@ pub(super) fn statement(parts: &Parts<'_>) -> Statement {
          \n    SELECT c.sequence FROM chosen AS c\
          \n    WHERE NOT EXISTS (SELECT FROM left_out AS l WHERE l.ordering_key = c.ordering_key AND l.sequence <= c.sequence)))\
          \n  AND (SELECT set_config('synchronous_commit', 'off', true)) = 'off'\
-         \nRETURNING {columns}, {now} AS hare_claimed_at,\
+         \nRETURNING {all_columns}, {now} AS hare_claimed_at,\
          \n  (SELECT COUNT(*) FROM heads AS h) AS hare_heads,\
          \n  (SELECT CASE WHEN COUNT(*) = {heads} THEN MAX(r.sequence) END FROM ready AS r) AS hare_reached",
         ready,
@@ -63,8 +63,6 @@ pub(super) fn statement(parts: &Parts<'_>) -> Statement {
         claimable = of_found(names.backend, &parts.claimable("o")),
         limit = fixed(request.limit),
         lease = parts.lease(true),
-        columns = names.columns(Some("o")),
-        now = parts.now,
     )
 }
 
@@ -73,10 +71,11 @@ pub(super) fn statement(parts: &Parts<'_>) -> Statement {
 /// Its events are named by a [comparison of rows](https://www.postgresql.org/docs/current/functions-comparisons.html#ROW-WISE-COMPARISON), which
 /// only the lane index fits: told that the key is equal, PostgreSQL walks the primary key where keys are few.
 ///
-/// `num_nulls` has it take the heads for one: a plan that looks dear is [compiled](https://www.postgresql.org/docs/current/jit-decision.html) at each
+/// `num_nulls` makes PostgreSQL estimate a single head: a plan that looks dear is [compiled](https://www.postgresql.org/docs/current/jit-decision.html) at each
 /// claim, which takes longer than a hundred claims.
 fn lanes(parts: &Parts<'_>) -> Fragment {
-    sql!(
+    table_sql!(
+        parts.names,
         "SELECT h.sequence AS place, h.sequence, h.ordering_key, true AS is_head FROM heads AS h\
          \n  UNION ALL\
          \n  SELECT CASE WHEN l.position < {together} THEN h.sequence ELSE l.sequence END, l.sequence, h.ordering_key, false\
@@ -91,7 +90,6 @@ fn lanes(parts: &Parts<'_>) -> Fragment {
          \n  ) AS l WHERE l.unbroken AND num_nulls(h.ordering_key) = 0 AND num_nulls(h.sequence) = 0",
         together = fixed(parts.request.together),
         claimable = parts.claimable("e"),
-        table = parts.names.table,
         holds = holds("e"),
         followers = fixed(parts.request.lane_length - 1),
     )
@@ -105,14 +103,13 @@ mod tests {
     use crate::outbox;
     use crate::store::claim::Request;
     use crate::store::claim::tests::request;
-    use crate::store::clock::Clock;
     use crate::store::table::TableNames;
 
     #[test]
     fn reviewed_sql_postgres() {
         let names = TableNames::of::<outbox::Entity>(DbBackend::Postgres);
         let requests = [None, Some(200)].map(|window| Request { window, ..request() });
-        let claims = requests.map(|request| statement(&Parts::new(&names, &Clock::default(), &request)).sql);
+        let claims = requests.map(|request| statement(&Parts::new(&names, &request)).sql);
         insta::assert_snapshot!(claims.join("\n\n-- at the beginning\n"));
     }
 }

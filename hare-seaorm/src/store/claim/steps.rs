@@ -8,23 +8,25 @@ use std::collections::{BTreeMap, HashSet};
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
-use super::{Claimed, DURING, Parts};
+use super::{Claimed, DURING, Parts, Request};
 use crate::store::layout::PENDING_COLUMNS;
-use crate::store::run::{named, sequence};
+use crate::store::run::{all, named, sequence};
 use crate::store::sql::{
-    Fragment, by_primary, fixed, long_chunk, no_primary, number, of_found, one_of, padded, rare, sql,
-    statement,
+    Fragment, fixed, long_chunk, number, of_found, one_of, padded, rare, sql, statement, table_sql,
 };
 use crate::store::table::TableNames;
-use crate::store::waiting::{Due, holds, parked};
+use crate::store::waiting::{Due, holds};
 
 /// How often a claim begins anew on SQLite. Each time another relay has taken events.
 const TRIES: usize = 100;
 
-pub(super) async fn claim(db: &impl ConnectionTrait, mut parts: Parts<'_>) -> Result<Claimed, DbErr> {
-    let (names, request) = (parts.names, parts.request);
-    let is_mysql = names.backend == DbBackend::MySql;
-    if is_mysql
+pub(super) async fn claim(
+    db: &impl ConnectionTrait,
+    names: &TableNames,
+    request: &Request,
+) -> Result<Claimed, DbErr> {
+    let mut parts = Parts::new(names, request);
+    if names.backend == DbBackend::MySql
         && request.from > 0
         && let Some(index) = pending_index(db, names).await?
     {
@@ -82,21 +84,12 @@ async fn try_claim(db: &impl ConnectionTrait, parts: &Parts<'_>) -> Result<Optio
     Claimed::new(events, heads.len(), reached).map(Some)
 }
 
-async fn all<T>(
-    db: &impl ConnectionTrait,
-    statement: Statement,
-    read: fn(&QueryResult) -> Result<T, DbErr>,
-) -> Result<Vec<T>, DbErr> {
-    let rows = db.query_all_raw(statement).await?;
-    rows.iter().map(read).collect()
-}
-
 /// The name of the index that heads are read from. Unless it is forced, MariaDB reads that from the beginning of what is pending, also
 /// where a claim begins further on.
 async fn pending_index(db: &impl ConnectionTrait, names: &TableNames) -> Result<Option<String>, DbErr> {
-    let statement = sql!("SHOW INDEX FROM {table}", table = names.table);
+    let statement = statement!(names, "SHOW INDEX FROM {table}");
     let mut indexes: BTreeMap<String, Vec<Option<String>>> = BTreeMap::new();
-    for row in db.query_all_raw(statement.into_statement(names.backend)).await? {
+    for row in db.query_all_raw(statement).await? {
         // In the order of the index. MySQL's index of an expression has no column.
         let columns = indexes.entry(row.try_get("", "Key_name")?).or_default();
         columns.push(row.try_get("", "Column_name")?);
@@ -226,10 +219,8 @@ fn union(backend: DbBackend, queries: impl IntoIterator<Item = Fragment>) -> Fra
         DbBackend::MySql => "({query})",
         _ => "SELECT * FROM ({query})",
     };
-    Fragment::joined(
-        "\nUNION ALL\n",
-        queries.into_iter().map(|query| sql!(template, query)),
-    )
+    let queries = queries.into_iter().map(|query| sql!(template, query));
+    Fragment::joined("\nUNION ALL\n", queries)
 }
 
 fn find_heads(parts: &Parts<'_>, window: usize) -> Statement {
@@ -270,10 +261,9 @@ fn lock_heads(parts: &Parts<'_>, named: Option<&[i64]>) -> Statement {
 
 /// The events `e` that hold a key behind its head: one range of the lane index.
 fn followers(parts: &Parts<'_>, key: &Fragment, head: &Fragment) -> Fragment {
-    sql!(
-        "FROM {table} AS e{hint}\n  WHERE {is_of_key} AND {is_behind} AND {holds}",
-        table = parts.names.table,
-        hint = no_primary(parts.names.backend),
+    table_sql!(
+        parts.names,
+        "FROM {table} AS e{no_primary}\n  WHERE {is_of_key} AND {is_behind} AND {holds}",
         is_of_key = rare(parts.names.backend, &sql!("e.ordering_key = {key}", key)),
         // The sign keeps SQLite from walking the primary key from there.
         is_behind = sql!("+e.sequence > {head}", head),
@@ -286,14 +276,14 @@ fn read_lanes(parts: &Parts<'_>, heads: &[(i64, &str)]) -> Statement {
     let lanes = (0..heads.len().next_power_of_two()).map(|place| {
         let (head, key) = heads.get(place).copied().unzip();
         let head = Fragment::value(head.unwrap_or(0));
-        sql!(
+        table_sql!(
+            parts.names,
             "SELECT {head} AS head, e.sequence, ({claimable}) AS is_claimable,\
              \n  (e.next_attempt_at = {parked}) IS TRUE AS is_parked\
              \n  {followers}\
              \n  ORDER BY e.sequence LIMIT {limit}",
             head,
             claimable = parts.claimable("e"),
-            parked = parked(parts.names.backend),
             followers = followers(parts, &Fragment::value(key.map(str::to_owned)), &head),
             limit = fixed(parts.request.lane_length - 1),
         )
@@ -315,43 +305,37 @@ fn lock_followers(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
 
 /// Leases events. On MySQL they are locked; on SQLite it takes them only if all are still as they were read.
 fn lease(parts: &Parts<'_>, sequences: &[i64], may_be_parked: bool) -> Statement {
-    let (backend, table) = (parts.names.backend, &parts.names.table);
+    let (names, backend) = (parts.names, parts.names.backend);
     let is_one = one_of(backend, "sequence", sequences);
     let mut is_as_read = parts.claimable("o");
     if !may_be_parked {
-        is_as_read = sql!(
-            "{is_as_read} AND o.next_attempt_at IS NOT {parked}",
-            is_as_read,
-            parked = parked(backend)
-        );
+        let is_not_parked = table_sql!(names, "o.next_attempt_at IS NOT {parked}");
+        is_as_read = Fragment::joined(" AND ", [is_as_read, is_not_parked]);
     }
     let guard = match backend {
         DbBackend::MySql => Fragment::default(),
-        _ => sql!(
+        _ => table_sql!(
+            names,
             "\n  AND (SELECT COUNT(*) FROM {table} AS o WHERE {is_one} AND {is_as_read}) = {all}",
-            table,
             is_one,
             is_as_read = of_found(backend, &is_as_read),
-            all = number(sequences.len())
+            all = number(sequences.len()),
         ),
     };
     statement!(
-        parts.names,
-        "UPDATE {table}{hint} SET {lease}\nWHERE {is_one}{guard}",
-        hint = by_primary(backend),
+        names,
+        "UPDATE {table}{by_primary} SET {lease}\nWHERE {is_one}{guard}",
         lease = parts.lease(may_be_parked),
         is_one,
-        guard
+        guard,
     )
 }
 
 fn read_leased(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
     statement!(
         parts.names,
-        "SELECT {columns}, {now} AS hare_claimed_at FROM {table}{hint}\nWHERE {is_one}",
+        "SELECT {columns}, {now} AS hare_claimed_at FROM {table}{by_primary}\nWHERE {is_one}",
         columns = parts.names.columns(None),
-        now = parts.now,
-        hint = by_primary(parts.names.backend),
         is_one = one_of(parts.names.backend, "sequence", sequences),
     )
 }
@@ -361,9 +345,7 @@ mod tests {
     use super::*;
     use crate::outbox;
     use crate::outbox::topics::{TopicFilter, TopicPattern};
-    use crate::store::claim::Request;
     use crate::store::claim::tests::request;
-    use crate::store::clock::Clock;
     use crate::store::table::tests::assert_indexes_are_used;
 
     fn searches(parts: &Parts<'_>) -> Vec<Statement> {
@@ -377,8 +359,8 @@ mod tests {
 
     fn every_step(backend: DbBackend) -> String {
         let names = TableNames::of::<outbox::Entity>(backend);
-        let (clock, request) = (Clock::default(), request());
-        let parts = Parts::new(&names, &clock, &request);
+        let request = request();
+        let parts = Parts::new(&names, &request);
         let mut steps = searches(&parts);
         steps.extend((backend == DbBackend::MySql).then(|| lock_followers(&parts, &[2, 3])));
         steps.extend([lease(&parts, &[1, 3], true), read_leased(&parts, &[1, 3])]);
@@ -397,7 +379,7 @@ mod tests {
 
     #[tokio::test]
     async fn statistics_of_a_long_queue_make_no_claim_read_all_of_it() {
-        assert_indexes_are_used(|names| searches(&Parts::new(names, &Clock::default(), &request()))).await;
+        assert_indexes_are_used(|names| searches(&Parts::new(names, &request()))).await;
     }
 
     #[test]
@@ -410,8 +392,7 @@ mod tests {
                 excluded: vec![],
             };
             let request = Request { topics, ..request() };
-            let clock = Clock::default();
-            let parts = Parts::new(&names, &clock, &request);
+            let parts = Parts::new(&names, &request);
             let lanes = lanes_per_statement(&parts);
             let statement = read_lanes(&parts, &vec![(1, "key"); lanes]);
             let values = statement.values.map_or(0, |values| values.0.len());
