@@ -23,11 +23,8 @@ impl Key {
     pub(super) fn stored_as(mut self, forms: Vec<Option<Value>>) -> Self {
         if forms.iter().any(Option::is_some) {
             let parts = forms.into_iter().zip(&self.values);
-            self.stored = Some(
-                parts
-                    .map(|(form, value)| form.unwrap_or_else(|| value.clone()))
-                    .collect(),
-            );
+            let stored = parts.map(|(form, value)| form.unwrap_or_else(|| value.clone()));
+            self.stored = Some(stored.collect());
         }
         self
     }

@@ -1,7 +1,7 @@
 //! A row as an event tells it: the entity's model, and beside it what the database has more exactly than a model can.
 //!
 //! A JSON column arrives in a model as a parsed document, whose numbers are 64 bits wide. An event says what the database holds, to the
-//! last digit, so the text of such columns is kept where the row is read. The same goes for MySQL's dates that are none.
+//! last digit, so the text of such columns is kept where the row is read. The same goes for MySQL's zero dates, such as `0000-00-00`.
 
 use std::collections::HashMap;
 
@@ -22,7 +22,7 @@ pub(crate) struct Row {
     model: Box<dyn AnyModel>,
     /// What events say of columns, by their fields' names, where that is not what the model holds.
     documents: Vec<(&'static str, JsonText)>,
-    /// A field that holds another date than the database, which has one that is none.
+    /// A field that holds a [stand-in](stand_in_date), because the database has a zero date.
     zero_date: Option<&'static str>,
     /// The [stored forms](stored_form) of columns, by their names.
     forms: Vec<(&'static str, Value)>,
@@ -65,10 +65,8 @@ impl Row {
             .stored()
             .filter(|column| column.is_key || !is_document(column));
         let form = |column: &Column| {
-            Some((
-                column.name,
-                stored_form(row, column.name, || column.get(&*model))?,
-            ))
+            let form = stored_form(row, column.name, || column.get(&*model))?;
+            Some((column.name, form))
         };
         Ok(Self {
             entity,
@@ -111,7 +109,7 @@ impl Row {
         Model::<E>::of(&*self.model)
     }
 
-    /// The same, for who sees no more than that.
+    /// The model, for a caller who sees nothing else of the row.
     ///
     /// # Errors
     /// [`Error::Unsupported`] if it cannot say what the database has.
@@ -218,7 +216,7 @@ impl<E: CapturedEntity> TypedRow<E> {
 pub(crate) fn selecting(entity: &AnyEntity, backend: DbBackend, whole: bool) -> SelectStatement {
     let mut select = Query::select().from(entity.table_ref.clone()).take();
     for column in entity.columns_of(whole) {
-        match date_of(column).filter(|_| whole && backend == DbBackend::MySql) {
+        match stand_in_date(column).filter(|_| whole && backend == DbBackend::MySql) {
             Some(date) => select_date(&mut select, entity, column, date),
             None => drop(select.expr_as(column.selected(), column.name)),
         }
@@ -226,7 +224,7 @@ pub(crate) fn selecting(entity: &AnyEntity, backend: DbBackend, whole: bool) -> 
     select
 }
 
-/// The same of a row that the database has told as a JSON object; see [`Row::told`].
+/// The primary key of a row that the database has told as a JSON object; see [`Row::told`].
 pub(crate) fn key_told(entity: &AnyEntity, text: &str) -> Result<Key, Error> {
     let told = columns_of(text);
     let value = |column: &Column| {
@@ -274,52 +272,39 @@ fn documents_in(entity: &AnyEntity, row: &QueryResult) -> Result<Vec<(&'static s
     Ok(texts)
 }
 
-/// What stands before the name of a column in the name of the one that has its text.
+/// Before a column's name, the alias under which its zero date is selected as text.
 const ZERO_DATE: &str = "hare_zero_";
 
-/// What a column must hold that MySQL may have as `0000-00-00`, or one like it, which no type can.
-#[derive(Clone, Copy)]
-enum Date {
-    Day,
-    Moment,
-}
-
-/// `None` if it is no such column.
-fn date_of(column: &Column) -> Option<Date> {
+/// The date that is read in the place of MySQL's `0000-00-00`, or one like it, which no type can hold. `None` if the column is no date, or
+/// may be null.
+fn stand_in_date(column: &Column) -> Option<&'static str> {
+    const DAY: &str = "DATE '1970-01-02'";
+    const MOMENT: &str = "TIMESTAMP '1970-01-02 00:00:00'";
     let kind = column.kind.as_ref().filter(|_| !column.may_be_null)?;
     match kind.element {
-        ArrayType::ChronoDate => Some(Date::Day),
+        ArrayType::ChronoDate => Some(DAY),
         ArrayType::ChronoDateTime
         | ArrayType::ChronoDateTimeUtc
         | ArrayType::ChronoDateTimeLocal
-        | ArrayType::ChronoDateTimeWithTimeZone => Some(Date::Moment),
+        | ArrayType::ChronoDateTimeWithTimeZone => Some(MOMENT),
         #[cfg(feature = "with-time")]
-        ArrayType::TimeDate => Some(Date::Day),
+        ArrayType::TimeDate => Some(DAY),
         #[cfg(feature = "with-time")]
-        ArrayType::TimeDateTime | ArrayType::TimeDateTimeWithTimeZone => Some(Date::Moment),
+        ArrayType::TimeDateTime | ArrayType::TimeDateTimeWithTimeZone => Some(MOMENT),
         _ => None,
     }
 }
 
-/// On MySQL, has such a column read as another date, and its text beside it: plain SeaORM changes and deletes such rows too, as it never reads
+/// On MySQL, selects a zero date as its stand-in, with its text beside it: plain SeaORM changes and deletes such rows too, as it never reads
 /// them (<https://mariadb.com/docs/server/server-management/variables-and-modes/sql_mode>, `NO_ZERO_DATE`).
-fn select_date(select: &mut SelectStatement, entity: &AnyEntity, column: &Column, date: Date) {
+fn select_date(select: &mut SelectStatement, entity: &AnyEntity, column: &Column, stand_in: &str) {
     let quoted = |name: &str| format!("`{}`", name.replace('`', "``"));
     let stored = format!("{}.{}", quoted(&entity.table.table), quoted(column.name));
     let is_zero = format!("MONTH({stored}) = 0 OR DAYOFMONTH({stored}) = 0");
-    let another = match date {
-        Date::Day => "DATE '1970-01-02'",
-        Date::Moment => "TIMESTAMP '1970-01-02 00:00:00'",
-    };
-    select
-        .expr_as(
-            Expr::cust(format!("IF({is_zero}, {another}, {stored})")),
-            column.name,
-        )
-        .expr_as(
-            Expr::cust(format!("IF({is_zero}, CAST({stored} AS CHAR), NULL)")),
-            format!("{ZERO_DATE}{}", column.name),
-        );
+    let date = format!("IF({is_zero}, {stand_in}, {stored})");
+    let text = format!("IF({is_zero}, CAST({stored} AS CHAR), NULL)");
+    select.expr_as(Expr::cust(date), column.name);
+    select.expr_as(Expr::cust(text), format!("{ZERO_DATE}{}", column.name));
 }
 
 fn zero_dates_in(entity: &AnyEntity, row: &QueryResult) -> Vec<(&'static str, JsonText)> {
@@ -334,20 +319,8 @@ fn zero_dates_in(entity: &AnyEntity, row: &QueryResult) -> Vec<(&'static str, Js
         let text: Option<String> = row.try_get("", &format!("{ZERO_DATE}{}", column.name)).ok()?;
         Some((column.field, JsonText::of(&text?).ok()?))
     };
-    let dates = entity.stored().filter(|column| date_of(column).is_some());
+    let dates = entity.stored().filter(|column| stand_in_date(column).is_some());
     dates.filter_map(text).collect()
-}
-
-impl Clone for Row {
-    fn clone(&self) -> Self {
-        Self {
-            entity: self.entity,
-            model: self.model.cloned(),
-            documents: self.documents.clone(),
-            zero_date: self.zero_date,
-            forms: self.forms.clone(),
-        }
-    }
 }
 
 /// Without its values, which stay out of logs.
