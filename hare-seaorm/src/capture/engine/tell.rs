@@ -32,22 +32,15 @@ pub(super) const WRITING: &str = "writing the event of a captured write";
 #[derive(Debug)]
 pub(crate) struct Prepared {
     entity: &'static AnyEntity,
-    events: Events,
-}
-
-#[derive(Debug)]
-enum Events {
-    /// With nothing to be added.
-    Finished(Vec<NewEvent>),
-    /// With the changes that the declaration's code extends them by.
-    Extended {
-        drafts: Vec<Draft>,
-        changes: Vec<Shown>,
-        /// Those that surround the write.
-        headers: Headers,
-    },
-    /// None: the changes are for the declaration's sink.
-    Sunk(Vec<Shown>),
+    /// The code of the declaration that has still to see `changes`.
+    code: Code,
+    changes: Vec<Shown>,
+    /// An event for each of `changes`, if the code extends them; a sink gets none.
+    drafts: Vec<Draft>,
+    /// The headers that surround the write.
+    headers: Headers,
+    /// The events, if no code has still to run.
+    events: Vec<NewEvent>,
 }
 
 /// What is told of these changes, in order, with one moment for all of them. Rows are cloned only where the declaration has code
@@ -63,98 +56,87 @@ pub(crate) fn events_of(entity: &'static AnyEntity, changes: &[Change<'_>]) -> R
             .flat_map(|change| change.before.into_iter().chain(change.after));
         rows.try_for_each(Row::check)?;
     }
-    let shown = |change: &Change<'_>| change.shown(occurred_at);
-    let headers = context::headers();
-    let text = headers.to_json();
-    let events = match entity.code {
-        Code::Sink => Events::Sunk(changes.iter().map(shown).collect()),
-        Code::None => {
-            let event = |change: &Change<'_>| {
-                let shown = entity.shows_changes().then(|| shown(change));
-                change.draft(occurred_at, &text, shown.as_ref())?.finish()
-            };
-            Events::Finished(changes.iter().map(event).collect::<Result<_, _>>()?)
+    let mut prepared = Prepared::of_events(entity, Vec::new());
+    prepared.code = entity.code;
+    prepared.headers = context::headers();
+    let headers = prepared.headers.to_json();
+    for change in changes {
+        let shown = entity.shows_changes().then(|| change.shown(occurred_at));
+        let draft = || change.draft(occurred_at, &headers, shown.as_ref());
+        match entity.code {
+            Code::None => prepared.events.push(draft()?.finish()?),
+            Code::Extend => prepared.drafts.push(draft()?),
+            Code::Sink => {}
         }
-        Code::Extend => {
-            let changes_shown: Vec<Shown> = changes.iter().map(shown).collect();
-            let pairs = changes.iter().zip(&changes_shown);
-            let drafts = pairs.map(|(change, shown)| change.draft(occurred_at, &text, Some(shown)));
-            Events::Extended {
-                drafts: drafts.collect::<Result<_, _>>()?,
-                changes: changes_shown,
-                headers,
-            }
-        }
-    };
-    Ok(Prepared { entity, events })
+        prepared
+            .changes
+            .extend(shown.filter(|_| entity.code != Code::None));
+    }
+    Ok(prepared)
 }
 
 impl Prepared {
+    /// Events that are finished.
+    fn of_events(entity: &'static AnyEntity, events: Vec<NewEvent>) -> Self {
+        Self {
+            entity,
+            code: Code::None,
+            changes: Vec::new(),
+            drafts: Vec::new(),
+            headers: Headers::default(),
+            events,
+        }
+    }
+
     /// The entity, if its declaration's code has still to see the changes.
     pub(super) fn awaits_code(&self) -> Option<TypeId> {
-        (!matches!(self.events, Events::Finished(_))).then_some(self.entity.id)
-    }
-
-    fn len(&self) -> usize {
-        match &self.events {
-            Events::Finished(events) => events.len(),
-            Events::Extended { changes, .. } | Events::Sunk(changes) => changes.len(),
-        }
-    }
-
-    /// Adds what is told of more rows of the entity in the same write.
-    fn join(&mut self, more: Self) {
-        match (&mut self.events, more.events) {
-            (Events::Finished(events), Events::Finished(more)) => events.extend(more),
-            (Events::Sunk(changes), Events::Sunk(more)) => changes.extend(more),
-            (
-                Events::Extended { drafts, changes, .. },
-                Events::Extended {
-                    drafts: more_drafts,
-                    changes: more,
-                    ..
-                },
-            ) => {
-                drafts.extend(more_drafts);
-                changes.extend(more);
-            }
-            _ => unreachable!("a declaration has code, or a sink, or neither"),
-        }
+        (self.code != Code::None).then_some(self.entity.id)
     }
 
     /// Runs the declaration's code, once for these changes and `more` of the same entity. Gives back each of them, finished.
     pub(super) async fn finish(mut self, more: Vec<Self>, conn: Conn<'_>) -> Result<Vec<Self>, DbErr> {
-        let mut counts = vec![self.len()];
+        let mut counts = vec![self.drafts.len() + self.events.len()];
         for more in more {
-            counts.push(more.len());
-            self.join(more);
+            counts.push(more.drafts.len() + more.events.len());
+            self.changes.extend(more.changes);
+            self.drafts.extend(more.drafts);
+            self.events.extend(more.events);
         }
         let entity = self.entity;
         let mut events = self.finished(conn).await?.into_iter();
-        let finished = counts.into_iter().map(|count| Self {
-            entity,
-            events: Events::Finished(events.by_ref().take(count).collect()),
-        });
-        Ok(finished.collect())
+        let part = |count| Self::of_events(entity, events.by_ref().take(count).collect());
+        Ok(counts.into_iter().map(part).collect())
     }
 
     /// The events, after the declaration's code has run. None, if its sink took the changes.
     async fn finished(self, conn: Conn<'_>) -> Result<Vec<NewEvent>, DbErr> {
-        match self.events {
-            Events::Finished(events) => Ok(events),
-            Events::Extended {
-                drafts,
-                changes,
-                headers,
-            } => extended(conn, self.entity, drafts, changes, &headers).await,
-            Events::Sunk(changes) => {
-                if !changes.is_empty() {
-                    let code = ConnForCode::new(conn.inside_a_write());
-                    in_whole_transaction(conn, self.entity.sink(&code, changes)).await?;
-                }
-                Ok(Vec::new())
-            }
+        if self.changes.is_empty() {
+            return Ok(self.events);
         }
+        let (entity, changes, drafts) = (self.entity, self.changes, self.drafts);
+        let code = ConnForCode::new(conn.inside_a_write());
+        if self.code == Code::Sink {
+            in_whole_transaction(conn, entity.sink(&code, changes)).await?;
+            return Ok(Vec::new());
+        }
+        let extensions = in_whole_transaction(conn, entity.extend(&code, changes)).await?;
+        if extensions.len() != drafts.len() {
+            let reason = format!(
+                "`extend_many` of its declaration gave {} answers for {} changes; it gives one for each, in their order",
+                extensions.len(),
+                drafts.len()
+            );
+            let what = format!("a write of `{}`", entity.label);
+            return Err(Error::validation(what, reason).into());
+        }
+        let refuse_nul = conn.backend() == DbBackend::Postgres;
+        let finished = drafts.into_iter().zip(extensions).map(|(mut draft, added)| {
+            if let Some(added) = added {
+                added.apply(&mut draft.event, &self.headers, refuse_nul)?;
+            }
+            draft.finish()
+        });
+        Ok(finished.collect::<Result<_, Error>>()?)
     }
 }
 
@@ -209,45 +191,11 @@ async fn in_whole_transaction<T>(
     let savepoint = format!("hare_code_{}", conn.depth());
     conn.execute_unprepared(&format!("SAVEPOINT {savepoint}")).await?;
     let value = code.await?;
-    let released = conn
-        .execute_unprepared(&format!("RELEASE SAVEPOINT {savepoint}"))
-        .await;
-    match released {
+    let release = format!("RELEASE SAVEPOINT {savepoint}");
+    match conn.execute_unprepared(&release).await {
         Ok(_) => Ok(value),
         Err(error) => Err(Spoiled::Gone.error(Some(error)).into()),
     }
-}
-
-/// The events with what the declaration's code adds to them.
-async fn extended(
-    conn: Conn<'_>,
-    entity: &AnyEntity,
-    drafts: Vec<Draft>,
-    changes: Vec<Shown>,
-    headers: &Headers,
-) -> Result<Vec<NewEvent>, DbErr> {
-    if changes.is_empty() {
-        return Ok(Vec::new());
-    }
-    let code = ConnForCode::new(conn.inside_a_write());
-    let extensions = in_whole_transaction(conn, entity.extend(&code, changes)).await?;
-    if extensions.len() != drafts.len() {
-        let reason = format!(
-            "`extend_many` of its declaration gave {} answers for {} changes; it gives one for each, in their order",
-            extensions.len(),
-            drafts.len()
-        );
-        let what = format!("a write of `{}`", entity.label);
-        return Err(Error::validation(what, reason).into());
-    }
-    let refuse_nul = conn.backend() == DbBackend::Postgres;
-    let finished = drafts.into_iter().zip(extensions).map(|(mut draft, added)| {
-        if let Some(added) = added {
-            added.apply(&mut draft.event, headers, refuse_nul)?;
-        }
-        draft.finish()
-    });
-    Ok(finished.collect::<Result<_, Error>>()?)
 }
 
 /// What functions and headers give may hold what PostgreSQL cannot keep; what comes from its rows cannot.
