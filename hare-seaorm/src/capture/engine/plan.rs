@@ -39,14 +39,6 @@ impl Write {
         }
     }
 
-    fn operation(&self) -> Operation {
-        match self {
-            Self::Insert(_) => Operation::Insert,
-            Self::Update(_) => Operation::Update,
-            Self::Delete(_) => Operation::Delete,
-        }
-    }
-
     /// What it does to rows that others refer to.
     pub(crate) fn cause(&self) -> Option<Cause> {
         match self {
@@ -134,26 +126,6 @@ impl Want {
     pub(super) fn needs_whole_rows(self, entity: &AnyEntity) -> bool {
         self == Self::Rows || entity.payload != Payload::Keys
     }
-
-    /// Whether the result has to come from a statement that gives no rows back.
-    fn is_result(self) -> bool {
-        matches!(self, Self::Result | Self::InsertId)
-    }
-}
-
-/// Whether the caller gets the result of the one statement that wrote the rows.
-pub(super) fn answers_with_its_result(conn: Conn<'_>, want: Want) -> bool {
-    want.is_result() && !gives_rows(conn, want)
-}
-
-/// Whether a statement gives back the rows that it wrote.
-pub(super) fn gives_rows(conn: Conn<'_>, want: Want) -> bool {
-    match conn.backend() {
-        DbBackend::Postgres => true,
-        // Its own result, then, would not be had.
-        DbBackend::Sqlite => !want.is_result(),
-        _ => false,
-    }
 }
 
 /// What becomes of a write on this connection.
@@ -220,20 +192,17 @@ pub(crate) fn check(conn: Conn<'_>, entity: &AnyEntity) -> Result<(), DbErr> {
 
 /// Whether a statement on this entity makes events.
 pub(super) fn is_captured(conn: Conn<'_>, entity: &AnyEntity, write: &Write) -> Result<bool, DbErr> {
-    if route(conn, entity, write.operation())? == Route::Captured {
-        return Ok(true);
+    let captures = |operation| route(conn, entity, operation).map(|route| route == Route::Captured);
+    match write {
+        Write::Update(_) => captures(Operation::Update),
+        Write::Delete(_) => captures(Operation::Delete),
+        Write::Insert(_) if captures(Operation::Insert)? => Ok(true),
+        Write::Insert(statement) => match Inserted::of(statement, conn.backend()) {
+            Some(inserted) => Ok(inserted.may_update() && captures(Operation::Update)?),
+            // One that replaces rows deletes them.
+            None => Ok(captures(Operation::Update)? || captures(Operation::Delete)?),
+        },
     }
-    Ok(match write {
-        Write::Insert(statement) => {
-            let captures = |operation| Ok::<_, DbErr>(route(conn, entity, operation)? == Route::Captured);
-            match Inserted::of(statement, conn.backend()) {
-                Some(inserted) => inserted.may_update() && captures(Operation::Update)?,
-                // One that replaces rows deletes them.
-                None => captures(Operation::Update)? || captures(Operation::Delete)?,
-            }
-        }
-        Write::Update(_) | Write::Delete(_) => false,
-    })
 }
 
 /// A statement that makes events, with what is known before it runs.
@@ -243,30 +212,23 @@ pub(crate) struct Planned {
     pub(super) write: Write,
     /// The foreign keys that it sets off, if they reach captured rows.
     pub(super) cascades: Option<Cascades>,
-    /// Whether they were not asked for. As one statement with its events it then writes nothing if there is one, and has to be
-    /// [`asked`](Self::asked) about; in steps it asks in their transaction.
+    /// Whether foreign keys are still to be looked up. A write that is one statement with its events then writes nothing if there is one;
+    /// a write in steps [asks](Self::ask) in its transaction.
     pub(super) is_unasked: bool,
 }
 
 impl Planned {
-    /// The same with the foreign keys that it sets off.
-    pub(super) async fn asked(self, conn: Conn<'_>) -> Result<Self, DbErr> {
-        if !self.is_unasked {
-            return Ok(self);
+    /// Looks up the foreign keys that the write sets off.
+    pub(super) async fn ask(&mut self, conn: Conn<'_>) -> Result<(), DbErr> {
+        if let Some(cause) = self.write.cause() {
+            self.cascades = cascades(conn, self.entity, cause).await?;
         }
-        let cascades = match self.write.cause() {
-            Some(cause) => cascades(conn, self.entity, cause).await?,
-            None => None,
-        };
-        Ok(Self {
-            cascades,
-            is_unasked: false,
-            ..self
-        })
+        self.is_unasked = false;
+        Ok(())
     }
 }
 
-/// Whether foreign keys are asked for in the write's own transaction, which keeps others from coming. (SQLite adds none to a table.)
+/// Whether foreign keys are asked for in the write's own transaction, whose lock keeps new ones from being added. (SQLite adds none to a table.)
 pub(super) fn asks_later(conn: Conn<'_>) -> bool {
     conn.backend() != DbBackend::Sqlite && matches!(conn.kind(), Kind::Pool(_))
 }
@@ -285,7 +247,7 @@ pub(crate) async fn plan(
         Some(cause) if asks_later(conn) => {
             is_captured || !conn.is_mock() && may_be_referred_to(entity, cause)
         }
-        // What is one statement looks for itself where there is hardly ever one.
+        // Where a foreign key is unlikely, a write that is one statement checks for it by itself.
         Some(Cause::Update(columns)) => {
             is_captured && one_statement::suits(conn, entity) && !names_a_key(entity, columns)
         }

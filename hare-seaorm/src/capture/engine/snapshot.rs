@@ -9,16 +9,15 @@
 
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
 use sea_orm::sea_query::LockBehavior;
 use sea_orm::{Condition, DbBackend, DbErr};
 
 use super::find::keys::{chunk_of, in_order_of_keys, is_one_of};
-use super::find::mysql::{Index, select_by_index};
-use super::find::{LockFor, RowOrKey, by_keys, locking, next_keys, select_rows};
+use super::find::mysql::Index;
+use super::find::{LockFor, Reader, RowOrKey, by_keys, locking, next_keys};
 use super::plan::Want;
 use super::tell::{events_of, tell};
-use super::write::insisting;
+use super::write::retry_deadlocks;
 use crate::capture::any_entity::AnyEntity;
 use crate::capture::envelope::{Change, Snapshot};
 use crate::capture::key::Key;
@@ -69,45 +68,26 @@ pub(crate) async fn tell_keys(conn: Conn<'_>, fill: &Arc<Fill>, keys: Vec<Key>) 
     Ok(count)
 }
 
-/// Tells rows in one transaction, and gives their keys. Without `others`, it waits for who holds them.
+/// Tells rows in one transaction, and gives their keys. Without `others`, it waits for rows that other transactions hold.
 async fn tell_together(
     conn: Conn<'_>,
     fill: &Arc<Fill>,
     keys: &[Key],
     others: Option<LockBehavior>,
 ) -> Result<Vec<Key>, DbErr> {
-    insisting(conn, fill.entity, || telling(fill, keys, others)).await
+    let (entity, fill, keys) = (fill.entity, Arc::clone(fill), Arc::<[Key]>::from(keys));
+    retry_deadlocks(conn, entity, move |conn| {
+        Box::pin(async move { lock_and_tell(conn, &fill, &keys, others).await })
+    })
+    .await
 }
 
-fn telling(
-    fill: &Arc<Fill>,
-    keys: &[Key],
-    others: Option<LockBehavior>,
-) -> impl for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<Vec<Key>>, DbErr>> + Send + 'static {
-    let (fill, keys) = (Arc::clone(fill), keys.to_vec());
-    move |conn| {
-        Box::pin(async move {
-            let entity = fill.entity;
-            let rows = locked(conn, &fill, &keys, others).await?;
-            let changes = rows.iter().map(|row| Change {
-                snapshot: Some(&fill.snapshot),
-                ..row.inserted(entity)
-            });
-            let events = events_of(entity, &changes.collect::<Vec<_>>());
-            let keys = rows.iter().map(RowOrKey::key).collect();
-            drop(rows);
-            tell(conn, events, keys).await
-        })
-    }
-}
-
-/// The rows of these keys, as they are now.
-async fn locked(
+async fn lock_and_tell(
     conn: Conn<'_>,
     fill: &Fill,
     keys: &[Key],
     others: Option<LockBehavior>,
-) -> Result<Vec<RowOrKey>, DbErr> {
+) -> Result<Written<Vec<Key>>, DbErr> {
     let (entity, backend) = (fill.entity, conn.backend());
     let whole = Want::Count.needs_whole_rows(entity);
     let condition = is_one_of(entity, keys).add(fill.condition.clone());
@@ -116,11 +96,21 @@ async fn locked(
         select.lock_with_behavior(lock, others);
     }
     in_order_of_keys(backend, entity, &mut select);
-    if backend == DbBackend::MySql {
-        // On a small table it would else look at all rows, and lock them.
-        if let Some(rows) = select_by_index(conn, entity, &select, Index::PRIMARY, whole).await? {
-            return Ok(rows);
-        }
-    }
-    select_rows(conn, entity, &select, whole).await
+    let reader = Reader { conn, entity, whole };
+    // Without the hint, MySQL would look at all rows of a small table, and lock them.
+    let rows = if backend == DbBackend::MySql
+        && let Some(rows) = reader.select_by_index(&select, Index::PRIMARY).await?
+    {
+        rows
+    } else {
+        reader.select(&select).await?
+    };
+    let changes = rows.iter().map(|row| Change {
+        snapshot: Some(&fill.snapshot),
+        ..row.inserted(entity)
+    });
+    let events = events_of(entity, &changes.collect::<Vec<_>>());
+    let keys = rows.iter().map(RowOrKey::key).collect();
+    drop(rows);
+    tell(conn, events, keys).await
 }

@@ -6,7 +6,6 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use futures_util::future::BoxFuture;
 use sea_orm::sea_query::{InsertStatement, Query};
 use sea_orm::{Condition, DbErr, ExecResult, QueryResult};
 
@@ -14,7 +13,7 @@ use super::cascade::{
     Cascades, Cause, Parents, cascades_of_table, is_referred_to, lock_and_count, table_ref,
 };
 use super::plan::Write;
-use super::write::repeating;
+use super::write::{retry_if, update};
 use crate::capture::registry::TableName;
 use crate::capture::sql::anatomy::{Aim, Conflict, Inserted};
 use crate::connection::Conn;
@@ -51,15 +50,11 @@ async fn refuse_insert(conn: Conn<'_>, table: &TableName, statement: &InsertStat
         return Ok(());
     }
     let deletes = cascades_of_table(conn, table, Cause::Delete).await?;
-    let (does, cascades) = match Inserted::of(statement, conn.backend()) {
+    let conflict = Inserted::of(statement, conn.backend()).map(|inserted| inserted.conflict);
+    let (does, cascades) = match conflict {
         None => ("replaces", deletes),
-        Some(Inserted {
-            conflict: Conflict::Updates(assignments),
-            ..
-        }) => {
-            let columns = assignments
-                .into_iter()
-                .map(|assignment| (assignment.column, None));
+        Some(Conflict::Updates(assignments)) => {
+            let columns = assignments.into_iter().map(|set| (set.column, None));
             let cause = Cause::Update(columns.collect());
             ("changes", cascades_of_table(conn, table, cause).await?)
         }
@@ -84,40 +79,39 @@ pub(crate) async fn run(
     reads_rows: bool,
 ) -> Result<Answer, DbErr> {
     let work = Arc::new((table, write, cascades));
-    // Nothing of it is left, and no event was made.
-    repeating(conn, || once(&work, reads_rows), is_of_others).await
+    // A try that met other rows is undone whole, and has made no event.
+    retry_if(conn, is_of_others, move |conn| {
+        Box::pin(once(conn, work, reads_rows))
+    })
+    .await
 }
 
-fn once(
-    work: &Arc<(TableName, Write, Cascades)>,
+async fn once(
+    conn: Conn<'_>,
+    work: Arc<(TableName, Write, Cascades)>,
     reads_rows: bool,
-) -> impl for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<Answer>, DbErr>> + Send + use<> {
-    let work = Arc::clone(work);
-    move |conn| {
-        Box::pin(async move {
-            let (table, write, cascades) = &*work;
-            let condition = rows_of(conn, table, write)?;
-            let locked = lock_and_count(conn, table_ref(table), condition.clone()).await?;
-            let mut cascade = cascades.reach(conn, Parents::Meeting(condition)).await?;
-            let answer = match reads_rows {
-                true => Answer::Rows(write.query_all(conn).await?),
-                false => Answer::Result(write.execute(conn).await?),
-            };
-            let met = match &answer {
-                Answer::Result(result) => result.rows_affected(),
-                Answer::Rows(rows) => rows.len() as u64,
-            };
-            match met.cmp(&(locked as u64)) {
-                Ordering::Less => cascade.doubt(),
-                Ordering::Equal => {}
-                Ordering::Greater => return Err(others_came(table).into()),
-            }
-            Ok(Written {
-                signalled: cascade.tell(conn).await?,
-                value: answer,
-            })
-        })
+) -> Result<Written<Answer>, DbErr> {
+    let (table, write, cascades) = &*work;
+    let condition = rows_of(conn, table, write)?;
+    let locked = lock_and_count(conn, table_ref(table), condition.clone()).await?;
+    let mut cascade = cascades.reach(conn, Parents::Meeting(condition)).await?;
+    let answer = match reads_rows {
+        true => Answer::Rows(write.query_all(conn).await?),
+        false => Answer::Result(write.execute(conn).await?),
+    };
+    let met = match &answer {
+        Answer::Result(result) => result.rows_affected(),
+        Answer::Rows(rows) => rows.len() as u64,
+    };
+    match met.cmp(&(locked as u64)) {
+        Ordering::Less => cascade.doubt(),
+        Ordering::Equal => {}
+        Ordering::Greater => return Err(others_came(table).into()),
     }
+    Ok(Written {
+        signalled: cascade.tell(conn).await?,
+        value: answer,
+    })
 }
 
 /// The condition of a statement's rows.
@@ -126,10 +120,7 @@ fn rows_of(conn: Conn<'_>, table: &TableName, write: &Write) -> Result<Condition
     let aim = match write {
         Write::Insert(_) => None,
         Write::Update(statement) => {
-            let mut bare = Query::update().table(table_ref(table)).take();
-            for (column, expr) in statement.get_values() {
-                bare.value(column.clone(), (**expr).clone());
-            }
+            let bare = update::bare(table_ref(table), statement);
             Aim::of_update(statement, &bare, backend)
         }
         Write::Delete(statement) => {
@@ -150,7 +141,7 @@ fn rows_of(conn: Conn<'_>, table: &TableName, write: &Write) -> Result<Condition
     Ok(Condition::all().add_option(condition))
 }
 
-/// What it was doing when others came.
+/// The `what` of [`others_came`], by which that error is recognised.
 const REACHING: &str = "a statement whose foreign keys reach captured rows";
 
 fn is_of_others(error: &DbErr) -> bool {

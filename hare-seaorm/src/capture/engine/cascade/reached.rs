@@ -11,7 +11,7 @@ use super::foreign_keys::{Cause, ForeignKeys};
 use crate::capture::any_entity::{AnyEntity, Column};
 use crate::capture::declaration::{Code, Operation, Payload};
 use crate::capture::engine::find::keys::refuse_twins;
-use crate::capture::engine::find::{LockFor, RowOrKey, by_keys, locking};
+use crate::capture::engine::find::{LockFor, by_keys, locking};
 use crate::capture::engine::tell::{Prepared, events_of};
 use crate::capture::envelope::Change;
 use crate::capture::key::Key;
@@ -56,10 +56,8 @@ impl Referred {
     }
 
     pub(super) fn values(&self, columns: &[String]) -> Option<&[Vec<Expr>]> {
-        let mut known = self.0.iter();
-        known
-            .find(|(known, _)| known == columns)
-            .map(|(_, values)| values.as_slice())
+        let (_, values) = self.0.iter().find(|(known, _)| known == columns)?;
+        Some(values)
     }
 }
 
@@ -133,24 +131,21 @@ impl Reached {
         done: Cause,
         columns: Vec<String>,
     ) -> Result<Self, DbErr> {
-        let lock_for = match &done {
+        let mut lock_for = match done {
             Cause::Delete => LockFor::Delete,
-            Cause::Update(changed) => {
-                let is_in_key = |name: &str| {
-                    let mut key = entity.key();
-                    key.any(|column| same_name(column.name, name, conn.backend()))
-                };
-                let key_parts = changed.iter().filter(|(name, _)| is_in_key(name));
-                let mut unknown = key_parts.clone().filter(|(_, value)| value.is_none());
-                if let Some((column, _)) = unknown.next() {
-                    return Err(unknown_key(entity, column).into());
-                }
-                match key_parts.count() {
-                    0 => LockFor::Update,
-                    _ => LockFor::Delete,
-                }
-            }
+            Cause::Update(_) => LockFor::Update,
         };
+        for (name, value) in assigned_by(&done) {
+            if entity
+                .key()
+                .any(|part| same_name(part.name, name, conn.backend()))
+            {
+                if value.is_none() {
+                    return Err(unknown_key(entity, name).into());
+                }
+                lock_for = LockFor::Delete;
+            }
+        }
         let mut select = locking(conn, entity, condition, lock_for, true).await?;
         let asks = conn.backend() == DbBackend::Postgres && done == Cause::Delete;
         if asks {
@@ -181,10 +176,7 @@ impl Reached {
     /// Leaves out those that were reached already. Gives back those of them in which this changes more columns: others may refer to these.
     pub(super) fn leave_out(&mut self, met: &mut VisitedRows) -> Vec<Row> {
         let operation = self.done.operation();
-        let changed: &[(String, Option<Value>)] = match &self.done {
-            Cause::Delete => &[],
-            Cause::Update(changed) => changed,
-        };
+        let changed = assigned_by(&self.done);
         let mut changed_again = Vec::new();
         for row in std::mem::take(&mut self.rows) {
             match met.entry((row.entity.id, operation, row.key())) {
@@ -209,7 +201,7 @@ impl Reached {
         changed_again
     }
 
-    /// What other rows refer to them by, and to more of their entity.
+    /// The values by which foreign keys refer to these rows, and to `more` rows of the entity.
     pub(super) fn referred(
         &self,
         more: &[Row],
@@ -231,7 +223,7 @@ impl Reached {
         self.keys = self.rows.iter().map(key).collect();
     }
 
-    /// Has them looked for before they are told as deleted.
+    /// Makes [`told`](Self::told) check that the rows are gone before it tells them as deleted.
     pub(super) fn doubt(&mut self) {
         self.may_stay = true;
     }
@@ -246,19 +238,12 @@ impl Reached {
     /// # Errors
     /// [`Error::Unsupported`] if one is not found again under the key that it got.
     pub(super) async fn told(self, conn: Conn<'_>) -> Result<Prepared, DbErr> {
-        let Self {
-            entity,
-            mut rows,
-            keys,
-            done,
-            columns,
-            may_stay,
-        } = self;
-        if !entity.operations.contains(done.operation()) {
+        let (entity, mut rows, keys) = (self.entity, self.rows, self.keys);
+        if !entity.operations.contains(self.done.operation()) {
             return Ok(events_of(entity, &[])?);
         }
-        if done == Cause::Delete {
-            if may_stay {
+        if self.done == Cause::Delete {
+            if self.may_stay {
                 let keys: Vec<Key> = rows.iter().map(Row::key).collect();
                 let there = still_there(conn, entity, &keys).await?;
                 rows.retain(|row| !there.contains(&row.key()));
@@ -281,9 +266,24 @@ impl Reached {
         // A row that kept its key and is gone was deleted in another way, which is told.
         let pairs = rows.iter().zip(&keys).filter_map(|(before, key)| {
             let after = after.get(key).or_else(|| after.get(&before.key()));
-            change(before, after.and_then(RowOrKey::row)?, &columns, conn.backend())
+            let mut update = after?.updated(entity);
+            let changed = changed_in(before, update.after?, &self.columns, conn.backend());
+            if changed.is_empty() {
+                return None;
+            }
+            update.changed = Some(changed);
+            update.before = (entity.payload == Payload::BeforeAndAfter).then_some(before);
+            Some(update)
         });
         Ok(events_of(entity, &pairs.collect::<Vec<_>>())?)
+    }
+}
+
+/// The columns that change, each with its new value if that is known.
+fn assigned_by(cause: &Cause) -> &[(String, Option<Value>)] {
+    match cause {
+        Cause::Delete => &[],
+        Cause::Update(columns) => columns,
     }
 }
 
@@ -348,19 +348,4 @@ pub(super) fn changed_in(
         .filter(|column| is_one(column) && differs(column))
         .map(|column| column.field)
         .collect()
-}
-
-/// The change of a row of which the database may have changed these columns. `None` if it changed none.
-fn change<'r>(before: &'r Row, after: &'r Row, columns: &[String], backend: DbBackend) -> Option<Change<'r>> {
-    let entity = before.entity;
-    let changed = changed_in(before, after, columns, backend);
-    (!changed.is_empty()).then(|| Change {
-        entity,
-        operation: Operation::Update,
-        key: after.key(),
-        changed: Some(changed),
-        before: (entity.payload == Payload::BeforeAndAfter).then_some(before),
-        after: Some(after),
-        snapshot: None,
-    })
 }

@@ -11,7 +11,7 @@ use crate::capture::sql::anatomy::{Aim, Rendered};
 use crate::error::Error;
 use crate::store::insert::BIND_LIMIT;
 
-/// The most rows that are held, or told by their keys, at once.
+/// The most rows that are held, or named by their keys, at once.
 pub(crate) const CHUNK: usize = 5_000;
 
 /// As many keys as one statement may bind.
@@ -37,7 +37,7 @@ fn as_one(mut parts: Vec<Expr>) -> Expr {
     }
 }
 
-/// That a row has one of these keys.
+/// The condition that a row has one of these keys.
 ///
 /// One key of several columns stands there column by column: for a list with a single tuple, MariaDB reads the whole table.
 pub(crate) fn is_one_of(entity: &AnyEntity, keys: &[Key]) -> Condition {
@@ -51,7 +51,7 @@ pub(crate) fn is_one_of(entity: &AnyEntity, keys: &[Key]) -> Condition {
     Condition::all().add(key_of(entity).is_in(keys))
 }
 
-/// That a row comes after this key, in the order of keys.
+/// The condition that a row comes after this key, in the order of keys.
 pub(in crate::capture::engine) fn comes_after(backend: DbBackend, entity: &AnyEntity, key: &Key) -> Expr {
     let mut parts: Vec<_> = entity.key().zip(key.stored()).collect();
     let last = parts.pop().filter(|_| backend == DbBackend::MySql);
@@ -83,10 +83,7 @@ pub(in crate::capture::engine) fn is_by_key(
         by_key.and_where(column.expr().eq(0));
     }
     let by_key = Aim::of_delete(&by_key, &bare, backend).and_then(|aim| aim.condition);
-    match (by_key, condition) {
-        (Some(by_key), Some(condition)) => by_key.has_text_of(condition),
-        _ => false,
-    }
+    by_key.is_some_and(|by_key| condition.is_some_and(|condition| by_key.has_text_of(condition)))
 }
 
 /// The order in which a row [comes after](comes_after) a key.

@@ -15,9 +15,9 @@ use sea_orm::sea_query::{Expr, LockType, Query, SelectStatement};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult};
 
 use self::keys::{chunk_of, comes_after, in_order_of_keys, is_one_of, refuse_twins};
-use self::mysql::{Index, exact_rows};
+use self::mysql::Index;
 use crate::capture::any_entity::AnyEntity;
-use crate::capture::declaration::Code;
+use crate::capture::declaration::{Code, Operation};
 use crate::capture::envelope::Change;
 use crate::capture::key::Key;
 use crate::capture::row::{Row, selecting};
@@ -91,22 +91,6 @@ pub(crate) enum RowOrKey {
 }
 
 impl RowOrKey {
-    pub(super) fn read(entity: &'static AnyEntity, row: &QueryResult, whole: bool) -> Result<Self, DbErr> {
-        Ok(if whole {
-            Self::Row(Row::read(entity, row)?)
-        } else {
-            Self::Key(entity.read_key(row)?)
-        })
-    }
-
-    pub(super) fn read_all(
-        entity: &'static AnyEntity,
-        rows: &[QueryResult],
-        whole: bool,
-    ) -> Result<Vec<Self>, DbErr> {
-        rows.iter().map(|row| Self::read(entity, row, whole)).collect()
-    }
-
     pub(crate) fn key(&self) -> Key {
         match self {
             Self::Row(row) => row.key(),
@@ -121,14 +105,7 @@ impl RowOrKey {
         }
     }
 
-    pub(super) fn into_row(self) -> Option<Row> {
-        match self {
-            Self::Row(row) => Some(row),
-            Self::Key(_) => None,
-        }
-    }
-
-    /// That this row of an entity was inserted.
+    /// The insert of this row.
     pub(super) fn inserted(&self, entity: &'static AnyEntity) -> Change<'_> {
         match self {
             Self::Row(row) => Change::inserted(row),
@@ -136,7 +113,15 @@ impl RowOrKey {
         }
     }
 
-    /// That it was deleted.
+    /// The update that left this row, still without `changed` and `before`.
+    pub(super) fn updated(&self, entity: &'static AnyEntity) -> Change<'_> {
+        Change {
+            operation: Operation::Update,
+            ..self.inserted(entity)
+        }
+    }
+
+    /// The delete of this row.
     pub(super) fn deleted(&self, entity: &'static AnyEntity) -> Change<'_> {
         match self {
             Self::Row(row) => Change::deleted(row),
@@ -145,14 +130,49 @@ impl RowOrKey {
     }
 }
 
-/// The rows that a SELECT of an entity's rows gives.
-pub(super) async fn select_rows(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    select: &SelectStatement,
-    whole: bool,
-) -> Result<Vec<RowOrKey>, DbErr> {
-    RowOrKey::read_all(entity, &conn.query_all(select).await?, whole)
+/// Reads rows of an entity on a connection.
+#[derive(Clone, Copy)]
+pub(super) struct Reader<'c> {
+    pub(super) conn: Conn<'c>,
+    pub(super) entity: &'static AnyEntity,
+    /// Whether it reads whole rows, or their keys alone.
+    pub(super) whole: bool,
+}
+
+impl Reader<'_> {
+    pub(super) fn read(&self, row: &QueryResult) -> Result<RowOrKey, DbErr> {
+        match self.whole {
+            true => Row::read(self.entity, row).map(RowOrKey::Row),
+            false => self.entity.read_key(row).map(RowOrKey::Key),
+        }
+    }
+
+    pub(super) fn read_all(&self, rows: &[QueryResult]) -> Result<Vec<RowOrKey>, DbErr> {
+        rows.iter().map(|row| self.read(row)).collect()
+    }
+
+    pub(super) async fn select(&self, select: &SelectStatement) -> Result<Vec<RowOrKey>, DbErr> {
+        self.read_all(&self.conn.query_all(select).await?)
+    }
+
+    /// As [`by_keys`], in the order of the keys. Rows that the database stores under another form of their key come after the others of their chunk.
+    pub(super) async fn in_order(&self, keys: &[Key], lock: Option<LockFor>) -> Result<Vec<RowOrKey>, DbErr> {
+        let mut rows = Vec::with_capacity(keys.len());
+        for keys in keys.chunks(chunk_of(self.entity)) {
+            let mut found = by_keys(self.conn, self.entity, keys, self.whole, lock).await?;
+            rows.extend(keys.iter().filter_map(|key| found.remove(key)));
+            rows.extend(found.into_values());
+        }
+        Ok(rows)
+    }
+
+    /// The rows of keys that were [found](find), as they are now. Keys alone need no statement.
+    pub(super) async fn rows_found(&self, keys: &[Key], lock_for: LockFor) -> Result<Vec<RowOrKey>, DbErr> {
+        if !self.whole {
+            return Ok(keys.iter().cloned().map(RowOrKey::Key).collect());
+        }
+        self.in_order(keys, Some(lock_for)).await
+    }
 }
 
 /// Reads the rows of these keys. Locks them, unless they are the transaction's own writing anyway; on MySQL also then.
@@ -163,43 +183,27 @@ pub(crate) async fn by_keys(
     whole: bool,
     lock_for: Option<LockFor>,
 ) -> Result<HashMap<Key, RowOrKey>, DbErr> {
+    let reader = Reader { conn, entity, whole };
     let mut found = HashMap::with_capacity(keys.len());
     for keys in keys.chunks(chunk_of(entity)) {
         let rows = if conn.backend() == DbBackend::MySql {
-            let are = |keys: &[Key]| is_one_of(entity, keys);
-            exact_rows(conn, entity, Index::PRIMARY, keys, are, whole).await?
+            let condition = |keys: &[Key]| is_one_of(entity, keys);
+            reader.exact_rows(Index::PRIMARY, keys, condition).await?
         } else {
             let own = is_one_of(entity, keys);
             let select = match lock_for {
                 Some(lock_for) => locking(conn, entity, own, lock_for, whole).await?,
                 None => selecting(entity, conn.backend(), whole).cond_where(own).take(),
             };
-            select_rows(conn, entity, &select, whole).await?
+            reader.select(&select).await?
         };
         found.extend(rows.into_iter().map(|row| (row.key(), row)));
     }
     Ok(found)
 }
 
-/// The same in the order of the keys. Rows that the database stores under another form of their key come after the others of their chunk.
-pub(super) async fn in_order_of(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    keys: &[Key],
-    whole: bool,
-    lock_for: Option<LockFor>,
-) -> Result<Vec<RowOrKey>, DbErr> {
-    let mut rows = Vec::with_capacity(keys.len());
-    for keys in keys.chunks(chunk_of(entity)) {
-        let mut found = by_keys(conn, entity, keys, whole, lock_for).await?;
-        rows.extend(keys.iter().filter_map(|key| found.remove(key)));
-        rows.extend(found.into_values());
-    }
-    Ok(rows)
-}
-
-/// Keys that were not read from their rows, in the forms by which those are found. On SQLite, where one finds no row as it is, that reads all keys
-/// of the table.
+/// The stored forms of keys that were not read from their rows. On SQLite, if a key finds no row in the form in which it is bound, this pages
+/// through all keys of the table.
 pub(crate) async fn as_stored(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
@@ -222,10 +226,8 @@ pub(crate) async fn as_stored(
         }
         stored.extend(next.into_iter().filter(|key| missing.remove(key)));
     }
-    Ok(keys
-        .iter()
-        .map(|key| stored.get(key).unwrap_or(key).clone())
-        .collect())
+    let as_stored = |key| stored.get(key).unwrap_or(key).clone();
+    Ok(keys.iter().map(as_stored).collect())
 }
 
 /// The keys of the next rows that meet a condition, in their order. Locks nothing.
@@ -260,13 +262,8 @@ pub(super) enum Found {
 /// On MySQL they are locked as the statement itself would find them, so in its order and by its index: in another order, the database may
 /// read the whole table for them, and lock all of it. Elsewhere in the order of their keys, so that two statements on the same rows wait
 /// for each other and do not deadlock.
-pub(super) async fn find(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    aim: &Aim,
-    whole: bool,
-    lock_for: LockFor,
-) -> Result<Found, DbErr> {
+pub(super) async fn find(reader: Reader<'_>, aim: &Aim, lock_for: LockFor) -> Result<Found, DbErr> {
+    let Reader { conn, entity, whole } = reader;
     let (backend, chunk) = (conn.backend(), chunk_of(entity));
     let keys_of = |rows: Vec<RowOrKey>| rows.iter().map(RowOrKey::key).collect::<Vec<Key>>();
     let is_ordered = aim.order.is_some() || aim.limit.is_some();
@@ -282,7 +279,7 @@ pub(super) async fn find(
         if let Some(limit) = limit {
             select.limit(limit as u64);
         }
-        select_rows(conn, entity, &select, whole).await
+        Reader { whole, ..reader }.select(&select).await
     };
     let keys = if is_ordered || has_room_for_more(conn, entity, aim) {
         let rows = read(own.clone(), whole, (!is_ordered).then_some(chunk + 1)).await?;
@@ -307,7 +304,7 @@ pub(super) async fn find(
     };
     refuse_twins(backend, entity, keys.iter().cloned())?;
     Ok(match keys.len() <= chunk {
-        true => Found::Few(rows_found(conn, entity, &keys, whole, lock_for).await?),
+        true => Found::Few(reader.rows_found(&keys, lock_for).await?),
         false => Found::Many(keys),
     })
 }
@@ -318,29 +315,13 @@ fn has_room_for_more(conn: Conn<'_>, entity: &AnyEntity, aim: &Aim) -> bool {
     own + entity.key().count() < bind_limit(conn.backend())
 }
 
-/// The rows of keys that were [found](find), as they are.
-pub(super) async fn rows_found(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    keys: &[Key],
-    whole: bool,
-    lock_for: LockFor,
-) -> Result<Vec<RowOrKey>, DbErr> {
-    if !whole {
-        return Ok(keys.iter().cloned().map(RowOrKey::Key).collect());
-    }
-    in_order_of(conn, entity, keys, true, Some(lock_for)).await
-}
-
-/// The condition of an aim with what follows it, in the place of a condition.
+/// The condition of an aim with its `ORDER BY` and `LIMIT`, as one expression that ends a `WHERE`.
 fn ordered(aim: &Aim, conn: Conn<'_>) -> Expr {
-    let condition = match &aim.condition {
-        Some(condition) => condition.clone().in_brackets(),
-        None => Rendered::from_text("TRUE"),
-    };
-    let more = [&aim.order, &aim.limit].into_iter().flatten().cloned();
-    more.fold(condition, |text, more| {
-        text.followed_by(Rendered::from_text(" ")).followed_by(more)
-    })
-    .into_expr(conn.backend())
+    let condition = aim.condition.clone().map(Rendered::in_brackets);
+    let mut text = condition.unwrap_or_else(|| Rendered::from_text("TRUE"));
+    for clause in aim.order.iter().chain(&aim.limit) {
+        text.push(" ");
+        text.append(clause.clone());
+    }
+    text.into_expr(conn.backend())
 }

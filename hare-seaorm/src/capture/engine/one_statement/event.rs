@@ -30,6 +30,18 @@ pub(super) struct EventSpec {
     pub(super) before: Option<&'static str>,
 }
 
+impl EventSpec {
+    /// The same event for every row.
+    pub(super) fn of(operation: Operation, changed: Option<Vec<&'static str>>) -> Self {
+        Self {
+            operation,
+            changed,
+            only: None,
+            before: None,
+        }
+    }
+}
+
 /// What all events of a statement have in common.
 pub(super) struct Occasion {
     /// When it was, as JSON.
@@ -80,8 +92,26 @@ pub(super) fn select(entity: &AnyEntity, written: &Returned<'_>, told: &EventSpe
         sql.push(&format!(" WHERE {only}"));
     }
     sql.push(") AS \"hare_written\"");
-    let key = key(entity, written, &mut sql)?;
-    let [before, after] = images(entity, written, told, &mut sql)?;
+    let key = match entity.key().len() {
+        1 => json_in(written, Image::Now, entity.key().next()?)?,
+        _ => object(written, Image::Now, entity.key(), "hare_key", &mut sql)?,
+    };
+    let mut image = |image, name| object(written, image, entity.held(), name, &mut sql);
+    let before = match (entity.payload, told.operation) {
+        (Payload::Keys, _) | (_, Operation::Insert) | (Payload::After, Operation::Update) => {
+            "NULL".to_owned()
+        }
+        // What a DELETE gives back is the row as it was.
+        (_, Operation::Delete) => image(Image::Now, "hare_before")?,
+        (Payload::BeforeAndAfter, Operation::Update) => match told.before {
+            Some(before) => before.to_owned(),
+            None => image(Image::Before, "hare_before")?,
+        },
+    };
+    let after = match (entity.payload, told.operation) {
+        (Payload::Keys, _) | (_, Operation::Delete) => "NULL".to_owned(),
+        _ => image(Image::Now, "hare_after")?,
+    };
 
     sql.push(" CROSS JOIN LATERAL (SELECT ");
     sql.constant(&entity.label);
@@ -102,12 +132,7 @@ pub(super) fn select(entity: &AnyEntity, written: &Returned<'_>, told: &EventSpe
     if entity.payload != Payload::Keys {
         sql.push(&format!("{before} AS \"before\", {after} AS \"after\", "));
     }
-    let moment = |sql: &mut Template, name: &str| {
-        sql.push("CAST(");
-        sql.occurred_at();
-        sql.push(&format!(" AS json) AS \"{name}\""));
-    };
-    moment(&mut sql, "occurred_at");
+    sql.occurred_at("occurred_at");
     sql.push(") AS \"hare_envelope\"");
 
     if is_cloud_event {
@@ -123,7 +148,7 @@ pub(super) fn select(entity: &AnyEntity, written: &Returned<'_>, told: &EventSpe
             sql.push(" AS \"source\", ");
             sql.constant(&topic);
             sql.push(&format!(" AS \"type\", {subject}"));
-            moment(&mut sql, "time");
+            sql.occurred_at("time");
             sql.push(&format!(
                 ", 'application/json' AS \"datacontenttype\", \"hare_envelope\" AS \"data\") AS \"{name}\""
             ));
@@ -132,44 +157,10 @@ pub(super) fn select(entity: &AnyEntity, written: &Returned<'_>, told: &EventSpe
     Some(sql)
 }
 
-/// The primary key as an envelope has it.
-fn key(entity: &AnyEntity, written: &Returned<'_>, sql: &mut Template) -> Option<String> {
-    let mut columns = entity.key();
-    if columns.len() == 1 {
-        return json_in(written, Image::Now, columns.next()?);
-    }
-    object(written, Image::Now, columns, "hare_key", sql)
-}
-
 /// A column of a written row, as JSON.
 fn json_in(written: &Returned<'_>, image: Image, column: &Column) -> Option<String> {
     let value = format!("\"hare_written\".{}", written.place(image, column)?);
     json_of(column.kind.as_ref()?, &value)
-}
-
-/// The row before and after.
-fn images(
-    entity: &AnyEntity,
-    written: &Returned<'_>,
-    told: &EventSpec,
-    sql: &mut Template,
-) -> Option<[String; 2]> {
-    let null = || Some("NULL".to_owned());
-    let mut image = |image, name| object(written, image, entity.held(), name, &mut *sql);
-    Some(match (entity.payload, told.operation) {
-        (Payload::Keys, _) => [null()?, null()?],
-        (_, Operation::Insert) => [null()?, image(Image::Now, "hare_after")?],
-        // What a DELETE gives back is the row as it was.
-        (_, Operation::Delete) => [image(Image::Now, "hare_before")?, null()?],
-        (Payload::After, Operation::Update) => [null()?, image(Image::Now, "hare_after")?],
-        (Payload::BeforeAndAfter, Operation::Update) => [
-            match told.before {
-                Some(before) => before.to_owned(),
-                None => image(Image::Before, "hare_before")?,
-            },
-            image(Image::Now, "hare_after")?,
-        ],
-    })
 }
 
 /// A record of these columns, which is a JSON object once JSON is made of it. Gives its name.

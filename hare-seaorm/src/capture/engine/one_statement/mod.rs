@@ -20,17 +20,16 @@ mod recipe;
 mod template;
 mod write;
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use sea_orm::sea_query::{Expr, Query};
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, Value};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany, Value};
 
 use self::event::{Occasion, into_outbox};
 pub(super) use self::json::stored_json_of;
 pub(crate) use self::recipe::Recipes;
 use self::recipe::{Recipe, Shape, TableKind};
-use self::write::{Rewritten, Server, free_to_write};
+use self::write::{Rewritten, free_to_write};
 use super::cascade::{Cause, nothing_refers_to};
 use super::plan::{Planned, Want, Write};
 use super::tell::WRITING;
@@ -38,7 +37,7 @@ use super::write::{Outcome, upsert};
 use crate::capture::any_entity::{AnyEntity, AnyOutbox, Column};
 use crate::capture::declaration::{EnvelopeForm, Payload, Strategy};
 use crate::capture::sql::anatomy::{Inserted, Rendered};
-use crate::connection::{Conn, Kind, mark};
+use crate::connection::{Conn, Kind, RETURNS_OLD, mark};
 use crate::context;
 use crate::error::{Error, FaultPlace, is_refused_in_with, is_unknown_setting, place_of_fault};
 use crate::json::{DEPTH_LIMIT, check_depth, write_value};
@@ -46,7 +45,7 @@ use crate::outbox::refuse_nul_in;
 use crate::store::insert::bind_limit;
 use crate::store::table;
 use crate::transaction::{Written, in_one_statement};
-use crate::wakeup::{OutboxWakeup, Signalled};
+use crate::wakeup::Signalled;
 
 /// A row as it was before the statement, or as it gives it back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,7 +107,7 @@ pub(super) fn is_referred_to(conn: Conn<'_>, entity: &AnyEntity) -> bool {
     recipes(conn, entity).is_none_or(Recipes::is_referred_to)
 }
 
-/// Whether nothing in it has to see a change.
+/// Whether PostgreSQL can write the entity's events by itself: no code has to see a change, and SQL has a JSON form for each column.
 fn is_told_by_sql(entity: &AnyEntity) -> bool {
     /// Longer names are cut off by PostgreSQL (<https://www.postgresql.org/docs/current/limits.html>).
     const MOST_OF_A_NAME: usize = 63;
@@ -138,17 +137,17 @@ pub(super) async fn run(conn: Conn<'_>, planned: &Planned, want: Want) -> Result
     }
     let (text, given) = planned.write.rendered(DbBackend::Postgres).into_parts();
     check_documents(entity, &planned.write, &given)?;
-    let server = Server::of(conn, table).await;
+    let returns_old = conn.server_version().await >= RETURNS_OLD && table != TableKind::Triggered;
     let shape = Shape {
         text,
         want,
-        server,
+        returns_old,
         is_unasked: planned.is_unasked,
     };
     let recipe = match recipes.get(&shape) {
         Some(recipe) => recipe,
         None => {
-            let rewritten = Rewritten::of(server, planned, want);
+            let rewritten = Rewritten::of(returns_old, planned, want);
             let Some(recipe) = rewritten.and_then(|rewritten| Recipe::of(entity, rewritten, want)) else {
                 return Ok(None);
             };
@@ -159,41 +158,40 @@ pub(super) async fn run(conn: Conn<'_>, planned: &Planned, want: Want) -> Result
         return Ok(None);
     }
     upsert::refuse_cascades(conn, entity, &recipe.updated).await?;
-    let whole = Whole::of(conn, &entity.outbox, &recipe, &given, want)?;
-    // The events need some beside the caller's, who may have used up all of them.
-    if whole.parameters() > bind_limit(DbBackend::Postgres) {
+    let (statement, signalled) = fill_in(conn, entity, &recipe, &given)?;
+    // The events need parameters beside the caller's, who may have used up all of them.
+    if statement.values.as_ref().map_or(0, |values| values.0.len()) > bind_limit(DbBackend::Postgres) {
         return Ok(None);
     }
-    let text = whole.statement.sql.clone();
-    let outcome = in_one_statement(conn, move |conn| Box::pin(whole.run(conn))).await;
+    let text = statement.sql.clone();
+    let running = in_one_statement(conn, move |conn| {
+        Box::pin(execute(conn, statement, want, signalled))
+    });
+    let outcome = running.await;
     let wrote_nothing = matches!(&outcome, Ok(outcome) if outcome.affected == 0);
     if wrote_nothing && is_held_back(conn, planned).await? {
         recipe.is_held_back.store(true, Ordering::Relaxed);
         return Ok(None);
     }
+    // On a pool the write can still go the portable way. A transaction takes no statement after an error.
+    let fall_back = |what, why: &str, error| match conn.kind() {
+        Kind::Pool(_) => Ok(None),
+        _ => Err(DbErr::from(Error::Retryable {
+            what,
+            reason: format!("{why}; roll the transaction back and run it again"),
+            source: Some(error),
+        })),
+    };
     match outcome {
         Err(error) if is_refused_in_with(&error) => {
-            recipes.table_is(TableKind::Ruled);
-            match conn.kind() {
-                Kind::Pool(_) => Ok(None),
-                _ => Err(Error::Retryable {
-                    what: "a write of a table that was an ordinary one until now",
-                    reason: "it has got rules, or a view has taken its place; roll the transaction back and run it again".to_owned(),
-                    source: Some(error),
-                }
-                .into()),
-            }
+            recipes.set_table(TableKind::Ruled);
+            let what = "a write of a table that was an ordinary one until now";
+            fall_back(what, "it has got rules, or a view has taken its place", error)
         }
-        Err(error) if is_unknown_setting(&error, KEY_CHANGED) => match conn.kind() {
-            Kind::Pool(_) => Ok(None),
-            _ => Err(Error::Retryable {
-                what: "an update",
-                reason: "another transaction changed the key of a row that it met; roll the transaction back and run it again"
-                    .to_owned(),
-                source: Some(error),
-            }
-            .into()),
-        },
+        Err(error) if is_unknown_setting(&error, KEY_CHANGED) => {
+            let why = "another transaction changed the key of a row that it met";
+            fall_back("an update", why, error)
+        }
         Err(error) if is_of_events(&entity.outbox, &error, &text) => {
             Err(Error::writing_to(&entity.outbox.table.table, WRITING, error).into())
         }
@@ -238,119 +236,94 @@ async fn table_kind(conn: Conn<'_>, entity: &AnyEntity, recipes: &Recipes) -> Re
         .take();
     let row = mark::ours(conn.query_one_raw(DbBackend::Postgres.build(&ask))).await?;
     let (is_ruled, is_triggered, is_free) = match row {
-        Some(row) => (
-            row.try_get_by_index(0)?,
-            row.try_get_by_index(1)?,
-            row.try_get_by_index(2)?,
-        ),
+        Some(row) => <(bool, bool, bool)>::try_get_many_by_index(&row)?,
         None => (false, false, true),
     };
     if !is_free {
-        recipes.refers_to();
+        recipes.set_referred_to();
     }
     let kind = match (is_ruled, is_triggered) {
         (true, _) => TableKind::Ruled,
         (false, true) => TableKind::Triggered,
         (false, false) => TableKind::Ordinary,
     };
-    recipes.table_is(kind);
+    recipes.set_table(kind);
     Ok(kind)
 }
 
 /// The setting that a statement asks for in order to fail, when it met a row whose key another transaction has just changed.
 const KEY_CHANGED: &str = "hare_seaorm.a_key_changed_meanwhile";
 
-/// The whole statement.
-struct Whole {
-    statement: Statement,
-    want: Want,
-    /// Whom to tell of the events, unless the statement does.
-    wakeup: Option<(Arc<dyn OutboxWakeup>, Vec<String>)>,
+/// The statement of one write, and the signals to send after it.
+fn fill_in(
+    conn: Conn<'_>,
+    entity: &AnyEntity,
+    recipe: &Recipe,
+    given: &[Value],
+) -> Result<(Statement, Signalled), Error> {
+    let headers = context::headers().to_json();
+    refuse_nul_in("a header", &headers)?;
+    let sql = recipe.sql.filled(given, &Occasion::now(headers)?);
+    let wakeup = (entity.outbox.wakeup)();
+    let notification = wakeup
+        .as_ref()
+        .filter(|_| matches!(conn.kind(), Kind::Transaction(_)))
+        .and_then(|wakeup| wakeup.in_transaction(DbBackend::Postgres, &recipe.topics))
+        .filter(is_select);
+    // Signalled afterwards, unless the statement itself notifies.
+    let mut signalled = Signalled::default();
+    if let Some(wakeup) = wakeup.filter(|_| notification.is_none()) {
+        signalled.add(&wakeup, recipe.topics.clone());
+    }
+    let statement = assemble(notification, sql, recipe.condition.as_deref());
+    Ok((statement, signalled))
 }
 
-impl Whole {
-    fn of(
-        conn: Conn<'_>,
-        outbox: &AnyOutbox,
-        recipe: &Recipe,
-        given: &[Value],
-        want: Want,
-    ) -> Result<Self, Error> {
-        let headers = context::headers().to_json();
-        refuse_nul_in("a header", &headers)?;
-        let mut sql = recipe.sql.filled(given, &Occasion::now(headers)?);
-
-        let mut wakeup = (outbox.wakeup)().map(|wakeup| (wakeup, recipe.topics.clone()));
-        let notifies = match &wakeup {
-            Some((wakeup, topics)) if matches!(conn.kind(), Kind::Transaction(_)) => wakeup
-                .in_transaction(DbBackend::Postgres, topics)
-                .filter(is_select),
-            _ => None,
-        };
-        if notifies.is_some() {
-            wakeup = None;
-        }
-        let after_notifying = notifies.is_some().then_some(
-            "((SELECT count(*) FROM \"hare_written\") = 0 OR (SELECT count(*) FROM \"hare_notified\") >= 0)",
-        );
-        let conditions = recipe.condition.as_deref().into_iter().chain(after_notifying);
-        for (place, condition) in conditions.enumerate() {
-            sql.push(if place == 0 { " WHERE " } else { " AND " });
-            sql.push(condition);
-        }
-        Ok(Self {
-            statement: with_first(notifies, sql),
-            want,
-            wakeup,
-        })
-    }
-
-    fn parameters(&self) -> usize {
-        let values = self.statement.values.as_ref();
-        values.map_or(0, |values| values.0.len())
-    }
-
-    async fn run(self, conn: Conn<'_>) -> Result<Written<Outcome>, DbErr> {
-        let outcome = if self.want == Want::Rows {
-            Outcome::of_rows(conn.query_all_raw(self.statement).await?, self.want)
-        } else {
-            let result = conn.execute_raw(self.statement).await?;
-            Outcome::of_result(result)
-        };
-        let mut signalled = Signalled::default();
-        if let Some((wakeup, topics)) = self.wakeup.filter(|_| outcome.affected > 0) {
-            signalled.add(&wakeup, topics);
-        }
-        Ok(Written {
-            value: outcome,
-            signalled,
-        })
-    }
+/// Runs the whole statement. Its signals count only if it wrote a row.
+async fn execute(
+    conn: Conn<'_>,
+    statement: Statement,
+    want: Want,
+    signalled: Signalled,
+) -> Result<Written<Outcome>, DbErr> {
+    let value = match want {
+        Want::Rows => Outcome::of_rows(conn.query_all_raw(statement).await?, want),
+        _ => Outcome::of_result(conn.execute_raw(statement).await?),
+    };
+    Ok(match value.affected {
+        0 => Written::nothing(value),
+        _ => Written { value, signalled },
+    })
 }
 
 /// Whether it is the outbox that a statement failed for.
 fn is_of_events(outbox: &AnyOutbox, error: &DbErr, text: &str) -> bool {
-    let Some(place) = place_of_fault(error) else {
-        return false;
-    };
-    match place {
-        FaultPlace::Table(table) => table == outbox.table.table,
-        FaultPlace::Letter(place) => {
+    match place_of_fault(error) {
+        None => false,
+        Some(FaultPlace::Table(table)) => table == outbox.table.table,
+        Some(FaultPlace::Letter(place)) => {
             let events = text.find(&into_outbox(outbox));
             events.is_some_and(|events| text[..events].chars().count() < place)
         }
     }
 }
 
-/// What can stand in a WITH.
+/// Whether a statement is a SELECT, and so can stand in a WITH.
 fn is_select(statement: &Statement) -> bool {
     let start = statement.sql.trim_start().get(..7);
     start.is_some_and(|start| start.eq_ignore_ascii_case("select "))
 }
 
-/// The statement with another one as its first part, whose parameters keep their numbers.
-fn with_first(first: Option<Statement>, sql: Rendered) -> Statement {
-    let (start, mut values) = match first {
+/// The whole statement, with the condition that has to hold after the write. A notification comes first, so its parameters keep their numbers.
+fn assemble(notification: Option<Statement>, mut sql: Rendered, condition: Option<&str>) -> Statement {
+    let after_notifying = notification.is_some().then_some(
+        "((SELECT count(*) FROM \"hare_written\") = 0 OR (SELECT count(*) FROM \"hare_notified\") >= 0)",
+    );
+    for (place, condition) in condition.into_iter().chain(after_notifying).enumerate() {
+        sql.push(if place == 0 { " WHERE " } else { " AND " });
+        sql.push(condition);
+    }
+    let (start, mut values) = match notification {
         Some(first) => (
             format!("\"hare_notified\" AS ({}), ", first.sql),
             first.values.map_or_else(Vec::new, |values| values.0),

@@ -8,7 +8,7 @@ use hashlink::LruCache;
 use super::event::{EventSpec, into_outbox, select};
 use super::quoted;
 use super::template::Template;
-use super::write::{Rewritten, Server};
+use super::write::Rewritten;
 use crate::capture::any_entity::AnyEntity;
 use crate::capture::engine::plan::Want;
 use crate::capture::envelope::topic_of;
@@ -19,12 +19,14 @@ pub(super) struct Shape {
     /// The caller's statement, without its values.
     pub(super) text: String,
     pub(super) want: Want,
-    pub(super) server: Server,
+    /// Whether RETURNING also gives rows as they were. Of a table with a trigger before updates it gives them as they were before an update
+    /// that the statement waited for (18.4).
+    pub(super) returns_old: bool,
     /// Whether it looks for foreign keys.
     pub(super) is_unasked: bool,
 }
 
-/// How they do.
+/// A write and its events as one statement, without its values.
 #[derive(Debug)]
 pub(super) struct Recipe {
     pub(super) sql: Template,
@@ -129,7 +131,7 @@ impl Recipes {
         self.is_referred_to.load(Ordering::Relaxed)
     }
 
-    pub(super) fn refers_to(&self) {
+    pub(super) fn set_referred_to(&self) {
         self.is_referred_to.store(true, Ordering::Relaxed);
     }
 
@@ -137,7 +139,7 @@ impl Recipes {
         *self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn table_is(&self, kind: TableKind) {
+    pub(super) fn set_table(&self, kind: TableKind) {
         *self.table.lock().unwrap_or_else(PoisonError::into_inner) = Some(kind);
     }
 

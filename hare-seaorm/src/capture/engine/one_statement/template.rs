@@ -75,9 +75,11 @@ impl Template {
         self.slot(Slot::Headers);
     }
 
-    /// Adds when it happened, as JSON text.
-    pub(super) fn occurred_at(&mut self) {
+    /// Adds the time of the write, as a JSON column of this name.
+    pub(super) fn occurred_at(&mut self, name: &str) {
+        self.push("CAST(");
         self.slot(Slot::OccurredAt);
+        self.push(&format!(" AS json) AS \"{name}\""));
     }
 
     /// Adds new ids for the rows of a SELECT: of version 7 (<https://www.rfc-editor.org/rfc/rfc9562#name-uuid-version-7>), counted up from a

@@ -1,25 +1,20 @@
 //! The write as the first part of a statement: given back are the columns that are told.
 
-use sea_orm::sea_query::{
-    DeleteStatement, Expr, ExprTrait, InsertStatement, LockType, Query, ReturningClause, UpdateStatement,
-};
+use sea_orm::sea_query::{Expr, ExprTrait, InsertStatement, Query, ReturningClause, UpdateStatement};
 use sea_orm::{Condition, DbBackend};
 
 use super::event::EventSpec;
 use super::json::json_of;
-use super::recipe::TableKind;
 use super::template::Template;
 use super::{KEY_CHANGED, Returned, quoted, table_of};
 use crate::capture::any_entity::{AnyEntity, Column};
 use crate::capture::declaration::{Operation, Payload};
 use crate::capture::engine::cascade::nothing_refers_to;
-use crate::capture::engine::find::LockFor;
 use crate::capture::engine::find::keys::is_by_key;
 use crate::capture::engine::plan::{Planned, Want, Write};
 use crate::capture::engine::write::upsert::postgres::{OldRowSql, THERE, image, table_in};
 use crate::capture::engine::write::{update, upsert};
-use crate::capture::sql::anatomy::{Aim, Assignment, Conflict, Inserted, Rendered};
-use crate::connection::{Conn, RETURNS_OLD};
+use crate::capture::sql::anatomy::{Aim, Conflict, Inserted, Rendered};
 
 const POSTGRES: DbBackend = DbBackend::Postgres;
 
@@ -40,7 +35,7 @@ pub(super) struct Rewritten<'e> {
 }
 
 impl<'e> Rewritten<'e> {
-    /// One that stands by itself and does the same to every row.
+    /// A write that needs no part before it, and does the same to every row.
     fn alone(sql: &Rendered, returned: Returned<'e>, told: EventSpec) -> Self {
         Self {
             before: Template::default(),
@@ -54,13 +49,23 @@ impl<'e> Rewritten<'e> {
     }
 
     /// `None` if the rows before it can only be read by a statement of their own, or it is not understood.
-    pub(super) fn of(server: Server, planned: &'e Planned, want: Want) -> Option<Self> {
+    pub(super) fn of(returns_old: bool, planned: &'e Planned, want: Want) -> Option<Self> {
         let entity = planned.entity;
-        let unless = free_to_write(planned);
         match &planned.write {
             Write::Insert(statement) => insert(entity, statement, want),
-            Write::Update(statement) => update(entity, server, statement, want, unless),
-            Write::Delete(statement) => Some(delete(entity, statement, want, unless)),
+            Write::Update(statement) => update(planned, returns_old, statement, want),
+            Write::Delete(statement) => {
+                let returned = Returned::needed(entity, want);
+                let mut statement = statement.clone();
+                statement.and_where_option(free_to_write(planned));
+                statement.returning(returned.clause(read, read_old, None));
+                let deletes = EventSpec::of(Operation::Delete, None);
+                Some(Self::alone(
+                    &Rendered::of(&statement, POSTGRES),
+                    returned,
+                    deletes,
+                ))
+            }
         }
     }
 }
@@ -71,25 +76,9 @@ pub(super) fn free_to_write(planned: &Planned) -> Option<Expr> {
     Some(nothing_refers_to(planned.entity, &cause))
 }
 
-/// What the server can do.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct Server {
-    /// Whether RETURNING also gives rows as they were. Of a table with a trigger before updates it gives them as they were before an update
-    /// that the statement waited for (18.4).
-    returns_old: bool,
-}
-
-impl Server {
-    pub(super) async fn of(conn: Conn<'_>, table: TableKind) -> Self {
-        Self {
-            returns_old: conn.server_version().await >= RETURNS_OLD && table != TableKind::Triggered,
-        }
-    }
-}
-
 impl<'e> Returned<'e> {
     /// What the caller and the events need: all columns, or those of the key and of images.
-    fn needed(entity: &'e AnyEntity, want: Want, before: bool) -> Self {
+    fn needed(entity: &'e AnyEntity, want: Want) -> Self {
         let now = if want == Want::Rows {
             entity.columns.iter().collect()
         } else {
@@ -101,11 +90,7 @@ impl<'e> Returned<'e> {
         };
         Self {
             now,
-            before: if before {
-                entity.held().collect()
-            } else {
-                Vec::new()
-            },
+            before: Vec::new(),
         }
     }
 
@@ -133,39 +118,22 @@ fn read_old(_: usize, column: &Column) -> Expr {
 }
 
 fn insert<'e>(entity: &'e AnyEntity, statement: &InsertStatement, want: Want) -> Option<Rewritten<'e>> {
-    let returned = Returned::needed(entity, want, false);
+    let returned = Returned::needed(entity, want);
     let mut plain = statement.clone();
     plain.returning(returned.clause(read, read_old, None));
     let sql = Rendered::of(&plain, POSTGRES);
-    let inserts = |only| EventSpec {
-        operation: Operation::Insert,
-        changed: None,
-        only,
-        before: None,
+    let mut inserts = EventSpec::of(Operation::Insert, None);
+    let conflict = match sql.has_word("ON CONFLICT") {
+        true => Inserted::of(statement, POSTGRES)?.conflict,
+        false => Conflict::Fails,
     };
-    if sql.has_word("ON CONFLICT")
-        && let Conflict::Updates(assignments) = Inserted::of(statement, POSTGRES)?.conflict
-    {
-        return upsert(
-            entity,
-            statement,
-            &assignments,
-            want,
-            inserts(Some("\"hare_written\".\"was\" = ''")),
-        );
-    }
-    Some(Rewritten::alone(&sql, returned, inserts(None)))
-}
+    let Conflict::Updates(assignments) = &conflict else {
+        return Some(Rewritten::alone(&sql, returned, inserts));
+    };
 
-fn upsert<'e>(
-    entity: &'e AnyEntity,
-    statement: &InsertStatement,
-    assignments: &[Assignment],
-    want: Want,
-    inserts: EventSpec,
-) -> Option<Rewritten<'e>> {
+    // An upsert: `was` is empty for the rows that it inserted.
+    inserts.only = Some("\"hare_written\".\"was\" = ''");
     let reads_before = entity.payload == Payload::BeforeAndAfter;
-    let returned = Returned::needed(entity, want, false);
     let table = table_in(entity, statement);
     let image = match reads_before {
         true => image(&table, entity.held(), json_of)?,
@@ -188,54 +156,30 @@ fn upsert<'e>(
     Some(rewritten)
 }
 
-fn delete<'e>(
-    entity: &'e AnyEntity,
-    statement: &DeleteStatement,
-    want: Want,
-    unless: Option<Expr>,
-) -> Rewritten<'e> {
-    let returned = Returned::needed(entity, want, false);
-    let mut statement = statement.clone();
-    statement.and_where_option(unless);
-    statement.returning(returned.clause(read, read_old, None));
-    let told = EventSpec {
-        operation: Operation::Delete,
-        changed: None,
-        only: None,
-        before: None,
-    };
-    Rewritten::alone(&Rendered::of(&statement, POSTGRES), returned, told)
-}
-
 fn update<'e>(
-    entity: &'e AnyEntity,
-    server: Server,
+    planned: &'e Planned,
+    returns_old: bool,
     statement: &UpdateStatement,
     want: Want,
-    unless: Option<Expr>,
 ) -> Option<Rewritten<'e>> {
+    let (entity, is_free) = (planned.entity, free_to_write(planned));
     let reads_before = entity.payload == Payload::BeforeAndAfter;
-    let returned = Returned::needed(entity, want, reads_before);
-    let told = EventSpec {
-        operation: Operation::Update,
-        changed: Some(update::changed(entity, statement)),
-        only: None,
-        before: None,
-    };
-    let mut narrowed = update::bare(entity, statement);
+    let mut returned = Returned::needed(entity, want);
+    if reads_before {
+        returned.before = entity.held().collect();
+    }
+    let told = EventSpec::of(Operation::Update, Some(update::changed(entity, statement)));
+    let mut narrowed = update::bare(entity.table_ref.clone(), statement);
     let aim = match Aim::of_update(statement, &narrowed, POSTGRES) {
         Some(aim) if reads_before => aim,
-        None if reads_before && !server.returns_old => return None,
+        None if reads_before && !returns_old => return None,
         // Nothing is read before it, or it joins other tables.
         _ => {
             let mut statement = statement.clone();
-            statement.and_where_option(unless);
+            statement.and_where_option(is_free);
             statement.returning(returned.clause(Column::selected, read_old, None));
-            return Some(Rewritten::alone(
-                &Rendered::of(&statement, POSTGRES),
-                returned,
-                told,
-            ));
+            let sql = Rendered::of(&statement, POSTGRES);
+            return Some(Rewritten::alone(&sql, returned, told));
         }
     };
     let key = |place: usize| format!("hare_key_{place}");
@@ -249,15 +193,12 @@ fn update<'e>(
         .exprs(returned.before.iter().map(|column| column.selected()))
         .expr(Expr::cust(format!("{table}.tableoid")))
         .expr(Expr::cust(format!("{table}.ctid")))
-        .lock(match update::lock_for(entity, statement) {
-            LockFor::Update => LockType::NoKeyUpdate,
-            LockFor::Delete => LockType::Update,
-        });
+        .lock(update::lock_for(entity, statement).lock(POSTGRES)?);
     let is_by_key = is_by_key(entity, aim.condition.as_ref(), POSTGRES);
     if let Some(condition) = aim.condition {
         locked.cond_where(Condition::all().add(condition.in_brackets().into_expr(POSTGRES)));
     }
-    locked.and_where_option(unless);
+    locked.and_where_option(is_free);
     let names = (0..entity.key().len())
         .map(key)
         .chain((0..returned.before.len()).map(was));

@@ -4,39 +4,32 @@ use sea_orm::sea_query::audit::AuditTrait;
 use sea_orm::sea_query::{Expr, ExprTrait, InsertStatement, Query};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, ExecResult, Value};
 
-use super::{Outcome, not_understood, upsert};
+use super::{Outcome, Writer, not_understood, upsert};
 use crate::capture::any_entity::AnyEntity;
-use crate::capture::engine::find::mysql::{Index, exact_rows};
-use crate::capture::engine::find::{RowOrKey, in_order_of};
-use crate::capture::engine::plan::{Want, answers_with_its_result};
+use crate::capture::engine::find::mysql::Index;
+use crate::capture::engine::find::{Reader, RowOrKey};
+use crate::capture::engine::plan::Want;
 use crate::capture::engine::tell::{events_of, tell};
 use crate::capture::key::Key;
 use crate::capture::sql::anatomy::{Conflict, Inserted, Rendered};
-use crate::connection::Conn;
 use crate::error::Error;
 use crate::transaction::Written;
 
-pub(super) async fn run(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    statement: &InsertStatement,
-    want: Want,
-) -> Result<Written<Outcome>, DbErr> {
+pub(super) async fn run(writer: &Writer<'_>, statement: &InsertStatement) -> Result<Written<Outcome>, DbErr> {
+    let Writer { conn, entity, .. } = *writer;
     let backend = conn.backend();
     let inserted = Inserted::of(statement, backend)
         .ok_or_else(|| not_understood(entity, "a REPLACE, or an insert with a WITH,"))?;
     if backend != DbBackend::MySql {
-        if answers_with_its_result(conn, want) {
-            return upsert::sqlite::with_result(conn, entity, statement, &inserted).await;
+        if writer.needs_result() {
+            return upsert::sqlite::with_result(writer, statement, &inserted).await;
         }
         return match &inserted.conflict {
             Conflict::Updates(assignments) if backend == DbBackend::Postgres => {
-                upsert::postgres::run(conn, entity, statement, assignments, want).await
+                upsert::postgres::run(writer, statement, assignments).await
             }
-            Conflict::Updates(assignments) => {
-                upsert::sqlite::run(conn, entity, statement, assignments, want).await
-            }
-            Conflict::Fails | Conflict::Skips => returning(conn, entity, statement, want).await,
+            Conflict::Updates(assignments) => upsert::sqlite::run(writer, statement, assignments).await,
+            Conflict::Fails | Conflict::Skips => returning(writer, statement).await,
         };
     }
     if !is_on_own_table(entity, statement) {
@@ -48,12 +41,12 @@ pub(super) async fn run(
         .into());
     }
     if inserted.conflict != Conflict::Fails {
-        return upsert::mysql::run(conn, entity, statement, &inserted, want).await;
+        return upsert::mysql::run(writer, statement, &inserted).await;
     }
-    let done = insert_and_read(conn, entity, statement, &inserted, want).await?;
+    let done = insert_and_read(&writer.reader(), statement, &inserted).await?;
     let new = done.rows.iter().map(|row| row.inserted(entity));
     let events = events_of(entity, &new.collect::<Vec<_>>());
-    tell(conn, events, done.into_outcome(entity, want)?).await
+    tell(conn, events, done.into_outcome(entity, writer.want)?).await
 }
 
 /// Whether its table is still the entity's, and not one that was put in its place, as for an entity with a table per year.
@@ -69,41 +62,34 @@ fn is_on_own_table(entity: &AnyEntity, statement: &InsertStatement) -> bool {
     }
 }
 
-/// One that gives its rows, in the order in which it inserted them.
-async fn returning(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    statement: &InsertStatement,
-    want: Want,
-) -> Result<Written<Outcome>, DbErr> {
-    let whole = want.needs_whole_rows(entity);
+/// Runs an insert that gives its rows back, in the order in which it inserted them.
+async fn returning(writer: &Writer<'_>, statement: &InsertStatement) -> Result<Written<Outcome>, DbErr> {
+    let Writer { conn, entity, .. } = *writer;
     let mut statement = statement.clone();
-    statement.returning(entity.returning(conn.backend(), whole));
+    statement.returning(writer.returning());
     let rows = conn.query_all(&statement).await?;
-    let new = RowOrKey::read_all(entity, &rows, whole)?;
+    let new = writer.reader().read_all(&rows)?;
     let changes = new.iter().map(|row| row.inserted(entity));
     let events = events_of(entity, &changes.collect::<Vec<_>>());
     drop(new);
-    tell(conn, events, Outcome::of_rows(rows, want)).await
+    tell(conn, events, Outcome::of_rows(rows, writer.want)).await
 }
 
 /// The rows that were inserted on a database that gives none back.
 #[derive(Default)]
 pub(super) struct InsertedRows {
     pub(super) rows: Vec<RowOrKey>,
-    affected: u64,
     results: Vec<ExecResult>,
 }
 
 impl InsertedRows {
     pub(super) fn add(&mut self, rows: Vec<RowOrKey>, result: ExecResult) {
         self.rows.extend(rows);
-        self.affected += result.rows_affected();
         self.results.push(result);
     }
 
-    /// The first of several results that tells a generated key, as the database does for one statement.
-    pub(super) fn into_outcome(mut self, entity: &AnyEntity, want: Want) -> Result<Outcome, Error> {
+    /// Of several results it keeps the first that has a generated key, as the database does for one statement; else the first.
+    pub(super) fn into_outcome(self, entity: &AnyEntity, want: Want) -> Result<Outcome, Error> {
         if want == Want::Result && self.results.len() > 1 {
             return Err(Error::unsupported(
                 format!(
@@ -114,14 +100,10 @@ impl InsertedRows {
                  done in parts; run it with the entity's own `insert_many`, or in one insert per kind of row",
             ));
         }
-        let generated = self
-            .results
-            .iter()
-            .position(|result| result.last_insert_id() != 0);
-        let place = generated.unwrap_or_default();
+        let lacks_key = |result: &ExecResult| result.last_insert_id() == 0;
         let mut outcome = Outcome {
-            affected: self.affected,
-            result: (place < self.results.len()).then(|| self.results.swap_remove(place)),
+            affected: self.results.iter().map(ExecResult::rows_affected).sum(),
+            result: self.results.into_iter().min_by_key(lacks_key),
             ..Outcome::default()
         };
         if want == Want::Rows {
@@ -144,41 +126,27 @@ pub(super) type Run<'r> = (&'r [Vec<Rendered>], Keys);
 
 /// Inserts on MySQL, which gives no rows back, and reads what is there then.
 async fn insert_and_read(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
+    reader: &Reader<'_>,
     statement: &InsertStatement,
     inserted: &Inserted,
-    want: Want,
 ) -> Result<InsertedRows, DbErr> {
-    let whole = want.needs_whole_rows(entity);
-    let mut done = InsertedRows::default();
-    if let Some(select) = &inserted.select {
-        let keys = selected_keys(conn, entity, inserted, select).await?;
-        let result = conn.execute(statement).await?;
-        let rows = given_rows(conn, entity, &keys, whole).await?;
-        done.add(rows, result);
-        return Ok(done);
-    }
-    let Some(rows) = &inserted.rows else {
-        let result = conn.execute(statement).await?;
-        let rows = generated_rows(conn, entity, &result, result.rows_affected(), whole).await?;
-        done.add(rows, result);
-        return Ok(done);
+    let Reader { conn, entity, .. } = *reader;
+    let runs: Vec<Run<'_>> = match (&inserted.select, &inserted.rows) {
+        (Some(select), _) => vec![(&[], Keys::Given(selected_keys(reader, inserted, select).await?))],
+        (None, Some(rows)) => runs(entity, inserted, rows)?,
+        (None, None) => vec![(&[], Keys::Generated)],
     };
-    let runs = runs(entity, inserted, rows)?;
+    let mut done = InsertedRows::default();
     // With one kind of keys it is the statement as it is.
     let is_one = runs.len() == 1;
     for (rows, keys) in runs {
         let result = match is_one {
             true => conn.execute(statement).await?,
-            false => {
-                let part = plain(conn, entity, &inserted.columns, rows);
-                conn.execute(&part).await?
-            }
+            false => conn.execute(&plain(entity, &inserted.columns, rows)).await?,
         };
         let rows = match keys {
-            Keys::Given(keys) => given_rows(conn, entity, &keys, whole).await?,
-            Keys::Generated => generated_rows(conn, entity, &result, result.rows_affected(), whole).await?,
+            Keys::Given(keys) => given_rows(reader, &keys).await?,
+            Keys::Generated => generated_rows(reader, &result, result.rows_affected()).await?,
         };
         done.add(rows, result);
     }
@@ -186,18 +154,13 @@ async fn insert_and_read(
 }
 
 /// An insert of some rows of another, without what that does on a conflict.
-pub(super) fn plain(
-    conn: Conn<'_>,
-    entity: &AnyEntity,
-    columns: &[String],
-    rows: &[Vec<Rendered>],
-) -> InsertStatement {
+pub(super) fn plain(entity: &AnyEntity, columns: &[String], rows: &[Vec<Rendered>]) -> InsertStatement {
     let mut insert = Query::insert();
     insert
         .into_table(entity.table_ref.clone())
         .columns(columns.iter().cloned());
     for row in rows {
-        insert.values_panic(row.iter().map(|value| value.clone().into_expr(conn.backend())));
+        insert.values_panic(row.iter().map(|value| value.clone().into_expr(DbBackend::MySql)));
     }
     insert
 }
@@ -210,24 +173,22 @@ pub(super) fn runs<'r>(
 ) -> Result<Vec<Run<'r>>, Error> {
     let places = entity.key().map(|column| inserted.position(column.name));
     let places: Vec<Option<usize>> = places.collect();
-    if let ([place], true) = (places.as_slice(), entity.generates_keys) {
-        let is_generated = |row: &Vec<Rendered>| place.is_none_or(|place| generates(&row[place]));
-        return rows
-            .chunk_by(|row, next| is_generated(row) == is_generated(next))
-            .map(|run| {
-                let is_generated = run.first().is_some_and(is_generated);
-                Ok((
-                    run,
-                    if is_generated {
-                        Keys::Generated
-                    } else {
-                        Keys::Given(given_keys(entity, &places, run)?)
-                    },
-                ))
-            })
-            .collect();
-    }
-    Ok(vec![(rows, Keys::Given(given_keys(entity, &places, rows)?))])
+    let is_generated = |row: &[Rendered]| match places.as_slice() {
+        [place] if entity.generates_keys => place.is_none_or(|place| generates(&row[place])),
+        _ => false,
+    };
+    let given_key = |row: &Vec<Rendered>| {
+        let parts = places.iter().map(|place| row.get((*place)?)?.as_value().cloned());
+        parts.collect::<Option<Key>>().ok_or_else(|| unknown_key(entity))
+    };
+    let keys_of = |run: &[Vec<Rendered>]| -> Result<Keys, Error> {
+        if is_generated(&run[0]) {
+            return Ok(Keys::Generated);
+        }
+        Ok(Keys::Given(run.iter().map(given_key).collect::<Result<_, _>>()?))
+    };
+    let runs = rows.chunk_by(|row, next| is_generated(row) == is_generated(next));
+    runs.map(|run| Ok((run, keys_of(run)?))).collect()
 }
 
 /// Whether MySQL takes this as "the next number": NULL and 0.
@@ -248,21 +209,7 @@ fn generates(value: &Rendered) -> bool {
     value.is_null() || value.as_value().is_some_and(is_zero)
 }
 
-fn given_keys(
-    entity: &AnyEntity,
-    places: &[Option<usize>],
-    rows: &[Vec<Rendered>],
-) -> Result<Vec<Key>, Error> {
-    let key = |row: &Vec<Rendered>| {
-        let parts = places.iter().map(|place| row.get((*place)?)?.as_value().cloned());
-        parts.collect::<Option<Key>>()
-    };
-    rows.iter()
-        .map(|row| key(row).ok_or_else(|| unknown_key(entity)))
-        .collect()
-}
-
-/// That the keys of new rows cannot be known here.
+/// The error that the keys of new rows cannot be known here.
 fn unknown_key(entity: &AnyEntity) -> Error {
     Error::unsupported(
         format!(
@@ -276,15 +223,12 @@ fn unknown_key(entity: &AnyEntity) -> Error {
 
 /// The keys that an INSERT from a SELECT will write. Its rows are locked, so that the insert meets the same.
 async fn selected_keys(
-    conn: Conn<'_>,
-    entity: &AnyEntity,
+    reader: &Reader<'_>,
     inserted: &Inserted,
     select: &Rendered,
 ) -> Result<Vec<Key>, DbErr> {
-    if entity
-        .key()
-        .any(|column| inserted.position(column.name).is_none())
-    {
+    let Reader { conn, entity, .. } = *reader;
+    if entity.key().any(|part| inserted.position(part.name).is_none()) {
         return Err(Error::unsupported(
             format!("an insert of `{}` from a SELECT without its primary key", entity.label),
             "this database does not give inserted rows back, so they are found by their keys; let the SELECT give the primary key too",
@@ -293,31 +237,20 @@ async fn selected_keys(
     }
     let quoted = |name: &str| format!("`{}`", name.replace('`', "``"));
     let list = |names: &mut dyn Iterator<Item = &str>| names.map(quoted).collect::<Vec<_>>().join(", ");
-    let head = format!(
-        "WITH `hare_rows` ({}) AS (",
-        list(&mut inserted.columns.iter().map(String::as_str))
-    );
-    let tail = format!(
-        " LOCK IN SHARE MODE) SELECT {} FROM `hare_rows`",
-        list(&mut entity.key().map(|column| column.name))
-    );
-    let whole = Rendered::from_text(head)
-        .followed_by(select.clone())
-        .followed_by(Rendered::from_text(tail));
+    let columns = list(&mut inserted.columns.iter().map(String::as_str));
+    let key = list(&mut entity.key().map(|column| column.name));
+    let mut whole = Rendered::from_text(format!("WITH `hare_rows` ({columns}) AS ("));
+    whole.append(select.clone());
+    whole.push(&format!(" LOCK IN SHARE MODE) SELECT {key} FROM `hare_rows`"));
     let rows = conn.query_all_raw(whole.into_statement(conn.backend())).await?;
     rows.iter().map(|row| entity.read_key(row)).collect()
 }
 
 /// The rows of these keys as they are stored, in the order of the keys.
-async fn given_rows(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    keys: &[Key],
-    whole: bool,
-) -> Result<Vec<RowOrKey>, DbErr> {
-    let rows = in_order_of(conn, entity, keys, whole, None).await?;
+async fn given_rows(reader: &Reader<'_>, keys: &[Key]) -> Result<Vec<RowOrKey>, DbErr> {
+    let rows = reader.in_order(keys, None).await?;
     if rows.len() != keys.len() {
-        return Err(not_found_again(entity).into());
+        return Err(not_found_again(reader.entity).into());
     }
     Ok(rows)
 }
@@ -339,18 +272,17 @@ const GENERATED: usize = 500;
 /// `innodb_autoinc_lock_mode`, where it knows how many there are
 /// (<https://dev.mysql.com/doc/refman/8.4/en/innodb-auto-increment-handling.html>).
 pub(super) async fn generated_rows(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
+    reader: &Reader<'_>,
     result: &ExecResult,
     count: u64,
-    whole: bool,
 ) -> Result<Vec<RowOrKey>, DbErr> {
+    let entity = reader.entity;
     let first = entity.generated_key(result.last_insert_id());
     let (Some(column), Some(first), 1..) = (entity.key().next(), first, result.last_insert_id()) else {
         return Err(unknown_key(entity).into());
     };
     // Not as a list, by which MariaDB would not use the index: its values are not all of one kind.
-    let are = |places: &[u64]| {
+    let condition = |places: &[u64]| {
         places.iter().fold(Condition::any(), |any, place| {
             any.add(column.expr().eq(match place {
                 0 => Expr::val(first.clone()),
@@ -364,7 +296,7 @@ pub(super) async fn generated_rows(
     let places: Vec<u64> = (0..count).collect();
     let mut rows = Vec::with_capacity(places.len());
     for places in places.chunks(GENERATED) {
-        rows.extend(exact_rows(conn, entity, Index::PRIMARY, places, are, whole).await?);
+        rows.extend(reader.exact_rows(Index::PRIMARY, places, condition).await?);
     }
     if rows.len() as u64 != count {
         return Err(not_found_again(entity).into());

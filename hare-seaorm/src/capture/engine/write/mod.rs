@@ -15,15 +15,18 @@ pub(super) mod upsert;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use sea_orm::sea_query::ReturningClause;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, FromQueryResult, QueryResult, Statement};
 
-use super::find::RowOrKey;
+use super::cascade::Cascades;
+use super::find::keys::CHUNK;
+use super::find::{Reader, RowOrKey};
 use super::one_statement;
-use super::plan::{Planned, Want, Write, asks_later, gives_rows, is_captured, plan};
+use super::plan::{Planned, Want, Write, asks_later, is_captured, plan};
 use crate::capture::any_entity::AnyEntity;
 use crate::capture::declaration::{CapturedEntity, Code};
 use crate::capture::row::Row;
-use crate::connection::{Conn, Kind};
+use crate::connection::{Conn, DataStatement, Kind};
 use crate::error::{Error, Fault};
 use crate::transaction::{Written, atomic};
 
@@ -66,7 +69,7 @@ pub(crate) fn run(conn: Conn<'_>, planned: Planned, want: Want) -> BoxFuture<'_,
             return Ok(outcome);
         }
         if planned.is_unasked && !asks_later(conn) {
-            planned = planned.asked(conn).await?;
+            planned.ask(conn).await?;
             if let Some(outcome) = one_statement::run(conn, &planned, want).await? {
                 return Ok(outcome);
             }
@@ -78,10 +81,14 @@ pub(crate) fn run(conn: Conn<'_>, planned: Planned, want: Want) -> BoxFuture<'_,
 /// The portable way: over all rows at once, and if those are more than can be held, undone and done once more by their keys.
 async fn in_steps(conn: Conn<'_>, planned: Planned, want: Want) -> Result<Outcome, DbErr> {
     let (entity, planned) = (planned.entity, Arc::new(planned));
-    match insisting(conn, entity, || steps(&planned, want, Extent::Whole)).await {
-        Err(error) if TooMany::is(&error) => {
-            insisting(conn, entity, || steps(&planned, want, Extent::ByKeys)).await
-        }
+    let attempt = |extent| {
+        let planned = Arc::clone(&planned);
+        retry_deadlocks(conn, entity, move |conn| {
+            Box::pin(steps(conn, planned, want, extent))
+        })
+    };
+    match attempt(Extent::Whole).await {
+        Err(error) if TooMany::is(&error) => attempt(Extent::ByKeys).await,
         outcome => outcome,
     }
 }
@@ -91,33 +98,29 @@ const TRIES: usize = 10;
 
 /// Runs a write, and where its transaction is the library's own runs it again if the database gave it up for another: without capture it would
 /// be one statement, which locks less. Not where the declaration's code has run, which may have done more than write.
-pub(super) async fn insisting<T, W>(
-    conn: Conn<'_>,
-    entity: &AnyEntity,
-    write: impl Fn() -> W,
-) -> Result<T, DbErr>
+pub(super) async fn retry_deadlocks<T, W>(conn: Conn<'_>, entity: &AnyEntity, write: W) -> Result<T, DbErr>
 where
     T: Send + 'static,
-    W: for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<T>, DbErr>> + Send + 'static,
+    W: for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<T>, DbErr>> + Clone + Send + 'static,
 {
     let may_repeat = conn.backend() != DbBackend::Sqlite && entity.code == Code::None;
     let passes = move |error: &DbErr| may_repeat && Fault::of(error) == Some(Fault::Retryable);
-    repeating(conn, write, passes).await
+    retry_if(conn, passes, write).await
 }
 
 /// Runs a write, and where its transaction is the library's own runs it again after an error that `passes`.
-pub(super) async fn repeating<T, W>(
+pub(super) async fn retry_if<T, W>(
     conn: Conn<'_>,
-    write: impl Fn() -> W,
     passes: impl Fn(&DbErr) -> bool,
+    write: W,
 ) -> Result<T, DbErr>
 where
     T: Send + 'static,
-    W: for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<T>, DbErr>> + Send + 'static,
+    W: for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<T>, DbErr>> + Clone + Send + 'static,
 {
     let mut tries = 1;
     loop {
-        match atomic(conn, write()).await {
+        match atomic(conn, write.clone()).await {
             Err(error) if tries < TRIES && matches!(conn.kind(), Kind::Pool(_)) && passes(&error) => {
                 tries += 1;
             }
@@ -126,49 +129,87 @@ where
     }
 }
 
-fn steps(
-    planned: &Arc<Planned>,
+async fn steps(
+    conn: Conn<'_>,
+    mut planned: Arc<Planned>,
     want: Want,
     extent: Extent,
-) -> impl for<'c> FnOnce(Conn<'c>) -> BoxFuture<'c, Result<Written<Outcome>, DbErr>> + Send + 'static {
-    let planned = Arc::clone(planned);
-    move |conn| {
-        Box::pin(async move {
-            let planned = match planned.is_unasked {
-                true => Arc::new(Planned::clone(&planned).asked(conn).await?),
-                false => planned,
-            };
-            if planned.cascades.is_none()
-                && !is_captured(conn, planned.entity, &planned.write)?
-                && let Some(outcome) = run_plain(conn, planned.entity, &planned.write, want).await?
-            {
-                return Ok(Written::nothing(outcome));
-            }
-            match &planned.write {
-                Write::Insert(statement) => insert::run(conn, planned.entity, statement, want).await,
-                Write::Update(statement) => update::run(conn, &planned, statement, want, extent).await,
-                Write::Delete(statement) => delete::run(conn, &planned, statement, want, extent).await,
-            }
-        })
+) -> Result<Written<Outcome>, DbErr> {
+    if planned.is_unasked {
+        // In a copy: the next try asks again.
+        Arc::make_mut(&mut planned).ask(conn).await?;
+    }
+    let writer = Writer {
+        conn,
+        entity: planned.entity,
+        cascades: planned.cascades.as_ref(),
+        want,
+    };
+    if planned.cascades.is_none()
+        && !is_captured(conn, planned.entity, &planned.write)?
+        && let Some(outcome) = writer.run_plain(&planned.write).await?
+    {
+        return Ok(Written::nothing(outcome));
+    }
+    match &planned.write {
+        Write::Insert(statement) => insert::run(&writer, statement).await,
+        Write::Update(statement) => update::run(&writer, statement, extent).await,
+        Write::Delete(statement) => delete::run(&writer, statement, extent).await,
     }
 }
 
-/// Runs a write that makes no event, as it is. `None` where the rows that are wanted do not come back with it.
-async fn run_plain(
-    conn: Conn<'_>,
-    entity: &AnyEntity,
-    write: &Write,
+/// What every step of a write needs beside its statement.
+struct Writer<'w> {
+    conn: Conn<'w>,
+    entity: &'static AnyEntity,
+    cascades: Option<&'w Cascades>,
     want: Want,
-) -> Result<Option<Outcome>, DbErr> {
-    if want != Want::Rows {
-        return Ok(Some(Outcome::of_result(write.execute(conn).await?)));
+}
+
+impl Writer<'_> {
+    /// Reads as much of a row as the caller and the events need.
+    fn reader(&self) -> Reader<'_> {
+        Reader {
+            conn: self.conn,
+            entity: self.entity,
+            whole: self.want.needs_whole_rows(self.entity),
+        }
     }
-    if !gives_rows(conn, want) {
-        return Ok(None);
+
+    /// `RETURNING` with what the [reader](Self::reader) needs.
+    fn returning(&self) -> ReturningClause {
+        self.entity.returning(self.conn.backend(), self.reader().whole)
     }
-    let mut write = write.clone();
-    write.return_rows(entity.returning(conn.backend(), true));
-    Ok(Some(Outcome::of_rows(write.query_all(conn).await?, want)))
+
+    /// Whether the database can give back the rows that a statement wrote.
+    fn has_returning(&self) -> bool {
+        matches!(self.conn.backend(), DbBackend::Postgres | DbBackend::Sqlite)
+    }
+
+    /// Whether the caller needs the result of the very statement that wrote the rows, which one with `RETURNING` does not give. On PostgreSQL
+    /// [`Outcome::into_result`] makes one afterwards.
+    fn needs_result(&self) -> bool {
+        matches!(self.want, Want::Result | Want::InsertId) && self.conn.backend() != DbBackend::Postgres
+    }
+
+    /// Runs a statement with `RETURNING`. Fails with [`TooMany`] after a chunk of rows.
+    async fn query_chunk(&self, statement: DataStatement<'_>) -> Result<Vec<QueryResult>, DbErr> {
+        Ok(self.conn.query_at_most(statement, CHUNK).await?.ok_or(TooMany)?)
+    }
+
+    /// Runs a write that makes no event, as it is. `None` where the rows that are wanted do not come back with it.
+    async fn run_plain(&self, write: &Write) -> Result<Option<Outcome>, DbErr> {
+        if self.want != Want::Rows {
+            return Ok(Some(Outcome::of_result(write.execute(self.conn).await?)));
+        }
+        if !self.has_returning() {
+            return Ok(None);
+        }
+        let mut write = write.clone();
+        write.return_rows(self.returning());
+        let rows = write.query_all(self.conn).await?;
+        Ok(Some(Outcome::of_rows(rows, self.want)))
+    }
 }
 
 /// What a write gave.
@@ -186,10 +227,7 @@ impl Outcome {
     pub(super) fn of_rows(rows: Vec<QueryResult>, want: Want) -> Self {
         Self {
             affected: rows.len() as u64,
-            rows: match want {
-                Want::Rows => rows,
-                Want::Count | Want::Result | Want::InsertId => Vec::new(),
-            },
+            rows: if want == Want::Rows { rows } else { Vec::new() },
             ..Self::default()
         }
     }
@@ -204,9 +242,11 @@ impl Outcome {
 
     /// Keeps rows that were read for the caller.
     fn keep(&mut self, rows: Vec<RowOrKey>) -> Result<(), Error> {
-        for row in rows.into_iter().filter_map(RowOrKey::into_row) {
-            row.check()?;
-            self.read.push(row);
+        for row in rows {
+            if let RowOrKey::Row(row) = row {
+                row.check()?;
+                self.read.push(row);
+            }
         }
         Ok(())
     }
@@ -239,7 +279,7 @@ enum Extent {
     ByKeys,
 }
 
-/// That a statement touched more rows than can be held. It is undone and done again by keys.
+/// The error that a statement touched more rows than can be held. It is undone and done again by keys.
 #[derive(Debug, thiserror::Error)]
 #[error("more rows than can be held at once")]
 struct TooMany;
@@ -260,7 +300,7 @@ impl TooMany {
     }
 }
 
-/// That a statement is not one whose rows can be told.
+/// The error that a statement is not one whose rows can be told.
 fn not_understood(entity: &AnyEntity, what: &str) -> Error {
     Error::unsupported(
         format!("{what} of `{}`", entity.label),
@@ -268,7 +308,7 @@ fn not_understood(entity: &AnyEntity, what: &str) -> Error {
     )
 }
 
-/// That a statement over many rows met others than those that were locked.
+/// The error that a statement over many rows met others than those that were locked.
 fn others_came(entity: &AnyEntity, what: &str) -> Error {
     Error::Retryable {
         what: "a statement over many rows",

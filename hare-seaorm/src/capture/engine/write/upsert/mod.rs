@@ -14,13 +14,13 @@ use std::collections::HashMap;
 
 use sea_orm::DbErr;
 
+use super::Writer;
 use crate::capture::any_entity::{AnyEntity, Column};
-use crate::capture::declaration::Operation;
 use crate::capture::engine::cascade::{Cause, cascades};
 use crate::capture::engine::find::RowOrKey;
-use crate::capture::envelope::Change;
+use crate::capture::engine::tell::{Prepared, events_of};
 use crate::capture::key::Key;
-use crate::capture::sql::anatomy::Assignment;
+use crate::capture::sql::anatomy::{Assignment, Conflict, Inserted};
 use crate::connection::Conn;
 use crate::error::Error;
 
@@ -35,10 +35,7 @@ type Before = HashMap<Key, RowOrKey>;
 
 /// The columns that an upsert assigns in rows that are there.
 pub(in crate::capture::engine) fn updated(assignments: &[Assignment]) -> Vec<String> {
-    assignments
-        .iter()
-        .map(|assignment| assignment.column.clone())
-        .collect()
+    assignments.iter().map(|set| set.column.clone()).collect()
 }
 
 /// The same by their fields' names.
@@ -51,40 +48,43 @@ pub(in crate::capture::engine) fn changed(
 }
 
 fn is_assigned(column: &Column, assignments: &[Assignment]) -> bool {
-    let mut assignments = assignments.iter();
-    assignments.any(|assignment| assignment.column == column.name)
+    assignments.iter().any(|set| set.column == column.name)
 }
 
-/// Inserts first, then updates; each with the row as it was before, which for a key that is twice in the statement is what its first
-/// made of it.
-fn changes<'r>(
+/// Inserts first, then updates. The image before of a key that is twice in the statement is what its first row left.
+fn events(
     entity: &'static AnyEntity,
-    upserted: &'r [Upserted],
-    before: &'r Before,
+    upserted: Vec<Upserted>,
+    before: Before,
     assignments: &[Assignment],
-) -> Vec<Change<'r>> {
+) -> Result<Prepared, Error> {
     let changed = changed(entity, assignments);
-    let mut latest: HashMap<Key, &'r RowOrKey> = before.iter().map(|(key, row)| (key.clone(), row)).collect();
-    let (mut inserts, mut updates) = (Vec::new(), Vec::new());
-    for upserted in upserted {
-        let key = upserted.row.key();
-        if upserted.is_new {
-            inserts.push(upserted.row.inserted(entity));
+    let mut latest: HashMap<Key, &RowOrKey> = before.iter().map(|(key, row)| (key.clone(), row)).collect();
+    let (mut changes, mut updates) = (Vec::new(), Vec::new());
+    for Upserted { row, is_new } in &upserted {
+        if *is_new {
+            latest.insert(row.key(), row);
+            changes.push(row.inserted(entity));
         } else {
-            updates.push(Change {
-                entity,
-                operation: Operation::Update,
-                before: latest.get(&key).and_then(|row| row.row()),
-                after: upserted.row.row(),
-                snapshot: None,
-                changed: Some(changed.clone()),
-                key: key.clone(),
-            });
+            let mut update = row.updated(entity);
+            update.changed = Some(changed.clone());
+            update.before = latest.insert(update.key.clone(), row).and_then(RowOrKey::row);
+            updates.push(update);
         }
-        latest.insert(key, &upserted.row);
     }
-    let is_captured = |change: &Change<'_>| entity.operations.contains(change.operation);
-    inserts.into_iter().chain(updates).filter(is_captured).collect()
+    changes.extend(updates);
+    changes.retain(|change| entity.operations.contains(change.operation));
+    events_of(entity, &changes)
+}
+
+/// What an insert assigns in rows that are there. Refuses assignments to the primary key, and to columns that captured rows refer to.
+async fn assignments_of<'i>(writer: &Writer<'_>, inserted: &'i Inserted) -> Result<&'i [Assignment], DbErr> {
+    let Conflict::Updates(assignments) = &inserted.conflict else {
+        return Ok(&[]);
+    };
+    refuse_moves(writer.entity, assignments)?;
+    refuse_cascades(writer.conn, writer.entity, &updated(assignments)).await?;
+    Ok(assignments)
 }
 
 /// A row whose key an upsert changes would not be found again.
@@ -107,12 +107,8 @@ pub(in crate::capture::engine) async fn refuse_cascades(
     entity: &AnyEntity,
     updated: &[String],
 ) -> Result<(), DbErr> {
-    let columns = updated.iter().map(|column| (column.clone(), None));
-    if updated.is_empty()
-        || cascades(conn, entity, Cause::Update(columns.collect()))
-            .await?
-            .is_none()
-    {
+    let cause = Cause::Update(updated.iter().map(|column| (column.clone(), None)).collect());
+    if updated.is_empty() || cascades(conn, entity, cause).await?.is_none() {
         return Ok(());
     }
     Err(Error::unsupported(

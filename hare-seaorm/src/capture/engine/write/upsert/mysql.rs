@@ -8,19 +8,19 @@
 use std::collections::{HashMap, HashSet};
 
 use sea_orm::sea_query::{Expr, ExprTrait, InsertStatement, OnConflict, Order, Query};
-use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, ExecResult, Statement};
+use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany};
 use serde_json::value::RawValue;
 
-use super::{changed, refuse_cascades, refuse_moves, updated};
+use super::{assignments_of, changed};
 use crate::capture::any_entity::{AnyEntity, Column};
-use crate::capture::declaration::{Operation, Payload};
+use crate::capture::declaration::Payload;
 use crate::capture::engine::find::keys::chunk_of;
-use crate::capture::engine::find::mysql::{Index, exact_rows};
-use crate::capture::engine::find::{RowOrKey, by_keys, in_order_of};
+use crate::capture::engine::find::mysql::Index;
+use crate::capture::engine::find::{Reader, RowOrKey, by_keys};
 use crate::capture::engine::plan::Want;
 use crate::capture::engine::tell::{events_of, tell};
 use crate::capture::engine::write::insert::{InsertedRows, Keys, generated_rows, plain, runs};
-use crate::capture::engine::write::{Outcome, not_understood};
+use crate::capture::engine::write::{Outcome, Writer, not_understood};
 use crate::capture::envelope::Change;
 use crate::capture::key::Key;
 use crate::capture::row::{Row, key_told};
@@ -31,12 +31,11 @@ use crate::json::mysql_json_of;
 use crate::transaction::Written;
 
 pub(in super::super) async fn run(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
+    writer: &Writer<'_>,
     statement: &InsertStatement,
     inserted: &Inserted,
-    want: Want,
 ) -> Result<Written<Outcome>, DbErr> {
+    let Writer { conn, entity, .. } = *writer;
     let Some(rows) = &inserted.rows else {
         return Err(Error::unsupported(
             format!("an upsert of `{}` from a SELECT", entity.label),
@@ -44,15 +43,10 @@ pub(in super::super) async fn run(
         )
         .into());
     };
-    let assignments = match &inserted.conflict {
-        Conflict::Updates(assignments) => assignments.as_slice(),
-        Conflict::Fails | Conflict::Skips => &[],
-    };
-    refuse_moves(entity, assignments)?;
-    refuse_cascades(conn, entity, &updated(assignments)).await?;
+    let assignments = assignments_of(writer, inserted).await?;
+    let whole = Want::Count.needs_whole_rows(entity);
     let mut upsert = Upsert {
-        conn,
-        entity,
+        reader: Reader { conn, entity, whole },
         inserted,
         unique: Vec::new(),
         done: InsertedRows::default(),
@@ -61,16 +55,15 @@ pub(in super::super) async fn run(
     if upsert.finds_all(rows).await? {
         upsert.run(statement, rows).await?;
     } else {
-        for row in rows {
-            let row = std::slice::from_ref(row);
+        for row in rows.chunks(1) {
             let alone = upsert.part(row);
             upsert.run(&alone, row).await?;
         }
     }
-    upsert.finish(assignments, want).await
+    upsert.finish(assignments, writer.want).await
 }
 
-/// So many bytes of the last rows stay by themselves.
+/// How many bytes `@hare_last` gathers before they are moved to `@hare_rows`.
 const SHORT: usize = 16_000;
 
 /// A unique key of a table.
@@ -98,13 +91,8 @@ async fn unique_keys(conn: Conn<'_>, entity: &AnyEntity) -> Result<Vec<UniqueKey
         .order_by("SEQ_IN_INDEX", Order::Asc)
         .take();
     let mut keys: Vec<UniqueKey> = Vec::new();
-    for row in conn
-        .query_catalogue(conn.backend().build(&ask), About::OneTable)
-        .await?
-    {
-        let name: String = row.try_get_by_index(0)?;
-        let column: Option<String> = row.try_get_by_index(1)?;
-        let letters: Option<i64> = row.try_get_by_index(2)?;
+    for row in conn.query_catalogue(conn.backend().build(&ask), About::OneTable).await? {
+        let (name, column, letters) = <(String, Option<String>, Option<i64>)>::try_get_many_by_index(&row)?;
         let part = column.map(|column| (column, letters)).ok_or_else(|| {
             Error::unsupported(
                 format!(
@@ -152,10 +140,9 @@ struct Updated {
 }
 
 struct Upsert<'a> {
-    conn: Conn<'a>,
-    entity: &'static AnyEntity,
+    reader: Reader<'a>,
     inserted: &'a Inserted,
-    /// Those of the table, where several rows are written.
+    /// The table's unique keys; only asked for where several rows are written.
     unique: Vec<UniqueKey>,
     /// The rows that were inserted, and the results.
     done: InsertedRows,
@@ -168,22 +155,22 @@ impl Upsert<'_> {
         if rows.len() < 2 {
             return Ok(true);
         }
-        self.unique = unique_keys(self.conn, self.entity).await?;
-        let is_found = |row: &Vec<Rendered>| {
-            let mut keys = self.unique.iter();
-            keys.any(|key| has_key(self.entity, self.inserted, key, row).is_some())
-        };
+        self.unique = unique_keys(self.reader.conn, self.reader.entity).await?;
         let are_given = matches!(self.keys_of(rows)?, Keys::Given(_));
+        let is_found = |row: &Vec<Rendered>| self.first_unique_key(row).is_some();
         Ok((are_given || rows.iter().all(is_found)) && !self.meet_each_other(rows))
+    }
+
+    /// The place of the first unique key that a row has values for, and the condition that finds the row by it.
+    fn first_unique_key(&self, row: &[Rendered]) -> Option<(usize, Condition)> {
+        let mut keys = self.unique.iter().enumerate();
+        keys.find_map(|(place, key)| Some((place, has_key(self.reader.entity, self.inserted, key, row)?)))
     }
 
     /// Whether one of these rows may update another, as far as their texts tell: the database may take different ones for the same.
     fn meet_each_other(&self, rows: &[Vec<Rendered>]) -> bool {
         self.unique.iter().any(|key| {
-            let places = key
-                .columns
-                .iter()
-                .map(|(column, _)| self.inserted.position(column));
+            let places = key.columns.iter().map(|(name, _)| self.inserted.position(name));
             let Some(places) = places.collect::<Option<Vec<_>>>() else {
                 return false;
             };
@@ -203,7 +190,7 @@ impl Upsert<'_> {
 
     /// Where the keys of these rows come from, which is the same for all.
     fn keys_of(&self, rows: &[Vec<Rendered>]) -> Result<Keys, Error> {
-        let mut runs = runs(self.entity, self.inserted, rows)?;
+        let mut runs = runs(self.reader.entity, self.inserted, rows)?;
         Ok(match runs.pop() {
             Some((_, keys)) if runs.is_empty() => keys,
             _ => Keys::Generated,
@@ -212,17 +199,17 @@ impl Upsert<'_> {
 
     /// The statement for some of its rows.
     fn part(&self, rows: &[Vec<Rendered>]) -> InsertStatement {
-        let mut statement = plain(self.conn, self.entity, &self.inserted.columns, rows);
+        let mut statement = plain(self.reader.entity, &self.inserted.columns, rows);
         statement.on_conflict(match &self.inserted.conflict {
             Conflict::Updates(assignments) => {
                 let mut on_conflict = OnConflict::new();
                 for Assignment { column, expr } in assignments {
-                    on_conflict.value(column.clone(), expr.clone().into_expr(self.conn.backend()));
+                    on_conflict.value(column.clone(), expr.clone().into_expr(DbBackend::MySql));
                 }
                 on_conflict
             }
             Conflict::Fails | Conflict::Skips => {
-                let key = self.entity.key().map(|column| column.name);
+                let key = self.reader.entity.key().map(|column| column.name);
                 OnConflict::new().do_nothing_on(key).to_owned()
             }
         });
@@ -231,47 +218,57 @@ impl Upsert<'_> {
 
     /// Runs the statement over these rows, and reads what became of them.
     async fn run(&mut self, statement: &InsertStatement, rows: &[Vec<Rendered>]) -> Result<(), DbErr> {
+        let Reader { conn, entity, whole } = self.reader;
         let new_keys = self.keys_of(rows)?;
         let gives_keys = matches!(new_keys, Keys::Given(_));
-        let telling = telling(
-            self.entity,
-            Rendered::of(statement, DbBackend::MySql),
-            self.inserted,
-            gives_keys,
-        )
-        .ok_or_else(|| {
-            not_understood(
-                self.entity,
-                "an upsert with something else than rows and assignments",
-            )
+        let statement = Rendered::of(statement, DbBackend::MySql);
+        let telling = telling(entity, statement, self.inserted, gives_keys).ok_or_else(|| {
+            not_understood(entity, "an upsert with something else than rows and assignments")
         })?;
-        self.conn
-            .execute_unprepared("SET @hare_rows = x'', @hare_last = x''")
+        conn.execute_unprepared("SET @hare_rows = x'', @hare_last = x''")
             .await?;
-        let telling = telling.into_statement(DbBackend::MySql);
-        let result = match self.conn.execute_raw(telling).await {
-            Err(error) if is_too_large(&error) => return Err(too_large(self.entity).into()),
+        let result = match conn.execute_raw(telling.into_statement(DbBackend::MySql)).await {
+            Err(error) if is_too_large(&error) => return Err(too_large(entity).into()),
             result => result?,
         };
-        let met = met(self.conn, self.entity).await?;
-        let keys = keys_of_all(self.entity, met.iter().map(|met| &met.row))?;
+        let met = met(conn, entity).await?;
+        let keys = met.iter().map(|met| key_told(entity, met.row.get()));
+        let keys: Vec<Key> = keys.collect::<Result<_, _>>()?;
         let new = rows.len().saturating_sub(met.len());
         let inserted = match new_keys {
             _ if new == 0 => Vec::new(),
-            Keys::Given(new_keys) => {
-                let given = keys_of_all(self.entity, met.iter().map(|met| &met.given))?;
-                self.given_rows(new_keys, &given.into_iter().collect(), new)
-                    .await?
+            Keys::Given(mut new_keys) => {
+                // Not the keys that the statement gave to rows that were there under others: looking one up would lock the gap where it is not.
+                let unused = met.iter().map(|met| key_told(entity, met.given.get()));
+                let unused: HashSet<Key> = unused.collect::<Result<_, _>>()?;
+                new_keys.retain(|key| !unused.contains(key));
+                let mut found = self.reader.in_order(&new_keys, None).await?;
+                found.retain(|row| !unused.contains(&row.key()));
+                found
+            }
+            // All rows are new, and all their keys generated: these are consecutive.
+            Keys::Generated if new == rows.len() && runs(entity, self.inserted, rows)?.len() == 1 => {
+                generated_rows(&self.reader, &result, new as u64).await?
             }
             Keys::Generated => {
-                let updated = keys.iter().collect();
-                self.generated_rows(&result, rows, new, &updated).await?
+                let mut found = self.by_unique_keys(rows).await?;
+                let updated: HashSet<&Key> = keys.iter().collect();
+                found.retain(|row| !updated.contains(&row.key()));
+                found
             }
         };
+        if inserted.len() != new {
+            return Err(Error::unsupported(
+                format!("an upsert of `{}` whose new rows are not found again", entity.label),
+                "one of its rows meets several that are there, or its key is stored in another form; insert the rows one by one, or give \
+                 their keys as they are stored",
+            )
+            .into());
+        }
         let stored = if !self.inserted.may_update() {
             HashMap::new()
-        } else if Want::Count.needs_whole_rows(self.entity) {
-            by_keys(self.conn, self.entity, &keys, true, None).await?
+        } else if whole {
+            by_keys(conn, entity, &keys, true, None).await?
         } else {
             let keys = keys.iter().map(|key| (key.clone(), RowOrKey::Key(key.clone())));
             keys.collect()
@@ -281,54 +278,24 @@ impl Upsert<'_> {
         Ok(())
     }
 
-    /// Those that were inserted under keys that the statement gives: not those which it gave to rows that were there under others. Looked up
-    /// all the same, each of those would lock the gap where it is not.
-    async fn given_rows(
-        &mut self,
-        mut keys: Vec<Key>,
-        met: &HashSet<Key>,
-        count: usize,
-    ) -> Result<Vec<RowOrKey>, DbErr> {
-        keys.retain(|key| !met.contains(key));
-        let whole = Want::Count.needs_whole_rows(self.entity);
-        let mut found = in_order_of(self.conn, self.entity, &keys, whole, None).await?;
-        found.retain(|row| !met.contains(&row.key()));
-        self.all_of(found, count)
-    }
-
-    /// Those that were inserted under keys that the database made.
-    async fn generated_rows(
-        &mut self,
-        result: &ExecResult,
-        rows: &[Vec<Rendered>],
-        count: usize,
-        updated: &HashSet<&Key>,
-    ) -> Result<Vec<RowOrKey>, DbErr> {
-        let whole = Want::Count.needs_whole_rows(self.entity);
-        // One statement inserts them: all or none.
-        if count == rows.len() && runs(self.entity, self.inserted, rows)?.len() == 1 {
-            return generated_rows(self.conn, self.entity, result, count as u64, whole).await;
+    /// The stored rows that have a unique key of these, each looked up by its [first](Self::first_unique_key).
+    async fn by_unique_keys(&mut self, rows: &[Vec<Rendered>]) -> Result<Vec<RowOrKey>, DbErr> {
+        let mut found = Vec::new();
+        let mut conditions = vec![Vec::new(); self.unique.len()];
+        for (place, condition) in rows.iter().filter_map(|row| self.first_unique_key(row)) {
+            conditions[place].push(condition);
         }
-        let mut found =
-            by_unique_keys(self.conn, self.entity, self.inserted, &self.unique, rows, whole).await?;
-        found.retain(|row: &RowOrKey| !updated.contains(&row.key()));
-        self.all_of(found, count)
-    }
-
-    /// These rows, if they are as many as were inserted.
-    fn all_of(&self, new: Vec<RowOrKey>, count: usize) -> Result<Vec<RowOrKey>, DbErr> {
-        if new.len() == count {
-            return Ok(new);
+        let any = |some: &[Condition]| some.iter().cloned().fold(Condition::any(), Condition::add);
+        for (UniqueKey { name, columns }, conditions) in self.unique.iter().zip(conditions) {
+            let columns = &Vec::from_iter(columns.iter().map(|(column, _)| column.as_str()));
+            for some in conditions.chunks(chunk_of(self.reader.entity) / columns.len().max(1)) {
+                found.extend(self.reader.exact_rows(Index { name, columns }, some, any).await?);
+            }
         }
-        Err(Error::unsupported(
-            format!("an upsert of `{}` whose new rows are not found again", self.entity.label),
-            "one of its rows meets several that are there, or its key is stored in another form; insert the rows one by one, or give \
-             their keys as they are stored",
-        )
-        .into())
+        Ok(found)
     }
 
-    /// Tells each update with the row as it was and as it was left: a row that was met again was left as it was met then.
+    /// Records each update with its images. Where a row was met twice, the image before the second update is the image after the first.
     fn follow(
         &mut self,
         met: &[ConflictingRow],
@@ -360,17 +327,13 @@ impl Upsert<'_> {
     }
 
     async fn finish(self, assignments: &[Assignment], want: Want) -> Result<Written<Outcome>, DbErr> {
-        let (conn, entity) = (self.conn, self.entity);
+        let Reader { conn, entity, .. } = self.reader;
         let changed = changed(entity, assignments);
         let holds_before = entity.payload == Payload::BeforeAndAfter;
         let updates = self.updated.iter().map(|row| Change {
-            entity,
-            operation: Operation::Update,
-            key: row.after.key(),
             changed: Some(changed.clone()),
             before: row.before.row().filter(|_| holds_before),
-            after: row.after.row(),
-            snapshot: None,
+            ..row.after.updated(entity)
         });
         let new = self.done.rows.iter().map(|row| row.inserted(entity));
         let is_captured = |change: &Change<'_>| entity.operations.contains(change.operation);
@@ -382,39 +345,6 @@ impl Upsert<'_> {
     }
 }
 
-/// The rows that have a unique key of these, each looked up by the first that it gives.
-async fn by_unique_keys(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    inserted: &Inserted,
-    unique: &[UniqueKey],
-    rows: &[Vec<Rendered>],
-    whole: bool,
-) -> Result<Vec<RowOrKey>, DbErr> {
-    let mut found = Vec::new();
-    let key_of = |row: &Vec<Rendered>| {
-        let mut keys = unique.iter().enumerate();
-        keys.find_map(|(place, key)| Some((place, has_key(entity, inserted, key, row)?)))
-    };
-    let keys: Vec<_> = rows.iter().filter_map(key_of).collect();
-    for (place, key) in unique.iter().enumerate() {
-        let own: Vec<_> = keys.iter().filter(|(own, _)| *own == place).collect();
-        for some in own.chunks(chunk_of(entity) / key.columns.len().max(1)) {
-            let columns: Vec<&str> = key.columns.iter().map(|(column, _)| &**column).collect();
-            let index = Index {
-                name: &key.name,
-                columns: &columns,
-            };
-            let are = |some: &[&(usize, Condition)]| {
-                let any = Condition::any();
-                some.iter().fold(any, |any, (_, key)| any.add(key.clone()))
-            };
-            found.extend(exact_rows(conn, entity, index, some, are, whole).await?);
-        }
-    }
-    Ok(found)
-}
-
 /// A row that the statement met.
 #[derive(serde::Deserialize)]
 struct ConflictingRow {
@@ -422,13 +352,6 @@ struct ConflictingRow {
     row: Box<RawValue>,
     /// The key that the statement gave to it.
     given: Box<RawValue>,
-}
-
-fn keys_of_all<'m>(
-    entity: &AnyEntity,
-    rows: impl Iterator<Item = &'m Box<RawValue>>,
-) -> Result<Vec<Key>, Error> {
-    rows.map(|row| key_told(entity, row.get())).collect()
 }
 
 /// The rows that the statement met.
@@ -448,7 +371,7 @@ async fn met(conn: Conn<'_>, entity: &AnyEntity) -> Result<Vec<ConflictingRow>, 
     Ok(serde_json::from_slice(&list).map_err(|_| not_understood(entity, "an upsert"))?)
 }
 
-/// That a text is longer than the server takes.
+/// The error that a text is longer than the server takes.
 fn too_large(entity: &AnyEntity) -> Error {
     Error::unsupported(
         format!("an upsert of `{}` over so many rows", entity.label),
@@ -491,13 +414,8 @@ fn telling(
 /// What a statement that skips rows can set to its own value. Not a key that the database makes, as SeaORM does: MariaDB 10.11 then gives the next
 /// row a number after that one, which may be another row's, and takes the new row for that. Tested in `tests/databases/imports.rs`. Nor a date,
 /// as an old one may be none.
-fn idle_column<'i>(entity: &AnyEntity, inserted: &'i Inserted) -> Option<&'i str> {
-    let mut columns = entity
-        .columns
-        .iter()
-        .filter(|column| !column.is_key && !column.is_date);
-    columns.find_map(|column| {
-        let mut given = inserted.columns.iter();
-        given.find(|given| *given == column.name).map(String::as_str)
-    })
+fn idle_column(entity: &AnyEntity, inserted: &Inserted) -> Option<&'static str> {
+    let suits = |column: &&Column| !column.is_key && !column.is_date;
+    let mut names = entity.columns.iter().filter(suits).map(|column| column.name);
+    names.find(|name| inserted.position(name).is_some())
 }

@@ -12,17 +12,15 @@ use sea_orm::sea_query::audit::AuditTrait;
 use sea_orm::sea_query::{Expr, InsertStatement, PostgresQueryBuilder, Query};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
-use super::{Before, Upserted, changes, refuse_cascades, updated};
+use super::{Before, Upserted, events, refuse_cascades, updated};
 use crate::capture::any_entity::{AnyEntity, Column};
 use crate::capture::declaration::{Payload, ValueKind};
-use crate::capture::engine::find::RowOrKey;
+use crate::capture::engine::find::{Reader, RowOrKey};
 use crate::capture::engine::one_statement::{quoted, stored_json_of};
-use crate::capture::engine::plan::Want;
-use crate::capture::engine::tell::{events_of, tell};
-use crate::capture::engine::write::Outcome;
+use crate::capture::engine::tell::tell;
+use crate::capture::engine::write::{Outcome, Writer};
 use crate::capture::row::Row;
 use crate::capture::sql::anatomy::{Assignment, Rendered};
-use crate::connection::Conn;
 use crate::transaction::Written;
 
 /// How an upsert keeps something of each row that it updates.
@@ -112,27 +110,20 @@ pub(in crate::capture::engine) fn image<'c>(
 }
 
 pub(in super::super) async fn run(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
+    writer: &Writer<'_>,
     statement: &InsertStatement,
     assignments: &[Assignment],
-    want: Want,
 ) -> Result<Written<Outcome>, DbErr> {
+    let Reader { conn, entity, whole } = writer.reader();
     refuse_cascades(conn, entity, &updated(assignments)).await?;
-    let whole = want.needs_whole_rows(entity);
     let needs_before = entity.payload == Payload::BeforeAndAfter;
     let table = table_in(entity, statement);
-    let image = match needs_before {
-        true => image(&table, entity.stored(), |kind, value| {
-            Some(stored_json_of(kind, value))
-        }),
-        false => None,
-    };
+    let json = |kind: &ValueKind, value: &str| Some(stored_json_of(kind, value));
+    let image = needs_before.then(|| image(&table, entity.stored(), json));
+    let image = image.flatten();
     let kept = OldRowSql::of(entity, &table, assignments, image.as_deref().unwrap_or(THERE));
-    let mut returned: Vec<Expr> = entity
-        .columns_of(whole)
-        .map(|column| column.returned(DbBackend::Postgres))
-        .collect();
+    let returned = |column: &Column| column.returned(DbBackend::Postgres);
+    let mut returned: Vec<Expr> = entity.columns_of(whole).map(returned).collect();
     let taken = returned.len();
     returned.push(Expr::cust(kept.taken));
     let mut statement = statement.clone();
@@ -143,18 +134,15 @@ pub(in super::super) async fn run(
         .await?;
     let mut before = Before::new();
     let mut upserted = Vec::with_capacity(rows.len());
-    for row in &rows {
-        let now = RowOrKey::read(entity, row, whole)?;
-        let was: String = row.try_get_by_index(taken)?;
-        if let (RowOrKey::Row(now), true, false) = (&now, needs_before, was.is_empty()) {
+    for returned in &rows {
+        let row = writer.reader().read(returned)?;
+        let was: String = returned.try_get_by_index(taken)?;
+        let is_new = was.is_empty();
+        if let Some(now) = row.row().filter(|_| needs_before && !is_new) {
             before.insert(now.key(), RowOrKey::Row(Row::told(now, &was)?));
         }
-        upserted.push(Upserted {
-            row: now,
-            is_new: was.is_empty(),
-        });
+        upserted.push(Upserted { row, is_new });
     }
-    let events = events_of(entity, &changes(entity, &upserted, &before, assignments));
-    drop((upserted, before));
-    tell(conn, events, Outcome::of_rows(rows, want)).await
+    let events = events(entity, upserted, before, assignments);
+    tell(conn, events, Outcome::of_rows(rows, writer.want)).await
 }
