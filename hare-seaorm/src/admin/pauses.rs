@@ -151,7 +151,7 @@ impl Pause<'_> {
         if self.lasts.is_some_and(|length| length.is_zero()) {
             problems.push("`lasting` is zero: leave the topic alone, or name a time".to_owned());
         }
-        ConfigError::all(problems).map_or(Ok(()), Err)?;
+        ConfigError::check(problems)?;
         let store = self.admin.store()?;
         let outbox = name_to_write(&store).await?;
         let new = NewHold {

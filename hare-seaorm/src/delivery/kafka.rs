@@ -214,7 +214,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
                 "{options:?}: an `option` of `KafkaDelivery` changes nothing in a producer of your own; set it where that is made"
             ));
         }
-        ConfigError::all(problems).map_or(Ok(()), Err)
+        ConfigError::check(problems)
     }
 
     /// A Kafka topic may be without a leader while others are fine.

@@ -427,7 +427,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
         }
         let prefix = self.subject_prefix.as_deref().and_then(subject_problem);
         problems.extend(prefix.map(|problem| format!("the `subject_prefix` of `NatsDelivery`: {problem}")));
-        ConfigError::all(problems).map_or(Ok(()), Err)
+        ConfigError::check(problems)
     }
 
     async fn close(&self) -> Result<(), DeliveryError> {

@@ -147,7 +147,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for RabbitMqDelivery {
         problems.extend(name_problem(OWNER, "exchange", &self.exchange, LONGEST_NAME));
         problems.extend(name_problem(OWNER, "routing_key", routing_key, LONGEST_NAME));
         problems.extend(name_problem(OWNER, "header_prefix", self.headers.prefix(), 200));
-        ConfigError::all(problems).map_or(Ok(()), Err)
+        ConfigError::check(problems)
     }
 
     async fn close(&self) -> Result<(), DeliveryError> {

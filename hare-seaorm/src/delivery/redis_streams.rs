@@ -181,7 +181,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for RedisStreamsDelivery {
             );
         }
         problems.extend(max_length_problem("RedisStreamsDelivery", self.max_length));
-        ConfigError::all(problems).map_or(Ok(()), Err)
+        ConfigError::check(problems)
     }
 
     async fn close(&self) -> Result<(), DeliveryError> {

@@ -183,7 +183,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
         }
         let checked = self.deliveries.iter().map(|delivery| delivery.check());
         problems.extend(checked.filter_map(Result::err).flat_map(|error| error.problems));
-        ConfigError::all(problems).map_or(Ok(()), Err)
+        ConfigError::check(problems)
     }
 
     fn receiver_of(&self, topic: &str) -> Option<u64> {

@@ -121,6 +121,12 @@ impl ConfigError {
     pub fn all(problems: Vec<String>) -> Option<Self> {
         (!problems.is_empty()).then_some(Self { problems })
     }
+
+    /// Fails with these problems, if there are any.
+    pub(crate) fn check(problems: impl IntoIterator<Item = String>) -> Result<(), Self> {
+        let error = Self::all(problems.into_iter().collect());
+        error.map_or(Ok(()), Err)
+    }
 }
 
 impl Error {

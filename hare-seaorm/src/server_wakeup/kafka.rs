@@ -145,7 +145,7 @@ impl OutboxWakeup for KafkaWakeup {
                 "the `retention` of `KafkaWakeup` is {retention:?}: it must be at least a second, or `None`"
             ));
         }
-        ConfigError::all(problems).map_or(Ok(()), Err)
+        ConfigError::check(problems)
     }
 
     async fn listen(&self, _db: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {

@@ -181,7 +181,7 @@ impl OutboxWakeup for ListenNotifyWakeup {
                 "`ListenNotifyWakeup` needs PostgreSQL, not {backend:?}: use `InProcessWakeup` there"
             ));
         }
-        ConfigError::all(problems).map_or(Ok(()), Err)
+        ConfigError::check(problems)
     }
 
     async fn listen(&self, db: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {

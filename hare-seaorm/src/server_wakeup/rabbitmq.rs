@@ -159,7 +159,7 @@ impl OutboxWakeup for RabbitMqWakeup {
             ));
         }
         problems.extend(name_problem("RabbitMqWakeup", "exchange", name, LONGEST_EXCHANGE));
-        ConfigError::all(problems).map_or(Ok(()), Err)
+        ConfigError::check(problems)
     }
 
     async fn listen(&self, _db: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {

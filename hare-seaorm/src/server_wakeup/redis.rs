@@ -118,7 +118,7 @@ impl OutboxWakeup for RedisWakeup {
             );
         }
         problems.extend(health_check_problem("RedisWakeup", self.health_check));
-        ConfigError::all(problems).map_or(Ok(()), Err)
+        ConfigError::check(problems)
     }
 
     async fn listen(&self, _: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {

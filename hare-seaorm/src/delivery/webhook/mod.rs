@@ -428,7 +428,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
         if options.silences == 0 {
             problems.push("`silences` is 0: it must be at least 1".to_owned());
         }
-        ConfigError::all(problems).map_or(Ok(()), Err)
+        ConfigError::check(problems)
     }
 
     /// Closes its connections; the next event opens them again.

@@ -91,7 +91,10 @@ async fn unique_keys(conn: Conn<'_>, entity: &AnyEntity) -> Result<Vec<UniqueKey
         .order_by("SEQ_IN_INDEX", Order::Asc)
         .take();
     let mut keys: Vec<UniqueKey> = Vec::new();
-    for row in conn.query_catalogue(conn.backend().build(&ask), About::OneTable).await? {
+    for row in conn
+        .query_catalogue(conn.backend().build(&ask), About::OneTable)
+        .await?
+    {
         let (name, column, letters) = <(String, Option<String>, Option<i64>)>::try_get_many_by_index(&row)?;
         let part = column.map(|column| (column, letters)).ok_or_else(|| {
             Error::unsupported(
