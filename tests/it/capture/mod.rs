@@ -60,4 +60,5 @@ mod sink;
 mod statements;
 mod stored_keys;
 mod types;
+mod with;
 mod write_paths;

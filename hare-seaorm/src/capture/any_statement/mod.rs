@@ -9,7 +9,7 @@ mod target;
 use sea_orm::sea_query::Query;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
-use self::target::{WrittenTable, target_of};
+use self::target::{built, check_with, entity_of, own_tables, tables_of};
 use super::any_entity::{AnyEntity, Column};
 use super::engine::plan::{Want, Write, plan};
 use super::engine::uncaptured::{self, Answer};
@@ -57,22 +57,28 @@ impl<'a> CapturingConnection<'a> {
 
     /// Runs a statement that makes events; `None` if it makes none.
     async fn run(&self, statement: Option<DataStatement<'_>>, reads: Reads) -> Result<Option<Answer>, DbErr> {
-        let is_read = |statement: &DataStatement<'_>| matches!(statement, DataStatement::Select(_));
-        let Some(statement) = statement.filter(|statement| !is_read(statement) && !self.conn.is_mock())
-        else {
+        let Some(statement) = statement.filter(|_| !self.conn.is_mock()) else {
             return Ok(None);
         };
-        let (entity, result) = match self.builder {
-            Some(builder) => builder,
-            None if !self.conn.captures_statements() => return Ok(None),
-            None => match target_of(self.conn, statement).await? {
-                WrittenTable::Nothing => return Ok(None),
-                WrittenTable::Uncaptured(table) => return self.run_uncaptured(table, statement, reads).await,
-                WrittenTable::Captured(entity) => (entity, Want::Result),
-            },
-        };
+        let mut tables = Vec::new();
+        if self.conn.captures_statements() {
+            tables = tables_of(statement, self.conn.backend());
+        }
+        if tables.len() > own_tables(statement) {
+            // What a builder writes of its own entity, the engine tells.
+            let others = &tables[usize::from(self.builder.is_some())..];
+            check_with(self.conn, others, &built(statement, self.conn.backend()).sql).await?;
+        }
         let Some(mut write) = Write::of(statement) else {
             return Ok(None);
+        };
+        let (entity, result) = match (self.builder, tables.into_iter().next()) {
+            (Some(builder), _) => builder,
+            (None, None) => return Ok(None),
+            (None, Some(table)) => match entity_of(self.conn, &table, statement).await? {
+                Some(entity) => (entity, Want::Result),
+                None => return self.run_uncaptured(table, write, reads).await,
+            },
         };
         let mut answers = Ok(());
         if self.builder.is_none() {
@@ -99,12 +105,9 @@ impl<'a> CapturingConnection<'a> {
     async fn run_uncaptured(
         &self,
         table: TableName,
-        statement: DataStatement<'_>,
+        write: Write,
         reads: Reads,
     ) -> Result<Option<Answer>, DbErr> {
-        let Some(write) = Write::of(statement) else {
-            return Ok(None);
-        };
         let Some(cascades) = uncaptured::reaching(self.conn, &table, &write).await? else {
             return Ok(None);
         };

@@ -6,7 +6,7 @@ use sea_orm::{
     StreamTrait,
 };
 
-use super::target::tables_of;
+use super::target::{check_with, own_tables, tables_of};
 use crate::capture::engine::cascade::{Cause, cascades_of_table};
 use crate::capture::engine::plan::Write;
 use crate::capture::registry::{self, TableName};
@@ -60,15 +60,19 @@ where
     C: ConnectionTrait + StreamTrait,
 {
     let backend = ConnectionTrait::get_database_backend(db);
-    let written = downcast_statement(statement).and_then(|statement| {
-        // An insert may replace rows.
-        let cause = Write::of(statement)?.cause().unwrap_or(Cause::Delete);
-        Some((tables_of(statement, backend).into_iter().next()?, cause))
-    });
+    let data = downcast_statement(statement);
+    let tables = data.map_or(Vec::new(), |data| tables_of(data, backend));
+    let has_with = tables.len() > data.map_or(0, own_tables);
+    // An insert may replace rows.
+    let cause = data
+        .and_then(Write::of)
+        .map(|write| write.cause().unwrap_or(Cause::Delete));
     let statement = backend.build(statement);
     Box::pin(async move {
-        if let Some((table, cause)) = written {
-            refuse_captured(Conn::new(db), &table, cause).await?;
+        if has_with {
+            check_with(Conn::new(db), &tables, &statement.sql).await?;
+        } else if let Some((table, cause)) = tables.first().zip(cause) {
+            refuse_captured(Conn::new(db), table, cause).await?;
         }
         db.stream_raw(statement).await
     })

@@ -6,47 +6,65 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, Value};
 
 use crate::capture::any_entity::AnyEntity;
 use crate::capture::declaration::Operations;
+use crate::capture::engine::cascade::{Cause, cascades_of_table};
 use crate::capture::expected;
 use crate::capture::registry::{self, CapturedTable, Named, TableName};
-use crate::capture::sql::written_tables;
+use crate::capture::sql::{assigned_columns, written_tables};
 use crate::connection::{Conn, DataStatement};
 use crate::error::Error;
 
-/// What a statement writes.
-pub(super) enum WrittenTable {
-    Nothing,
-    /// This table, which nobody captures.
-    Uncaptured(TableName),
-    /// The table of this entity.
-    Captured(&'static AnyEntity),
-}
-
-/// Finds the captured entity that a statement writes.
+/// Finds the captured entity that a statement writes, if this is the first of [its tables](tables_of).
 ///
 /// # Errors
-/// [`Error::Unsupported`] if several could be meant, or it writes a captured table beside another.
-pub(super) async fn target_of(conn: Conn<'_>, statement: DataStatement<'_>) -> Result<WrittenTable, DbErr> {
-    let written = tables_of(statement, conn.backend());
-    let mut captured = None;
-    for name in &written {
-        match registry::table(name, conn.backend()) {
-            Some(Named::Is(table)) => captured = Some(table),
-            Some(Named::MayBe(table)) if is_same(conn, &table.name, name).await? => captured = Some(table),
-            _ => {}
+/// [`Error::Unsupported`] if several could be meant.
+pub(super) async fn entity_of(
+    conn: Conn<'_>,
+    name: &TableName,
+    statement: DataStatement<'_>,
+) -> Result<Option<&'static AnyEntity>, DbErr> {
+    let table = captured(conn, name).await?;
+    table.map(|table| entity_on(conn, table, statement)).transpose()
+}
+
+async fn captured(conn: Conn<'_>, name: &TableName) -> Result<Option<&'static CapturedTable>, DbErr> {
+    Ok(match registry::table(name, conn.backend()) {
+        Some(Named::Is(table)) => Some(table),
+        Some(Named::MayBe(table)) if is_same(conn, &table.name, name).await? => Some(table),
+        _ => None,
+    })
+}
+
+/// How many of [its tables](tables_of) a statement writes by itself, and not by a `WITH`.
+pub(super) fn own_tables(statement: DataStatement<'_>) -> usize {
+    usize::from(!matches!(
+        statement,
+        DataStatement::With(_) | DataStatement::Select(_)
+    ))
+}
+
+/// Refuses a statement with a `WITH` if it writes captured rows in one of these tables, or through their foreign keys.
+pub(super) async fn check_with(conn: Conn<'_>, tables: &[TableName], sql: &str) -> Result<(), DbErr> {
+    let refuse = |what: String| {
+        let reason = "which rows it writes cannot be told; run the statement that writes them by itself";
+        Err(Error::unsupported(format!("a WITH that writes {what}"), reason).into())
+    };
+    for name in tables {
+        if let Some(table) = captured(conn, name).await? {
+            return refuse(format!("the captured table `{}`", table.name));
         }
     }
-    let Some(table) = captured else {
-        let first = written.into_iter().next();
-        return Ok(first.map_or(WrittenTable::Nothing, WrittenTable::Uncaptured));
-    };
-    if written.len() > 1 || matches!(statement, DataStatement::With(_)) {
-        return Err(Error::unsupported(
-            format!("a WITH that writes the captured table `{}`", table.name),
-            "which rows it writes cannot be told; run the statement that writes them by itself",
-        )
-        .into());
+    let assigned = assigned_columns(sql, conn.backend()).into_iter();
+    let update = Cause::Update(assigned.map(|column| (column, None)).collect());
+    for table in written_tables(sql, conn.backend()) {
+        for cause in [Cause::Delete, update.clone()] {
+            if table.operations.contains(&cause.operation())
+                && cascades_of_table(conn, &table.name, cause).await?.is_some()
+            {
+                return refuse(format!("rows of `{}` to which captured rows refer", table.name));
+            }
+        }
     }
-    entity_on(conn, table, statement).map(WrittenTable::Captured)
+    Ok(())
 }
 
 /// Whether two names mean one table, of which one has a schema and the other none.
@@ -103,13 +121,15 @@ fn entity_on(
     }
 }
 
-/// The tables that a statement writes, those in its `WITH` among them.
+/// The tables that a statement writes: its own, and then those of its `WITH`.
 pub(super) fn tables_of(statement: DataStatement<'_>, backend: DbBackend) -> Vec<TableName> {
     let audited = match statement {
         DataStatement::Insert(insert) => insert.audit(),
         DataStatement::Update(update) => update.audit(),
         DataStatement::Delete(delete) => delete.audit(),
         DataStatement::With(with) => with.audit(),
+        // <https://www.postgresql.org/docs/current/queries-with.html#QUERIES-WITH-MODIFYING>
+        DataStatement::Select(select) if backend == DbBackend::Postgres => select.audit(),
         DataStatement::Select(_) => return Vec::new(),
     };
     if let Ok(audit) = audited {
@@ -120,7 +140,7 @@ pub(super) fn tables_of(statement: DataStatement<'_>, backend: DbBackend) -> Vec
     written.into_iter().map(|written| written.name).collect()
 }
 
-fn built(statement: DataStatement<'_>, backend: DbBackend) -> Statement {
+pub(super) fn built(statement: DataStatement<'_>, backend: DbBackend) -> Statement {
     match statement {
         DataStatement::Insert(insert) => backend.build(insert),
         DataStatement::Update(update) => backend.build(update),

@@ -11,6 +11,8 @@ use sea_orm::sea_query::{
 };
 use sea_orm::{Condition, DbBackend, Statement, Value};
 
+use super::tokens::outside;
+
 /// Stands in the text where a parameter does. No SQL text holds it: PostgreSQL refuses it everywhere.
 pub(crate) const PARAMETER: char = '\u{0}';
 
@@ -19,6 +21,8 @@ pub(crate) const PARAMETER: char = '\u{0}';
 pub(crate) struct Rendered {
     text: String,
     parameters: Vec<Value>,
+    /// Whose quotes and comments the text has; `None` for the library's own text, which PostgreSQL's rules fit.
+    backend: Option<DbBackend>,
 }
 
 impl Write for Rendered {
@@ -52,12 +56,17 @@ impl Rendered {
             DbBackend::MySql => statement.build_collect_into(MysqlQueryBuilder, &mut rendered),
             _ => statement.build_collect_into(SqliteQueryBuilder, &mut rendered),
         }
+        rendered.backend = Some(backend);
         rendered
     }
 
     /// `text` has a [`PARAMETER`] for each of `parameters`.
     pub(crate) fn from_parts(text: String, parameters: Vec<Value>) -> Self {
-        Self { text, parameters }
+        Self {
+            text,
+            parameters,
+            backend: None,
+        }
     }
 
     /// Its text, with a [`PARAMETER`] for each of its parameters, and these.
@@ -154,7 +163,7 @@ impl Rendered {
     }
 
     /// This, followed by more text.
-    pub(crate) fn followed_by(mut self, more: Self) -> Self {
+    fn followed_by(mut self, more: Self) -> Self {
         self.append(more);
         self
     }
@@ -218,6 +227,21 @@ impl Rendered {
         (!rest.is_empty()).then(|| table.followed_by(hint).followed_by(rest))
     }
 
+    /// A part of its text, with the parameters that stand in that.
+    fn part(&self, text: &str, parameters: Vec<Value>) -> Self {
+        Self {
+            text: text.to_owned(),
+            parameters,
+            backend: self.backend,
+        }
+    }
+
+    /// Each place where something begins outside of quotes, comments and brackets, with the text from there on.
+    fn outside(&self) -> impl Iterator<Item = (usize, &str)> {
+        let places = outside(&self.text, self.backend.unwrap_or(DbBackend::Postgres));
+        places.map(|at| (at, &self.text[at..]))
+    }
+
     fn trimmed(mut self) -> Self {
         self.text.truncate(self.text.trim_end().len());
         self
@@ -225,8 +249,7 @@ impl Rendered {
 
     /// What follows these words, if it begins with them.
     fn after(&self, words: &str) -> Option<Self> {
-        let text = self.text.strip_prefix(words)?;
-        Some(Self::from_parts(text.to_owned(), self.parameters.clone()))
+        Some(self.part(self.text.strip_prefix(words)?, self.parameters.clone()))
     }
 
     /// Splits it at a byte of its text.
@@ -234,14 +257,15 @@ impl Rendered {
         let (before, after) = self.text.split_at(at);
         let parameters = before.matches(PARAMETER).count();
         let (first, second) = self.parameters.split_at(parameters.min(self.parameters.len()));
-        let part = |text: &str, values: &[Value]| Self::from_parts(text.to_owned(), values.to_vec());
-        (part(before, first), part(after, second))
+        (
+            self.part(before, first.to_vec()),
+            self.part(after, second.to_vec()),
+        )
     }
 
     /// Splits it where one of these words begins, outside of quotes and brackets; the first one that is found counts.
     fn split_at_word(&self, words: &[&str]) -> (Self, Self) {
-        let found = outside(&self.text).find(|(at, _)| {
-            let rest = &self.text[*at..];
+        let found = self.outside().find(|(at, rest)| {
             let starts_here = *at == 0 || self.text[..*at].ends_with([' ', ')', '"', '`', PARAMETER]);
             starts_here && words.iter().any(|word| starts_with_word(rest, word))
         });
@@ -249,15 +273,15 @@ impl Rendered {
     }
 
     /// Splits it at every comma outside of quotes and brackets.
-    fn split_at_commas(self) -> Vec<Self> {
-        let commas = outside(&self.text).filter(|(_, letter)| *letter == ',');
-        let mut parameters = self.parameters.into_iter();
+    fn split_at_commas(mut self) -> Vec<Self> {
+        let mut parameters = std::mem::take(&mut self.parameters).into_iter();
+        let commas = self.outside().filter(|(_, rest)| rest.starts_with(','));
         let mut parts = Vec::new();
         let mut start = 0;
         for end in commas.map(|(at, _)| at).chain([self.text.len()]) {
             let text = &self.text[start..end];
             let own = parameters.by_ref().take(text.matches(PARAMETER).count());
-            parts.push(Self::from_parts(text.to_owned(), own.collect()));
+            parts.push(self.part(text, own.collect()));
             start = end + 1;
         }
         parts
@@ -265,8 +289,8 @@ impl Rendered {
 
     /// What is inside the brackets that this is.
     fn inside_brackets(self) -> Option<Self> {
-        let text = self.text.trim().strip_prefix('(')?.strip_suffix(')')?;
-        Some(Self::from_parts(text.to_owned(), self.parameters))
+        let text = self.text.trim().strip_prefix('(')?.strip_suffix(')')?.to_owned();
+        Some(Self { text, ..self })
     }
 }
 
@@ -274,26 +298,6 @@ fn starts_with_word(text: &str, word: &str) -> bool {
     text.get(..word.len())
         .is_some_and(|start| start.eq_ignore_ascii_case(word))
         && !text[word.len()..].starts_with(|next: char| next.is_alphanumeric() || next == '_')
-}
-
-/// The letters that stand outside of quotes and brackets, with their places. A bracket itself counts as outside.
-fn outside(text: &str) -> impl Iterator<Item = (usize, char)> {
-    let mut quote: Option<char> = None;
-    let mut depth = 0_usize;
-    text.char_indices().filter(move |(_, letter)| {
-        if quote.is_some() {
-            quote.take_if(|open| open == letter);
-            return false;
-        }
-        let was_outside = depth == 0;
-        match letter {
-            '\'' | '"' | '`' => quote = Some(*letter),
-            '(' => depth += 1,
-            ')' => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-        was_outside || depth == 0
-    })
 }
 
 /// A quoted name at the start of a text, without its quotes, and what follows.
@@ -357,10 +361,8 @@ impl Aim {
     }
 
     fn of(whole: &Rendered, head: &Rendered) -> Option<Self> {
-        let tail = Rendered {
-            text: whole.text.strip_prefix(&head.text)?.to_owned(),
-            parameters: whole.parameters.get(head.parameters.len()..)?.to_vec(),
-        };
+        let parameters = whole.parameters.get(head.parameters.len()..)?.to_vec();
+        let tail = whole.part(whole.text.strip_prefix(&head.text)?, parameters);
         let (aim, _returning) = tail.split_at_word(&["RETURNING"]);
         let (aim, limit) = aim.split_at_word(&["LIMIT"]);
         let (aim, order) = aim.split_at_word(&["ORDER BY"]);
@@ -420,7 +422,7 @@ impl Inserted {
         let (insert, on_conflict) = whole.split_at_word(&["ON CONFLICT", "ON DUPLICATE KEY"]);
         let conflict = conflict_of(&on_conflict, backend)?;
         let (head, source) = insert.split_at_word(&["VALUES", "SELECT", "DEFAULT VALUES"]);
-        let columns = column_names(&head.text)?;
+        let columns = column_names(&head)?;
         let is_select = starts_with_word(&source.text, "SELECT");
         let rows = match source.after("VALUES ") {
             // `VALUES ()`, or `DEFAULT VALUES`: no column is given.
@@ -455,11 +457,11 @@ fn rows_of(source: Rendered) -> Option<Vec<Vec<Rendered>>> {
 }
 
 /// The names in the brackets after the table's name. Empty for `()`, and where there are no brackets.
-fn column_names(head: &str) -> Option<Vec<String>> {
-    let Some((open, _)) = outside(head).find(|(_, letter)| *letter == '(') else {
+fn column_names(head: &Rendered) -> Option<Vec<String>> {
+    let Some(list) = head.outside().find_map(|(_, rest)| rest.strip_prefix('(')) else {
         return Some(Vec::new());
     };
-    let mut rest = head[open + 1..].trim_start();
+    let mut rest = list.trim_start();
     let mut names = Vec::new();
     while !rest.starts_with(')') {
         let (name, after) = quoted_name(rest)?;
@@ -670,6 +672,25 @@ mod tests {
             "ON CONFLICT (\"b\") DO UPDATE SET \"b\" = \"excluded\".\"b\" WHERE (\"t\".\"b\" <> \u{0} OR \"t\".\"b\" IS NULL) AND x \
              RETURNING *"
         );
+    }
+
+    #[test]
+    fn texts_and_comments_end_where_their_database_ends_them() {
+        for (backend, value) in [
+            (DbBackend::MySql, r"'it\'s'"),
+            (DbBackend::MySql, "1 # it's\n"),
+            (DbBackend::Postgres, r"E'it\'s'"),
+            (DbBackend::Postgres, r"name'C:\'"),
+            (DbBackend::Postgres, "$$it's$$"),
+            (DbBackend::Postgres, "ARRAY[1, 2]"),
+            (DbBackend::Sqlite, r"'C:\' /* it's */"),
+        ] {
+            let mut upsert = upsert(OnConflict::column("b").update_column("b"));
+            upsert.values_panic([Expr::val(3), Expr::cust(value)]);
+            let inserted = Inserted::of(&upsert, backend).expect(value);
+            assert!(inserted.may_update(), "{value}");
+            assert_eq!(inserted.rows.unwrap()[2][1].text.trim(), value.trim());
+        }
     }
 
     #[test]

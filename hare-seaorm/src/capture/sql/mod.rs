@@ -5,4 +5,4 @@ mod tokens;
 mod written;
 
 pub(super) use tokens::without_values;
-pub(super) use written::{WrittenTable, written_tables};
+pub(super) use written::{WrittenTable, assigned_columns, written_tables};

@@ -1,6 +1,6 @@
 //! SQL text as words, names, literals and marks, as each database reads it; pure.
 //!
-//! Only as much as it takes to find the tables that a statement writes, and to show the statement without what it holds:
+//! Only as much as it takes to find the parts of a statement and the tables that it writes, and to show the statement without what it holds:
 //! comments are left out, and a literal is a literal whatever is in it.
 
 use sea_orm::DbBackend;
@@ -144,6 +144,31 @@ impl<'a> Iterator for Tokens<'a> {
     fn next(&mut self) -> Option<Token<'a>> {
         self.next_with_place().map(|(token, _)| token)
     }
+}
+
+/// Where the tokens begin that stand outside of brackets. The outermost brackets themselves count as outside.
+pub(super) fn outside(sql: &str, backend: DbBackend) -> impl Iterator<Item = usize> {
+    let mut tokens = Tokens::of(sql, backend);
+    let mut depth = 0_usize;
+    std::iter::from_fn(move || {
+        loop {
+            if depth > 0 {
+                // Nearly all of an INSERT of many rows is parameters and commas.
+                let is_plain = |byte: &u8| matches!(byte, 0 | b',' | b' ');
+                tokens.at += tokens.rest().bytes().take_while(is_plain).count();
+            }
+            let (token, place) = tokens.next_with_place()?;
+            let was_outside = depth == 0;
+            match token {
+                Token::Mark('(' | '[') => depth += 1,
+                Token::Mark(')' | ']') => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+            if was_outside || depth == 0 {
+                return Some(place.start);
+            }
+        }
+    })
 }
 
 fn is_word_start(c: char) -> bool {

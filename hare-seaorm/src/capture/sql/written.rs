@@ -3,6 +3,7 @@
 //! Not a parser of SQL: it reads the head of a statement, where each database names what it writes, and passes over the rest. What it
 //! does not know it takes for a statement that writes nothing.
 
+use itertools::Itertools;
 use sea_orm::DbBackend;
 
 use super::tokens::{Token, Tokens};
@@ -22,13 +23,29 @@ pub(in crate::capture) struct WrittenTable {
 /// Every table that the text writes, in its order.
 pub(in crate::capture) fn written_tables(sql: &str, backend: DbBackend) -> Vec<WrittenTable> {
     let tokens: Vec<Token<'_>> = Tokens::of(sql, backend).collect();
-    // The body of a trigger or a procedure does not run when it is defined.
-    if Reader::new(&tokens, backend).word_is_any(&["create", "alter", "drop", "do", "prepare", "declare"]) {
-        return Vec::new();
-    }
-    let statements = tokens.split(|token| *token == Token::Mark(';'));
-    statements
+    // The body of a trigger or a procedure does not run when it is defined, and has semicolons of its own: nothing behind it is read.
+    let has_body = |tokens: &[Token<'_>]| {
+        let mut reader = Reader::new(tokens, backend);
+        let defines = reader.word_is_any(&["create", "alter"]);
+        reader.before(&["trigger", "procedure", "function", "rule", "begin"]);
+        defines && reader.peek().is_some()
+    };
+    tokens
+        .split(|token| *token == Token::Mark(';'))
+        .take_while(|tokens| !has_body(tokens))
         .flat_map(|tokens| Reader::new(tokens, backend).statement())
+        .collect()
+}
+
+/// Every column that a text of sea-query's may assign, in whichever table: each name between `SET` or a comma and `=`.
+pub(in crate::capture) fn assigned_columns(sql: &str, backend: DbBackend) -> Vec<String> {
+    let assigned = |(before, name, after): (Token<'_>, _, _)| {
+        let begins = before.is_word("set") || before == Token::Mark(',');
+        (begins && after == Token::Mark('=')).then(|| Reader::new(&[name], backend).identifier())?
+    };
+    Tokens::of(sql, backend)
+        .tuple_windows()
+        .filter_map(assigned)
         .collect()
 }
 
@@ -567,6 +584,8 @@ mod tests {
         check(&[
             "all | /* a */ UPDATE /* b */ t -- c\n SET a = 1 | UPDATE t u",
             "all | SELECT 1; DELETE FROM a; INSERT INTO b VALUES (';') | DELETE a d, INSERT b i",
+            "all | CREATE TABLE a (b int); DELETE FROM t | DELETE t d",
+            "all | SELECT 1; CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; DELETE FROM t; END |",
             "MySql | /*!50000 DELETE */ FROM t # x | DELETE t d",
         ]);
     }
