@@ -117,8 +117,8 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
 
     /// Only rows with a higher primary key: the [last](Progress::last) of a fill that ended early.
     ///
-    /// SQLite orders times as they are stored. If no row has this key any more and others have theirs in another form than SeaORM writes, the fill
-    /// begins anew.
+    /// SQLite orders a key such as a time by the form in which it is stored. If no row has that key any more, its place is not known, and the fill
+    /// begins anew. Keys of integers, texts, bytes and UUIDs always go on.
     pub fn after(mut self, key: PrimaryKeyOf<E>) -> Self {
         self.after = Some(key.into_value_tuple().into_iter().collect());
         self

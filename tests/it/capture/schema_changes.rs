@@ -1,5 +1,7 @@
 //! Writes while another session changes the definitions of tables.
 
+use std::sync::Once;
+
 use hare_seaorm::{Connection, Error, OutboxMessage, outbox};
 use hare_seaorm_tests::database::{until_so_many_wait_for_a_lock, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::{TestDb, on_backends, within};
@@ -7,12 +9,31 @@ use sea_orm::sea_query::{Expr, OnConflict};
 use sea_orm::{
     ColumnTrait, ConnectionTrait, DatabaseTransaction, DbErr, ExecResult, QueryFilter, Set, TransactionTrait,
 };
-use tokio::task::JoinHandle;
+use tokio::runtime::Handle;
+use tokio::task::{JoinHandle, block_in_place};
 
 use super::cascade::{Market, build_station, folder, shelf, station, told};
 use crate::relay::logs;
 
 on_backends! { [postgres]
+    async fn a_foreign_key_that_came_while_keys_were_read_is_forgotten_when_it_goes(t: Market) {
+        t.execute("ALTER TABLE volume DROP CONSTRAINT volume_shelf_id_fkey").await;
+        let (mut db, other, once) = (t.another_pool(1).await, t.another_pool(1).await, Once::new());
+        // Between the question for the catalogue's version and that for its keys.
+        db.set_metric_callback(move |info| {
+            if info.statement.sql.contains("pg_postmaster_start_time") {
+                let add = "ALTER TABLE volume ADD CONSTRAINT late FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE CASCADE";
+                once.call_once(|| {
+                    block_in_place(|| Handle::current().block_on(other.execute_unprepared(add))).unwrap();
+                });
+            }
+        });
+        folder::Entity::delete_by_id(-1).exec(&db).await.unwrap();
+        t.execute("ALTER TABLE volume DROP CONSTRAINT late").await;
+        shelf::Entity::delete_by_id(1).exec(&db).await.unwrap();
+        assert_eq!((told(&t.take_events().await), t.count("volume").await), (vec![], 3));
+    }
+
     async fn a_delete_that_waits_for_the_transaction_of_a_new_foreign_key_follows_it(t: Market) {
         t.execute("DROP TABLE volume").await;
         t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)").await;

@@ -142,7 +142,17 @@ on_backends! { [sqlite]
         t.execute("DELETE FROM shift WHERE number = 3").await;
         assert_eq!(fill().after(at(8)).await.unwrap(), 4, "where that row stood is not known");
         t.execute("UPDATE shift SET began_at = strftime('%Y-%m-%dT%H:%M:%S+00:00', began_at, 'auto')").await;
-        assert_eq!(fill().after(at(8)).await.unwrap(), 2, "but it is among keys that SeaORM wrote");
+        assert_eq!(fill().after(at(8)).await.unwrap(), 4, "nor do the forms of the other keys tell");
+    }
+
+    async fn a_backfill_skips_no_row_after_the_only_key_of_another_form_is_gone(t: TestDb) {
+        t.execute(SHIFT).await;
+        // A blank sorts before a `T`, so the later shift is the first row.
+        t.execute("INSERT INTO shift VALUES ('2026-03-01 09:00:00', 1, 1), ('2026-03-01T08:00:00+00:00', 2, 1)").await;
+        let go_on = || backfill::<shift::Entity>(&t.db).after(at(9));
+        assert_eq!(go_on().await.unwrap(), 1);
+        t.execute("DELETE FROM shift WHERE number = 1").await;
+        assert_eq!(go_on().await.unwrap(), 1);
     }
 
     async fn a_change_of_one_is_undone(t: TestDb) {

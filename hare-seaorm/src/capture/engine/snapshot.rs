@@ -7,14 +7,15 @@
 //! Invariant: it waits for no row while it holds another, so no write deadlocks with it. A part leaves out the rows that somebody else holds; they
 //! are told one by one. Tested in `tests/it/capture/bulk/backfill.rs`.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use sea_orm::sea_query::LockBehavior;
 use sea_orm::{Condition, DbBackend, DbErr};
 
-use super::find::keys::{chunk_of, in_order_of_keys, is_one_of};
+use super::find::keys::{in_order_of_keys, is_one_of};
 use super::find::mysql::Index;
-use super::find::{LockFor, Reader, RowOrKey, by_keys, locking, next_keys};
+use super::find::{LockFor, Reader, RowOrKey, locking, scan_for};
 use super::plan::Want;
 use super::tell::{events_of, tell};
 use super::write::retry_deadlocks;
@@ -33,7 +34,7 @@ pub(crate) struct Fill {
 }
 
 /// Where a fill goes on that had come up to this key. SQLite orders keys as they are stored, so there its row is looked for. `None`, the beginning,
-/// if that is gone and others have their keys in another form: rows are better told twice than never.
+/// if that is gone: nothing tells in which form it had its key, and rows are better told twice than never.
 pub(crate) async fn place_of(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
@@ -42,19 +43,8 @@ pub(crate) async fn place_of(
     if conn.backend() != DbBackend::Sqlite || !last.has_forms() {
         return Ok(Some(last));
     }
-    let (mut after, mut are_as_bound) = (None, true);
-    loop {
-        let mut keys = next_keys(conn, entity, &Condition::all(), after.as_ref(), chunk_of(entity)).await?;
-        if let Some(found) = keys.iter().find(|key| **key == last) {
-            return Ok(Some(found.clone()));
-        }
-        let bound: Vec<Key> = keys.iter().map(|key| key.iter().cloned().collect()).collect();
-        are_as_bound &= by_keys(conn, entity, &bound, false, None).await?.len() == keys.len();
-        after = keys.pop();
-        if after.is_none() {
-            return Ok(are_as_bound.then_some(last));
-        }
-    }
+    let found = scan_for(conn, entity, HashSet::from([&last])).await?;
+    Ok(found.into_iter().next())
 }
 
 /// Tells the rows of these keys, and how many of them are still there.

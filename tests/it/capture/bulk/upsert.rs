@@ -5,6 +5,7 @@ use sea_orm::{EntityTrait, Set, TransactionTrait, TryInsertResult};
 use serde_json::{Value as Json, json};
 
 use super::{keys, new_line, new_part, operations, part, told};
+use crate::capture::cascade::{Market, volume};
 
 async fn stocked(t: &TestDb) {
     t.create_table(part::Entity).await;
@@ -200,5 +201,16 @@ on_backends! { [sqlite]
         let row = part::Entity::insert(new_part("a", 9)).on_conflict(same).exec_with_returning(&t.db).await.unwrap();
         assert_eq!((row.id, row.stock), (1, 1));
         assert_eq!(operations(&t.take_events().await), ["update"]);
+    }
+}
+
+on_backends! { [sqlite]
+    async fn one_key_twice_has_no_image_before_unless_that_is_declared(t: Market) {
+        let twice = [1, 2].map(|shelf| volume::ActiveModel { id: Set(9), shelf_id: Set(shelf) });
+        let moved = OnConflict::column(volume::Column::Id).update_column(volume::Column::ShelfId).to_owned();
+        volume::Entity::insert_many(twice).on_conflict(moved).exec_without_returning(&t.db).await.unwrap();
+        let events = t.take_events().await;
+        assert_eq!(operations(&events), ["insert", "update"]);
+        assert_eq!(events[1].payload["before"], json!(null));
     }
 }

@@ -126,11 +126,11 @@ pub(crate) async fn foreign_keys(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbE
         return Ok(kept);
     }
     let keys = Arc::new(read(conn).await?);
-    // Not kept are hidden rules, which a GRANT shows under the same version; and keys that changed while they were read: on MariaDB the
-    // version comes back when a key is dropped and made again.
+    // Not kept are hidden rules, which a GRANT shows under the same version; and keys that changed while they were read: the version
+    // comes back when that change is undone.
     if let Some(before) = before
         && !has_hidden(&keys.all)
-        && (conn.backend() != DbBackend::MySql || mysql_version(conn).await.as_ref() == Some(&before))
+        && version(conn).await?.as_ref() == Some(&before)
     {
         let mut known = known();
         if known.len() >= MOST {

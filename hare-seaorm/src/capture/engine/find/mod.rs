@@ -217,6 +217,17 @@ pub(crate) async fn as_stored(
     for key in by_keys(conn, entity, &keys, false, None).await?.keys() {
         missing.remove(key);
     }
+    let stored = scan_for(conn, entity, missing).await?;
+    let as_stored = |key| stored.get(key).unwrap_or(key).clone();
+    Ok(keys.iter().map(as_stored).collect())
+}
+
+/// Pages through the table's keys for the stored forms of these. Of a key that is there in two forms, it gives the one that sorts first.
+pub(super) async fn scan_for(
+    conn: Conn<'_>,
+    entity: &AnyEntity,
+    mut missing: HashSet<&Key>,
+) -> Result<HashSet<Key>, DbErr> {
     let (mut stored, mut after) = (HashSet::new(), None);
     while !missing.is_empty() {
         let next = next_keys(conn, entity, &Condition::all(), after.as_ref(), chunk_of(entity)).await?;
@@ -226,8 +237,7 @@ pub(crate) async fn as_stored(
         }
         stored.extend(next.into_iter().filter(|key| missing.remove(key)));
     }
-    let as_stored = |key| stored.get(key).unwrap_or(key).clone();
-    Ok(keys.iter().map(as_stored).collect())
+    Ok(stored)
 }
 
 /// The keys of the next rows that meet a condition, in their order. Locks nothing.

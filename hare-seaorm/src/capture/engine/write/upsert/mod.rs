@@ -16,6 +16,7 @@ use sea_orm::DbErr;
 
 use super::Writer;
 use crate::capture::any_entity::{AnyEntity, Column};
+use crate::capture::declaration::Payload;
 use crate::capture::engine::cascade::{Cause, cascades};
 use crate::capture::engine::find::RowOrKey;
 use crate::capture::engine::tell::{Prepared, events_of};
@@ -68,7 +69,8 @@ fn events(
         } else {
             let mut update = row.updated(entity);
             update.changed = Some(changed.clone());
-            update.before = latest.insert(update.key.clone(), row).and_then(RowOrKey::row);
+            let before = latest.insert(update.key.clone(), row).and_then(RowOrKey::row);
+            update.before = before.filter(|_| entity.payload == Payload::BeforeAndAfter);
             updates.push(update);
         }
     }
