@@ -9,6 +9,7 @@ use std::marker::PhantomData;
 use std::sync::{Arc, OnceLock};
 
 use futures_util::future::BoxFuture;
+use itertools::Itertools;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::{DynIden, Expr, ExprTrait, IntoValueTuple, Query, ReturningClause, TableRef};
 use sea_orm::{
@@ -71,7 +72,7 @@ pub struct AnyEntity {
 
     /// How a database writes its events by itself, if it can, once that was found out.
     pub(crate) recipes: OnceLock<Option<Recipes>>,
-    typed: &'static dyn TypedEntity,
+    pub(super) typed: &'static dyn TypedEntity,
 }
 
 impl fmt::Debug for AnyEntity {
@@ -134,6 +135,12 @@ impl AnyEntity {
         self.stored.iter().map(|place| &self.columns[*place])
     }
 
+    /// The names of the model's fields whose columns meet a condition.
+    pub(crate) fn fields_where(&self, is_wanted: impl Fn(&Column) -> bool) -> Vec<&'static str> {
+        let wanted = self.stored().filter(|column| is_wanted(column));
+        wanted.map(|column| column.field).collect()
+    }
+
     /// The columns that images hold, in the order they hold them.
     pub(crate) fn held(&self) -> impl Iterator<Item = &Column> + Clone {
         self.held.iter().map(|place| &self.columns[*place])
@@ -154,10 +161,6 @@ impl AnyEntity {
         Query::returning().exprs(self.columns_of(whole).map(|column| column.returned(backend)))
     }
 
-    pub(super) fn read(&self, row: &QueryResult) -> Result<Box<dyn AnyModel>, DbErr> {
-        self.typed.read(row)
-    }
-
     /// The primary key in a row that holds its columns.
     pub(crate) fn read_key(&self, row: &QueryResult) -> Result<Key, DbErr> {
         let key = self.typed.read_key(row)?;
@@ -166,28 +169,9 @@ impl AnyEntity {
         Ok(key.stored_as(forms))
     }
 
-    /// A number that the database made, as the primary key has it. `None` if that is no number.
-    pub(crate) fn generated_key(&self, number: u64) -> Option<Value> {
-        self.typed.generated_key(number)
-    }
-
     /// A change as the declaration's functions see it.
     pub(super) fn show(&self, change: &Change<'_>, occurred_at: DateTimeUtc) -> Shown {
         self.typed.show(change, occurred_at)
-    }
-
-    /// Runs the declaration's `extend` or `extend_many`.
-    pub(super) fn extend<'c>(
-        &self,
-        db: &'c ConnForCode<'c>,
-        changes: Vec<Shown>,
-    ) -> CodeFuture<'c, Additions> {
-        self.typed.extend(db, changes)
-    }
-
-    /// Hands the changes to the declaration's sink.
-    pub(super) fn sink<'c>(&self, db: &'c ConnForCode<'c>, changes: Vec<Shown>) -> CodeFuture<'c, ()> {
-        self.typed.sink(db, changes)
     }
 }
 
@@ -209,7 +193,7 @@ pub(crate) struct Column {
     /// The function that gives it another JSON form than its type's.
     pub(crate) json_with: Option<JsonWith>,
     reference: (DynIden, DynIden),
-    typed: Box<dyn TypedColumn>,
+    pub(super) typed: Box<dyn TypedColumn>,
 }
 
 impl Column {
@@ -285,14 +269,6 @@ impl Column {
     pub(crate) fn is(&self, value: Value) -> Expr {
         self.expr().eq(self.saved(value))
     }
-
-    pub(super) fn get(&self, model: &dyn AnyModel) -> Value {
-        self.typed.get(model)
-    }
-
-    pub(super) fn set(&self, model: &mut dyn AnyModel, value: Value) -> Result<(), DbErr> {
-        self.typed.set(model, value)
-    }
 }
 
 /// An outbox without its type.
@@ -351,12 +327,16 @@ fn of_type<T>(found: Option<T>) -> T {
 }
 
 /// What needs the type of an entity.
-trait TypedEntity: Send + Sync {
+pub(super) trait TypedEntity: Send + Sync {
     fn read(&self, row: &QueryResult) -> Result<Box<dyn AnyModel>, DbErr>;
+    /// Without the stored forms, which [`AnyEntity::read_key`] adds.
     fn read_key(&self, row: &QueryResult) -> Result<Key, DbErr>;
+    /// A number that the database made, as the primary key has it. `None` if that is no number.
     fn generated_key(&self, number: u64) -> Option<Value>;
     fn show(&self, change: &Change<'_>, occurred_at: DateTimeUtc) -> Shown;
+    /// Runs the declaration's `extend` or `extend_many`.
     fn extend<'c>(&self, db: &'c ConnForCode<'c>, changes: Vec<Shown>) -> CodeFuture<'c, Additions>;
+    /// Hands the changes to the declaration's sink.
     fn sink<'c>(&self, db: &'c ConnForCode<'c>, changes: Vec<Shown>) -> CodeFuture<'c, ()>;
 }
 
@@ -380,9 +360,7 @@ impl<E: CapturedEntity> TypedEntity for OfEntity<E> {
 
     fn generated_key(&self, number: u64) -> Option<Value> {
         let key = <E::PrimaryKey as PrimaryKeyTrait>::ValueType::try_from_u64(number).ok()?;
-        let mut parts = key.into_value_tuple().into_iter();
-        let first = parts.next()?;
-        parts.next().is_none().then_some(first)
+        key.into_value_tuple().into_iter().exactly_one().ok()
     }
 
     fn show(&self, change: &Change<'_>, occurred_at: DateTimeUtc) -> Shown {
@@ -429,7 +407,7 @@ impl<E: EntityTrait> Model<E> {
 }
 
 /// What needs the type of a column.
-trait TypedColumn: Send + Sync {
+pub(super) trait TypedColumn: Send + Sync {
     fn returning_expr(&self, backend: DbBackend) -> Expr;
     fn select_as(&self, expr: Expr) -> Expr;
     fn select_enum_as(&self, expr: Expr) -> Expr;

@@ -6,6 +6,7 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
+use derive_where::derive_where;
 use futures_util::future::BoxFuture;
 use sea_orm::sea_query::{FromValueTuple, IntoCondition, IntoValueTuple};
 use sea_orm::{Condition, ConnectionTrait, DbErr, EntityTrait, PrimaryKeyTrait};
@@ -220,9 +221,12 @@ impl<E: CapturedEntity> fmt::Debug for Backfill<'_, E> {
 }
 
 /// How far a [`backfill`] is.
+#[derive_where(Debug)]
 pub struct Progress<E: EntityTrait> {
     rows: u64,
+    #[derive_where(skip)]
     last: Key,
+    #[derive_where(skip)]
     entity: PhantomData<fn() -> E>,
 }
 
@@ -235,13 +239,5 @@ impl<E: EntityTrait> Progress<E> {
     /// The highest primary key among them. Keep it, and a fill can go on [after](Backfill::after) it.
     pub fn last(&self) -> PrimaryKeyOf<E> {
         FromValueTuple::from_value_tuple(value_tuple(self.last.to_vec()))
-    }
-}
-
-impl<E: EntityTrait> fmt::Debug for Progress<E> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Progress")
-            .field("rows", &self.rows)
-            .finish_non_exhaustive()
     }
 }

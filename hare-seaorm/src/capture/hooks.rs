@@ -27,7 +27,7 @@ use sea_orm::{
 use super::CaptureBehavior;
 use super::any_entity::AnyEntity;
 use super::declaration::{CapturedEntity, OnPool, Operation};
-use super::engine::cascade::{Cause, cascades, still_there};
+use super::engine::cascade::{Cause, cascades, reach_from, still_there};
 use super::engine::find::keys::is_one_of;
 use super::engine::find::{LockFor, locking};
 use super::engine::plan::{Route, Write, plan, route};
@@ -186,7 +186,7 @@ async fn refuse_cascade(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -
         return Ok(());
     };
     let row = locked_row(conn, entity, key).await?;
-    let reaching = cascades.reach_from(conn, row.iter());
+    let reaching = reach_from(Some(&cascades), conn, row.iter());
     drop(row);
     if reaching.await?.is_empty() {
         return Ok(());

@@ -5,16 +5,18 @@
 //!
 //! Invariant: a key that was read from a row finds that row again. Tested in `tests/it/capture/stored_keys.rs`.
 
-use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 
+use derive_where::derive_where;
 use sea_orm::{QueryResult, Value};
 
 /// The values of a primary key, in the order of its columns. Keys are equal if events tell them alike.
 #[derive(Debug, Clone)]
+#[derive_where(PartialEq, Eq, Hash)]
 pub(crate) struct Key {
     values: Box<[Value]>,
     /// The same as they are stored, where that may differ.
+    #[derive_where(skip)]
     stored: Option<Box<[Value]>>,
 }
 
@@ -94,19 +96,5 @@ impl Deref for Key {
 
     fn deref(&self) -> &[Value] {
         &self.values
-    }
-}
-
-impl PartialEq for Key {
-    fn eq(&self, other: &Self) -> bool {
-        self.values == other.values
-    }
-}
-
-impl Eq for Key {}
-
-impl Hash for Key {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.values.hash(state);
     }
 }

@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 
+use derive_where::derive_where;
 use sea_orm::sea_query::{ArrayType, Expr, Query, SelectStatement};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, EntityTrait, QueryResult, Value};
 use serde_json::value::RawValue;
@@ -16,7 +17,9 @@ use crate::connection::Conn;
 use crate::error::Error;
 use crate::json::{JsonText, column_value};
 
-/// A row of a captured entity.
+/// A row of a captured entity. `Debug` shows no values: they stay out of logs.
+#[derive_where(Debug)]
+#[derive_where(skip_inner)]
 pub(crate) struct Row {
     pub(crate) entity: &'static AnyEntity,
     model: Box<dyn AnyModel>,
@@ -58,14 +61,14 @@ impl Row {
             .into());
         }
         documents.extend(zero_dates);
-        let model = entity.read(row)?;
+        let model = entity.typed.read(row)?;
         // Foreign keys refer to other columns than the primary key's too, but not to documents.
         let is_document = |column: &Column| column.kind.as_ref().is_some_and(|kind| kind.is_document);
         let columns = entity
             .stored()
             .filter(|column| column.is_key || !is_document(column));
         let form = |column: &Column| {
-            let form = stored_form(row, column.name, || column.get(&*model))?;
+            let form = stored_form(row, column.name, || column.typed.get(&*model))?;
             Some((column.name, form))
         };
         Ok(Self {
@@ -79,7 +82,7 @@ impl Row {
 
     /// The value of a column.
     pub(crate) fn get(&self, column: &Column) -> Value {
-        column.get(&*self.model)
+        column.typed.get(&*self.model)
     }
 
     /// Its primary key.
@@ -154,7 +157,7 @@ impl Row {
             let given = told.get(column.field).map(|text| text.get());
             let mut set = |may_be_null| {
                 let value = value_told(column, given?, may_be_null)?;
-                column.set(&mut *model, value).ok()
+                column.typed.set(&mut *model, value).ok()
             };
             // A JSON document may be null itself.
             set(true)
@@ -298,13 +301,17 @@ fn stand_in_date(column: &Column) -> Option<&'static str> {
 /// On MySQL, selects a zero date as its stand-in, with its text beside it: plain SeaORM changes and deletes such rows too, as it never reads
 /// them (<https://mariadb.com/docs/server/server-management/variables-and-modes/sql_mode>, `NO_ZERO_DATE`).
 fn select_date(select: &mut SelectStatement, entity: &AnyEntity, column: &Column, stand_in: &str) {
-    let quoted = |name: &str| format!("`{}`", name.replace('`', "``"));
-    let stored = format!("{}.{}", quoted(&entity.table.table), quoted(column.name));
+    let stored = format!("{}.{}", backticked(&entity.table.table), backticked(column.name));
     let is_zero = format!("MONTH({stored}) = 0 OR DAYOFMONTH({stored}) = 0");
     let date = format!("IF({is_zero}, {stand_in}, {stored})");
     let text = format!("IF({is_zero}, CAST({stored} AS CHAR), NULL)");
     select.expr_as(Expr::cust(date), column.name);
     select.expr_as(Expr::cust(text), format!("{ZERO_DATE}{}", column.name));
+}
+
+/// A name, quoted for MySQL.
+pub(super) fn backticked(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
 }
 
 fn zero_dates_in(entity: &AnyEntity, row: &QueryResult) -> Vec<(&'static str, JsonText)> {
@@ -321,11 +328,4 @@ fn zero_dates_in(entity: &AnyEntity, row: &QueryResult) -> Vec<(&'static str, Js
     };
     let dates = entity.stored().filter(|column| stand_in_date(column).is_some());
     dates.filter_map(text).collect()
-}
-
-/// Without its values, which stay out of logs.
-impl std::fmt::Debug for Row {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Row").finish_non_exhaustive()
-    }
 }

@@ -12,7 +12,7 @@ use sea_orm::sea_query::{
 };
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, Value};
 
-use super::cascade::{Cascades, Cause, cascades, names_a_key};
+use super::cascade::{Cascades, Cause, cascades, touches_a_key};
 use super::one_statement;
 use crate::capture::any_entity::AnyEntity;
 use crate::capture::declaration::{Code, Operation, Payload};
@@ -244,16 +244,12 @@ pub(crate) async fn plan(
     let is_unasked = match &cause {
         None => false,
         // Also where nothing is captured by what is known now: a foreign key could come before it runs.
-        Some(cause) if asks_later(conn) => {
-            is_captured || !conn.is_mock() && may_be_referred_to(entity, cause)
-        }
+        Some(cause) if asks_later(conn) => is_captured || !conn.is_mock() && touches_a_key(entity, cause),
         // Where a foreign key is unlikely, a write that is one statement checks for it by itself.
-        Some(Cause::Update(columns)) => {
-            is_captured && one_statement::suits(conn, entity) && !names_a_key(entity, columns)
+        Some(cause @ Cause::Update(_)) => {
+            is_captured && one_statement::suits(conn, entity) && !touches_a_key(entity, cause)
         }
-        Some(Cause::Delete) => {
-            is_captured && one_statement::suits(conn, entity) && !one_statement::is_referred_to(conn, entity)
-        }
+        Some(Cause::Delete) => is_captured && one_statement::suits_unasked_delete(conn, entity),
     };
     let cascades = match cause {
         Some(cause) if !is_unasked => cascades(conn, entity, cause).await?,
@@ -267,12 +263,4 @@ pub(crate) async fn plan(
             is_unasked,
         }),
     )
-}
-
-/// Whether foreign keys can refer to what this changes, as far as the entity tells.
-fn may_be_referred_to(entity: &AnyEntity, cause: &Cause) -> bool {
-    match cause {
-        Cause::Delete => true,
-        Cause::Update(columns) => names_a_key(entity, columns),
-    }
 }

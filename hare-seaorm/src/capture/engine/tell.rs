@@ -7,7 +7,7 @@
 //! Invariant: what the declaration's code does, it does on the write's connection and before the write ends, so that an error of it
 //! undoes the row. Upheld by [`write_events`] being called inside the write's scope; tested in `tests/it/capture/extension.rs`.
 
-use std::any::TypeId;
+use std::mem::take;
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
@@ -31,9 +31,8 @@ pub(super) const WRITING: &str = "writing the event of a captured write";
 /// What a write tells of rows of an entity, made before any await, so that no row is borrowed over one.
 #[derive(Debug)]
 pub(crate) struct Prepared {
-    entity: &'static AnyEntity,
-    /// The code of the declaration that has still to see `changes`.
-    code: Code,
+    pub(super) entity: &'static AnyEntity,
+    /// What the declaration's code has still to see.
     changes: Vec<Shown>,
     /// An event for each of `changes`, if the code extends them; a sink gets none.
     drafts: Vec<Draft>,
@@ -56,8 +55,7 @@ pub(crate) fn events_of(entity: &'static AnyEntity, changes: &[Change<'_>]) -> R
             .flat_map(|change| change.before.into_iter().chain(change.after));
         rows.try_for_each(Row::check)?;
     }
-    let mut prepared = Prepared::of_events(entity, Vec::new());
-    prepared.code = entity.code;
+    let mut prepared = Prepared::empty(entity);
     prepared.headers = context::headers();
     let headers = prepared.headers.to_json();
     for change in changes {
@@ -76,67 +74,49 @@ pub(crate) fn events_of(entity: &'static AnyEntity, changes: &[Change<'_>]) -> R
 }
 
 impl Prepared {
-    /// Events that are finished.
-    fn of_events(entity: &'static AnyEntity, events: Vec<NewEvent>) -> Self {
+    pub(super) fn empty(entity: &'static AnyEntity) -> Self {
         Self {
             entity,
-            code: Code::None,
             changes: Vec::new(),
             drafts: Vec::new(),
             headers: Headers::default(),
-            events,
+            events: Vec::new(),
         }
     }
 
-    /// The entity, if its declaration's code has still to see the changes.
-    pub(super) fn awaits_code(&self) -> Option<TypeId> {
-        (self.code != Code::None).then_some(self.entity.id)
-    }
-
-    /// Runs the declaration's code, once for these changes and `more` of the same entity. Gives back each of them, finished.
-    pub(super) async fn finish(mut self, more: Vec<Self>, conn: Conn<'_>) -> Result<Vec<Self>, DbErr> {
-        let mut counts = vec![self.drafts.len() + self.events.len()];
-        for more in more {
-            counts.push(more.drafts.len() + more.events.len());
-            self.changes.extend(more.changes);
-            self.drafts.extend(more.drafts);
-            self.events.extend(more.events);
+    /// Runs the declaration's code, once for these changes and `more` of the same entity, and finishes their events; a sink leaves none.
+    /// Calling it again does nothing.
+    pub(super) async fn run_code(&mut self, mut more: Vec<&mut Self>, conn: Conn<'_>) -> Result<(), DbErr> {
+        let (entity, mut changes) = (self.entity, take(&mut self.changes));
+        changes.extend(more.iter_mut().flat_map(|part| take(&mut part.changes)));
+        let count = changes.len();
+        if count == 0 {
+            return Ok(());
         }
-        let entity = self.entity;
-        let mut events = self.finished(conn).await?.into_iter();
-        let part = |count| Self::of_events(entity, events.by_ref().take(count).collect());
-        Ok(counts.into_iter().map(part).collect())
-    }
-
-    /// The events, after the declaration's code has run. None, if its sink took the changes.
-    async fn finished(self, conn: Conn<'_>) -> Result<Vec<NewEvent>, DbErr> {
-        if self.changes.is_empty() {
-            return Ok(self.events);
-        }
-        let (entity, changes, drafts) = (self.entity, self.changes, self.drafts);
         let code = ConnForCode::new(conn.inside_a_write());
-        if self.code == Code::Sink {
-            in_whole_transaction(conn, entity.sink(&code, changes)).await?;
-            return Ok(Vec::new());
+        if entity.code == Code::Sink {
+            return in_whole_transaction(conn, entity.typed.sink(&code, changes)).await;
         }
-        let extensions = in_whole_transaction(conn, entity.extend(&code, changes)).await?;
-        if extensions.len() != drafts.len() {
+        let extensions = in_whole_transaction(conn, entity.typed.extend(&code, changes)).await?;
+        if extensions.len() != count {
             let reason = format!(
-                "`extend_many` of its declaration gave {} answers for {} changes; it gives one for each, in their order",
-                extensions.len(),
-                drafts.len()
+                "`extend_many` of its declaration gave {} answers for {count} changes; it gives one for each, in their order",
+                extensions.len()
             );
             let what = format!("a write of `{}`", entity.label);
             return Err(Error::validation(what, reason).into());
         }
         let refuse_nul = conn.backend() == DbBackend::Postgres;
-        let finished = drafts.into_iter().zip(extensions).map(|(mut draft, added)| {
-            if let Some(added) = added {
-                added.apply(&mut draft.event, &self.headers, refuse_nul)?;
+        let mut extensions = extensions.into_iter();
+        for part in [self].into_iter().chain(more) {
+            for mut draft in take(&mut part.drafts) {
+                if let Some(added) = extensions.next().flatten() {
+                    added.apply(&mut draft.event, &part.headers, refuse_nul)?;
+                }
+                part.events.push(draft.finish()?);
             }
-            draft.finish()
-        });
-        Ok(finished.collect::<Result<_, Error>>()?)
+        }
+        Ok(())
     }
 }
 
@@ -157,10 +137,10 @@ pub(crate) async fn write_events(
     conn: Conn<'_>,
     prepared: Result<Prepared, Error>,
 ) -> Result<Signalled, DbErr> {
-    let prepared = prepared?;
-    let entity = prepared.entity;
+    let mut prepared = prepared?;
+    prepared.run_code(Vec::new(), conn).await?;
+    let Prepared { entity, events, .. } = prepared;
     let mut signalled = Signalled::default();
-    let events = prepared.finished(conn).await?;
     if events.is_empty() {
         return Ok(signalled);
     }

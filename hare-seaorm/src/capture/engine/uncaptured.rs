@@ -9,11 +9,9 @@ use std::sync::Arc;
 use sea_orm::sea_query::{InsertStatement, Query};
 use sea_orm::{Condition, DbErr, ExecResult, QueryResult};
 
-use super::cascade::{
-    Cascades, Cause, Parents, cascades_of_table, is_referred_to, lock_and_count, table_ref,
-};
+use super::cascade::{Cascades, Cause, cascades_of_table, is_referred_to, lock_and_count, table_ref};
 use super::plan::Write;
-use super::write::{retry_if, update};
+use super::write::{retry_if, update, upsert};
 use crate::capture::registry::TableName;
 use crate::capture::sql::anatomy::{Aim, Conflict, Inserted};
 use crate::connection::Conn;
@@ -54,8 +52,7 @@ async fn refuse_insert(conn: Conn<'_>, table: &TableName, statement: &InsertStat
     let (does, cascades) = match conflict {
         None => ("replaces", deletes),
         Some(Conflict::Updates(assignments)) => {
-            let columns = assignments.into_iter().map(|set| (set.column, None));
-            let cause = Cause::Update(columns.collect());
+            let cause = Cause::update_of(&upsert::updated(&assignments));
             ("changes", cascades_of_table(conn, table, cause).await?)
         }
         Some(_) => return Ok(()),
@@ -94,7 +91,7 @@ async fn once(
     let (table, write, cascades) = &*work;
     let condition = rows_of(conn, table, write)?;
     let locked = lock_and_count(conn, table_ref(table), condition.clone()).await?;
-    let mut cascade = cascades.reach(conn, Parents::Meeting(condition)).await?;
+    let mut cascade = cascades.reach(conn, condition).await?;
     let answer = match reads_rows {
         true => Answer::Rows(write.query_all(conn).await?),
         false => Answer::Result(write.execute(conn).await?),
@@ -109,7 +106,7 @@ async fn once(
         Ordering::Greater => return Err(others_came(table).into()),
     }
     Ok(Written {
-        signalled: cascade.tell(conn).await?,
+        signalled: cascade.tell(conn, None).await?,
         value: answer,
     })
 }

@@ -8,44 +8,37 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock};
 
+use itertools::Itertools;
+use parking_lot::Mutex;
 use sea_orm::sea_query::{Expr, Query};
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, TryGetable, Value};
 
 use super::foreign_keys::{Action, Cause, ForeignKey, ForeignKeys, Table};
-use crate::capture::any_entity::AnyEntity;
+use crate::capture::any_entity::{AnyEntity, Column};
 use crate::capture::engine::one_statement::table_of;
 use crate::capture::registry::{self, TableName};
 use crate::connection::{About, Conn};
 
 /// The foreign keys of databases by their versions.
-fn known() -> MutexGuard<'static, HashMap<String, Arc<ForeignKeys>>> {
-    static KNOWN: LazyLock<Mutex<HashMap<String, Arc<ForeignKeys>>>> = LazyLock::new(Mutex::default);
-    KNOWN.lock().unwrap_or_else(PoisonError::into_inner)
-}
+static KNOWN: LazyLock<Mutex<HashMap<String, Arc<ForeignKeys>>>> = LazyLock::new(Mutex::default);
 
 /// The most databases whose foreign keys are kept.
 const MOST: usize = 64;
 
-/// Whether an update of these columns of an entity may change rows that refer to it, as far as the entity tells: foreign keys refer to
+/// Whether a write of an entity may change rows that refer to it, as far as the entity tells: foreign keys refer to
 /// primary keys and unique columns. It need not say that a column is unique, so a no is not the last word.
-pub(crate) fn names_a_key(entity: &AnyEntity, columns: &[(String, Option<Value>)]) -> bool {
-    let mut keys = entity
-        .columns
-        .iter()
-        .filter(|column| column.is_key || column.is_unique);
-    keys.any(|key| columns.iter().any(|(name, _)| name == key.name))
+pub(crate) fn touches_a_key(entity: &AnyEntity, cause: &Cause) -> bool {
+    let is_assigned = |column: &Column| cause.assigned().iter().any(|(name, _)| name == column.name);
+    let is_changed_key = |column: &Column| (column.is_key || column.is_unique) && is_assigned(column);
+    *cause == Cause::Delete || entity.columns.iter().any(is_changed_key)
 }
 
 /// The same, as the database tells for one table, which is a shorter question than that for all foreign keys: nothing refers to a column
 /// that is in no index (on SQLite: no unique one). PostgreSQL finds those that refer to a table, but not to that behind a view.
-pub(crate) async fn may_refer_to(
-    conn: Conn<'_>,
-    entity: &AnyEntity,
-    columns: &[(String, Option<Value>)],
-) -> Result<bool, DbErr> {
-    if names_a_key(entity, columns) {
+pub(crate) async fn may_refer_to(conn: Conn<'_>, entity: &AnyEntity, cause: &Cause) -> Result<bool, DbErr> {
+    if touches_a_key(entity, cause) {
         return Ok(true);
     }
     if conn.backend() == DbBackend::Postgres {
@@ -54,11 +47,11 @@ pub(crate) async fn may_refer_to(
             .expr(Expr::cust("1"))
             .from(("pg_catalog", "pg_class"))
             .and_where(Expr::cust(is_table))
-            .and_where(nothing_refers_to(entity, &Cause::Update(columns.to_vec())))
+            .and_where(nothing_refers_to(entity, cause))
             .take();
         return Ok(conn.query_one(&unless).await?.is_none());
     }
-    let table = entity.table.clone();
+    let (table, columns) = (entity.table.clone(), cause.assigned());
     let names = vec!["?"; columns.len()].join(", ");
     let (sql, tables) = if conn.backend() == DbBackend::MySql {
         let schema = if table.schema.is_some() { "?" } else { "DATABASE()" };
@@ -79,9 +72,13 @@ pub(crate) async fn may_refer_to(
     let tables = tables.into_iter().flatten();
     let names = columns.iter().map(|(name, _)| name.clone());
     let statement = Statement::from_sql_and_values(conn.backend(), sql, tables.chain(names).map(Value::from));
-    let row = conn.query_one_raw(statement).await?;
-    let count: Option<i64> = row.map(|row| row.try_get_by_index(0)).transpose()?;
-    Ok(count != Some(0))
+    Ok(query_value::<i64>(conn, statement).await? != Some(0))
+}
+
+/// The first column of the first row.
+async fn query_value<T: TryGetable>(conn: Conn<'_>, question: Statement) -> Result<Option<T>, DbErr> {
+    let row = conn.query_one_raw(question).await?;
+    row.map(|row| row.try_get_by_index(0)).transpose()
 }
 
 /// That no foreign key of PostgreSQL changes other rows when this happens to an entity's. A part of the write itself: it then writes nothing,
@@ -90,14 +87,11 @@ pub(crate) async fn may_refer_to(
 pub(crate) fn nothing_refers_to(entity: &AnyEntity, cause: &Cause) -> Expr {
     let acts = match cause {
         Cause::Delete => "k.confdeltype IN ('c', 'n', 'd')".to_owned(),
-        Cause::Update(columns) => {
-            let names: Vec<String> = columns.iter().map(|(name, _)| literal(name)).collect();
-            format!(
-                "k.confupdtype IN ('c', 'n', 'd') AND EXISTS (SELECT FROM pg_catalog.pg_attribute a WHERE a.attrelid = k.confrelid \
-                 AND a.attnum = ANY (k.confkey) AND a.attname IN ({}))",
-                names.join(", ")
-            )
-        }
+        Cause::Update(columns) => format!(
+            "k.confupdtype IN ('c', 'n', 'd') AND EXISTS (SELECT FROM pg_catalog.pg_attribute a WHERE a.attrelid = k.confrelid \
+             AND a.attnum = ANY (k.confkey) AND a.attname IN ({}))",
+            columns.iter().map(|(name, _)| literal(name)).join(", ")
+        ),
     };
     // By the triggers that carry foreign keys out: they are found by their table. Before version 15 only its partitions have them, not a table
     // that has partitions.
@@ -122,7 +116,7 @@ fn regclass(entity: &AnyEntity) -> String {
 /// The foreign keys as they are now. None, where the session does not enforce them.
 pub(crate) async fn foreign_keys(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbErr> {
     let before = version(conn).await?;
-    if let Some(kept) = before.as_ref().and_then(|version| known().get(version).cloned()) {
+    if let Some(kept) = before.as_ref().and_then(|now| KNOWN.lock().get(now).cloned()) {
         return Ok(kept);
     }
     let keys = Arc::new(read(conn).await?);
@@ -132,7 +126,7 @@ pub(crate) async fn foreign_keys(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbE
         && !has_hidden(&keys.all)
         && version(conn).await?.as_ref() == Some(&before)
     {
-        let mut known = known();
+        let mut known = KNOWN.lock();
         if known.len() >= MOST {
             known.clear();
         }
@@ -157,10 +151,7 @@ async fn version(conn: Conn<'_>) -> Result<Option<String>, DbErr> {
                        (SELECT sum(hashint8(xmin::text::bigint)) FROM pg_catalog.pg_attribute WHERE attnum > 0 AND attrelid = ANY (k.tables))) \
                        FROM (SELECT count(*), sum(hashint8(xmin::text::bigint)), max(oid), array_agg(conrelid) || array_agg(confrelid) \
                        AS tables FROM pg_catalog.pg_constraint WHERE contype = 'f') k";
-            let row = conn
-                .query_one_raw(Statement::from_string(conn.backend(), sql))
-                .await?;
-            row.map(|row| row.try_get_by_index(0)).transpose()
+            query_value(conn, Statement::from_string(conn.backend(), sql)).await
         }
         DbBackend::MySql => Ok(mysql_version(conn).await),
         _ => Ok(None),
@@ -180,16 +171,9 @@ async fn mysql_version(conn: Conn<'_>) -> Option<String> {
                SUM(CRC32(CONCAT_WS('/', ID, FOR_NAME, REF_NAME, TYPE))), \
                (SELECT SUM(CRC32(CONCAT_WS('/', ID, FOR_COL_NAME, REF_COL_NAME, POS))) FROM information_schema.INNODB_SYS_FOREIGN_COLS)) \
                FROM information_schema.INNODB_SYS_FOREIGN";
-    match conn
-        .query_one_raw(Statement::from_string(conn.backend(), sql))
-        .await
-    {
-        Ok(row) => row?.try_get_by_index(0).ok(),
-        Err(_) => {
-            IS_REFUSED.store(true, Ordering::Relaxed);
-            None
-        }
-    }
+    let answer = query_value(conn, Statement::from_string(conn.backend(), sql)).await;
+    IS_REFUSED.fetch_or(answer.is_err(), Ordering::Relaxed);
+    answer.ok()?
 }
 
 async fn read(conn: Conn<'_>) -> Result<ForeignKeys, DbErr> {
@@ -304,11 +288,8 @@ fn table_at(row: &QueryResult, at: usize) -> Result<Table, DbErr> {
 
 /// Of the current database, and of those that captured entities name.
 async fn read_mysql(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
-    let mut schemas: Vec<String> = registry::all()
-        .filter_map(|entity| entity.table.schema.clone())
-        .collect();
-    schemas.sort();
-    schemas.dedup();
+    let schemas = registry::all().filter_map(|entity| entity.table.schema.clone());
+    let schemas = schemas.sorted().dedup().collect_vec();
     let more = ", ?".repeat(schemas.len());
     let values = || schemas.iter().cloned().map(Value::from);
     // Two queries: the server joins these two slowly.

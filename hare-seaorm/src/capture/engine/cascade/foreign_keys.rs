@@ -90,51 +90,49 @@ impl Cause {
         }
     }
 
-    /// What a foreign key then does to the rows that refer to them.
-    pub(crate) fn action(&self, key: &ForeignKey, backend: DbBackend) -> Action {
+    /// An update of these columns to values that only the database can tell.
+    pub(crate) fn update_of(columns: &[String]) -> Self {
+        Self::Update(columns.iter().map(|column| (column.clone(), None)).collect())
+    }
+
+    /// The columns that change, each with its new value if that is known.
+    pub(super) fn assigned(&self) -> &[(String, Option<Value>)] {
         match self {
-            Self::Delete => key.on_delete,
-            Self::Update(columns) => {
-                let is_changed = |referenced: &String| {
-                    columns
-                        .iter()
-                        .any(|(column, _)| same_name(column, referenced, backend))
-                };
-                if key.referenced.iter().any(is_changed) {
-                    key.on_update
-                } else {
-                    Action::Refuse
-                }
-            }
+            Self::Delete => &[],
+            Self::Update(columns) => columns,
         }
     }
 
-    /// What it means for a row that refers to such a one. `None`: nothing happens to it.
+    /// The new value of a column, known or not. `None` if the column stays.
+    fn new_value(&self, column: &str, backend: DbBackend) -> Option<&Option<Value>> {
+        let mut assigned = self.assigned().iter();
+        assigned.find_map(|(name, value)| same_name(name, column, backend).then_some(value))
+    }
+
+    /// What a foreign key does to the children of the parent's rows.
+    fn action(&self, key: &ForeignKey, backend: DbBackend) -> Action {
+        let is_changed = |column: &String| self.new_value(column, backend).is_some();
+        match self {
+            Self::Delete => key.on_delete,
+            Self::Update(_) if key.referenced.iter().any(is_changed) => key.on_update,
+            Self::Update(_) => Action::Refuse,
+        }
+    }
+
+    /// What happens to those children in turn. `None`: nothing.
     pub(crate) fn passed_on(&self, key: &ForeignKey, backend: DbBackend) -> Option<Self> {
         let action = self.action(key, backend);
-        let new_value = |(place, column): (usize, &String)| {
-            if *self == Self::Delete && key.kept_on_delete.contains(column) {
-                return None;
-            }
-            let value = match (action, self) {
-                (Action::Cascade, Self::Update(columns)) => {
-                    let referenced = key.referenced.get(place)?;
-                    let changed = columns
-                        .iter()
-                        .find(|(changed, _)| same_name(changed, referenced, backend));
-                    // The other parts of the key stay.
-                    changed?.1.clone()
-                }
-                _ => None,
-            };
-            Some((column.clone(), value))
-        };
+        let columns = key.columns.iter().zip(&key.referenced);
+        let changed = columns.filter_map(|(column, referenced)| match action {
+            // Only the parts of the key that change in the parent.
+            Action::Cascade => Some((column.clone(), self.new_value(referenced, backend)?.clone())),
+            _ if *self == Self::Delete && key.kept_on_delete.contains(column) => None,
+            _ => Some((column.clone(), None)),
+        });
         match action {
             Action::Refuse => None,
             Action::Cascade | Action::Hidden if *self == Self::Delete => Some(Self::Delete),
-            _ => Some(Self::Update(
-                key.columns.iter().enumerate().filter_map(new_value).collect(),
-            )),
+            _ => Some(Self::Update(changed.collect())),
         }
     }
 }
@@ -147,7 +145,7 @@ pub(crate) struct ForeignKeys {
 }
 
 impl ForeignKeys {
-    /// Those that refer to a table.
+    /// The keys that refer to a table.
     pub(crate) fn to<'k>(&'k self, parent: &'k TableName) -> impl Iterator<Item = &'k ForeignKey> {
         self.all
             .iter()
@@ -160,24 +158,20 @@ impl ForeignKeys {
         on.flat_map(|key| key.columns.iter().cloned()).collect()
     }
 
-    /// A key whose rules are hidden, and that this sets off.
+    /// A key with hidden rules that a write may set off which [reaches](Self::reach) captured rows.
     pub(crate) fn hidden<'k>(&'k self, table: &'k TableName, cause: &Cause) -> Option<&'k ForeignKey> {
         let is_hidden = |key: &&ForeignKey| cause.action(key, self.backend) == Action::Hidden;
-        // Behind one that is reached there may be others.
-        self.to(table).find(is_hidden).or_else(|| {
-            let reaches = self.reach(table, cause);
-            self.all
-                .iter()
-                .find(|key| reaches && key.on_delete == Action::Hidden)
-        })
+        // Behind a key that is set off there may be any other.
+        let any_other = || self.all.iter().find(|key| key.on_delete == Action::Hidden);
+        self.to(table).find(is_hidden).or_else(any_other)
     }
 
-    /// Whether this, done to rows of a table, may make an event of a captured row elsewhere.
+    /// Whether `cause`, done to rows of a table, may make an event of a captured row elsewhere.
     pub(crate) fn reach(&self, table: &TableName, cause: &Cause) -> bool {
         self.reach_unless_met(table, cause, &mut Vec::new())
     }
 
-    /// Whether this, done to the rows that one of the keys is on, makes an event of one of them or further on.
+    /// Whether `done`, done to the children of a key, makes an event of them or of rows further on.
     pub(crate) fn matter(&self, key: &ForeignKey, done: &Cause) -> bool {
         self.matter_unless_met(key, done, &mut Vec::new())
     }

@@ -13,28 +13,29 @@ mod catalogue;
 mod foreign_keys;
 mod reached;
 
-use std::any::TypeId;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use sea_orm::sea_query::{Expr, ExprTrait, IntoTableRef, LockType, Query, SelectStatement, TableRef};
+use sea_orm::sea_query::{Expr, ExprTrait, LockType, Query, TableRef};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
 
-pub(crate) use self::catalogue::{foreign_keys, names_a_key, nothing_refers_to};
+pub(crate) use self::catalogue::{foreign_keys, nothing_refers_to, touches_a_key};
 use self::foreign_keys::ForeignKeys;
 pub(crate) use self::foreign_keys::{Cause, ForeignKey};
 pub(crate) use self::reached::still_there;
-use self::reached::{Reached, Referred, VisitedRows};
+use self::reached::{Reached, Referred, VisitedRows, referred};
 use super::find::begin_writing;
-use super::find::keys::CHUNK;
+use super::find::keys::{CHUNK, as_one};
 use super::one_statement::table_of;
 use super::tell::{Prepared, write_events};
 use crate::capture::any_entity::AnyEntity;
+use crate::capture::declaration::Code;
 use crate::capture::registry::TableName;
 use crate::capture::row::Row;
 use crate::connection::{Conn, Kind, unknown_connection};
 use crate::error::Error;
+use crate::store;
 use crate::wakeup::Signalled;
 
 /// That a statement may set off foreign keys that reach captured rows.
@@ -55,9 +56,7 @@ pub(crate) async fn cascades(
         return Ok(None);
     }
     begin_writing(conn, entity).await?;
-    if let Cause::Update(columns) = &cause
-        && !catalogue::may_refer_to(conn, entity, columns).await?
-    {
+    if !catalogue::may_refer_to(conn, entity, &cause).await? {
         return Ok(None);
     }
     keep_foreign_keys(conn, entity).await?;
@@ -65,8 +64,8 @@ pub(crate) async fn cascades(
     cascades_in(conn, keys, entity.table.clone(), cause)
 }
 
-/// Has those wait who would let another table refer to this one, until the transaction ends: else a foreign key could come between the question
-/// and the write. By a lock that writers share, which the write takes anyway. (MariaDB lets those pass who have `foreign_key_checks` off.)
+/// Blocks new foreign keys to the entity's table until the transaction ends: else one could come between the question and the write. Writers
+/// share this lock, and the write takes it anyway. (MariaDB does not block sessions that have `foreign_key_checks` off.)
 async fn keep_foreign_keys(conn: Conn<'_>, entity: &AnyEntity) -> Result<(), DbErr> {
     match (conn.kind(), conn.backend()) {
         // <https://www.postgresql.org/docs/current/explicit-locking.html#LOCKING-TABLES>
@@ -139,31 +138,26 @@ fn cascades_in(
 }
 
 /// The rows whose fate others share.
-pub(crate) enum Parents {
+enum Parents {
     /// By the values that are referred to.
     Known(Referred),
-    /// By their condition.
-    Meeting(Condition),
+    /// By their condition, which leads through so many tables that nobody captures.
+    Meeting(Condition, usize),
 }
 
 impl Cascades {
-    /// Locks and reads what the statement will reach from these rows, which are locked.
-    pub(crate) async fn reach(&self, conn: Conn<'_>, parents: Parents) -> Result<Cascade, DbErr> {
-        self.reach_unless_met(conn, parents, VisitedRows::new()).await
+    /// Locks and reads what the statement will reach from the rows that meet a condition, which are locked.
+    pub(crate) async fn reach(&self, conn: Conn<'_>, rows: Condition) -> Result<Cascade, DbErr> {
+        self.walk(conn, Parents::Meeting(rows, 0), VisitedRows::new())
+            .await
     }
 
-    async fn reach_unless_met(
-        &self,
-        conn: Conn<'_>,
-        parents: Parents,
-        met: VisitedRows,
-    ) -> Result<Cascade, DbErr> {
+    async fn walk(&self, conn: Conn<'_>, parents: Parents, met: VisitedRows) -> Result<Cascade, DbErr> {
         let mut walk = Walk {
             conn,
             keys: &self.keys,
             met,
             reached: Vec::new(),
-            depth: 0,
         };
         walk.follow(&self.table, parents, &self.cause).await?;
         let Walk { met, mut reached, .. } = walk;
@@ -179,43 +173,28 @@ impl Cascades {
         named: &[&'static str],
         before: &Row,
         after: &Row,
-        backend: DbBackend,
     ) -> Vec<&'static str> {
         let columns = self.keys.columns_on(&self.table);
-        let followed = reached::changed_in(before, after, &columns, backend);
-        let stored = before.entity.stored().map(|column| column.field);
-        stored
-            .filter(|field| named.contains(field) || followed.contains(field))
-            .collect()
-    }
-
-    /// As [`reach`](Self::reach), from rows of a captured entity. The rows are read before anything is awaited.
-    pub(crate) fn reach_from<'c, 'm>(
-        &'c self,
-        conn: Conn<'c>,
-        rows: impl Iterator<Item = &'m Row> + Clone,
-    ) -> BoxFuture<'c, Result<Cascade, DbErr>> {
-        let operation = self.cause.operation();
-        // A row that refers to another of the statement, or to itself, is the statement's own.
-        let met = rows
-            .clone()
-            .map(|row| ((row.entity.id, operation, row.key()), Vec::new()))
-            .collect();
-        let referred = Referred::of(rows, &self.keys, conn.backend());
-        Box::pin(async move { self.reach_unless_met(conn, Parents::Known(referred?), met).await })
+        let followed = reached::changed_in(before, after, &columns, self.keys.backend);
+        let is_changed = |field| named.contains(&field) || followed.contains(&field);
+        before.entity.fields_where(|column| is_changed(column.field))
     }
 }
 
-/// As [`Cascades::reach_from`]; nothing, where no foreign key is set off.
+/// As [`Cascades::reach`], from rows of a captured entity; nothing, where no foreign key is set off. The rows are read before anything is awaited.
 pub(crate) fn reach_from<'c, 'm>(
     cascades: Option<&'c Cascades>,
     conn: Conn<'c>,
     rows: impl Iterator<Item = &'m Row> + Clone,
 ) -> BoxFuture<'c, Result<Cascade, DbErr>> {
-    match cascades {
-        Some(cascades) => cascades.reach_from(conn, rows),
-        None => Box::pin(std::future::ready(Ok(Cascade::default()))),
-    }
+    let Some(cascades) = cascades else {
+        return Box::pin(std::future::ready(Ok(Cascade::default())));
+    };
+    let referred = referred(rows.clone(), &cascades.keys);
+    // A row that refers to another of the statement, or to itself, is the statement's own.
+    let own = rows.map(|row| (row.entity.id, cascades.cause.operation(), row.key()));
+    let met = own.map(|row| (row, Vec::new())).collect();
+    Box::pin(async move { cascades.walk(conn, Parents::Known(referred?), met).await })
 }
 
 /// The captured rows that a statement reaches through foreign keys, until they are told.
@@ -231,84 +210,55 @@ impl Cascade {
         self.reached.is_empty()
     }
 
-    /// Has those looked for that should be deleted, before they are told: the statement left some of its own rows, and then theirs stay too.
+    /// Checks that rows are gone before they are told as deleted: the statement left some of its own rows, whose children then stay too.
     pub(crate) fn doubt(&mut self) {
-        self.reached.iter_mut().for_each(Reached::doubt);
+        self.reached.iter_mut().for_each(|rows| rows.may_stay = true);
     }
 
-    /// Writes their events, after the statement.
-    pub(crate) async fn tell(self, conn: Conn<'_>) -> Result<Signalled, DbErr> {
-        write_in_order(conn, self.reached.into_iter().map(Part::Reached).collect()).await
-    }
-
-    /// The same, and after them the events of the statement's own rows.
-    pub(crate) async fn tell_before(
-        self,
-        conn: Conn<'_>,
-        own: Result<Prepared, Error>,
-    ) -> Result<Signalled, DbErr> {
-        if self.is_empty() {
-            return write_events(conn, own).await;
+    /// After the statement, writes the events of the reached rows and then those of its `own`. A declaration's code runs once, for all
+    /// rows of its entity, when the first of them have their turn.
+    pub(crate) async fn tell(self, conn: Conn<'_>, own: Option<Prepared>) -> Result<Signalled, DbErr> {
+        let own = match own {
+            Some(own) if self.is_empty() => return write_events(conn, Ok(own)).await,
+            own => own.map(|events| Part { events, unread: None }),
+        };
+        let reached = self.reached.into_iter().map(|rows| Part {
+            events: Prepared::empty(rows.entity),
+            unread: Some(rows),
+        });
+        let mut parts: VecDeque<Part> = reached.chain(own).collect();
+        let mut signalled = Signalled::default();
+        while let Some(mut part) = parts.pop_front() {
+            let entity = part.prepare(conn).await?.entity;
+            if entity.code != Code::None {
+                let mut later = Vec::new();
+                for other in &mut parts {
+                    if other.events.entity.id == entity.id {
+                        later.push(other.prepare(conn).await?);
+                    }
+                }
+                part.events.run_code(later, conn).await?;
+            }
+            signalled.join(write_events(conn, Ok(part.events)).await?);
         }
-        let own = Part::Prepared(own?);
-        let reached = self.reached.into_iter().map(Part::Reached);
-        write_in_order(conn, reached.chain([own]).collect()).await
+        Ok(signalled)
     }
 }
 
-/// Some of the rows that a statement tells of.
-enum Part {
-    Reached(Reached),
-    Prepared(Prepared),
+/// The events of some of the rows that a statement changes.
+struct Part {
+    events: Prepared,
+    /// Reached rows whose events are still to be made.
+    unread: Option<Reached>,
 }
 
 impl Part {
-    fn awaits_code(&self) -> Option<TypeId> {
-        match self {
-            Self::Reached(reached) => reached.awaits_code(),
-            Self::Prepared(told) => told.awaits_code(),
+    async fn prepare(&mut self, conn: Conn<'_>) -> Result<&mut Prepared, DbErr> {
+        if let Some(rows) = self.unread.take() {
+            self.events = rows.told(conn).await?;
         }
+        Ok(&mut self.events)
     }
-
-    async fn told(self, conn: Conn<'_>) -> Result<Prepared, DbErr> {
-        match self {
-            Self::Reached(reached) => reached.told(conn).await,
-            Self::Prepared(told) => Ok(told),
-        }
-    }
-}
-
-/// Writes the events of all parts in their order. A declaration's code runs once, for all parts of its entity, when the first of them
-/// has its turn.
-async fn write_in_order(conn: Conn<'_>, parts: Vec<Part>) -> Result<Signalled, DbErr> {
-    let mut signalled = Signalled::default();
-    let mut parts: VecDeque<Option<Part>> = parts.into_iter().map(Some).collect();
-    while let Some(part) = parts.pop_front() {
-        let Some(part) = part else {
-            continue;
-        };
-        let entity = part.awaits_code();
-        let told = part.told(conn).await?;
-        if entity.is_none() {
-            signalled.join(write_events(conn, Ok(told)).await?);
-            continue;
-        }
-        let (mut places, mut more) = (Vec::new(), Vec::new());
-        for (place, later) in parts.iter_mut().enumerate() {
-            if let Some(later) = later.take_if(|later| later.awaits_code() == entity) {
-                places.push(place);
-                more.push(later.told(conn).await?);
-            }
-        }
-        let mut finished = told.finish(more, conn).await?.into_iter();
-        if let Some(first) = finished.next() {
-            signalled.join(write_events(conn, Ok(first)).await?);
-        }
-        for (place, told) in places.into_iter().zip(finished) {
-            parts[place] = Some(Part::Prepared(told));
-        }
-    }
-    Ok(signalled)
 }
 
 /// How far tables that nobody captures are followed one from another: each level is a sub-select in the next one's.
@@ -319,8 +269,6 @@ struct Walk<'w> {
     keys: &'w ForeignKeys,
     met: VisitedRows,
     reached: Vec<Reached>,
-    /// How many tables in a row are told by conditions.
-    depth: usize,
 }
 
 impl Walk<'_> {
@@ -333,73 +281,58 @@ impl Walk<'_> {
         Box::pin(async move {
             let keys = self.keys;
             for key in keys.to(table) {
-                let Some(done) = cause.passed_on(key, self.conn.backend()) else {
+                let done = cause.passed_on(key, keys.backend);
+                let Some(done) = done.filter(|done| keys.matter(key, done)) else {
                     continue;
                 };
-                if !keys.matter(key, &done) {
-                    continue;
-                }
-                for condition in children(key, &parents, self.conn.backend()) {
-                    self.children(key, condition, &done).await?;
+                let is_captured = key.child.entities(keys.backend).next().is_some();
+                for condition in children(key, &parents, keys.backend) {
+                    let child = &key.child.name;
+                    if is_captured {
+                        self.captured(key, condition, &done).await?;
+                    } else if lock_and_count(self.conn, table_ref(child), condition.clone()).await? > 0 {
+                        let rows = Parents::Meeting(condition, depth_below(&parents, child)?);
+                        self.follow(child, rows, &done).await?;
+                    }
                 }
             }
             Ok(())
         })
     }
 
-    /// The rows of a foreign key's own table that meet a condition, and what refers to them.
-    async fn children(&mut self, key: &ForeignKey, condition: Condition, done: &Cause) -> Result<(), DbErr> {
-        let backend = self.conn.backend();
-        let entities: Vec<_> = key.child.entities(backend).collect();
-        if entities.is_empty() {
-            return self.uncaptured(key, condition, done).await;
-        }
+    /// Reaches the captured children of a foreign key that meet a condition, and what refers to them.
+    async fn captured(&mut self, key: &ForeignKey, condition: Condition, done: &Cause) -> Result<(), DbErr> {
+        let entities: Vec<_> = key.child.entities(self.keys.backend).collect();
         for (position, entity) in entities.into_iter().enumerate() {
             let columns = self.keys.columns_on(&key.child.name);
             let reaching = Reached::find(self.conn, entity, condition.clone(), done.clone(), columns);
             let mut reached = reaching.await?;
             let changed_again = reached.leave_out(&mut self.met);
-            if reached.is_empty() && changed_again.is_empty() {
-                continue;
-            }
             // Once for all entities on the table.
             if position == 0 {
-                let referred = reached.referred(&changed_again, self.keys, backend)?;
-                let depth = std::mem::take(&mut self.depth);
-                self.follow(&key.child.name, Parents::Known(referred), done)
-                    .await?;
-                self.depth = depth;
+                let rows = referred(reached.rows.iter().chain(&changed_again), self.keys)?;
+                self.follow(&key.child.name, Parents::Known(rows), done).await?;
             }
-            if !reached.is_empty() {
+            if !reached.rows.is_empty() {
                 self.reached.push(reached);
             }
         }
         Ok(())
     }
+}
 
-    async fn uncaptured(
-        &mut self,
-        key: &ForeignKey,
-        condition: Condition,
-        done: &Cause,
-    ) -> Result<(), DbErr> {
-        if lock_and_count(self.conn, table_ref(&key.child.name), condition.clone()).await? == 0 {
-            return Ok(());
-        }
-        if self.depth >= DEEPEST {
-            let what = format!(
-                "a delete or a change of a key that foreign keys of `{}` pass on more than {DEEPEST} times",
-                key.child.name
-            );
-            let reason = "which captured rows it reaches cannot be told; let the table's entity derive `ChangeCapture` with `operations()`, \
-                          which is followed at any depth";
-            return Err(Error::unsupported(what, reason).into());
-        }
-        self.depth += 1;
-        self.follow(&key.child.name, Parents::Meeting(condition), done)
-            .await?;
-        self.depth -= 1;
-        Ok(())
+/// How many tables that nobody captures follow each other, down to this child of these parents.
+fn depth_below(parents: &Parents, child: &TableName) -> Result<usize, Error> {
+    match parents {
+        Parents::Known(_) => Ok(1),
+        Parents::Meeting(_, depth) if *depth < DEEPEST => Ok(depth + 1),
+        Parents::Meeting(..) => Err(Error::unsupported(
+            format!(
+                "a delete or a change of a key that foreign keys of `{child}` pass on more than {DEEPEST} times"
+            ),
+            "which captured rows it reaches cannot be told; let the table's entity derive `ChangeCapture` with `operations()`, \
+             which is followed at any depth",
+        )),
     }
 }
 
@@ -409,48 +342,29 @@ pub(crate) async fn lock_and_count(
     table: TableRef,
     condition: Condition,
 ) -> Result<usize, DbErr> {
-    let mut rows = Query::select()
-        .expr(Expr::val(1))
-        .from(table)
-        .cond_where(condition)
-        .take();
-    Ok(conn.query_all(locked(&mut rows, conn.backend())).await?.len())
-}
-
-fn locked(select: &mut SelectStatement, backend: DbBackend) -> &SelectStatement {
-    if backend != DbBackend::Sqlite {
-        select.lock(LockType::Update);
+    let mut rows = Query::select();
+    rows.expr(Expr::val(1)).from(table).cond_where(condition);
+    if conn.backend() != DbBackend::Sqlite {
+        rows.lock(LockType::Update);
     }
-    select
+    Ok(conn.query_all(&rows).await?.len())
 }
 
 pub(crate) fn table_ref(name: &TableName) -> TableRef {
-    match &name.schema {
-        Some(schema) => (schema.clone(), name.table.clone()).into_table_ref(),
-        None => name.table.clone().into_table_ref(),
-    }
+    store::table::table_ref(name.schema.clone(), name.table.clone())
 }
 
-/// The conditions under which rows refer to one of these by a foreign key.
+/// The conditions under which rows refer to one of these parents by a foreign key.
 fn children(key: &ForeignKey, parents: &Parents, backend: DbBackend) -> Vec<Condition> {
-    let own = match key.columns.as_slice() {
-        [column] => Expr::col(column.clone()),
-        columns => Expr::tuple(columns.iter().map(|column| Expr::col(column.clone()))),
-    };
+    let own = as_one(key.columns.iter().cloned().map(Expr::col).collect());
     match parents {
         Parents::Known(referred) => {
-            let values = referred.values(&key.referenced).unwrap_or_default();
-            let chunks = values.chunks(CHUNK / key.columns.len().max(1));
-            let is_in = |values: &[Vec<Expr>]| {
-                let values = values.iter().map(|values| match values.as_slice() {
-                    [value] => value.clone(),
-                    values => Expr::tuple(values.iter().cloned()),
-                });
-                Condition::all().add(own.clone().is_in(values))
-            };
+            let values = referred.get(&key.referenced).into_iter();
+            let chunks = values.flat_map(|values| values.chunks(CHUNK / key.columns.len().max(1)));
+            let is_in = |values: &[Expr]| Condition::all().add(own.clone().is_in(values.iter().cloned()));
             chunks.map(is_in).collect()
         }
-        Parents::Meeting(condition) => {
+        Parents::Meeting(condition, _) => {
             let mut select = Query::select()
                 .columns(key.referenced.iter().cloned())
                 .from(table_ref(&key.parent.name))

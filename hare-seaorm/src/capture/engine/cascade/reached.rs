@@ -4,13 +4,14 @@ use std::any::TypeId;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 
+use itertools::Itertools;
 use sea_orm::sea_query::Expr;
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, Value};
 
 use super::foreign_keys::{Cause, ForeignKeys};
 use crate::capture::any_entity::{AnyEntity, Column};
-use crate::capture::declaration::{Code, Operation, Payload};
-use crate::capture::engine::find::keys::refuse_twins;
+use crate::capture::declaration::{Operation, Payload};
+use crate::capture::engine::find::keys::{as_one, refuse_twins};
 use crate::capture::engine::find::{LockFor, by_keys, locking};
 use crate::capture::engine::tell::{Prepared, events_of};
 use crate::capture::envelope::Change;
@@ -22,43 +23,31 @@ use crate::error::Error;
 use crate::json::write_value;
 
 /// The values that rows are referred to by: for each list of columns that a foreign key names, those of every row.
-#[derive(Debug, Default)]
-pub(crate) struct Referred(Vec<(Vec<String>, Vec<Vec<Expr>>)>);
+pub(crate) type Referred = HashMap<Vec<String>, Vec<Expr>>;
 
-impl Referred {
-    /// Of rows of one entity. Taken before any await: models need not be `Sync`.
-    ///
-    /// # Errors
-    /// [`Error::Unsupported`] if the entity lacks a column that a foreign key refers to.
-    pub(crate) fn of<'m>(
-        rows: impl Iterator<Item = &'m Row> + Clone,
-        keys: &ForeignKeys,
-        backend: DbBackend,
-    ) -> Result<Self, Error> {
-        let mut referred = Self::default();
-        let Some(entity) = rows.clone().next().map(|row| row.entity) else {
-            return Ok(referred);
-        };
-        for key in keys.to(&entity.table) {
-            if referred.values(&key.referenced).is_some() {
-                continue;
-            }
-            let columns = key.referenced.iter().map(|name| {
-                let mut columns = entity.columns.iter();
-                let column = columns.find(|column| same_name(column.name, name, backend));
-                column.ok_or_else(|| not_in_entity(entity, name))
-            });
-            let columns = columns.collect::<Result<Vec<_>, _>>()?;
-            let values = rows.clone().filter_map(|row| values_of(row, &columns));
-            referred.0.push((key.referenced.clone(), values.collect()));
-        }
-        Ok(referred)
+/// The values that foreign keys refer to in rows of one entity. Taken before any await: models need not be `Sync`.
+///
+/// # Errors
+/// [`Error::Unsupported`] if the entity lacks a column that a foreign key refers to.
+pub(super) fn referred<'m>(
+    rows: impl Iterator<Item = &'m Row> + Clone,
+    keys: &ForeignKeys,
+) -> Result<Referred, Error> {
+    let mut referred = Referred::new();
+    let Some(entity) = rows.clone().next().map(|row| row.entity) else {
+        return Ok(referred);
+    };
+    for names in keys.to(&entity.table).map(|key| &key.referenced).unique() {
+        let columns = names.iter().map(|name| {
+            let mut columns = entity.columns.iter();
+            let column = columns.find(|column| same_name(column.name, name, keys.backend));
+            column.ok_or_else(|| not_in_entity(entity, name))
+        });
+        let columns = columns.collect::<Result<Vec<_>, _>>()?;
+        let values = rows.clone().filter_map(|row| values_of(row, &columns));
+        referred.insert(names.clone(), values.map(as_one).collect());
     }
-
-    pub(super) fn values(&self, columns: &[String]) -> Option<&[Vec<Expr>]> {
-        let (_, values) = self.0.iter().find(|(known, _)| known == columns)?;
-        Some(values)
-    }
+    Ok(referred)
 }
 
 /// `None` if one is null: nothing refers to the row then.
@@ -107,16 +96,16 @@ const MAY_STAY: &str = "hare_may_stay";
 
 /// Rows of an entity that were reached. Locked, as they are before the statement.
 pub(super) struct Reached {
-    entity: &'static AnyEntity,
-    rows: Vec<Row>,
+    pub(super) entity: &'static AnyEntity,
+    pub(super) rows: Vec<Row>,
     /// The keys that they get, in the same order, where they are not deleted.
     keys: Vec<Key>,
     /// What the database does to them.
     done: Cause,
     /// The columns of all foreign keys on their table: a row may be reached by several, and is told once.
     columns: Vec<String>,
-    /// Whether some may still be there when they should be deleted.
-    may_stay: bool,
+    /// Whether some may still be there when they should be deleted: [`told`](Self::told) then looks for them.
+    pub(super) may_stay: bool,
 }
 
 impl Reached {
@@ -131,15 +120,13 @@ impl Reached {
         done: Cause,
         columns: Vec<String>,
     ) -> Result<Self, DbErr> {
+        let backend = conn.backend();
         let mut lock_for = match done {
             Cause::Delete => LockFor::Delete,
             Cause::Update(_) => LockFor::Update,
         };
-        for (name, value) in assigned_by(&done) {
-            if entity
-                .key()
-                .any(|part| same_name(part.name, name, conn.backend()))
-            {
+        for (name, value) in done.assigned() {
+            if entity.key().any(|part| same_name(part.name, name, backend)) {
                 if value.is_none() {
                     return Err(unknown_key(entity, name).into());
                 }
@@ -147,7 +134,7 @@ impl Reached {
             }
         }
         let mut select = locking(conn, entity, condition, lock_for, true).await?;
-        let asks = conn.backend() == DbBackend::Postgres && done == Cause::Delete;
+        let asks = backend == DbBackend::Postgres && done == Cause::Delete;
         if asks {
             select.expr_as(Expr::cust(HAS_KEEPING_TRIGGERS), MAY_STAY);
         }
@@ -158,7 +145,7 @@ impl Reached {
         };
         let rows = rows.iter().map(|row| Row::read(entity, row));
         let rows = rows.collect::<Result<Vec<_>, _>>()?;
-        refuse_twins(conn.backend(), entity, rows.iter().map(Row::key))?;
+        refuse_twins(backend, entity, rows.iter().map(Row::key))?;
         Ok(Self {
             entity,
             rows,
@@ -169,14 +156,10 @@ impl Reached {
         })
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.rows.is_empty()
-    }
-
-    /// Leaves out those that were reached already. Gives back those of them in which this changes more columns: others may refer to these.
+    /// Leaves out the rows that were reached already. Gives back those of them in which more columns change now: other rows may refer to these.
     pub(super) fn leave_out(&mut self, met: &mut VisitedRows) -> Vec<Row> {
         let operation = self.done.operation();
-        let changed = assigned_by(&self.done);
+        let changed = self.done.assigned();
         let mut changed_again = Vec::new();
         for row in std::mem::take(&mut self.rows) {
             match met.entry((row.entity.id, operation, row.key())) {
@@ -201,17 +184,7 @@ impl Reached {
         changed_again
     }
 
-    /// The values by which foreign keys refer to these rows, and to `more` rows of the entity.
-    pub(super) fn referred(
-        &self,
-        more: &[Row],
-        keys: &ForeignKeys,
-        backend: DbBackend,
-    ) -> Result<Referred, Error> {
-        Referred::of(self.rows.iter().chain(more), keys, backend)
-    }
-
-    /// Works out the keys that they get, once every way to them is known.
+    /// Works out the keys that the rows get, once every way to them is known.
     pub(super) fn move_keys(&mut self, met: &VisitedRows, backend: DbBackend) {
         if self.done == Cause::Delete {
             return;
@@ -223,17 +196,7 @@ impl Reached {
         self.keys = self.rows.iter().map(key).collect();
     }
 
-    /// Makes [`told`](Self::told) check that the rows are gone before it tells them as deleted.
-    pub(super) fn doubt(&mut self) {
-        self.may_stay = true;
-    }
-
-    /// The entity, if its declaration has code that sees the changes.
-    pub(super) fn awaits_code(&self) -> Option<TypeId> {
-        (self.entity.code != Code::None).then_some(self.entity.id)
-    }
-
-    /// What is told of them, after the statement.
+    /// The events of the rows, after the statement.
     ///
     /// # Errors
     /// [`Error::Unsupported`] if one is not found again under the key that it got.
@@ -276,14 +239,6 @@ impl Reached {
             Some(update)
         });
         Ok(events_of(entity, &pairs.collect::<Vec<_>>())?)
-    }
-}
-
-/// The columns that change, each with its new value if that is known.
-fn assigned_by(cause: &Cause) -> &[(String, Option<Value>)] {
-    match cause {
-        Cause::Delete => &[],
-        Cause::Update(columns) => columns,
     }
 }
 
@@ -343,9 +298,7 @@ pub(super) fn changed_in(
 ) -> Vec<&'static str> {
     let is_one = |column: &Column| columns.iter().any(|name| same_name(column.name, name, backend));
     let differs = |column: &Column| before.get(column) != after.get(column);
-    let stored = before.entity.stored();
-    stored
-        .filter(|column| is_one(column) && differs(column))
-        .map(|column| column.field)
-        .collect()
+    before
+        .entity
+        .fields_where(|column| is_one(column) && differs(column))
 }

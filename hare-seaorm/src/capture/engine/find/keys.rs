@@ -1,7 +1,6 @@
 //! Rows by their primary keys: in a condition, and in order.
 
-use std::collections::HashSet;
-
+use itertools::Itertools;
 use sea_orm::sea_query::{Expr, ExprTrait, Order, Query, SelectStatement};
 use sea_orm::{Condition, DbBackend};
 
@@ -30,7 +29,8 @@ fn value_of(entity: &AnyEntity, key: &Key) -> Expr {
     as_one(parts.map(|(column, part)| column.saved(part.clone())).collect())
 }
 
-fn as_one(mut parts: Vec<Expr>) -> Expr {
+/// A single value as it is, several as a tuple.
+pub(in crate::capture::engine) fn as_one(mut parts: Vec<Expr>) -> Expr {
     match parts.len() {
         1 => parts.remove(0),
         _ => Expr::tuple(parts),
@@ -104,8 +104,7 @@ pub(in crate::capture::engine) fn refuse_twins(
     entity: &AnyEntity,
     keys: impl Iterator<Item = Key>,
 ) -> Result<(), Error> {
-    let mut seen = HashSet::new();
-    if backend != DbBackend::Sqlite || keys.filter(Key::has_forms).all(|key| seen.insert(key)) {
+    if backend != DbBackend::Sqlite || keys.filter(Key::has_forms).all_unique() {
         return Ok(());
     }
     Err(Error::unsupported(

@@ -33,7 +33,7 @@ use self::write::{Rewritten, free_to_write};
 use super::cascade::{Cause, nothing_refers_to};
 use super::plan::{Planned, Want, Write};
 use super::tell::WRITING;
-use super::write::{Outcome, upsert};
+use super::write::{Outcome, update, upsert};
 use crate::capture::any_entity::{AnyEntity, AnyOutbox, Column};
 use crate::capture::declaration::{EnvelopeForm, Payload, Strategy};
 use crate::capture::sql::anatomy::{Inserted, Rendered};
@@ -102,9 +102,9 @@ pub(super) fn suits(conn: Conn<'_>, entity: &AnyEntity) -> bool {
     recipes(conn, entity).is_some()
 }
 
-/// Whether a delete of this entity had better ask for foreign keys before it runs: they refer to its table.
-pub(super) fn is_referred_to(conn: Conn<'_>, entity: &AnyEntity) -> bool {
-    recipes(conn, entity).is_none_or(Recipes::is_referred_to)
+/// The same for a delete that has not asked for foreign keys: none is known to refer to its table.
+pub(super) fn suits_unasked_delete(conn: Conn<'_>, entity: &AnyEntity) -> bool {
+    recipes(conn, entity).is_some_and(|recipes| !recipes.is_referred_to.load(Ordering::Relaxed))
 }
 
 /// Whether PostgreSQL can write the entity's events by itself: no code has to see a change, and SQL has a JSON form for each column.
@@ -132,7 +132,7 @@ pub(super) async fn run(conn: Conn<'_>, planned: &Planned, want: Want) -> Result
     };
     let table = table_kind(conn, entity, recipes).await?;
     let is_delete = matches!(planned.write, Write::Delete(_));
-    if table == TableKind::Ruled || planned.is_unasked && is_delete && recipes.is_referred_to() {
+    if table == TableKind::Ruled || planned.is_unasked && is_delete && !suits_unasked_delete(conn, entity) {
         return Ok(None);
     }
     let (text, given) = planned.write.rendered(DbBackend::Postgres).into_parts();
@@ -184,7 +184,7 @@ pub(super) async fn run(conn: Conn<'_>, planned: &Planned, want: Want) -> Result
     };
     match outcome {
         Err(error) if is_refused_in_with(&error) => {
-            recipes.set_table(TableKind::Ruled);
+            *recipes.table.lock() = Some(TableKind::Ruled);
             let what = "a write of a table that was an ordinary one until now";
             fall_back(what, "it has got rules, or a view has taken its place", error)
         }
@@ -217,7 +217,7 @@ async fn is_held_back(conn: Conn<'_>, planned: &Planned) -> Result<bool, DbErr> 
 /// What kind of table it is, and whether foreign keys refer to it. Asked before the entity's first write: a transaction would not outlive one
 /// that is refused, foreign keys refer to the table behind a view, and a delete that they hold back runs triggers of the statement all the same.
 async fn table_kind(conn: Conn<'_>, entity: &AnyEntity, recipes: &Recipes) -> Result<TableKind, DbErr> {
-    if let Some(kind) = recipes.table() {
+    if let Some(kind) = *recipes.table.lock() {
         return Ok(kind);
     }
     // A view is one by its rule.
@@ -239,15 +239,13 @@ async fn table_kind(conn: Conn<'_>, entity: &AnyEntity, recipes: &Recipes) -> Re
         Some(row) => <(bool, bool, bool)>::try_get_many_by_index(&row)?,
         None => (false, false, true),
     };
-    if !is_free {
-        recipes.set_referred_to();
-    }
+    recipes.is_referred_to.fetch_or(!is_free, Ordering::Relaxed);
     let kind = match (is_ruled, is_triggered) {
         (true, _) => TableKind::Ruled,
         (false, true) => TableKind::Triggered,
         (false, false) => TableKind::Ordinary,
     };
-    recipes.set_table(kind);
+    *recipes.table.lock() = Some(kind);
     Ok(kind)
 }
 
@@ -370,31 +368,20 @@ fn check_documents(entity: &AnyEntity, write: &Write, parameters: &[Value]) -> R
 
 /// The fields that a write sets to this value.
 fn fields_of(entity: &AnyEntity, write: &Write, value: &Value) -> Vec<&'static str> {
-    let columns: Vec<String> = match write {
+    match write {
         Write::Insert(statement) => {
-            let inserted = Inserted::of(statement, DbBackend::Postgres);
-            let (columns, rows) = inserted.map_or_else(Default::default, |inserted| {
-                (inserted.columns, inserted.rows.unwrap_or_default())
-            });
-            let is_it = |place: &usize| {
-                let mut given = rows.iter().filter_map(|row| row.get(*place));
-                given.any(|given| given.parameters().contains(value))
+            let Some(inserted) = Inserted::of(statement, DbBackend::Postgres) else {
+                return Vec::new();
             };
-            let places = (0..columns.len()).filter(is_it);
-            places.map(|place| columns[place].clone()).collect()
+            entity.fields_where(|column| {
+                let place = inserted.position(column.name);
+                let mut given = inserted.rows.iter().flatten().filter_map(|row| row.get(place?));
+                given.any(|given| given.parameters().contains(value))
+            })
         }
-        Write::Update(statement) => {
-            let assigned = statement.get_values().iter();
-            let is_it = |expr: &Expr| matches!(expr, Expr::Value(given) if given == value);
-            let assigned = assigned.filter(|(_, expr)| is_it(expr));
-            assigned.map(|(column, _)| column.to_string()).collect()
-        }
+        Write::Update(statement) => entity.fields_where(|column| {
+            matches!(update::assigned(statement, column), Some(Expr::Value(given)) if given == value)
+        }),
         Write::Delete(_) => Vec::new(),
-    };
-    let is_one = |column: &&Column| columns.iter().any(|name| name == column.name);
-    entity
-        .stored()
-        .filter(is_one)
-        .map(|column| column.field)
-        .collect()
+    }
 }

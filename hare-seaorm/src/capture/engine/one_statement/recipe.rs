@@ -1,9 +1,11 @@
 //! How a write and its events become one statement: decided by the text of the caller's, so it is worked out once for each.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use hashlink::LruCache;
+use itertools::Itertools;
+use parking_lot::Mutex;
 
 use super::event::{EventSpec, into_outbox, select};
 use super::quoted;
@@ -74,8 +76,8 @@ impl Recipe {
             sql.push(") SELECT ");
             if want == Want::Rows {
                 let rows = entity.columns.iter().zip(&names);
-                let rows = rows.map(|(column, name)| format!("{name} AS {}", quoted(column.name)));
-                sql.push(&rows.collect::<Vec<_>>().join(", "));
+                let mut rows = rows.map(|(column, name)| format!("{name} AS {}", quoted(column.name)));
+                sql.push(&rows.join(", "));
             }
             sql.push(" FROM \"hare_written\"");
         }
@@ -96,9 +98,9 @@ impl Recipe {
 #[derive(Debug)]
 pub(crate) struct Recipes {
     kept: Mutex<LruCache<Shape, Arc<Recipe>>>,
-    table: Mutex<Option<TableKind>>,
+    pub(super) table: Mutex<Option<TableKind>>,
     /// Whether foreign keys change other rows when one of the table's is deleted.
-    is_referred_to: AtomicBool,
+    pub(super) is_referred_to: AtomicBool,
 }
 
 /// What an entity's table allows, as far as it is known.
@@ -127,32 +129,14 @@ impl Recipes {
         }
     }
 
-    pub(super) fn is_referred_to(&self) -> bool {
-        self.is_referred_to.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn set_referred_to(&self) {
-        self.is_referred_to.store(true, Ordering::Relaxed);
-    }
-
-    pub(super) fn table(&self) -> Option<TableKind> {
-        *self.table.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(super) fn set_table(&self, kind: TableKind) {
-        *self.table.lock().unwrap_or_else(PoisonError::into_inner) = Some(kind);
-    }
-
     pub(super) fn get(&self, shape: &Shape) -> Option<Arc<Recipe>> {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.get(shape).map(Arc::clone)
+        self.kept.lock().get(shape).map(Arc::clone)
     }
 
     pub(super) fn keep(&self, shape: Shape, recipe: Recipe) -> Arc<Recipe> {
         let recipe = Arc::new(recipe);
         if shape.text.len() <= Self::LONGEST {
-            let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-            kept.insert(shape, Arc::clone(&recipe));
+            self.kept.lock().insert(shape, Arc::clone(&recipe));
         }
         recipe
     }

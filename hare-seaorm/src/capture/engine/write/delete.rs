@@ -129,7 +129,7 @@ async fn write(
     let gone = rows.iter().filter(|_| is_captured);
     let events = events_of(entity, &gone.map(|row| row.deleted(entity)).collect::<Vec<_>>());
     drop(rows);
-    written.signalled.join(cascade.tell_before(conn, events).await?);
+    written.signalled.join(cascade.tell(conn, Some(events?)).await?);
     Ok(())
 }
 

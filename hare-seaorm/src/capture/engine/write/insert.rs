@@ -1,5 +1,6 @@
 //! A captured INSERT. Its rows are not there before it: on MySQL, which gives none back, they are found after it by their keys.
 
+use itertools::Itertools;
 use sea_orm::sea_query::audit::AuditTrait;
 use sea_orm::sea_query::{Expr, ExprTrait, InsertStatement, Query};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, ExecResult, Value};
@@ -11,6 +12,7 @@ use crate::capture::engine::find::{Reader, RowOrKey};
 use crate::capture::engine::plan::Want;
 use crate::capture::engine::tell::{events_of, tell};
 use crate::capture::key::Key;
+use crate::capture::row::backticked;
 use crate::capture::sql::anatomy::{Conflict, Inserted, Rendered};
 use crate::error::Error;
 use crate::transaction::Written;
@@ -235,10 +237,8 @@ async fn selected_keys(
         )
         .into());
     }
-    let quoted = |name: &str| format!("`{}`", name.replace('`', "``"));
-    let list = |names: &mut dyn Iterator<Item = &str>| names.map(quoted).collect::<Vec<_>>().join(", ");
-    let columns = list(&mut inserted.columns.iter().map(String::as_str));
-    let key = list(&mut entity.key().map(|column| column.name));
+    let columns = inserted.columns.iter().map(|name| backticked(name)).join(", ");
+    let key = entity.key().map(|column| backticked(column.name)).join(", ");
     let mut whole = Rendered::from_text(format!("WITH `hare_rows` ({columns}) AS ("));
     whole.append(select.clone());
     whole.push(&format!(" LOCK IN SHARE MODE) SELECT {key} FROM `hare_rows`"));
@@ -277,7 +277,7 @@ pub(super) async fn generated_rows(
     count: u64,
 ) -> Result<Vec<RowOrKey>, DbErr> {
     let entity = reader.entity;
-    let first = entity.generated_key(result.last_insert_id());
+    let first = entity.typed.generated_key(result.last_insert_id());
     let (Some(column), Some(first), 1..) = (entity.key().next(), first, result.last_insert_id()) else {
         return Err(unknown_key(entity).into());
     };

@@ -45,7 +45,7 @@ pub(super) async fn run(
 }
 
 /// What the statement assigns to a column. The last one counts, as in the database that allows it twice.
-fn assigned<'s>(statement: &'s UpdateStatement, column: &Column) -> Option<&'s Expr> {
+pub(crate) fn assigned<'s>(statement: &'s UpdateStatement, column: &Column) -> Option<&'s Expr> {
     let mut values = statement.get_values().iter().rev();
     let found = values.find(|(assigned, _)| assigned.inner() == column.name);
     found.map(|(_, expr)| &**expr)
@@ -56,9 +56,7 @@ pub(in crate::capture::engine) fn changed(
     entity: &AnyEntity,
     statement: &UpdateStatement,
 ) -> Vec<&'static str> {
-    let is_assigned = |column: &&Column| assigned(statement, column).is_some();
-    let changed = entity.stored().filter(is_assigned);
-    changed.map(|column| column.field).collect()
+    entity.fields_where(|column| assigned(statement, column).is_some())
 }
 
 /// The lock that rows need before the update: no new row may refer to a key that changes.
@@ -280,7 +278,7 @@ impl Update<'_> {
         if self.writer.want == Want::Rows && was_read_again {
             written.value.keep(after)?;
         }
-        written.signalled.join(cascade.tell_before(conn, events).await?);
+        written.signalled.join(cascade.tell(conn, Some(events?)).await?);
         Ok(())
     }
 
@@ -335,7 +333,7 @@ impl Update<'_> {
 
     /// The events of the updated rows. Rows before and after are paired by the [lasting](Self::lasting) parts of their keys.
     fn events(&self, before: Vec<RowOrKey>, after: &[RowOrKey]) -> Result<Prepared, Error> {
-        let Writer { conn, entity, .. } = *self.writer;
+        let entity = self.writer.entity;
         // The declaration may only want what the update sets off.
         if !entity.operations.contains(Operation::Update) {
             return events_of(entity, &[]);
@@ -351,7 +349,7 @@ impl Update<'_> {
             }
             change.changed = Some(match (self.writer.cascades, before, change.after) {
                 (Some(cascades), Some(before), Some(after)) => {
-                    cascades.changed_with(&self.changed, before, after, conn.backend())
+                    cascades.changed_with(&self.changed, before, after)
                 }
                 _ => self.changed.clone(),
             });

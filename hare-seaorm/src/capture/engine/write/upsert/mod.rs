@@ -44,8 +44,7 @@ pub(in crate::capture::engine) fn changed(
     entity: &AnyEntity,
     assignments: &[Assignment],
 ) -> Vec<&'static str> {
-    let changed = entity.stored().filter(|column| is_assigned(column, assignments));
-    changed.map(|column| column.field).collect()
+    entity.fields_where(|column| is_assigned(column, assignments))
 }
 
 fn is_assigned(column: &Column, assignments: &[Assignment]) -> bool {
@@ -109,8 +108,7 @@ pub(in crate::capture::engine) async fn refuse_cascades(
     entity: &AnyEntity,
     updated: &[String],
 ) -> Result<(), DbErr> {
-    let cause = Cause::Update(updated.iter().map(|column| (column.clone(), None)).collect());
-    if updated.is_empty() || cascades(conn, entity, cause).await?.is_none() {
+    if updated.is_empty() || cascades(conn, entity, Cause::update_of(updated)).await?.is_none() {
         return Ok(());
     }
     Err(Error::unsupported(

@@ -7,6 +7,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use itertools::Itertools;
 use sea_orm::sea_query::{Expr, ExprTrait, InsertStatement, OnConflict, Order, Query};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany};
 use serde_json::value::RawValue;
@@ -23,7 +24,7 @@ use crate::capture::engine::write::insert::{InsertedRows, Keys, generated_rows, 
 use crate::capture::engine::write::{Outcome, Writer, not_understood};
 use crate::capture::envelope::Change;
 use crate::capture::key::Key;
-use crate::capture::row::{Row, key_told};
+use crate::capture::row::{Row, backticked, key_told};
 use crate::capture::sql::anatomy::{Assignment, Conflict, Inserted, Rendered};
 use crate::connection::{About, Conn};
 use crate::error::{Error, is_too_large};
@@ -311,8 +312,7 @@ impl Upsert<'_> {
                 RowOrKey::Key(key) => Ok(RowOrKey::Key(key.clone())),
             }
         };
-        let mut met_once = HashSet::with_capacity(keys.len());
-        let met_again: HashSet<&Key> = keys.iter().filter(|key| !met_once.insert(*key)).collect();
+        let met_again: HashSet<&Key> = keys.iter().duplicates().collect();
         let mut updated = Vec::with_capacity(met.len());
         // From the last: what a row was met as is what the update before it left.
         for (place, key) in keys.iter().enumerate().rev() {
@@ -392,8 +392,7 @@ fn telling(
     inserted: &Inserted,
     gives_keys: bool,
 ) -> Option<Rendered> {
-    let quoted = |name: &str| format!("`{}`", name.replace('`', "``"));
-    let own = |column: &Column| format!("{}.{}", quoted(&entity.table.table), quoted(column.name));
+    let own = |column: &Column| format!("{}.{}", backticked(&entity.table.table), backticked(column.name));
     let object = |is_told: &dyn Fn(bool) -> bool, value: &dyn Fn(&Column) -> String| {
         let told = entity.stored().filter(|column| is_told(column.is_key));
         let fields = told.map(|column| {
@@ -404,7 +403,7 @@ fn telling(
         Some(format!("JSON_OBJECT({})", fields.join(", ")))
     };
     let row = object(&|is_key| is_key || entity.payload != Payload::Keys, &own)?;
-    let given = |column: &Column| format!("VALUES({})", quoted(column.name));
+    let given = |column: &Column| format!("VALUES({})", backticked(column.name));
     let given = object(&|is_key| is_key && gives_keys, &given)?;
     let look = format!(
         "(@hare_last := CONCAT(@hare_last, CAST(CONCAT('{{\"row\":', {row}, ',\"given\":', {given}, '}},') AS BINARY))) IS NULL \

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use itertools::Itertools;
 use sea_orm::sea_query::InsertStatement;
 use sea_orm::{ConnectionTrait, DbErr};
 
@@ -79,7 +80,7 @@ pub(in super::super) async fn with_result(
         false => Before::new(),
     };
     let result = conn.execute(statement).await?;
-    let distinct: Vec<Key> = keys.iter().cloned().collect::<HashSet<_>>().into_iter().collect();
+    let distinct: Vec<Key> = keys.iter().unique().cloned().collect();
     let mut after = by_keys(conn, entity, &distinct, whole, None).await?;
     let mut upserted = Vec::with_capacity(keys.len());
     let mut met = HashSet::new();
