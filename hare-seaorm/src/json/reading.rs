@@ -93,7 +93,7 @@ fn read<T: ValueType>(json: Json) -> Option<T> {
     match T::column_type() {
         #[cfg(feature = "postgres-vector")]
         sea_query::ColumnType::Vector(_) => {
-            let Json::Array(elements) = json else {
+            let Some(elements) = plain::<Vec<Json>>(json)? else {
                 return T::try_from(Value::Vector(None)).ok();
             };
             let number = |element| Some(float(element)?? as f32);
@@ -314,6 +314,10 @@ mod tests {
         comes_back(Some(Colour::Red));
         comes_back(Shade::Dark);
         comes_back(None::<Shade>);
+        #[cfg(feature = "postgres-vector")]
+        for vector in [None, Some(PgVector::from(vec![0.1, f32::INFINITY]))] {
+            comes_back(vector);
+        }
         let at: DateTimeWithTimeZone = "2026-12-01T14:00:00.000005+02:00".parse().unwrap();
         comes_back(at);
         comes_back(at.to_utc());
@@ -383,6 +387,10 @@ mod tests {
             refused::<Vec<i32>>("7");
             refused::<Vec<i32>>("[null]");
             refused::<Vec<Colour>>(r#"["secret"]"#);
+        }
+        #[cfg(feature = "postgres-vector")]
+        for wrong in ["7", "true", r#""secret""#, "{}", "[null]"] {
+            refused::<Option<PgVector>>(wrong);
         }
     }
 
