@@ -230,7 +230,7 @@ impl<'a> State<'a> {
     }
 }
 
-/// Around a serialiser: checks floats and depth, and hands everything on to `inner`. Around a nested value: has it serialised
+/// Around a serialiser of serde_json's: checks floats and depth, and hands everything on to `inner`. Around a nested value: has it serialised
 /// through such a serialiser, too.
 struct Checked<'a, S> {
     inner: S,
@@ -247,43 +247,79 @@ impl<T: Serialize + ?Sized> Serialize for Checked<'_, &T> {
     }
 }
 
-/// Hands plain values on.
+/// Methods for plain values, which are handed on.
 macro_rules! pass {
-    ($($method:ident($kind:ty)),+ $(,)?) => {
-        $(fn $method(self, value: $kind) -> Result<S::Ok, S::Error> {
-            self.inner.$method(value)
+    ($($method:ident($($argument:ident: $type:ty),*);)+) => {
+        $(fn $method(self, $($argument: $type),*) -> Result<S::Ok, S::Error> {
+            self.inner.$method($($argument),*)
         })+
     };
 }
 
+/// Methods for a wrapper around one value, which lies `levels` deeper in JSON.
+macro_rules! wrap {
+    ($($method:ident($($argument:ident: $type:ty),*), levels: $levels:literal;)+) => {
+        $(fn $method<T: Serialize + ?Sized>(self, $($argument: $type,)* value: &T) -> Result<S::Ok, S::Error> {
+            self.inner.$method($($argument,)* &self.state.down($levels)?.check(value))
+        })+
+    };
+}
+
+/// Methods that open a list or an object, whose parts lie `levels` deeper in JSON.
+macro_rules! open {
+    ($($method:ident($($argument:ident: $type:ty),*) -> $parts:ident, levels: $levels:literal;)+) => {
+        $(type $parts = Checked<'a, S::$parts>;
+
+        fn $method(self, $($argument: $type),*) -> Result<Self::$parts, S::Error> {
+            let state = self.state.down($levels)?;
+            Ok(state.check(self.inner.$method($($argument),*)?))
+        })+
+    };
+}
+
+/// The name of a type, a variant or a field.
+type Name = &'static str;
+
 impl<'a, S: Serializer> Serializer for Checked<'a, S> {
     type Ok = S::Ok;
     type Error = S::Error;
-    type SerializeSeq = Checked<'a, S::SerializeSeq>;
-    type SerializeTuple = Checked<'a, S::SerializeTuple>;
-    type SerializeTupleStruct = Checked<'a, S::SerializeTupleStruct>;
-    type SerializeTupleVariant = Checked<'a, S::SerializeTupleVariant>;
-    type SerializeMap = Checked<'a, S::SerializeMap>;
-    type SerializeStruct = Checked<'a, S::SerializeStruct>;
-    type SerializeStructVariant = Checked<'a, S::SerializeStructVariant>;
 
-    pass!(
-        serialize_bool(bool),
-        serialize_i8(i8),
-        serialize_i16(i16),
-        serialize_i32(i32),
-        serialize_i64(i64),
-        serialize_i128(i128),
-        serialize_u8(u8),
-        serialize_u16(u16),
-        serialize_u32(u32),
-        serialize_u64(u64),
-        serialize_u128(u128),
-        serialize_char(char),
-        serialize_str(&str),
-        serialize_bytes(&[u8]),
-        serialize_unit_struct(&'static str),
-    );
+    pass! {
+        serialize_bool(value: bool);
+        serialize_i8(value: i8);
+        serialize_i16(value: i16);
+        serialize_i32(value: i32);
+        serialize_i64(value: i64);
+        serialize_i128(value: i128);
+        serialize_u8(value: u8);
+        serialize_u16(value: u16);
+        serialize_u32(value: u32);
+        serialize_u64(value: u64);
+        serialize_u128(value: u128);
+        serialize_char(value: char);
+        serialize_str(value: &str);
+        serialize_bytes(value: &[u8]);
+        serialize_none();
+        serialize_unit();
+        serialize_unit_struct(name: Name);
+        serialize_unit_variant(name: Name, index: u32, variant: Name);
+    }
+
+    wrap! {
+        serialize_some(), levels: 0;
+        serialize_newtype_struct(name: Name), levels: 0;
+        serialize_newtype_variant(name: Name, index: u32, variant: Name), levels: 1;
+    }
+
+    open! {
+        serialize_seq(len: Option<usize>) -> SerializeSeq, levels: 1;
+        serialize_tuple(len: usize) -> SerializeTuple, levels: 1;
+        serialize_tuple_struct(name: Name, len: usize) -> SerializeTupleStruct, levels: 1;
+        serialize_tuple_variant(name: Name, index: u32, variant: Name, len: usize) -> SerializeTupleVariant, levels: 2;
+        serialize_map(len: Option<usize>) -> SerializeMap, levels: 1;
+        serialize_struct(name: Name, len: usize) -> SerializeStruct, levels: 1;
+        serialize_struct_variant(name: Name, index: u32, variant: Name, len: usize) -> SerializeStructVariant, levels: 2;
+    }
 
     fn serialize_f32(self, value: f32) -> Result<S::Ok, S::Error> {
         self.state.finite(value.is_finite())?;
@@ -295,172 +331,36 @@ impl<'a, S: Serializer> Serializer for Checked<'a, S> {
         self.inner.serialize_f64(value)
     }
 
-    fn serialize_none(self) -> Result<S::Ok, S::Error> {
-        self.inner.serialize_none()
-    }
-
-    fn serialize_unit(self) -> Result<S::Ok, S::Error> {
-        self.inner.serialize_unit()
-    }
-
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<S::Ok, S::Error> {
-        self.inner.serialize_some(&self.state.down(0)?.check(value))
-    }
-
-    fn serialize_unit_variant(
-        self,
-        name: &'static str,
-        index: u32,
-        variant: &'static str,
-    ) -> Result<S::Ok, S::Error> {
-        self.inner.serialize_unit_variant(name, index, variant)
-    }
-
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(
-        self,
-        name: &'static str,
-        value: &T,
-    ) -> Result<S::Ok, S::Error> {
-        self.inner
-            .serialize_newtype_struct(name, &self.state.down(0)?.check(value))
-    }
-
-    fn serialize_newtype_variant<T: Serialize + ?Sized>(
-        self,
-        name: &'static str,
-        index: u32,
-        variant: &'static str,
-        value: &T,
-    ) -> Result<S::Ok, S::Error> {
-        let nested = self.state.down(1)?.check(value);
-        self.inner
-            .serialize_newtype_variant(name, index, variant, &nested)
-    }
-
-    fn serialize_seq(self, len: Option<usize>) -> Result<Self::SerializeSeq, S::Error> {
-        let state = self.state.down(1)?;
-        Ok(state.check(self.inner.serialize_seq(len)?))
-    }
-
-    fn serialize_tuple(self, len: usize) -> Result<Self::SerializeTuple, S::Error> {
-        let state = self.state.down(1)?;
-        Ok(state.check(self.inner.serialize_tuple(len)?))
-    }
-
-    fn serialize_tuple_struct(
-        self,
-        name: &'static str,
-        len: usize,
-    ) -> Result<Self::SerializeTupleStruct, S::Error> {
-        let state = self.state.down(1)?;
-        Ok(state.check(self.inner.serialize_tuple_struct(name, len)?))
-    }
-
-    fn serialize_tuple_variant(
-        self,
-        name: &'static str,
-        index: u32,
-        variant: &'static str,
-        len: usize,
-    ) -> Result<Self::SerializeTupleVariant, S::Error> {
-        let state = self.state.down(2)?;
-        Ok(state.check(self.inner.serialize_tuple_variant(name, index, variant, len)?))
-    }
-
-    fn serialize_map(self, len: Option<usize>) -> Result<Self::SerializeMap, S::Error> {
-        let state = self.state.down(1)?;
-        Ok(state.check(self.inner.serialize_map(len)?))
-    }
-
-    fn serialize_struct(self, name: &'static str, len: usize) -> Result<Self::SerializeStruct, S::Error> {
-        let state = self.state.down(1)?;
-        Ok(state.check(self.inner.serialize_struct(name, len)?))
-    }
-
-    fn serialize_struct_variant(
-        self,
-        name: &'static str,
-        index: u32,
-        variant: &'static str,
-        len: usize,
-    ) -> Result<Self::SerializeStructVariant, S::Error> {
-        let state = self.state.down(2)?;
-        Ok(state.check(self.inner.serialize_struct_variant(name, index, variant, len)?))
-    }
-
     fn collect_str<T: fmt::Display + ?Sized>(self, value: &T) -> Result<S::Ok, S::Error> {
         self.inner.collect_str(value)
     }
-
-    fn is_human_readable(&self) -> bool {
-        self.inner.is_human_readable()
-    }
 }
 
-/// The parts of a list, one method each.
-macro_rules! list {
-    ($($role:ident :: $method:ident),+ $(,)?) => {
-        $(impl<C: ser::$role> ser::$role for Checked<'_, C> {
+/// Implements one of serde's traits for the parts of a list or an object: each method has its value checked.
+macro_rules! parts {
+    ($role:ident: $($method:ident $(($key:ident))?),+) => {
+        impl<C: ser::$role> ser::$role for Checked<'_, C> {
             type Ok = C::Ok;
             type Error = C::Error;
 
-            fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), C::Error> {
-                self.inner.$method(&self.state.check(value))
-            }
+            $(fn $method<T: Serialize + ?Sized>(&mut self, $($key: Name,)? value: &T) -> Result<(), C::Error> {
+                self.inner.$method($($key,)? &self.state.check(value))
+            })+
 
             fn end(self) -> Result<C::Ok, C::Error> {
                 self.inner.end()
             }
-        })+
+        }
     };
 }
 
-/// The fields of a struct, one method each.
-macro_rules! fields {
-    ($($role:ident),+ $(,)?) => {
-        $(impl<C: ser::$role> ser::$role for Checked<'_, C> {
-            type Ok = C::Ok;
-            type Error = C::Error;
-
-            fn serialize_field<T: Serialize + ?Sized>(&mut self, key: &'static str, value: &T) -> Result<(), C::Error> {
-                self.inner.serialize_field(key, &self.state.check(value))
-            }
-
-            fn skip_field(&mut self, key: &'static str) -> Result<(), C::Error> {
-                self.inner.skip_field(key)
-            }
-
-            fn end(self) -> Result<C::Ok, C::Error> {
-                self.inner.end()
-            }
-        })+
-    };
-}
-
-list!(
-    SerializeSeq::serialize_element,
-    SerializeTuple::serialize_element,
-    SerializeTupleStruct::serialize_field,
-    SerializeTupleVariant::serialize_field,
-);
-fields!(SerializeStruct, SerializeStructVariant);
-
-impl<C: ser::SerializeMap> ser::SerializeMap for Checked<'_, C> {
-    type Ok = C::Ok;
-    type Error = C::Error;
-
-    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), C::Error> {
-        self.inner.serialize_key(&self.state.check(key))
-    }
-
-    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), C::Error> {
-        self.inner.serialize_value(&self.state.check(value))
-    }
-
-    fn end(self) -> Result<C::Ok, C::Error> {
-        self.inner.end()
-    }
-}
+parts!(SerializeSeq: serialize_element);
+parts!(SerializeTuple: serialize_element);
+parts!(SerializeTupleStruct: serialize_field);
+parts!(SerializeTupleVariant: serialize_field);
+parts!(SerializeMap: serialize_key, serialize_value);
+parts!(SerializeStruct: serialize_field(key));
+parts!(SerializeStructVariant: serialize_field(key));
 
 /// Appends to a `String` what serde_json writes: whole characters, so nothing is copied to be checked.
 struct StringWriter<'a>(&'a mut String);
@@ -617,16 +517,10 @@ mod tests {
         let value = HashMap::from([("lines", vec![HashMap::from([("price", f64::NAN)])])]);
         assert!(to_text(&value).is_err());
 
-        struct Key;
-        impl Serialize for Key {
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                serializer.serialize_f64(f64::INFINITY)
-            }
-        }
         struct Keyed;
         impl Serialize for Keyed {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                serializer.collect_map([(Key, 1)])
+                serializer.collect_map([(f64::INFINITY, 1)])
             }
         }
         assert!(refused(Keyed).contains("NaN or an infinity"));
