@@ -4,7 +4,7 @@ use darling::Result;
 use proc_macro2::{Span, TokenStream, TokenTree};
 use syn::parse::Parse;
 use syn::spanned::Spanned;
-use syn::{Data, DeriveInput, Fields, FieldsNamed, Path};
+use syn::{Data, DeriveInput, Fields, FieldsNamed, Path, Type};
 
 use crate::words;
 
@@ -43,4 +43,8 @@ pub(crate) fn model_fields(input: &DeriveInput, expected: &str, if_unit: &str) -
 /// Whether the last segment of `path` is `name`: a macro cannot resolve paths.
 pub(crate) fn ends_in(path: &Path, name: &str) -> bool {
     path.segments.last().is_some_and(|last| last.ident == name)
+}
+
+pub(crate) fn is_type(ty: &Type, name: &str) -> bool {
+    matches!(ty, Type::Path(path) if ends_in(&path.path, name))
 }

@@ -1,7 +1,7 @@
 //! The derive macros of `hare-seaorm`, which re-exports them: depend on that crate, not on this one.
 //!
 //! What is here is read top down: `keys` parses the arguments of any of our attributes, `item` checks what a macro stands on,
-//! `attributes` turns `#[hare(...)]` into typed values that know where they were written,
+//! `sea_orm` reads SeaORM's attributes, `attributes` turns `#[hare(...)]` into typed values that know where they were written,
 //! `capture` checks them against the entity's fields and writes the impls, `behavior` moves a user's own hooks, `outbox_event`
 //! makes an outbox of a struct of extra columns. Every mistake is a compile error at the wrong word, all mistakes of a type come at once, and the impls are written even then, so that
 //! the compiler does not bury the mistake under what follows from it.
@@ -14,6 +14,7 @@ mod capture;
 mod item;
 mod keys;
 mod outbox_event;
+mod sea_orm;
 mod words;
 
 /// Captures the writes of an entity: each row that is inserted, updated or deleted makes one event in an outbox, in the

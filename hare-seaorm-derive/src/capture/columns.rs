@@ -1,15 +1,12 @@
-//! The entity's fields as SeaORM sees them: which are columns, and how `DeriveEntityModel` names their `Column` variants.
+//! The entity's fields as SeaORM sees them: which are columns, and which are relations by which columns.
 
 use darling::error::Accumulator;
-use heck::ToUpperCamelCase;
-use proc_macro2::{Span, TokenStream};
-use syn::meta::ParseNestedMeta;
-use syn::parse::Parse;
-use syn::punctuated::Punctuated;
-use syn::spanned::Spanned;
-use syn::{Attribute, Expr, Field, Ident, LitStr, Path, Token, Type, token};
+use proc_macro2::Span;
+use syn::{Field, Ident, LitStr, Path, Type};
 
 use crate::attributes::FieldAttributes;
+use crate::item::is_type;
+use crate::sea_orm::{SeaOrm, is_relation, variant};
 use crate::words;
 
 /// A stored column.
@@ -63,15 +60,18 @@ pub(crate) fn describe(field: &Field, errors: &mut Accumulator) -> Option<Descri
     let ident = field.ident.as_ref()?;
     let name = words::plain(ident);
     let hare = FieldAttributes::read(&field.attrs, errors);
-    let sea_orm = SeaOrm::read(field);
-    let in_primary_key = sea_orm.primary_key.is_some();
+    let sea_orm = SeaOrm::read(&field.attrs);
+    let has_key_elsewhere = sea_orm.has("has_one") || (sea_orm.has("self_ref") && sea_orm.has("via"));
 
-    let kind = if let Some(relation) = relation_type(&field.ty) {
-        sea_orm.relation_kind(relation)
-    } else if sea_orm.ignore {
+    let kind = if is_type(&field.ty, "HasMany") || (is_type(&field.ty, "HasOne") && has_key_elsewhere) {
+        Kind::Reverse
+    } else if is_relation(&field.ty) {
+        let columns = sea_orm.string("from").and_then(key_columns);
+        columns.map_or(Kind::Undeclared, Kind::BelongsTo)
+    } else if sea_orm.has("ignore") {
         Kind::Ignored
     } else {
-        let Some(variant) = sea_orm.enum_name.or_else(|| variant(&name, ident.span())) else {
+        let Some(variant) = sea_orm.variant_of(ident) else {
             let message = format!("`{name}` makes no name of a `Column` variant");
             errors.push(words::error(ident.span(), message));
             return None;
@@ -90,7 +90,7 @@ pub(crate) fn describe(field: &Field, errors: &mut Accumulator) -> Option<Descri
     let mut check_place = |word: &str, span: Span, in_key: &str| {
         let no_column = |what| format!("`{word}` is for columns, and `{name}` {what}");
         let refusal = match &kind {
-            Kind::Stored(_) if in_primary_key => format!("on `{name}`, `{word}` {in_key}"),
+            Kind::Stored(_) if sea_orm.has("primary_key") => format!("on `{name}`, `{word}` {in_key}"),
             Kind::Stored(_) => return,
             Kind::Ignored => no_column("is not stored"),
             Kind::BelongsTo(_) | Kind::Undeclared => no_column("is a relation: mark its key columns instead"),
@@ -111,139 +111,15 @@ pub(crate) fn describe(field: &Field, errors: &mut Accumulator) -> Option<Descri
     Some(Described { name, kind })
 }
 
-/// The name that SeaORM's macros make of a field.
-pub(crate) fn variant(field: &str, span: Span) -> Option<Ident> {
-    let camel = field.to_upper_camel_case();
-    // The only keyword in upper camel case.
-    let name = if camel == "Self" { "Self_" } else { &camel };
-    let mut variant = syn::parse_str::<Ident>(name).ok()?;
-    variant.set_span(span);
-    Some(variant)
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RelationType {
-    BelongsTo,
-    HasOne,
-    HasMany,
-}
-
-/// SeaORM tells relations from columns by the name of the type, too.
-pub(crate) fn relation_type(ty: &Type) -> Option<RelationType> {
-    let Type::Path(path) = ty else { return None };
-    match path.path.segments.last()?.ident.to_string().as_str() {
-        "BelongsTo" => Some(RelationType::BelongsTo),
-        "HasOne" => Some(RelationType::HasOne),
-        "HasMany" => Some(RelationType::HasMany),
-        _ => None,
-    }
-}
-
-/// What `#[sea_orm(...)]` on a field says of interest here. Its mistakes are SeaORM's to report.
-#[derive(Default)]
-pub(crate) struct SeaOrm {
-    pub(crate) ignore: bool,
-    /// Where it says `primary_key`.
-    pub(crate) primary_key: Option<Span>,
-    pub(crate) nullable: bool,
-    pub(crate) column_name: Option<LitStr>,
-    pub(crate) enum_name: Option<Ident>,
-    from: Option<LitStr>,
-    self_ref: bool,
-    via: bool,
-    has_one: bool,
-}
-
-impl SeaOrm {
-    pub(crate) fn read(field: &Field) -> Self {
-        let mut read = Self::default();
-        for attribute in &field.attrs {
-            if attribute.path().is_ident("sea_orm") {
-                let _ = attribute.parse_nested_meta(|meta| read.key(&meta));
-            }
-        }
-        read
-    }
-
-    fn key(&mut self, meta: &ParseNestedMeta<'_>) -> syn::Result<()> {
-        match meta.path.get_ident().map(Ident::to_string).as_deref() {
-            Some("ignore") => self.ignore = true,
-            Some("primary_key") => {
-                self.primary_key = Some(meta.path.span());
-                skip_value(meta)?;
-            }
-            Some("nullable") => self.nullable = true,
-            Some("column_name") => self.column_name = Some(meta.value()?.parse()?),
-            Some("enum_name") => self.enum_name = Some(meta.value()?.parse::<LitStr>()?.parse()?),
-            Some("from") => self.from = Some(meta.value()?.parse()?),
-            Some("self_ref") => self.self_ref = true,
-            Some("via") => {
-                self.via = true;
-                skip_value(meta)?;
-            }
-            Some("has_one") => self.has_one = true,
-            _ => skip_value(meta)?,
-        }
-        Ok(())
-    }
-
-    fn relation_kind(&self, relation: RelationType) -> Kind {
-        match relation {
-            RelationType::HasMany => Kind::Reverse,
-            RelationType::HasOne if self.has_one || (self.self_ref && self.via) => Kind::Reverse,
-            RelationType::HasOne | RelationType::BelongsTo => {
-                let columns = self.from.as_ref().and_then(key_columns);
-                columns.map_or(Kind::Undeclared, Kind::BelongsTo)
-            }
-        }
-    }
-}
-
-/// The keys of a `#[sea_orm(...)]`. Its mistakes are SeaORM's to report.
-pub(crate) fn each_sea_orm_key(attribute: &Attribute, mut see: impl FnMut(&Path)) {
-    if attribute.path().is_ident("sea_orm") {
-        let _ = attribute.parse_nested_meta(|meta| {
-            see(&meta.path);
-            skip_value(&meta)
-        });
-    }
-}
-
-/// Whether `#[sea_orm::model]` made this struct, so that there is a `ModelEx` beside the `Model`: SeaORM's mark, which its own derive
-/// acts upon.
-pub(crate) fn is_split(attributes: &[Attribute]) -> bool {
-    let mut found = false;
-    for attribute in attributes {
-        each_sea_orm_key(attribute, |key| found |= key.is_ident("model_ex"));
-    }
-    found
-}
-
-fn skip_value(meta: &ParseNestedMeta<'_>) -> syn::Result<()> {
-    if meta.input.peek(Token![=]) {
-        meta.value()?.parse::<Expr>()?;
-    } else if meta.input.peek(token::Paren) {
-        let content;
-        syn::parenthesized!(content in meta.input);
-        content.parse::<TokenStream>()?;
-    }
-    Ok(())
-}
-
 /// `from` of a relation: `book_id`, `Column::BookId` or `(shelf, place)`.
 fn key_columns(from: &LitStr) -> Option<Vec<Ident>> {
-    let paths = if from.value().starts_with('(') {
-        let list = from.parse_with(|input: syn::parse::ParseStream<'_>| {
-            let content;
-            syn::parenthesized!(content in input);
-            Punctuated::<Path, Token![,]>::parse_terminated_with(&content, Path::parse_mod_style)
-        });
-        list.ok()?.into_iter().collect()
-    } else {
-        vec![from.parse_with(Path::parse).ok()?]
+    let column = |path: &str| {
+        let path: Path = syn::parse_str(path).ok()?;
+        variant(&words::plain(&path.segments.last()?.ident), from.span())
     };
-    let column = |path: &Path| variant(&words::plain(&path.segments.last()?.ident), from.span());
-    let columns = paths.iter().map(column).collect::<Option<Vec<_>>>()?;
+    let text = from.value();
+    let paths = text.split(['(', ',', ')']).filter(|path| !path.trim().is_empty());
+    let columns = paths.map(column).collect::<Option<Vec<_>>>()?;
     (!columns.is_empty()).then_some(columns)
 }
 

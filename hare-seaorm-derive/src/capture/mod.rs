@@ -14,12 +14,13 @@ use syn::{Attribute, DeriveInput, FieldsNamed, Ident};
 
 use self::columns::{Column, Described, Kind};
 use self::label::Package;
-use self::output::{App, Capture};
+use self::output::Capture;
 use crate::attributes::{Choice, StructAttributes};
 use crate::item::model_fields;
+use crate::sea_orm::SeaOrm;
 use crate::words;
 
-pub(crate) mod columns;
+mod columns;
 mod label;
 mod output;
 pub(crate) mod template;
@@ -32,7 +33,7 @@ pub(crate) fn expand(input: &DeriveInput) -> TokenStream {
     // Impls for something that is no entity would only add errors.
     let fields = errors.handle(model_fields(input, EXPECTED, ", which has fields"));
     let output = fields.map(|fields| {
-        if input.ident == "Model" && columns::is_split(&input.attrs) {
+        if input.ident == "Model" && SeaOrm::read(&input.attrs).is_split() {
             left_to_model_ex(&input.attrs)
         } else {
             check(input, &fields, &mut errors).to_tokens()
@@ -76,17 +77,30 @@ fn check<'a>(input: &'a DeriveInput, fields: &FieldsNamed, errors: &mut Accumula
 
 /// The service, and the manifest that was asked for it. A profile may name it instead of the crate: then what the crate says is no
 /// error yet.
-fn app(attributes: &StructAttributes, errors: &mut Accumulator) -> (App, Option<PathBuf>) {
+fn app(attributes: &StructAttributes, errors: &mut Accumulator) -> (TokenStream, Option<PathBuf>) {
     if let Some(app) = &attributes.app {
-        return (App::Named(app.clone()), None);
+        return (quote!(#app), None);
     }
     let package = Package::current();
-    let app = match package.app() {
-        Ok(app) => App::Default(app),
-        Err(problem) if attributes.profile.is_some() => App::Missing(problem),
-        Err(problem) => {
+    let private = attributes.root.private();
+    let profile_or = |profile, otherwise| {
+        quote! {
+            match <#profile as #private::CaptureProfile>::APP {
+                ::core::option::Option::Some(app) => app,
+                _ => #otherwise,
+            }
+        }
+    };
+    let app = match (package.app(), &attributes.profile) {
+        (Ok(app), None) => quote!(#app),
+        (Ok(app), Some(profile)) => profile_or(profile, quote!(#app)),
+        (Err(problem), Some(profile)) => {
+            let app = profile_or(profile, quote!(::core::panic!(#problem)));
+            quote!(const { #app })
+        }
+        (Err(problem), None) => {
             errors.push(words::error(Span::call_site(), problem));
-            App::Default(String::new())
+            quote!("")
         }
     };
     (app, package.manifest.map(|(path, _)| path))

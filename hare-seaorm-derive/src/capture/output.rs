@@ -26,7 +26,8 @@ pub(super) struct Capture<'a> {
     pub(super) has_relations: bool,
     pub(super) stored: Vec<Column>,
     pub(super) held: Vec<Column>,
-    pub(super) app: App,
+    /// The expression for the first half of the label.
+    pub(super) app: TokenStream,
     /// The Cargo.toml that was asked for `app`.
     pub(super) manifest: Option<PathBuf>,
     pub(super) attributes: StructAttributes,
@@ -34,17 +35,6 @@ pub(super) struct Capture<'a> {
 
 /// A generated method: its word in `no_shadow(...)`, and its code.
 type Method = (&'static str, TokenStream);
-
-/// The first half of the label.
-#[derive(Debug)]
-pub(super) enum App {
-    /// Named by the attribute.
-    Named(String),
-    /// Named by the crate; a profile's `APP` overrides it.
-    Default(String),
-    /// The crate gives no name: the error to report unless the profile has an `APP`.
-    Missing(String),
-}
 
 impl Capture<'_> {
     pub(super) fn to_tokens(&self) -> TokenStream {
@@ -90,7 +80,7 @@ impl Capture<'_> {
             (None, Some(profile)) => quote!(<#profile as #private::CaptureProfile>::Outbox),
             (None, None) => quote!(#root::outbox::Entity),
         };
-        let app = self.app();
+        let app = &self.app;
         let name = match &self.attributes.name {
             Some(name) => quote!(::std::string::String::from(#name)),
             None => quote!(#private::name_of_module(::core::module_path!())),
@@ -169,29 +159,6 @@ impl Capture<'_> {
             }
             (None, Some(profile)) => quote!(<#profile as #private::CaptureProfile>::OPERATIONS),
             (None, None) => quote!(#private::Operations::ALL),
-        }
-    }
-
-    fn app(&self) -> TokenStream {
-        let private = &self.private;
-        let some = quote!(::core::option::Option::Some);
-        match (&self.app, &self.attributes.profile) {
-            (App::Named(app), _) | (App::Default(app), None) => quote!(#app),
-            (App::Default(app), Some(profile)) => quote! {
-                match <#profile as #private::CaptureProfile>::APP {
-                    #some(app) => app,
-                    _ => #app,
-                }
-            },
-            (App::Missing(problem), Some(profile)) => quote! {
-                const {
-                    match <#profile as #private::CaptureProfile>::APP {
-                        #some(app) => app,
-                        _ => ::core::panic!(#problem),
-                    }
-                }
-            },
-            (App::Missing(problem), None) => quote!(::core::compile_error!(#problem)),
         }
     }
 
@@ -551,7 +518,12 @@ impl Capture<'_> {
                     // Checked at the call, not here: a model that is not `Sync` has no links, as in SeaORM.
                     for<'__hare> Self: ::core::marker::Sync,
                 {
-                    #private::links::#name(self, junction, #arguments db)
+                    match #private::links::capturing::<J, C>(db) {
+                        ::core::option::Option::Some(db) => ::std::boxed::Box::pin(async move {
+                            #sea_orm::ActiveModelTrait::#name(self, junction, #arguments &db).await
+                        }),
+                        _ => #sea_orm::ActiveModelTrait::#name(self, junction, #arguments db),
+                    }
                 }
             };
             (word, code)

@@ -4,41 +4,26 @@ use darling::error::Accumulator;
 use proc_macro2::{Span, TokenStream};
 use quote::quote;
 use syn::spanned::Spanned;
-use syn::{Field, Ident, Type};
+use syn::{Field, FieldsNamed, Ident};
 
 use super::arguments::Conflict;
-use crate::capture::columns::{SeaOrm, relation_type, variant};
-use crate::item::ends_in;
+use crate::item::is_type;
 use crate::keys::{Occurrences, Root};
+use crate::sea_orm::{SeaOrm, is_relation, variant};
 use crate::words;
 
 /// The column that holds a message's idempotency key.
 const KEY: &str = "idempotency_key";
 
-/// What every outbox has, in the order of the built-in one.
-pub(super) const LIBRARY: [&str; 19] = [
-    "sequence",
-    "id",
-    "topic",
-    "payload",
-    "headers",
-    "ordering_key",
-    KEY,
-    "created_at",
-    "attempts",
-    "max_attempts",
-    "last_error",
-    "next_attempt_at",
-    "lease_until",
-    "leased_by",
-    "lease_token",
-    "claims",
-    "releases_key",
-    "published_at",
-    "dead_lettered_at",
-];
+/// The names of the columns that every outbox has.
+fn library_columns() -> Vec<String> {
+    let fields = library_fields(&Root::default(), false);
+    let fields: FieldsNamed = syn::parse_quote!({ #fields });
+    let names = fields.named.iter().filter_map(|field| field.ident.as_ref());
+    names.map(words::plain).collect()
+}
 
-/// The library's columns as fields.
+/// The library's columns as fields, in the order of the built-in outbox.
 ///
 /// `String` and `Option` stand without a path because SeaORM knows them by that form. The unique id goes by a name of its own:
 /// marked `unique` it would make SeaORM write an `Entity::find_by_id` that hides the one by primary key.
@@ -137,28 +122,28 @@ impl Extra {
                 "an outbox captures no writes: `hare` says nothing on its fields",
             ));
         }
-        let sea_orm = SeaOrm::read(&field);
-        if let Some(span) = sea_orm.primary_key {
+        let sea_orm = SeaOrm::read(&field.attrs);
+        if let Some((key, _)) = sea_orm.find("primary_key") {
             errors.push(words::error(
-                span,
+                key.span(),
                 "an outbox has its primary key already, `sequence`: make this a plain column",
             ));
         }
-        if let Some((span, column)) = clash(&ident, &name, &sea_orm) {
+        if let Some((span, column)) = clash(&ident, &sea_orm) {
             errors.push(words::error(
                 span,
                 format!("every outbox has a column `{column}`: leave it out, or give this one another name"),
             ));
             return None;
         }
-        let kind = if relation_type(&field.ty).is_some() {
+        let kind = if is_relation(&field.ty) {
             Kind::Relation
-        } else if sea_orm.ignore {
+        } else if sea_orm.has("ignore") {
             Kind::Ignored
         } else {
             Kind::Column {
-                variant: sea_orm.enum_name.or_else(|| variant(&name, ident.span()))?,
-                nullable: sea_orm.nullable || is_option(&field.ty),
+                variant: sea_orm.variant_of(&ident)?,
+                nullable: sea_orm.has("nullable") || is_type(&field.ty, "Option"),
             }
         };
         Some(Self { field, name, kind })
@@ -166,24 +151,19 @@ impl Extra {
 }
 
 /// The library's column that a field takes the place of, by its name, its column's or its variant's.
-fn clash(ident: &Ident, name: &str, sea_orm: &SeaOrm) -> Option<(Span, &'static str)> {
-    let column = |word: &str| LIBRARY.into_iter().find(|known| known.eq_ignore_ascii_case(word));
-    if let Some(known) = column(name) {
-        return Some((ident.span(), known));
+fn clash(ident: &Ident, sea_orm: &SeaOrm) -> Option<(Span, String)> {
+    let library = library_columns();
+    let column_name = sea_orm.string("column_name");
+    let mut names = vec![(ident.span(), words::plain(ident))];
+    names.extend(column_name.map(|name| (name.span(), name.value())));
+    for (span, name) in names {
+        if let Some(known) = library.iter().find(|known| known.eq_ignore_ascii_case(&name)) {
+            return Some((span, known.clone()));
+        }
     }
-    let named = sea_orm.column_name.as_ref();
-    if let Some((span, known)) = named.and_then(|name| Some((name.span(), column(&name.value())?))) {
-        return Some((span, known));
-    }
-    let own = sea_orm.enum_name.clone().or(variant(name, ident.span()))?;
-    let known = LIBRARY
-        .into_iter()
-        .find(|known| variant(known, own.span()).is_some_and(|known| known == own));
-    known.map(|known| (own.span(), known))
-}
-
-fn is_option(ty: &Type) -> bool {
-    matches!(ty, Type::Path(path) if ends_in(&path.path, "Option"))
+    let own = sea_orm.variant_of(ident)?;
+    let has_its_variant = |known: &String| variant(known, own.span()).as_ref() == Some(&own);
+    Some((own.span(), library.into_iter().find(has_its_variant)?))
 }
 
 /// The variants of the columns that idempotency keys are unique by. Marks the extra columns among them.
@@ -236,7 +216,7 @@ fn own_column(word: &Ident, extras: &mut [Extra]) -> darling::Result<Ident> {
             Kind::Ignored => format!("`{name}` is not stored: it is marked `#[sea_orm(ignore)]`"),
             Kind::Relation => format!("`{name}` is a relation: name its key columns instead"),
         },
-        None if LIBRARY.contains(&name.as_str()) => {
+        None if library_columns().contains(&name) => {
             format!("`{name}` cannot be part of the key: only `{KEY}` and columns of this outbox's own can")
         }
         None => {
@@ -259,18 +239,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_column_of_the_library_is_a_field_in_its_order() {
-        let fields = library_fields(&Root::default(), true);
-        let model: syn::ItemStruct = parse_quote!(struct Model { #fields });
-        let names = model.fields.iter().filter_map(|field| field.ident.as_ref());
-        assert_eq!(names.map(ToString::to_string).collect::<Vec<_>>(), LIBRARY);
-    }
-
-    #[test]
     fn a_field_clashes_by_its_name_its_columns_or_its_variants() {
         let clash_of = |field: Field| {
             let ident = field.ident.clone().expect("a name");
-            let clash = clash(&ident, &words::plain(&ident), &SeaOrm::read(&field));
+            let clash = clash(&ident, &SeaOrm::read(&field.attrs));
             clash.map(|(_, known)| known)
         };
         for field in [
@@ -279,10 +251,10 @@ mod tests {
             parse_quote!(#[sea_orm(column_name = "Topic")] pub theme: String),
             parse_quote!(#[sea_orm(enum_name = "Topic")] pub theme: String),
         ] {
-            assert_eq!(clash_of(field), Some("topic"));
+            assert_eq!(clash_of(field).as_deref(), Some("topic"));
         }
         let same_variant = parse_quote!(pub lease__until: String);
-        assert_eq!(clash_of(same_variant), Some("lease_until"));
+        assert_eq!(clash_of(same_variant).as_deref(), Some("lease_until"));
         assert_eq!(clash_of(parse_quote!(pub theme: String)), None);
     }
 }

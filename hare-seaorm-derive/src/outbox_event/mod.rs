@@ -13,8 +13,8 @@ use syn::{Attribute, Data, DeriveInput};
 use self::arguments::Arguments;
 use self::columns::Extra;
 use self::output::Outbox;
-use crate::capture::columns::{each_sea_orm_key, is_split};
 use crate::item::{ends_in, model_fields, parse};
+use crate::sea_orm::SeaOrm;
 use crate::words;
 
 mod arguments;
@@ -22,7 +22,8 @@ mod columns;
 mod output;
 
 const EXPECTED: &str = "`outbox_event` goes on the `Model` struct of an outbox";
-const MODEL_ABOVE: &str = "`outbox_event` writes `#[sea_orm::model]` itself: remove that line";
+const WRITES_MODEL: &str = "`outbox_event` writes `#[sea_orm::model]` itself";
+const CAPTURES_NOTHING: &str = "an outbox captures no writes, its events would make events";
 
 /// Expands the attribute. With mistakes, to their errors and to what could be made of the rest.
 pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> TokenStream {
@@ -37,8 +38,10 @@ pub(crate) fn expand(arguments: TokenStream, item: TokenStream) -> TokenStream {
 /// Fails if no outbox can be made of the item; other mistakes go to `errors`.
 fn check(item: &TokenStream, arguments: Arguments, errors: &mut Accumulator) -> darling::Result<Outbox> {
     let input: DeriveInput = parse(item, "struct", EXPECTED)?;
-    if matches!(input.data, Data::Struct(_)) && (input.ident == "ModelEx" || is_split(&input.attrs)) {
-        return Err(words::error(Span::call_site(), MODEL_ABOVE));
+    let is_split = input.ident == "ModelEx" || SeaOrm::read(&input.attrs).is_split();
+    if is_split && matches!(input.data, Data::Struct(_)) {
+        let message = format!("{WRITES_MODEL}: remove that line");
+        return Err(words::error(Span::call_site(), message));
     }
     let if_unit = "; one without extra columns is `struct Model {}`";
     let fields = model_fields(&input, EXPECTED, if_unit)?;
@@ -66,46 +69,38 @@ fn is_kept(attribute: &Attribute, errors: &mut Accumulator) -> bool {
         refuse_derives(attribute, errors);
         return false;
     }
-    if path.is_ident("hare") {
-        errors.push(words::error(
-            path.span(),
-            "an outbox captures no writes, its events would make events: remove this line",
-        ));
-        return false;
-    }
-    let last = path.segments.last().map(|last| words::plain(&last.ident));
-    if matches!(last.as_deref(), Some("model" | "compact_model")) {
-        errors.push(words::error(
-            path.span(),
-            "`outbox_event` writes `#[sea_orm::model]` itself: remove this line",
-        ));
-        return false;
-    }
-    each_sea_orm_key(attribute, |key| {
-        if key.is_ident("table_name") || key.is_ident("schema_name") {
-            let word = key.get_ident().map(words::plain).unwrap_or_default();
-            errors.push(words::error(
-                key.span(),
-                format!("`{word}` goes into `#[outbox_event({word} = \"...\")]`"),
-            ));
-        } else if key.is_ident("rename_all") {
-            errors.push(words::error(
-                key.span(),
-                "the columns that every outbox has keep their names: rename extra ones with `column_name`",
-            ));
+    let reason = if path.is_ident("hare") {
+        CAPTURES_NOTHING
+    } else if ends_in(path, "model") || ends_in(path, "compact_model") {
+        WRITES_MODEL
+    } else {
+        refuse_names(attribute, errors);
+        return true;
+    };
+    errors.push(words::error(path.span(), format!("{reason}: remove this line")));
+    false
+}
+
+/// Refuses the keys of a `#[sea_orm(...)]` that would rename the table or the library's columns.
+fn refuse_names(attribute: &Attribute, errors: &mut Accumulator) {
+    for (key, _) in SeaOrm::read(std::slice::from_ref(attribute)).0 {
+        if key == "table_name" || key == "schema_name" {
+            let message = format!("`{key}` goes into `#[outbox_event({key} = \"...\")]`");
+            errors.push(words::error(key.span(), message));
+        } else if key == "rename_all" {
+            let message =
+                "the columns that every outbox has keep their names: rename extra ones with `column_name`";
+            errors.push(words::error(key.span(), message));
         }
-    });
-    true
+    }
 }
 
 fn refuse_derives(attribute: &Attribute, errors: &mut Accumulator) {
     let mut others = false;
     let parsed = attribute.parse_nested_meta(|derive| {
         if ends_in(&derive.path, "ChangeCapture") {
-            errors.push(words::error(
-                derive.path.span(),
-                "an outbox captures no writes, its events would make events: remove `ChangeCapture`",
-            ));
+            let message = format!("{CAPTURES_NOTHING}: remove `ChangeCapture`");
+            errors.push(words::error(derive.path.span(), message));
         } else {
             others = true;
         }
