@@ -1,5 +1,6 @@
 //! A change as an event: its topic, its ordering key and its JSON text. Pure; no SQL.
 
+use itertools::Itertools;
 use sea_orm::Value;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::ValueTuple;
@@ -226,14 +227,8 @@ impl<'a> Change<'a> {
 
     /// The parts of the primary key joined by `:`.
     fn key_text(&self) -> Result<String, Error> {
-        let mut text = String::new();
-        for (position, value) in self.key.iter().enumerate() {
-            if position > 0 {
-                text.push(':');
-            }
-            text.push_str(&plain_text(value)?);
-        }
-        Ok(text)
+        let parts = self.key.iter().map(plain_text);
+        parts.process_results(|mut parts| parts.join(":"))
     }
 }
 
@@ -363,12 +358,8 @@ pub(crate) fn shorten(key: String) -> String {
     if key.len() <= KEY_LIMIT || key.chars().count() <= KEY_LIMIT {
         return key;
     }
-    let mut short: String = key.chars().take(KEPT_OF_LONG_KEY).collect();
-    short.push('#');
-    for byte in Sha256::digest(key.as_bytes()) {
-        short.push_str(&format!("{byte:02x}"));
-    }
-    short
+    let start: String = key.chars().take(KEPT_OF_LONG_KEY).collect();
+    format!("{start}#{}", hex::encode(Sha256::digest(&key)))
 }
 
 #[cfg(test)]
@@ -381,10 +372,7 @@ mod tests {
         let short = shorten(long.clone());
         assert_eq!(short.chars().count(), KEY_LIMIT);
         assert!(short.starts_with(&"ä".repeat(190)));
-        let hash: String = Sha256::digest(long.as_bytes())
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect();
+        let hash = hex::encode(Sha256::digest(&long));
         assert_eq!(short, format!("{}#{hash}", "ä".repeat(190)));
         assert_ne!(short, shorten(format!("{}b", "ä".repeat(299))));
         assert_eq!(shorten("ä".repeat(255)), "ä".repeat(255));

@@ -12,8 +12,8 @@
 use std::any::TypeId;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use sea_orm::{ActiveModelTrait, Delete, Insert, QueryTrait, Statement, Update, Value};
 
 use super::any_entity::AnyEntity;
@@ -82,15 +82,6 @@ static DETECTORS: AtomicUsize = AtomicUsize::new(0);
 #[derive(Debug)]
 pub(super) struct Watching(());
 
-/// Whether anybody will ask whose a statement on this entity is.
-fn is_wanted(conn: Conn<'_>, entity: &AnyEntity) -> bool {
-    if conn.captures_statements() {
-        registry::is_shared(entity)
-    } else {
-        DETECTORS.load(Ordering::Relaxed) > 0
-    }
-}
-
 impl Watching {
     pub(super) fn begin() -> Self {
         DETECTORS.fetch_add(1, Ordering::Relaxed);
@@ -104,13 +95,19 @@ impl Drop for Watching {
     }
 }
 
+/// Whether anybody will ask about this entity's statements.
+fn is_wanted(conn: Conn<'_>, entity: &AnyEntity) -> bool {
+    if conn.captures_statements() {
+        registry::is_shared(entity)
+    } else {
+        DETECTORS.load(Ordering::Relaxed) > 0
+    }
+}
+
 /// The most entries that are kept. Writes that were dropped half-way leave theirs behind; the oldest go first.
 const MOST: usize = 1_024;
 
-fn expected() -> MutexGuard<'static, VecDeque<Expected>> {
-    static EXPECTED: Mutex<VecDeque<Expected>> = Mutex::new(VecDeque::new());
-    EXPECTED.lock().unwrap_or_else(PoisonError::into_inner)
-}
+static EXPECTED: Mutex<VecDeque<Expected>> = Mutex::new(VecDeque::new());
 
 /// Notes the statement that SeaORM is about to run for this model. It runs none to update or delete without a key, or with nothing to set.
 pub(super) fn expect<A>(conn: Conn<'_>, active_model: &A, operation: Operation)
@@ -138,7 +135,7 @@ where
 }
 
 fn add(entity: &'static AnyEntity, operation: Operation, statement: Statement) {
-    let mut expected = expected();
+    let mut expected = EXPECTED.lock();
     if expected.len() >= MOST {
         expected.pop_front();
     }
@@ -158,7 +155,7 @@ pub(super) fn expect_no_more(conn: Conn<'_>, entity: &AnyEntity, operation: Oper
         return;
     }
     let origin = Origin::current();
-    let mut expected = expected();
+    let mut expected = EXPECTED.lock();
     let is_of = |entry: &Expected| {
         entry.origin == origin && entry.operation == operation && entry.entity.table == entity.table
     };
@@ -170,7 +167,7 @@ pub(super) fn expect_no_more(conn: Conn<'_>, entity: &AnyEntity, operation: Oper
 
 /// Whether this statement of this task was expected; each entry matches once. The entry of a failed statement is removed: no after-hook follows.
 pub(super) fn has_come(statement: &Statement, failed: bool) -> bool {
-    let mut expected = expected();
+    let mut expected = EXPECTED.lock();
     let places = matching(&expected, statement);
     for place in places.iter().rev() {
         if failed {
@@ -184,7 +181,7 @@ pub(super) fn has_come(statement: &Statement, failed: bool) -> bool {
 
 /// The entity for which this statement of this task was expected, if any. Removes its entries.
 pub(super) fn entity_of(statement: &Statement) -> Option<TypeId> {
-    let mut expected = expected();
+    let mut expected = EXPECTED.lock();
     let places = matching(&expected, statement);
     let removed = places.iter().rev().filter_map(|place| expected.remove(*place));
     removed.map(|entry| entry.entity.id).last()

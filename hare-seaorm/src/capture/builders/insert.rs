@@ -62,8 +62,8 @@ macro_rules! exec {
     };
 }
 
-/// The methods for conflicts that `Insert` and `InsertMany` share. `$is_empty` tells whether a builder has no rows.
-macro_rules! conflicts {
+/// The methods that `Insert` and `InsertMany` share. `$is_empty` tells whether a builder has no rows.
+macro_rules! shared_methods {
     ($is_empty:expr) => {
         /// What happens to a row that is there already. Those that are updated make events of updates.
         pub fn on_conflict(mut self, on_conflict: OnConflict) -> Self {
@@ -103,6 +103,30 @@ macro_rules! conflicts {
         pub fn on_empty_do_nothing(self) -> TryInsert<A> {
             self.try_insert()
         }
+
+        /// Runs the insert and answers how many rows there were. Of no models, nothing is run.
+        pub fn exec_without_returning<'a, C>(self, db: &'a C) -> BoxFuture<'a, Result<u64, DbErr>>
+        where
+            C: ConnectionTrait,
+            A: 'a,
+        {
+            let statement = self.inner.as_query().clone();
+            Box::pin(async move {
+                if $is_empty(&self) {
+                    return Ok(0);
+                }
+                match count(
+                    Conn::new(db),
+                    A::Entity::captured(),
+                    Write::Insert(statement),
+                )
+                .await?
+                {
+                    Some(affected) => Ok(affected),
+                    None => self.inner.exec_without_returning(db).await,
+                }
+            })
+        }
     };
 }
 
@@ -118,26 +142,11 @@ where
         }
     }
 
-    conflicts!(|_: &Self| false);
+    shared_methods!(|_: &Self| false);
 
     exec! {
         /// Inserts the row and answers its key.
         exec as exec -> InsertResult<A>
-    }
-
-    /// Inserts the row and answers how many there were.
-    pub fn exec_without_returning<'a, C>(self, db: &'a C) -> BoxFuture<'a, Result<u64, DbErr>>
-    where
-        C: ConnectionTrait,
-        A: 'a,
-    {
-        let statement = self.inner.as_query().clone();
-        Box::pin(async move {
-            match count(Conn::new(db), A::Entity::captured(), Write::Insert(statement)).await? {
-                Some(affected) => Ok(affected),
-                None => self.inner.exec_without_returning(db).await,
-            }
-        })
     }
 }
 
@@ -179,29 +188,11 @@ where
         }
     }
 
-    conflicts!(|this: &Self| this.is_empty);
+    shared_methods!(|this: &Self| this.is_empty);
 
     exec! {
         /// Inserts the rows and answers the key of the last. Of no models, nothing is run.
         exec as exec -> InsertManyResult<A>
-    }
-
-    /// Inserts the rows and answers how many there were. Of no models, nothing is run.
-    pub fn exec_without_returning<'a, C>(self, db: &'a C) -> BoxFuture<'a, Result<u64, DbErr>>
-    where
-        C: ConnectionTrait,
-        A: 'a,
-    {
-        let statement = self.inner.as_query().clone();
-        Box::pin(async move {
-            if self.is_empty {
-                return Ok(0);
-            }
-            match count(Conn::new(db), A::Entity::captured(), Write::Insert(statement)).await? {
-                Some(affected) => Ok(affected),
-                None => self.inner.exec_without_returning(db).await,
-            }
-        })
     }
 }
 

@@ -6,6 +6,7 @@ mod catalogue;
 
 use std::fmt;
 
+use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr};
 
 use super::any_entity::{AnyEntity, AnyOutbox, columns_of};
@@ -51,7 +52,7 @@ impl Report {
     /// # Errors
     /// [`Error::Config`] with every problem, if there is one.
     pub fn into_result(self) -> Result<(), Error> {
-        ConfigError::all(self.problems).map_or(Ok(()), |problems| Err(problems.into()))
+        Ok(ConfigError::check(self.problems)?)
     }
 }
 
@@ -159,11 +160,9 @@ impl<'a> Check<'a> {
         for problem in names::problems_of(captured.iter().copied()) {
             self.problem(problem);
         }
-        for (position, one) in captured.iter().enumerate() {
-            let earlier = &captured[..position];
-            if !earlier.iter().any(|other| other.outbox.id == one.outbox.id) {
-                self.outbox(&one.outbox, captured).await?;
-            }
+        let one_per_outbox = captured.iter().unique_by(|one| one.outbox.id).collect_vec();
+        for one in one_per_outbox {
+            self.outbox(&one.outbox, captured).await?;
         }
         for one in captured {
             if let Some(refusal) = &one.refusal {
@@ -235,9 +234,8 @@ impl<'a> Check<'a> {
             ));
         }
         let writers = captured.iter().filter(|one| one.outbox.id == outbox.id);
-        let mut labels: Vec<_> = writers.map(|one| &one.label).collect();
-        labels.dedup();
-        let purpose = format!(", for the events of {},", listed(labels));
+        let labels = listed(writers.map(|one| &one.label).dedup());
+        let purpose = format!(", for the events of {labels},");
         self.outbox_table(table, &outbox.columns, &outbox.conflict_columns, &purpose)
             .await?;
         Ok(())
@@ -481,6 +479,5 @@ impl<'a> Check<'a> {
 
 /// Names in backticks, with commas between them.
 fn listed(names: impl IntoIterator<Item = impl fmt::Display>) -> String {
-    let quoted: Vec<_> = names.into_iter().map(|name| format!("`{name}`")).collect();
-    quoted.join(", ")
+    names.into_iter().map(|name| format!("`{name}`")).join(", ")
 }
