@@ -114,8 +114,13 @@ impl RabbitMqDelivery {
         for (name, value) in self.headers.headers_of(event)?.into_iter().chain(attributes) {
             headers.insert(short(&name)?, AMQPValue::LongString(value.into()));
         }
+        let content_type = short(&content.content_type).map_err(|_| {
+            DeliveryError::failed(format!(
+                "the `datacontenttype` of a CloudEvent must have at most {LONGEST_NAME} bytes in AMQP, and no NUL"
+            ))
+        })?;
         let mut properties = BasicProperties::default()
-            .with_content_type((&*content.content_type).into())
+            .with_content_type(content_type)
             .with_delivery_mode(PERSISTENT)
             .with_headers(headers);
         // In seconds since 1970.
@@ -153,5 +158,27 @@ impl<M: OutboxEvent> OutboxDelivery<M> for RabbitMqDelivery {
     async fn close(&self) -> Result<(), DeliveryError> {
         self.publisher.close().await;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+#[cfg(feature = "testing")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_content_type_that_amqp_cannot_carry_fails_its_event() {
+        let delivery = RabbitMqDelivery::new("").binary_cloud_events();
+        let message = |content_type: &str| {
+            let mut payload =
+                serde_json::json!({"specversion": "1.0", "id": "7", "source": "/a", "type": "b"});
+            payload["datacontenttype"] = content_type.into();
+            delivery.message(&crate::testing::event("a", &payload))
+        };
+        assert!(message(&"x".repeat(255)).is_ok());
+        for content_type in [&"x".repeat(256), "text/\0"] {
+            let error = message(content_type).unwrap_err();
+            assert!(!error.is_unavailable() && error.text().contains("`datacontenttype`"));
+        }
     }
 }

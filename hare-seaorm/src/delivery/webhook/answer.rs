@@ -151,6 +151,7 @@ fn retry_after(headers: &HeaderMap, now: DateTime<Utc>) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::delivery::WebhookDelivery;
 
     #[test]
     fn a_wait_is_named_in_seconds_or_by_a_date() {
@@ -178,6 +179,19 @@ mod tests {
             assert_eq!(wait(value), seconds, "{value}");
         }
         assert_eq!(retry_after(&HeaderMap::new(), now), None);
+    }
+
+    #[test]
+    fn a_gateway_that_names_a_wait_of_zero_is_a_silence() {
+        let (now, pause) = (Instant::now(), Duration::from_secs(60));
+        let delivery: WebhookDelivery = WebhookDelivery::new("").silences(1, pause);
+        let answer = Answer {
+            status: StatusCode::SERVICE_UNAVAILABLE,
+            retry_after: Some(Duration::ZERO),
+            body: Vec::new(),
+        };
+        delivery.note(1, now, Some(&answer));
+        assert!(delivery.state.breaker.ask(1, now + pause / 2, pause).is_err());
     }
 
     #[test]

@@ -108,7 +108,8 @@ impl Breaker {
             None => (silence.count >= allowed).then_some(first),
             // A request from before the pause tells nothing new.
             Some(pause) if sent < pause.began => None,
-            Some(pause) => Some((pause.length * 2).min(LONGEST.max(first))),
+            // The pause before may be a very short one that the endpoint asked for.
+            Some(pause) => Some((pause.length * 2).clamp(first, LONGEST.max(first))),
         };
         if let Some(length) = length {
             silence.pause = Some(Pause {
@@ -190,6 +191,16 @@ mod tests {
         assert_eq!(breaker.ask(1, now + wait, REQUEST), Err(REQUEST));
         breaker.asked_to_wait(1, now, Duration::MAX);
         assert_eq!(breaker.ask(1, now, REQUEST), Err(LONGEST_ASKED));
+    }
+
+    #[test]
+    fn a_silence_after_a_short_wait_begins_a_whole_pause() {
+        let (breaker, now) = (Breaker::default(), Instant::now());
+        for wait in [Duration::ZERO, Duration::from_millis(1)] {
+            breaker.asked_to_wait(1, now, wait);
+            silent(&breaker, 1, now + wait);
+            assert_eq!(breaker.ask(1, now + wait, REQUEST), Err(FIRST));
+        }
     }
 
     #[test]

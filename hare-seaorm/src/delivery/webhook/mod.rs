@@ -336,7 +336,8 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
 
     fn note(&self, endpoint: Endpoint, sent: Instant, answer: Option<&Answer>) {
         let (breaker, options, now) = (&self.state.breaker, &self.options, Instant::now());
-        if let Some(wait) = answer.and_then(Answer::wait) {
+        // A wait of zero asks for no pause, and must not keep a gateway's answers from counting as silences.
+        if let Some(wait) = answer.and_then(Answer::wait).filter(|wait| !wait.is_zero()) {
             return breaker.asked_to_wait(endpoint, now, wait);
         }
         match answer {
