@@ -5,9 +5,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Deref;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rdkafka::client::ClientContext;
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::ConsumerContext;
@@ -128,17 +129,11 @@ fn is_secret(name: &str) -> bool {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LastError(Arc<Mutex<Option<String>>>);
 
-impl LastError {
-    fn get(&self) -> Option<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-}
-
 impl ClientContext for LastError {
     fn error(&self, error: KafkaError, reason: &str) {
         // `AllBrokersDown` says only how many brokers are down, not why.
         if error.rdkafka_error_code() != Some(RDKafkaErrorCode::AllBrokersDown) {
-            *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(reason.to_owned());
+            *self.0.lock() = Some(reason.to_owned());
         }
     }
 }
@@ -225,7 +220,8 @@ impl Producer {
         let metadata = match self.client.metadata(topic, within) {
             Ok(metadata) => metadata,
             Err(error) => {
-                let reason = self.last_error.get().unwrap_or_else(|| error.to_string());
+                let last_error = self.last_error.0.lock().clone();
+                let reason = last_error.unwrap_or_else(|| error.to_string());
                 return Some(format!("no broker answers: {reason}"));
             }
         };
@@ -272,16 +268,12 @@ impl Producers {
         self.given.is_some()
     }
 
-    fn opened(&self) -> MutexGuard<'_, Option<Producer>> {
-        self.opened.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The producer, made with these defaults if there is none. That connects in the background.
     pub(crate) fn get(&self, defaults: &[(&str, &str)]) -> KafkaResult<Producer> {
         if let Some(given) = &self.given {
             return Ok(given.clone());
         }
-        let mut opened = self.opened();
+        let mut opened = self.opened.lock();
         if let Some(producer) = &*opened {
             return Ok(producer.clone());
         }
@@ -294,7 +286,7 @@ impl Producers {
     /// Has the next use open another producer than this one, which whoever uses it may go on with.
     pub(crate) fn set_apart(&self, producer: &Producer) {
         let is_same = |known: &mut Producer| Arc::ptr_eq(&known.client, &producer.client);
-        drop(self.opened().take_if(is_same));
+        drop(self.opened.lock().take_if(is_same));
     }
 
     /// Has a producer that we opened forget its messages, so that none is sent later; others who wait for theirs are told so. The next use
@@ -316,7 +308,7 @@ impl Producers {
 
     /// Sends what is left, and closes what was opened.
     pub(crate) async fn close(&self) -> KafkaResult<()> {
-        let Some(producer) = self.opened().take() else {
+        let Some(producer) = self.opened.lock().take() else {
             return Ok(());
         };
         let flushing = tokio::task::spawn_blocking(move || {

@@ -9,7 +9,7 @@
 
 use std::fmt;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -22,6 +22,7 @@ use lapin::uri::AMQPUri;
 use lapin::{
     BasicProperties, Channel, Confirmation, Connection, ConnectionProperties, ErrorKind, ExchangeKind,
 };
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -403,7 +404,7 @@ impl Publisher {
         let (runtime, ended) = oneshot::channel();
         // This task ends with the runtime, or when `Opened` is dropped.
         tokio::spawn(ended);
-        *self.opened() = Some(Opened {
+        *self.opened.lock() = Some(Opened {
             connection: Arc::clone(&connection),
             idle: Vec::new(),
             runtime,
@@ -411,19 +412,15 @@ impl Publisher {
         Ok(connection)
     }
 
-    fn opened(&self) -> MutexGuard<'_, Option<Opened>> {
-        self.opened.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The connection, if there is one and it was not lost.
     fn connected(&self) -> Option<Arc<Connection>> {
-        let mut opened = self.opened();
+        let mut opened = self.opened.lock();
         opened.take_if(|opened| !opened.connection.status().connected() || opened.runtime.is_closed());
         Some(Arc::clone(&opened.as_ref()?.connection))
     }
 
     fn idle(&self, connection: &Arc<Connection>) -> Option<Channel> {
-        let mut opened = self.opened();
+        let mut opened = self.opened.lock();
         let opened = opened.as_mut()?;
         if !Arc::ptr_eq(&opened.connection, connection) {
             return None;
@@ -433,7 +430,7 @@ impl Publisher {
     }
 
     fn give_back(&self, connection: &Arc<Connection>, channel: Channel) {
-        if let Some(opened) = self.opened().as_mut()
+        if let Some(opened) = self.opened.lock().as_mut()
             && Arc::ptr_eq(&opened.connection, connection)
         {
             opened.idle.push(channel);
@@ -442,7 +439,7 @@ impl Publisher {
 
     /// Has the next call open a connection. Calls that still use this one keep it open.
     fn forget(&self) {
-        *self.opened() = None;
+        *self.opened.lock() = None;
     }
 
     /// Closes the connection if it was opened here. If calls still use it, it closes when the last of them ends.
@@ -450,7 +447,7 @@ impl Publisher {
     /// # Cancel safety
     /// Cancel safe: dropped, it is closed all the same.
     pub(crate) async fn close(&self) {
-        let opened = self.opened().take();
+        let opened = self.opened.lock().take();
         let Some(Opened { connection, idle, .. }) = opened else {
             return;
         };

@@ -1,9 +1,10 @@
 //! What a batch delivery must keep to: how much at once, for how long, and when to begin nothing more.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 use crate::outbox::OutboxEvent;
@@ -139,7 +140,7 @@ impl Turns {
             return 0;
         }
         // Each call has its delivery's semaphore until it ends.
-        let of_delivery = self.sends.of_delivery();
+        let of_delivery = self.sends.of_delivery.lock();
         let calls = of_delivery.values().map(|sends| Arc::strong_count(sends) - 1);
         calls.sum::<usize>().min(self.sends.concurrency)
     }
@@ -155,7 +156,7 @@ pub(crate) struct Turn {
 impl Turn {
     /// The semaphore that limits single sends of the delivery at this address. A call keeps it until it ends: [`Turns::waiting`] counts on that.
     pub(super) fn sends_of(&self, address: usize) -> Arc<Semaphore> {
-        let mut of_delivery = self.sends.of_delivery();
+        let mut of_delivery = self.sends.of_delivery.lock();
         let sends = of_delivery
             .entry(address)
             .or_insert_with(|| Arc::new(Semaphore::new(self.sends.concurrency)));
@@ -168,12 +169,6 @@ impl Turn {
 struct Sends {
     concurrency: usize,
     of_delivery: Mutex<HashMap<usize, Arc<Semaphore>>>,
-}
-
-impl Sends {
-    fn of_delivery(&self) -> MutexGuard<'_, HashMap<usize, Arc<Semaphore>>> {
-        self.of_delivery.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// A request to stop, seen by everything that one run of a relay does. Clones share it; it is never taken back.

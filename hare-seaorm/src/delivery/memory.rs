@@ -25,6 +25,7 @@ use crate::outbox::{self, OutboxEvent};
 /// ```
 #[derive_where(Clone, Default)]
 pub struct MemoryDelivery<M = outbox::Model> {
+    /// The lock of `std`: with that of `parking_lot` this type could not be `RefUnwindSafe`.
     state: Arc<Mutex<State<M>>>,
     /// How many events have arrived in all.
     arrived: watch::Sender<usize>,

@@ -10,10 +10,11 @@
 
 use std::collections::BTreeMap;
 use std::iter::zip;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use redis::aio::{ConnectionLike, MultiplexedConnection, PubSub};
 use redis::io::tcp::TcpSettings;
 use redis::{
@@ -341,11 +342,11 @@ struct Opened {
 impl Opened {
     fn note(&self, has_answered: bool) {
         let heard = has_answered.then(Instant::now);
-        *self.heard.lock().unwrap_or_else(PoisonError::into_inner) = heard;
+        *self.heard.lock() = heard;
     }
 
     async fn is_alive(&self, patience: Duration) -> bool {
-        let heard = *self.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        let heard = *self.heard.lock();
         if heard.is_some_and(|heard| heard.elapsed() < SILENT) {
             return true;
         }

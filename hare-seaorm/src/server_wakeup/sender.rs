@@ -4,9 +4,10 @@
 //! sending and starts one.
 
 use std::error::Error as StdError;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use sea_orm::DbErr;
 use tokio::runtime::Handle;
 
@@ -94,13 +95,9 @@ impl<C: Channel> Sender<C> {
         }
     }
 
-    fn gathered(&self) -> MutexGuard<'_, Gathered> {
-        self.gathered.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Adds topics. The turn to send them, if nobody has it.
     fn gather(self: &Arc<Self>, topics: &[String]) -> Option<Turn<C>> {
-        let mut gathered = self.gathered();
+        let mut gathered = self.gathered.lock();
         gathered.pending.add(topics);
         if gathered.pending.topics.len() > MOST_TOPICS {
             gathered.pending.add(&[]);
@@ -118,7 +115,7 @@ impl<C: Channel> Sender<C> {
     /// Sends what is gathered. A failure is logged: the events are committed, and polling finds them.
     async fn send(&self) {
         let _sending = self.sending.lock().await;
-        let pending = std::mem::take(&mut self.gathered().pending);
+        let pending = std::mem::take(&mut self.gathered.lock().pending);
         if pending.is_empty() {
             return;
         }
@@ -148,7 +145,7 @@ impl<C: Channel> Turn<C> {
         while !self.is_over {
             tokio::time::sleep(GATHERED).await;
             self.sender.send().await;
-            let mut gathered = self.sender.gathered();
+            let mut gathered = self.sender.gathered.lock();
             self.is_over = gathered.pending.is_empty();
             gathered.has_task = !self.is_over;
         }
@@ -158,7 +155,7 @@ impl<C: Channel> Turn<C> {
 impl<C: Channel> Drop for Turn<C> {
     fn drop(&mut self) {
         if !self.is_over {
-            self.sender.gathered().has_task = false;
+            self.sender.gathered.lock().has_task = false;
         }
     }
 }

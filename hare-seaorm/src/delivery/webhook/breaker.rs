@@ -13,10 +13,10 @@
 //!
 //! Memory is bounded: only silent endpoints are kept, and the latest of them.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hashlink::LruCache;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::delivery::LONGEST_ASKED;
@@ -55,13 +55,9 @@ impl Default for Breaker {
 }
 
 impl Breaker {
-    fn silences(&self) -> MutexGuard<'_, LruCache<Endpoint, Silence>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Whether a request may be sent now, that takes no longer than `longest`; if not, how long to wait.
     pub(super) fn ask(&self, endpoint: Endpoint, now: Instant, longest: Duration) -> Result<(), Duration> {
-        let mut silences = self.silences();
+        let mut silences = self.0.lock();
         let pause = silences
             .get_mut(&endpoint)
             .and_then(|silence| silence.pause.as_mut());
@@ -78,7 +74,7 @@ impl Breaker {
 
     /// The endpoint answered.
     pub(super) fn answered(&self, endpoint: Endpoint) {
-        self.silences().remove(&endpoint);
+        self.0.lock().remove(&endpoint);
     }
 
     /// The endpoint answered that nothing should come for so long.
@@ -89,7 +85,7 @@ impl Breaker {
             began: now,
             until: now + wait,
         });
-        self.silences().insert(endpoint, Silence { count: 0, pause });
+        self.0.lock().insert(endpoint, Silence { count: 0, pause });
     }
 
     /// A request that was sent at `sent` was not answered. `allowed` silences in a row begin a pause, at first of this length.
@@ -101,7 +97,7 @@ impl Breaker {
         allowed: u32,
         first: Duration,
     ) {
-        let mut silences = self.silences();
+        let mut silences = self.0.lock();
         let mut silence = silences.get(&endpoint).copied().unwrap_or_default();
         silence.count = silence.count.saturating_add(1);
         let length = match silence.pause {
@@ -209,6 +205,6 @@ mod tests {
         for endpoint in 0..MOST_ENDPOINTS as u64 * 2 {
             silent(&breaker, endpoint, now);
         }
-        assert_eq!(breaker.silences().len(), MOST_ENDPOINTS);
+        assert_eq!(breaker.0.lock().len(), MOST_ENDPOINTS);
     }
 }

@@ -6,9 +6,10 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Client, ClientBuilder, redirect};
 
@@ -24,10 +25,6 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    fn open(&self) -> MutexGuard<'_, [Option<Client>; 2]> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The client that looks up names, or the one that only connects to addresses that are [held](Self::hold). `limit`: of a whole request.
     pub(super) fn client(
         &self,
@@ -35,7 +32,7 @@ impl Clients {
         limit: Duration,
         change: Option<&Change>,
     ) -> Result<Client, reqwest::Error> {
-        let mut open = self.open();
+        let mut open = self.open.lock();
         let place = &mut open[usize::from(is_checked)];
         if let Some(client) = place {
             return Ok(client.clone());
@@ -68,14 +65,14 @@ impl Clients {
             host: host.to_owned(),
             addresses: Arc::new(addresses),
         };
-        let mut hosts = self.checked.hosts();
+        let mut hosts = self.checked.0.lock();
         let of_host = hosts.entry(held.host.clone()).or_default();
         of_host.push(Arc::clone(&held.addresses));
         held
     }
 
     pub(super) fn close(&self) {
-        *self.open() = [None, None];
+        *self.open.lock() = [None, None];
     }
 }
 
@@ -85,15 +82,9 @@ type Hosts = HashMap<String, Vec<Arc<Vec<IpAddr>>>>;
 #[derive(Default)]
 struct Checked(Mutex<Hosts>);
 
-impl Checked {
-    fn hosts(&self) -> MutexGuard<'_, Hosts> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 impl Resolve for Checked {
     fn resolve(&self, name: Name) -> Resolving {
-        let found = match self.hosts().get(name.as_str()).and_then(|held| held.last()) {
+        let found = match self.0.lock().get(name.as_str()).and_then(|held| held.last()) {
             Some(addresses) => {
                 // With port 0, the URL's is taken.
                 let addresses = Vec::clone(addresses).into_iter();
@@ -115,7 +106,7 @@ pub(super) struct PinnedAddresses {
 
 impl Drop for PinnedAddresses {
     fn drop(&mut self) {
-        let mut hosts = self.checked.hosts();
+        let mut hosts = self.checked.0.lock();
         if let Some(held) = hosts.get_mut(&self.host) {
             held.retain(|other| !Arc::ptr_eq(other, &self.addresses));
             if held.is_empty() {
