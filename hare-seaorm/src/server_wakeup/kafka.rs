@@ -15,7 +15,7 @@ use rdkafka::{Offset, TopicPartitionList};
 use sea_orm::{DatabaseConnection, DbBackend};
 
 use super::message;
-use super::sender::{Channel, Sender};
+use super::sender::{Sender, Server};
 use crate::error::ConfigError;
 use crate::kafka::{Detached, LastError, Options, Producers, confirmed, topic_problem};
 use crate::wakeup::{OutboxWakeup, Signals, WakeupError};
@@ -58,13 +58,12 @@ const CONSUMER: [(&str, &str); 5] = [
 ///
 /// Encryption and logins need features of the crate `rdkafka`: see [`KafkaDelivery`](crate::KafkaDelivery).
 pub struct KafkaWakeup {
-    sender: Arc<Sender<SignalTopic>>,
+    sender: Arc<Sender<Cluster>>,
 }
 
-/// The Kafka topic that signals go to.
-struct SignalTopic {
+/// The brokers that signals go to.
+struct Cluster {
     producers: Producers,
-    topic: String,
     retention: Option<Duration>,
     /// The topic was there when we last looked.
     is_created: AtomicBool,
@@ -73,11 +72,10 @@ struct SignalTopic {
 impl fmt::Debug for KafkaWakeup {
     /// Without the values of options, which may be secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let channel = &self.sender.channel;
         f.debug_struct("KafkaWakeup")
-            .field("options", &channel.producers.options)
-            .field("topic", &channel.topic)
-            .field("retention", &channel.retention)
+            .field("options", &self.sender.server.producers.options)
+            .field("topic", &self.sender.channel)
+            .field("retention", &self.sender.server.retention)
             .finish_non_exhaustive()
     }
 }
@@ -90,31 +88,29 @@ impl KafkaWakeup {
     }
 
     fn of(options: Options, topic: String, retention: Option<Duration>) -> Self {
-        Self {
-            sender: Sender::new(SignalTopic {
-                producers: Producers::new(options),
-                topic,
-                retention,
-                is_created: AtomicBool::new(false),
-            }),
-        }
+        let cluster = Cluster {
+            producers: Producers::new(options),
+            retention,
+            is_created: AtomicBool::new(false),
+        };
+        let sender = Sender::new(cluster, topic);
+        Self { sender }
     }
 
     /// The Kafka topic. Default `hare_outbox`, from 1 to 249 letters, digits, dots, underscores and hyphens. Relays hear only what is told
     /// through theirs.
     #[must_use]
     pub fn topic(self, name: impl Into<String>) -> Self {
-        let channel = &self.sender.channel;
-        Self::of(channel.producers.options.clone(), name.into(), channel.retention)
+        let options = self.sender.server.producers.options.clone();
+        Self::of(options, name.into(), self.sender.server.retention)
     }
 
     /// How long the topic keeps messages, if it is created here; `None` leaves that to the brokers. Default one minute, at least a
     /// second.
     #[must_use]
     pub fn retention(self, time: impl Into<Option<Duration>>) -> Self {
-        let channel = &self.sender.channel;
-        let options = channel.producers.options.clone();
-        Self::of(options, channel.topic.clone(), time.into())
+        let options = self.sender.server.producers.options.clone();
+        Self::of(options, self.sender.channel.clone(), time.into())
     }
 
     /// Sets an option of librdkafka, by the name and within the range that
@@ -122,10 +118,9 @@ impl KafkaWakeup {
     /// `security.protocol`.
     #[must_use]
     pub fn option(self, name: impl Into<String>, value: impl Into<String>) -> Self {
-        let channel = &self.sender.channel;
-        let mut options = channel.producers.options.clone();
+        let mut options = self.sender.server.producers.options.clone();
         options.set(name.into(), value.into());
-        Self::of(options, channel.topic.clone(), channel.retention)
+        Self::of(options, self.sender.channel.clone(), self.sender.server.retention)
     }
 }
 
@@ -136,11 +131,10 @@ impl OutboxWakeup for KafkaWakeup {
     }
 
     fn check(&self, _backend: DbBackend) -> Result<(), ConfigError> {
-        let channel = &self.sender.channel;
-        let options = &channel.producers.options;
+        let options = &self.sender.server.producers.options;
         let mut problems = options.problems("KafkaWakeup", &PRODUCER);
-        problems.extend(topic_problem("KafkaWakeup", &channel.topic));
-        if let Some(retention) = channel.retention.filter(|time| *time < Duration::from_secs(1)) {
+        problems.extend(topic_problem("KafkaWakeup", &self.sender.channel));
+        if let Some(retention) = self.sender.server.retention.filter(|time| time.as_secs() == 0) {
             problems.push(format!(
                 "the `retention` of `KafkaWakeup` is {retention:?}: it must be at least a second, or `None`"
             ));
@@ -149,10 +143,10 @@ impl OutboxWakeup for KafkaWakeup {
     }
 
     async fn listen(&self, _db: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {
-        let channel = &self.sender.channel;
-        channel.is_created.store(false, Ordering::Relaxed);
-        let refusal = channel.create().await?;
-        let consumer = channel.consumer(refusal).await?;
+        let Sender { server, channel, .. } = &*self.sender;
+        server.is_created.store(false, Ordering::Relaxed);
+        let refusal = server.create(channel).await?;
+        let consumer = server.consumer(channel.clone(), refusal).await?;
         // Anything may have been written before it listened.
         signals.merge(&[]);
         loop {
@@ -171,14 +165,10 @@ impl OutboxWakeup for KafkaWakeup {
 }
 
 #[async_trait::async_trait]
-impl Channel for SignalTopic {
-    fn name(&self) -> &str {
-        &self.topic
-    }
-
-    async fn tell(&self, topics: &[String]) -> Result<(), WakeupError> {
-        let refusal = self.create().await?;
-        let told = self.send(&message::write(topics)).await;
+impl Server for Cluster {
+    async fn tell(&self, topic: &str, topics: &[String]) -> Result<(), WakeupError> {
+        let refusal = self.create(topic).await?;
+        let told = self.send(topic, &message::write(topics)).await;
         told.map_err(|error| {
             // The topic may have been deleted.
             self.is_created.store(false, Ordering::Relaxed);
@@ -192,7 +182,7 @@ impl Channel for SignalTopic {
     }
 }
 
-impl SignalTopic {
+impl Cluster {
     fn client<C>(&self, defaults: &[(&str, &str)]) -> Result<Detached<C>, WakeupError>
     where
         C: FromClientConfigAndContext<LastError> + Send,
@@ -202,9 +192,9 @@ impl SignalTopic {
         client.map(Detached::new).map_err(WakeupError::new)
     }
 
-    async fn send(&self, message: &str) -> Result<(), KafkaError> {
+    async fn send(&self, topic: &str, message: &str) -> Result<(), KafkaError> {
         let producer = self.producers.get(&PRODUCER)?;
-        let record = FutureRecord::to(&self.topic).payload(message.as_bytes());
+        let record = FutureRecord::to(topic).payload(message.as_bytes());
         let sent = async { confirmed(producer.client.send(record)?).await }.await;
         if sent.is_err() {
             self.producers.forget(&producer).await;
@@ -214,14 +204,14 @@ impl SignalTopic {
 
     /// Creates the topic, unless it was there before. That the brokers refuse to is no failure yet, for it may exist all the same: the
     /// refusal is what to say if it does not.
-    async fn create(&self) -> Result<Option<WakeupError>, WakeupError> {
+    async fn create(&self, topic: &str) -> Result<Option<WakeupError>, WakeupError> {
         if self.is_created.load(Ordering::Relaxed) {
             return Ok(None);
         }
         let admin = self.client::<AdminClient<LastError>>(&[])?;
         let retention = self.retention.map(|time| time.as_millis().to_string());
         // As many replicas as the brokers give by default.
-        let mut topic = NewTopic::new(&self.topic, 1, TopicReplication::Fixed(-1));
+        let mut topic = NewTopic::new(topic, 1, TopicReplication::Fixed(-1));
         if let Some(retention) = &retention {
             // Only whole segments are deleted, and none that is written to.
             topic = topic.set("retention.ms", retention).set("segment.ms", retention);
@@ -246,10 +236,10 @@ impl SignalTopic {
     /// A consumer that reads all partitions of the topic from where they end now.
     async fn consumer(
         &self,
+        topic: String,
         refusal: Option<WakeupError>,
     ) -> Result<Detached<StreamConsumer<LastError>>, WakeupError> {
         let consumer = self.client::<StreamConsumer<LastError>>(&CONSUMER)?;
-        let topic = self.topic.clone();
         let assigning = tokio::task::spawn_blocking(move || {
             let metadata = consumer.fetch_metadata(Some(&topic), ANSWERED_WITHIN)?;
             let mut ends = TopicPartitionList::new();

@@ -14,7 +14,7 @@ use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, Statement, Value};
 use tokio::runtime::Handle;
 
 use super::health_check_problem;
-use super::sender::{Channel, Sender, within};
+use super::sender::{Sender, Server, within};
 use crate::connection::postgres_pool;
 use crate::error::ConfigError;
 use crate::wakeup::{OutboxWakeup, Signals, WakeupError};
@@ -99,14 +99,8 @@ const APPLICATION_NAME: &str = "hare-seaorm listener";
 /// does with `pool_mode = transaction`, has none to give. A relay that finds itself behind one does not listen: the log says why, and it
 /// only polls. Give the relay a connection to the server itself, or to a pooler of sessions. Writers may notify through any pooler.
 pub struct ListenNotifyWakeup {
-    sender: Arc<Sender<Notifying>>,
+    sender: Arc<Sender<DatabaseConnection>>,
     health_check: Duration,
-}
-
-/// The database and the channel that signals go to.
-struct Notifying {
-    db: DatabaseConnection,
-    name: String,
 }
 
 impl ListenNotifyWakeup {
@@ -114,10 +108,7 @@ impl ListenNotifyWakeup {
     /// a relay starts.
     pub fn new(db: &DatabaseConnection) -> Self {
         Self {
-            sender: Sender::new(Notifying {
-                db: db.clone(),
-                name: "hare_outbox".to_owned(),
-            }),
+            sender: Sender::new(db.clone(), "hare_outbox".to_owned()),
             health_check: Duration::from_secs(30),
         }
     }
@@ -125,10 +116,7 @@ impl ListenNotifyWakeup {
     /// The channel. Default `hare_outbox`, from 1 to 63 bytes. Relays hear only what is notified on theirs.
     #[must_use]
     pub fn channel(self, name: impl Into<String>) -> Self {
-        let sender = Sender::new(Notifying {
-            db: self.sender.channel.db.clone(),
-            name: name.into(),
-        });
+        let sender = Sender::new(self.sender.server.clone(), name.into());
         Self { sender, ..self }
     }
 
@@ -145,7 +133,7 @@ impl fmt::Debug for ListenNotifyWakeup {
     /// Without the pool, whose options hold a password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ListenNotifyWakeup")
-            .field("channel", &self.sender.channel.name)
+            .field("channel", &self.sender.channel)
             .field("health_check", &self.health_check)
             .finish_non_exhaustive()
     }
@@ -159,13 +147,13 @@ impl OutboxWakeup for ListenNotifyWakeup {
 
     fn in_transaction(&self, backend: DbBackend, topics: &[String]) -> Option<Statement> {
         let payloads = payloads(topics)?;
-        (backend == DbBackend::Postgres).then(|| notify(&self.sender.channel.name, payloads))
+        (backend == DbBackend::Postgres).then(|| notify(&self.sender.channel, payloads))
     }
 
     fn check(&self, backend: DbBackend) -> Result<(), ConfigError> {
-        let Notifying { db, name } = &self.sender.channel;
+        let name = &self.sender.channel;
         let mut problems = Vec::new();
-        if postgres_pool(db).is_none() {
+        if postgres_pool(&self.sender.server).is_none() {
             problems.push(
                 "`ListenNotifyWakeup` was made with a connection that is no pool of PostgreSQL".to_owned(),
             );
@@ -193,8 +181,7 @@ impl OutboxWakeup for ListenNotifyWakeup {
         if !within(CONNECTED_WITHIN, has_a_session(listener, pool), silent).await? {
             return Err(without_session());
         }
-        let channel = &self.sender.channel.name;
-        within(CONNECTED_WITHIN, listener.listen(channel), silent).await?;
+        within(CONNECTED_WITHIN, listener.listen(&self.sender.channel), silent).await?;
         // Anything may have been written before it listened.
         signals.merge(&[]);
         loop {
@@ -216,16 +203,12 @@ impl OutboxWakeup for ListenNotifyWakeup {
 }
 
 #[async_trait::async_trait]
-impl Channel for Notifying {
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    async fn tell(&self, topics: &[String]) -> Result<(), WakeupError> {
+impl Server for DatabaseConnection {
+    async fn tell(&self, channel: &str, topics: &[String]) -> Result<(), WakeupError> {
         let Some(payloads) = payloads(topics) else {
             return Ok(());
         };
-        let sent = self.db.execute_raw(notify(&self.name, payloads)).await;
+        let sent = self.execute_raw(notify(channel, payloads)).await;
         sent.map(drop).map_err(WakeupError::new)
     }
 }

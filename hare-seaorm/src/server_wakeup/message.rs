@@ -1,13 +1,13 @@
 //! What brokers carry for a wakeup: topics in order, each on a line. An empty message stands for any topic.
 
+use itertools::Itertools;
+
 /// The message that tells of these topics.
 pub(super) fn write(topics: &[String]) -> String {
     if topics.iter().any(|topic| topic.contains('\n')) {
         return String::new();
     }
-    let mut topics = topics.to_vec();
-    topics.sort_unstable();
-    topics.join("\n")
+    topics.iter().sorted_unstable().join("\n")
 }
 
 /// The topics that a message tells of; none for any. What is no text wakes everybody too.

@@ -12,7 +12,7 @@ use sea_orm::{DatabaseConnection, DbBackend};
 use uuid::Uuid;
 
 use super::message;
-use super::sender::{Channel, Sender, within};
+use super::sender::{Sender, Server, within};
 use crate::delivery::BatchLimits;
 use crate::delivery::amqp::{Broker, Message, Publisher, declare_fanout, name_problem, short};
 use crate::error::ConfigError;
@@ -45,13 +45,7 @@ const DONE_WITHIN: Duration = Duration::from_secs(30);
 /// The exchange is a durable fanout exchange and declared when it is first used, so the user needs the permission to configure it. Each process
 /// listens on a connection of its own, with a queue that is deleted when it stops.
 pub struct RabbitMqWakeup {
-    sender: Arc<Sender<Exchange>>,
-}
-
-/// Where signals go.
-struct Exchange {
-    publisher: Publisher,
-    name: String,
+    sender: Arc<Sender<Publisher>>,
 }
 
 impl RabbitMqWakeup {
@@ -71,28 +65,20 @@ impl RabbitMqWakeup {
         let mut publisher = Publisher::new(broker);
         // A name that AMQP does not allow is refused by `check`.
         publisher.declared = short(exchange).ok();
-        Self {
-            sender: Sender::new(Exchange {
-                publisher,
-                name: exchange.to_owned(),
-            }),
-        }
+        let sender = Sender::new(publisher, exchange.to_owned());
+        Self { sender }
     }
 
     /// The exchange. Default `hare_outbox`, from 1 to 200 bytes, and not beginning with `amq.`, which the broker keeps for itself. Relays hear
     /// only what is signalled through theirs.
     #[must_use]
     pub fn exchange(self, name: impl AsRef<str>) -> Self {
-        Self::to(self.broker().clone(), name.as_ref())
-    }
-
-    fn broker(&self) -> &Broker {
-        &self.sender.channel.publisher.broker
+        Self::to(self.sender.server.broker.clone(), name.as_ref())
     }
 
     /// Binds a new queue to the exchange, and consumes from it.
     async fn subscribe(&self, exchange: ShortString) -> lapin::Result<Subscription> {
-        let connection = self.broker().connect().await?;
+        let connection = self.sender.server.broker.connect().await?;
         let channel = connection.create_channel().await?;
         declare_fanout(&channel, &exchange).await?;
         // With a name of ours: a connection that recovers declares it again, and must not do so with one of the broker's.
@@ -138,8 +124,8 @@ impl fmt::Debug for RabbitMqWakeup {
     /// Without user and password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RabbitMqWakeup")
-            .field("broker", self.broker())
-            .field("exchange", &self.sender.channel.name)
+            .field("broker", &self.sender.server.broker)
+            .field("exchange", &self.sender.channel)
             .finish_non_exhaustive()
     }
 }
@@ -151,8 +137,8 @@ impl OutboxWakeup for RabbitMqWakeup {
     }
 
     fn check(&self, _backend: DbBackend) -> Result<(), ConfigError> {
-        let name = &self.sender.channel.name;
-        let mut problems = Vec::from_iter(self.broker().problem("RabbitMqWakeup"));
+        let name = &self.sender.channel;
+        let mut problems = Vec::from_iter(self.sender.server.broker.problem("RabbitMqWakeup"));
         if name.is_empty() || name.starts_with("amq.") {
             problems.push(format!(
                 "the `exchange` of `RabbitMqWakeup` is {name:?}: it must not be empty, nor begin with `amq.`, which only RabbitMQ declares"
@@ -163,7 +149,7 @@ impl OutboxWakeup for RabbitMqWakeup {
     }
 
     async fn listen(&self, _db: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {
-        let exchange = short(&self.sender.channel.name).map_err(WakeupError::new)?;
+        let exchange = short(&self.sender.channel).map_err(WakeupError::new)?;
         let late = || format!("RabbitMQ did not let it listen within {DONE_WITHIN:?}");
         let mut subscription = within(DONE_WITHIN, self.subscribe(exchange), late).await?;
         // Anything may have been written before it listened.
@@ -182,25 +168,19 @@ impl OutboxWakeup for RabbitMqWakeup {
 }
 
 #[async_trait::async_trait]
-impl Channel for Exchange {
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    async fn tell(&self, topics: &[String]) -> Result<(), WakeupError> {
+impl Server for Publisher {
+    async fn tell(&self, exchange: &str, topics: &[String]) -> Result<(), WakeupError> {
         let id = Uuid::now_v7().to_string();
         let message = Message::new(&id, "", BasicProperties::default(), message::write(topics));
         let mut message = message.map_err(WakeupError::new)?;
         // A signal that no relay listens to is no failure.
         message.is_mandatory = false;
-        let (messages, limits) = (vec![Ok(message)], BatchLimits::new(1, DONE_WITHIN));
-        let sent = self.publisher.publish(&self.name, messages, limits).await;
-        sent.into_iter()
-            .try_for_each(|sent| sent.map(drop))
-            .map_err(WakeupError::new)
+        let limits = BatchLimits::new(1, DONE_WITHIN);
+        let answer = self.publish(exchange, vec![Ok(message)], limits).await.pop();
+        answer.transpose().map(drop).map_err(WakeupError::new)
     }
 
     async fn close(&self) {
-        self.publisher.close().await;
+        Publisher::close(self).await;
     }
 }

@@ -8,7 +8,7 @@ use futures_util::StreamExt;
 use redis::{Client, Value};
 use sea_orm::{DatabaseConnection, DbBackend};
 
-use super::sender::{Channel, Sender, within};
+use super::sender::{Sender, Server, within};
 use super::{health_check_problem, message};
 use crate::delivery::redis_server::RedisServer;
 use crate::error::ConfigError;
@@ -39,14 +39,8 @@ const PUBLISHED_WITHIN: Duration = Duration::from_secs(20);
 /// A relay listens on a connection of its own. If that is lost the relay subscribes again, and polls at once, because Redis
 /// [keeps no message](https://redis.io/docs/latest/develop/pubsub/) for who is not there.
 pub struct RedisWakeup {
-    sender: Arc<Sender<Publishing>>,
+    sender: Arc<Sender<Arc<RedisServer>>>,
     health_check: Duration,
-}
-
-/// The server and the channel that signals go to.
-struct Publishing {
-    server: Arc<RedisServer>,
-    name: String,
 }
 
 impl RedisWakeup {
@@ -64,10 +58,7 @@ impl RedisWakeup {
 
     fn on(server: RedisServer) -> Self {
         Self {
-            sender: Sender::new(Publishing {
-                server: Arc::new(server),
-                name: "hare_outbox".to_owned(),
-            }),
+            sender: Sender::new(Arc::new(server), "hare_outbox".to_owned()),
             health_check: Duration::from_secs(30),
         }
     }
@@ -76,10 +67,7 @@ impl RedisWakeup {
     /// server.
     #[must_use]
     pub fn channel(self, name: impl Into<String>) -> Self {
-        let sender = Sender::new(Publishing {
-            server: Arc::clone(&self.sender.channel.server),
-            name: name.into(),
-        });
+        let sender = Sender::new(Arc::clone(&self.sender.server), name.into());
         Self { sender, ..self }
     }
 
@@ -96,7 +84,7 @@ impl fmt::Debug for RedisWakeup {
     /// Without the address, which may hold a password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RedisWakeup")
-            .field("channel", &self.sender.channel.name)
+            .field("channel", &self.sender.channel)
             .field("health_check", &self.health_check)
             .finish_non_exhaustive()
     }
@@ -109,9 +97,8 @@ impl OutboxWakeup for RedisWakeup {
     }
 
     fn check(&self, _: DbBackend) -> Result<(), ConfigError> {
-        let Publishing { server, name } = &self.sender.channel;
-        let mut problems = Vec::from_iter(server.problem("RedisWakeup"));
-        if name.is_empty() {
+        let mut problems = Vec::from_iter(self.sender.server.problem("RedisWakeup"));
+        if self.sender.channel.is_empty() {
             problems.push(
                 "the channel of `RedisWakeup` is empty: name one, or leave it out to take `hare_outbox`"
                     .to_owned(),
@@ -122,8 +109,8 @@ impl OutboxWakeup for RedisWakeup {
     }
 
     async fn listen(&self, _: &DatabaseConnection, signals: &Signals) -> Result<(), WakeupError> {
-        let Publishing { server, name } = &self.sender.channel;
-        let subscribed = server.subscribe(name, SUBSCRIBED_WITHIN).await;
+        let Sender { server, channel, .. } = &*self.sender;
+        let subscribed = server.subscribe(channel, SUBSCRIBED_WITHIN).await;
         let mut subscription = subscribed.map_err(WakeupError::new)?;
         // Anything may have been written before it listened.
         signals.merge(&[]);
@@ -145,20 +132,16 @@ impl OutboxWakeup for RedisWakeup {
 }
 
 #[async_trait::async_trait]
-impl Channel for Publishing {
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    async fn tell(&self, topics: &[String]) -> Result<(), WakeupError> {
+impl Server for Arc<RedisServer> {
+    async fn tell(&self, channel: &str, topics: &[String]) -> Result<(), WakeupError> {
         let mut commands = redis::pipe();
-        commands.publish(&self.name, message::write(topics));
-        let answers = self.server.run(commands, PUBLISHED_WITHIN).await;
+        commands.publish(channel, message::write(topics));
+        let answers = self.run(commands, PUBLISHED_WITHIN).await;
         let published = answers.into_iter().collect::<Result<Vec<_>, _>>();
         published.map(drop).map_err(WakeupError::new)
     }
 
     async fn close(&self) {
-        self.server.close().await;
+        RedisServer::close(self).await;
     }
 }

@@ -24,14 +24,11 @@ const SENT_WITHIN: Duration = Duration::from_secs(30);
 /// The most topics that one message names; of more, it names none.
 const MOST_TOPICS: usize = 1_000;
 
-/// Carries one message to whoever listens.
+/// Carries messages to whoever listens.
 #[async_trait::async_trait]
-pub(super) trait Channel: Send + Sync + 'static {
-    /// Where it goes, for logs.
-    fn name(&self) -> &str;
-
-    /// Tells of events under these topics; of none: anything may be due.
-    async fn tell(&self, topics: &[String]) -> Result<(), WakeupError>;
+pub(super) trait Server: Send + Sync + 'static {
+    /// Tells the listeners of `channel` of events under these topics; of none: anything may be due.
+    async fn tell(&self, channel: &str, topics: &[String]) -> Result<(), WakeupError>;
 
     /// Closes what it opened; it is opened again when it is next used.
     async fn close(&self) {}
@@ -49,9 +46,11 @@ pub(super) async fn within<T, E: StdError + Send + Sync + 'static>(
     }
 }
 
-/// Gathers signals and sends them through a channel.
-pub(super) struct Sender<C> {
-    pub(super) channel: C,
+/// Gathers signals and sends them through a server.
+pub(super) struct Sender<S> {
+    pub(super) server: S,
+    /// Where signals go on the server: its channel, exchange or topic.
+    pub(super) channel: String,
     gathered: Mutex<Gathered>,
     /// Held while a message is under way, so that `close` waits for it.
     sending: tokio::sync::Mutex<()>,
@@ -64,9 +63,10 @@ struct Gathered {
     has_task: bool,
 }
 
-impl<C: Channel> Sender<C> {
-    pub(super) fn new(channel: C) -> Arc<Self> {
+impl<S: Server> Sender<S> {
+    pub(super) fn new(server: S, channel: String) -> Arc<Self> {
         Arc::new(Self {
+            server,
             channel,
             gathered: Mutex::default(),
             sending: tokio::sync::Mutex::default(),
@@ -82,12 +82,12 @@ impl<C: Channel> Sender<C> {
         Ok(())
     }
 
-    /// Sends what is gathered, then closes the channel. Dropped, it goes on to its end.
+    /// Sends what is gathered, then closes the connection. Dropped, it goes on to its end.
     pub(super) async fn close(self: &Arc<Self>) {
         let sender = Arc::clone(self);
         let closed = uncut(async move {
             sender.send().await;
-            sender.channel.close().await;
+            sender.server.close().await;
             Ok::<_, DbErr>(())
         });
         if let Err(error) = closed.await {
@@ -96,7 +96,7 @@ impl<C: Channel> Sender<C> {
     }
 
     /// Adds topics. The turn to send them, if nobody has it.
-    fn gather(self: &Arc<Self>, topics: &[String]) -> Option<Turn<C>> {
+    fn gather(self: &Arc<Self>, topics: &[String]) -> Option<Turn<S>> {
         let mut gathered = self.gathered.lock();
         gathered.pending.add(topics);
         if gathered.pending.topics.len() > MOST_TOPICS {
@@ -121,25 +121,25 @@ impl<C: Channel> Sender<C> {
         }
         let topics = Vec::from_iter(pending.topics);
         let late = || format!("it was not sent within {SENT_WITHIN:?}");
-        let Err(error) = within(SENT_WITHIN, self.channel.tell(&topics), late).await else {
+        let Err(error) = within(SENT_WITHIN, self.server.tell(&self.channel, &topics), late).await else {
             return;
         };
         tracing::warn!(
             name: "hare.notification_failed", target: "hare_seaorm::wakeup::sender",
             error = %Chain(&error),
-            channel = self.channel.name(),
+            channel = self.channel.as_str(),
             "relays could not be notified; they find the events by polling"
         );
     }
 }
 
 /// What the task that sends holds: whatever ends it, a runtime that shuts down or a panic, the next signal starts another.
-struct Turn<C: Channel> {
-    sender: Arc<Sender<C>>,
+struct Turn<S: Server> {
+    sender: Arc<Sender<S>>,
     is_over: bool,
 }
 
-impl<C: Channel> Turn<C> {
+impl<S: Server> Turn<S> {
     /// Sends until nothing is left.
     async fn take(mut self) {
         while !self.is_over {
@@ -152,7 +152,7 @@ impl<C: Channel> Turn<C> {
     }
 }
 
-impl<C: Channel> Drop for Turn<C> {
+impl<S: Server> Drop for Turn<S> {
     fn drop(&mut self) {
         if !self.is_over {
             self.sender.gathered.lock().has_task = false;
