@@ -108,13 +108,12 @@ impl Options {
 
     /// What is wrong with the options, without their values, which librdkafka cites.
     fn without_values(&self, error: &KafkaError) -> String {
-        let (name, text) = match error {
-            KafkaError::ClientConfig(_, text, name, _) => (name.as_str(), text.clone()),
-            other => ("", other.to_string()),
+        let KafkaError::ClientConfig(_, text, name, _) = error else {
+            return error.to_string();
         };
         match self.0.get(name).filter(|value| !value.is_empty()) {
             Some(value) if is_secret(name) => text.replace(value, "[redacted]"),
-            _ => text,
+            _ => text.clone(),
         }
     }
 }
@@ -225,8 +224,7 @@ impl Producer {
                 return Some(format!("no broker answers: {reason}"));
             }
         };
-        let partitions = metadata.topics().iter().flat_map(|topic| topic.partitions());
-        for partition in partitions {
+        for partition in metadata.topics().iter().flat_map(|topic| topic.partitions()) {
             let number = partition.id();
             if partition.leader() < 0 {
                 return Some(format!("partition {number} of the topic `{topic}` has no leader"));
@@ -270,11 +268,8 @@ impl Producers {
 
     /// The producer, made with these defaults if there is none. That connects in the background.
     pub(crate) fn get(&self, defaults: &[(&str, &str)]) -> KafkaResult<Producer> {
-        if let Some(given) = &self.given {
-            return Ok(given.clone());
-        }
         let mut opened = self.opened.lock();
-        if let Some(producer) = &*opened {
+        if let Some(producer) = self.given.as_ref().or(opened.as_ref()) {
             return Ok(producer.clone());
         }
         let last_error = LastError::default();

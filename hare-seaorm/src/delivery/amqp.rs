@@ -331,21 +331,19 @@ impl Publisher {
         }
         drop(turn);
         let mut blocked = pin!(blocked(&connection));
-        let mut end = PublishError::Unconfirmed(call.timeout);
-        loop {
+        let unconfirmed = PublishError::Unconfirmed(call.timeout);
+        // The error of each message that has no answer by then.
+        let end = loop {
             tokio::select! {
                 biased;
                 next = confirmations.next() => match next {
                     Some((index, answer)) => sent[index] = Some(Ok(answer)),
-                    None => break,
+                    None => break unconfirmed,
                 },
-                () = &mut blocked => {
-                    end = PublishError::Blocked;
-                    break;
-                }
-                () = tokio::time::sleep_until(call.until) => break,
+                () = &mut blocked => break PublishError::Blocked,
+                () = tokio::time::sleep_until(call.until) => break unconfirmed,
             }
-        }
+        };
         drop(confirmations);
 
         let is_complete = sent.iter().all(|sent| matches!(sent, Some(Err(_) | Ok(Ok(_)))));
@@ -631,14 +629,12 @@ mod tests {
         let say = |outcome| match outcome {
             Outcome::Confirmed => OK,
             Outcome::OneOfThem => "one of them",
-            Outcome::Failed(error) => match error {
-                PublishError::Returned(_) => "returned",
-                PublishError::Unclear => "unclear",
-                PublishError::Refused(_) => "refused",
-                PublishError::Unreachable(_) => "unreachable",
-                PublishError::Unconfirmed(_) => "unconfirmed",
-                other => panic!("{other}"),
-            },
+            Outcome::Failed(PublishError::Returned(_)) => "returned",
+            Outcome::Failed(PublishError::Unclear) => "unclear",
+            Outcome::Failed(PublishError::Refused(_)) => "refused",
+            Outcome::Failed(PublishError::Unreachable(_)) => "unreachable",
+            Outcome::Failed(PublishError::Unconfirmed(_)) => "unconfirmed",
+            Outcome::Failed(other) => panic!("{other}"),
         };
         judged.into_iter().map(say).collect()
     }

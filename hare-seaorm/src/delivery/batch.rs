@@ -65,9 +65,10 @@ pub(super) fn split_failures<T>(
     (ready, answers)
 }
 
-/// Puts answers back into the order of their events.
+/// Puts answers back into the order of their events. Each place must have exactly one, or an event would get the answer of another.
 pub(super) fn in_order(mut answers: Placed<Answer>) -> Vec<Answer> {
     answers.sort_unstable_by_key(|(place, _)| *place);
+    debug_assert!(answers.iter().map(|(place, _)| *place).eq(0..answers.len()));
     answers.into_iter().map(|(_, answer)| answer).collect()
 }
 

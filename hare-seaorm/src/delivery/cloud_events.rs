@@ -33,29 +33,25 @@ impl<'p> Content<'p> {
             attributes: Vec::new(),
             is_cloud_event,
         };
-        let Some(members) = cloud_event(payload) else {
+        let Some(mut members) = cloud_event(payload) else {
             return whole(JSON, false);
         };
         // The body is text, so binary data stays in its envelope, in base64.
         if !is_binary || members.contains_key("data_base64") {
             return whole(STRUCTURED, true);
         }
-        let text = |name| members.get(name).map(|value| text_of(value));
-        let content_type = text("datacontenttype").map_or(Cow::Borrowed(JSON), Cow::Owned);
-        let body = match members.get("data") {
+        let content_type = members.remove("datacontenttype").map(text_of);
+        let content_type = content_type.map_or(Cow::Borrowed(JSON), Cow::Owned);
+        let body = match members.remove("data") {
             None => Cow::Borrowed(""),
             Some(data) if is_json(&content_type) => Cow::Borrowed(data.get()),
             Some(data) => Cow::Owned(text_of(data)),
         };
-        let attributes = members.iter().filter(|(name, value)| {
-            !["data", "datacontenttype"].contains(&&***name) && value.get() != "null"
-        });
+        let attributes = members.into_iter().filter(|(_, value)| value.get() != "null");
         Self {
             body,
             content_type,
-            attributes: attributes
-                .map(|(name, value)| (name.clone(), text_of(value)))
-                .collect(),
+            attributes: attributes.map(|(name, value)| (name, text_of(value))).collect(),
             is_cloud_event: true,
         }
     }
@@ -87,15 +83,9 @@ fn is_json(content_type: &str) -> bool {
 /// <https://github.com/cloudevents/spec/blob/v1.0.2/cloudevents/bindings/http-protocol-binding.md#3132-http-header-values>.
 #[cfg(feature = "webhook")]
 pub(super) fn as_http_value(value: &str) -> String {
-    let mut encoded = String::with_capacity(value.len());
-    for byte in value.bytes() {
-        match byte {
-            b'"' | b'%' => encoded.push_str(&format!("%{byte:02X}")),
-            b'!'..=b'~' => encoded.push(char::from(byte)),
-            _ => encoded.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    encoded
+    use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+    const ENCODED: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'%');
+    utf8_percent_encode(value, ENCODED).to_string()
 }
 
 #[cfg(test)]

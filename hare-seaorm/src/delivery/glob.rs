@@ -58,27 +58,22 @@ impl Glob {
         // Where to go on if what follows the last `*` does not fit: with that `*` standing for one character more.
         let mut again = None;
         loop {
-            match tokens.split_first() {
-                Some((Token::Any, following)) => {
-                    tokens = following;
-                    again = Some((tokens, rest.clone()));
-                    continue;
+            tokens = match tokens {
+                [Token::Any, following @ ..] => {
+                    again = Some((following, rest.clone()));
+                    following
                 }
-                Some((token, following)) if rest.next().is_some_and(|next| token.accepts(next)) => {
-                    tokens = following;
-                    continue;
-                }
-                None if rest.as_str().is_empty() => return true,
-                _ => {}
-            }
-            let Some((following, from)) = &mut again else {
-                return false;
+                [token, following @ ..] if rest.next().is_some_and(|next| token.accepts(next)) => following,
+                [] if rest.as_str().is_empty() => return true,
+                _ => match &mut again {
+                    Some((following, from)) if !from.as_str().is_empty() => {
+                        from.next();
+                        rest = from.clone();
+                        following
+                    }
+                    _ => return false,
+                },
             };
-            if from.next().is_none() {
-                return false;
-            }
-            tokens = *following;
-            rest = from.clone();
         }
     }
 }

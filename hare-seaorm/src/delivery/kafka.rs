@@ -11,11 +11,12 @@
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::fmt;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use itertools::Itertools;
 use rdkafka::client::ClientContext;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
 use rdkafka::message::{Header, OwnedHeaders};
@@ -183,9 +184,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
     }
 
     async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<Result<Receipt, DeliveryError>> {
-        let mut unsent: Vec<usize> = (0..events.len())
-            .filter(|place| limits.may_begin(&events[*place]))
-            .collect();
+        let mut unsent: Vec<usize> = events.iter().positions(|event| limits.may_begin(event)).collect();
         if unsent.is_empty() {
             return fail_all(events, DeliveryError::not_begun);
         }
@@ -219,12 +218,8 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
 
     /// A Kafka topic may be without a leader while others are fine.
     fn receiver_of(&self, topic: &str) -> Option<u64> {
-        if self.topic.is_some() {
-            return None;
-        }
-        let mut receiver = DefaultHasher::new();
-        topic.hash(&mut receiver);
-        Some(receiver.finish())
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        self.topic.is_none().then(|| hasher.hash_one(topic))
     }
 
     async fn close(&self) -> Result<(), DeliveryError> {
@@ -260,6 +255,7 @@ struct Batch<'a, M> {
     producer: Producer,
     timeout: Duration,
     deadline: Instant,
+    /// By the place of the event; `None` while it is being sent.
     answers: Vec<Option<Result<Receipt, DeliveryError>>>,
     away: HashMap<String, Away>,
     /// Some messages were given up and may still be in the producer's queue.
@@ -338,13 +334,9 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
         self.producer = producer;
         self.has_begun_again = true;
         places.sort_unstable();
-        places.retain(|place| {
-            let may_begin = limits.may_begin(&self.events[*place]);
-            if !may_begin {
-                self.answers[*place] = Some(Err(DeliveryError::not_begun()));
-            }
-            may_begin
-        });
+        for place in places.extract_if(.., |place| !limits.may_begin(&self.events[*place])) {
+            self.answers[place] = Some(Err(DeliveryError::not_begun()));
+        }
         places
     }
 

@@ -216,8 +216,6 @@ pub struct DeliveryError {
     /// The type of the source, for errors that have no text.
     type_name: &'static str,
     kind: Kind,
-    /// The receiver answered, so the event may be what it fails at.
-    is_answer: bool,
     is_untried: bool,
     is_for_good: bool,
     retry_after: Option<Duration>,
@@ -229,6 +227,8 @@ pub struct DeliveryError {
 enum Kind {
     Failed,
     Unavailable,
+    /// Unavailable by the receiver's own answer, so the event may be what it fails at.
+    Busy,
     NotBegun,
 }
 
@@ -249,10 +249,7 @@ impl DeliveryError {
     /// But the event itself may be what the receiver fails at. So it has failed where the receiver took a later one of the same call, and
     /// the next that asks whether it is back is another event.
     pub fn busy<S: Into<Box<dyn StdError + Send + Sync>>>(source: S) -> Self {
-        Self {
-            is_answer: true,
-            ..Self::new(Kind::Unavailable, source)
-        }
+        Self::new(Kind::Busy, source)
     }
 
     /// The answer for an event that was not sent, nor begun to be, because the relay stops or has lost it. Counts nothing; the event
@@ -270,7 +267,6 @@ impl DeliveryError {
             source: source.into(),
             type_name: type_name::<S>(),
             kind,
-            is_answer: false,
             is_untried: false,
             is_for_good: false,
             retry_after: None,
@@ -345,12 +341,12 @@ impl DeliveryError {
 
     /// Whether the receiver could not be reached at all.
     pub fn is_unavailable(&self) -> bool {
-        self.kind == Kind::Unavailable
+        matches!(self.kind, Kind::Unavailable | Kind::Busy)
     }
 
     /// Whether the receiver answered that it can take nothing now; see [`busy`](Self::busy).
     pub fn is_busy(&self) -> bool {
-        self.is_unavailable() && self.is_answer
+        self.kind == Kind::Busy
     }
 
     /// Turns any error into a failure of the event, which counts as an attempt.

@@ -204,29 +204,19 @@ fn subject_problem(subject: &str) -> Option<String> {
 }
 
 impl Server {
-    async fn context(&self) -> Result<Context, DeliveryError> {
-        match self {
-            Self::Given(context) if is_connected(&context.client()) => Ok(context.clone()),
-            Self::Given(_) => Err(DeliveryError::unavailable("the client has no connection to NATS")),
-            Self::At { urls, open } => {
-                let mut open = open.lock().await;
-                if let Some(context) = open.as_ref().filter(|context| is_connected(&context.client())) {
-                    return Ok(context.clone());
-                }
-                choose_cryptography();
-                // What is lost is opened here again, so that nothing that was given up is sent later by itself.
-                let options = ConnectOptions::new().ping_interval(PING).max_reconnects(1);
-                let unavailable = |error: &(dyn StdError + 'static)| {
-                    DeliveryError::unavailable(format!("no connection to NATS: {}", Chain(error)))
-                };
-                let addresses = addresses(urls).map_err(|error| unavailable(&error))?;
-                let client = login(options, &addresses)
-                    .connect(addresses)
-                    .await
-                    .map_err(|error| unavailable(&error))?;
-                Ok(open.insert(jetstream::new(client)).clone())
-            }
+    /// The connection, opened if need be; or why there is none.
+    async fn context(&self) -> Result<Context, String> {
+        let (urls, mut open) = match self {
+            Self::Given(context) if is_connected(&context.client()) => return Ok(context.clone()),
+            Self::Given(_) => return Err("the client has no connection to NATS".to_owned()),
+            Self::At { urls, open } => (urls, open.lock().await),
+        };
+        if let Some(context) = open.as_ref().filter(|context| is_connected(&context.client())) {
+            return Ok(context.clone());
         }
+        let client = connect(urls).await;
+        let client = client.map_err(|error| format!("no connection to NATS: {}", Chain(&*error)))?;
+        Ok(open.insert(jetstream::new(client)).clone())
     }
 
     /// Closes the connection, if it is not the application's. The next event opens another one.
@@ -240,17 +230,22 @@ impl Server {
     }
 }
 
-/// With the name and password, or the token, that an address holds: the client leaves them out.
-fn login(options: ConnectOptions, addresses: &[ServerAddr]) -> ConnectOptions {
+async fn connect(urls: &str) -> Result<Client, async_nats::Error> {
+    choose_cryptography();
+    let addresses = addresses(urls)?;
+    // The delivery itself replaces a lost connection, so that the client does not send later what was given up.
+    let options = ConnectOptions::new().ping_interval(PING).max_reconnects(1);
+    // The client ignores the name and password, or the token, that an address holds.
     let text = |part: &str| percent_decode_str(part).decode_utf8_lossy().into_owned();
-    let holder = addresses
+    let login = addresses
         .iter()
         .find_map(|address| Some((address.username()?, address.password())));
-    match holder {
+    let options = match login {
         Some((user, Some(password))) => options.user_and_password(text(user), text(password)),
         Some((token, None)) => options.token(text(token)),
         None => options,
-    }
+    };
+    Ok(options.connect(addresses).await?)
 }
 
 fn addresses(urls: &str) -> std::io::Result<Vec<ServerAddr>> {
@@ -374,12 +369,10 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
 
     async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<Result<Receipt, DeliveryError>> {
         let deadline = Instant::now() + time_to_answer(limits.timeout);
-        let connected = timeout_at(deadline, self.server.context())
-            .await
-            .unwrap_or_else(|_| Err(DeliveryError::unavailable("no connection to NATS in time")));
-        let mut context = match connected {
+        let connected = timeout_at(deadline, self.server.context()).await;
+        let mut context = match connected.unwrap_or_else(|_| Err("no connection to NATS in time".into())) {
             Ok(context) => context,
-            Err(error) => return fail_all(events, || DeliveryError::unavailable(error.to_string())),
+            Err(reason) => return fail_all(events, || DeliveryError::unavailable(reason.clone())),
         };
         // The client's own timeout comes after `end`, so that events not yet sent are given up before it makes room for them.
         context.set_timeout(deadline.saturating_duration_since(Instant::now()) + LOOK);

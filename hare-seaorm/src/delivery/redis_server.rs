@@ -171,7 +171,7 @@ impl Redis {
 
 async fn run_on(connection: &dyn Connection, commands: Pipeline, within: Duration) -> Vec<Reply> {
     let count = commands.len();
-    let answers = match timeout(within, send(connection, commands)).await {
+    let answers = match timeout(within, connection.send(commands)).await {
         // The connection has a limit of its own.
         Ok(Err(error)) if error.is_timeout() => Err(RedisFault::Failed(
             "Redis did not answer within the connection's own time".to_owned(),
@@ -185,34 +185,28 @@ async fn run_on(connection: &dyn Connection, commands: Pipeline, within: Duratio
 /// A connection that many may use at once.
 #[async_trait::async_trait]
 pub(crate) trait Connection: Send + Sync + 'static {
-    async fn send(&self, commands: &Pipeline) -> RedisResult<Vec<RedisResult<Value>>>;
+    async fn send(&self, commands: Pipeline) -> RedisResult<Vec<Reply>>;
 }
 
 #[async_trait::async_trait]
 impl<C: ConnectionLike + Clone + Send + Sync + 'static> Connection for C {
-    async fn send(&self, commands: &Pipeline) -> RedisResult<Vec<RedisResult<Value>>> {
-        commands.query_async(&mut self.clone()).await
+    async fn send(&self, mut commands: Pipeline) -> RedisResult<Vec<Reply>> {
+        // Else one refusal would hide the other answers.
+        commands.ignore_errors();
+        let answers: Vec<RedisResult<Value>> = commands.query_async(&mut self.clone()).await?;
+        let answer = |answer: RedisResult<Value>| answer.map_err(|error| RedisFault::of_sending(&error));
+        Ok(answers.into_iter().map(answer).collect())
     }
-}
-
-async fn send(connection: &dyn Connection, mut commands: Pipeline) -> RedisResult<Vec<Reply>> {
-    // Else one refusal would hide the other answers.
-    commands.ignore_errors();
-    let answers = connection.send(&commands).await?;
-    let answer = |answer: RedisResult<Value>| answer.map_err(|error| RedisFault::of_sending(&error));
-    Ok(answers.into_iter().map(answer).collect())
 }
 
 /// One answer per command, also if all of them failed together.
 fn in_place(answers: Result<Vec<Reply>, RedisFault>, count: usize) -> Vec<Reply> {
-    match answers {
-        Ok(answers) if answers.len() == count => answers,
-        Ok(answers) => {
-            let text = format!("Redis gave {} answers to {count} commands", answers.len());
-            vec![Err(RedisFault::Failed(text)); count]
-        }
-        Err(fault) => vec![Err(fault); count],
-    }
+    let fault = match answers {
+        Ok(given) if given.len() == count => return given,
+        Ok(given) => RedisFault::Failed(format!("Redis gave {} answers to {count} commands", given.len())),
+        Err(fault) => fault,
+    };
+    vec![Err(fault); count]
 }
 
 /// A server by its address, with one connection for all commands.
@@ -268,8 +262,8 @@ impl RedisServer {
         let sending = async {
             let opened = self.open(within / 2).await?;
             is_sent = true;
-            let answers = send(&opened.connection, commands).await;
-            opened.note(answers.is_ok());
+            let answers = Connection::send(&opened.connection, commands).await;
+            *opened.heard.lock() = answers.is_ok().then(Instant::now);
             answers.map_err(|error| RedisFault::of_sending(&error))
         };
         let answers = match timeout(within, sending).await {
@@ -340,14 +334,8 @@ struct Opened {
 }
 
 impl Opened {
-    fn note(&self, has_answered: bool) {
-        let heard = has_answered.then(Instant::now);
-        *self.heard.lock() = heard;
-    }
-
     async fn is_alive(&self, patience: Duration) -> bool {
-        let heard = *self.heard.lock();
-        if heard.is_some_and(|heard| heard.elapsed() < SILENT) {
+        if self.heard.lock().is_some_and(|heard| heard.elapsed() < SILENT) {
             return true;
         }
         let mut connection = self.connection.clone();

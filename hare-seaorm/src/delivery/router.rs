@@ -4,7 +4,7 @@
 //! others answered stands. Upheld in `batch::deliver_batch`; tested in `tests/it/relay/router.rs`.
 
 use std::collections::{BTreeSet, HashMap};
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::iter::zip;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use std::sync::Arc;
 use derive_where::derive_where;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
+use itertools::Itertools;
 
 use super::batch::{deliver_batch, in_order, split_failures};
 use super::glob::Glob;
@@ -117,19 +118,15 @@ impl<M: OutboxEvent> TopicRouter<M> {
 
     /// The number of the delivery that takes this topic.
     fn delivery_of(&self, topic: &str) -> Option<usize> {
-        let first_pattern = || self.patterns.iter().find(|(_, glob, _)| glob.matches(topic));
-        self.exact
-            .get(topic)
-            .copied()
-            .or_else(|| first_pattern().map(|(_, _, delivery)| *delivery))
-            .or(self.default)
+        let mut fitting = self.patterns.iter().filter(|(_, glob, _)| glob.matches(topic));
+        let by_pattern = || fitting.next().map(|(_, _, delivery)| delivery);
+        let routed = self.exact.get(topic).or_else(by_pattern);
+        routed.copied().or(self.default)
     }
 
     /// The error of an event that cannot be sent, else the delivery that takes it.
     fn chosen(&self, event: &M) -> Result<usize, DeliveryError> {
-        if let Some(error) = ConfigError::all(self.problems.clone()) {
-            return Err(DeliveryError::failed(error));
-        }
+        ConfigError::check(self.problems.iter().cloned()).map_err(DeliveryError::failed)?;
         let topic = event.topic();
         self.delivery_of(topic).ok_or_else(|| {
             DeliveryError::failed(format!(
@@ -178,7 +175,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
         if columns.len() > 1 {
             problems.push(format!(
                 "the deliveries of a router write their reports to one column, not to `{}`",
-                Vec::from_iter(columns).join("` and `")
+                columns.iter().join("` and `")
             ));
         }
         let checked = self.deliveries.iter().map(|delivery| delivery.check());
@@ -189,9 +186,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
     fn receiver_of(&self, topic: &str) -> Option<u64> {
         let delivery = self.delivery_of(topic);
         let behind = delivery.and_then(|delivery| self.deliveries[delivery].receiver_of(topic));
-        let mut receiver = DefaultHasher::new();
-        (delivery, behind).hash(&mut receiver);
-        Some(receiver.finish())
+        Some(BuildHasherDefault::<DefaultHasher>::new().hash_one((delivery, behind)))
     }
 
     fn report_column(&self) -> Option<&str> {
@@ -205,14 +200,9 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
             closed.map_err(|panic| DeliveryError::failed(panic_text(&*panic)))?
         });
         let closed = join_all(closing).await;
-        let mut errors: Vec<_> = closed.into_iter().filter_map(Result::err).collect();
-        match errors.len() {
-            0 => Ok(()),
-            1 => Err(errors.remove(0)),
-            _ => {
-                let texts: Vec<String> = errors.iter().map(DeliveryError::text).collect();
-                Err(DeliveryError::failed(texts.join("; ")))
-            }
+        match closed.into_iter().filter_map(Result::err).at_most_one() {
+            Ok(error) => error.map_or(Ok(()), Err),
+            Err(errors) => Err(DeliveryError::failed(errors.map(|error| error.text()).join("; "))),
         }
     }
 }

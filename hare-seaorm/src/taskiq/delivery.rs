@@ -223,43 +223,6 @@ impl TaskiqDelivery {
         let message = Message::new(&id, routing_key, properties, task.to_json()?)?;
         Ok((delay.is_some(), message))
     }
-
-    fn problems(&self) -> Vec<String> {
-        let mut problems = Vec::new();
-        let mut options = vec![("queue", &self.queue)];
-        match &self.server {
-            Server::List(redis) | Server::Stream(redis) => {
-                problems.extend(redis.problem("TaskiqDelivery"));
-                if self.exchange.is_some() || self.delay_queue.is_some() || self.is_queue_by_label {
-                    problems.push(
-                        "`exchange`, `delay_queue` and `queue_by_label` of `TaskiqDelivery` are for RabbitMQ: leave them out for Redis".to_owned(),
-                    );
-                }
-            }
-            Server::RabbitMq(publisher) => {
-                problems.extend(publisher.broker.problem("TaskiqDelivery"));
-                options.extend(self.exchange.iter().map(|name| ("exchange", name)));
-                options.extend(self.delay_queue.iter().map(|name| ("delay_queue", name)));
-                for (option, name) in &options {
-                    problems.extend(name_problem("TaskiqDelivery", option, name, LONGEST_NAME));
-                }
-            }
-        }
-        for (option, name) in options {
-            if name.is_empty() {
-                problems.push(format!(
-                    "the `{option}` of `TaskiqDelivery` is empty: name the one that the workers have, or leave it out"
-                ));
-            }
-        }
-        if let Server::Stream(_) = self.server {
-            problems.extend(max_length_problem("TaskiqDelivery", self.max_length));
-        } else if self.max_length.is_some() {
-            problems
-                .push("the `max_length` of `TaskiqDelivery` is for Redis streams: leave it out".to_owned());
-        }
-        problems
-    }
 }
 
 /// Redis answers with the length of the list, or the id of the entry.
@@ -315,7 +278,40 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TaskiqDelivery {
     }
 
     fn check(&self) -> Result<(), ConfigError> {
-        ConfigError::all(self.problems()).map_or(Ok(()), Err)
+        let mut problems = Vec::new();
+        let mut options = vec![("queue", &self.queue)];
+        match &self.server {
+            Server::List(redis) | Server::Stream(redis) => {
+                problems.extend(redis.problem("TaskiqDelivery"));
+                if self.exchange.is_some() || self.delay_queue.is_some() || self.is_queue_by_label {
+                    problems.push(
+                        "`exchange`, `delay_queue` and `queue_by_label` of `TaskiqDelivery` are for RabbitMQ: leave them out for Redis".to_owned(),
+                    );
+                }
+            }
+            Server::RabbitMq(publisher) => {
+                problems.extend(publisher.broker.problem("TaskiqDelivery"));
+                options.extend(self.exchange.iter().map(|name| ("exchange", name)));
+                options.extend(self.delay_queue.iter().map(|name| ("delay_queue", name)));
+                for (option, name) in &options {
+                    problems.extend(name_problem("TaskiqDelivery", option, name, LONGEST_NAME));
+                }
+            }
+        }
+        for (option, name) in options {
+            if name.is_empty() {
+                problems.push(format!(
+                    "the `{option}` of `TaskiqDelivery` is empty: name the one that the workers have, or leave it out"
+                ));
+            }
+        }
+        if let Server::Stream(_) = self.server {
+            problems.extend(max_length_problem("TaskiqDelivery", self.max_length));
+        } else if self.max_length.is_some() {
+            problems
+                .push("the `max_length` of `TaskiqDelivery` is for Redis streams: leave it out".to_owned());
+        }
+        ConfigError::check(problems)
     }
 
     async fn close(&self) -> Result<(), DeliveryError> {

@@ -43,8 +43,7 @@ fn group(key: &str) -> String {
     if is_name {
         return key.to_owned();
     }
-    let hash = Sha256::digest(key.as_bytes());
-    hash.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(key))
 }
 
 /// The headers as attributes. If not all of them can be that, one more, called `all`, holds them together as JSON.

@@ -186,15 +186,13 @@ fn requests<M: OutboxEvent>(events: &[M]) -> Vec<Range<usize>> {
     for (place, event) in events.iter().enumerate() {
         let size = event.payload().as_str().len() + 2 * event.headers().as_str().len() + 1024;
         match requests.last_mut() {
-            Some(last) if last.len() < MESSAGES && bytes + size <= BYTES => {
-                last.end = place + 1;
-                bytes += size;
-            }
+            Some(last) if last.len() < MESSAGES && bytes + size <= BYTES => last.end += 1,
             _ => {
                 requests.push(place..place + 1);
-                bytes = size;
+                bytes = 0;
             }
         }
+        bytes += size;
     }
     requests
 }

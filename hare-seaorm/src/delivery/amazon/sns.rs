@@ -101,6 +101,6 @@ impl<M: OutboxEvent> OutboxDelivery<M> for SnsDelivery {
                 self.topic_arn.escape_debug()
             )
         });
-        ConfigError::all(problem.into_iter().collect()).map_or(Ok(()), Err)
+        ConfigError::check(problem)
     }
 }

@@ -102,6 +102,6 @@ impl<M: OutboxEvent> OutboxDelivery<M> for SqsDelivery {
                 self.queue_url.escape_debug()
             )
         });
-        ConfigError::all(problem.into_iter().collect()).map_or(Ok(()), Err)
+        ConfigError::check(problem)
     }
 }
