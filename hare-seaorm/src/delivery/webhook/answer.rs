@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, NaiveDateTime, Utc};
+use itertools::Itertools;
 use reqwest::header::{HeaderMap, RETRY_AFTER};
 use reqwest::{Response, StatusCode};
 use tokio::time::{Instant, timeout_at};
@@ -44,13 +45,12 @@ impl Answer {
         };
         let mut read = 0;
         let reading = async {
-            while let Ok(Some(part)) = response.chunk().await {
+            while read < READ
+                && let Ok(Some(part)) = response.chunk().await
+            {
                 let room = KEPT.saturating_sub(answer.body.len());
                 answer.body.extend_from_slice(&part[..part.len().min(room)]);
                 read += part.len();
-                if read >= READ {
-                    break;
-                }
             }
         };
         drop(timeout_at(deadline.min(Instant::now() + READ_WITHIN), reading).await);
@@ -69,8 +69,7 @@ impl Answer {
 
     /// How long the receiver asks to be left alone.
     pub(super) fn wait(&self) -> Option<Duration> {
-        let may_name_wait =
-            [StatusCode::TOO_MANY_REQUESTS, StatusCode::SERVICE_UNAVAILABLE].contains(&self.status);
+        let may_name_wait = matches!(self.status.as_u16(), 429 | 503);
         self.retry_after.filter(|_| may_name_wait)
     }
 
@@ -119,7 +118,7 @@ fn excerpt<'s>(body: &str, secrets: impl Iterator<Item = &'s str>) -> String {
     for secret in secrets {
         text = text.replace(secret, "[redacted]");
     }
-    let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let line = text.split_whitespace().join(" ");
     line.chars().take(LONGEST_EXCERPT).collect()
 }
 

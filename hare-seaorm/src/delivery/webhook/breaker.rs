@@ -58,18 +58,14 @@ impl Breaker {
     /// Whether a request may be sent now, that takes no longer than `longest`; if not, how long to wait.
     pub(super) fn ask(&self, endpoint: Endpoint, now: Instant, longest: Duration) -> Result<(), Duration> {
         let mut silences = self.0.lock();
-        let pause = silences
-            .get_mut(&endpoint)
-            .and_then(|silence| silence.pause.as_mut());
-        match pause {
-            Some(pause) if now < pause.until => Err(pause.until - now),
-            Some(pause) => {
-                // This request tries the endpoint, and others wait for its answer. If it is dropped, another tries after `longest`.
-                pause.until = now + longest;
-                Ok(())
+        if let Some(pause) = silences.get_mut(&endpoint).and_then(|known| known.pause.as_mut()) {
+            if now < pause.until {
+                return Err(pause.until - now);
             }
-            None => Ok(()),
+            // This request tries the endpoint, and others wait for its answer. If it is dropped, another tries after `longest`.
+            pause.until = now + longest;
         }
+        Ok(())
     }
 
     /// The endpoint answered.

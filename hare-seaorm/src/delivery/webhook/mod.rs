@@ -291,20 +291,16 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         }
         let headers = common.headers_for(event, &content, &target, Utc::now().timestamp())?;
 
-        let place = place(url);
         let endpoint = matches!(self.source, Source::Each(_)).then(|| self.endpoint(url));
         let sent = Instant::now();
         if let Some(endpoint) = endpoint
             && let Err(wait) = self.state.breaker.ask(endpoint, sent, limit)
         {
-            let error = format!("not sent: {place} took none of the events before");
+            let error = format!("not sent: {} took none of the events before", place(url));
             return Err(DeliveryError::failed(error).untried().retry_after(wait));
         }
-        let answer = match self.allowed(url, &place, deadline).await {
-            Ok(allowed) => {
-                let sending = self.send(url, &place, allowed, (headers, body), limit, deadline);
-                sending.await
-            }
+        let answer = match self.allowed(url, deadline).await {
+            Ok(allowed) => self.send(url, allowed, headers, body, limit, deadline).await,
             Err(error) if error.is_unavailable() => Err(error),
             Err(refused) => return Err(refused),
         };
@@ -313,7 +309,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         }
         let answer = answer?;
         let for_all = common.headers.iter().map(|(_, value)| value.as_str());
-        let refusal = answer.refusal(&place, target.secrets().chain(for_all));
+        let refusal = answer.refusal(&place(url), target.secrets().chain(for_all));
         Ok((answer, refusal))
     }
 
@@ -346,20 +342,23 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         }
     }
 
-    async fn allowed(&self, url: &Url, place: &str, deadline: Instant) -> Result<Allowed, DeliveryError> {
+    async fn allowed(&self, url: &Url, deadline: Instant) -> Result<Allowed, DeliveryError> {
         let Some(policy) = &self.options.policy else {
             return Ok(Allowed::anywhere());
         };
         let unknown = |_| {
-            let error = format!("whether events may be sent to {place} was not known in time");
-            DeliveryError::unavailable(error)
+            format!(
+                "whether events may be sent to {} was not known in time",
+                place(url)
+            )
         };
-        let allowed = timeout_at(deadline, policy.allow(url)).await.map_err(unknown)??;
+        let asked = timeout_at(deadline, policy.allow(url)).await;
+        let allowed = asked.map_err(unknown).map_err(DeliveryError::unavailable)??;
         // An address in the URL is connected to as it is.
         match (policy::address_of(url), &allowed.addresses) {
-            (Some(address), Some(addresses)) if !addresses.contains(&address) => Err(DeliveryError::failed(
-                format!("nothing is sent to {place}: it is no address that its policy allows"),
-            )),
+            (Some(address), Some(addresses)) if !addresses.contains(&address) => {
+                Err(policy::refused(url, "it is no address that its policy allows"))
+            }
             _ => Ok(allowed),
         }
     }
@@ -367,9 +366,9 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     async fn send(
         &self,
         url: &Url,
-        place: &str,
         allowed: Allowed,
-        (headers, body): (HeaderMap, &str),
+        headers: HeaderMap,
+        body: &str,
         limit: Duration,
         deadline: Instant,
     ) -> Result<Answer, DeliveryError> {
@@ -380,13 +379,13 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         let host = url.host_str().unwrap_or_default();
         let _held = allowed.addresses.map(|addresses| clients.hold(host, addresses));
         let request = client.post(url.clone()).headers(headers).body(body.to_owned());
-        let late = |_| DeliveryError::failed(format!("{place} gave no answer within {limit:?}"));
+        let late = |_| DeliveryError::failed(format!("{} gave no answer within {limit:?}", place(url)));
         let sent = timeout_at(deadline, request.send()).await.map_err(late)?;
         let response = sent.map_err(reqwest::Error::without_url).map_err(|error| {
             let cause = Chain(&error);
             match error.is_connect() {
-                true => DeliveryError::unavailable(format!("{place} cannot be reached: {cause}")),
-                false => DeliveryError::failed(format!("{place} gave no answer: {cause}")),
+                true => DeliveryError::unavailable(format!("{} cannot be reached: {cause}", place(url))),
+                false => DeliveryError::failed(format!("{} gave no answer: {cause}", place(url))),
             }
         })?;
         Ok(Answer::read(response, deadline).await)

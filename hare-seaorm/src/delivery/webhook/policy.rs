@@ -3,11 +3,11 @@
 //! Invariant: where a policy names addresses, a request goes to one of those and no name is looked up again: not between the check and the
 //! connection, and not by a connection that is begun later. Upheld in `client`; tested in `tests/transports/webhook/policy.rs`.
 
-use std::fmt;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use derive_where::derive_where;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use reqwest::Url;
@@ -70,7 +70,7 @@ where
     }
 }
 
-fn refused(url: &Url, reason: &str) -> DeliveryError {
+pub(super) fn refused(url: &Url, reason: &str) -> DeliveryError {
     DeliveryError::failed(format!("nothing is sent to {}: {reason}", place(url)))
 }
 
@@ -100,11 +100,15 @@ type Exception = dyn Fn(IpAddr) -> bool + Send + Sync;
 /// own. A proxy, or names that are
 /// given to the client by [`client`](super::WebhookDelivery::client), go past it.
 #[derive(Clone)]
+#[derive_where(Debug)]
 pub struct PublicUrlPolicy {
     is_https_only: bool,
     ports: Option<Vec<u16>>,
+    #[derive_where(skip)]
     lookup: Arc<Lookup>,
+    #[derive_where(skip)]
     exception: Arc<Exception>,
+    #[derive_where(skip)]
     refused: Arc<Exception>,
 }
 
@@ -181,15 +185,6 @@ impl PublicUrlPolicy {
 async fn look_up(host: String) -> io::Result<Vec<IpAddr>> {
     let found = tokio::net::lookup_host((host, 0)).await?;
     Ok(found.map(|address| address.ip()).collect())
-}
-
-impl fmt::Debug for PublicUrlPolicy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PublicUrlPolicy")
-            .field("is_https_only", &self.is_https_only)
-            .field("ports", &self.ports)
-            .finish_non_exhaustive()
-    }
 }
 
 #[async_trait::async_trait]
