@@ -242,6 +242,17 @@ on_every_backend! {
         assert_eq!(sequences(&t.outbox().await), [letters[0], letters[2]]);
     }
 
+    async fn a_dead_letter_that_is_named_twice_counts_once(t: TestDb) {
+        for (command, done) in [("retry", json!({"retried": 1})), ("delete", json!({"deleted": 1}))] {
+            dead(&t, "a").await;
+            let listed = objects(&t.url, &["dead", "list"]).await;
+            let id = listed[0]["id"].as_str().unwrap();
+            assert_eq!(objects(&t.url, &["dead", command, id, id]).await, [done]);
+            let (code, _, errors) = run(&t.url, &["dead", command, id, id]).await;
+            assert!(code == 1 && errors.starts_with(&format!("{id} is no dead letter")), "{errors}");
+        }
+    }
+
     async fn cleanup_deletes_only_when_someone_agrees(t: TestDb) {
         let [old, recent] = write_keys(&t, [""; 2]).await;
         set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;

@@ -55,27 +55,23 @@ pub(super) fn between(earlier: &Json, later: &Json) -> Vec<String> {
     breaks
 }
 
-/// What a reference leads to, or the schema itself; null if it leads nowhere.
-fn resolve<'d>(document: &'d Json, schema: &'d Json) -> &'d Json {
-    match schema["$ref"].as_str() {
-        Some(reference) => resolve(document, target(document, reference)),
-        None => schema,
+/// What a reference leads to, or the schema itself; null if it leads nowhere, or in a circle.
+fn resolve<'d>(document: &'d Json, mut schema: &'d Json) -> &'d Json {
+    let mut followed = BTreeSet::new();
+    while let Some(reference) = schema["$ref"].as_str() {
+        let pointer = reference.strip_prefix('#').filter(|_| followed.insert(reference));
+        let target = pointer.and_then(|pointer| document.pointer(pointer));
+        schema = target.unwrap_or(&Json::Null);
     }
-}
-
-fn target<'d>(document: &'d Json, reference: &str) -> &'d Json {
-    let pointer = reference.strip_prefix('#');
-    pointer
-        .and_then(|pointer| document.pointer(pointer))
-        .unwrap_or(&Json::Null)
+    schema
 }
 
 #[derive(Clone)]
 struct Comparison<'d> {
     earlier: &'d Json,
     later: &'d Json,
-    /// The names of forms that are compared already: types may hold themselves.
-    compared: BTreeSet<(String, String)>,
+    /// The kinds and names of forms that are compared already: types may hold themselves.
+    compared: BTreeSet<(Kind, String, String)>,
     found: Vec<String>,
 }
 
@@ -89,11 +85,11 @@ impl Comparison<'_> {
     }
 
     fn compare(&mut self, path: &str, earlier: &Json, later: &Json) {
-        let (known, possible) = (forms(self.earlier, earlier, None), forms(self.later, later, None));
+        let known = forms(self.earlier, earlier, None, &[]);
         if known.iter().any(|form| form.kind == Kind::Any) {
             return;
         }
-        for form in possible {
+        for form in forms(self.later, later, None, &[]) {
             let same_kind = known.iter().filter(|known| known.kind.holds(form.kind));
             let tried = same_kind.map(|known| {
                 let mut tried = Self {
@@ -120,9 +116,9 @@ impl Comparison<'_> {
 
     /// Compares two forms of the same kind.
     fn compare_forms(&mut self, path: &str, earlier: &Form, later: &Form) {
-        if let (Some(one), Some(other)) = (&earlier.name, &later.name)
-            && !self.compared.insert((one.clone(), other.clone()))
-        {
+        let name = |form: &Form| form.name.clone().unwrap_or_else(|| form.schema.to_string());
+        let may_recur = earlier.name.is_some() || later.name.is_some();
+        if may_recur && !self.compared.insert((later.kind, name(earlier), name(later))) {
             return;
         }
         let (kind, earlier, later) = (later.kind, &earlier.schema, &later.schema);
@@ -229,7 +225,7 @@ fn range(schema: &Json) -> (i128, i128) {
     )
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
     Any,
     Null,
@@ -290,33 +286,46 @@ impl Kind {
 struct Form {
     kind: Kind,
     schema: Json,
-    /// The reference by which the schema was reached, if any.
+    /// The reference by which the schema was reached, if any; of a joined schema, the text that it was joined from.
     name: Option<String>,
 }
 
-/// A schema taken apart by what its values may be.
-fn forms(document: &Json, schema: &Json, name: Option<String>) -> Vec<Form> {
-    if let Some(reference) = schema["$ref"].as_str() {
-        let name = name.or_else(|| Some(reference.to_owned()));
-        return forms(document, target(document, reference), name);
+/// A schema taken apart by what its values may be. `within`: the schemas that are being taken apart and led to this one.
+fn forms(document: &Json, schema: &Json, name: Option<String>, within: &[&Json]) -> Vec<Form> {
+    let name = name.or_else(|| schema["$ref"].as_str().map(str::to_owned));
+    let schema = resolve(document, schema);
+    if within.contains(&schema) {
+        // A schema that is its own alternative allows nothing more by that.
+        return Vec::new();
     }
+    let within = &[within, &[schema]].concat();
+    let join = |word, parts: &[Json], name: Option<String>| {
+        // Joining follows references, so the result needs a name by which it is known when it comes again.
+        let name = name.unwrap_or_else(|| json!([schema, parts]).to_string());
+        forms(
+            document,
+            &joined(document, schema, word, parts),
+            Some(name),
+            within,
+        )
+    };
     for word in ["anyOf", "oneOf"] {
         if let Some(alternatives) = schema[word].as_array() {
             let says_more = ["properties", "required", "additionalProperties"]
                 .iter()
                 .any(|word| schema.get(word).is_some());
-            let alternatives = alternatives.iter().enumerate();
-            let forms = alternatives.flat_map(|(place, alternative)| {
+            let forms = alternatives.iter().enumerate().flat_map(|(place, alternative)| {
                 let name = name.as_ref().map(|name| format!("{name}/{place}"));
-                let whole =
-                    says_more.then(|| joined(document, schema, word, std::slice::from_ref(alternative)));
-                forms(document, whole.as_ref().unwrap_or(alternative), name)
+                match says_more {
+                    true => join(word, std::slice::from_ref(alternative), name),
+                    false => forms(document, alternative, name, within),
+                }
             });
             return forms.collect();
         }
     }
     if let Some(parts) = schema["allOf"].as_array() {
-        return forms(document, &joined(document, schema, "allOf", parts), name);
+        return join("allOf", parts, name);
     }
     let only = schema.get("const").map(std::slice::from_ref);
     if let Some(choices) = only.or(schema["enum"].as_array().map(Vec::as_slice)) {
@@ -351,7 +360,11 @@ fn joined(document: &Json, schema: &Json, word: &str, parts: &[Json]) -> Json {
         for (word, said) in resolve(document, part).as_object().into_iter().flatten() {
             match (joined.get_mut(word), said) {
                 (Some(Json::Object(known)), Json::Object(more)) => known.extend(more.clone()),
-                (Some(Json::Array(known)), Json::Array(more)) => known.extend(more.iter().cloned()),
+                (Some(Json::Array(known)), Json::Array(more)) => {
+                    // Without repetitions, or a schema that is joined with itself would grow for ever.
+                    let new: Vec<_> = more.iter().filter(|value| !known.contains(value)).collect();
+                    known.extend(new.into_iter().cloned());
+                }
                 (Some(_), _) => {}
                 (None, _) => {
                     joined.insert(word.clone(), said.clone());
@@ -478,6 +491,29 @@ mod tests {
         ] {
             assert_eq!(found(&earlier, &later), Vec::<String>::new());
         }
+    }
+
+    #[test]
+    fn references_in_a_circle_are_followed_once() {
+        let itself = json!({"$ref": "#/components/messages/M/payload"});
+        let text = json!({"anyOf": [itself, itself, {"type": "string"}]});
+        let or_itself = json!({"type": "object", "required": ["a"], "oneOf": [itself, {}]});
+        // As schemars writes a field that has a doc comment.
+        let described = json!({"allOf": [itself], "description": "the next one"});
+        for schema in [&itself, &text, &or_itself, &described, &field(&described)] {
+            assert_eq!(found(schema, schema), Vec::<String>::new());
+        }
+        let changed = found(&text, &json!({"type": "null"}));
+        assert_eq!(changed, ["the payload was a text, and may now be null"]);
+
+        // One has its references at even depths, the other at odd ones.
+        let inner = json!({"$ref": "#/components/messages/M/payload/properties/a"});
+        let (even, odd) = (field(&field(&itself)), field(&field(&field(&inner))));
+        assert_eq!(found(&even, &odd), Vec::<String>::new());
+
+        let mut earlier = document(json!({}));
+        earlier["components"]["messages"]["M"] = json!({"$ref": "#/components/messages/M"});
+        assert_eq!(between(&earlier, &document(text)), Vec::<String>::new());
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! What each command does.
 
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal, Write};
 use std::sync::Arc;
 use std::time::Duration;
@@ -344,9 +345,10 @@ impl Session {
 
 /// Whether all the dead letters that were named were there; says so if not.
 fn were_all(ids: &[Uuid], done: u64) -> bool {
-    match ids {
+    let ids: BTreeSet<_> = ids.iter().collect();
+    match ids.first() {
         _ if done >= ids.len() as u64 => return true,
-        [id] => tell(&no_dead_letter(&id.to_string())),
+        Some(id) if ids.len() == 1 => tell(&no_dead_letter(&id.to_string())),
         _ => tell(&no_dead_letter("one of them")),
     }
     false

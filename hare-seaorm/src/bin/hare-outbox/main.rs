@@ -68,38 +68,50 @@ fn chain(error: &(dyn Error + 'static)) -> String {
     text
 }
 
-/// The text with the passwords of its URLs taken out: `user:password@`, and `?password=`.
+/// The text with its passwords taken out: `user:password@` in URLs, and `password=` anywhere.
 fn without_passwords(text: &str) -> String {
     const REDACTED: &str = "[redacted]";
-    let is_end = |letter: char| letter.is_whitespace() || matches!(letter, '\'' | '"' | '`');
-    let mut safe = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some(at) = rest.find("://") {
-        let (before, url) = rest.split_at(at + 3);
-        let (url, after) = url.split_at(url.find(is_end).unwrap_or(url.len()));
-        safe.push_str(before);
-        // A password may hold an `@` itself.
-        let mut place = url;
-        if let Some((login, host)) = url.rsplit_once('@') {
-            place = host;
-            match login.split_once(':') {
-                Some((user, _)) => safe.extend([user, ":", REDACTED, "@"]),
-                // A token of NATS's.
-                None if before.ends_with("nats://") || before.ends_with("tls://") => {
-                    safe.extend([REDACTED, "@"])
-                }
-                None => safe.extend([login, "@"]),
+    let (mut safe, mut rest) = (String::new(), text);
+    while let Some((before, url)) = rest.split_once("://") {
+        safe.extend([before, "://"]);
+        rest = url;
+        if let Some(end) = end_of_login(url) {
+            // NATS takes a token in place of a user, also in each URL of a list.
+            let is_nats = before.ends_with("nats") || before.ends_with("tls");
+            match url[..end].split_once(':') {
+                Some((user, _)) if !(is_nats && user.contains('@')) => safe.extend([user, ":", REDACTED]),
+                _ if is_nats => safe.push_str(REDACTED),
+                _ => safe.push_str(&url[..end]),
             }
+            rest = &url[end..];
         }
-        while let Some((known, secret)) = place.split_once("password=") {
-            safe.extend([known, "password=", REDACTED]);
-            place = &secret[secret.find('&').unwrap_or(secret.len())..];
-        }
-        safe.push_str(place);
-        rest = after;
     }
     safe.push_str(rest);
-    safe
+    let (mut shown, mut rest) = (String::new(), safe.as_str());
+    while let Some((before, value)) = rest.split_once("password=") {
+        shown.extend([before, "password=", REDACTED]);
+        rest = after_password(value);
+    }
+    shown + rest
+}
+
+/// Where the `@` is that ends the login of a URL, which is given from behind its `://`.
+///
+/// A password may hold quotes, brackets and `@`, so it is the last one before a space or a password in the query.
+fn end_of_login(url: &str) -> Option<usize> {
+    let url = url.split(char::is_whitespace).next()?;
+    let query = url.find('?').unwrap_or(url.len());
+    let end = url[query..].find("password=").map_or(url.len(), |at| query + at);
+    url[..end].rfind('@')
+}
+
+/// What follows the value of a `password=`. Unless the value is quoted, it goes up to a space or `&`, without closing punctuation.
+fn after_password(value: &str) -> &str {
+    let quoted = |quote| value.strip_prefix(quote)?.split_once(quote);
+    let rest = quoted('\'').or(quoted('"')).map_or(value, |(_, rest)| rest);
+    let end = rest.find(|letter: char| letter.is_whitespace() || letter == '&');
+    let secret = rest[..end.unwrap_or(rest.len())].trim_end_matches(['\'', '"', '`']);
+    &rest[secret.len()..]
 }
 
 #[cfg(test)]
@@ -116,6 +128,11 @@ mod tests {
             ),
             ("mysql://me:s3@cr/et@host", "mysql://me:[redacted]@host"),
             ("nats://s3cret@host", "nats://[redacted]@host"),
+            ("nats://s3cret@a,nats://s3cret@b", "nats://[redacted]@b"),
+            ("'db://me:p'a\"s`s@host'", "'db://me:[redacted]@host'"),
+            ("db://me:password=1@host", "db://me:[redacted]@host"),
+            ("'db://h?password=p@a'ss'", "'db://h?password=[redacted]'"),
+            ("password='pa ss' user=me", "password=[redacted] user=me"),
             (
                 "postgres://me@host/db?password=s3cret&a=1 x",
                 "postgres://me@host/db?password=[redacted]&a=1 x",
