@@ -132,11 +132,6 @@ impl OutboxAdmin {
         Ok(status)
     }
 
-    /// The last `events` (at most 10,000), and then those that come.
-    pub fn tail(&self, events: u64) -> Tail<'_> {
-        Tail::new(&self.relay, events)
-    }
-
     /// The dead letters: to look at, to try again, to remove.
     pub fn dead_letters(&self) -> DeadLetters<'_, outbox::Entity> {
         self.relay.dead_letters()

@@ -1,8 +1,8 @@
 //! Topics that relays leave alone for a while.
 
-use std::fmt;
 use std::time::Duration;
 
+use derive_where::derive_where;
 use futures_util::future::BoxFuture;
 use sea_orm::prelude::DateTimeUtc;
 
@@ -121,9 +121,12 @@ impl OutboxAdmin {
 
 /// A [pause](OutboxAdmin::pause) that begins when it is awaited.
 #[must_use = "it begins when it is awaited"]
+#[derive_where(Debug)]
 pub struct Pause<'a> {
+    #[derive_where(skip)]
     admin: &'a OutboxAdmin,
     topic: String,
+    #[derive_where(skip)]
     reason: Option<String>,
     lasts: Option<Duration>,
 }
@@ -171,14 +174,5 @@ impl<'a> IntoFuture for Pause<'a> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.run())
-    }
-}
-
-impl fmt::Debug for Pause<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pause")
-            .field("topic", &self.topic)
-            .field("lasts", &self.lasts)
-            .finish_non_exhaustive()
     }
 }

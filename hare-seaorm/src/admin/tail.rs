@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
-use crate::outbox;
 use crate::outbox::listed::ListedEvent;
 use crate::relay::OutboxRelay;
 use crate::store::events::Wanted;
@@ -26,7 +26,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// The most past events that a tail may begin with.
 const MOST_EVENTS: u64 = 10_000;
 
-/// The last events of an outbox, and those that come. From [`OutboxAdmin::tail`](super::OutboxAdmin::tail).
+/// The last events of an outbox, and those that come. From [`OutboxAdmin::tail`].
 ///
 /// ```no_run
 /// # use hare_seaorm::admin::OutboxAdmin;
@@ -42,23 +42,26 @@ const MOST_EVENTS: u64 = 10_000;
 /// ```
 #[derive(Debug)]
 pub struct Tail<'r> {
-    relay: &'r OutboxRelay<outbox::Entity>,
+    relay: &'r OutboxRelay,
     events: u64,
     with_payload: bool,
     /// `None` before the first look.
     position: Option<Position>,
 }
 
-impl<'r> Tail<'r> {
-    pub(super) fn new(relay: &'r OutboxRelay<outbox::Entity>, events: u64) -> Self {
-        Self {
-            relay,
+impl OutboxAdmin {
+    /// The last `events` (at most 10,000), and then those that come.
+    pub fn tail(&self, events: u64) -> Tail<'_> {
+        Tail {
+            relay: &self.relay,
             events,
             with_payload: false,
             position: None,
         }
     }
+}
 
+impl<'r> Tail<'r> {
     /// Reads the bodies too.
     #[must_use]
     pub fn with_payload(mut self) -> Self {

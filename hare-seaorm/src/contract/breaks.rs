@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
+use itertools::Itertools;
 use serde_json::{Value as Json, json};
 
 /// The words by which a schema says what texts look like.
@@ -43,16 +44,11 @@ pub(super) fn between(earlier: &Json, later: &Json) -> Vec<String> {
             };
             comparison.compare("", &before["payload"], &after["payload"]);
             comparison.compare("headers", &before["headers"], &after["headers"]);
-            for found in comparison.found {
-                let found = format!("`{topic}`: {found}");
-                // The events of a topic share their headers, and often a row.
-                if !breaks.contains(&found) {
-                    breaks.push(found);
-                }
-            }
+            breaks.extend(comparison.found.iter().map(|found| format!("`{topic}`: {found}")));
         }
     }
-    breaks
+    // The events of a topic share their headers, and often a row.
+    breaks.into_iter().unique().collect()
 }
 
 /// What a reference leads to, or the schema itself; null if it leads nowhere, or in a circle.
@@ -105,9 +101,8 @@ impl Comparison<'_> {
                     self.compared = best.compared;
                 }
                 None => {
-                    let mut known: Vec<&str> = known.iter().map(|known| known.kind.name()).collect();
-                    known.dedup();
-                    let (known, kind) = (known.join(" or "), form.kind.name());
+                    let known = known.iter().map(|known| known.kind.name()).dedup().join(" or ");
+                    let kind = form.kind.name();
                     self.report(path, format!("was {known}, and may now be {kind}"));
                 }
             }
@@ -365,9 +360,8 @@ fn joined(document: &Json, schema: &Json, word: &str, parts: &[Json]) -> Json {
                     let new: Vec<_> = more.iter().filter(|value| !known.contains(value)).collect();
                     known.extend(new.into_iter().cloned());
                 }
-                (Some(_), _) => {}
-                (None, _) => {
-                    joined.insert(word.clone(), said.clone());
+                _ => {
+                    joined.entry(word).or_insert_with(|| said.clone());
                 }
             }
         }

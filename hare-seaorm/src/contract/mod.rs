@@ -311,29 +311,36 @@ mod tests {
     use super::*;
     use crate::capture::{CaptureProfile, ProfileFunctions};
 
-    macro_rules! book {
-        ($module:ident, $($capture:tt)*) => {
+    /// A captured entity in a module of its own.
+    macro_rules! entity {
+        ($module:ident, $table:tt, ($($capture:tt)*), $fields:tt) => {
             mod $module {
                 #![expect(unsafe_code, reason = "the attribute of `__run_before_main`, seen from inside of its crate")]
 
                 use sea_orm::entity::prelude::*;
 
                 #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, crate::ChangeCapture)]
-                #[sea_orm(table_name = "contract_book")]
+                #[sea_orm(table_name = $table)]
                 #[hare(crate = "crate", capture(app = "contract", $($capture)*))]
-                pub(super) struct Model {
-                    #[sea_orm(primary_key, auto_increment = false)]
-                    pub(super) shelf: i16,
-                    #[sea_orm(primary_key, auto_increment = false)]
-                    pub(super) place: i64,
-                    pub(super) title: Option<String>,
-                    #[hare(sensitive)]
-                    pub(super) price: i32,
-                }
+                pub(super) struct Model $fields
 
                 #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
                 pub(super) enum Relation {}
             }
+        };
+    }
+
+    macro_rules! book {
+        ($module:ident, $($capture:tt)*) => {
+            entity!($module, "contract_book", ($($capture)*), {
+                #[sea_orm(primary_key, auto_increment = false)]
+                pub(super) shelf: i16,
+                #[sea_orm(primary_key, auto_increment = false)]
+                pub(super) place: i64,
+                pub(super) title: Option<String>,
+                #[hare(sensitive)]
+                pub(super) price: i32,
+            });
         };
     }
 
@@ -351,26 +358,11 @@ mod tests {
     /// An entity with a column that is of another type in each of them.
     macro_rules! due {
         ($module:ident, $kind:ident) => {
-            mod $module {
-                #![expect(
-                    unsafe_code,
-                    reason = "the attribute of `__run_before_main`, seen from inside of its crate"
-                )]
-
-                use sea_orm::entity::prelude::*;
-
-                #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, crate::ChangeCapture)]
-                #[sea_orm(table_name = "contract_due")]
-                #[hare(crate = "crate", capture(app = "contract", name = "Due"))]
-                pub(super) struct Model {
-                    #[sea_orm(primary_key)]
-                    pub(super) id: i32,
-                    pub(super) due: $kind,
-                }
-
-                #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
-                pub(super) enum Relation {}
-            }
+            entity!($module, "contract_due", (name = "Due"), {
+                #[sea_orm(primary_key)]
+                pub(super) id: i32,
+                pub(super) due: $kind,
+            });
         };
     }
 

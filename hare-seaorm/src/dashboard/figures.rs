@@ -112,26 +112,24 @@ impl Hour {
         let known_from = counted_from.into_iter().fold(past.written_from, i64::max);
         let from = known_from.max(kept_from).max(hour_ago + 1);
         let mut pending = (!is_more(pending)).then_some(pending);
-        let mut minutes: Vec<Minute> = (from..=now)
-            .rev()
-            .map(|number| {
-                let end = past.kept.now.timestamp().min(number * 60 + 60);
-                let oldest = due_since.map_or(0, |since| end - since.timestamp());
-                let minute = Minute {
-                    number,
-                    written: events_in(&past.written, number),
-                    delivered: events_in(&delivered, number),
-                    pending,
-                    oldest: u64::try_from(oldest).unwrap_or(0),
-                };
-                // What came to its end in this minute was pending before it.
-                let ended = ended.into_iter().flatten().filter(|ended| ended.minute == number);
-                due_since = ended.filter_map(|ended| ended.due_since).chain(due_since).min();
-                let left = minute.delivered + events_in(&dead, number);
-                pending = pending.map(|pending| (pending + left).saturating_sub(minute.written));
-                minute
-            })
-            .collect();
+        let mut minutes = Vec::new();
+        for number in (from..=now).rev() {
+            let end = past.kept.now.timestamp().min(number * 60 + 60);
+            let oldest = due_since.map_or(0, |since| end - since.timestamp());
+            let minute = Minute {
+                number,
+                written: events_in(&past.written, number),
+                delivered: events_in(&delivered, number),
+                pending,
+                oldest: u64::try_from(oldest).unwrap_or(0),
+            };
+            // What came to its end in this minute was pending before it.
+            let ended = ended.into_iter().flatten().filter(|ended| ended.minute == number);
+            due_since = ended.filter_map(|ended| ended.due_since).chain(due_since).min();
+            let left = minute.delivered + events_in(&dead, number);
+            pending = pending.map(|pending| (pending + left).saturating_sub(minute.written));
+            minutes.push(minute);
+        }
         minutes.reverse();
         Self {
             minutes,

@@ -72,14 +72,16 @@ type Operator = dyn Fn(&Parts) -> Option<String> + Send + Sync;
 #[must_use = "it is seen once its router is served"]
 pub struct Dashboard {
     db: DatabaseConnection,
-    tables: Vec<String>,
+    /// At least one.
+    outboxes: Vec<Outbox>,
     operator: Option<Box<Operator>>,
 }
 
 impl fmt::Debug for Dashboard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let tables: Vec<_> = self.outboxes.iter().map(|outbox| &outbox.table).collect();
         f.debug_struct("Dashboard")
-            .field("tables", &self.tables)
+            .field("tables", &tables)
             .field("is_read_only", &self.operator.is_none())
             .finish_non_exhaustive()
     }
@@ -90,16 +92,16 @@ impl Dashboard {
     pub fn new(db: DatabaseConnection) -> Self {
         Self {
             db,
-            tables: vec!["hare_outbox".to_owned()],
+            outboxes: vec![Outbox::new("hare_outbox")],
             operator: None,
         }
     }
 
     /// Of these outboxes, by the names of their tables as in [`OutboxAdmin::table`]; at least one. The first is the one that opens.
     pub fn tables<T: Into<String>>(mut self, names: impl IntoIterator<Item = T>) -> Self {
-        let tables: Vec<String> = names.into_iter().map(Into::into).collect();
-        if !tables.is_empty() {
-            self.tables = tables;
+        let outboxes: Vec<_> = names.into_iter().map(Outbox::new).collect();
+        if !outboxes.is_empty() {
+            self.outboxes = outboxes;
         }
         self
     }
@@ -116,35 +118,11 @@ impl Dashboard {
 
     /// The pages, to be nested at any path of an application, or served alone.
     pub fn into_router(self) -> Router {
-        let outboxes = self.tables.into_iter().map(|table| Outbox {
-            table,
-            figures: Cache::default(),
-        });
-        let shared = Shared {
-            db: self.db,
-            outboxes: outboxes.collect(),
-            operator: self.operator,
-        };
         Router::new()
             .route("/", get(look).post(change))
-            .with_state(Arc::new(shared))
+            .with_state(Arc::new(self))
     }
-}
 
-/// What all requests share.
-struct Shared {
-    db: DatabaseConnection,
-    /// At least one.
-    outboxes: Vec<Outbox>,
-    operator: Option<Box<Operator>>,
-}
-
-struct Outbox {
-    table: String,
-    figures: Cache,
-}
-
-impl Shared {
     fn view<'r>(&'r self, asked: &'r Asked, parts: &Parts) -> View<'r> {
         let operator = self.operator.as_ref().and_then(|operator| operator(parts));
         let is_named = |outbox: &&Outbox| asked.get("outbox") == Some(&outbox.table);
@@ -160,18 +138,32 @@ impl Shared {
     }
 }
 
-async fn look(State(shared): State<Arc<Shared>>, parts: Parts) -> Response {
+struct Outbox {
+    table: String,
+    figures: Cache,
+}
+
+impl Outbox {
+    fn new(table: impl Into<String>) -> Self {
+        Self {
+            table: table.into(),
+            figures: Cache::default(),
+        }
+    }
+}
+
+async fn look(State(dashboard): State<Arc<Dashboard>>, parts: Parts) -> Response {
     let asked = Asked::read(parts.uri.query().unwrap_or_default());
     if let Some(file) = asked.get("file") {
         return asset(file);
     }
-    answered(pages::look(&shared.view(&asked, &parts)).await)
+    answered(pages::look(&dashboard.view(&asked, &parts)).await)
 }
 
-async fn change(State(shared): State<Arc<Shared>>, parts: Parts, body: Body) -> Response {
+async fn change(State(dashboard): State<Arc<Dashboard>>, parts: Parts, body: Body) -> Response {
     let form = to_bytes(body, LONGEST_FORM).await.unwrap_or_default();
     let asked = Asked::read(&String::from_utf8_lossy(&form));
-    let view = shared.view(&asked, &parts);
+    let view = dashboard.view(&asked, &parts);
     let authority = parts.uri.authority().map(|authority| authority.as_str());
     let answer = if !origin::is_own(&parts.headers, authority) {
         view.refusal(

@@ -85,11 +85,8 @@ impl<'de> Deserialize<'de> for Fields {
             }
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Fields, A::Error> {
-                let mut fields = Vec::new();
-                while let Some(field) = map.next_entry()? {
-                    fields.push(field);
-                }
-                Ok(Fields(fields))
+                let fields = std::iter::from_fn(|| map.next_entry().transpose());
+                fields.collect::<Result<_, _>>().map(Fields)
             }
         }
         deserializer.deserialize_map(Object)
@@ -169,12 +166,9 @@ impl Change {
     /// The row field by field.
     pub(super) fn differences(&self) -> Vec<Difference> {
         let difference = |(field, value): &(String, Box<RawValue>)| {
-            let (before, after) = match self.after {
-                Some(_) => (
-                    self.before.as_ref().and_then(|row| row.get(field)),
-                    Some(&**value),
-                ),
-                None => (Some(&**value), None),
+            let (before, after) = match (&self.before, &self.after) {
+                (_, None) => (Some(&**value), None),
+                (old, Some(_)) => (old.as_ref().and_then(|row| row.get(field)), Some(&**value)),
             };
             Difference {
                 is_changed: match before.zip(after) {

@@ -114,9 +114,8 @@ impl Session {
                 if !output.json {
                     output.pauses(&admin.pauses().await?)?;
                 }
-                if !only.topics.is_empty() && status.topics.is_empty() {
-                    self.suggest_topics().await?;
-                }
+                self.suggest_topics(&only.topics, status.topics.is_empty())
+                    .await?;
             }
             Command::Show { id } => {
                 let Some(shown) = self.admin().show(id).await? else {
@@ -154,9 +153,7 @@ impl Session {
                 let retried = self.waking(&only.topics, retry).await?;
                 let events = counted(retried, "failed event is", "failed events are");
                 output.done("retried", retried, &events, "due now")?;
-                if !only.topics.is_empty() && retried == 0 {
-                    self.suggest_topics().await?;
-                }
+                self.suggest_topics(&only.topics, retried == 0).await?;
             }
             Command::Replay {
                 to,
@@ -261,9 +258,8 @@ impl Session {
                 {
                     tell(&format!("there may be more: --after {}\n", last.sequence));
                 }
-                if !only.topics.is_empty() && letters.is_empty() && after.is_none() {
-                    self.suggest_topics().await?;
-                }
+                self.suggest_topics(&only.topics, letters.is_empty() && after.is_none())
+                    .await?;
                 Ok(true)
             }
             Dead::Show { id } => {
@@ -280,9 +276,7 @@ impl Session {
                 let letters = counted(retried, "dead letter is", "dead letters are");
                 let done = "pending again, for the next poll of a relay";
                 self.output.done("retried", retried, &letters, done)?;
-                if !which.topics.is_empty() && retried == 0 {
-                    self.suggest_topics().await?;
-                }
+                self.suggest_topics(&which.topics, retried == 0).await?;
                 Ok(were_all(&which.ids, retried))
             }
             Dead::Delete { which, yes } => {
@@ -301,9 +295,12 @@ impl Session {
         }
     }
 
-    /// Lists the topics that have undelivered events, after the named topics matched nothing.
-    async fn suggest_topics(&self) -> Result<(), Failure> {
+    /// Lists the topics that have undelivered events, if topics were `named` and matched nothing.
+    async fn suggest_topics(&self, named: &[String], matched_nothing: bool) -> Result<(), Failure> {
         const MOST: usize = 20;
+        if named.is_empty() || !matched_nothing {
+            return Ok(());
+        }
         let topics = self.admin().status().await?.topics;
         let names: Vec<_> = topics.keys().take(MOST).map(|topic| plain(topic)).collect();
         if !names.is_empty() {
@@ -320,16 +317,15 @@ impl Session {
         let admin = self.admin_of(topics);
         let published = old.published.map(|age| admin.cleanup_published(age));
         let dead_lettered = old.dead_lettered.map(|age| admin.cleanup_dead_lettered(age));
-        let mut counts = CleanupCounts {
-            dry_run,
-            ..CleanupCounts::default()
+        let count = async |cleanup: &Option<Cleanup<'_, outbox::Entity>>| match cleanup {
+            Some(cleanup) => cleanup.count().await.map(Some),
+            None => Ok(None),
         };
-        if let Some(cleanup) = &published {
-            counts.published = Some(cleanup.count().await?);
-        }
-        if let Some(cleanup) = &dead_lettered {
-            counts.dead_lettered = Some(cleanup.count().await?);
-        }
+        let mut counts = CleanupCounts {
+            published: count(&published).await?,
+            dead_lettered: count(&dead_lettered).await?,
+            dry_run,
+        };
         if !dry_run {
             let is_any = counts.published.unwrap_or(0) + counts.dead_lettered.unwrap_or(0) > 0;
             if !yes && is_any && !agreed(&counts.in_words().join(" and "))? {

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use chrono::SecondsFormat;
-use hare_seaorm::admin::{Counts, FailedAttempt, ListedEvent, OutboxStatus, ShownEvent, TopicPause};
+use hare_seaorm::admin::{Counts, ListedEvent, OutboxStatus, ShownEvent, TopicPause};
 use hare_seaorm::capture::Report;
 use hare_seaorm::json::JsonText;
 use hare_seaorm::outbox::{self, DeadLetter};
@@ -121,17 +121,6 @@ struct FailedAttemptLine<'a> {
     error: &'a str,
 }
 
-impl<'a> FailedAttemptLine<'a> {
-    fn of(attempt: &'a FailedAttempt) -> Self {
-        Self {
-            number: attempt.number,
-            failed_at: time(attempt.failed_at),
-            relay: &attempt.relay,
-            error: &attempt.error,
-        }
-    }
-}
-
 #[derive(Serialize)]
 struct PauseLine<'a> {
     topic: &'a str,
@@ -144,7 +133,7 @@ struct PauseLine<'a> {
 }
 
 /// How many events a cleanup deleted, or would delete.
-#[derive(Default, Serialize)]
+#[derive(Serialize)]
 pub(crate) struct CleanupCounts {
     /// Null for what was not asked for.
     pub(crate) published: Option<u64>,
@@ -282,6 +271,12 @@ impl Output {
     pub(crate) fn shown(&self, shown: &ShownEvent) -> io::Result<()> {
         let event = &shown.event;
         if self.json {
+            let attempts = shown.failed_attempts.iter().map(|attempt| FailedAttemptLine {
+                number: attempt.number,
+                failed_at: time(attempt.failed_at),
+                relay: &attempt.relay,
+                error: &attempt.error,
+            });
             return self.object(&ShownLine {
                 event: EventLine {
                     sequence: event.sequence,
@@ -297,7 +292,7 @@ impl Output {
                 published_at: event.published_at.map(time),
                 dead_lettered_at: event.dead_lettered_at.map(time),
                 waits_for: shown.waits_for.as_ref().map(Wait::of),
-                failed_attempts: shown.failed_attempts.iter().map(FailedAttemptLine::of).collect(),
+                failed_attempts: attempts.collect(),
                 body: Body::of(event),
             });
         }

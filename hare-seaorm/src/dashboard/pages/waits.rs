@@ -84,7 +84,6 @@ pub(super) fn reason(view: &View<'_>, event: &Waiting<'_>, now: DateTimeUtc) -> 
 /// Since when, by whom, until when and why.
 pub(super) fn paused(pause: &TopicPause, now: DateTimeUtc) -> Html {
     let by = pause.operator.as_deref().map(|name| html!(" by <b>{}</b>", name));
-    let since = ago(pause.since, now);
     let until = match pause.until {
         _ if pause.is_replay => html!(", while its old events are delivered again"),
         Some(until) => html!(", it goes on {}", ago(until, now)),
@@ -92,11 +91,10 @@ pub(super) fn paused(pause: &TopicPause, now: DateTimeUtc) -> Html {
     };
     let reason = pause.reason.as_deref().filter(|_| !pause.is_replay);
     let why = reason.map(|reason| html!(": {}", reason));
-    let topic = &pause.topic;
     html!(
         "<code>{}</code> was paused {}{}{}{}",
-        topic,
-        since,
+        pause.topic,
+        ago(pause.since, now),
         by,
         until,
         why
