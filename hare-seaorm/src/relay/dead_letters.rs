@@ -1,7 +1,5 @@
 //! Events that failed, for whoever decides what becomes of them.
 
-use std::sync::Arc;
-
 use uuid::Uuid;
 
 use super::OutboxRelay;
@@ -12,7 +10,7 @@ use crate::outbox::{DeadLetter, OutboxEntity};
 use crate::store::Store;
 use crate::store::dead_letters::{Failed, FailedEvent, Selection};
 use crate::store::operations::{Action, FinishedOperation};
-use crate::wakeup::{OutboxWakeup, Signalled};
+use crate::wakeup::Signalled;
 
 /// How many are retried or removed by one statement.
 const BATCH: u64 = 1024;
@@ -156,13 +154,13 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
     /// Makes what is selected due at once, batch by batch, and wakes relays.
     pub(crate) async fn retry_failed(&self, selection: Selection) -> Result<u64, Error> {
-        let wakeup = self.checked_wakeup()?;
+        let wakeups = self.checked_wakeups()?;
         let (store, failed) = (&self.store(), selection.failed);
         let (mut retried, mut topics) = (0, Signalled::default());
         let retry = |sequences: Vec<i64>| async move { store.retry(failed, &sequences).await };
         let count = |changed, events: &[FailedEvent]| {
             retried += changed;
-            for wakeup in [&self.own_wakeup].into_iter().chain(&wakeup) {
+            for wakeup in &wakeups {
                 topics.add(wakeup, events.iter().map(|event| event.topic.clone()));
             }
         };
@@ -185,22 +183,11 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     pub(super) async fn go_on_behind(&self, store: &Store, deleted: u64) -> Result<(), Error> {
         let let_in = store.let_in_behind().await;
         if deleted > 0 || matches!(let_in, Ok(true)) {
-            wake(store, self.chosen_wakeup(), &self.own_wakeup).await;
+            // What stood behind a dead letter may be of any topic.
+            self.wake_relays().await;
         }
         let_in.map(drop)
     }
-}
-
-/// Has all relays look that these wakeups reach: what stood behind a dead letter may be of any topic.
-pub(super) async fn wake(store: &Store, shared: Option<Arc<dyn OutboxWakeup>>, own: &Arc<dyn OutboxWakeup>) {
-    let backend = store.db().get_database_backend();
-    let mut signalled = Signalled::default();
-    for wakeup in shared.iter().chain([own]) {
-        if wakeup.check(backend).is_ok() {
-            signalled.add(wakeup, []);
-        }
-    }
-    signalled.send().await;
 }
 
 impl<E: OutboxEntity> DeadLetters<'_, E> {

@@ -1,7 +1,8 @@
-//! Listening to a wakeup, and trying again when that fails.
+//! Listening to a wakeup, and trying again when that fails; and waking the relays that listen.
 
 use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -9,7 +10,7 @@ use sea_orm::DatabaseConnection;
 use tokio::time::Instant;
 
 use crate::logs::Chain;
-use crate::wakeup::{OutboxWakeup, Signals, WakeupError};
+use crate::wakeup::{OutboxWakeup, Signalled, Signals, WakeupError};
 
 /// The waits after a failure, until it is given up at the one after the last.
 const WAITS: [Duration; 4] = [
@@ -79,9 +80,18 @@ fn wait_after(failures: usize, outbox: &'static str, error: &WakeupError) -> Dur
     }
 }
 
+/// Has every relay poll that these wakeups reach, whatever its topics. Leaves out a wakeup that cannot work with this database.
+pub(super) async fn wake(db: &DatabaseConnection, wakeups: &[Arc<dyn OutboxWakeup>]) {
+    let (backend, mut signalled) = (db.get_database_backend(), Signalled::default());
+    for wakeup in wakeups.iter().filter(|wakeup| wakeup.check(backend).is_ok()) {
+        signalled.add(wakeup, []);
+    }
+    signalled.send().await;
+}
+
 #[cfg(test)]
 mod tests {
-    use std::sync::{Arc, Mutex};
+    use std::sync::Mutex;
 
     use tracing::span::{Attributes, Id, Record};
     use tracing::{Event, Level, Metadata, Subscriber};

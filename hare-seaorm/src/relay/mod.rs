@@ -176,12 +176,12 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// [`check`](OutboxDelivery::check) says, a wakeup that cannot work with this database, entities of different tables whose events
     /// would have one name here, or a call outside a tokio runtime.
     pub fn start(&self) -> Result<RelayHandle, ConfigError> {
-        let wakeup = self.checked_wakeup()?;
+        let wakeups = self.checked_wakeups()?;
         let runtime = tokio::runtime::Handle::try_current().map_err(|_| {
             ConfigError::new("`start` was called outside a tokio runtime: call it inside, or use `run_until`")
         })?;
         let runner = self.runner();
-        let run = |stop| async move { runner.run(wakeup, stop).await };
+        let run = |stop| async move { runner.run(&wakeups, stop).await };
         Ok(self.last_run.lock().join_or_spawn(&runtime, run))
     }
 
@@ -193,10 +193,10 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// # Cancel safety
     /// Dropped, it ends at its next await and leaves its leases to expire; what was being delivered is delivered again.
     pub async fn run_until(&self, shutdown: impl Future<Output = ()>) -> Result<(), ConfigError> {
-        let wakeup = self.checked_wakeup()?;
+        let wakeups = self.checked_wakeups()?;
         let stop = Stop::default();
         let runner = self.runner();
-        let running = runner.run(wakeup, stop.clone());
+        let running = runner.run(&wakeups, stop.clone());
         tokio::pin!(running, shutdown);
         tokio::select! {
             () = &mut running => {}
@@ -312,18 +312,25 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         self.check_options(clashes.into_iter().chain(more))
     }
 
-    /// Checks all that a run needs, and returns the wakeup that it listens to.
-    fn checked_wakeup(&self) -> Result<Option<Arc<dyn OutboxWakeup>>, ConfigError> {
-        let (backend, wakeup) = (self.db.get_database_backend(), self.chosen_wakeup());
+    /// Checks all that a run needs, and returns its [`wakeups`](Self::wakeups).
+    fn checked_wakeups(&self) -> Result<Vec<Arc<dyn OutboxWakeup>>, ConfigError> {
+        let (backend, wakeups) = (self.db.get_database_backend(), self.wakeups());
         let mut problems = problems_of(check_driver(backend));
-        if let Some(wakeup) = &wakeup {
+        for wakeup in &wakeups {
             problems.extend(problems_of(wakeup.check(backend)));
         }
-        self.check_delivering(problems).map(|()| wakeup)
+        self.check_delivering(problems).map(|()| wakeups)
     }
 
-    fn chosen_wakeup(&self) -> Option<Arc<dyn OutboxWakeup>> {
-        self.wakeup.clone().unwrap_or_else(E::wakeup)
+    /// What this relay listens to and signals: its private wakeup, and the one that it shares with others, if any.
+    fn wakeups(&self) -> Vec<Arc<dyn OutboxWakeup>> {
+        let shared = self.wakeup.clone().unwrap_or_else(E::wakeup);
+        [Arc::clone(&self.own_wakeup)].into_iter().chain(shared).collect()
+    }
+
+    /// Has every relay poll that this one's wakeups reach.
+    pub(crate) async fn wake_relays(&self) {
+        listen::wake(&self.db, &self.wakeups()).await;
     }
 
     fn runner(&self) -> Runner<E> {
@@ -334,7 +341,6 @@ impl<E: OutboxEntity> OutboxRelay<E> {
             topics: self.options.topics.filter(),
             memory: Arc::clone(&self.memory),
             observer: self.observer.clone(),
-            own_wakeup: Arc::clone(&self.own_wakeup),
             turns: Turns::new(self.options.concurrency),
             removed: self.options.retentions.removed(),
         }

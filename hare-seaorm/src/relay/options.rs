@@ -276,13 +276,13 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         self.with(|options| options.name = name.into())
     }
 
-    /// What ends the wait between polls early, in place of the outbox's own.
+    /// What ends the wait between polls early, in place of the outbox's own. The relay also signals it when it has retried or deleted dead letters.
     pub fn wakeup(mut self, wakeup: Arc<dyn OutboxWakeup>) -> Self {
         self.wakeup = Some(Some(wakeup));
         self
     }
 
-    /// Listens to nothing: polls at its interval only.
+    /// Listens to nothing, and wakes no other relay: polls at its interval only.
     pub fn without_wakeup(mut self) -> Self {
         self.wakeup = Some(None);
         self

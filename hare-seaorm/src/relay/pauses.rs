@@ -16,7 +16,6 @@ use crate::outbox::OutboxEntity;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
 use crate::store::Store;
 use crate::store::operations::{Action, NewHold, WhichHolds};
-use crate::wakeup::Signalled;
 
 /// How long a relay goes by what it knows while it knows of no pause.
 const TRUSTED: Duration = Duration::from_secs(1);
@@ -92,18 +91,6 @@ impl<E: OutboxEntity> Runner<E> {
             let topics = topics.join(", ");
             tracing::info!(name: "hare.topics_paused", outbox, topics, "relays leave these topics alone until they are resumed");
         }
-    }
-}
-
-impl<E: OutboxEntity> OutboxRelay<E> {
-    /// Has every relay look again that the wakeups reach, whatever it waits for.
-    pub(crate) async fn wake_relays(&self) {
-        let mut signalled = Signalled::default();
-        let wakeup = self.chosen_wakeup();
-        for wakeup in [&self.own_wakeup].into_iter().chain(&wakeup) {
-            signalled.add(wakeup, []);
-        }
-        signalled.send().await;
     }
 }
 

@@ -5,19 +5,22 @@
 //! deleted then, though it was recorded, is old here.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::cleanup::BATCH;
-use super::dead_letters::wake;
+use super::listen::wake;
 use super::options::DAY;
 use super::run::Runner;
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
+use crate::store::Store;
 use crate::store::cleanup::{Old, Over, Start};
+use crate::wakeup::OutboxWakeup;
 
 /// The wait between two looks at what has become old.
 const EVERY: Duration = Duration::from_secs(60);
@@ -140,7 +143,7 @@ impl<E: OutboxEntity> Runner<E> {
     ///
     /// # Cancel safety
     /// Dropped, it ends; a batch that is under way is deleted.
-    pub(super) async fn apply_retentions(&self) -> Infallible {
+    pub(super) async fn apply_retentions(&self, wakeups: &[Arc<dyn OutboxWakeup>]) -> Infallible {
         let old = self.options.retentions.old(&self.topics);
         let mut sweeps: Vec<_> = old.into_iter().map(|old| (old, Sweep::default())).collect();
         if sweeps.is_empty() {
@@ -152,7 +155,7 @@ impl<E: OutboxEntity> Runner<E> {
         loop {
             clock.wait_until(next).await;
             for (old, sweep) in &mut sweeps {
-                match sweep.run(self, old).await {
+                match sweep.run(&self.store, old, wakeups).await {
                     Ok(0) => {}
                     Ok(deleted) => {
                         tracing::debug!(name: "hare.old_events_deleted", outbox, deleted, "events were deleted after their retention");
@@ -178,8 +181,12 @@ struct Sweep {
 
 impl Sweep {
     /// Deletes what has become old since the last time, and answers how many.
-    async fn run<E: OutboxEntity>(&mut self, runner: &Runner<E>, old: &Old) -> Result<u64, Error> {
-        let store = &runner.store;
+    async fn run(
+        &mut self,
+        store: &Store,
+        old: &Old,
+        wakeups: &[Arc<dyn OutboxWakeup>],
+    ) -> Result<u64, Error> {
         let began = store.clock().monotonic();
         let mut start = self.start(old.older_than, began);
         let is_whole = start == Start::Oldest;
@@ -198,7 +205,7 @@ impl Sweep {
         // Where none is deleted, nothing is looked for each minute: what an earlier time left, this relay finds as it polls.
         if old.over == Over::DeadLettered && deleted > 0 {
             let let_in = store.let_in_behind().await;
-            wake(store, E::wakeup(), &runner.own_wakeup).await;
+            wake(store.db(), wakeups).await;
             let_in?;
         }
         ended?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, select_all};
 use sea_orm::prelude::DateTimeUtc;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
@@ -39,8 +39,6 @@ pub(super) struct Runner<E: OutboxEntity> {
     pub(super) topics: TopicFilter,
     pub(super) memory: Arc<Memory>,
     pub(super) observer: Option<Arc<dyn RelayObserver>>,
-    /// Signalled when the relay's own methods have made events pending.
-    pub(super) own_wakeup: Arc<dyn OutboxWakeup>,
     /// The order of this run's batches.
     pub(super) turns: Turns,
     /// The topics whose delivered events are not kept.
@@ -64,21 +62,15 @@ pub(super) struct Memory {
 
 impl<E: OutboxEntity> Runner<E> {
     /// Delivers until `stop` is requested; then settles, unsubscribes and closes the delivery, in this order.
-    pub(super) async fn run(&self, wakeup: Option<Arc<dyn OutboxWakeup>>, stop: Stop) {
+    pub(super) async fn run(&self, wakeups: &[Arc<dyn OutboxWakeup>], stop: Stop) {
         let signals = Signals::default();
         let (db, outbox) = (self.store.db(), self.store.outbox());
-        let listening = async {
-            match &wakeup {
-                Some(wakeup) => listen(&**wakeup, outbox, db, &signals).await,
-                None => std::future::pending().await,
-            }
-        };
+        let listen = |wakeup| listen(Arc::as_ref(wakeup), outbox, db, &signals).boxed();
         tokio::select! {
-            // The listener first, so that it listens before the first poll looks: an event is seen by one or the other.
+            // The listeners first, so that they listen before the first poll looks: an event is seen by one or the other.
             biased;
-            never = listening => match never {},
-            never = listen(&*self.own_wakeup, outbox, db, &signals) => match never {},
-            never = beside(outbox, || self.apply_retentions().boxed()) => match never {},
+            (never, ..) = select_all(wakeups.iter().map(listen)) => match never {},
+            never = beside(outbox, || self.apply_retentions(wakeups).boxed()) => match never {},
             never = beside(outbox, || self.tell_of_growth().boxed()), if !self.options.retentions.delete_published() => match never {},
             never = beside(outbox, || self.measure().boxed()), if telemetry::IS_ON => match never {},
             () = self.poll_until(&stop, &signals) => {}
