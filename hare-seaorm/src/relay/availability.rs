@@ -13,6 +13,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::claim::Share;
 use super::deliver::Unreachable;
 use crate::delivery::LONGEST_ASKED;
 
@@ -81,35 +82,10 @@ impl Drop for Asking<'_> {
     }
 }
 
-/// How much may be claimed now.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Allowance {
-    /// Anything but the topics of receivers that are waited for, and one event of each receiver that is to be asked again.
-    Full {
-        without: Vec<String>,
-        probes: Vec<Probe>,
-    },
-    /// One event, whatever it is, to see whether the only receiver is back.
-    Probe {
-        /// An event to pass over, if there is another.
-        except: Option<i64>,
-    },
-    None {
-        until: Instant,
-    },
-}
-
-/// A receiver to be asked again, by an event of one of these topics.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Probe {
-    pub(super) receiver: Receiver,
-    pub(super) topics: Vec<String>,
-    /// An event to pass over, if there is another.
-    pub(super) except: Option<i64>,
-}
-
 impl Availability {
-    pub(super) fn allowance(&self, now: Instant) -> Allowance {
+    /// What may be claimed now: one event for each receiver that is to be asked again, then anything but the topics of receivers that are waited
+    /// for. Or until when nothing may.
+    pub(super) fn allowance(&self, now: Instant) -> Result<Vec<Share>, Instant> {
         let pauses = self.0.lock();
         let everything_waits = pauses
             .iter()
@@ -117,28 +93,18 @@ impl Availability {
             .filter_map(|(_, pause)| pause.waits_until(now))
             .max();
         if let Some(until) = everything_waits {
-            return Allowance::None { until };
+            return Err(until);
         }
         if let Some(pause) = pauses.get(&None) {
-            return Allowance::Probe {
-                except: pause.suspect,
-            };
+            return Ok(vec![Share::Probe(None, Vec::new(), pause.suspect)]);
         }
-        Allowance::Full {
-            without: pauses
-                .values()
-                .flat_map(|pause| pause.topics.iter().cloned())
-                .collect(),
-            probes: pauses
-                .iter()
-                .filter(|(_, pause)| pause.waits_until(now).is_none() && !pause.topics.is_empty())
-                .map(|(receiver, pause)| Probe {
-                    receiver: *receiver,
-                    topics: pause.topics.iter().cloned().collect(),
-                    except: pause.suspect,
-                })
-                .collect(),
-        }
+        let topics = |pause: &Pause| Vec::from_iter(pause.topics.iter().cloned());
+        let probes = pauses
+            .iter()
+            .filter(|(_, pause)| pause.waits_until(now).is_none() && !pause.topics.is_empty())
+            .map(|(receiver, pause)| Share::Probe(*receiver, topics(pause), pause.suspect));
+        let rest = Share::Without(pauses.values().flat_map(topics).collect());
+        Ok(probes.chain([rest]).collect())
     }
 
     /// Says that an event asks this receiver, so that no other does until the answer is dropped.
@@ -246,19 +212,12 @@ mod tests {
         }
     }
 
-    fn one_event(except: Option<i64>) -> Allowance {
-        Allowance::Probe { except }
+    fn one_event(except: Option<i64>) -> Result<Vec<Share>, Instant> {
+        Ok(vec![Share::Probe(ONLY, Vec::new(), except)])
     }
 
-    fn none_until(until: Instant) -> Allowance {
-        Allowance::None { until }
-    }
-
-    fn full() -> Allowance {
-        Allowance::Full {
-            without: Vec::new(),
-            probes: Vec::new(),
-        }
+    fn full() -> Result<Vec<Share>, Instant> {
+        Ok(vec![Share::Without(Vec::new())])
     }
 
     fn topics(receiver: Receiver, topics: impl IntoIterator<Item = impl Into<String>>) -> Topics {
@@ -277,7 +236,7 @@ mod tests {
             assert_eq!(refuse(), None, "it is told once");
             later += length;
         }
-        assert_eq!(availability.allowance(later - SHORTEST), none_until(later));
+        assert_eq!(availability.allowance(later - SHORTEST), Err(later));
         assert_eq!(availability.allowance(later), one_event(None));
         let back = Return {
             topic: None,
@@ -322,14 +281,15 @@ mod tests {
         availability.remember(topics(FIRST, ["a"]));
         let later = now + LONGEST;
         let asking = availability.ask(ONLY);
-        assert!(matches!(availability.allowance(later), Allowance::None { until } if until > later));
+        assert!(matches!(availability.allowance(later), Err(until) if until > later));
         drop(asking);
         assert_eq!(availability.allowance(later), one_event(None));
         availability.reached(ONLY, later);
         let asking = availability.ask(FIRST);
-        assert!(matches!(availability.allowance(later), Allowance::Full { probes, .. } if probes.is_empty()));
+        let shares = || availability.allowance(later).unwrap();
+        assert!(matches!(shares()[..], [Share::Without(_)]));
         drop(asking);
-        assert!(matches!(availability.allowance(later), Allowance::Full { probes, .. } if probes.len() == 1));
+        assert!(matches!(shares()[..], [Share::Probe(..), Share::Without(_)]));
     }
 
     #[test]
@@ -342,16 +302,10 @@ mod tests {
         availability.remember(topics(FIRST, ["a", "b"]));
         availability.remember(topics(SECOND, ["c"]));
         availability.remember(topics(Some(3), ["of a receiver that is there"]));
-        let without = || ["a", "b", "c"].map(str::to_owned).to_vec();
-        let probe = |receiver, topics: &[&str]| Probe {
-            receiver,
-            topics: topics.iter().map(|topic| (*topic).to_owned()).collect(),
-            except: None,
-        };
-        let allowed = |probes| Allowance::Full {
-            without: without(),
-            probes,
-        };
+        let owned = |topics: &[&str]| topics.iter().map(ToString::to_string).collect();
+        let probe = |receiver, topics: &[&str]| Share::Probe(receiver, owned(topics), None);
+        let allowed =
+            |probes: Vec<Share>| Ok([probes, vec![Share::Without(owned(&["a", "b", "c"]))]].concat());
         assert_eq!(availability.allowance(now), allowed(vec![]));
         assert_eq!(availability.next_end(now), Some(now + SHORTEST));
         let later = now + SHORTEST;
@@ -378,18 +332,18 @@ mod tests {
             availability.unreachable(receiver, now, &refused());
         }
         availability.remember(topics(FIRST, many(0, MOST_TOPICS)));
-        assert!(
-            matches!(availability.allowance(now), Allowance::Full { without, .. } if without.len() == MOST_TOPICS)
-        );
+        let shares = availability.allowance(now).unwrap();
+        assert!(matches!(&shares[..], [Share::Without(topics)] if topics.len() == MOST_TOPICS));
         availability.remember(topics(FIRST, many(1_000, 2)));
-        assert_eq!(availability.allowance(now), none_until(now + SHORTEST));
+        assert_eq!(availability.allowance(now), Err(now + SHORTEST));
         availability.remember(topics(FIRST, many(2_000, 10_000)));
         availability.remember(topics(SECOND, ["z"]));
-        let Allowance::Full { without, probes } = availability.allowance(now + SHORTEST) else {
+        let shares = availability.allowance(now + SHORTEST).unwrap();
+        let [Share::Probe(_, first, _), second, Share::Without(without)] = &shares[..] else {
             panic!("the pauses are over");
         };
         assert_eq!(without.len(), MOST_TOPICS + 1);
-        assert_eq!(probes[0].topics[0], "02000");
-        assert_eq!(probes[1].topics, ["z"]);
+        assert_eq!(first[0], "02000");
+        assert_eq!(*second, Share::Probe(SECOND, vec!["z".to_owned()], None));
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use super::availability::{Allowance, Receiver};
+use super::availability::Receiver;
 use super::options::RelayOptions;
 use super::suspects::ALONE_AT;
 use crate::error::Error;
@@ -27,61 +27,39 @@ pub(super) async fn claim(store: &Store, request: &Request) -> Result<Claimed, E
 }
 
 /// A part of a poll: a claim, under a token of its own.
-#[derive(Debug)]
-pub(super) struct Share {
-    pub(super) request: Request,
-    /// If this is a probe: the receiver that its one event is sent to, to see whether that is back.
-    pub(super) probed: Option<Receiver>,
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Share {
+    /// One event for this receiver, to see whether it is back: of these topics, or of any if it is the only receiver; and not the event with
+    /// this sequence, if there is another.
+    Probe(Receiver, Vec<String>, Option<i64>),
+    /// A batch of any topics but these.
+    Without(Vec<String>),
 }
 
-impl Share {
-    /// The same, of at most `left` events.
-    pub(super) fn within(mut self, left: usize) -> Self {
-        let request = &mut self.request;
-        request.limit = request.limit.min(left);
-        request.heads = request.heads.min(request.limit);
-        request.lane_length = request.lane_length.min(request.limit);
-        self
-    }
-}
-
-/// The claims of a poll, each [within](Share::within) what those before it have left: one event for each receiver that is to be
-/// asked again, and then the rest of what may be claimed, of these topics. None while nothing may. `is_alone`: the poll is for one event only.
-pub(super) fn shares(
-    options: &RelayOptions,
-    topics: &TopicFilter,
-    allowance: Allowance,
-    is_alone: bool,
-) -> Vec<Share> {
-    let share = |limit, narrowing, probed, except| Share {
-        request: Request {
+impl RelayOptions {
+    /// The claim for a share: of these topics, and of no more events than the poll has `left`. `is_alone`: the poll is for one event only.
+    pub(super) fn request(&self, share: Share, topics: TopicFilter, left: usize, is_alone: bool) -> Request {
+        let (size, narrowing, except) = match share {
+            Share::Probe(None, _, except) => (1, Narrowing::Without(Vec::new()), except),
+            Share::Probe(_, only, except) => (1, Narrowing::Only(only), except),
+            Share::Without(without) => (self.batch_size, Narrowing::Without(without), None),
+        };
+        let limit = size.min(left);
+        Request {
             limit,
             heads: limit,
-            lane_length: options.lane_length().min(limit),
+            lane_length: self.lane_length().min(limit),
             // Keys enough are left for all the sends that may be under way.
-            together: (limit / (2 * options.concurrency)).max(1),
-            topics: topics.clone(),
+            together: (size / (2 * self.concurrency)).max(1),
+            topics,
             narrowing,
             except,
-            lease: options.lease,
-            name: options.name.clone(),
+            lease: self.lease,
+            name: self.name.clone(),
             token: Uuid::now_v7(),
             from: 0,
             window: None,
             most_claims: if is_alone { i32::MAX } else { ALONE_AT },
-        },
-        probed,
-    };
-    match allowance {
-        Allowance::Full { without, probes } => {
-            let probes = probes.into_iter().map(|probe| {
-                let only = Narrowing::Only(probe.topics);
-                share(1, only, Some(probe.receiver), probe.except)
-            });
-            let rest = share(options.batch_size, Narrowing::Without(without), None, None);
-            probes.chain([rest]).collect()
         }
-        Allowance::Probe { except } => vec![share(1, Narrowing::Without(Vec::new()), Some(None), except)],
-        Allowance::None { .. } => Vec::new(),
     }
 }

@@ -11,8 +11,6 @@
 
 use std::time::Duration;
 
-use parking_lot::Mutex;
-
 /// How often a claim begins at the beginning all the same.
 const WHOLE_EVERY: u32 = 8;
 
@@ -24,10 +22,7 @@ const QUICK: Duration = Duration::from_millis(10);
 
 /// What the last claims tell of the next.
 #[derive(Debug, Default)]
-pub(super) struct ClaimStart(Mutex<LastClaims>);
-
-#[derive(Debug, Default)]
-struct LastClaims {
+pub(super) struct ClaimStart {
     claims: u32,
     /// Where the last claim found its events; 0 if it left nothing behind them.
     place: i64,
@@ -38,32 +33,30 @@ struct LastClaims {
 
 impl ClaimStart {
     /// From which sequence on the next claim looks; 0 is the beginning.
-    pub(super) fn next(&self) -> i64 {
-        let mut past = self.0.lock();
-        past.claims = past.claims.wrapping_add(1);
-        if past.claims.is_multiple_of(TRY_EVERY) {
-            past.from_place = None;
+    pub(super) fn next(&mut self) -> i64 {
+        self.claims = self.claims.wrapping_add(1);
+        if self.claims.is_multiple_of(TRY_EVERY) {
+            self.from_place = None;
         }
-        let is_slow = past.from_beginning > QUICK;
-        let is_worth_it = past
+        let is_slow = self.from_beginning > QUICK;
+        let is_worth_it = self
             .from_place
-            .is_none_or(|from_place| 3 * past.from_beginning > 4 * from_place);
-        if is_slow && is_worth_it && !past.claims.is_multiple_of(WHOLE_EVERY) {
-            past.place
+            .is_none_or(|from_place| 3 * self.from_beginning > 4 * from_place);
+        if is_slow && is_worth_it && !self.claims.is_multiple_of(WHOLE_EVERY) {
+            self.place
         } else {
             0
         }
     }
 
     /// How long a claim took that looked `from` there, and the place of its events if it took all that it might.
-    pub(super) fn ended(&self, from: i64, took: Duration, place: Option<i64>) {
-        let mut past = self.0.lock();
+    pub(super) fn ended(&mut self, from: i64, took: Duration, place: Option<i64>) {
         if from == 0 {
-            past.from_beginning = took;
+            self.from_beginning = took;
         } else {
-            past.from_place = Some(took);
+            self.from_place = Some(took);
         }
-        past.place = place.unwrap_or(0);
+        self.place = place.unwrap_or(0);
     }
 }
 
@@ -73,7 +66,7 @@ mod tests {
 
     /// Where each of so many claims begins that end at 500, if they take so long from the beginning and from there.
     fn places(claims: usize, from_beginning: u64, from_place: u64) -> Vec<i64> {
-        let start = ClaimStart::default();
+        let mut start = ClaimStart::default();
         (0..claims)
             .map(|_| {
                 let from = start.next();
@@ -105,7 +98,7 @@ mod tests {
 
     #[test]
     fn after_a_claim_with_room_left_the_next_begins_at_the_beginning() {
-        let start = ClaimStart::default();
+        let mut start = ClaimStart::default();
         start.ended(0, Duration::from_millis(50), Some(500));
         assert_eq!(start.next(), 500);
         start.ended(500, Duration::from_millis(5), None);

@@ -13,8 +13,11 @@ use std::iter::zip;
 use std::sync::Arc;
 use std::time::Duration;
 
+use derive_where::derive_where;
+use sea_orm::prelude::DateTimeUtc;
+
 use super::availability::{Availability, Receiver};
-use super::lane::{Claim, Lane};
+use super::lane::Lane;
 use super::lease::Leases;
 use super::options::RelayOptions;
 use super::settle::chain_text;
@@ -22,12 +25,15 @@ use crate::delivery::{
     BatchLimits, DeliveryError, Holder, OutboxDelivery, Receipt, Stop, Turns, deliver_batch,
 };
 use crate::outbox::OutboxEvent;
+use crate::store::claim::Unreadable;
 
 /// What became of a claim's events, each named once.
-#[derive(Debug)]
+#[derive_where(Default)]
 pub(super) struct Verdicts<M> {
-    pub(super) delivered: Vec<Claim<M>>,
-    pub(super) failed: Vec<(Claim<M>, DeliveryError)>,
+    pub(super) delivered: Vec<M>,
+    pub(super) failed: Vec<(M, DeliveryError)>,
+    /// First events of their keys that cannot be read.
+    pub(super) unreadable: Vec<Unreadable>,
     /// Not begun, or not reached the receiver: nothing is counted.
     pub(super) released: Vec<i64>,
     /// What the delivery reports of each attempt.
@@ -51,6 +57,8 @@ pub(super) struct Unreachable {
 /// What a delivery of lanes keeps to.
 pub(super) struct Rules<'a> {
     pub(super) options: &'a RelayOptions,
+    /// By the database's clock.
+    pub(super) claimed_at: DateTimeUtc,
     /// Tells to which receivers nothing is sent.
     pub(super) availability: &'a Availability,
     /// The receiver that this batch probes: it is sent to although it is waited for.
@@ -69,15 +77,8 @@ pub(super) async fn deliver<M: OutboxEvent>(
     delivery: &dyn OutboxDelivery<M>,
     mut lanes: Vec<Lane<M>>,
     rules: &Rules<'_>,
-) -> Verdicts<M> {
-    let mut verdicts = Verdicts {
-        delivered: Vec::new(),
-        failed: Vec::new(),
-        released: Vec::new(),
-        reports: Vec::new(),
-        reached: BTreeSet::new(),
-        unreachable: BTreeMap::new(),
-    };
+    verdicts: &mut Verdicts<M>,
+) {
     while lanes.iter().any(|lane| !lane.is_empty()) {
         let turn = match rules.turns {
             Some(turns) => turns.next().await,
@@ -86,14 +87,11 @@ pub(super) async fn deliver<M: OutboxEvent>(
         if rules.stop.is_requested() {
             break;
         }
-        let round = next_round(&mut lanes, delivery, rules, &mut verdicts);
+        let round = next_round(&mut lanes, delivery, rules, verdicts);
         if round.is_empty() {
             break;
         }
-        let (places, events): (Vec<_>, Vec<M>) = round
-            .into_iter()
-            .map(|(lane, claim)| ((lane, claim.claimed_at), claim.event))
-            .unzip();
+        let (places, events): (Vec<usize>, Vec<M>) = round.into_iter().unzip();
         let limits = BatchLimits::new(rules.options.concurrency, rules.options.delivery_timeout)
             .until(rules.stop.clone())
             .held_by(Arc::clone(rules.leases) as Arc<dyn Holder>)
@@ -106,15 +104,14 @@ pub(super) async fn deliver<M: OutboxEvent>(
             .map(|(number, (event, _))| (delivery.receiver_of(event.topic()), number))
             .collect();
         let mut ended = HashSet::new();
-        for (number, (((lane, claimed_at), event), answer)) in zip(places, events).zip(answers).enumerate() {
+        for (number, ((lane, event), answer)) in zip(places, events).zip(answers).enumerate() {
             let is_delivered = answer.is_ok();
             let receiver = delivery.receiver_of(event.topic());
             let answer = answer.map_err(|error| match last_taken.get(&receiver) {
                 Some(last) if error.is_busy() && number < *last => error.of_the_event(),
                 _ => error,
             });
-            let claim = Claim { event, claimed_at };
-            verdicts.add(claim, receiver, answer, ended.contains(&lane), rules);
+            verdicts.add(event, receiver, answer, ended.contains(&lane), rules);
             if !is_delivered {
                 ended.insert(lane);
             }
@@ -126,7 +123,6 @@ pub(super) async fn deliver<M: OutboxEvent>(
     for lane in &mut lanes {
         verdicts.release(lane);
     }
-    verdicts
 }
 
 /// Takes the next events out of the lanes, with the number of their lane, in sequence order.
@@ -135,7 +131,7 @@ fn next_round<M: OutboxEvent>(
     delivery: &dyn OutboxDelivery<M>,
     rules: &Rules<'_>,
     verdicts: &mut Verdicts<M>,
-) -> Vec<(usize, Claim<M>)> {
+) -> Vec<(usize, M)> {
     let mut waited_for = rules.availability.waited_for();
     if let Some(asked) = rules.asked {
         waited_for.remove(&asked);
@@ -144,31 +140,31 @@ fn next_round<M: OutboxEvent>(
     for (number, lane) in lanes.iter_mut().enumerate() {
         let wanted = if delivery.keeps_key_order() { lane.len() } else { 1 };
         for _ in 0..wanted {
-            let Some(claim) = lane.pop_front() else { break };
-            let receiver = delivery.receiver_of(claim.event.topic());
+            let Some(event) = lane.pop_front() else { break };
+            let receiver = delivery.receiver_of(event.topic());
             let is_away = waited_for.contains(&receiver) || verdicts.unreachable.contains_key(&receiver);
             // If the lease is lost, someone else may be delivering it: neither it nor what follows is ours to send.
-            if !is_away && rules.leases.may_begin(claim.sequence()) {
-                round.push((number, claim));
+            if !is_away && rules.leases.may_begin(event.sequence()) {
+                round.push((number, event));
             } else {
-                verdicts.released.push(claim.sequence());
+                verdicts.released.push(event.sequence());
                 verdicts.release(lane);
             }
         }
     }
-    round.sort_unstable_by_key(|(_, claim)| claim.sequence());
+    round.sort_unstable_by_key(|(_, event)| event.sequence());
     round
 }
 
 impl<M: OutboxEvent> Verdicts<M> {
     fn release(&mut self, lane: &mut Lane<M>) {
-        self.released.extend(lane.drain(..).map(|claim| claim.sequence()));
+        self.released.extend(lane.drain(..).map(|event| event.sequence()));
     }
 
     /// `lane_has_ended`: an earlier event of the same lane and call was not delivered.
     fn add(
         &mut self,
-        claim: Claim<M>,
+        event: M,
         receiver: Receiver,
         mut answer: Result<Receipt, DeliveryError>,
         lane_has_ended: bool,
@@ -179,13 +175,13 @@ impl<M: OutboxEvent> Verdicts<M> {
             Err(error) => error.take_report(),
         };
         self.reports
-            .extend(report.map(|report| (claim.sequence(), report)));
+            .extend(report.map(|report| (event.sequence(), report)));
         let was_told_so =
-            || lane_has_ended || rules.stop.is_requested() || rules.leases.was_refused(claim.sequence());
+            || lane_has_ended || rules.stop.is_requested() || rules.leases.was_refused(event.sequence());
         let error = match answer {
             Ok(_) => {
                 self.reached.insert(receiver);
-                self.delivered.push(claim);
+                self.delivered.push(event);
                 return;
             }
             // Given back, it would be claimed again at once, and so on.
@@ -197,10 +193,10 @@ impl<M: OutboxEvent> Verdicts<M> {
         if error.is_unavailable() {
             let known = self.unreachable.get(&receiver);
             let unreachable = Unreachable {
-                topic: claim.event.topic().to_owned(),
+                topic: event.topic().to_owned(),
                 error: chain_text(&error),
                 wait: error.wait().max(known.and_then(|known| known.wait)),
-                suspect: error.is_busy().then(|| claim.sequence()),
+                suspect: error.is_busy().then(|| event.sequence()),
             };
             self.unreachable.insert(receiver, unreachable);
         } else if !error.is_not_begun() {
@@ -208,20 +204,20 @@ impl<M: OutboxEvent> Verdicts<M> {
         }
         let counts = !error.is_not_begun()
             && !lane_has_ended
-            && (!error.is_unavailable() || is_overdue(&claim, rules.options.max_unavailable));
+            && (!error.is_unavailable() || is_overdue(&event, rules));
         if counts {
-            self.failed.push((claim, error));
+            self.failed.push((event, error));
         } else {
-            self.released.push(claim.sequence());
+            self.released.push(event.sequence());
         }
     }
 }
 
 /// Whether an event has waited for its receiver for too long: since it was written or, later, became due. (A failure makes it
 /// due later, so this is also the time since its last failure.)
-fn is_overdue<M: OutboxEvent>(claim: &Claim<M>, max_unavailable: Option<Duration>) -> bool {
-    let created_at = claim.event.created_at();
-    let due_since = created_at.max(claim.event.next_attempt_at().unwrap_or(created_at));
-    let waited = (claim.claimed_at - due_since).to_std().unwrap_or_default();
-    max_unavailable.is_some_and(|limit| waited > limit)
+fn is_overdue<M: OutboxEvent>(event: &M, rules: &Rules<'_>) -> bool {
+    let created_at = event.created_at();
+    let due_since = created_at.max(event.next_attempt_at().unwrap_or(created_at));
+    let waited = (rules.claimed_at - due_since).to_std().unwrap_or_default();
+    rules.options.max_unavailable.is_some_and(|limit| waited > limit)
 }

@@ -5,50 +5,21 @@
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
-use sea_orm::prelude::DateTimeUtc;
-
-use crate::delivery::DeliveryError;
-use crate::outbox::OutboxEvent;
+use super::deliver::Verdicts;
 use crate::store::claim::{Row, Unreadable};
 
-/// A claimed event.
-#[derive(Debug, Clone, PartialEq)]
-pub(super) struct Claim<M> {
-    pub(super) event: M,
-    /// By the database's clock.
-    pub(super) claimed_at: DateTimeUtc,
-}
-
-impl<M: OutboxEvent> Claim<M> {
-    pub(super) fn sequence(&self) -> i64 {
-        self.event.sequence()
-    }
-}
-
 /// Events that must be delivered in this order; a keyless event is a lane of its own.
-pub(super) type Lane<M> = VecDeque<Claim<M>>;
-
-/// A claim, arranged for delivery.
-#[derive(Debug)]
-pub(super) struct Arranged<M> {
-    pub(super) lanes: Vec<Lane<M>>,
-    /// First events of their keys that cannot be read.
-    pub(super) unreadable: Vec<(i64, Unreadable)>,
-    /// Events that fail without being sent.
-    pub(super) failed: Vec<(Claim<M>, DeliveryError)>,
-    /// Claimed but not to be delivered now: what stands behind an unreadable event.
-    pub(super) surplus: Vec<i64>,
-}
+pub(super) type Lane<M> = VecDeque<M>;
 
 type ReadRow<M> = Row<Result<M, Unreadable>>;
 
-/// Arranges claimed rows, given in sequence order.
-pub(super) fn arrange<M: OutboxEvent>(rows: impl IntoIterator<Item = ReadRow<M>>) -> Arranged<M> {
+/// Arranges claimed rows, given in sequence order. A lane ends at an unreadable event: that fails if it is the first, and the rest is given back.
+pub(super) fn arrange<M>(rows: impl IntoIterator<Item = ReadRow<M>>) -> (Vec<Lane<M>>, Verdicts<M>) {
     let mut lanes: Vec<Lane<M>> = Vec::new();
     // The lanes that have ended at an unreadable event.
     let mut ended = HashSet::new();
     let mut by_key: HashMap<String, usize> = HashMap::new();
-    let (mut unreadable, mut surplus) = (Vec::new(), Vec::new());
+    let mut verdicts = Verdicts::default();
     for row in rows {
         let index = match row.ordering_key {
             Some(key) => *by_key.entry(key).or_insert(lanes.len()),
@@ -57,95 +28,52 @@ pub(super) fn arrange<M: OutboxEvent>(rows: impl IntoIterator<Item = ReadRow<M>>
         if index == lanes.len() {
             lanes.push(Lane::new());
         }
-        let (lane, claimed_at) = (&mut lanes[index], row.claimed_at);
         match row.event {
-            _ if ended.contains(&index) => surplus.push(row.sequence),
-            Ok(event) => lane.push_back(Claim { event, claimed_at }),
+            _ if ended.contains(&index) => verdicts.released.push(row.sequence),
+            Ok(event) => lanes[index].push_back(event),
             Err(error) => {
                 ended.insert(index);
-                match lane.is_empty() {
-                    true => unreadable.push((row.sequence, error)),
-                    false => surplus.push(row.sequence),
+                match lanes[index].is_empty() {
+                    true => verdicts.unreadable.push(error),
+                    false => verdicts.released.push(row.sequence),
                 }
             }
         }
     }
     lanes.retain(|lane| !lane.is_empty());
-    Arranged {
-        lanes,
-        failed: Vec::new(),
-        unreadable,
-        surplus,
-    }
+    (lanes, verdicts)
 }
 
 #[cfg(test)]
 mod tests {
     use sea_orm::DbErr;
-    use uuid::Uuid;
 
     use super::*;
-    use crate::json::JsonText;
-    use crate::outbox::Model;
+    use crate::store::claim::Summary;
 
-    fn model(sequence: i64) -> Model {
-        let json = || JsonText::of(&0).unwrap();
-        Model {
-            sequence,
-            id: Uuid::from_u128(u128::try_from(sequence).unwrap()),
-            topic: "t".to_owned(),
-            payload: json(),
-            headers: json(),
-            ordering_key: None,
-            idempotency_key: None,
-            created_at: DateTimeUtc::UNIX_EPOCH,
-            attempts: 0,
-            max_attempts: None,
-            last_error: None,
-            next_attempt_at: None,
-            lease_until: None,
-            leased_by: None,
-            lease_token: None,
-            claims: 0,
-            releases_key: false,
-            published_at: None,
-            dead_lettered_at: None,
-        }
-    }
-
-    fn row(sequence: i64, key: Option<&str>) -> ReadRow<Model> {
+    fn row(sequence: i64, key: Option<&str>) -> ReadRow<i64> {
         Row {
             sequence,
             ordering_key: key.map(str::to_owned),
-            claimed_at: DateTimeUtc::UNIX_EPOCH,
-            event: Ok(model(sequence)),
+            event: Ok(sequence),
         }
     }
 
-    fn broken(mut row: ReadRow<Model>) -> ReadRow<Model> {
-        row.event = Err(Unreadable {
-            id: None,
-            topic: String::new(),
-            ordering_key: row.ordering_key.clone(),
-            age: None,
-            attempts: 0,
-            max_attempts: None,
-            source: DbErr::Custom("not JSON".to_owned()),
-        });
+    fn broken(mut row: ReadRow<i64>) -> ReadRow<i64> {
+        let summary = Summary {
+            sequence: row.sequence,
+            ..Summary::default()
+        };
+        row.event = Err((summary, DbErr::Custom("not JSON".to_owned())));
         row
-    }
-
-    fn sequences(arranged: &Arranged<Model>) -> Vec<Vec<i64>> {
-        let of_lane = |lane: &Lane<Model>| lane.iter().map(Claim::sequence).collect();
-        arranged.lanes.iter().map(of_lane).collect()
     }
 
     #[test]
     fn events_of_a_key_share_a_lane_and_keyless_ones_do_not() {
         let keys = [Some("a"), None, Some("b"), Some("a"), None];
-        let arranged = arrange((1..).zip(keys).map(|(sequence, key)| row(sequence, key)));
-        assert_eq!(sequences(&arranged), [vec![1, 4], vec![2], vec![3], vec![5]]);
-        assert!(arranged.surplus.is_empty());
+        let (lanes, verdicts) = arrange((1..).zip(keys).map(|(sequence, key)| row(sequence, key)));
+        assert_eq!(lanes, [vec![1, 4], vec![2], vec![3], vec![5]]);
+        assert!(verdicts.released.is_empty());
     }
 
     #[test]
@@ -156,9 +84,9 @@ mod tests {
             row(3, Some("b")),
             broken(row(4, Some("b"))),
         ];
-        let arranged = arrange(rows);
-        assert_eq!(sequences(&arranged), [vec![3]]);
-        assert!(matches!(arranged.unreadable[..], [(1, _)]));
-        assert_eq!(arranged.surplus, [2, 4]);
+        let (lanes, verdicts) = arrange(rows);
+        assert_eq!(lanes, [vec![3]]);
+        assert!(matches!(&verdicts.unreadable[..], [(row, _)] if row.sequence == 1));
+        assert_eq!(verdicts.released, [2, 4]);
     }
 }

@@ -61,7 +61,7 @@ impl RelayOptions {
 
     /// Fails if an option is out of its range or there are `more` problems, and lists them all.
     pub(super) fn check(&self, more: impl IntoIterator<Item = String>) -> Result<(), ConfigError> {
-        ConfigError::all(self.problems().into_iter().chain(more).collect()).map_or(Ok(()), Err)
+        ConfigError::check(self.problems().into_iter().chain(more))
     }
 
     /// Every option out of its range.

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use itertools::Itertools;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -27,44 +27,34 @@ pub(super) const LOOK_EVERY: Duration = Duration::from_secs(5);
 const HOLD: Duration = Duration::from_secs(60);
 
 /// What a relay knows of pauses. Kept from poll to poll.
-#[derive(Debug, Default)]
-pub(super) struct Pauses(Mutex<Known>);
-
 #[derive(Debug, Default, Clone)]
-struct Known {
+pub(super) struct Pauses {
     /// The outbox's name among the operations; `None` while there is no such table.
     outbox: Option<String>,
-    topics: Vec<TopicPattern>,
+    pub(super) topics: Vec<TopicPattern>,
     trusted_until: Option<Instant>,
-}
-
-impl Pauses {
-    /// Whether any topic is known to be paused.
-    pub(super) fn is_any(&self) -> bool {
-        !self.0.lock().topics.is_empty()
-    }
 }
 
 impl<E: OutboxEntity> Runner<E> {
     /// The topics of this relay that are not paused.
     pub(super) async fn open_topics(&self) -> Result<TopicFilter, Error> {
         let now = self.store.clock().monotonic();
-        let mut known = self.memory.pauses.0.lock().clone();
+        let mut known = self.memory.pauses.lock().clone();
         // What ends a pause is to be seen at once.
         if !known.topics.is_empty() || known.trusted_until.is_none_or(|until| until <= now) {
             let before = std::mem::take(&mut known.topics);
             if let Err(error) = self.look_for_pauses(&mut known, now).await {
                 // The table may be gone: it is looked for anew.
-                self.memory.pauses.0.lock().outbox = None;
+                self.memory.pauses.lock().outbox = None;
                 return Err(error);
             }
             self.tell_of_pauses(&before, &known.topics);
-            *self.memory.pauses.0.lock() = known.clone();
+            *self.memory.pauses.lock() = known.clone();
         }
         Ok(self.topics.clone().without(&known.topics))
     }
 
-    async fn look_for_pauses(&self, known: &mut Known, now: Instant) -> Result<(), Error> {
+    async fn look_for_pauses(&self, known: &mut Pauses, now: Instant) -> Result<(), Error> {
         if known.outbox.is_none() {
             known.outbox = self.store.name_in_operations().await?;
         }
@@ -87,8 +77,7 @@ impl<E: OutboxEntity> Runner<E> {
         } else if now.is_empty() {
             tracing::info!(name: "hare.topics_resumed", outbox, "no topic is paused any more");
         } else {
-            let topics: Vec<String> = now.iter().map(ToString::to_string).collect();
-            let topics = topics.join(", ");
+            let topics = now.iter().join(", ");
             tracing::info!(name: "hare.topics_paused", outbox, topics, "relays leave these topics alone until they are resumed");
         }
     }

@@ -5,10 +5,9 @@
 //! the next events of the same keys stand there. What stands further on is looked at as soon as the beginning does not fill a batch (some
 //! claims later, if full batches are under way), or its keys are under way for long.
 
-use std::collections::HashMap;
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use itertools::Itertools;
 use tokio::time::Instant;
 
 use super::serve::MOST_BATCHES;
@@ -22,19 +21,16 @@ const PATIENCE: Duration = Duration::from_millis(100);
 const BESIDE: usize = 400;
 
 /// What the last claims tell of the next.
-#[derive(Debug)]
-pub(super) struct Reach(Mutex<LastClaims>);
-
 #[derive(Debug, Default)]
-struct LastClaims {
+pub(super) struct Reach {
     /// How many first events of keys were enough; `None` if there were fewer events than might be taken.
     heads: Option<usize>,
     /// The most events that the last claim took of one key.
     longest_lane: usize,
     /// How many claims in a row took only a remainder.
     remainders: usize,
-    /// Whether few keys have what stands at the beginning.
-    has_few_keys: bool,
+    /// False while few keys have what stands at the beginning; and for the first claim, which finds out there how many keys there are.
+    needs_whole_queue: bool,
     /// Whether one key may fill a batch where there are no others.
     lanes_may_grow: bool,
     /// Since when all of those few keys are under way.
@@ -47,50 +43,32 @@ struct LastClaims {
     is_busy: bool,
 }
 
-impl LastClaims {
-    fn patient_until(&self) -> Option<Instant> {
-        self.taken_at
-            .map(|taken_at| (taken_at + PATIENCE).max(self.rests_until.unwrap_or(taken_at)))
-    }
-}
-
-impl Default for Reach {
-    fn default() -> Self {
-        // The first claim looks at the beginning only, and finds out there how many keys there are.
-        Self(Mutex::new(LastClaims {
-            has_few_keys: true,
-            ..LastClaims::default()
-        }))
-    }
-}
-
 impl Reach {
     /// Limits a claim, while this relay has other events under way or not.
-    pub(super) fn limit(&self, request: &mut Request, is_busy: bool, lanes_may_grow: bool, now: Instant) {
-        let mut past = self.0.lock();
-        (past.lanes_may_grow, past.is_busy) = (lanes_may_grow, is_busy);
+    pub(super) fn limit(&mut self, request: &mut Request, is_busy: bool, lanes_may_grow: bool, now: Instant) {
+        (self.lanes_may_grow, self.is_busy) = (lanes_may_grow, is_busy);
         let (limit, lane_length) = (request.limit, request.lane_length);
         // Few numbers, so that the statements of a connection are found again.
-        request.heads = past
+        request.heads = self
             .heads
             .map_or(limit, |heads| heads.next_power_of_two().min(limit));
-        if past.heads.is_some() {
+        if self.heads.is_some() {
             // Each lane is read to its length, whatever is taken of it.
-            let enough = past.longest_lane.max(request.together) + 1;
+            let enough = self.longest_lane.max(request.together) + 1;
             request.lane_length = lane_length.min(enough.next_power_of_two());
         }
-        if std::mem::take(&mut past.looks_further) {
+        if std::mem::take(&mut self.looks_further) {
             // A batch has ended before: its keys have their next events at the beginning.
-            past.taken_at = None;
+            self.taken_at = None;
         }
-        let is_patient = !is_busy || past.patient_until().is_none_or(|until| now < until);
-        if !past.has_few_keys || !is_patient {
-            past.looks_further = past.has_few_keys;
+        let is_patient = !is_busy || self.patient_until().is_none_or(|until| now < until);
+        if self.needs_whole_queue || !is_patient {
+            self.looks_further = !self.needs_whole_queue;
             return;
         }
         request.window = Some(limit + BESIDE);
         // Not before it is known how many keys there are: of many, such lanes would be dear to read.
-        if let Some(heads) = past.heads.filter(|_| lanes_may_grow) {
+        if let Some(heads) = self.heads.filter(|_| lanes_may_grow) {
             let share = 2 * limit / heads.next_power_of_two();
             request.lane_length = share.clamp(lane_length, limit);
             // Some keys fill the batch, so that the others can be claimed while it is under way.
@@ -101,26 +79,25 @@ impl Reach {
     /// Learns from a claim, which has `taken` so many heads and so much time, and answers whether another one may find more at once: what is left may stand
     /// behind what this one took.
     pub(super) fn claimed<E>(
-        &self,
+        &mut self,
         request: &Request,
         claimed: &Claimed<E>,
         taken: usize,
         took: Duration,
         now: Instant,
     ) -> bool {
-        let mut past = self.0.lock();
-        past.looks_further = false;
+        self.looks_further = false;
         let (count, is_windowed) = (claimed.rows.len(), request.window.is_some());
         // With longer lanes there would have been more.
-        let is_cut = past.lanes_may_grow && is_windowed && count >= taken * request.lane_length;
+        let is_cut = self.lanes_may_grow && is_windowed && count >= taken * request.lane_length;
         let is_full = count >= request.limit || is_cut;
         if claimed.rows.is_empty() && is_windowed {
-            past.taken_at.get_or_insert(now);
+            self.taken_at.get_or_insert(now);
             return false;
         }
-        let is_all_taken = past.has_few_keys && past.is_busy && request.from == 0 && claimed.heads == 0;
+        let is_all_taken = !self.needs_whole_queue && self.is_busy && request.from == 0 && claimed.heads == 0;
         if claimed.rows.is_empty() && is_all_taken {
-            (past.taken_at, past.rests_until) = (Some(now), Some(now + 10 * took));
+            (self.taken_at, self.rests_until) = (Some(now), Some(now + 10 * took));
             return false;
         }
         let found = claimed.heads;
@@ -129,62 +106,50 @@ impl Reach {
             // It has not seen all.
             _ => is_full || taken >= request.heads,
         };
-        let longest = longest_lane(claimed);
+        let keys = claimed.rows.iter().filter_map(|row| row.ordering_key.as_ref());
+        let longest = keys.counts().into_values().max().unwrap_or(1);
         // It had only the keys that full batches under way have left, or shorter lanes than it might have had: that says nothing of the queue.
         let is_remainder =
-            is_windowed && !is_full && past.heads.is_some() && (past.is_busy || longest > past.longest_lane);
-        (past.longest_lane, past.remainders) = (longest, if is_remainder { past.remainders + 1 } else { 0 });
-        if is_remainder && past.remainders < MOST_BATCHES {
-            past.taken_at = (!is_left).then_some(now);
+            is_windowed && !is_full && self.heads.is_some() && (self.is_busy || longest > self.longest_lane);
+        (self.longest_lane, self.remainders) = (longest, if is_remainder { self.remainders + 1 } else { 0 });
+        if is_remainder && self.remainders < MOST_BATCHES {
+            self.taken_at = (!is_left).then_some(now);
             return is_left;
         }
         let needed = taken + taken / 4 + 1;
-        past.heads = is_full.then_some(needed);
-        past.has_few_keys = is_full
+        self.heads = is_full.then_some(needed);
+        let has_few_keys = is_full
             && match found < request.heads {
                 // All of them may be under way at once, and a claim then look for others to the end of the queue.
                 true => found < MOST_BATCHES * needed,
                 // There may be more than it looked for. If it looked for few because there were few, the beginning is still enough.
                 false => is_windowed && request.heads < request.limit,
             };
-        past.taken_at = (past.has_few_keys && !is_left).then_some(now);
+        self.needs_whole_queue = !has_few_keys;
+        self.taken_at = (has_few_keys && !is_left).then_some(now);
         is_left || is_windowed && !is_full
     }
 
     /// Until when there is nothing to look for but the end of a batch; `None` if what may be claimed is not known to be all under way.
     pub(super) fn patient_until(&self) -> Option<Instant> {
-        self.0.lock().patient_until()
+        self.taken_at
+            .map(|taken_at| (taken_at + PATIENCE).max(self.rests_until.unwrap_or(taken_at)))
     }
-}
-
-fn longest_lane<E>(claimed: &Claimed<E>) -> usize {
-    let mut lengths = HashMap::new();
-    for key in claimed.rows.iter().filter_map(|row| row.ordering_key.as_ref()) {
-        *lengths.entry(key).or_insert(0) += 1;
-    }
-    lengths.into_values().max().unwrap_or(1)
 }
 
 #[cfg(test)]
 mod tests {
-    use sea_orm::prelude::DateTimeUtc;
-
     use super::*;
     use crate::outbox::topics::TopicFilter;
-    use crate::relay::availability::Allowance;
-    use crate::relay::claim::shares;
+    use crate::relay::claim::Share;
     use crate::relay::options::RelayOptions;
     use crate::store::claim::Row;
 
     const QUICK: Duration = Duration::from_millis(1);
 
-    fn limited(reach: &Reach, is_busy: bool, now: Instant) -> Request {
-        let allowance = Allowance::Full {
-            without: Vec::new(),
-            probes: Vec::new(),
-        };
+    fn limited(reach: &mut Reach, is_busy: bool, now: Instant) -> Request {
         let (options, topics) = (RelayOptions::default(), TopicFilter::default());
-        let mut request = shares(&options, &topics, allowance, false).remove(0).request;
+        let mut request = options.request(Share::Without(Vec::new()), topics, 100, false);
         reach.limit(&mut request, is_busy, true, now);
         request
     }
@@ -194,35 +159,34 @@ mod tests {
         let row = |sequence| Row {
             sequence,
             ordering_key: None,
-            claimed_at: DateTimeUtc::UNIX_EPOCH,
             event: (),
         };
         Claimed {
             rows: (0_i64..).take(events).map(row).collect(),
             heads: found,
-            reached: None,
+            ..Claimed::default()
         }
     }
 
     #[test]
     fn few_keys_are_looked_for_at_the_beginning_until_they_are_under_way_for_long() {
-        let (reach, now) = (Reach::default(), Instant::now());
-        let first = limited(&reach, false, now);
+        let (reach, now) = (&mut Reach::default(), Instant::now());
+        let first = limited(reach, false, now);
         assert_eq!((first.window, first.lane_length), (Some(500), 25));
         assert!(
             !reach.claimed(&first, &claimed(75, 3), 3, QUICK, now),
             "all are under way"
         );
 
-        let next = limited(&reach, true, now);
+        let next = limited(reach, true, now);
         assert_eq!((next.window, next.heads, next.lane_length), (Some(500), 4, 50));
         assert!(!reach.claimed(&next, &claimed(0, 0), 0, QUICK, now));
 
         let later = now + PATIENCE;
         assert_eq!(reach.patient_until(), Some(later));
-        assert_eq!(limited(&reach, true, later).window, None);
+        assert_eq!(limited(reach, true, later).window, None);
         assert_eq!(
-            limited(&reach, false, later).window,
+            limited(reach, false, later).window,
             Some(500),
             "they are delivered"
         );
@@ -230,62 +194,62 @@ mod tests {
 
     #[test]
     fn a_long_look_past_all_that_waits_for_the_keys_under_way_is_not_repeated_soon() {
-        let (reach, now) = (Reach::default(), Instant::now());
-        let first = limited(&reach, false, now);
+        let (reach, now) = (&mut Reach::default(), Instant::now());
+        let first = limited(reach, false, now);
         reach.claimed(&first, &claimed(75, 3), 3, QUICK, now);
         let later = now + PATIENCE;
-        let whole = limited(&reach, true, later);
+        let whole = limited(reach, true, later);
         assert_eq!(whole.window, None);
         reach.claimed(&whole, &claimed(0, 0), 0, PATIENCE, later);
         // Also once there was something at the beginning again.
-        let next = limited(&reach, false, later);
+        let next = limited(reach, false, later);
         reach.claimed(&next, &claimed(100, 3), 3, QUICK, later);
-        assert_eq!(limited(&reach, true, later + 9 * PATIENCE).window, Some(500));
-        assert_eq!(limited(&reach, true, later + 10 * PATIENCE).window, None);
+        assert_eq!(limited(reach, true, later + 9 * PATIENCE).window, Some(500));
+        assert_eq!(limited(reach, true, later + 10 * PATIENCE).window, None);
     }
 
     #[test]
     fn keys_that_are_few_stay_so_though_a_claim_finds_as_many_as_it_looks_for() {
-        let (reach, now) = (Reach::default(), Instant::now());
-        let mut request = limited(&reach, false, now);
+        let (reach, now) = (&mut Reach::default(), Instant::now());
+        let mut request = limited(reach, false, now);
         for found in [50, 32, 32] {
             reach.claimed(&request, &claimed(100, found), 20, QUICK, now);
-            request = limited(&reach, false, now);
+            request = limited(reach, false, now);
             assert_eq!((request.window, request.heads), (Some(500), 32));
         }
     }
 
     #[test]
     fn what_full_batches_leave_of_few_keys_has_a_claim_look_further_only_if_it_lasts() {
-        let (reach, now) = (Reach::default(), Instant::now());
-        let first = limited(&reach, false, now);
+        let (reach, now) = (&mut Reach::default(), Instant::now());
+        let first = limited(reach, false, now);
         reach.claimed(&first, &claimed(100, 30), 20, QUICK, now);
         for _ in 0..MOST_BATCHES {
-            let next = limited(&reach, true, now);
+            let next = limited(reach, true, now);
             assert_eq!(next.window, Some(500));
             reach.claimed(&next, &claimed(60, 10), 10, QUICK, now);
         }
-        assert_eq!(limited(&reach, true, now).window, None);
+        assert_eq!(limited(reach, true, now).window, None);
     }
 
     #[test]
     fn keys_whose_batch_ends_before_others_are_looked_for_come_first() {
-        let (reach, now) = (Reach::default(), Instant::now());
-        let first = limited(&reach, false, now);
+        let (reach, now) = (&mut Reach::default(), Instant::now());
+        let first = limited(reach, false, now);
         reach.claimed(&first, &claimed(75, 3), 3, QUICK, now);
         let later = now + PATIENCE;
-        assert_eq!(limited(&reach, true, later).window, None);
-        assert_eq!(limited(&reach, true, later).window, Some(500), "it was given up");
+        assert_eq!(limited(reach, true, later).window, None);
+        assert_eq!(limited(reach, true, later).window, Some(500), "it was given up");
     }
 
     #[test]
     fn everything_is_looked_at_where_there_are_many_keys_or_room_is_left() {
         let now = Instant::now();
         for (events, found) in [(100, 100), (60, 30)] {
-            let reach = Reach::default();
-            let first = limited(&reach, false, now);
+            let reach = &mut Reach::default();
+            let first = limited(reach, false, now);
             assert!(reach.claimed(&first, &claimed(events, found), found.min(20), QUICK, now));
-            assert_eq!(limited(&reach, true, now).window, None);
+            assert_eq!(limited(reach, true, now).window, None);
         }
     }
 }

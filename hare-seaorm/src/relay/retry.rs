@@ -14,16 +14,16 @@ impl RelayOptions {
         &self,
         attempt: i32,
         max_attempts: Option<i32>,
-        error: Option<&DeliveryError>,
+        error: &DeliveryError,
     ) -> Option<Duration> {
-        if error.is_some_and(DeliveryError::is_for_good) {
+        if error.is_for_good() {
             return None;
         }
         let chance = rand::random::<f64>() * 2.0 - 1.0;
         let most = max_attempts.unwrap_or(self.max_attempts());
-        let asked = error.and_then(DeliveryError::wait);
+        let asked = error.wait();
         let wait = self.backoff(attempt, asked, chance);
-        if error.is_some_and(DeliveryError::is_untried) {
+        if error.is_untried() {
             let asked = asked.unwrap_or_default().min(LONGEST_ASKED);
             return (attempt < most.saturating_add(MORE_UNTRIED)).then(|| wait.max(asked));
         }
@@ -106,7 +106,7 @@ mod tests {
         let mut options = options(1, 1, 0.0);
         options.max_delivery_attempts = 5;
         let sent = || DeliveryError::failed("no answer").retry_after(second * 60);
-        let wait = |attempt, max, error: DeliveryError| options.retry_after(attempt, max, Some(&error));
+        let wait = |attempt, max, error: DeliveryError| options.retry_after(attempt, max, &error);
         assert_eq!(wait(4, None, sent()), Some(second));
         assert_eq!(wait(5, None, sent()), None);
         assert_eq!(wait(1, None, sent().for_good()), None);

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, select_all};
+use parking_lot::Mutex;
 use sea_orm::prelude::DateTimeUtc;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-use super::availability::{Allowance, Availability};
+use super::availability::Availability;
 use super::claim_start::ClaimStart;
 use super::listen::listen;
 use super::observer::{PollFailed, RelayObserver, Report};
@@ -55,9 +56,9 @@ pub(super) struct Memory {
     pub(super) availability: Availability,
     pub(super) suspects: Suspects,
     pub(super) parking: Parking,
-    pub(super) pauses: Pauses,
-    pub(super) claim_start: ClaimStart,
-    pub(super) reach: Reach,
+    pub(super) pauses: Mutex<Pauses>,
+    pub(super) claim_start: Mutex<ClaimStart>,
+    pub(super) reach: Mutex<Reach>,
 }
 
 impl<E: OutboxEntity> Runner<E> {
@@ -163,15 +164,15 @@ impl<E: OutboxEntity> Runner<E> {
         if serving.have_ended {
             return;
         }
-        let patient_until = self.memory.reach.patient_until();
+        let patient_until = self.memory.reach.lock().patient_until();
         let paused_until = patient_until
             .filter(|until| !serving.is_empty() && *until > clock.monotonic())
-            .or_else(|| self.paused_until());
+            .or_else(|| self.memory.availability.allowance(clock.monotonic()).err());
         let until = match paused_until {
             Some(until) => until,
             None => {
                 let mut interval = self.options.poll_interval;
-                if self.memory.pauses.is_any() {
+                if !self.memory.pauses.lock().topics.is_empty() {
                     // A pause may end without a signal.
                     interval = interval.min(LOOK_EVERY);
                 }
@@ -210,14 +211,6 @@ impl<E: OutboxEntity> Runner<E> {
 
     async fn hint(&self, signals: &Signals) {
         while !concerns(&self.topics, &signals.take().await) {}
-    }
-
-    /// Until when everything waits for a receiver, if it does.
-    fn paused_until(&self) -> Option<Instant> {
-        match self.memory.availability.allowance(self.store.clock().monotonic()) {
-            Allowance::None { until } => Some(until),
-            Allowance::Full { .. } | Allowance::Probe { .. } => None,
-        }
     }
 }
 

@@ -19,9 +19,9 @@ use uuid::Uuid;
 
 use super::PollOutcome;
 use super::availability::{Asking, Return, Topics};
-use super::claim;
+use super::claim::{self, Share};
 use super::deliver::{Rules, Unreachable, Verdicts, deliver};
-use super::lane::{Arranged, Claim, arrange};
+use super::lane::{Lane, arrange};
 use super::lease::Renewal;
 use super::marks::name_previous;
 use super::observer::{LeasesLost, Report, tell};
@@ -41,7 +41,7 @@ pub(super) const MOST_BATCHES: usize = 4;
 
 /// The events of one claim, before they are read.
 struct Batch<'r> {
-    rows: Vec<Row>,
+    claimed: Claimed,
     token: Uuid,
     /// From when on their leases run.
     claimed_from: Instant,
@@ -155,33 +155,33 @@ impl<E: OutboxEntity> Runner<E> {
         let checked = self.memory.format_checked.get_or_try_init(check);
         serving.during(checked).await?;
         let is_alone = limit == 1 || suspects.take_one();
-        let limit = if is_alone { 1 } else { limit };
+        let mut left = if is_alone { 1 } else { limit };
         let availability = &self.memory.availability;
         let topics = serving.during(self.open_topics()).await?;
         let allowance = availability.allowance(self.store.clock().monotonic());
-        let shares = claim::shares(&self.options, &topics, allowance, is_alone);
-        let mut left = limit;
         // One after the other: on MariaDB a claim skips what another is just looking at.
-        for share in shares {
+        for share in allowance.unwrap_or_default() {
             if left == 0 || stop.is_requested() {
                 break;
             }
-            let mut share = share.within(left);
-            let asking = share.probed.map(|receiver| availability.ask(receiver));
-            let may_skip = share.probed.is_none() && !is_alone;
-            let request = &mut share.request;
-            let (Claimed { rows, .. }, claimed_from) =
-                self.claim_share(serving, request, may_skip, stop).await?;
-            if rows.is_empty() {
+            let asking = match share {
+                Share::Probe(receiver, ..) => Some(availability.ask(receiver)),
+                Share::Without(_) => None,
+            };
+            let may_skip = asking.is_none() && !is_alone;
+            let request = &mut self.options.request(share, topics.clone(), left, is_alone);
+            let (claimed, claimed_from) = self.claim_share(serving, request, may_skip, stop).await?;
+            let events = claimed.rows.len();
+            if events == 0 {
                 continue;
             }
             let (turn, is_probe) = (turn.take(), asking.is_some());
-            left = left.saturating_sub(rows.len());
+            left = left.saturating_sub(events);
             // Probes may have left no room for the rest.
             serving.may_be_more |= left == 0 && is_probe;
-            let span = debug_span!("hare.batch", outbox = self.store.outbox(), events = rows.len());
+            let span = debug_span!("hare.batch", outbox = self.store.outbox(), events);
             let batch = Batch {
-                rows,
+                claimed,
                 token: request.token,
                 claimed_from,
                 asking,
@@ -210,26 +210,27 @@ impl<E: OutboxEntity> Runner<E> {
         let (clock, start, reach) = (self.store.clock(), &self.memory.claim_start, &self.memory.reach);
         let parking = &self.memory.parking;
         if may_skip {
-            request.from = start.next();
+            request.from = start.lock().next();
             let lanes_may_grow = self.options.lanes_may_grow() && self.delivery.keeps_key_order();
-            reach.limit(request, !serving.is_empty(), lanes_may_grow, clock.monotonic());
+            let (is_busy, now) = (!serving.is_empty(), clock.monotonic());
+            reach.lock().limit(request, is_busy, lanes_may_grow, now);
         }
         loop {
             if request.topics.is_nothing() {
-                return Ok((Claimed::none(), clock.monotonic()));
+                return Ok((Claimed::default(), clock.monotonic()));
             }
             let batch_size = self.options.batch_size;
             let heads = if may_skip { request.heads } else { batch_size };
             let heads = request.window.is_none().then_some(heads);
             let parked = parking.look_after(&self.store, batch_size, heads, stop);
-            if !serving.is_empty() && reach.patient_until().is_some() {
+            if !serving.is_empty() && reach.lock().patient_until().is_some() {
                 // The keys under way have more to claim as soon as a batch ends, which is sooner than all of that is parked.
                 tokio::select! {
                     biased;
                     parked = parked => parked?,
                     true = serving.next() => {
                         parking.hurry();
-                        return Ok((Claimed::none(), clock.monotonic()));
+                        return Ok((Claimed::default(), clock.monotonic()));
                     }
                 }
             } else {
@@ -243,8 +244,7 @@ impl<E: OutboxEntity> Runner<E> {
                 // Some of them may have been paused since the topics were looked at.
                 let topics = serving.during(self.open_topics()).await;
                 if !matches!(&topics, Ok(topics) if *topics == request.topics) {
-                    let sequences: Vec<i64> = claimed.rows.iter().map(|row| row.sequence).collect();
-                    self.store.release(request.token, &sequences).await?;
+                    self.store.release(request.token, &claimed.sequences()).await?;
                     (request.topics, request.token) = (topics?, Uuid::now_v7());
                     continue;
                 }
@@ -253,9 +253,10 @@ impl<E: OutboxEntity> Runner<E> {
             if may_skip {
                 // Not those that follow a head in its lane: others that come before them may not have been taken.
                 let heads = claimed.taken_heads();
-                let middle = heads.get(heads.len() / 2).copied();
-                start.ended(request.from, took, middle.filter(|_| count == request.limit));
-                serving.may_be_more = reach.claimed(request, &claimed, heads.len(), took, clock.monotonic());
+                let middle = heads.get(heads.len() / 2).filter(|_| count == request.limit);
+                start.lock().ended(request.from, took, middle.copied());
+                let now = clock.monotonic();
+                serving.may_be_more = reach.lock().claimed(request, &claimed, heads.len(), took, now);
             }
             if request.window.is_none() {
                 parking.claimed(claimed.reached);
@@ -294,7 +295,7 @@ impl<E: OutboxEntity> Runner<E> {
     /// [claimed alone](super::suspects). Then it keeps its lease, so that it is not given up within moments.
     async fn serve_catching_panics(&self, batch: Batch<'_>, stop: &Stop) -> Settled {
         let (token, is_alone) = (batch.token, batch.is_alone);
-        let sequences: Vec<i64> = batch.rows.iter().map(|row| row.sequence).collect();
+        let sequences = batch.claimed.sequences();
         let reason = match AssertUnwindSafe(self.serve(batch, stop)).catch_unwind().await {
             Ok(settled) => return settled,
             Err(panic) => panic_text(&*panic),
@@ -319,26 +320,27 @@ impl<E: OutboxEntity> Runner<E> {
     async fn serve(&self, batch: Batch<'_>, stop: &Stop) -> Settled {
         let (store, options) = (&self.store, &self.options);
         let (availability, suspects) = (&self.memory.availability, &self.memory.suspects);
-        let (token, claimed_from, count) = (batch.token, batch.claimed_from, batch.rows.len());
+        let (token, claimed_from, count) = (batch.token, batch.claimed_from, batch.claimed.rows.len());
         let asked = batch.asking.as_ref().map(|asking| asking.receiver);
         // The next claim has just been started, and its task begins only when this thread is free: its statement goes first, then this batch is read.
         tokio::task::yield_now().await;
-        let mut arranged = arrange(batch.rows.into_iter().map(Row::read));
+        let (mut lanes, mut verdicts) = arrange(batch.claimed.rows.into_iter().map(Row::read));
         if batch.is_alone {
-            suspects.give_up(&mut arranged);
+            suspects.give_up(&mut lanes, &mut verdicts);
         } else {
-            let suspected = suspects.set_aside(&mut arranged);
+            let suspected = suspects.set_aside(&mut lanes, &mut verdicts.released);
             // At once: none of them is to be held while others are delivered. If it fails, it is done with the rest.
             if !suspected.is_empty() && store.set_aside(token, &suspected).await.is_err() {
-                arranged.surplus.extend(suspected);
+                verdicts.released.extend(suspected);
             }
         }
-        let met = self.topics_of(&mut arranged);
+        let met = self.topics_of(&mut lanes, &mut verdicts);
 
-        let ours = arranged.lanes.iter().flatten().map(Claim::sequence).collect();
+        let ours = lanes.iter().flatten().map(OutboxEvent::sequence).collect();
         let (leases, renewal) = Renewal::start(store.clone(), token, ours, claimed_from, options.lease);
         let rules = Rules {
             options,
+            claimed_at: batch.claimed.at,
             availability,
             asked,
             // A probe takes no turn: other batches do not wait for its answer.
@@ -347,19 +349,16 @@ impl<E: OutboxEntity> Runner<E> {
             stop,
         };
         if options.names_previous {
-            let claims = arranged.lanes.iter_mut().flatten();
-            name_previous::<E>(store, claims.map(|claim| &mut claim.event)).await;
+            name_previous::<E>(store, lanes.iter_mut().flatten()).await;
         }
-        let mut verdicts = deliver(&*self.delivery, arranged.lanes, &rules).await;
+        deliver(&*self.delivery, lanes, &rules, &mut verdicts).await;
         renewal.end().await;
 
         self.update_availability(&verdicts);
         availability.remember(met);
         drop(batch.asking);
-        verdicts.failed.extend(arranged.failed);
-        verdicts.released.extend(arranged.surplus);
         let observed = (self.observer.is_some() || telemetry::IS_ON).then_some(claimed_from);
-        let mut settled = self.settle(token, verdicts, arranged.unreadable, observed).await;
+        let mut settled = self.settle(token, verdicts, batch.claimed.at, observed).await;
         settled.outcome.claimed = count;
         let (outbox, sequences) = (store.outbox(), leases.take_lost());
         if observed.is_some() && !sequences.is_empty() {
@@ -398,12 +397,12 @@ impl<E: OutboxEntity> Runner<E> {
     }
 
     /// The topics of these events, by receiver; nothing if there is but one. Takes out the events for whose topic the delivery panics instead of
-    /// naming a receiver, with what stands behind them: the first of a lane has failed, as if it had been sent, and the others are surplus.
-    fn topics_of(&self, arranged: &mut Arranged<E::Model>) -> Topics {
+    /// naming a receiver, with what stands behind them: the first of a lane has failed, as if it had been sent, and the others are given back.
+    fn topics_of(&self, lanes: &mut [Lane<E::Model>], verdicts: &mut Verdicts<E::Model>) -> Topics {
         let mut topics = Topics::new();
-        for lane in &mut arranged.lanes {
+        for lane in lanes {
             for place in 0..lane.len() {
-                let topic = lane[place].event.topic();
+                let topic = lane[place].topic();
                 match catch_unwind(AssertUnwindSafe(|| self.delivery.receiver_of(topic))) {
                     Ok(None) => {}
                     Ok(receiver) => {
@@ -412,13 +411,13 @@ impl<E: OutboxEntity> Runner<E> {
                     Err(panic) => {
                         // Behind others it is not its turn yet.
                         if place == 0
-                            && let Some(claim) = lane.pop_front()
+                            && let Some(event) = lane.pop_front()
                         {
                             let error = DeliveryError::failed(panic_text(&*panic));
-                            arranged.failed.push((claim, error));
+                            verdicts.failed.push((event, error));
                         }
                         let behind = lane.drain(place..);
-                        arranged.surplus.extend(behind.map(|claim| claim.sequence()));
+                        verdicts.released.extend(behind.map(|event| event.sequence()));
                         break;
                     }
                 }

@@ -11,12 +11,12 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use sea_orm::prelude::DateTimeUtc;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::PollOutcome;
 use super::deliver::Verdicts;
-use super::lane::Claim;
 use super::observer::{self, DeadLettered, Delivered, Released, Report};
 use super::options::RelayOptions;
 use super::policy::DeadLetterPolicy;
@@ -27,7 +27,7 @@ use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::store::Store;
 use crate::store::attempts::NewAttempt;
-use crate::store::claim::Unreadable;
+use crate::store::claim::{Summary, Unreadable};
 use crate::store::settle::Failure;
 
 /// The longest `last_error`, in characters.
@@ -41,12 +41,8 @@ struct Failed {
     record: Failure,
     /// The error with its causes.
     chain: String,
-    id: Option<Uuid>,
-    topic: String,
-    ordering_key: Option<String>,
-    attempt: i32,
-    /// How long before the claim it was written.
-    age: Option<Duration>,
+    /// Its `attempts` include this one.
+    event: Summary,
 }
 
 /// What was recorded of a claim, or of several.
@@ -78,14 +74,15 @@ impl<E: OutboxEntity> Runner<E> {
         &self,
         token: Uuid,
         verdicts: Verdicts<E::Model>,
-        unreadable: Vec<(i64, Unreadable)>,
+        claimed_at: DateTimeUtc,
         observed: Option<Instant>,
     ) -> Settled {
         let (store, options, outbox) = (&self.store, &self.options, self.store.outbox());
         let since_claim = || observed.map(|began| store.clock().monotonic().saturating_duration_since(began));
+        let age = |created_at: DateTimeUtc| (claimed_at - created_at).to_std().unwrap_or_default();
         let mut settled = Settled::default();
 
-        let events = || verdicts.delivered.iter().map(|claim| &claim.event);
+        let events = || verdicts.delivered.iter();
         let is_removed = |event: &&E::Model| self.removed.iter().any(|topics| topics.includes(event.topic()));
         let removed = sorted(events().filter(is_removed).map(OutboxEvent::sequence));
         let delivered = sorted(events().map(OutboxEvent::sequence));
@@ -97,7 +94,8 @@ impl<E: OutboxEntity> Runner<E> {
             settled.outcome.delivered = delivered.len();
             freed = keys;
             if let Some(since_claim) = since_claim() {
-                let report = |claim| of_success(outbox, claim, since_claim);
+                let report =
+                    |event: &E::Model| of_success(outbox, event, age(event.created_at()) + since_claim);
                 settled.reports.extend(verdicts.delivered.iter().map(report));
             }
         } else {
@@ -105,14 +103,14 @@ impl<E: OutboxEntity> Runner<E> {
         }
 
         let mut failed = Vec::new();
-        for (claim, error) in &verdicts.failed {
-            failed.push(Failed::of_delivery(options, claim, error));
+        for (event, error) in &verdicts.failed {
+            failed.push(Failed::of_delivery(options, event, error));
         }
-        for (sequence, row) in unreadable {
-            failed.push(Failed::of_unreadable(options, sequence, row));
+        for row in verdicts.unreadable {
+            failed.push(Failed::of_unreadable(options, row));
         }
         // What failed behind a delivery that is repeated is tried again after it. As a dead letter it would not be, and may have reached the receiver.
-        failed.retain(|failure| !matches!(&failure.ordering_key, Some(key) if repeated.contains(key)));
+        failed.retain(|failure| !matches!(&failure.event.ordering_key, Some(key) if repeated.contains(key)));
         failed.sort_unstable_by_key(|failure| failure.record.sequence);
         let records: Vec<Failure> = failed.iter().map(|failure| failure.record.clone()).collect();
         let recorded = persistently(outbox, || store.fail(token, &records).boxed()).await;
@@ -128,11 +126,13 @@ impl<E: OutboxEntity> Runner<E> {
             } else {
                 settled.outcome.dead_lettered += 1;
                 if failure.record.releases_key {
-                    freed.extend(failure.ordering_key.clone());
+                    freed.extend(failure.event.ordering_key.clone());
                 }
             }
-            let report = since_claim.map(|since_claim| failure.into_report(outbox, since_claim));
-            settled.reports.extend(report);
+            if let Some(since_claim) = since_claim {
+                let delay = failure.event.created_at.map(|at| age(at) + since_claim);
+                settled.reports.push(failure.into_report(outbox, delay));
+            }
         }
 
         let sequences = sorted(verdicts.released);
@@ -171,9 +171,6 @@ async fn record_deliveries(store: &Store, delivered: &[i64], removed: &[i64]) ->
         return persistently(outbox, || store.remove(removed).boxed()).await;
     }
     persistently(outbox, || store.publish(delivered).boxed()).await?;
-    if removed.is_empty() {
-        return Ok(());
-    }
     if let Err(error) = persistently(outbox, || store.remove(removed).boxed()).await {
         tracing::warn!(name: "hare.retention_failed", outbox, error = %Chain(&error), "delivered events that are not to be kept were not deleted, the next cleanup does it");
     }
@@ -203,15 +200,7 @@ async fn persistently<'s, T>(
     statement().await
 }
 
-/// How long before it was claimed an event was written.
-fn age<M: OutboxEvent>(claim: &Claim<M>) -> Duration {
-    (claim.claimed_at - claim.event.created_at())
-        .to_std()
-        .unwrap_or_default()
-}
-
-fn of_success<M: OutboxEvent>(outbox: &'static str, claim: &Claim<M>, since_claim: Duration) -> Report {
-    let event = &claim.event;
+fn of_success<M: OutboxEvent>(outbox: &'static str, event: &M, delay: Duration) -> Report {
     Report::Delivered(Delivered {
         outbox,
         sequence: event.sequence(),
@@ -219,53 +208,45 @@ fn of_success<M: OutboxEvent>(outbox: &'static str, claim: &Claim<M>, since_clai
         topic: event.topic().to_owned(),
         ordering_key: event.ordering_key().map(str::to_owned),
         attempts: event.attempts(),
-        delay: age(claim) + since_claim,
+        delay,
     })
 }
 
 impl Failed {
-    fn of_delivery<M: OutboxEvent>(options: &RelayOptions, claim: &Claim<M>, error: &DeliveryError) -> Self {
-        let event = &claim.event;
-        let attempt = event.attempts().saturating_add(1);
-        Self {
-            record: Failure {
-                sequence: event.sequence(),
-                retry_after: options.retry_after(attempt, event.max_attempts(), Some(error)),
-                releases_key: options.dead_letter_policies.of(event.topic()) == DeadLetterPolicy::Skip,
-                error: kept_text(&error.text_with_answer()),
-            },
-            chain: chain_text(error),
+    fn of_delivery<M: OutboxEvent>(options: &RelayOptions, event: &M, error: &DeliveryError) -> Self {
+        let event = Summary {
+            sequence: event.sequence(),
             id: Some(event.id()),
             topic: event.topic().to_owned(),
             ordering_key: event.ordering_key().map(str::to_owned),
-            attempt,
-            age: Some(age(claim)),
-        }
+            created_at: Some(event.created_at()),
+            attempts: event.attempts(),
+            max_attempts: event.max_attempts(),
+        };
+        Self::new(options, event, error, chain_text(error))
     }
 
-    fn of_unreadable(options: &RelayOptions, sequence: i64, row: Unreadable) -> Self {
-        let attempt = row.attempts.saturating_add(1);
+    fn of_unreadable(options: &RelayOptions, (event, source): Unreadable) -> Self {
         let text = |source: &dyn std::fmt::Display| format!("the row cannot be read as an event: {source}");
-        Self {
-            record: Failure {
-                sequence,
-                error: kept_text(&text(&row.source)),
-                retry_after: options.retry_after(attempt, row.max_attempts, None),
-                releases_key: options.dead_letter_policies.of(&row.topic) == DeadLetterPolicy::Skip,
-            },
-            chain: kept_text(&text(&Chain(&row.source))),
-            id: row.id,
-            topic: row.topic,
-            ordering_key: row.ordering_key,
-            attempt,
-            age: row.age,
-        }
+        let error = DeliveryError::failed(text(&source));
+        Self::new(options, event, &error, kept_text(&text(&Chain(&source))))
+    }
+
+    fn new(options: &RelayOptions, mut event: Summary, error: &DeliveryError, chain: String) -> Self {
+        event.attempts = event.attempts.saturating_add(1);
+        let record = Failure {
+            sequence: event.sequence,
+            retry_after: options.retry_after(event.attempts, event.max_attempts, error),
+            releases_key: options.dead_letter_policies.of(&event.topic) == DeadLetterPolicy::Skip,
+            error: kept_text(&error.text_with_answer()),
+        };
+        Self { record, chain, event }
     }
 
     fn log(&self, outbox: &'static str) {
         let (sequence, releases_key) = (self.record.sequence, self.record.releases_key);
-        let event_id = self.id.map(tracing::field::display);
-        let (topic, attempt, error) = (&self.topic, self.attempt, &self.chain);
+        let event_id = self.event.id.map(tracing::field::display);
+        let (topic, attempt, error) = (&self.event.topic, self.event.attempts, &self.chain);
         match self.record.retry_after {
             Some(wait) => {
                 let retry_after_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
@@ -285,23 +266,22 @@ impl Failed {
 
     fn attempt(&self) -> Option<NewAttempt> {
         Some(NewAttempt {
-            event_id: self.id?,
-            number: self.attempt,
+            event_id: self.event.id?,
+            number: self.event.attempts,
             error: self.record.error.clone(),
         })
     }
 
-    fn into_report(self, outbox: &'static str, since_claim: Duration) -> Report {
+    fn into_report(self, outbox: &'static str, delay: Option<Duration>) -> Report {
         let Self { record, .. } = self;
-        let delay = self.age.map(|age| age + since_claim);
         match record.retry_after {
             Some(retry_after) => Report::Failed(observer::Failed {
                 outbox,
                 sequence: record.sequence,
-                event_id: self.id,
-                topic: self.topic,
-                ordering_key: self.ordering_key,
-                attempts: self.attempt,
+                event_id: self.event.id,
+                topic: self.event.topic,
+                ordering_key: self.event.ordering_key,
+                attempts: self.event.attempts,
                 delay,
                 error: record.error,
                 retry_after,
@@ -309,10 +289,10 @@ impl Failed {
             None => Report::DeadLettered(DeadLettered {
                 outbox,
                 sequence: record.sequence,
-                event_id: self.id,
-                topic: self.topic,
-                ordering_key: self.ordering_key,
-                attempts: self.attempt,
+                event_id: self.event.id,
+                topic: self.event.topic,
+                ordering_key: self.event.ordering_key,
+                attempts: self.event.attempts,
                 delay,
                 error: record.error,
                 releases_key: record.releases_key,

@@ -11,7 +11,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::sync::{Mutex, MutexGuard};
 
-use super::lane::{Arranged, Claim};
+use super::deliver::Verdicts;
+use super::lane::Lane;
 use crate::delivery::DeliveryError;
 use crate::outbox::OutboxEvent;
 
@@ -57,37 +58,36 @@ impl Suspects {
     }
 
     /// Takes out of a claim what must not be delivered with others, and has it claimed alone next. What stands behind it in its lane is
-    /// surplus then.
-    pub(super) fn set_aside<M: OutboxEvent>(&self, arranged: &mut Arranged<M>) -> Vec<i64> {
+    /// added to `behind`.
+    pub(super) fn set_aside<M: OutboxEvent>(&self, lanes: &mut [Lane<M>], behind: &mut Vec<i64>) -> Vec<i64> {
         let mut suspected = Vec::new();
-        for lane in &mut arranged.lanes {
-            if let Some(place) = lane.iter().position(is_suspect) {
-                let taken_out = lane.drain(place..);
-                let (suspects, behind): (Vec<_>, Vec<_>) = taken_out.partition(is_suspect);
-                suspected.extend(suspects.iter().map(Claim::sequence));
-                arranged.surplus.extend(behind.iter().map(Claim::sequence));
+        for lane in lanes {
+            let first = lane.iter().position(is_suspect).unwrap_or(lane.len());
+            for event in lane.drain(first..) {
+                match is_suspect(&event) {
+                    true => suspected.push(event.sequence()),
+                    false => behind.push(event.sequence()),
+                }
             }
         }
-        arranged.lanes.retain(|lane| !lane.is_empty());
         self.0.fetch_max(suspected.len(), Ordering::Relaxed);
         suspected
     }
 
     /// Has an event that was claimed alone fail for good, unsent, if it was claimed too often.
-    pub(super) fn give_up<M: OutboxEvent>(&self, arranged: &mut Arranged<M>) {
-        let claims = || arranged.lanes.iter().flatten();
-        if !claims().any(is_suspect) {
+    pub(super) fn give_up<M: OutboxEvent>(&self, lanes: &mut Vec<Lane<M>>, verdicts: &mut Verdicts<M>) {
+        let events = || lanes.iter().flatten();
+        if !events().any(is_suspect) {
             // The suspects that were expected are gone, or another relay's.
             self.0.store(0, Ordering::Relaxed);
         }
-        if claims().any(|claim| claim.event.claims() >= GIVEN_UP_AT) {
-            let for_good = |claim| (claim, DeliveryError::failed(NEVER_SETTLED).for_good());
-            let given_up = arranged.lanes.drain(..).flatten().map(for_good);
-            arranged.failed.extend(given_up);
+        if events().any(|event| event.claims() >= GIVEN_UP_AT) {
+            let for_good = |event| (event, DeliveryError::failed(NEVER_SETTLED).for_good());
+            verdicts.failed.extend(lanes.drain(..).flatten().map(for_good));
         }
     }
 }
 
-fn is_suspect<M: OutboxEvent>(claim: &Claim<M>) -> bool {
-    claim.event.claims() >= ALONE_AT
+fn is_suspect<M: OutboxEvent>(event: &M) -> bool {
+    event.claims() >= ALONE_AT
 }

@@ -32,6 +32,7 @@ use std::collections::HashSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
+use derive_where::derive_where;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, QueryResult};
 use uuid::Uuid;
@@ -85,9 +86,11 @@ pub(crate) enum Narrowing {
 }
 
 /// What a claim took, in sequence order.
-#[derive(Debug)]
+#[derive_where(Default)]
 pub(crate) struct Claimed<E = QueryResult> {
     pub(crate) rows: Vec<Row<E>>,
+    /// When, by the database's clock.
+    pub(crate) at: DateTimeUtc,
     /// How many heads it has found, also those that it left.
     pub(crate) heads: usize,
     /// Up to where it has looked among the events without a due time. `None`: to their end, or that is not known.
@@ -95,29 +98,28 @@ pub(crate) struct Claimed<E = QueryResult> {
 }
 
 impl Claimed {
-    /// A claim that took nothing.
-    pub(crate) fn none() -> Self {
-        Self {
-            rows: Vec::new(),
-            heads: 0,
-            reached: None,
-        }
-    }
-
     fn new(events: Vec<QueryResult>, heads: usize, reached: Option<i64>) -> Result<Self, DbErr> {
         let claimed_at = events.first().map(|row| row.try_get("", "hare_claimed_at"));
-        let claimed_at = claimed_at.transpose()?.unwrap_or_default();
+        let at = claimed_at.transpose()?.unwrap_or_default();
         let row = |event: QueryResult| {
             Ok(Row {
                 sequence: sequence(&event)?,
                 ordering_key: event.try_get("", "ordering_key")?,
-                claimed_at,
                 event,
             })
         };
         let mut rows = events.into_iter().map(row).collect::<Result<Vec<_>, DbErr>>()?;
         rows.sort_unstable_by_key(|row| row.sequence);
-        Ok(Self { rows, heads, reached })
+        Ok(Self {
+            rows,
+            at,
+            heads,
+            reached,
+        })
+    }
+
+    pub(crate) fn sequences(&self) -> Vec<i64> {
+        self.rows.iter().map(|row| row.sequence).collect()
     }
 
     /// The sequences of the heads that it took.
@@ -134,22 +136,22 @@ impl Claimed {
 pub(crate) struct Row<E = QueryResult> {
     pub(crate) sequence: i64,
     pub(crate) ordering_key: Option<String>,
-    /// When it was claimed, by the database's clock.
-    pub(crate) claimed_at: DateTimeUtc,
     pub(crate) event: E,
 }
 
 /// A row that cannot be read as an event: a column holds what its type does not allow, or panics over.
-#[derive(Debug)]
-pub(crate) struct Unreadable {
+pub(crate) type Unreadable = (Summary, DbErr);
+
+/// What recording and reporting a failure needs of an event, as far as its row can be read.
+#[derive(Debug, Default)]
+pub(crate) struct Summary {
+    pub(crate) sequence: i64,
     pub(crate) id: Option<Uuid>,
     pub(crate) topic: String,
     pub(crate) ordering_key: Option<String>,
-    /// How long before the claim it was written.
-    pub(crate) age: Option<Duration>,
+    pub(crate) created_at: Option<DateTimeUtc>,
     pub(crate) attempts: i32,
     pub(crate) max_attempts: Option<i32>,
-    pub(crate) source: DbErr,
 }
 
 impl Store {
@@ -179,21 +181,19 @@ impl Row {
     /// Reads all columns. That takes a third of the time of a claim, so a relay has the next claim under way meanwhile.
     pub(crate) fn read<M: OutboxEvent>(self) -> Row<Result<M, Unreadable>> {
         let row = &self.event;
-        let event = caught(|| M::from_query_result(row, "")).map_err(|source| Unreadable {
+        let summary = || Summary {
+            sequence: self.sequence,
             id: row.try_get("", "id").ok(),
             topic: row.try_get("", "topic").unwrap_or_default(),
             ordering_key: self.ordering_key.clone(),
-            age: caught(|| row.try_get::<DateTimeUtc>("", "created_at"))
-                .ok()
-                .map(|created_at| (self.claimed_at - created_at).to_std().unwrap_or_default()),
+            created_at: caught(|| row.try_get("", "created_at")).ok(),
             attempts: row.try_get("", "attempts").unwrap_or_default(),
             max_attempts: row.try_get("", "max_attempts").unwrap_or_default(),
-            source,
-        });
+        };
+        let event = caught(|| M::from_query_result(row, "")).map_err(|error| (summary(), error));
         Row {
             sequence: self.sequence,
             ordering_key: self.ordering_key,
-            claimed_at: self.claimed_at,
             event,
         }
     }

@@ -37,7 +37,7 @@ pub(super) async fn claim(
             return Ok(claimed);
         }
     }
-    Ok(Claimed::none())
+    Ok(Claimed::default())
 }
 
 async fn try_claim(db: &impl ConnectionTrait, parts: &Parts<'_>) -> Result<Option<Claimed>, DbErr> {
