@@ -18,25 +18,15 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    /// The expression for now.
-    pub(crate) fn now(&self, backend: DbBackend) -> Fragment {
-        self.plus(backend, None)
-    }
-
-    /// The expression for `span` from now, where `span` is a value or expression made with [`span`]; null if that is null.
-    pub(crate) fn after(&self, backend: DbBackend, span_from_now: Fragment) -> Fragment {
-        self.plus(backend, Some(span_from_now))
-    }
-
     /// The expression for `length` before now. More than a thousand years are a thousand: databases have a first day.
     pub(crate) fn before(&self, backend: DbBackend, length: Duration) -> Fragment {
         const LONGEST: Duration = Duration::from_secs(1_000 * 365 * 24 * 60 * 60);
         let back = signed_span(backend, true, length.min(LONGEST));
-        self.after(backend, Fragment::value(back))
+        self.plus(backend, Some(Fragment::value(back)))
     }
 
-    /// The database's time, plus a test's offset, plus `more`.
-    fn plus(&self, backend: DbBackend, more: Option<Fragment>) -> Fragment {
+    /// The expression for now, plus `more`: a value or expression made with [`span`]. Null if that is null.
+    pub(super) fn plus(&self, backend: DbBackend, more: Option<Fragment>) -> Fragment {
         let offset = self.offset().map(|by| Fragment::value(span(backend, Some(by))));
         let is_shifted = offset.is_some() || more.is_some();
         let (time, addition) = match backend {
@@ -84,22 +74,17 @@ impl Clock {
     pub(crate) async fn wait_until(&self, deadline: Instant) {
         #[cfg(feature = "testing")]
         if let Some(shift) = &self.shift {
-            loop {
-                let moved = shift.0.moved.notified();
-                tokio::pin!(moved);
-                // Before the look at the clock, so that no move between the two is missed.
-                moved.as_mut().enable();
-                let left = deadline.saturating_duration_since(self.monotonic());
-                if tokio::time::timeout(left, moved).await.is_err() {
-                    return;
-                }
-            }
+            // Before the look at the clock, so that no move between the two is missed.
+            let mut moves = shift.0.micros.subscribe();
+            let left = || deadline.saturating_duration_since(self.monotonic());
+            while tokio::time::timeout(left(), moves.changed()).await.is_ok() {}
+            return;
         }
         tokio::time::sleep_until(deadline).await;
     }
 }
 
-/// A length of time, in whole microseconds, as a value that [`Clock::after`] can add; null for `None`.
+/// A length of time, in whole microseconds, as a value that [`Clock::plus`] can add; null for `None`.
 pub(crate) fn span(backend: DbBackend, length: Option<Duration>) -> Value {
     match length {
         Some(length) => signed_span(backend, false, length),
@@ -146,8 +131,7 @@ pub struct TestClock(std::sync::Arc<Shift>);
 #[cfg(feature = "testing")]
 #[derive(Debug, Default)]
 struct Shift {
-    micros: std::sync::atomic::AtomicU64,
-    moved: tokio::sync::Notify,
+    micros: tokio::sync::watch::Sender<u64>,
     is_idle: tokio::sync::watch::Sender<bool>,
 }
 
@@ -161,8 +145,7 @@ impl TestClock {
     /// Moves time forward.
     pub fn advance(&self, by: Duration) {
         let by = u64::try_from(by.as_micros()).unwrap_or(u64::MAX);
-        self.0.micros.fetch_add(by, std::sync::atomic::Ordering::SeqCst);
-        self.0.moved.notify_waiters();
+        self.0.micros.send_modify(|sum| *sum = sum.saturating_add(by));
     }
 
     /// Waits until the relay that runs with this clock has nothing to deliver and nothing to record, and waits for the next event.
@@ -178,7 +161,7 @@ impl TestClock {
     }
 
     fn offset(&self) -> Duration {
-        Duration::from_micros(self.0.micros.load(std::sync::atomic::Ordering::SeqCst))
+        Duration::from_micros(*self.0.micros.borrow())
     }
 }
 

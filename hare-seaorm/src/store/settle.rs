@@ -82,13 +82,13 @@ impl Store {
 
     /// Gives events back undelivered. Touches only rows held under `token` and unpublished.
     pub(crate) async fn release(&self, token: Uuid, sequences: &[i64]) -> Result<(), Error> {
-        let statement = |chunk: &[i64]| release_statement(&self.names, token, chunk, Claims::TakenBack);
+        let statement = |chunk: &[i64]| release_statement(&self.names, token, chunk, UNCOUNTED);
         self.in_chunks("giving events back", sequences, statement).await
     }
 
     /// The same, but the claim stays counted: for events that are to be claimed alone.
     pub(crate) async fn set_aside(&self, token: Uuid, sequences: &[i64]) -> Result<(), Error> {
-        let statement = |chunk: &[i64]| release_statement(&self.names, token, chunk, Claims::Kept);
+        let statement = |chunk: &[i64]| release_statement(&self.names, token, chunk, "");
         self.in_chunks("giving events back", sequences, statement).await
     }
 
@@ -163,7 +163,7 @@ fn fail_statement(names: &TableNames, token: Uuid, failures: &[Failure]) -> Stat
          \n  claims = 0, {no_lease}\
          \nWHERE {is_held}{returning}",
         errors = by_sequence(failures, |one| (one.sequence, one.error.clone())),
-        next = names.clock.after(backend, delays),
+        next = names.clock.plus(backend, Some(delays)),
         dead_lettered_at,
         releases_key,
         no_lease = Fragment::text(NO_LEASE),
@@ -172,19 +172,11 @@ fn fail_statement(names: &TableNames, token: Uuid, failures: &[Failure]) -> Stat
     )
 }
 
-/// How a claim counts that ends without an outcome.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Claims {
-    /// As if it had not been.
-    TakenBack,
-    Kept,
-}
+/// Makes a claim that ends without an outcome count as if it had not been.
+const UNCOUNTED: &str = "claims = CASE WHEN claims > 0 THEN claims - 1 ELSE 0 END, ";
 
-fn release_statement(names: &TableNames, token: Uuid, sequences: &[i64], claims: Claims) -> Statement {
-    let claims = match claims {
-        Claims::TakenBack => "claims = CASE WHEN claims > 0 THEN claims - 1 ELSE 0 END, ",
-        Claims::Kept => "",
-    };
+/// `claims`: [`UNCOUNTED`], or nothing.
+fn release_statement(names: &TableNames, token: Uuid, sequences: &[i64], claims: &'static str) -> Statement {
     statement!(
         names,
         "UPDATE {table}{by_primary} SET {claims}{no_lease}\
@@ -266,8 +258,8 @@ mod tests {
             remove_statement(names, &[1, 2]),
             fail_statement(names, token, &failures),
             fail_statement(names, token, &failures[..1]),
-            release_statement(names, token, &[1, 2], Claims::TakenBack),
-            release_statement(names, token, &[1, 2], Claims::Kept),
+            release_statement(names, token, &[1, 2], UNCOUNTED),
+            release_statement(names, token, &[1, 2], ""),
             renew_statement(names, token, Duration::from_secs(60), &[1, 2]),
             held_statement(names, token, &[1, 2], true),
         ]

@@ -5,7 +5,7 @@
 
 use sea_orm::{DbBackend, Statement, Value};
 
-/// A [`Fragment`] of a template and its [parts](Part), named as the arguments of `format!` are: `sql!("id = {id} AND {b}", id, b = holds("e"))`.
+/// A [`Fragment`] of a template and its [parts](Part), named as the arguments of `format!` are: `sql!("id = {id} AND {b}", id, b = fixed(1))`.
 macro_rules! sql {
     (@part $name:ident) => { &$name };
     (@part $name:ident $part:expr) => { &$part };
@@ -34,7 +34,7 @@ pub(crate) trait Part {
 
 impl Part for Fragment {
     fn append_to(&self, whole: &mut Fragment) {
-        whole.0.extend_from_slice(&self.0);
+        whole.push(&self.text, self.values.iter().cloned());
     }
 }
 
@@ -46,29 +46,40 @@ impl Part for &Fragment {
 
 impl<V: Into<Value> + Clone> Part for V {
     fn append_to(&self, whole: &mut Fragment) {
-        whole.0.push(Piece::Value(self.clone().into()));
+        whole.push("", [(0, self.clone().into())]);
     }
 }
 
 /// A piece of SQL and the values it binds, in order.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct Fragment(Vec<Piece>);
-
-#[derive(Debug, Clone, PartialEq)]
-enum Piece {
-    Text(String),
-    Value(Value),
+pub(crate) struct Fragment {
+    text: String,
+    /// Each with the offset in `text` at which its placeholder belongs.
+    values: Vec<(usize, Value)>,
 }
 
 impl Fragment {
     /// SQL without values. Only for text of this crate and identifiers of [`TableNames`](super::table::TableNames).
     pub(crate) fn text(text: impl Into<String>) -> Self {
-        Self(vec![Piece::Text(text.into())])
+        Self {
+            text: text.into(),
+            values: Vec::new(),
+        }
     }
 
     /// One bound value.
     pub(crate) fn value(value: impl Into<Value>) -> Self {
-        Self(vec![Piece::Value(value.into())])
+        Self {
+            text: String::new(),
+            values: vec![(0, value.into())],
+        }
+    }
+
+    /// Appends the text and the values of another fragment.
+    fn push(&mut self, text: &str, values: impl IntoIterator<Item = (usize, Value)>) {
+        let shifted = |(offset, value)| (self.text.len() + offset, value);
+        self.values.extend(values.into_iter().map(shifted));
+        self.text.push_str(text);
     }
 
     /// Bound values with commas between them.
@@ -81,9 +92,9 @@ impl Fragment {
         let mut whole = Self::default();
         for (index, part) in parts.into_iter().enumerate() {
             if index > 0 {
-                whole.0.push(Piece::Text(separator.to_owned()));
+                whole.text.push_str(separator);
             }
-            whole.0.extend(part.0);
+            whole.push(&part.text, part.values);
         }
         whole
     }
@@ -98,44 +109,38 @@ impl Fragment {
         let mut rest = template;
         while let Some((before, after)) = rest.split_once('{') {
             let (name, following) = after.split_once('}').unwrap_or((after, ""));
-            whole.0.push(Piece::Text(before.to_owned()));
+            whole.text.push_str(before);
             if let Some((_, part)) = parts.iter().find(|(known, _)| *known == name) {
                 part.append_to(&mut whole);
             } else {
                 let part = common(name);
                 debug_assert!(part.is_some(), "the template was not given `{name}`");
-                whole.0.extend(part.unwrap_or_default().0);
+                part.unwrap_or_default().append_to(&mut whole);
             }
             rest = following;
         }
-        whole.0.push(Piece::Text(rest.to_owned()));
+        whole.text.push_str(rest);
         whole
     }
 
     /// How many values it binds.
     pub(crate) fn values(&self) -> usize {
-        self.0
-            .iter()
-            .filter(|piece| matches!(piece, Piece::Value(_)))
-            .count()
+        self.values.len()
     }
 
     /// The statement, with the placeholders of `backend`.
     pub(crate) fn into_statement(self, backend: DbBackend) -> Statement {
-        let mut sql = String::new();
-        let mut values = Vec::new();
-        for piece in self.0 {
-            match piece {
-                Piece::Text(text) => sql.push_str(&text),
-                Piece::Value(value) => {
-                    values.push(value);
-                    match backend {
-                        DbBackend::Postgres => sql.extend(["$", &values.len().to_string()]),
-                        _ => sql.push('?'),
-                    }
-                }
+        let (mut sql, mut copied) = (String::with_capacity(self.text.len()), 0);
+        for (number, (offset, _)) in (1_usize..).zip(&self.values) {
+            sql.push_str(&self.text[copied..*offset]);
+            copied = *offset;
+            match backend {
+                DbBackend::Postgres => sql.extend(["$", &number.to_string()]),
+                _ => sql.push('?'),
             }
         }
+        sql.push_str(&self.text[copied..]);
+        let values = self.values.into_iter().map(|(_, value)| value);
         Statement::from_sql_and_values(backend, sql, values)
     }
 }

@@ -48,8 +48,12 @@ impl TableNames {
         Some(match (name, self.backend) {
             ("table", _) => Fragment::text(&self.table),
             ("all_columns", _) => self.columns(Some("o")),
-            ("now", backend) => self.clock.now(backend),
+            ("now", backend) => self.clock.plus(backend, None),
             ("parked", backend) => parked(backend),
+            // Whether the row `e` holds back later events of its key.
+            ("e_holds_key", _) => Fragment::text(
+                "e.published_at IS NULL AND (e.dead_lettered_at IS NULL OR NOT e.releases_key)",
+            ),
 
             // Bound, for questions to the database's catalogue.
             ("quoted_name", _) => Fragment::value(self.table.as_str()),
@@ -75,7 +79,7 @@ impl TableNames {
     /// The time `length` from now; null for `None`.
     pub(super) fn after(&self, length: Option<Duration>) -> Fragment {
         let length = Fragment::value(span(self.backend, length));
-        self.clock.after(self.backend, length)
+        self.clock.plus(self.backend, Some(length))
     }
 
     /// The time `length` ago.

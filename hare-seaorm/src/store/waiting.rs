@@ -88,14 +88,6 @@ impl Due {
     }
 }
 
-/// Whether the row `of` holds back later events of its key.
-pub(super) fn holds(of: &str) -> Fragment {
-    sql!(
-        "{of}.published_at IS NULL AND ({of}.dead_lettered_at IS NULL OR NOT {of}.releases_key)",
-        of = Fragment::text(of),
-    )
-}
-
 /// The sequence of the first event that holds `key`: one probe of the lane index.
 pub(super) fn first_of_key(names: &TableNames, key: &str) -> Fragment {
     of_first(names, &Fragment::text("e.sequence"), &Fragment::text(key))
@@ -108,24 +100,18 @@ fn of_first(names: &TableNames, what: &Fragment, key: &Fragment) -> Fragment {
         DbBackend::Postgres => {
             "\
          \n      SELECT {what} FROM {table} AS e\
-         \n      WHERE e.ordering_key = ANY (ARRAY[{key}]) AND {holds}\
+         \n      WHERE e.ordering_key = ANY (ARRAY[{key}]) AND {e_holds_key}\
          \n      ORDER BY e.ordering_key, e.sequence LIMIT 1"
         }
         _ => {
             "\
          \n      SELECT {what} FROM {table} AS e{no_primary}\
-         \n      WHERE {is_of_key} AND {holds}\
+         \n      WHERE {is_of_key} AND {e_holds_key}\
          \n      ORDER BY e.sequence LIMIT 1"
         }
     };
-    table_sql!(
-        names,
-        template,
-        what,
-        key,
-        is_of_key = rare(names.backend, &sql!("e.ordering_key = {key}", key)),
-        holds = holds("e"),
-    )
+    let is_of_key = rare(names.backend, &sql!("e.ordering_key = {key}", key));
+    table_sql!(names, template, what, key, is_of_key)
 }
 
 /// The head of the queue, as far as it is looked at for events that are in the way.

@@ -41,7 +41,7 @@ use super::run::{Store, sequence, to_its_end};
 use super::sql::{Fragment, fixed, of_found, padded, sql, table_sql};
 use super::table::TableNames;
 use super::topics::{and_topics, topic};
-use super::waiting::{Due, first_of_key, holds};
+use super::waiting::{Due, first_of_key};
 use crate::error::{Error, said_by};
 use crate::event::OutboxEvent;
 use crate::event::topics::TopicFilter;
@@ -301,9 +301,8 @@ impl<'a> Parts<'a> {
                 self.names,
                 "(\
                  \n      SELECT e.sequence FROM {table} AS e\
-                 \n      WHERE (e.ordering_key, e.sequence) < (o.ordering_key, o.sequence) AND e.ordering_key >= o.ordering_key AND {holds}\
+                 \n      WHERE (e.ordering_key, e.sequence) < (o.ordering_key, o.sequence) AND e.ordering_key >= o.ordering_key AND {e_holds_key}\
                  \n      ORDER BY e.ordering_key DESC, e.sequence DESC LIMIT 1) IS NULL",
-                holds = holds("e"),
             ),
             _ => sql!(
                 "o.sequence = ({first})",

@@ -8,7 +8,7 @@ use sea_orm::{DbErr, QueryResult, Statement};
 
 use super::{Claimed, Parts};
 use crate::store::sql::{Fragment, fixed, of_found, sql, statement, table_sql};
-use crate::store::waiting::{Due, holds};
+use crate::store::waiting::Due;
 
 pub(super) fn read(events: Vec<QueryResult>) -> Result<Claimed, DbErr> {
     let (heads, reached) = match events.first() {
@@ -83,14 +83,13 @@ fn lanes(parts: &Parts<'_>) -> Fragment {
          \n    SELECT s.sequence, row_number() OVER lane AS position, bool_and(s.claimable) OVER lane AS unbroken\
          \n    FROM (\
          \n      SELECT e.ordering_key, e.sequence, ({claimable}) AS claimable FROM {table} AS e\
-         \n      WHERE (e.ordering_key, e.sequence) > (h.ordering_key, h.sequence) AND e.ordering_key <= h.ordering_key AND {holds}\
+         \n      WHERE (e.ordering_key, e.sequence) > (h.ordering_key, h.sequence) AND e.ordering_key <= h.ordering_key AND {e_holds_key}\
          \n      ORDER BY e.ordering_key, e.sequence LIMIT {followers}\
          \n    ) AS s\
          \n    WINDOW lane AS (ORDER BY s.ordering_key, s.sequence ROWS UNBOUNDED PRECEDING)\
          \n  ) AS l WHERE l.unbroken AND num_nulls(h.ordering_key) = 0 AND num_nulls(h.sequence) = 0",
         together = fixed(parts.request.together),
         claimable = parts.claimable("e"),
-        holds = holds("e"),
         followers = fixed(parts.request.lane_length - 1),
     )
 }

@@ -6,16 +6,16 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 
 use super::{Claimed, DURING, Parts, Request};
 use crate::store::layout::PENDING_COLUMNS;
-use crate::store::run::{all, named, sequence};
+use crate::store::run::{all, model, named, sequence};
 use crate::store::sql::{
     Fragment, fixed, long_chunk, number, of_found, one_of, padded, rare, sql, statement, table_sql,
 };
 use crate::store::table::TableNames;
-use crate::store::waiting::{Due, holds};
+use crate::store::waiting::Due;
 
 /// How often a claim begins anew on SQLite. Each time another relay has taken events.
 const TRIES: usize = 100;
@@ -48,7 +48,7 @@ async fn try_claim(db: &impl ConnectionTrait, parts: &Parts<'_>) -> Result<Optio
         None => None,
     };
     let lock = named(DURING, lock_heads(parts, found.as_deref()));
-    let heads = all(db, lock, Head::read).await?;
+    let heads = all(db, lock, model::<Head>).await?;
     let mut chosen = choose(db, parts, &heads).await?;
     chosen.sort_unstable_by_key(|event| event.sequence);
     if is_mysql {
@@ -101,22 +101,12 @@ async fn pending_index(db: &impl ConnectionTrait, names: &TableNames) -> Result<
         .find_map(|(name, columns)| is_it(&columns).then_some(name)))
 }
 
+#[derive(FromQueryResult)]
 struct Head {
     sequence: i64,
     has_due_time: bool,
     /// Its key, if that has more events.
     lane: Option<String>,
-}
-
-impl Head {
-    fn read(row: &QueryResult) -> Result<Self, DbErr> {
-        let (sequence, has_due_time, lane) = row.try_get_many_by_index()?;
-        Ok(Self {
-            sequence,
-            has_due_time,
-            lane,
-        })
-    }
 }
 
 /// An event of a lane. They are taken in this order.
@@ -263,11 +253,10 @@ fn lock_heads(parts: &Parts<'_>, named: Option<&[i64]>) -> Statement {
 fn followers(parts: &Parts<'_>, key: &Fragment, head: &Fragment) -> Fragment {
     table_sql!(
         parts.names,
-        "FROM {table} AS e{no_primary}\n  WHERE {is_of_key} AND {is_behind} AND {holds}",
+        "FROM {table} AS e{no_primary}\n  WHERE {is_of_key} AND {is_behind} AND {e_holds_key}",
         is_of_key = rare(parts.names.backend, &sql!("e.ordering_key = {key}", key)),
         // The sign keeps SQLite from walking the primary key from there.
         is_behind = sql!("+e.sequence > {head}", head),
-        holds = holds("e"),
     )
 }
 
