@@ -30,6 +30,8 @@ pub(crate) enum About {
 impl Conn<'_> {
     /// The rows of a question to the catalogue, asked again for as long as a table is left out.
     ///
+    /// The warning is read by a second statement, and is lost if another future uses the same transaction in between.
+    ///
     /// # Errors
     /// [`Error::Retryable`] if one is still left out after [`PATIENCE`].
     pub(crate) async fn query_catalogue(

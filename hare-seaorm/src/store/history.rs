@@ -14,7 +14,7 @@ use super::run::{all, model};
 use super::settle;
 use super::sql::{CHUNK, Fragment, by_sequence, long_chunk, number, padded, sql, statement};
 use super::table::TableNames;
-use crate::connection::Conn;
+use crate::connection::{About, Conn};
 use crate::json::{JsonText, write_string};
 
 /// An event, as far as it tells of a change.
@@ -32,8 +32,8 @@ const COLUMNS: &str = "o.sequence, o.id, o.ordering_key, o.created_at, o.payload
 
 /// Whether the database has the table.
 pub(crate) async fn is_there(conn: Conn<'_>, names: &TableNames) -> Result<bool, DbErr> {
-    let row = conn.query_one_raw(is_there_statement(names)).await?;
-    Ok(row.is_some())
+    let question = is_there_statement(names);
+    Ok(!conn.query_catalogue(question, About::OneTable).await?.is_empty())
 }
 
 fn is_there_statement(names: &TableNames) -> Statement {
@@ -56,8 +56,9 @@ fn is_there_statement(names: &TableNames) -> Statement {
 ///
 /// The numbers of `GENERATED ALWAYS AS IDENTITY` are not among them: left out, a deleted row would come back under another number.
 pub(crate) async fn generated_columns(conn: Conn<'_>, names: &TableNames) -> Result<Vec<String>, DbErr> {
-    let statement = generated_columns_statement(names);
-    all(&conn, statement, |row| row.try_get("", "name")).await
+    let question = generated_columns_statement(names);
+    let rows = conn.query_catalogue(question, About::OneTable).await?;
+    rows.iter().map(|row| row.try_get("", "name")).collect()
 }
 
 fn generated_columns_statement(names: &TableNames) -> Statement {

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 
 use bale::{ActiveModel, Column, Entity};
 
-mod bale {
+pub(super) mod bale {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
 
@@ -29,7 +29,7 @@ mod bale {
 
 /// A table whose labels a trigger puts into upper case, where one may change the row that is being written, and whose postage is
 /// generated.
-async fn create(t: &TestDb) {
+pub(super) async fn create(t: &TestDb) {
     t.execute(
         "CREATE TABLE bale (id INT PRIMARY KEY, label VARCHAR(20) NOT NULL, weight INT NOT NULL, \
          postage INT GENERATED ALWAYS AS (weight * 2) STORED)",

@@ -2,7 +2,8 @@
 
 use std::sync::Once;
 
-use hare_seaorm::{Connection, Error, OutboxMessage, outbox};
+use hare_seaorm::capture::{ContextHeaders, with_context};
+use hare_seaorm::{Connection, Error, OutboxMessage, history, outbox};
 use hare_seaorm_tests::database::{until_so_many_wait_for_a_lock, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::sea_query::{Expr, OnConflict};
@@ -13,6 +14,7 @@ use tokio::runtime::Handle;
 use tokio::task::{JoinHandle, block_in_place};
 
 use super::cascade::{Market, build_station, folder, shelf, station, told};
+use super::computed::{self, bale};
 use crate::relay::logs;
 
 on_backends! { [postgres]
@@ -205,5 +207,26 @@ on_backends! { [mariadb]
         Changing::begin(&t, "hare_outbox").await.beside(&t, outbox::enqueue(&txn, message)).await.unwrap();
         txn.commit().await.unwrap();
         assert_eq!(t.count("hare_outbox").await, 1);
+    }
+
+    async fn changes_are_found_by_their_header_in_an_outbox_that_is_being_changed(t: Market) {
+        let request = ContextHeaders::new().header("request", "one").unwrap();
+        with_context(request, folder::Entity::delete_by_id(5).exec(&t.db)).await.unwrap();
+        let txn = under_way(&t).await;
+        let reading = history::with_header("request", "one", &txn);
+        let changes = Changing::begin(&t, "hare_outbox").await.beside(&t, reading).await.unwrap();
+        txn.commit().await.unwrap();
+        assert_eq!(changes.len(), 1);
+    }
+
+    async fn an_undo_knows_the_generated_columns_of_a_table_that_is_being_changed(t: Market) {
+        computed::create(&t).await;
+        t.execute("INSERT INTO bale (id, label, weight) VALUES (1, 'HAY', 3)").await;
+        bale::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+        let changes = history::of_id::<bale::Entity>(1, &t.db).await.unwrap().changes;
+        let txn = under_way(&t).await;
+        Changing::begin(&t, "bale").await.beside(&t, history::undo(&changes, &txn)).await.unwrap();
+        txn.commit().await.unwrap();
+        assert_eq!(told(&t.take_events().await), ["delete Bale 1", "insert Bale 1"]);
     }
 }
