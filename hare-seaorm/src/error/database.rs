@@ -1,6 +1,8 @@
 //! What an error of a database means, by its code. Only a driver tells codes, so without one every question here is answered with no.
 
-use sea_orm::DbErr;
+use std::borrow::Cow;
+
+use sea_orm::{DbErr, SqlErr};
 
 use super::Error;
 
@@ -10,7 +12,7 @@ pub(crate) const GONE: &str = "the transaction is gone: the database ended a dea
 
 /// What is left of a transaction that the database gave up.
 pub(super) fn given_up(error: &DbErr) -> &'static str {
-    if mysql_number(error).is_some() {
+    if details(error).mysql_number.is_some() {
         GONE
     } else {
         "the database gave it up for another; roll the transaction back and run it again"
@@ -18,10 +20,6 @@ pub(super) fn given_up(error: &DbErr) -> &'static str {
 }
 
 /// What a database error means, where the answer decides what a caller may do.
-#[cfg_attr(
-    not(feature = "_sqlx"),
-    expect(dead_code, reason = "only a driver tells errors apart")
-)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
     Integrity,
@@ -49,96 +47,87 @@ impl Fault {
         {
             return Self::of(source);
         }
-        #[cfg(feature = "_sqlx")]
-        {
-            if mysql_number(error) == Some(1020) {
-                return Some(Self::Retryable);
-            }
-            let database = sqlx_database_error(error)?;
-            let code = database.code()?;
-            if let Ok(number) = code.parse::<u32>()
-                && code.len() < 5
-            {
-                return match number & 0xff {
-                    5 | 6 => Some(Self::Retryable),
-                    19 => Some(Self::Integrity),
-                    _ => None,
-                };
-            }
-            match code.as_ref() {
-                "40001" | "40P01" => Some(Self::Retryable),
-                code if code.starts_with("23") => Some(Self::Integrity),
-                _ => None,
-            }
+        let details = details(error);
+        if details.mysql_number == Some(1020) {
+            return Some(Self::Retryable);
         }
-        #[cfg(not(feature = "_sqlx"))]
-        {
-            let _ = error;
-            None
+        let code = details.code?;
+        // A SQLSTATE has five characters.
+        let sqlite_code = code.parse::<u32>().ok().filter(|_| code.len() < 5);
+        match (sqlite_code.map(|extended| extended & 0xff), &*code) {
+            (Some(5 | 6), _) | (None, "40001" | "40P01") => Some(Self::Retryable),
+            (Some(19), _) => Some(Self::Integrity),
+            (None, state) if state.starts_with("23") => Some(Self::Integrity),
+            _ => None,
         }
     }
+}
+
+/// Whether a unique key has refused a row.
+pub(crate) fn is_duplicate(error: &DbErr) -> bool {
+    matches!(error.sql_err(), Some(SqlErr::UniqueConstraintViolation(_)))
 }
 
 /// Whether PostgreSQL found a row that conflicts with an INSERT and that the transaction's snapshot does not show.
 ///
 /// It is a serialisation failure like others, and told from them by the function that raises it, as the server names it.
 pub(crate) fn is_invisible_conflict(error: &DbErr) -> bool {
-    postgres_code(error) == Some(("40001", Some("ExecCheckTupleVisible")))
+    details(error).postgres_code == "40001" && details(error).routine == Some("ExecCheckTupleVisible")
 }
 
 /// Whether a statement waited for a lock for as long as it may: PostgreSQL's `lock_not_available`, MySQL's error 1205.
 ///
 /// Not among [`Fault`]s, because on MySQL it leaves the transaction as it was.
 pub(super) fn is_lock_timeout(error: &DbErr) -> bool {
-    has_code(error, "55P03") || mysql_number(error) == Some(1205)
+    details(error).postgres_code == "55P03" || details(error).mysql_number == Some(1205)
 }
 
 /// Whether a role of MySQL's may not read a table (`ER_TABLEACCESS_DENIED_ERROR`).
 pub(crate) fn is_denied(error: &DbErr) -> bool {
-    mysql_number(error) == Some(1142)
+    details(error).mysql_number == Some(1142)
 }
 
 /// Whether a statement names a table that is not there: PostgreSQL's `undefined_table`, MySQL's error 1146. SQLite only says so in words.
 pub(super) fn is_unknown_table(error: &DbErr) -> bool {
-    message(error).starts_with("no such table: ")
-        || has_code(error, "42P01")
-        || mysql_number(error) == Some(1146)
+    details(error).message.starts_with("no such table: ")
+        || details(error).postgres_code == "42P01"
+        || details(error).mysql_number == Some(1146)
 }
 
 /// Whether it is a unique key with a name that ends like this which refused a row on MySQL, whose message ends with that name.
 pub(crate) fn is_of_key(error: &DbErr, end: &str) -> bool {
-    message(error).trim_end_matches('\'').ends_with(end)
+    details(error).message.trim_end_matches('\'').ends_with(end)
 }
 
 /// Whether MySQL knows no index of the name that a statement wants (`ER_KEY_DOES_NOT_EXISTS`).
 pub(crate) fn is_unknown_index(error: &DbErr) -> bool {
-    mysql_number(error) == Some(1176)
+    details(error).mysql_number == Some(1176)
 }
 
 /// Whether MySQL does not take a statement as a prepared one (`ER_UNSUPPORTED_PS`).
 pub(crate) fn cannot_be_prepared(error: &DbErr) -> bool {
-    mysql_number(error) == Some(1295)
+    details(error).mysql_number == Some(1295)
 }
 
 /// Whether a function of MySQL made a text that is longer than `max_allowed_packet`.
 pub(crate) fn is_too_large(error: &DbErr) -> bool {
-    mysql_number(error) == Some(1301)
+    details(error).mysql_number == Some(1301)
 }
 
 /// Whether PostgreSQL found no unique key for an `ON CONFLICT` (`invalid_column_reference`).
 pub(crate) fn is_without_unique_key(error: &DbErr) -> bool {
-    has_code(error, "42P10")
+    details(error).postgres_code == "42P10"
 }
 
 /// Whether a statement asked PostgreSQL for a setting of this name, and whatever follows it, that is not there.
 pub(crate) fn is_unknown_setting(error: &DbErr, name: &str) -> bool {
-    has_code(error, "42704") && message(error).contains(name)
+    details(error).postgres_code == "42704" && details(error).message.contains(name)
 }
 
 /// Whether PostgreSQL does not write a table as a part of another statement: one with rules, or a view, which has no system columns.
 pub(crate) fn is_refused_in_with(error: &DbErr) -> bool {
-    postgres_code(error) == Some(("0A000", Some("RewriteQuery")))
-        || has_code(error, "42703") && message(error).contains("tableoid")
+    details(error).postgres_code == "0A000" && details(error).routine == Some("RewriteQuery")
+        || details(error).postgres_code == "42703" && details(error).message.contains("tableoid")
 }
 
 /// What part of a statement PostgreSQL failed for.
@@ -156,82 +145,52 @@ pub(crate) enum FaultPlace<'e> {
 
 /// Where PostgreSQL says that a statement failed; `None` if it does not.
 pub(crate) fn place_of_fault(error: &DbErr) -> Option<FaultPlace<'_>> {
-    #[cfg(feature = "sqlx-postgres")]
-    {
-        use sea_orm::sqlx::postgres::PgErrorPosition;
-        let error = postgres_error(error)?;
-        match (error.table(), error.position()) {
-            (Some(table), _) => Some(FaultPlace::Table(table)),
-            (None, Some(PgErrorPosition::Original(place))) => Some(FaultPlace::Letter(place)),
-            _ => None,
-        }
-    }
-    #[cfg(not(feature = "sqlx-postgres"))]
-    {
-        let _ = error;
-        None
-    }
+    details(error).place
 }
 
-#[cfg(feature = "sqlx-postgres")]
-fn postgres_error(error: &DbErr) -> Option<&sea_orm::sqlx::postgres::PgDatabaseError> {
-    sqlx_database_error(error)?.try_downcast_ref()
-}
-
-/// The SQLSTATE of an error of PostgreSQL's, and the server's function that raised it.
-fn postgres_code(error: &DbErr) -> Option<(&str, Option<&str>)> {
-    #[cfg(feature = "sqlx-postgres")]
-    {
-        let error = postgres_error(error)?;
-        Some((error.code(), error.routine()))
-    }
-    #[cfg(not(feature = "sqlx-postgres"))]
-    {
-        let _ = error;
-        None
-    }
-}
-
-/// Whether it is an error of PostgreSQL's with this SQLSTATE.
-fn has_code(error: &DbErr, code: &str) -> bool {
-    postgres_code(error).is_some_and(|(own, _)| own == code)
-}
-
-/// What the database said; nothing if the error is not a database's.
-fn message(error: &DbErr) -> &str {
-    #[cfg(feature = "_sqlx")]
-    {
-        sqlx_database_error(error).map_or("", |error| error.message())
-    }
-    #[cfg(not(feature = "_sqlx"))]
-    {
-        let _ = error;
-        ""
-    }
-}
-
-/// The number of an error of MySQL's.
-fn mysql_number(error: &DbErr) -> Option<u16> {
-    #[cfg(feature = "sqlx-mysql")]
-    {
-        use sea_orm::sqlx::mysql::MySqlDatabaseError;
-        let error = sqlx_database_error(error)?.try_downcast_ref::<MySqlDatabaseError>()?;
-        Some(error.number())
-    }
-    #[cfg(not(feature = "sqlx-mysql"))]
-    {
-        let _ = error;
-        None
-    }
+/// What the driver tells of an error. Empty if the error is not a database's.
+#[derive(Default)]
+struct Details<'e> {
+    message: &'e str,
+    /// The SQLSTATE, or SQLite's result code.
+    code: Option<Cow<'e, str>>,
+    mysql_number: Option<u16>,
+    /// The SQLSTATE, if the database is PostgreSQL.
+    postgres_code: &'e str,
+    /// PostgreSQL's function that raised the error.
+    routine: Option<&'e str>,
+    place: Option<FaultPlace<'e>>,
 }
 
 #[cfg(feature = "_sqlx")]
-fn sqlx_database_error(error: &DbErr) -> Option<&(dyn sea_orm::sqlx::error::DatabaseError + 'static)> {
-    use sea_orm::RuntimeErr;
-    match error {
-        DbErr::Exec(RuntimeErr::SqlxError(inner))
-        | DbErr::Query(RuntimeErr::SqlxError(inner))
-        | DbErr::Conn(RuntimeErr::SqlxError(inner)) => inner.as_database_error(),
-        _ => None,
+fn details(error: &DbErr) -> Details<'_> {
+    let mut details = Details::default();
+    if let DbErr::Exec(error) | DbErr::Query(error) | DbErr::Conn(error) = error
+        && let sea_orm::RuntimeErr::SqlxError(error) = error
+        && let Some(error) = error.as_database_error()
+    {
+        details.message = error.message();
+        details.code = error.code();
+        #[cfg(feature = "sqlx-mysql")]
+        if let Some(error) = error.try_downcast_ref::<sea_orm::sqlx::mysql::MySqlDatabaseError>() {
+            details.mysql_number = Some(error.number());
+        }
+        #[cfg(feature = "sqlx-postgres")]
+        if let Some(error) = error.try_downcast_ref::<sea_orm::sqlx::postgres::PgDatabaseError>() {
+            use sea_orm::sqlx::postgres::PgErrorPosition;
+            details.postgres_code = error.code();
+            details.routine = error.routine();
+            details.place = match (error.table(), error.position()) {
+                (Some(table), _) => Some(FaultPlace::Table(table)),
+                (None, Some(PgErrorPosition::Original(place))) => Some(FaultPlace::Letter(place)),
+                _ => None,
+            };
+        }
     }
+    details
+}
+
+#[cfg(not(feature = "_sqlx"))]
+fn details(_: &DbErr) -> Details<'_> {
+    Details::default()
 }

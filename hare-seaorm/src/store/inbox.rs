@@ -8,10 +8,9 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::clock::{Clock, time_value};
-use super::insert::is_duplicate;
 use super::sql::{Fragment, number, padded, sql};
 use crate::connection::Conn;
-use crate::error::is_invisible_conflict;
+use crate::error::{is_duplicate, is_invisible_conflict};
 
 /// Adds an event's id, and answers whether it is new. Touches no other row.
 ///

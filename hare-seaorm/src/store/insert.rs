@@ -12,13 +12,13 @@ use sea_orm::sea_query::{
 };
 use sea_orm::{
     ColumnTrait, ConnectionTrait, DbBackend, DbErr, FromQueryResult, Iterable, QueryFilter, QueryResult,
-    QueryTrait, SqlErr, Value,
+    QueryTrait, Value,
 };
 use uuid::Uuid;
 
 use super::clock::time_value;
 use crate::connection::Conn;
-use crate::error::is_unknown_index;
+use crate::error::{is_duplicate, is_unknown_index};
 use crate::event::{OutboxEntity, OutboxEvent};
 
 /// An event about to be written; everything in it has been checked.
@@ -134,11 +134,6 @@ pub(crate) async fn insert_new<O: OutboxEntity>(
         }
     }
     Ok(InsertedNew { new, refused })
-}
-
-/// Whether a unique key has refused a row.
-pub(super) fn is_duplicate(error: &DbErr) -> bool {
-    matches!(error.sql_err(), Some(SqlErr::UniqueConstraintViolation(_)))
 }
 
 /// The most text of one statement. MariaDB takes no more than 16 MiB by default, and ends the connection
