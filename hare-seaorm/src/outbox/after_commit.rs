@@ -3,7 +3,7 @@
 use sea_orm::ConnectionTrait;
 
 use super::Entity;
-use crate::connection::{Conn, Kind};
+use crate::connection::Conn;
 use crate::error::Error;
 use crate::event::OutboxEntity;
 use crate::transaction::deliver_signals;
@@ -38,11 +38,6 @@ where
 
 /// Sends signals at once on a pool, and else leaves them to the transaction.
 pub(super) async fn signal(conn: Conn<'_>, signalled: Signalled) -> Result<(), Error> {
-    match conn.kind() {
-        Kind::Pool(_) => signalled.send().await,
-        _ => deliver_signals(conn, signalled)
-            .await
-            .map_err(|source| Error::database("signalling relays", source))?,
-    }
-    Ok(())
+    let delivered = deliver_signals(conn, signalled).await;
+    delivered.map_err(|source| Error::database("signalling relays", source))
 }

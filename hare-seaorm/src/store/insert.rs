@@ -122,7 +122,12 @@ pub(crate) async fn insert_new<O: OutboxEntity>(
             insert = skipping_conflicts::<O>(insert);
         }
         match run::<O>(conn, insert, part).await {
-            Ok(written) => new.extend(written),
+            Ok(rows) => {
+                for row in &rows {
+                    let event = O::Model::from_query_result(row, "")?;
+                    new.insert(event.id(), event);
+                }
+            }
             Err(error) if is_keyed && is_mysql && is_duplicate(&error) => match part {
                 [event] => drop(refused.insert(event.id, error)),
                 _ => {
@@ -161,26 +166,21 @@ fn chunks(events: &[NewEvent]) -> impl Iterator<Item = &[NewEvent]> {
     })
 }
 
-/// Runs an insert of `events` and gives what it added, by id.
+/// Runs an insert of `events` and gives the rows that it added.
 ///
 /// SQLite's RETURNING needs no feature of SeaORM's here: the library asks for a version that has it.
 async fn run<O: OutboxEntity>(
     conn: Conn<'_>,
     mut insert: InsertStatement,
     events: &[NewEvent],
-) -> Result<HashMap<Uuid, O::Model>, DbErr> {
-    let rows = if conn.backend() == DbBackend::MySql {
+) -> Result<Vec<QueryResult>, DbErr> {
+    if conn.backend() == DbBackend::MySql {
         let first = conn.execute(&insert).await?.last_insert_id();
-        written::<O>(conn, events, first).await?
-    } else {
-        let columns =
-            O::Column::iter().map(|column| column.select_as(column.into_returning_expr(conn.backend())));
-        insert.returning(Query::returning().exprs(columns));
-        conn.query_all(&insert).await?
-    };
-    rows.iter()
-        .map(|row| O::Model::from_query_result(row, "").map(|event| (event.id(), event)))
-        .collect()
+        return written::<O>(conn, events, first).await;
+    }
+    let returned = |column: O::Column| column.select_as(column.into_returning_expr(conn.backend()));
+    insert.returning(Query::returning().exprs(O::Column::iter().map(returned)));
+    conn.query_all(&insert).await
 }
 
 /// Reads events that the transaction has just written, on MySQL, from the sequence of the first.
@@ -245,7 +245,8 @@ fn statement(outbox: TableRef, backend: DbBackend, events: &[NewEvent]) -> Inser
 /// Leaves out events whose idempotency keys are taken, and no others.
 fn skipping_conflicts<O: OutboxEntity>(mut insert: InsertStatement) -> InsertStatement {
     let conflict = OnConflict::columns(O::conflict_columns()).do_nothing().to_owned();
-    insert.on_conflict(conflict).to_owned()
+    insert.on_conflict(conflict);
+    insert
 }
 
 /// JSON text as the column's type: PostgreSQL takes no text for a `json` column.

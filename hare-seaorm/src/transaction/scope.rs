@@ -23,12 +23,9 @@ impl<T> Written<T> {
         }
     }
 
-    /// Sends the signals on a pool, where the write is committed, or leaves them to the commit of the transaction. Gives the value.
+    /// [Delivers](deliver_signals) the signals, and gives the value.
     async fn signal(self, conn: Conn<'_>) -> Result<T, DbErr> {
-        match conn.kind() {
-            Kind::Pool(_) => mark::not_ours(self.signalled.send()).await,
-            _ => deliver_signals(conn, self.signalled).await?,
-        }
+        deliver_signals(conn, self.signalled).await?;
         Ok(self.value)
     }
 }
@@ -85,9 +82,10 @@ where
     mark::ours(written).await
 }
 
-/// Hands the signals of events written inside a transaction to whoever can send them at its commit.
+/// Sends signals at once on a pool, where their events are committed. In a transaction, hands them to whoever can send them at its commit.
 pub(crate) async fn deliver_signals(conn: Conn<'_>, signalled: Signalled) -> Result<(), DbErr> {
     match conn.kind() {
+        Kind::Pool(_) => mark::not_ours(signalled.send()).await,
         Kind::OurTransaction(session) => session.signal_later(signalled),
         _ => {
             for statement in signalled.statements(conn.backend()) {
