@@ -2,8 +2,9 @@
 //! the one would undo the other.
 
 use std::collections::HashMap;
-use std::sync::{Arc, LazyLock, Mutex, PoisonError, Weak};
+use std::sync::{Arc, LazyLock, Weak};
 
+use parking_lot::Mutex;
 use sea_orm::DbErr;
 use tokio::sync::OwnedMutexGuard;
 
@@ -60,7 +61,7 @@ type Locks = Mutex<HashMap<usize, Weak<tokio::sync::Mutex<()>>>>;
 fn lock_of(address: usize) -> Arc<tokio::sync::Mutex<()>> {
     static LOCKS: LazyLock<Locks> = LazyLock::new(Locks::default);
     const PRUNE_AT: usize = 64;
-    let mut locks = LOCKS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut locks = LOCKS.lock();
     if let Some(lock) = locks.get(&address).and_then(Weak::upgrade) {
         return lock;
     }

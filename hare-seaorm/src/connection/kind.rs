@@ -10,8 +10,9 @@
 
 use std::any::TypeId;
 use std::collections::HashMap;
-use std::sync::{LazyLock, PoisonError, RwLock};
+use std::sync::LazyLock;
 
+use parking_lot::RwLock;
 use sea_orm::sea_query::{DeleteStatement, InsertStatement, SelectStatement, UpdateStatement, WithQuery};
 use sea_orm::{ConnectionTrait, DatabaseConnection, DatabaseExecutor, DatabaseTransaction};
 
@@ -93,8 +94,7 @@ pub unsafe fn register<C: ConnectionTrait + 'static>(look: fn(&C) -> ConnectionR
             ConnectionRef::Transaction => None,
         }
     });
-    let mut registry = REGISTRY.write().unwrap_or_else(PoisonError::into_inner);
-    registry.insert(TypeId::of::<C>(), pool_of);
+    REGISTRY.write().insert(TypeId::of::<C>(), pool_of);
 }
 
 /// `value` as a `T`, if that is its type. Only for a `T` without a lifetime parameter, so it stays private to this file.
@@ -129,7 +129,7 @@ pub(crate) fn of<C: ConnectionTrait>(connection: &C) -> Kind<'_> {
             DatabaseExecutor::OwnedTransaction(transaction) => of_transaction(transaction),
         };
     }
-    let registry = REGISTRY.read().unwrap_or_else(PoisonError::into_inner);
+    let registry = REGISTRY.read();
     let Some(pool_of) = registry.get(&id) else {
         return Kind::Unknown(std::any::type_name::<C>());
     };
@@ -191,17 +191,16 @@ unsafe impl Sync for SessionAddress where Session: Send + Sync {}
 
 /// Remembers where the session of `inner` is. The session is boxed, and calls [`forget_session`] before it is dropped.
 pub(super) fn remember_session(inner: &DatabaseTransaction, session: &Session) {
-    let mut sessions = SESSIONS.write().unwrap_or_else(PoisonError::into_inner);
+    let mut sessions = SESSIONS.write();
     sessions.insert(std::ptr::from_ref(inner).addr(), SessionAddress(session));
 }
 
 pub(super) fn forget_session(inner: &DatabaseTransaction) {
-    let mut sessions = SESSIONS.write().unwrap_or_else(PoisonError::into_inner);
-    sessions.remove(&std::ptr::from_ref(inner).addr());
+    SESSIONS.write().remove(&std::ptr::from_ref(inner).addr());
 }
 
 fn session_of(inner: &DatabaseTransaction) -> Option<&Session> {
-    let sessions = SESSIONS.read().unwrap_or_else(PoisonError::into_inner);
+    let sessions = SESSIONS.read();
     let session = sessions.get(&std::ptr::from_ref(inner).addr())?;
     // SAFETY: the address is that of a transaction that is alive and borrowed. Only one lives there, and a borrow of the one
     // inside a session can only come from the `Deref` of the `Transaction` that owns the session, so the session lives as

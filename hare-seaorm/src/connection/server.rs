@@ -9,23 +9,22 @@ pub(crate) const RETURNS_OLD: u32 = 180_000;
 /// A cached answer per pool. A pool is identified by the address of its connect options; the `Weak` keeps a later pool from getting the same
 /// address.
 #[cfg(feature = "sqlx-postgres")]
-struct PerPool<T>(std::sync::Mutex<Vec<(std::sync::Weak<sea_orm::sqlx::postgres::PgConnectOptions>, T)>>);
+struct PerPool<T>(parking_lot::Mutex<Vec<(std::sync::Weak<sea_orm::sqlx::postgres::PgConnectOptions>, T)>>);
 
 #[cfg(feature = "sqlx-postgres")]
 impl<T: Copy> PerPool<T> {
     const fn new() -> Self {
-        Self(std::sync::Mutex::new(Vec::new()))
+        Self(parking_lot::Mutex::new(Vec::new()))
     }
 
     /// The cached answer for this pool, or else that of `find`. A `None` is not cached.
     async fn get_or(&self, pool: &sea_orm::sqlx::PgPool, find: impl Future<Output = Option<T>>) -> Option<T> {
         let options = std::sync::Arc::downgrade(&pool.connect_options());
-        let known = || self.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        if let Some((_, found)) = known().iter().find(|(other, _)| other.ptr_eq(&options)) {
+        if let Some((_, found)) = self.0.lock().iter().find(|(other, _)| other.ptr_eq(&options)) {
             return Some(*found);
         }
         let found = find.await?;
-        let mut known = known();
+        let mut known = self.0.lock();
         known.retain(|(other, _)| other.strong_count() > 0);
         known.push((options, found));
         Some(found)

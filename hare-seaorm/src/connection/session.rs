@@ -5,9 +5,10 @@
 //! hooks cannot be told from others; there the session remembers that a write is open ([`Session::hand_over`]), counts what else
 //! is written, and refuses to commit rather than undo it.
 
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 
+use parking_lot::Mutex;
 use sea_orm::{ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, ExecResult, QueryResult, Statement};
 use tokio::sync::OwnedMutexGuard;
 
@@ -32,7 +33,7 @@ pub(crate) struct Session {
 /// What outlives the transaction's handle.
 #[derive(Debug, Default)]
 pub(super) struct State {
-    signals: Mutex<Signalled>,
+    pub(super) signals: Mutex<Signalled>,
     /// The first reason not to commit.
     spoiled: OnceLock<Spoiled>,
     /// `Some` while a write is between SeaORM's two hooks: how many statements other than reads have run since. One is SeaORM's.
@@ -96,14 +97,6 @@ impl Spoiled {
 }
 
 impl State {
-    pub(super) fn signals(&self) -> MutexGuard<'_, Signalled> {
-        self.signals.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn open_write(&self) -> MutexGuard<'_, Option<usize>> {
-        self.open_write.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// A cut write is undone with the innermost savepoint; what was rolled back as a whole takes the outer transactions with it.
     pub(super) fn spoil(&self, spoiled: Spoiled) {
         self.spoiled.get_or_init(|| spoiled);
@@ -146,7 +139,7 @@ impl Session {
 
     /// Keeps signals until the commit.
     pub(crate) fn signal_later(&self, signalled: Signalled) {
-        self.state.signals().join(signalled);
+        self.state.signals.lock().join(signalled);
     }
 
     /// Forbids the commit.
@@ -164,7 +157,7 @@ impl Session {
 
     /// Whether it may commit: a write that was left open between two hooks may have a row and no event.
     pub(super) fn check_commit(&self) -> Result<(), DbErr> {
-        if self.state.open_write().is_some() {
+        if self.state.open_write.lock().is_some() {
             self.spoil(Spoiled::CutWrite);
         }
         self.check()
@@ -192,7 +185,7 @@ impl Session {
     /// Takes the session's turn for a write of ours, from its savepoint to its release.
     pub(crate) async fn hold(&self) -> Result<SessionGuard<'_>, DbErr> {
         let guard = self.guard().await?;
-        if self.state.open_write().is_some() {
+        if self.state.open_write.lock().is_some() {
             return Err(Error::unsupported(
                 "a captured write, or writing several events, while a generic write is unfinished in the same transaction",
                 "the statement of the other has not ended, or failed after it wrote; run one write at a time in a transaction, \
@@ -205,13 +198,13 @@ impl Session {
 
     /// Leaves a write open for SeaORM's own statement; [`resume`](Self::resume) goes on.
     pub(crate) fn hand_over(&self) {
-        *self.state.open_write() = Some(0);
+        *self.state.open_write.lock() = Some(0);
     }
 
     /// Goes on with the write that was handed over, and tells whether others wrote beside it.
     pub(crate) async fn resume(&self) -> Result<(SessionGuard<'_>, bool), DbErr> {
         let guard = self.guard().await?;
-        let Some(statements) = self.state.open_write().take() else {
+        let Some(statements) = self.state.open_write.lock().take() else {
             self.spoil(Spoiled::CutWrite);
             return Err(Spoiled::CutWrite.error(None).into());
         };
@@ -229,13 +222,13 @@ impl Session {
         F: Future<Output = Result<T, DbErr>> + Send + 'static,
     {
         let guard = self.guard().await?;
-        if writes && let Some(statements) = self.state.open_write().as_mut() {
+        if writes && let Some(statements) = self.state.open_write.lock().as_mut() {
             *statements += 1;
         }
         let outcome = guard.run(run).await;
         if outcome.is_err() {
             // SeaORM's statement failed and wrote nothing; no after-hook will come.
-            self.state.open_write().take();
+            self.state.open_write.lock().take();
         }
         outcome
     }

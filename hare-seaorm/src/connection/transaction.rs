@@ -93,9 +93,9 @@ impl Transaction {
         self.session.end()?.commit().await?;
         drop(turn);
         let state = &self.session.state;
-        let signalled = std::mem::take(&mut *state.signals());
+        let signalled = std::mem::take(&mut *state.signals.lock());
         match &state.parent {
-            Some(parent) => parent.signals().join(signalled),
+            Some(parent) => parent.signals.lock().join(signalled),
             None => signalled.send().await,
         }
         Ok(())

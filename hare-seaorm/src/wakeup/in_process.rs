@@ -24,6 +24,7 @@ const LONGEST: Duration = Duration::from_secs(60);
 /// Other processes are not reached: their relays find the events at their poll interval.
 #[derive(Debug, Default)]
 pub struct InProcessWakeup {
+    /// Not `parking_lot`'s, which is not `RefUnwindSafe`.
     listeners: Mutex<Vec<Listener>>,
 }
 

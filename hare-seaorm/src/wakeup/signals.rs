@@ -15,6 +15,7 @@ pub struct Signals {
 
 #[derive(Debug, Default)]
 struct Inner {
+    /// Not `parking_lot`'s, with which `Signals` would not be `UnwindSafe`.
     pending: Mutex<Pending>,
     arrived: Notify,
 }
