@@ -5,7 +5,7 @@ use serde::Serialize;
 use crate::error::Error;
 use crate::json::{to_text, write_string};
 
-/// Names with their JSON texts, each name once. In the order they were given first.
+/// Names with their JSON texts, each name once. In the order in which they were last set.
 #[derive(Clone, Default)]
 pub(crate) struct Headers(Vec<(String, String)>);
 

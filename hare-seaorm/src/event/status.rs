@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use sea_orm::sea_query::{Alias, Condition, Expr, ExprTrait};
+use sea_orm::sea_query::{Condition, Expr, ExprTrait};
 
 use super::model::{OutboxEntity, OutboxEvent};
 
@@ -46,7 +46,7 @@ impl Status {
 
     /// The condition that a row of the outbox `E` has this status, in the words of the table's indexes.
     pub fn condition<E: OutboxEntity>(self) -> Condition {
-        let column = |name| Expr::col((Alias::new(E::default().table_name()), Alias::new(name)));
+        let column = |name| Expr::col((E::default().table_name(), name));
         let (published_at, dead_lettered_at) = (column("published_at"), column("dead_lettered_at"));
         match self {
             Self::Pending => Condition::all()

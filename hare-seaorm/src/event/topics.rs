@@ -7,6 +7,8 @@
 
 use std::fmt;
 
+use itertools::Itertools;
+
 /// A topic's name, or the beginning of several.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TopicPattern {
@@ -100,18 +102,9 @@ pub(crate) fn read_patterns(option: &str, given: &[String]) -> Result<Vec<TopicP
     if given.is_empty() {
         return Err(vec![format!("`{option}` is empty: leave it out")]);
     }
-    let (mut patterns, mut problems) = (Vec::new(), Vec::new());
-    for text in given {
-        match TopicPattern::parse(text) {
-            Ok(pattern) => patterns.push(pattern),
-            Err(problem) => problems.push(format!("`{option}` {problem}")),
-        }
-    }
-    if problems.is_empty() {
-        Ok(patterns)
-    } else {
-        Err(problems)
-    }
+    let read = |text: &String| TopicPattern::parse(text).map_err(|problem| format!("`{option}` {problem}"));
+    let (patterns, problems): (Vec<_>, Vec<_>) = given.iter().map(read).partition_result();
+    problems.is_empty().then_some(patterns).ok_or(problems)
 }
 
 #[cfg(test)]

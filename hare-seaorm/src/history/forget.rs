@@ -42,7 +42,7 @@ pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), 
         let names = names_of(conn, outbox);
         let bodies = store::bodies(conn, &names, &events).await.map_err(failed)?;
         if *outbox != TableName::of::<Entity>()
-            && let Some(waiting) = bodies.iter().find(|body| body.is_undelivered)
+            && let Some(waiting) = bodies.iter().find(|body| body.published_at.is_none())
         {
             return Err(Error::unsupported(
                 format!("erasing the event {}, which is not delivered yet,", waiting.id),

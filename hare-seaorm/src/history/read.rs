@@ -4,9 +4,9 @@
 //! none tells that it is gone.
 
 use std::collections::{BTreeSet, HashMap};
-use std::fmt;
 use std::marker::PhantomData;
 
+use derive_where::derive_where;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::IntoValueTuple;
 use sea_orm::{
@@ -36,13 +36,17 @@ fn failed(source: DbErr) -> Error {
 }
 
 /// What is known of a row's past.
+#[derive_where(Clone, Debug)]
 pub struct History<E: EntityTrait> {
     /// What was done to the row, oldest first, also under a key that it had before.
     pub changes: Vec<Change>,
     /// The row as it is, if no change of it is known.
+    #[derive_where(skip(Debug))]
     unchanged: Option<JsonText>,
     /// When the row was looked for and not found, though its last change is no delete.
+    #[derive_where(skip(Debug))]
     missed_at: Option<DateTimeUtc>,
+    #[derive_where(skip(Debug))]
     entity: PhantomData<fn() -> E>,
 }
 
@@ -354,25 +358,6 @@ async fn row_now(conn: Conn<'_>, entity: &'static AnyEntity, key: &Key) -> Resul
     match select_row(conn, entity, key, true).await.map_err(failed)? {
         Some(row) => text_of(&Row::read(entity, &row).map_err(failed)?).map(Some),
         None => Ok(None),
-    }
-}
-
-impl<E: EntityTrait> Clone for History<E> {
-    fn clone(&self) -> Self {
-        Self {
-            changes: self.changes.clone(),
-            unchanged: self.unchanged.clone(),
-            missed_at: self.missed_at,
-            entity: PhantomData,
-        }
-    }
-}
-
-impl<E: EntityTrait> fmt::Debug for History<E> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("History")
-            .field("changes", &self.changes)
-            .finish_non_exhaustive()
     }
 }
 

@@ -148,13 +148,10 @@ impl Step {
     pub(super) fn is_alike(&self, other: &Self) -> bool {
         self.entity.id == other.entity.id
             && match (&self.reversal, &other.reversal) {
-                (Reversal::Insert(_), Reversal::Insert(_)) | (Reversal::Delete(_), Reversal::Delete(_)) => {
-                    true
-                }
                 (Reversal::Update(one), Reversal::Update(another)) => {
                     one == another && self.keys.len() == 1 && other.keys.len() == 1
                 }
-                _ => false,
+                _ => self.operation() == other.operation(),
             }
     }
 

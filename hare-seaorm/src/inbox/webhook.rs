@@ -3,6 +3,8 @@
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use itertools::Itertools;
+
 use crate::delivery::HeaderNames;
 use crate::error::ConfigError;
 use crate::signature::{is_plain, is_standard, standard_key};
@@ -118,28 +120,24 @@ impl WebhookVerifier {
         keys: impl Iterator<Item = Option<Vec<u8>>>,
         wrong: &str,
     ) -> Result<Self, ConfigError> {
-        let (mut good, mut problems) = (Vec::new(), Vec::new());
-        for (position, key) in keys.enumerate() {
-            match key {
-                Some(key) => good.push(key),
-                None => problems.push(format!("secret {} of the webhook verifier {wrong}", position + 1)),
-            }
-        }
-        if good.is_empty() && problems.is_empty() {
+        let problem = |number: usize| format!("secret {number} of the webhook verifier {wrong}");
+        let keys = keys
+            .zip(1..)
+            .map(|(key, number)| key.ok_or_else(|| problem(number)));
+        let (keys, mut problems): (Vec<_>, Vec<_>) = keys.partition_result();
+        if keys.is_empty() && problems.is_empty() {
             problems.push(
                 "the webhook verifier has no secret: give it one, or several while one is rotated".to_owned(),
             );
         }
-        match ConfigError::all(problems) {
-            Some(error) => Err(error),
-            None => Ok(Self {
-                form,
-                keys: good,
-                names,
-                signature: None,
-                tolerance: Duration::from_secs(5 * 60),
-            }),
-        }
+        ConfigError::check(problems)?;
+        Ok(Self {
+            form,
+            keys,
+            names,
+            signature: None,
+            tolerance: Duration::from_secs(5 * 60),
+        })
     }
 
     /// How far a standard webhook's time may be from this host's clock, before and after. Default: 5 minutes. The plain form has no time.

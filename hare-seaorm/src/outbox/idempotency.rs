@@ -10,6 +10,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use itertools::Itertools;
 use sea_orm::{ColumnTrait, ColumnType, DbBackend, DbErr, IdenStatic, ModelTrait, Value};
 
 use super::enqueue::{DURING, Enqueued};
@@ -126,10 +127,7 @@ async fn holders<E: OutboxEntity>(
     let read = |error| Error::database("reading the event of an idempotency key", error);
     let events: Vec<&NewEvent> = taken.iter().map(|taken| taken.event).collect();
     let found = find::<E>(conn, &events, false).await.map_err(read)?;
-    let mut by_key: HashMap<Option<&str>, Vec<&E::Model>> = HashMap::new();
-    for stored in &found {
-        by_key.entry(stored.idempotency_key()).or_default().push(stored);
-    }
+    let by_key = found.iter().into_group_map_by(|&stored| stored.idempotency_key());
     let mut holders = HashMap::with_capacity(taken.len());
     for taken in taken {
         let event = taken.event;
@@ -175,19 +173,17 @@ fn holds<E: OutboxEntity>(stored: &E::Model, event: &NewEvent) -> bool {
 
 /// The column in which a holder of the event's key is written differently. (A `char` column pads what it holds.)
 fn column_that_differs<E: OutboxEntity>(holder: &E::Model, event: &NewEvent) -> Option<&'static str> {
-    let parts = key_of::<E>(event)?;
-    let differing = parts
-        .into_iter()
-        .find(|part| match (holder.get(part.column), &part.value) {
-            (Value::String(Some(stored)), Value::String(Some(given))) => {
-                match part.column.def().get_column_type() {
-                    ColumnType::Char(_) => stored.trim_end_matches(' ') != given.trim_end_matches(' '),
-                    _ => stored != *given,
-                }
-            }
-            _ => false,
-        })?;
-    Some(differing.column.as_str())
+    key_of::<E>(event)?.into_iter().find_map(|part| {
+        let (Value::String(Some(stored)), Value::String(Some(given))) = (holder.get(part.column), part.value)
+        else {
+            return None;
+        };
+        let differs = match part.column.def().get_column_type() {
+            ColumnType::Char(_) => stored.trim_end_matches(' ') != given.trim_end_matches(' '),
+            _ => stored != given,
+        };
+        differs.then(|| part.column.as_str())
+    })
 }
 
 /// That two keys are one to this table: the event of the second would be taken for the first one's, and lost.

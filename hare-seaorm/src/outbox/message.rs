@@ -4,6 +4,8 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use chrono::Datelike;
+use derive_where::derive_where;
+use itertools::Itertools;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, IdenStatic, Value};
 use serde::Serialize;
@@ -44,6 +46,7 @@ pub(crate) const KEY_LIMIT: usize = 255;
 /// # }
 /// ```
 #[must_use]
+#[derive_where(Clone)]
 pub struct OutboxMessage<E = entity::Entity> {
     draft: Draft,
     outbox: PhantomData<fn() -> E>,
@@ -62,15 +65,6 @@ struct Draft {
     max_attempts: Option<u32>,
     own: OwnColumns,
     wakeup: Option<Arc<dyn OutboxWakeup>>,
-}
-
-impl<E> Clone for OutboxMessage<E> {
-    fn clone(&self) -> Self {
-        Self {
-            draft: self.draft.clone(),
-            outbox: PhantomData,
-        }
-    }
 }
 
 impl<E> std::fmt::Debug for OutboxMessage<E> {
@@ -252,15 +246,12 @@ pub(crate) fn check_key(what: &str, text: &str, refuse_nul: bool) -> Result<(), 
 }
 
 pub(crate) fn check_id(id: Option<Uuid>) -> Result<(), Error> {
-    match id {
-        Some(id) if id.get_version_num() != 7 => Err(Error::validation(
+    match id.map(|id| (id, id.get_version_num())) {
+        None | Some((_, 7)) => Ok(()),
+        Some((id, version)) => Err(Error::validation(
             "the id",
-            format!(
-                "{id} is a UUID of version {}; events have version 7, `Uuid::now_v7()`",
-                id.get_version_num()
-            ),
+            format!("{id} is a UUID of version {version}; events have version 7, `Uuid::now_v7()`"),
         )),
-        _ => Ok(()),
     }
 }
 
@@ -321,16 +312,13 @@ fn check_conflict_columns<E: OutboxEntity>(event: &NewEvent) -> Result<(), Error
 
 /// The columns of the unique key, as a list for people.
 fn conflict_column_names<E: OutboxEntity>() -> String {
-    let columns = E::conflict_columns();
-    let names: Vec<&str> = columns.iter().map(IdenStatic::as_str).collect();
-    names.join(", ")
+    E::conflict_columns().iter().map(IdenStatic::as_str).join(", ")
 }
 
 /// That keys cannot be told apart in this table.
 pub(super) fn no_unique_key<E: OutboxEntity>() -> ConfigError {
     let columns = conflict_column_names::<E>();
-    let table = E::default();
-    let table = table.table_name();
+    let table = E::default().table_name();
     ConfigError::new(if columns.is_empty() {
         format!(
             "the outbox `{table}` declares no unique key for idempotency keys: name its columns in `conflict_columns`, or write \

@@ -157,13 +157,13 @@ fn literal(text: &str) -> String {
     select.strip_prefix("SELECT ").unwrap_or(&select).to_owned()
 }
 
-/// The payload of an event, and whether it still waits for its delivery or was given up.
-#[derive(Debug)]
+/// The payload of an event, and when it was delivered.
+#[derive(Debug, FromQueryResult)]
 pub(crate) struct Body {
     pub(crate) sequence: i64,
     pub(crate) id: Uuid,
     pub(crate) payload: JsonText,
-    pub(crate) is_undelivered: bool,
+    pub(crate) published_at: Option<DateTimeUtc>,
 }
 
 /// The payloads of these events, as far as they are still there.
@@ -174,15 +174,7 @@ pub(crate) async fn bodies(
 ) -> Result<Vec<Body>, DbErr> {
     let mut bodies = Vec::with_capacity(sequences.len());
     for chunk in sequences.chunks(long_chunk(names.backend)) {
-        for row in conn.query_all_raw(bodies_statement(names, chunk)).await? {
-            let published_at: Option<DateTimeUtc> = row.try_get("", "published_at")?;
-            bodies.push(Body {
-                sequence: row.try_get("", "sequence")?,
-                id: row.try_get("", "id")?,
-                payload: row.try_get("", "payload")?,
-                is_undelivered: published_at.is_none(),
-            });
-        }
+        bodies.extend(all(&conn, bodies_statement(names, chunk), model::<Body>).await?);
     }
     Ok(bodies)
 }

@@ -1,6 +1,6 @@
 //! Finding the events that hold idempotency keys, and whether the table keeps such keys unique.
 
-use sea_orm::sea_query::{Alias, Condition, Expr, ExprTrait, LockType, Query, SelectStatement, SimpleExpr};
+use sea_orm::sea_query::{Condition, Expr, ExprTrait, LockType, Query, SelectStatement, SimpleExpr};
 use sea_orm::{
     ConnectionTrait, DbBackend, DbErr, EntityName, FromQueryResult, IdenStatic, QueryFilter, QueryTrait,
     Statement, Value,
@@ -122,20 +122,18 @@ fn mysql_unique_keys(table: &impl EntityName, columns: &[&str]) -> SelectStateme
         None => Expr::cust("DATABASE()"),
     };
     let count = i64::try_from(columns.len()).unwrap_or(i64::MAX);
+    let is_wanted = Expr::col("COLUMN_NAME").is_in(columns.iter().copied());
     Query::select()
         .column("INDEX_NAME")
-        .from((Alias::new("information_schema"), Alias::new("STATISTICS")))
-        .and_where(ExprTrait::eq(Expr::col("TABLE_SCHEMA"), schema))
-        .and_where(ExprTrait::eq(Expr::col("TABLE_NAME"), table.table_name()))
-        .and_where(ExprTrait::eq(Expr::col("NON_UNIQUE"), 0))
+        .from(("information_schema", "STATISTICS"))
+        .and_where(Expr::col("TABLE_SCHEMA").eq(schema))
+        .and_where(Expr::col("TABLE_NAME").eq(table.table_name()))
+        .and_where(Expr::col("NON_UNIQUE").eq(0))
         .group_by_col("INDEX_NAME")
-        .and_having(ExprTrait::eq(Expr::cust("COUNT(*)"), count))
-        .and_having(ExprTrait::eq(
-            Expr::col("COLUMN_NAME").is_in(columns.iter().copied()).sum(),
-            count,
-        ))
+        .and_having(Expr::cust("COUNT(*)").eq(count))
+        .and_having(is_wanted.sum().eq(count))
         // A key of the columns' beginnings is not one of the columns.
-        .and_having(ExprTrait::eq(Expr::col("SUB_PART").count(), 0))
+        .and_having(Expr::col("SUB_PART").count().eq(0))
         .limit(1)
         .take()
 }

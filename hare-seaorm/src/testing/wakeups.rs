@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use derive_where::derive_where;
 use sea_orm::DatabaseConnection;
 use tokio::task::JoinHandle;
 
@@ -11,6 +12,8 @@ use crate::wakeup::{OutboxWakeup, Signals};
 
 /// A wakeup, as two processes have it: an object each, which carry signals to each other.
 #[derive(Clone)]
+#[derive_where(Debug)]
+#[derive_where(skip_inner)]
 pub struct TestedWakeup {
     /// The one that signals.
     pub here: Arc<dyn OutboxWakeup>,
@@ -18,12 +21,6 @@ pub struct TestedWakeup {
     pub there: Arc<dyn OutboxWakeup>,
     /// What relays are given to listen with.
     pub db: DatabaseConnection,
-}
-
-impl std::fmt::Debug for TestedWakeup {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("TestedWakeup").finish_non_exhaustive()
-    }
 }
 
 /// Makes tests of a wakeup: `wakeup_contract!(name, make)`, where `make` is an async function without arguments that gives a
