@@ -109,7 +109,7 @@ enum Kind {
 }
 
 impl Extra {
-    /// `None` for a field that is refused as one of the library's.
+    /// `None` for a field that is refused for its name.
     pub(super) fn read(mut field: Field, errors: &mut Accumulator) -> Option<Self> {
         let ident = field.ident.clone()?;
         let name = words::plain(&ident);
@@ -141,8 +141,14 @@ impl Extra {
         } else if sea_orm.has("ignore") {
             Kind::Ignored
         } else {
+            let unnamed = || {
+                words::error(
+                    ident.span(),
+                    format!("`{name}` makes no variant of `Column`: begin its name with a letter"),
+                )
+            };
             Kind::Column {
-                variant: sea_orm.variant_of(&ident)?,
+                variant: errors.handle(sea_orm.variant_of(&ident).ok_or_else(unnamed))?,
                 nullable: sea_orm.has("nullable") || is_type(&field.ty, "Option"),
             }
         };
