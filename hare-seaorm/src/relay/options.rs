@@ -282,7 +282,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         self
     }
 
-    /// Listens to nothing, and wakes no other relay: polls at its interval only.
+    /// Listens to nothing: polls at its interval only.
     pub fn without_wakeup(mut self) -> Self {
         self.wakeup = Some(None);
         self

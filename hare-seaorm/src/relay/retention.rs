@@ -150,12 +150,14 @@ impl<E: OutboxEntity> Runner<E> {
             return std::future::pending().await;
         }
         let (clock, outbox) = (self.store.clock(), self.store.outbox());
+        // Other relays may listen to the outbox's wakeup, also where this one does not.
+        let wakeups = Vec::from_iter(wakeups.iter().cloned().chain(E::wakeup()));
         // Relays that start together do not sweep together.
         let mut next = clock.monotonic() + EVERY.mul_f64(rand::random());
         loop {
             clock.wait_until(next).await;
             for (old, sweep) in &mut sweeps {
-                match sweep.run(&self.store, old, wakeups).await {
+                match sweep.run(&self.store, old, &wakeups).await {
                     Ok(0) => {}
                     Ok(deleted) => {
                         tracing::debug!(name: "hare.old_events_deleted", outbox, deleted, "events were deleted after their retention");

@@ -58,7 +58,7 @@ on_every_backend! {
         set(&t, dead, &format!("dead_lettered_at = {}", at(&t, -7200.0))).await;
         let clock = TestClock::new();
         let delivery = MemoryDelivery::<recording::Model>::default();
-        let relay = OutboxRelay::for_outbox::<recording::Entity>(t.db.clone(), delivery).clock(clock.clone());
+        let relay = OutboxRelay::for_outbox::<recording::Entity>(t.db.clone(), delivery).without_wakeup().clock(clock.clone());
         let handle = relay.retention(Retention::new().dead_lettered(HOUR)).start().unwrap();
         until_left(&t, &clock, &[behind]).await;
         let signalled = async {
@@ -74,28 +74,19 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
-    async fn a_retention_signals_the_wakeup_that_the_relay_has_in_place_of_the_outboxs(t: TestDb) {
-        let heard = Heard::from_now_on().await;
-        for given in [Some(RecordingWakeup::default()), None] {
-            let [old, recent] = write_keys(&t, [""; 2]).await;
-            set(&t, old, &format!("dead_lettered_at = {}", at(&t, -720_000.0))).await;
-            set(&t, recent, &format!("dead_lettered_at = {}", at(&t, -60.0))).await;
-            let clock = TestClock::new();
-            let delivery = MemoryDelivery::<recording::Model>::default();
-            let relay = OutboxRelay::for_outbox::<recording::Entity>(t.db.clone(), delivery).clock(clock.clone());
-            let relay = match &given {
-                Some(wakeup) => relay.wakeup(Arc::new(wakeup.clone())),
-                None => relay.without_wakeup(),
-            };
-            let handle = relay.retention(Retention::new().dead_lettered(100 * HOUR)).start().unwrap();
-            until_left(&t, &clock, &[recent]).await;
-            // A second sweep shows that the first has ended, and so has signalled.
-            clock.advance(100 * HOUR);
-            until_left(&t, &clock, &[]).await;
-            within(handle.stop()).await;
-            assert!(heard.take().is_empty(), "the outbox's own was signalled in place of {given:?}");
-            assert!(given.is_none_or(|wakeup| !wakeup.take().is_empty()), "the given one was not signalled");
-        }
+    async fn a_retention_signals_the_wakeup_that_the_relay_was_given(t: TestDb) {
+        let [old, recent] = write_keys(&t, [""; 2]).await;
+        set(&t, old, &format!("dead_lettered_at = {}", at(&t, -720_000.0))).await;
+        set(&t, recent, &format!("dead_lettered_at = {}", at(&t, -60.0))).await;
+        let (clock, given) = (TestClock::new(), RecordingWakeup::default());
+        let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new()).wakeup(Arc::new(given.clone())).clock(clock.clone());
+        let handle = relay.retention(Retention::new().dead_lettered(100 * HOUR)).start().unwrap();
+        until_left(&t, &clock, &[recent]).await;
+        // A second sweep shows that the first has ended, and so has signalled.
+        clock.advance(100 * HOUR);
+        until_left(&t, &clock, &[]).await;
+        within(handle.stop()).await;
+        assert!(!given.take().is_empty());
     }
 
     async fn a_topic_is_kept_for_as_long_as_its_most_specific_pattern_says(t: TestDb) {
