@@ -139,4 +139,4 @@ impl From<DatabaseConnection> for Connection {
     }
 }
 
-impl_transaction_trait!(Transaction, impl TransactionTrait for Connection);
+impl_transaction_trait!(Transaction = Transaction, impl TransactionTrait for Connection);

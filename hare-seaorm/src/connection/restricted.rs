@@ -119,6 +119,6 @@ impl<C: TransactionTrait<Transaction = Transaction>> Restricted<C> {
 }
 
 impl_transaction_trait!(
-    Restricted<Transaction>,
+    Self::Transaction = Restricted<Transaction>,
     impl<C> TransactionTrait for Restricted<C> where C: TransactionTrait<Transaction = Transaction> + Send
 );

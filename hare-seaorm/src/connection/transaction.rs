@@ -156,11 +156,13 @@ impl TransactionSession for Transaction {
 
 /// Implements SeaORM's five ways to begin a transaction by one method of the type, `start_transaction`. Takes the type of the transaction
 /// and the head of the `impl`.
+///
+/// The type of the transaction is given as the released signatures spell it, and as what that means.
 macro_rules! impl_transaction_trait {
-    ($transaction:ty, $($head:tt)+) => {
+    ($transaction:ty = $meant:ty, $($head:tt)+) => {
         #[async_trait::async_trait]
         $($head)+ {
-            type Transaction = $transaction;
+            type Transaction = $meant;
 
             async fn begin(&self) -> Result<$transaction, DbErr> {
                 self.start_transaction(TransactionOptions::default()).await
@@ -182,7 +184,7 @@ macro_rules! impl_transaction_trait {
             }
             async fn transaction<F, T, E>(&self, callback: F) -> Result<T, sea_orm::TransactionError<E>>
             where
-                F: for<'c> FnOnce(&'c $transaction) -> futures_util::future::BoxFuture<'c, Result<T, E>> + Send,
+                F: for<'c> FnOnce(&'c $transaction) -> std::pin::Pin<Box<dyn Future<Output = Result<T, E>> + Send + 'c>> + Send,
                 T: Send,
                 E: std::fmt::Display + std::fmt::Debug + Send,
             {
@@ -195,7 +197,7 @@ macro_rules! impl_transaction_trait {
                 access_mode: Option<sea_orm::AccessMode>,
             ) -> Result<T, sea_orm::TransactionError<E>>
             where
-                F: for<'c> FnOnce(&'c $transaction) -> futures_util::future::BoxFuture<'c, Result<T, E>> + Send,
+                F: for<'c> FnOnce(&'c $transaction) -> std::pin::Pin<Box<dyn Future<Output = Result<T, E>> + Send + 'c>> + Send,
                 T: Send,
                 E: std::fmt::Display + std::fmt::Debug + Send,
             {
@@ -214,4 +216,4 @@ macro_rules! impl_transaction_trait {
 }
 pub(super) use impl_transaction_trait;
 
-impl_transaction_trait!(Self, impl TransactionTrait for Transaction);
+impl_transaction_trait!(Self = Self, impl TransactionTrait for Transaction);

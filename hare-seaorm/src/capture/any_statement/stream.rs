@@ -1,6 +1,7 @@
 //! Streams of rows on our own connections. A statement that writes captured rows is refused: they would be there before their events.
 
-use futures_util::future::BoxFuture;
+use std::pin::Pin;
+
 use sea_orm::{
     ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr, Statement, StatementBuilder,
     StreamTrait,
@@ -13,8 +14,8 @@ use crate::capture::registry::{self, TableName};
 use crate::connection::{Conn, Connection, Transaction, downcast_statement};
 use crate::error::Error;
 
-/// The future that opens a stream on a connection `C`.
-type Opening<'a, C> = BoxFuture<'a, Result<<C as StreamTrait>::Stream<'a>, DbErr>>;
+/// The future that opens a stream.
+type Opening<'a, S> = Pin<Box<dyn Future<Output = Result<S, DbErr>> + Send + 'a>>;
 
 impl StreamTrait for Connection {
     type Stream<'a> = <DatabaseConnection as StreamTrait>::Stream<'a>;
@@ -23,13 +24,13 @@ impl StreamTrait for Connection {
         ConnectionTrait::get_database_backend(self.plain())
     }
 
-    fn stream_raw<'a>(&'a self, statement: Statement) -> Opening<'a, Self> {
+    fn stream_raw<'a>(&'a self, statement: Statement) -> Opening<'a, Self::Stream<'a>> {
         self.plain().stream_raw(statement)
     }
 
     /// # Errors
     /// [`Error::Unsupported`](crate::Error) for a statement that writes captured rows: their events are written after its last row.
-    fn stream<'a, S: StatementBuilder + Sync>(&'a self, statement: &S) -> Opening<'a, Self> {
+    fn stream<'a, S: StatementBuilder + Sync>(&'a self, statement: &S) -> Opening<'a, Self::Stream<'a>> {
         checked_stream(self, statement)
     }
 }
@@ -41,7 +42,7 @@ impl StreamTrait for Transaction {
         ConnectionTrait::get_database_backend(&**self)
     }
 
-    fn stream_raw<'a>(&'a self, statement: Statement) -> Opening<'a, Self> {
+    fn stream_raw<'a>(&'a self, statement: Statement) -> Opening<'a, Self::Stream<'a>> {
         match self.session().check() {
             Ok(()) => (**self).stream_raw(statement),
             Err(spoiled) => Box::pin(std::future::ready(Err(spoiled))),
@@ -50,12 +51,12 @@ impl StreamTrait for Transaction {
 
     /// # Errors
     /// [`Error::Unsupported`](crate::Error) for a statement that writes captured rows: their events are written after its last row.
-    fn stream<'a, S: StatementBuilder + Sync>(&'a self, statement: &S) -> Opening<'a, Self> {
+    fn stream<'a, S: StatementBuilder + Sync>(&'a self, statement: &S) -> Opening<'a, Self::Stream<'a>> {
         checked_stream(self, statement)
     }
 }
 
-fn checked_stream<'a, C>(db: &'a C, statement: &impl StatementBuilder) -> Opening<'a, C>
+fn checked_stream<'a, C>(db: &'a C, statement: &impl StatementBuilder) -> Opening<'a, C::Stream<'a>>
 where
     C: ConnectionTrait + StreamTrait,
 {
