@@ -30,8 +30,6 @@ pub(crate) enum About {
 impl Conn<'_> {
     /// The rows of a question to the catalogue, asked again for as long as a table is left out.
     ///
-    /// The warning is read by a second statement, and is lost if another future uses the same transaction in between.
-    ///
     /// # Errors
     /// [`Error::Retryable`] if one is still left out after [`PATIENCE`].
     pub(crate) async fn query_catalogue(
@@ -43,13 +41,19 @@ impl Conn<'_> {
         if self.backend() != DbBackend::MySql || matches!(self.kind(), Kind::Pool(_)) || self.is_mock() {
             return self.query_all_raw(question).await;
         }
+        // A statement between the question and SHOW WARNINGS would clear the warning. In a plain transaction only another task's can come there.
+        let turn = match self.kind() {
+            Kind::OurTransaction(session) if !self.has_turn => Some(session.guard().await?),
+            _ => None,
+        };
+        let conn = turn.as_ref().map_or(self, |turn| self.while_held(turn));
         let began = Instant::now();
         loop {
-            let rows = self.query_all_raw(question.clone()).await?;
+            let rows = conn.query_all_raw(question.clone()).await?;
             if about == About::OneTable && !rows.is_empty() {
                 return Ok(rows);
             }
-            let Some(warning) = self.skipped_table().await? else {
+            let Some(warning) = conn.skipped_table().await? else {
                 return Ok(rows);
             };
             if began.elapsed() > PATIENCE {

@@ -25,6 +25,8 @@ pub(crate) struct Conn<'a> {
     inner: &'a dyn DynConnection,
     kind: Kind<'a>,
     may_be_deferred: bool,
+    /// Whether the turn of its session is held for it.
+    pub(super) has_turn: bool,
     /// How many captured writes are running around the code that has this connection.
     depth: u8,
     /// Whether the statements that its owner runs are captured by themselves.
@@ -62,6 +64,7 @@ impl<'a> Conn<'a> {
             },
             kind,
             may_be_deferred: matches!(kind, Kind::Transaction(_)),
+            has_turn: false,
             depth: 0,
             captures_statements: schema_cache.is_some(),
             preferred: None,
@@ -75,6 +78,7 @@ impl<'a> Conn<'a> {
     pub(super) fn while_held(self, held: &'a SessionGuard<'_>) -> Self {
         Self {
             inner: held,
+            has_turn: true,
             preferred: None,
             schema_cache: Some(&held.session.pool().schema_cache),
             #[cfg(feature = "rbac")]

@@ -176,7 +176,7 @@ impl Session {
     }
 
     /// Waits for the turn, and then refuses if the transaction is spoiled.
-    async fn guard(&self) -> Result<SessionGuard<'_>, DbErr> {
+    pub(super) async fn guard(&self) -> Result<SessionGuard<'_>, DbErr> {
         let turn = Arc::new(self.turn().await);
         self.check()?;
         Ok(SessionGuard { session: self, turn })

@@ -53,7 +53,7 @@ const CONSUMER: [(&str, &str); 5] = [
 /// a process has gathered when it dies is lost, and found by the relays' next poll; [`close`](OutboxWakeup::close) sends it.
 ///
 /// Each relay reads all partitions from their end, without a group. The topic is created by whoever needs it first, with one partition
-/// and one replica, and keeps messages for a minute; one that exists is taken as it is. Where this program may not create topics, create
+/// and the brokers' default number of replicas, and keeps messages for a minute; one that exists is taken as it is. Where this program may not create topics, create
 /// it beforehand. While the brokers are away, relays find events at their poll interval.
 ///
 /// Encryption and logins need features of the crate `rdkafka`: see [`KafkaDelivery`](crate::KafkaDelivery).

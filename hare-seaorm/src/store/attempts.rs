@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::run::Store;
 use super::sql::{CHUNK, Fragment, if_usable, number, padded, sql, statement, table_sql};
 use super::table::TableNames;
-use crate::connection::Conn;
+use crate::connection::{About, Conn};
 use crate::error::{Error, is_denied};
 
 /// How long failed attempts are kept.
@@ -123,7 +123,7 @@ fn forget_statement(names: &TableNames) -> Statement {
 /// Deletes the failed attempts of these events.
 pub(crate) async fn remove(conn: Conn<'_>, event_ids: &[Uuid]) -> Result<(), DbErr> {
     let table = table_statement(conn.backend(), "DELETE");
-    if event_ids.is_empty() || conn.query_one_raw(table).await?.is_none() {
+    if event_ids.is_empty() || conn.query_catalogue(table, About::OneTable).await?.is_empty() {
         return Ok(());
     }
     for chunk in event_ids.chunks(CHUNK) {

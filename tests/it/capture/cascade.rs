@@ -500,13 +500,13 @@ on_every_backend! {
         folder::ActiveModel { id: Set(2), parent_id: Set(Some(1)) }.update(&db).await.unwrap();
         let most = match t.backend {
             Backend::Postgres => 0,
-            Backend::MariaDb => 4,
+            Backend::MariaDb => 7,
             Backend::Sqlite => 1,
         };
         assert!(asked() <= most);
         folder::Entity::delete_by_id(3).exec(&db).await.unwrap();
-        // Other tests change tables on the same MariaDB, which are then read anew.
-        assert!(if t.backend == Backend::MariaDb { (1..=3).contains(&asked()) } else { asked() == 1 });
+        // Other tests change tables on the same MariaDB, which are then read anew: the version, two lists with their warnings, the version again.
+        assert!(if t.backend == Backend::MariaDb { [1, 6].contains(&asked()) } else { asked() == 1 });
     }
 
     async fn a_foreign_key_that_comes_later_is_known_at_once(t: Market) {

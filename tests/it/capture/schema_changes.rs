@@ -172,6 +172,20 @@ on_backends! { [mariadb]
         assert_eq!(told(&t.take_events().await), ["delete Volume 1", "delete Volume 2"]);
     }
 
+    async fn a_delete_waits_for_the_table_also_beside_other_statements_of_its_transaction(t: Market) {
+        let ours = hare_seaorm::begin(&t.db).await.unwrap();
+        let reads = async {
+            for _ in 0..50 {
+                ours.execute_unprepared("SELECT * FROM wagon").await?;
+            }
+            Ok(())
+        };
+        let both = async { tokio::try_join!(shelf::Entity::delete_by_id(2).exec(&ours), reads) };
+        Changing::begin(&t, "volume").await.beside(&t, both).await.unwrap();
+        ours.commit().await.unwrap();
+        assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
+    }
+
     async fn a_delete_can_be_tried_again_if_a_table_stays_locked(t: Market) {
         let changing = Changing::begin(&t, "volume").await;
         let error = within(shelf::Entity::delete_by_id(2).exec(&t.db)).await.unwrap_err();

@@ -8,7 +8,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
 
 use crate::capture::Operations;
 use crate::capture::registry::{TableName, same_name};
-use crate::connection::Conn;
+use crate::connection::{About, Conn};
 use crate::store::layout::NeededIndex;
 
 /// An index as the database has it.
@@ -61,7 +61,9 @@ pub(super) async fn columns(conn: Conn<'_>, table: &TableName) -> Result<Vec<Str
         // `xinfo` lists generated columns too.
         _ => "SELECT name FROM pragma_table_xinfo(?1, ?2) ORDER BY cid",
     };
-    let rows = conn.query_all_raw(about(conn, sql, table)).await?;
+    let rows = conn
+        .query_catalogue(about(conn, sql, table), About::OneTable)
+        .await?;
     rows.iter().map(|row| row.try_get_by_index(0)).collect()
 }
 
@@ -96,7 +98,9 @@ pub(super) async fn indexes(conn: Conn<'_>, table: &TableName) -> Result<Vec<Ind
              JOIN pragma_index_info(l.name, ?2) i ORDER BY l.name, i.seqno"
         }
     };
-    let rows = conn.query_all_raw(about(conn, sql, table)).await?;
+    let rows = conn
+        .query_catalogue(about(conn, sql, table), About::OneTable)
+        .await?;
     let mut by_name: BTreeMap<String, Index> = BTreeMap::new();
     for row in &rows {
         let (name, column) = row.try_get_many_by_index()?;
