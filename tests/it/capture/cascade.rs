@@ -505,8 +505,8 @@ on_every_backend! {
         };
         assert!(asked() <= most);
         folder::Entity::delete_by_id(3).exec(&db).await.unwrap();
-        // Other tests change tables on the same MariaDB, which are then read anew: the version, two lists with their warnings, the version again.
-        assert!(if t.backend == Backend::MariaDb { [1, 6].contains(&asked()) } else { asked() == 1 });
+        // Other tests change tables on the same MariaDB, which are then read anew: the version, two lists with their warnings, the version again; or the lists alone.
+        assert!(if t.backend == Backend::MariaDb { [1, 4, 6].contains(&asked()) } else { asked() == 1 });
     }
 
     async fn a_foreign_key_that_comes_later_is_known_at_once(t: Market) {

@@ -40,12 +40,13 @@ on_backends! { [postgres]
                 is_refused(db.query_all(&select).await),
                 is_refused(db.query_one(&query).await),
                 is_refused(db.execute(&delete).await),
+                is_refused(update.clone().exec_with_returning(&db).await),
                 is_refused(update.exec(&db).await),
                 is_refused(db.stream(&select).await),
                 is_refused(db.stream(&query).await),
                 is_refused(db.stream(&delete).await),
             ];
-            assert_eq!(refused, [true; 7], "{table}");
+            assert_eq!(refused, [true; 8], "{table}");
         }
         assert_eq!((t.count("seal").await, t.events().await), (2, vec![]));
     }

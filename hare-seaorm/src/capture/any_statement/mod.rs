@@ -9,9 +9,10 @@ mod target;
 use sea_orm::sea_query::Query;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
-use self::target::{built, check_with, entity_of, own_tables, tables_of};
+use self::target::entity_on;
 use super::any_entity::{AnyEntity, Column};
 use super::engine::plan::{Want, Write, plan};
+use super::engine::tables::{captured, checked_table};
 use super::engine::uncaptured::{self, Answer};
 use super::engine::write::run;
 use super::registry::TableName;
@@ -60,23 +61,15 @@ impl<'a> CapturingConnection<'a> {
         let Some(statement) = statement.filter(|_| !self.conn.is_mock()) else {
             return Ok(None);
         };
-        let mut tables = Vec::new();
-        if self.conn.captures_statements() {
-            tables = tables_of(statement, self.conn.backend());
-        }
-        if tables.len() > own_tables(statement) {
-            // What a builder writes of its own entity, the engine tells.
-            let others = &tables[usize::from(self.builder.is_some())..];
-            check_with(self.conn, others, &built(statement, self.conn.backend()).sql).await?;
-        }
+        let table = checked_table(self.conn, statement, self.builder.is_some()).await?;
         let Some(mut write) = Write::of(statement) else {
             return Ok(None);
         };
-        let (entity, result) = match (self.builder, tables.into_iter().next()) {
+        let (entity, result) = match (self.builder, table) {
             (Some(builder), _) => builder,
             (None, None) => return Ok(None),
-            (None, Some(table)) => match entity_of(self.conn, &table, statement).await? {
-                Some(entity) => (entity, Want::Result),
+            (None, Some(table)) => match captured(self.conn, &table).await? {
+                Some(table) => (entity_on(self.conn, table, statement)?, Want::Result),
                 None => return self.run_uncaptured(table, write, reads).await,
             },
         };

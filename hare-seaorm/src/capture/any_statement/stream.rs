@@ -7,9 +7,9 @@ use sea_orm::{
     StreamTrait,
 };
 
-use super::target::{check_with, own_tables, tables_of};
 use crate::capture::engine::cascade::{Cause, cascades_of_table};
 use crate::capture::engine::plan::Write;
+use crate::capture::engine::tables::{check_with, own_tables, tables_of};
 use crate::capture::registry::{self, TableName};
 use crate::connection::{Conn, Connection, Transaction, downcast_statement};
 use crate::error::Error;

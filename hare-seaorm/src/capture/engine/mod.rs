@@ -19,6 +19,7 @@ pub(super) mod find;
 pub(super) mod one_statement;
 pub(super) mod plan;
 pub(super) mod snapshot;
+pub(crate) mod tables;
 pub(super) mod tell;
 pub(super) mod uncaptured;
 pub(super) mod write;

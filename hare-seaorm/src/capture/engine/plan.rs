@@ -39,6 +39,14 @@ impl Write {
         }
     }
 
+    pub(super) fn statement(&self) -> DataStatement<'_> {
+        match self {
+            Self::Insert(insert) => DataStatement::Insert(insert),
+            Self::Update(update) => DataStatement::Update(update),
+            Self::Delete(delete) => DataStatement::Delete(delete),
+        }
+    }
+
     /// What it does to rows that others refer to.
     pub(crate) fn cause(&self) -> Option<Cause> {
         match self {

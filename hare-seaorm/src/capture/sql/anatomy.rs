@@ -56,7 +56,11 @@ impl Rendered {
             DbBackend::MySql => statement.build_collect_into(MysqlQueryBuilder, &mut rendered),
             _ => statement.build_collect_into(SqliteQueryBuilder, &mut rendered),
         }
-        rendered.backend = Some(backend);
+        // If a text of MySQL's seems never to end, the session has `NO_BACKSLASH_ESCAPES`, and its quotes are as PostgreSQL's.
+        let ends = |text: &str| outside(&format!("{text}\n;"), backend).last() > Some(text.len());
+        let has_own_rules =
+            backend != DbBackend::MySql || !rendered.text.contains('\\') || ends(&rendered.text);
+        rendered.backend = has_own_rules.then_some(backend);
         rendered
     }
 
@@ -678,6 +682,7 @@ mod tests {
     fn texts_and_comments_end_where_their_database_ends_them() {
         for (backend, value) in [
             (DbBackend::MySql, r"'it\'s'"),
+            (DbBackend::MySql, r"'C:\'"),
             (DbBackend::MySql, "1 # it's\n"),
             (DbBackend::Postgres, r"E'it\'s'"),
             (DbBackend::Postgres, r"name'C:\'"),

@@ -23,6 +23,7 @@ use super::find::keys::CHUNK;
 use super::find::{Reader, RowOrKey};
 use super::one_statement;
 use super::plan::{Planned, Want, Write, asks_later, is_captured, plan};
+use super::tables::checked_table;
 use crate::capture::any_entity::AnyEntity;
 use crate::capture::declaration::{CapturedEntity, Code};
 use crate::capture::row::Row;
@@ -40,6 +41,7 @@ pub(crate) async fn capture(
     write: Write,
     want: Want,
 ) -> Result<Option<Outcome>, DbErr> {
+    checked_table(conn, write.statement(), true).await?;
     match plan(conn, entity, write).await? {
         Some(planned) => run(conn, planned, want).await.map(Some),
         None => Ok(None),
