@@ -42,9 +42,11 @@ on_every_backend! {
         assert_eq!(events.len(), 6 * 4);
         for event in events {
             let images = if event.operation() == "delete" { 1 } else { 2 };
+            // The time may have the same digits.
+            let (text, _) = event.text.split_once("occurred_at").unwrap();
             for digits in DIGITS {
-                let large = digits == "1.5e+300" && !event.text.contains(digits);
-                assert!(large || event.text.matches(digits).count() == images, "{digits}: {}", event.text);
+                let large = digits == "1.5e+300" && !text.contains(digits);
+                assert!(large || text.matches(digits).count() == images, "{digits}: {text}");
             }
         }
     }
