@@ -1,4 +1,4 @@
-//! What the derive macros' output calls. Not for users: it changes without notice.
+//! What the derive macros' output and `hare-outbox` call. Not for users: it changes without notice.
 
 pub use async_trait::async_trait;
 pub use futures_util::future::BoxFuture;
@@ -6,6 +6,8 @@ pub use sea_orm;
 pub use uuid::Uuid;
 
 pub use crate::__register_captured as register_captured;
+#[cfg(feature = "dashboard")]
+pub use crate::admin::logins::without_logins;
 pub use crate::capture::declaration::{
     json_form, name_of_module, ordering_key_of, sensitive_key, topic_of, value_kind,
 };

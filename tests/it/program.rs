@@ -2,6 +2,8 @@
 
 use std::process::{Output, Stdio};
 
+use hare_seaorm::delivery::DeliveryError;
+use hare_seaorm::outbox::Model;
 use hare_seaorm::{ListenNotifyWakeup, MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name, within};
 use serde_json::{Value as Json, json};
@@ -360,5 +362,40 @@ async fn what_is_missing_is_said() {
         &["show", "7"],
     ] {
         assert_eq!(run("sqlite::memory:", arguments).await.0, 2, "{arguments:?}");
+    }
+}
+
+on_backends! { [sqlite]
+    async fn no_command_shows_a_password_in_the_error_of_a_delivery(t: TestDb) {
+        write_keys(&t, ["a", "a"]).await;
+        let receiver = MemoryDelivery::new();
+        let refusal = "no answer from amqp://me:s3cret@broker";
+        receiver.fail_when(move |_: &Model| Some(DeliveryError::failed(refusal)));
+        OutboxRelay::new(t.db.clone(), receiver).max_delivery_attempts(1).poll_once().await.unwrap();
+        let events = t.outbox().await;
+        let [dead, behind] = [0, 1].map(|place| events[place].id.to_string());
+        let commands = [&["dead", "list"][..], &["dead", "show", &dead], &["show", &dead], &["show", &behind]];
+        let commands = commands.iter().flat_map(|command| [command.to_vec(), [command, &["--json"][..]].concat()]);
+        for command in commands.chain([vec!["tail", "--no-follow", "--json"]]) {
+            let (_, output, errors) = run(&t.url, &command).await;
+            assert!(output.contains("@broker") && !output.contains("s3cret"), "{command:?}: {output}{errors}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_password_with_a_space_is_not_shown() {
+    let url = "nodb://me:s3cret w0rd@127.0.0.1/shop";
+    let flag = format!("--database-url={url}");
+    for (variable, arguments) in [
+        (url, &["status"][..]),
+        ("", &["status", url]),
+        ("", &["status", &flag]),
+    ] {
+        let (code, _, errors) = run(variable, arguments).await;
+        assert!(
+            code == 2 && !errors.contains("s3cret") && !errors.contains("w0rd"),
+            "{errors}"
+        );
     }
 }

@@ -18,6 +18,8 @@
 //! # }
 //! ```
 
+#[cfg(feature = "dashboard")]
+pub(crate) mod logins;
 mod pauses;
 mod receiver;
 #[cfg(feature = "dashboard")]

@@ -11,6 +11,7 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 
 use clap::Parser;
+use hare_seaorm::__private::without_logins;
 
 use arguments::Arguments;
 
@@ -68,83 +69,21 @@ fn chain(error: &(dyn Error + 'static)) -> String {
     text
 }
 
-/// The text with its passwords taken out: `user:password@` in URLs, and `password=` anywhere.
+/// The text with its passwords taken out. Of the URLs that the program was given it is known where they end, also if they hold spaces.
 fn without_passwords(text: &str) -> String {
-    const REDACTED: &str = "[redacted]";
-    let (mut safe, mut rest) = (String::new(), text);
-    while let Some((before, url)) = rest.split_once("://") {
-        safe.extend([before, "://"]);
-        rest = url;
-        if let Some(end) = end_of_login(url) {
-            // NATS takes a token in place of a user, also in each URL of a list.
-            let is_nats = before.ends_with("nats") || before.ends_with("tls");
-            match url[..end].split_once(':') {
-                Some((user, _)) if !(is_nats && user.contains('@')) => safe.extend([user, ":", REDACTED]),
-                _ if is_nats => safe.push_str(REDACTED),
-                _ => safe.push_str(&url[..end]),
-            }
-            rest = &url[end..];
+    let mut text = text.to_owned();
+    let variables = ["DATABASE_URL", "RECEIVER_URL"].map(std::env::var_os);
+    for given in std::env::args_os().chain(variables.into_iter().flatten()) {
+        if let Some((_, url)) = given.to_string_lossy().split_once("://") {
+            text = text.replace(url, &url.replace(char::is_whitespace, "%20"));
         }
     }
-    safe.push_str(rest);
-    let (mut shown, mut rest) = (String::new(), safe.as_str());
-    while let Some((before, value)) = rest.split_once("password=") {
-        shown.extend([before, "password=", REDACTED]);
-        rest = after_password(value);
-    }
-    shown + rest
-}
-
-/// Where the `@` is that ends the login of a URL, which is given from behind its `://`.
-///
-/// A password may hold quotes, brackets and `@`, so it is the last one before a space or a password in the query.
-fn end_of_login(url: &str) -> Option<usize> {
-    let url = url.split(char::is_whitespace).next()?;
-    let query = url.find('?').unwrap_or(url.len());
-    let end = url[query..].find("password=").map_or(url.len(), |at| query + at);
-    url[..end].rfind('@')
-}
-
-/// What follows the value of a `password=`. Unless the value is quoted, it goes up to a space or `&`, without closing punctuation.
-fn after_password(value: &str) -> &str {
-    let quoted = |quote| value.strip_prefix(quote)?.split_once(quote);
-    let rest = quoted('\'').or(quoted('"')).map_or(value, |(_, rest)| rest);
-    let end = rest.find(|letter: char| letter.is_whitespace() || letter == '&');
-    let secret = rest[..end.unwrap_or(rest.len())].trim_end_matches(['\'', '"', '`']);
-    &rest[secret.len()..]
+    without_logins(&text)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn no_password_of_a_url_is_shown() {
-        for (text, safe) in [
-            ("nothing to hide: 7", "nothing to hide: 7"),
-            (
-                "`postgres://me:s3cret@host/db` is wrong",
-                "`postgres://me:[redacted]@host/db` is wrong",
-            ),
-            ("mysql://me:s3@cr/et@host", "mysql://me:[redacted]@host"),
-            ("nats://s3cret@host", "nats://[redacted]@host"),
-            ("nats://s3cret@a,nats://s3cret@b", "nats://[redacted]@b"),
-            ("'db://me:p'a\"s`s@host'", "'db://me:[redacted]@host'"),
-            ("db://me:password=1@host", "db://me:[redacted]@host"),
-            ("'db://h?password=p@a'ss'", "'db://h?password=[redacted]'"),
-            ("password='pa ss' user=me", "password=[redacted] user=me"),
-            (
-                "postgres://me@host/db?password=s3cret&a=1 x",
-                "postgres://me@host/db?password=[redacted]&a=1 x",
-            ),
-            (
-                "sqlite://a.db, http://b:c@d",
-                "sqlite://a.db, http://b:[redacted]@d",
-            ),
-        ] {
-            assert_eq!(without_passwords(text), safe);
-        }
-    }
 
     #[test]
     fn a_chain_says_each_cause_once() {

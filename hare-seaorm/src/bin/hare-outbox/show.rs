@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use chrono::SecondsFormat;
+use hare_seaorm::__private::without_logins;
 use hare_seaorm::admin::{Counts, ListedEvent, OutboxStatus, ShownEvent, TopicPause};
 use hare_seaorm::capture::Report;
 use hare_seaorm::json::JsonText;
@@ -47,7 +48,7 @@ pub(crate) struct EventLine<'a> {
     created_at: String,
     status: String,
     attempts: i32,
-    last_error: Option<&'a str>,
+    last_error: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     payload: Option<Option<&'a JsonText>>,
 }
@@ -62,7 +63,7 @@ impl<'a> EventLine<'a> {
             created_at: time(event.created_at),
             status: event.status.to_string(),
             attempts: event.attempts,
-            last_error: event.last_error.as_deref(),
+            last_error: event.last_error.as_deref().map(without_logins),
             payload: with_payload.then_some(event.payload.as_ref()),
         }
     }
@@ -77,7 +78,7 @@ struct DeadLetterLine<'a> {
     created_at: String,
     dead_lettered_at: Option<String>,
     attempts: i32,
-    last_error: Option<&'a str>,
+    last_error: Option<String>,
     releases_key: bool,
     #[serde(flatten, skip_serializing_if = "Option::is_none")]
     body: Option<Body<'a>>,
@@ -118,7 +119,7 @@ struct FailedAttemptLine<'a> {
     number: i32,
     failed_at: String,
     relay: &'a str,
-    error: &'a str,
+    error: String,
 }
 
 #[derive(Serialize)]
@@ -229,7 +230,7 @@ impl Output {
                     created_at: time(letter.created_at),
                     dead_lettered_at: Some(time(letter.dead_lettered_at)),
                     attempts: letter.attempts,
-                    last_error: letter.last_error.as_deref(),
+                    last_error: letter.last_error.as_deref().map(without_logins),
                     releases_key: letter.releases_key,
                     body: None,
                 })
@@ -243,7 +244,7 @@ impl Output {
                 letter.attempts.to_string(),
                 plain(&letter.topic),
                 or_dash(letter.ordering_key.as_deref()),
-                short(&plain(letter.last_error.as_deref().unwrap_or_default())),
+                short(&plain_error(letter.last_error.as_deref().unwrap_or_default())),
             ]
         };
         table(head, letters.iter().map(row))
@@ -259,7 +260,7 @@ impl Output {
                 created_at: time(letter.created_at),
                 dead_lettered_at: letter.dead_lettered_at.map(time),
                 attempts: letter.attempts,
-                last_error: letter.last_error.as_deref(),
+                last_error: letter.last_error.as_deref().map(without_logins),
                 releases_key: letter.releases_key,
                 body: Some(Body::of(letter)),
             });
@@ -275,7 +276,7 @@ impl Output {
                 number: attempt.number,
                 failed_at: time(attempt.failed_at),
                 relay: &attempt.relay,
-                error: &attempt.error,
+                error: without_logins(&attempt.error),
             });
             return self.object(&ShownLine {
                 event: EventLine {
@@ -286,7 +287,7 @@ impl Output {
                     created_at: time(event.created_at),
                     status: shown.status.to_string(),
                     attempts: event.attempts,
-                    last_error: event.last_error.as_deref(),
+                    last_error: event.last_error.as_deref().map(without_logins),
                     payload: None,
                 },
                 published_at: event.published_at.map(time),
@@ -305,7 +306,7 @@ impl Output {
             more.push(("waits for", reason(waits_for, event.id, event.attempts)));
         }
         for attempt in &shown.failed_attempts {
-            let (relay, error) = (plain(&attempt.relay), plain(&attempt.error));
+            let (relay, error) = (plain(&attempt.relay), plain_error(&attempt.error));
             let (number, at) = (attempt.number, time(attempt.failed_at));
             more.push(("failed attempt", format!("{number}, {at} by {relay}: {error}")));
         }
@@ -342,7 +343,7 @@ impl Output {
         ];
         let rest = [
             ("attempts", event.attempts.to_string()),
-            ("error", or_dash(event.last_error.as_deref())),
+            ("error", plain_error(event.last_error.as_deref().unwrap_or("-"))),
             ("headers", plain(event.headers.as_str())),
             ("payload", plain(event.payload.as_str())),
         ];
@@ -464,6 +465,11 @@ fn ago(length: Duration) -> String {
 /// Makes untrusted text safe for a terminal: line breaks and other control characters become spaces.
 pub(crate) fn plain(text: &str) -> String {
     text.replace(char::is_control, " ")
+}
+
+/// What a delivery failed with, which may name the URL of its receiver.
+pub(crate) fn plain_error(error: &str) -> String {
+    plain(&without_logins(error))
 }
 
 pub(crate) fn short(text: &str) -> String {

@@ -5,7 +5,7 @@ use hare_seaorm::outbox::Status;
 use serde::Serialize;
 use uuid::Uuid;
 
-use crate::show::{EventLine, paused, plain, short, time};
+use crate::show::{EventLine, paused, plain, plain_error, short, time};
 
 /// What an event waits for, as JSON.
 #[derive(Serialize)]
@@ -86,7 +86,7 @@ pub(crate) fn reason(waits_for: &WaitsFor, id: Uuid, attempts: i32) -> String {
             };
             let error = event.last_error.as_deref();
             let failed = error.map_or_else(String::new, |error| {
-                format!(", {failed}: {}", short(&plain(error)))
+                format!(", {failed}: {}", short(&plain_error(error)))
             });
             format!(
                 "the {what} {} of the same key{failed}\n{:16} and that one for {}",

@@ -12,8 +12,9 @@ use axum::http::StatusCode;
 use super::Outbox;
 use super::html::{Html, html};
 use super::request::{Asked, link};
-use super::words::{counted, without_logins};
+use super::words::counted;
 use crate::admin::OutboxAdmin;
+use crate::admin::logins::without_logins;
 use crate::error::Error;
 use crate::logs::Chain;
 

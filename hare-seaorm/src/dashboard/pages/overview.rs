@@ -3,10 +3,11 @@
 use super::waits::{paused, resume};
 use super::{Answer, Tab, View, link_button};
 use crate::admin::TopicPause;
+use crate::admin::logins::without_logins;
 use crate::dashboard::chart;
 use crate::dashboard::figures::Figures;
 use crate::dashboard::html::{Html, html};
-use crate::dashboard::words::{ago, counted, length, number, short_error, without_logins};
+use crate::dashboard::words::{ago, counted, length, number, short_error};
 use crate::error::Error;
 use crate::outbox::Status;
 use crate::store::search::{MOST_COUNTED, MOST_READ, SameError};
