@@ -96,7 +96,7 @@ fn read<T: ValueType>(json: Json) -> Option<T> {
             let Some(elements) = plain::<Vec<Json>>(json)? else {
                 return T::try_from(Value::Vector(None)).ok();
             };
-            let number = |element| Some(float(element)?? as f32);
+            let number = |element| single(element)?;
             let numbers = elements.into_iter().map(number).collect::<Option<Vec<f32>>>()?;
             T::try_from(Value::Vector(Some(numbers.into()))).ok()
         }
@@ -149,7 +149,7 @@ fn value_of(json: Json, kind: &ArrayType, may_be_null: bool) -> Option<Value> {
         ArrayType::SmallUnsigned => Value::SmallUnsigned(plain(json)?),
         ArrayType::Unsigned => Value::Unsigned(plain(json)?),
         ArrayType::BigUnsigned => Value::BigUnsigned(plain(json)?),
-        ArrayType::Float => Value::Float(float(json)?.map(|float| float as f32)),
+        ArrayType::Float => Value::Float(single(json)?),
         ArrayType::Double => Value::Double(float(json)?),
         ArrayType::String => Value::String(plain(json)?),
         ArrayType::Char => Value::Char(plain(json)?),
@@ -226,6 +226,13 @@ fn float(json: Json) -> Option<Option<f64>> {
         Some("-Infinity") => Some(Some(f64::NEG_INFINITY)),
         Some(_) => None,
     }
+}
+
+/// As [`float`], and refuses a number that an `f32` is too small for.
+fn single(json: Json) -> Option<Option<f32>> {
+    let double = float(json)?;
+    let single = double.map(|double| double as f32);
+    (single.map(f32::is_finite) == double.map(f64::is_finite)).then_some(single)
 }
 
 /// The `time` crate's types, converted from chrono's: the crate reads text only with features that SeaORM does not turn on.
@@ -326,6 +333,13 @@ mod tests {
         comes_back(Some(at.time()));
         let Read(nan) = serde_json::from_str::<Read<f64>>(r#""NaN""#).unwrap();
         assert!(nan.is_nan());
+    }
+
+    #[test]
+    fn a_number_too_large_for_its_type_is_not_taken_for_infinity() {
+        assert!(serde_json::from_str::<Read<f32>>("-1e300").is_err());
+        #[cfg(feature = "postgres-vector")]
+        assert!(serde_json::from_str::<Read<PgVector>>("[1e300]").is_err());
     }
 
     #[cfg(all(
