@@ -248,15 +248,19 @@ async fn what_http_cannot_carry_arrives_encoded() {
 }
 
 #[tokio::test]
-async fn a_header_without_a_name_fails_its_event_without_a_request() {
+async fn headers_that_no_request_can_have_fail_their_event_without_one() {
     let receiver = Receiver::new().await;
     let delivery = WebhookDelivery::new(receiver.url("/"));
-    let nameless = with_headers(json!({"": "x"}));
-    let error = within(delivery.deliver(&nameless)).await.unwrap_err();
-    assert!(
-        !error.is_unavailable() && error.to_string().contains("header"),
-        "{error}"
-    );
+    let too_many = (0..40_000).map(|number| (format!("h{number}"), "x")).collect();
+    for headers in [json!({"": "x"}), too_many] {
+        let error = within(delivery.deliver(&with_headers(headers)))
+            .await
+            .unwrap_err();
+        assert!(
+            !error.is_unavailable() && error.to_string().contains("header"),
+            "{error}"
+        );
+    }
     assert!(receiver.has_nothing().await);
 }
 

@@ -8,6 +8,9 @@ use crate::delivery::headers::{encoded_name, encoded_value};
 use crate::delivery::{DeliveryError, HeaderNames};
 use crate::outbox::OutboxEvent;
 
+/// Far more than servers take, and fewer than a [`HeaderMap`] panics at.
+const MOST_HEADERS: usize = 10_000;
+
 const STANDARD: [&str; 3] = ["webhook-id", "webhook-timestamp", "webhook-signature"];
 
 /// What all requests of a delivery have in common.
@@ -71,6 +74,11 @@ impl Common {
         for (name, value) in given.chain(of_event).chain(attributes).chain(signatures) {
             let (name, value) = header(&name, &value).map_err(DeliveryError::failed)?;
             headers.insert(name, value);
+            if headers.len() > MOST_HEADERS {
+                return Err(DeliveryError::failed(format!(
+                    "the request would have more than {MOST_HEADERS} headers: put such data into the payload"
+                )));
+            }
         }
         let (_, content_type) =
             header(CONTENT_TYPE.as_str(), &content.content_type).map_err(DeliveryError::failed)?;
