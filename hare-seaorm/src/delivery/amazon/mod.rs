@@ -252,6 +252,7 @@ impl<S: Service> Call<'_, S> {
     }
 }
 
+#[cfg(feature = "testing")]
 #[cfg(test)]
 mod tests {
     use super::*;
