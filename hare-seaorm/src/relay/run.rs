@@ -31,6 +31,9 @@ use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
 use crate::wakeup::{OutboxWakeup, Signals};
 
+/// How long nothing has to happen before a relay asks when the next event becomes due.
+const LULL: Duration = Duration::from_millis(10);
+
 /// A relay with checked options.
 pub(super) struct Runner<E: OutboxEntity> {
     pub(super) store: Store,
@@ -179,6 +182,13 @@ impl<E: OutboxEntity> Runner<E> {
                 let interval_end = clock.monotonic() + interval;
                 // Also a pause that has ended since the last poll: that receiver has not been probed yet.
                 let pause_end = self.memory.availability.next_end(polled_at);
+                // A relay that is woken all the time finds due events without asking when they are.
+                tokio::select! {
+                    () = stop.requested() => return,
+                    true = serving.next() => return,
+                    () = self.hint(signals) => return,
+                    () = clock.wait_until(interval_end.min(clock.monotonic() + LULL)) => {}
+                }
                 let next_due = serving.during(self.next_due(last_look)).await;
                 let ends = pause_end.into_iter().chain(next_due);
                 ends.fold(interval_end, Instant::min)
