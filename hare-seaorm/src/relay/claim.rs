@@ -59,6 +59,7 @@ impl RelayOptions {
             token: Uuid::now_v7(),
             from: 0,
             window: None,
+            is_obstructed: false,
             most_claims: if is_alone { i32::MAX } else { ALONE_AT },
         }
     }

@@ -1,60 +1,54 @@
 //! Where a claim begins to look for its events.
 //!
-//! What was delivered stays in the index that claims read until the database clears it away, and an old snapshot prevents that: a
-//! forgotten transaction, a long backup. With a long queue each claim would then pass more of it than the one before. So where it proves
-//! quicker to begin where the last claim found its events, most claims do.
+//! Before them stands what relays have under way, what waits for its key, and what was delivered but is still in the index, as it is while an old
+//! snapshot is open. So while batches are full, claims begin where the last one found its events.
 //!
-//! Nothing depends on it but time. What stands before an event in its key is always looked for from the beginning, and so are events with
-//! a due time: those that failed, and dead letters that are retried. Any other that stands before the place (committed late, given back,
-//! held by a relay that died, or passed over while its key was under way) is found by every eighth claim, and by each that follows one with
-//! room left. Were it fewer, the keys of such events would be missing to the claims in between.
+//! Only time depends on it. What stands before an event in its key is always looked for from the beginning, and so are events with a due time. Any
+//! other before the place (committed late, given back, held by a relay that died, passed while its key was under way) is found by the next
+//! claim from the beginning. One follows each claim with room left; else they come so often that what they take longer is a twentieth of the time.
 
 use std::time::Duration;
 
-/// How often a claim begins at the beginning all the same.
-const WHOLE_EVERY: u32 = 8;
-
-/// How often it is tried anew whether a place further on is quicker.
-const TRY_EVERY: u32 = 64;
+use tokio::time::Instant;
 
 /// A claim that takes no longer needs no help.
 const QUICK: Duration = Duration::from_millis(10);
 
+/// The longest time between two claims from the beginning, however long one took.
+const LONGEST: Duration = Duration::from_secs(5);
+
 /// What the last claims tell of the next.
 #[derive(Debug, Default)]
 pub(super) struct ClaimStart {
-    claims: u32,
     /// Where the last claim found its events; 0 if it left nothing behind them.
     place: i64,
-    /// How long the last claims took, from the beginning and from a place.
-    from_beginning: Duration,
-    from_place: Option<Duration>,
+    /// When the last claim from the beginning ended, and how long it took.
+    from_beginning: Option<(Instant, Duration)>,
+    /// How long the last claim since then took.
+    from_place: Duration,
 }
 
 impl ClaimStart {
-    /// From which sequence on the next claim looks; 0 is the beginning.
-    pub(super) fn next(&mut self) -> i64 {
-        self.claims = self.claims.wrapping_add(1);
-        if self.claims.is_multiple_of(TRY_EVERY) {
-            self.from_place = None;
-        }
-        let is_slow = self.from_beginning > QUICK;
-        let is_worth_it = self
-            .from_place
-            .is_none_or(|from_place| 3 * self.from_beginning > 4 * from_place);
-        if is_slow && is_worth_it && !self.claims.is_multiple_of(WHOLE_EVERY) {
+    /// From which sequence on the next claim looks; 0 is the beginning. `passes_no_keys`: no key has events that would be left behind, so
+    /// that all the time of a claim from the beginning counts as lost.
+    pub(super) fn next(&self, passes_no_keys: bool, now: Instant) -> i64 {
+        let (ended, lost) = match self.from_beginning {
+            Some((ended, took)) if passes_no_keys => (ended, took),
+            Some((ended, took)) if took > QUICK => (ended, took.saturating_sub(self.from_place)),
+            _ => return 0,
+        };
+        if now < ended + LONGEST.min(19 * lost) {
             self.place
         } else {
             0
         }
     }
 
-    /// How long a claim took that looked `from` there, and the place of its events if it took all that it might.
-    pub(super) fn ended(&mut self, from: i64, took: Duration, place: Option<i64>) {
-        if from == 0 {
-            self.from_beginning = took;
-        } else {
-            self.from_place = Some(took);
+    /// Learns from a claim that looked `from` there. `place`: that of its events, if it took all that it might.
+    pub(super) fn ended(&mut self, from: i64, place: Option<i64>, took: Duration, now: Instant) {
+        match from {
+            0 => (self.from_beginning, self.from_place) = (Some((now, took)), Duration::ZERO),
+            _ => self.from_place = took,
         }
         self.place = place.unwrap_or(0);
     }
@@ -64,44 +58,27 @@ impl ClaimStart {
 mod tests {
     use super::*;
 
-    /// Where each of so many claims begins that end at 500, if they take so long from the beginning and from there.
-    fn places(claims: usize, from_beginning: u64, from_place: u64) -> Vec<i64> {
-        let mut start = ClaimStart::default();
-        (0..claims)
-            .map(|_| {
-                let from = start.next();
-                let took = if from == 0 { from_beginning } else { from_place };
-                start.ended(from, Duration::from_millis(took), Some(500));
-                from
-            })
-            .collect()
+    /// How many of 100 claims begin at the beginning, if they take so many milliseconds from there and from their place.
+    fn from_beginning(passes_no_keys: bool, times: [u64; 2], place: Option<i64>) -> usize {
+        let (mut start, mut now) = (ClaimStart::default(), Instant::now());
+        let claim = |_: &i32| {
+            let from = start.next(passes_no_keys, now);
+            let took = Duration::from_millis(times[usize::from(from > 0)]);
+            now += took;
+            start.ended(from, place, took, now);
+            from == 0
+        };
+        (0..100).filter(claim).count()
     }
 
     #[test]
-    fn claims_begin_at_the_beginning_while_that_is_quick() {
-        assert_eq!(places(20, 9, 1), [0; 20]);
-    }
-
-    #[test]
-    fn slow_ones_begin_where_the_last_did_but_for_every_eighth() {
-        let expected = [
-            0, 500, 500, 500, 500, 500, 500, 0, 500, 500, 500, 500, 500, 500, 500, 0,
-        ];
-        assert_eq!(places(16, 50, 5), expected);
-    }
-
-    #[test]
-    fn where_that_helps_little_it_is_only_tried_now_and_then() {
-        let elsewhere = places(130, 50, 40).iter().filter(|from| **from > 0).count();
-        assert_eq!(elsewhere, 3);
-    }
-
-    #[test]
-    fn after_a_claim_with_room_left_the_next_begins_at_the_beginning() {
-        let mut start = ClaimStart::default();
-        start.ended(0, Duration::from_millis(50), Some(500));
-        assert_eq!(start.next(), 500);
-        start.ended(500, Duration::from_millis(5), None);
-        assert_eq!(start.next(), 0);
+    fn claims_begin_at_the_beginning_the_more_rarely_the_longer_that_takes() {
+        let times = [[9, 1], [20, 20], [24, 20], [40, 20], [9_000, 100]];
+        assert_eq!(
+            times.map(|times| from_beginning(false, times, Some(7))),
+            [100, 50, 20, 5, 2]
+        );
+        assert_eq!(from_beginning(true, [2, 2], Some(7)), 5);
+        assert_eq!(from_beginning(true, [40, 20], None), 100, "room was left");
     }
 }

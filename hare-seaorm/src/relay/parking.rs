@@ -11,7 +11,7 @@ use crate::connection::uncut;
 use crate::delivery::Stop;
 use crate::error::Error;
 use crate::store::Store;
-use crate::store::waiting::Window;
+use crate::store::waiting::{Due, Window};
 
 /// The shortest time between two looks for events to park or let in; it is ten times as long as a look took, if that is more. Claims pass over what
 /// is blocked in between. Also the longest that one look parks: a queue may hold more than can be parked in a minute.
@@ -46,6 +46,8 @@ struct Progress {
     after: i64,
     /// Up to where claims have looked for their events since the last time.
     reached: i64,
+    /// Whether the last look ended before it found nothing more to park.
+    is_behind: bool,
 }
 
 impl Parking {
@@ -70,6 +72,10 @@ impl Parking {
         progress.reached = progress.reached.max(reached.unwrap_or(i64::MAX));
     }
 
+    pub(super) fn is_behind(&self) -> bool {
+        self.progress.lock().is_behind
+    }
+
     /// Has the next claim begin with a look, however recent the last one is.
     pub(super) fn hurry(&self) {
         self.progress.lock().next = None;
@@ -89,6 +95,7 @@ impl Parking {
 
     /// Lets in what stands still, and parks what would be in the way of a claim of `batch_size` events that looks for so many `heads`. `None`: it
     /// looks at the beginning only, where nothing is. What there is no time for is left to the next look, and passed over until then.
+    /// `may_skip`: such claims may [begin further on](super::claim_start).
     ///
     /// # Cancel safety
     /// Cancel safe: dropped half-way, the next time does the rest.
@@ -97,6 +104,7 @@ impl Parking {
         store: &Store,
         batch_size: usize,
         heads: Option<usize>,
+        may_skip: bool,
         stop: &Stop,
     ) -> Result<(), Error> {
         let clock = store.clock();
@@ -115,8 +123,16 @@ impl Parking {
             };
             let park = move |store: Store| async move { store.park_blocked(window, TOLERATED).await };
             let until = began + INTERVAL;
-            while began < until && !stop.is_requested() && self.in_turn(store, park).await? {
+            // While batches are full, most claims begin behind what has no due time. Then one part of that is enough: delivering comes first.
+            let is_skipped = may_skip && look.reached < i64::MAX;
+            while began < until && !stop.is_requested() {
+                let parked = self.in_turn(store, park).await?;
+                self.progress.lock().is_behind = parked.is_some();
+                let Some(range) = parked else { break };
                 began = clock.monotonic();
+                if is_skipped && matches!(range, Due::Always) {
+                    break;
+                }
             }
         }
         let after = self.let_in(store, look.after, time_to_let_in).await?;

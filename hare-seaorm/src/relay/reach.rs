@@ -20,13 +20,18 @@ const PATIENCE: Duration = Duration::from_millis(100);
 /// How many events a claim looks at beside those that it may take: [parking](super::parking) leaves some in the way.
 const BESIDE: usize = 400;
 
+/// How long a key with several events counts as there, though claims do not find it: they do not while it is under way.
+const REMEMBERED: Duration = Duration::from_secs(1);
+
 /// What the last claims tell of the next.
 #[derive(Debug, Default)]
 pub(super) struct Reach {
     /// How many first events of keys were enough; `None` if there were fewer events than might be taken.
     heads: Option<usize>,
-    /// The most events that the last claim took of one key.
+    /// The most events that the last claim took of one key; not 1 while a longer lane is [`REMEMBERED`].
     longest_lane: usize,
+    /// When a claim last took several events of a key.
+    lane_at: Option<Instant>,
     /// How many claims in a row took only a remainder.
     remainders: usize,
     /// False while few keys have what stands at the beginning; and for the first claim, which finds out there how many keys there are.
@@ -76,6 +81,11 @@ impl Reach {
         }
     }
 
+    /// Whether batches are under way, and for a while no key has had more than one event.
+    pub(super) fn finds_only_heads(&self) -> bool {
+        self.is_busy && self.needs_whole_queue && self.longest_lane == 1
+    }
+
     /// Learns from a claim, which has `taken` so many heads and so much time, and answers whether another one may find more at once: what is left may stand
     /// behind what this one took.
     pub(super) fn claimed<E>(
@@ -111,7 +121,10 @@ impl Reach {
         // It had only the keys that full batches under way have left, or shorter lanes than it might have had: that says nothing of the queue.
         let is_remainder =
             is_windowed && !is_full && self.heads.is_some() && (self.is_busy || longest > self.longest_lane);
-        (self.longest_lane, self.remainders) = (longest, if is_remainder { self.remainders + 1 } else { 0 });
+        self.remainders = if is_remainder { self.remainders + 1 } else { 0 };
+        if longest > 1 || self.lane_at.is_none_or(|at| at + REMEMBERED <= now) {
+            (self.longest_lane, self.lane_at) = (longest, (longest > 1).then_some(now));
+        }
         if is_remainder && self.remainders < MOST_BATCHES {
             self.taken_at = (!is_left).then_some(now);
             return is_left;
@@ -240,6 +253,23 @@ mod tests {
         let later = now + PATIENCE;
         assert_eq!(limited(reach, true, later).window, None);
         assert_eq!(limited(reach, true, later).window, Some(500), "it was given up");
+    }
+
+    #[test]
+    fn a_key_with_several_events_is_remembered_for_as_long_as_it_may_be_under_way() {
+        let (reach, now) = (&mut Reach::default(), Instant::now());
+        let mut with_lane = claimed(100, 100);
+        for row in &mut with_lane.rows[..20] {
+            row.ordering_key = Some("hot".to_owned());
+        }
+        let mut after = |claimed: &Claimed<()>, now| {
+            let request = limited(reach, true, now);
+            reach.claimed(&request, claimed, 99, QUICK, now);
+            (limited(reach, true, now).lane_length, reach.finds_only_heads())
+        };
+        assert_eq!(after(&with_lane, now), (25, false));
+        assert_eq!(after(&claimed(100, 100), now + PATIENCE), (25, false));
+        assert_eq!(after(&claimed(100, 100), now + REMEMBERED), (8, true));
     }
 
     #[test]

@@ -210,10 +210,15 @@ impl<E: OutboxEntity> Runner<E> {
         let (clock, start, reach) = (self.store.clock(), &self.memory.claim_start, &self.memory.reach);
         let parking = &self.memory.parking;
         if may_skip {
-            request.from = start.lock().next();
             let lanes_may_grow = self.options.lanes_may_grow() && self.delivery.keeps_key_order();
             let (is_busy, now) = (!serving.is_empty(), clock.monotonic());
             reach.lock().limit(request, is_busy, lanes_may_grow, now);
+            let only_heads = reach.lock().finds_only_heads();
+            request.from = start.lock().next(only_heads, now);
+            if only_heads && request.from > 0 {
+                // The next claim from the beginning looks for lanes again.
+                request.lane_length = 1;
+            }
         }
         loop {
             if request.topics.is_nothing() {
@@ -222,7 +227,7 @@ impl<E: OutboxEntity> Runner<E> {
             let batch_size = self.options.batch_size;
             let heads = if may_skip { request.heads } else { batch_size };
             let heads = request.window.is_none().then_some(heads);
-            let parked = parking.look_after(&self.store, batch_size, heads, stop);
+            let parked = parking.look_after(&self.store, batch_size, heads, may_skip, stop);
             if !serving.is_empty() && reach.lock().patient_until().is_some() {
                 // The keys under way have more to claim as soon as a batch ends, which is sooner than all of that is parked.
                 tokio::select! {
@@ -236,6 +241,7 @@ impl<E: OutboxEntity> Runner<E> {
             } else {
                 serving.during(parked).await?;
             }
+            request.is_obstructed = parking.is_behind();
             let claimed_from = clock.monotonic();
             let claimed = serving.during(claim::claim(&self.store, request)).await?;
             let took = clock.monotonic().saturating_duration_since(claimed_from);
@@ -254,8 +260,8 @@ impl<E: OutboxEntity> Runner<E> {
                 // Not those that follow a head in its lane: others that come before them may not have been taken.
                 let heads = claimed.taken_heads();
                 let middle = heads.get(heads.len() / 2).filter(|_| count == request.limit);
-                start.lock().ended(request.from, took, middle.copied());
                 let now = clock.monotonic();
+                start.lock().ended(request.from, middle.copied(), took, now);
                 serving.may_be_more = reach.lock().claimed(request, &claimed, heads.len(), took, now);
             }
             if request.window.is_none() {

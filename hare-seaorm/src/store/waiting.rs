@@ -62,7 +62,7 @@ pub(super) fn due_since(names: &TableNames, of: &str) -> Fragment {
 
 /// Two ranges of the index of pending events.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Due {
+pub(crate) enum Due {
     /// Events without a due time.
     Always,
     /// Events whose time has come.
@@ -127,43 +127,40 @@ pub(crate) struct Window {
 
 impl Store {
     /// Sequence and key of the events in the window that claims pass over, as they wait for an earlier one of their key. Locks nothing.
-    async fn blocked(&self, window: Window) -> Result<Vec<(i64, String)>, Error> {
-        let mut blocked = Vec::new();
-        for due in [Due::Always, Due::ByNow] {
-            let statement = window_statement(&self.names, due, window.length);
-            let events = self.all(PARKING, statement, model::<QueuedEvent>).await?;
-            let is_passed = events.last().is_some_and(|last| last.sequence < window.reached);
-            // Those that are due are in no order that could be compared.
-            let mut heads = match due {
-                Due::Always if !is_passed => window.heads,
-                _ => usize::MAX,
-            };
-            for event in events {
-                let is_first = event.is_first();
-                match event.ordering_key {
-                    Some(key) if !is_first => blocked.push((event.sequence, key)),
-                    _ => heads -= 1,
-                }
-                if heads == 0 {
-                    break;
-                }
-            }
-        }
-        Ok(blocked)
+    async fn blocked(&self, due: Due, window: Window) -> Result<Vec<(i64, String)>, Error> {
+        let statement = window_statement(&self.names, due, window.length);
+        let events = self.all(PARKING, statement, model::<QueuedEvent>).await?;
+        let is_passed = events.last().is_some_and(|last| last.sequence < window.reached);
+        // Those that are due are in no order that could be compared.
+        let mut heads = match due {
+            Due::Always if !is_passed => window.heads,
+            _ => usize::MAX,
+        };
+        let passed = events.into_iter().take_while(|event| {
+            heads -= usize::from(event.is_first());
+            heads > 0
+        });
+        let blocked = passed.filter(|event| !event.is_first());
+        Ok(blocked
+            .filter_map(|event| Some((event.sequence, event.ordering_key?)))
+            .collect())
     }
 
-    /// Parks what is in the way of claims in the window, if that is more than `tolerated`, and answers whether it was. Leaves events that are no
-    /// longer due or were claimed meanwhile.
-    pub(crate) async fn park_blocked(&self, window: Window, tolerated: usize) -> Result<bool, Error> {
-        let blocked = self.blocked(window).await?;
-        if blocked.len() <= tolerated {
-            return Ok(false);
+    /// Parks what is in the way of claims in the window of one range, if that is more than `tolerated`, and answers which. Leaves events that are
+    /// no longer due or were claimed meanwhile.
+    pub(crate) async fn park_blocked(&self, window: Window, tolerated: usize) -> Result<Option<Due>, Error> {
+        // First the range that every claim reads from its beginning.
+        for due in [Due::ByNow, Due::Always] {
+            let blocked = self.blocked(due, window).await?;
+            if blocked.len() > tolerated {
+                let (sequences, keys): (Vec<i64>, BTreeSet<String>) = blocked.into_iter().unzip();
+                let statement = |chunk: &[i64]| park_statement(&self.names, chunk);
+                self.in_chunks(PARKING, &sequences, statement).await?;
+                self.let_in_first(&Vec::from_iter(keys)).await?;
+                return Ok(Some(due));
+            }
         }
-        let (sequences, keys): (Vec<i64>, BTreeSet<String>) = blocked.into_iter().unzip();
-        let statement = |chunk: &[i64]| park_statement(&self.names, chunk);
-        self.in_chunks(PARKING, &sequences, statement).await?;
-        self.let_in_first(&Vec::from_iter(keys)).await?;
-        Ok(true)
+        Ok(None)
     }
 
     /// Lets in the first event of each of these keys where that is parked.

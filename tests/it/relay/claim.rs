@@ -313,8 +313,26 @@ on_every_backend! {
         assert_eq!(poll().await, events[..2]);
         set(&t, events[0], "published_at = NULL").await;
         assert_eq!(poll().await, events[2..4], "what stands before the place is not read");
-        clock.advance(9 * SECOND);
-        assert_eq!(poll().await, [events[0], events[4]], "for nine times as long as that claim took");
+        clock.advance(5 * SECOND);
+        assert_eq!(poll().await, [events[0], events[4]], "for five seconds at most");
+    }
+
+    async fn keys_that_follow_a_long_queue_without_any_are_delivered_once_and_in_order(t: TestDb) {
+        let messages = (0..900).map(|number| {
+            let message = hare_seaorm::OutboxMessage::new("shop.order", &number).unwrap();
+            if number < 300 { message } else { message.ordering_key(format!("key {}", number / 3 % 40)) }
+        });
+        hare_seaorm::outbox::enqueue_many(&t.db, messages.collect::<Vec<_>>()).await.unwrap();
+        let receiver = MemoryDelivery::new();
+        let handle = relay(&t.db, receiver.clone()).batch_size(10).start().unwrap();
+        within(receiver.wait_for(900)).await;
+        within(handle.stop()).await;
+        let mut last = std::collections::BTreeMap::new();
+        for event in receiver.take() {
+            let key = event.ordering_key.ok_or(event.sequence);
+            assert!(last.insert(key, event.sequence) < Some(event.sequence));
+        }
+        assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
     }
 
     async fn a_batch_costs_a_claim_and_one_statement_per_outcome(t: TestDb) {

@@ -282,6 +282,14 @@ on_backends! { [postgres, mariadb]
         slow.close().await.unwrap();
     }
 
+    async fn blocked_events_whose_time_has_come_are_not_read_by_every_claim(t: TestDb) {
+        write(&t, 1, "ordering_key, dead_lettered_at", &format!("'blocked', {}", at(&t, 0.0))).await;
+        write(&t, 1_000, "ordering_key, next_attempt_at", &format!("'blocked', {}", at(&t, -60.0))).await;
+        write(&t, 5_000, "ordering_key", "'blocked'").await;
+        relay(&t.db, MemoryDelivery::new()).poll_once().await.unwrap();
+        assert_eq!(t.count(&format!("hare_outbox WHERE next_attempt_at < {}", at(&t, 0.0))).await, 0, "they are parked first");
+    }
+
     // Whoever deletes rows by hand tells nobody.
     async fn a_parked_event_whose_key_was_freed_by_hand_is_found(t: TestDb) {
         write(&t, 1, "ordering_key, dead_lettered_at", &format!("'blocked', {}", at(&t, 0.0))).await;
@@ -326,6 +334,28 @@ on_backends! { [postgres]
             let costs = costs_of_polls(&t).await;
             assert!(costs[0] < BOUND && costs[POLLS / 2] < LARGER_BOUND, "with {keys} keys: {costs:?}");
         }
+    }
+
+    async fn a_relay_with_much_to_deliver_reads_each_blocked_event_once_and_parks_few(t: TestDb) {
+        const BLOCKED: usize = 50_000;
+        write(&t, 10, "ordering_key, dead_lettered_at", &format!("CONCAT('blocked-', n % 10), {}", at(&t, 0.0))).await;
+        write(&t, 1_500, "ordering_key", "CONCAT('blocked-', n % 10)").await;
+        // At the front of what is left after one part was parked.
+        write(&t, 1, "ordering_key", "'early'").await;
+        write(&t, BLOCKED - 1_500, "ordering_key", "CONCAT('blocked-', n % 10)").await;
+        write(&t, 200, "ordering_key", "CASE WHEN n = 1 THEN 'early' WHEN n % 2 = 0 THEN CONCAT('free-', n) END").await;
+        t.execute("ANALYZE hare_outbox").await;
+        let (one, receiver) = (t.another_pool(1).await, MemoryDelivery::new());
+        let before = read_so_far(&one, t.backend).await;
+        relay(&one, receiver.clone()).poll_once().await.unwrap();
+        let read = read_so_far(&one, t.backend).await - before;
+        let [early, first_free] = of_key(&t, "early", 2).await[..] else { panic!("two of the key") };
+        let mut delivered = sequences(&receiver.take());
+        delivered.sort_unstable();
+        assert_eq!(delivered, Vec::from_iter([early].into_iter().chain(first_free..).take(100)));
+        assert!(usize::try_from(read).unwrap() < BLOCKED * 3 / 2, "{read}");
+        assert_eq!(t.count("hare_outbox WHERE next_attempt_at IS NOT NULL").await, 1_100);
+        one.close().await.unwrap();
     }
 
     async fn what_was_delivered_of_a_key_is_not_passed_for_each_event_that_waits_for_it(t: TestDb) {

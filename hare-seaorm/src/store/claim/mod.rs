@@ -53,7 +53,7 @@ const DURING: &str = "claiming events";
 pub(crate) struct Request {
     /// The most events.
     pub(crate) limit: usize,
-    /// The most heads. Their lanes are looked at, so fewer than `limit` cost less where they have enough events.
+    /// The most heads, within the limit. Their lanes are looked at, so fewer than `limit` cost less where they have enough events.
     pub(crate) heads: usize,
     /// The most events of one ordering key.
     pub(crate) lane_length: usize,
@@ -74,6 +74,8 @@ pub(crate) struct Request {
     pub(crate) from: i64,
     /// Among how many of these it looks for heads; `None`: among all.
     pub(crate) window: Option<usize>,
+    /// Whether many events at the beginning wait for their keys and are not parked yet.
+    pub(crate) is_obstructed: bool,
     /// Up to which number this claim is counted among an event's claims without an outcome.
     pub(crate) most_claims: i32,
 }
@@ -219,10 +221,13 @@ impl<'a> Parts<'a> {
         Self { names, request, hint }
     }
 
-    /// The condition of a claim that does not begin at the beginning. Elsewhere it says nothing, so that PostgreSQL can plan it once.
+    /// The condition of a claim that does not begin at the beginning. PostgreSQL does not see the value, so that it plans it once.
     fn further_on(&self) -> Fragment {
         match self.request.from {
             0 => Fragment::default(),
+            from if self.names.backend == DbBackend::Postgres => {
+                sql!(" AND o.sequence >= (SELECT {from})", from)
+            }
             from => sql!(" AND o.sequence >= {from}", from),
         }
     }
@@ -313,7 +318,7 @@ impl<'a> Parts<'a> {
     }
 
     /// The heads `o` of one range, in order, within the limit: what stands between their columns and how they are locked.
-    fn heads(&self, due: Due) -> Fragment {
+    fn heads(&self, due: Due, is_first: &Fragment) -> Fragment {
         let from = match due {
             Due::Always => self.further_on(),
             Due::ByNow => Fragment::default(),
@@ -331,7 +336,7 @@ impl<'a> Parts<'a> {
             from,
             order = due.order(self.names.backend),
             // Not taken for rare, or PostgreSQL would read and sort the whole range instead of its beginning.
-            is_first = of_found(self.names.backend, &self.is_first()),
+            is_first = of_found(self.names.backend, is_first),
             limit = fixed(self.request.heads),
         )
     }
@@ -385,6 +390,7 @@ mod tests {
             token: Uuid::nil(),
             from: 0,
             window: None,
+            is_obstructed: false,
             most_claims: 3,
         }
     }

@@ -25,7 +25,10 @@ pub(super) fn statement(parts: &Parts<'_>) -> Statement {
             "o.sequence = ANY (ARRAY({heads}))",
             heads = parts.heads_in(window),
         )),
-        None => parts.heads(Due::Always),
+        None if request.is_obstructed && request.from == 0 => {
+            parts.heads(Due::Always, &is_first_of_many(parts))
+        }
+        None => parts.heads(Due::Always, &parts.is_first()),
     };
     statement!(
         names,
@@ -37,7 +40,46 @@ pub(super) fn statement(parts: &Parts<'_>) -> Statement {
          \n  FOR NO KEY UPDATE OF o SKIP LOCKED\
          \n), heads AS MATERIALIZED (\
          \n  SELECT * FROM ready UNION ALL SELECT * FROM due ORDER BY sequence LIMIT {heads}\
-         \n), lanes AS (\
+         \n)\
+         \nUPDATE {table} AS o SET {lease}\
+         \nWHERE o.sequence = ANY (ARRAY({taken}))\
+         \n  AND (SELECT set_config('synchronous_commit', 'off', true)) = 'off'\
+         \nRETURNING {all_columns}, {now} AS hare_claimed_at,\
+         \n  (SELECT COUNT(*) FROM heads AS h) AS hare_heads,\
+         \n  (SELECT CASE WHEN COUNT(*) = {heads} THEN MAX(r.sequence) END FROM ready AS r) AS hare_reached",
+        ready,
+        due = parts.heads(Due::ByNow, &parts.is_first()),
+        heads = fixed(request.heads),
+        taken = taken(parts),
+        lease = parts.lease(true),
+    )
+}
+
+/// [`Parts::is_first`] for a claim that passes many events. One whose key the front of the queue has too is no head, and the server tells that from
+/// a hash table, without a look into the lane index.
+fn is_first_of_many(parts: &Parts<'_>) -> Fragment {
+    let front = table_sql!(
+        parts.names,
+        "(SELECT o.sequence, o.ordering_key FROM {table} AS o{in_queue_order}\
+         \n      WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.next_attempt_at IS NULL\
+         \n      ORDER BY o.next_attempt_at, o.sequence LIMIT 1000) AS f",
+    );
+    sql!(
+        "CASE WHEN o.sequence > (SELECT MAX(f.sequence) FROM {front})\
+         \n      AND o.ordering_key IN (SELECT f.ordering_key FROM {front}) THEN false ELSE {is_first} END",
+        front,
+        is_first = parts.is_first(),
+    )
+}
+
+/// The sequences to lease: of the lanes of `heads` what fits into the batch, each up to its first event that cannot be locked.
+fn taken(parts: &Parts<'_>) -> Fragment {
+    if parts.request.lane_length == 1 {
+        return Fragment::text("SELECT h.sequence FROM heads AS h");
+    }
+    table_sql!(
+        parts.names,
+        "\nWITH lanes AS (\
          \n  {lanes}\
          \n), chosen AS MATERIALIZED (\
          \n  SELECT * FROM lanes AS l ORDER BY l.place, l.sequence LIMIT {limit}\
@@ -48,21 +90,11 @@ pub(super) fn statement(parts: &Parts<'_>) -> Statement {
          \n), left_out AS MATERIALIZED (\
          \n  SELECT * FROM chosen AS c WHERE NOT c.is_head AND c.sequence NOT IN (SELECT l.sequence FROM locked AS l)\
          \n)\
-         \nUPDATE {table} AS o SET {lease}\
-         \nWHERE o.sequence = ANY (ARRAY(\
-         \n    SELECT c.sequence FROM chosen AS c\
-         \n    WHERE NOT EXISTS (SELECT FROM left_out AS l WHERE l.ordering_key = c.ordering_key AND l.sequence <= c.sequence)))\
-         \n  AND (SELECT set_config('synchronous_commit', 'off', true)) = 'off'\
-         \nRETURNING {all_columns}, {now} AS hare_claimed_at,\
-         \n  (SELECT COUNT(*) FROM heads AS h) AS hare_heads,\
-         \n  (SELECT CASE WHEN COUNT(*) = {heads} THEN MAX(r.sequence) END FROM ready AS r) AS hare_reached",
-        ready,
-        due = parts.heads(Due::ByNow),
-        heads = fixed(request.heads),
+         \nSELECT c.sequence FROM chosen AS c\
+         \nWHERE NOT EXISTS (SELECT FROM left_out AS l WHERE l.ordering_key = c.ordering_key AND l.sequence <= c.sequence)",
         lanes = lanes(parts),
-        claimable = of_found(names.backend, &parts.claimable("o")),
-        limit = fixed(request.limit),
-        lease = parts.lease(true),
+        limit = fixed(parts.request.limit),
+        claimable = of_found(parts.names.backend, &parts.claimable("o")),
     )
 }
 
@@ -100,15 +132,17 @@ mod tests {
 
     use super::*;
     use crate::outbox;
-    use crate::store::claim::Request;
     use crate::store::claim::tests::request;
     use crate::store::table::TableNames;
 
     #[test]
     fn reviewed_sql_postgres() {
         let names = TableNames::of::<outbox::Entity>(DbBackend::Postgres);
-        let requests = [None, Some(200)].map(|window| Request { window, ..request() });
+        let mut requests = [(); 4].map(|()| request());
+        requests[1].window = Some(200);
+        requests[2].is_obstructed = true;
+        (requests[3].from, requests[3].lane_length) = (7, 1);
         let claims = requests.map(|request| statement(&Parts::new(&names, &request)).sql);
-        insta::assert_snapshot!(claims.join("\n\n-- at the beginning\n"));
+        insta::assert_snapshot!(claims.join("\n\n-- next form\n"));
     }
 }

@@ -6,7 +6,9 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer};
 
 use super::{Claimed, DURING, Parts, Request};
 use crate::store::layout::PENDING_COLUMNS;
@@ -47,8 +49,9 @@ async fn try_claim(db: &impl ConnectionTrait, parts: &Parts<'_>) -> Result<Optio
         Some(window) => Some(all(db, find_heads(parts, window), sequence).await?),
         None => None,
     };
-    let lock = named(DURING, lock_heads(parts, found.as_deref()));
-    let heads = all(db, lock, model::<Head>).await?;
+    let lock = lock_heads(parts, found.as_deref());
+    let mut heads: Vec<Head> = short_rows(db, DURING, "sequence, has_due_time, lane", lock).await?;
+    heads.sort_unstable_by_key(|head| head.sequence);
     let mut chosen = choose(db, parts, &heads).await?;
     chosen.sort_unstable_by_key(|event| event.sequence);
     if is_mysql {
@@ -101,22 +104,48 @@ async fn pending_index(db: &impl ConnectionTrait, names: &TableNames) -> Result<
         .find_map(|(name, columns)| is_it(&columns).then_some(name)))
 }
 
-#[derive(FromQueryResult)]
+/// Reads rows of few `columns`, which are the fields of `T` in their order. SQLite gives all as one text: its driver takes longer to hand a row
+/// to another thread than the database to find it.
+async fn short_rows<T: FromQueryResult + DeserializeOwned>(
+    db: &impl ConnectionTrait,
+    during: &'static str,
+    columns: &str,
+    mut query: Statement,
+) -> Result<Vec<T>, DbErr> {
+    if query.db_backend == DbBackend::MySql {
+        return all(db, named(during, query), model).await;
+    }
+    query.sql = format!(
+        "SELECT json_group_array(json_array({columns})) FROM ({})",
+        query.sql
+    );
+    let text = all(db, named(during, query), |row| row.try_get_by_index::<String>(0)).await?;
+    serde_json::from_str(&text.concat()).map_err(|error| DbErr::Json(error.to_string()))
+}
+
+fn flag<'de, D: Deserializer<'de>>(number: D) -> Result<bool, D::Error> {
+    Ok(u8::deserialize(number)? != 0)
+}
+
+#[derive(FromQueryResult, Deserialize)]
 struct Head {
     sequence: i64,
+    #[serde(deserialize_with = "flag")]
     has_due_time: bool,
     /// Its key, if that has more events.
     lane: Option<String>,
 }
 
 /// An event of a lane. They are taken in this order.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, FromQueryResult, Deserialize)]
 struct Candidate {
     /// The sequence in whose place it is taken: its head's, or its own.
     place: i64,
     sequence: i64,
     head: i64,
+    #[serde(deserialize_with = "flag")]
     is_claimable: bool,
+    #[serde(deserialize_with = "flag")]
     is_parked: bool,
 }
 
@@ -129,18 +158,6 @@ impl Candidate {
             is_claimable: true,
             is_parked: false,
         }
-    }
-
-    fn read(row: &QueryResult) -> Result<Self, DbErr> {
-        // A `bool` is read of whatever integer it is: newer servers of MySQL call a comparison unsigned.
-        let (head, sequence, is_claimable, is_parked) = row.try_get_many_by_index()?;
-        Ok(Self {
-            place: sequence,
-            sequence,
-            head,
-            is_claimable,
-            is_parked,
-        })
     }
 }
 
@@ -163,8 +180,8 @@ async fn choose(
 ) -> Result<Vec<Candidate>, DbErr> {
     let request = parts.request;
     let mut chosen: Vec<Candidate> = heads.iter().map(|head| Candidate::head(head.sequence)).collect();
-    let lanes = heads.iter().filter(|_| request.lane_length > 1);
-    let lanes: Vec<(i64, &str)> = lanes
+    let lanes: Vec<(i64, &str)> = heads
+        .iter()
         .filter_map(|head| Some((head.sequence, head.lane.as_deref()?)))
         .collect();
     // No more at once than may fill the batch.
@@ -179,7 +196,9 @@ async fn choose(
         if lanes.is_empty() {
             break;
         }
-        let mut followers = all(db, read_lanes(parts, lanes), Candidate::read).await?;
+        let columns = "place, sequence, head, is_claimable, is_parked";
+        let mut followers: Vec<Candidate> =
+            short_rows(db, "reading lanes", columns, read_lanes(parts, lanes)).await?;
         followers.sort_unstable_by_key(|event| (event.head, event.sequence));
         end_lanes(&mut followers, |event| event.is_claimable);
         for lane in followers.chunk_by_mut(|one, next| one.head == next.head) {
@@ -219,13 +238,13 @@ fn find_heads(parts: &Parts<'_>, window: usize) -> Statement {
 
 /// Locks the first heads; of those without a due time only the `named` ones, if there is such a list.
 fn lock_heads(parts: &Parts<'_>, named: Option<&[i64]>) -> Statement {
-    let backend = parts.names.backend;
+    let (backend, is_first) = (parts.names.backend, parts.is_first());
     let ready = match named {
-        None => Some(parts.heads(Due::Always)),
+        None => Some(parts.heads(Due::Always, &is_first)),
         Some([]) => None,
         Some(named) => {
             // An earlier event of a key may have come since they were found.
-            let (is_one, is_first) = (one_of(backend, "o.sequence", named), parts.is_first());
+            let is_one = one_of(backend, "o.sequence", named);
             let is_first = of_found(backend, &is_first);
             Some(parts.named_heads(&sql!("{is_one} AND {is_first}", is_one, is_first)))
         }
@@ -235,12 +254,21 @@ fn lock_heads(parts: &Parts<'_>, named: Option<&[i64]>) -> Statement {
         _ => "",
     };
     // The subqueries are not locking: they read committed rows, skipping none.
-    let heads = ready.into_iter().chain([parts.heads(Due::ByNow)]).map(|heads| {
+    let lane = match parts.request.lane_length {
+        1 => Fragment::text("NULL"),
+        _ => sql!(
+            "CASE WHEN o.ordering_key IS NOT NULL THEN (SELECT e.ordering_key {followers} LIMIT 1) END",
+            followers = followers(
+                parts,
+                &Fragment::text("o.ordering_key"),
+                &Fragment::text("o.sequence")
+            ),
+        ),
+    };
+    let heads = ready.into_iter().chain([parts.heads(Due::ByNow, &is_first)]).map(|heads| {
         sql!(
-            "SELECT o.sequence, o.next_attempt_at IS NOT NULL AS has_due_time,\
-             \n  CASE WHEN o.ordering_key IS NOT NULL THEN (SELECT e.ordering_key {followers} LIMIT 1) END AS lane\
-             \n  {heads}{lock}",
-            followers = followers(parts, &Fragment::text("o.ordering_key"), &Fragment::text("o.sequence")),
+            "SELECT o.sequence, o.next_attempt_at IS NOT NULL AS has_due_time,\n  {lane} AS lane\n  {heads}{lock}",
+            lane,
             heads,
             lock = Fragment::text(lock),
         )
@@ -267,7 +295,7 @@ fn read_lanes(parts: &Parts<'_>, heads: &[(i64, &str)]) -> Statement {
         let head = Fragment::value(head.unwrap_or(0));
         table_sql!(
             parts.names,
-            "SELECT {head} AS head, e.sequence, ({claimable}) AS is_claimable,\
+            "SELECT e.sequence AS place, e.sequence, {head} AS head, ({claimable}) AS is_claimable,\
              \n  (e.next_attempt_at = {parked}) IS TRUE AS is_parked\
              \n  {followers}\
              \n  ORDER BY e.sequence LIMIT {limit}",
