@@ -49,7 +49,7 @@ async fn empty(db: &DatabaseConnection, table: &str) -> Result<(), DbErr> {
 /// A queue of `events` in this table, and nothing else. `keys`: how many they have, if any.
 async fn fill(db: &DatabaseConnection, table: &str, events: u32, keys: Option<u32>) -> Result<(), DbErr> {
     empty(db, table).await?;
-    insert(db, table, events, keys, "NULL").await?;
+    insert(db, table, events, &key(db, keys), "NULL").await?;
     analyze(db, table).await
 }
 
@@ -64,12 +64,23 @@ async fn analyze(db: &DatabaseConnection, table: &str) -> Result<(), DbErr> {
         .map(drop)
 }
 
-/// Writes so many events. `published_at`: SQL that says when they were delivered.
+/// SQL that gives the event number `n` one of so many keys, or none.
+fn key(db: &DatabaseConnection, keys: Option<u32>) -> String {
+    match keys {
+        Some(keys) if db.get_database_backend() == DbBackend::Sqlite => {
+            format!("'library.Loan:' || (n % {keys})")
+        }
+        Some(keys) => format!("CONCAT('library.Loan:', n % {keys})"),
+        None => "NULL".to_owned(),
+    }
+}
+
+/// Writes so many events. `key` and `published_at` are SQL.
 async fn insert(
     db: &DatabaseConnection,
     table: &str,
     events: u32,
-    keys: Option<u32>,
+    key: &str,
     published_at: &str,
 ) -> Result<(), DbErr> {
     let (id, series) = match db.get_database_backend() {
@@ -84,13 +95,6 @@ async fn insert(
             ),
         ),
         _ => ("gen_random_uuid()", format!("generate_series(1, {events}) AS n")),
-    };
-    let key = match keys {
-        Some(keys) if db.get_database_backend() == DbBackend::Sqlite => {
-            format!("'library.Loan:' || (n % {keys})")
-        }
-        Some(keys) => format!("CONCAT('library.Loan:', n % {keys})"),
-        None => "NULL".to_owned(),
     };
     let payload = format!(r#"{{"before": null, "after": "{}"}}"#, "x".repeat(170));
     db.execute_unprepared(&format!(
@@ -181,9 +185,9 @@ pub async fn long(
         ] {
             empty(db, "hare_outbox").await?;
             match way {
-                "delivered before" => insert(db, "hare_outbox", MANY, None, "now()").await?,
+                "delivered before" => insert(db, "hare_outbox", MANY, "NULL", "now()").await?,
                 "blocked before" | "parked before" => {
-                    insert(db, "hare_outbox", MANY / 10, Some(100), "NULL").await?;
+                    insert(db, "hare_outbox", MANY / 10, &key(db, Some(100)), "NULL").await?;
                     // The first of each key has a day to wait.
                     db.execute_unprepared(
                         "UPDATE hare_outbox SET attempts = 1, next_attempt_at = now() + INTERVAL '1' DAY
@@ -198,9 +202,9 @@ pub async fn long(
                 let park = "UPDATE hare_outbox SET next_attempt_at = '9999-01-01 00:00:00.000001' WHERE attempts = 0";
                 db.execute_unprepared(park).await?;
             }
-            insert(db, "hare_outbox", events, None, "NULL").await?;
+            insert(db, "hare_outbox", events, "NULL", "NULL").await?;
             if way == "more behind" {
-                insert(db, "hare_outbox", MANY, None, "NULL").await?;
+                insert(db, "hare_outbox", MANY, "NULL", "NULL").await?;
             }
             analyze(db, "hare_outbox").await?;
             let took = started(db, events, batch_size, 1, |relay| relay).await?;
@@ -266,9 +270,29 @@ pub async fn drain(
             }
         }
 
+        let hot = "a fifth of one key";
+        if is_wanted(hot) {
+            empty(db, "hare_outbox").await?;
+            let key = "CASE WHEN n % 5 = 0 THEN 'library.Loan:1' END";
+            insert(db, "hare_outbox", events, key, "NULL").await?;
+            analyze(db, "hare_outbox").await?;
+            comparison.add(hot, started(db, events, batch_size, 1, kept).await? / events);
+        }
+
+        let (outbox, manager) = (OutboxTable::new("hare_outbox"), SchemaManager::new(db));
+        let roomy = "fillfactor 30";
+        if is_wanted(roomy) && db.get_database_backend() == DbBackend::Postgres {
+            db.execute_unprepared("ALTER TABLE hare_outbox SET (fillfactor = 30)")
+                .await?;
+            let before = wal(db).await?;
+            fill(db, "hare_outbox", events, None).await?;
+            comparison.add(roomy, started(db, events, batch_size, 1, kept).await? / events);
+            written.add_number(roomy, (wal(db).await? - before) / f64::from(events));
+            outbox.leave_room(&manager).await?;
+        }
+
         let previous = "2000 keys, previous named";
         if is_wanted(previous) {
-            let (outbox, manager) = (OutboxTable::new("hare_outbox"), SchemaManager::new(db));
             outbox.index_previous(&manager).await?;
             fill(db, "hare_outbox", events, Some(2_000)).await?;
             let took = started(db, events, batch_size, 1, OutboxRelay::previous_events).await?;
