@@ -71,44 +71,57 @@ impl Comparison {
         }
     }
 
-    /// Prints the title, then one line per variant with its median and ratio.
+    /// Returns `true` if no variant has been measured.
+    pub fn is_empty(&self) -> bool {
+        self.variants.is_empty()
+    }
+
+    /// Prints the title, then one line per variant with its median and ratio. Prints nothing if no
+    /// variant has been measured.
     pub fn print(&self) {
+        let Some(subject) = self.measured_subject() else {
+            return;
+        };
         println!("{}", self.title);
-        let subject_median = self.subject_median();
+        let name_lengths = self.variants.iter().map(|variant| variant.name.len());
+        let width = name_lengths.fold(14, usize::max);
         for variant in &self.variants {
             let median = variant.median();
             println!(
-                "  {:<14} {median:>10.0} {}   {} takes {:.2} of it",
+                "  {:<width$} {median:>10.0} {}   {} takes {:.2} of it",
                 variant.name,
                 self.unit,
-                self.subject,
-                subject_median / median
+                subject.name,
+                subject.median() / median
             );
         }
     }
 
     /// Prints one line of JSON per variant.
     pub fn print_json(&self) {
-        let subject_median = self.subject_median();
+        let Some(subject) = self.measured_subject() else {
+            return;
+        };
         for variant in &self.variants {
             let median = variant.median();
             let line = json!({
                 "what": self.title,
                 "way": variant.name,
                 format!("median_{}", self.unit): median,
-                "measured": self.subject,
-                "ratio": subject_median / median,
+                "measured": subject.name,
+                "ratio": subject.median() / median,
                 "rounds": self.variants[0].samples.len(),
             });
             println!("{line}");
         }
     }
 
-    /// Returns the median of the variant under test, or NaN if it was not measured.
-    fn subject_median(&self) -> f64 {
+    /// Returns the variant under test. If `--only` has excluded it, returns the last variant
+    /// instead, because baselines are measured first.
+    fn measured_subject(&self) -> Option<&Variant> {
         self.variants
             .iter()
             .find(|variant| variant.name == self.subject)
-            .map_or(f64::NAN, Variant::median)
+            .or(self.variants.last())
     }
 }

@@ -1,4 +1,4 @@
-//! The entities that the capture benchmarks write.
+//! The entities that the benchmarks write.
 //!
 //! `plain` and `captured` map the same table, without and with change capture. `audited` also keeps
 //! a history, and maps a copy of that table.
@@ -62,4 +62,22 @@ pub mod outbox {
     pub enum Relation {}
 
     impl ActiveModelBehavior for ActiveModel {}
+}
+
+/// A captured entity with large rows, for the backfill in `relay-memory`.
+pub mod document {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "document")]
+    #[hare(capture(app = "library", name = "Document"))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub id: i32,
+        pub body: String,
+    }
+
+    #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+    pub enum Relation {}
 }

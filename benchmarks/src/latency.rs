@@ -59,7 +59,7 @@ async fn run_writers(db: &DatabaseConnection) -> Result<Vec<Commit>, DbErr> {
 }
 
 /// Returns the given percentile of `times`, which must not be empty.
-fn percentile(mut times: Vec<Duration>, percent: usize) -> Duration {
+pub fn percentile(mut times: Vec<Duration>, percent: usize) -> Duration {
     times.sort_unstable();
     times[(times.len() - 1) * percent / 100]
 }

@@ -1,5 +1,5 @@
 //! Measures captured writes against uncaptured ones and against a hand-written outbox, and measures
-//! the relay's throughput.
+//! the relay's throughput, latency and memory.
 //!
 //! Each round measures every variant of a scenario once, in a dedicated database. The program
 //! prints each variant's median over the rounds.
@@ -19,13 +19,19 @@ mod error;
 mod idle;
 mod import;
 mod latency;
+mod memory;
+mod pool;
+mod receivers;
 mod relay;
+mod scaling;
+mod selection;
 
 use clap::{Parser, ValueEnum};
-use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbBackend, DbErr};
+use sea_orm::{ConnectionTrait, Database, DatabaseConnection, DbBackend, DbErr};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 use crate::comparison::Comparison;
+use crate::selection::Selection;
 
 /// What is measured.
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -57,6 +63,16 @@ enum Scenario {
     /// The CPU usage of 200 idle relays.
     #[value(name = "relay-idle")]
     Idle,
+    /// The throughput and latency of healthy routes while another route hangs or is unavailable.
+    #[value(name = "relay-receivers")]
+    Receivers,
+    /// The peak memory of a relay, a replay and a backfill with large payloads. Linux only. The
+    /// `large` variants run only on PostgreSQL.
+    #[value(name = "relay-memory")]
+    Memory,
+    /// Throughput by number of relays, split of topics, pool size and rate limit, on PostgreSQL.
+    #[value(name = "relay-scaling")]
+    Scaling,
 }
 
 /// Benchmarks the overhead of change capture and the performance of relays.
@@ -66,23 +82,25 @@ struct Arguments {
     /// The number of times that each variant is measured.
     #[arg(long, default_value_t = 9)]
     rounds: usize,
-    /// How many events the relay's queue holds.
+    /// How many events the queue holds in `relay`, `relay-long` and the variants of
+    /// `relay-scaling` that have an instant receiver.
     #[arg(long, default_value_t = 20_000)]
     events: u32,
-    /// How many events a relay claims at once.
+    /// How many events a relay claims at once in `relay` and `relay-long`.
     #[arg(long, default_value_t = 1_000)]
     batch_size: usize,
-    /// For `relay`, runs only the variants whose name contains one of these comma-separated
-    /// strings. The hand-written loop always runs.
+    /// Runs only the variants whose name contains one of these comma-separated strings. Applies to
+    /// `relay`, `relay-long`, `relay-receivers`, `relay-memory` and `relay-scaling`. The
+    /// hand-written loop of `relay` always runs.
     #[arg(long)]
     only: Option<String>,
     /// Prints one JSON object per line.
     #[arg(long)]
     json: bool,
     /// The database server. The benchmark creates a database on it, and drops it afterwards.
-    /// All scenarios except `capture-bulk` and `relay-latency` also run on MariaDB and MySQL
-    /// (mysql://root@127.0.0.1:3306/mysql).
-    /// `relay` also runs on SQLite, in a new file: sqlite:/tmp/new.db?mode=rwc
+    /// All scenarios except `capture-bulk`, `relay-latency` and `relay-scaling` also run on MariaDB
+    /// and MySQL (mysql://root@127.0.0.1:3306/mysql).
+    /// `relay` and `relay-memory` also run on SQLite, in a new file: sqlite:/tmp/new.db?mode=rwc
     #[arg(
         long,
         env = "HARE_TEST_POSTGRES_URL",
@@ -93,6 +111,10 @@ struct Arguments {
     /// hides their differences. MariaDB and MySQL use their server settings.
     #[arg(long)]
     synchronous_commit: bool,
+    /// Set by `relay-memory` for its child processes. Runs this workload on the `--events` events
+    /// or rows in the database at `--url`, and prints the peak memory.
+    #[arg(long, hide = true)]
+    child: Option<memory::Workload>,
 }
 
 struct Migrator;
@@ -122,12 +144,16 @@ async fn drop_database(server: &DatabaseConnection) -> Result<(), DbErr> {
 
 /// Returns an error if the scenario cannot run on this kind of database.
 fn check_supported(scenario: Scenario, backend: DbBackend) -> Result<(), DbErr> {
-    if backend == DbBackend::Sqlite && !matches!(scenario, Scenario::Relay) {
+    if backend == DbBackend::Sqlite && !matches!(scenario, Scenario::Relay | Scenario::Memory) {
         return Err(DbErr::Custom(
-            "on SQLite only the relay is measured".to_owned(),
+            "on SQLite only `relay` and `relay-memory` are measured".to_owned(),
         ));
     }
-    if backend != DbBackend::Postgres && matches!(scenario, Scenario::Bulk | Scenario::Latency) {
+    let needs_postgres = matches!(
+        scenario,
+        Scenario::Bulk | Scenario::Latency | Scenario::Scaling
+    );
+    if needs_postgres && backend != DbBackend::Postgres {
         return Err(DbErr::Custom(
             "this is measured on PostgreSQL only".to_owned(),
         ));
@@ -149,15 +175,19 @@ async fn prepare_database(
         return Ok(server.clone());
     }
     recreate_database(server, arguments.synchronous_commit).await?;
-    let (server_url, _) = arguments.url.rsplit_once('/').unwrap();
-    let mut options = ConnectOptions::new(format!("{server_url}/{DATABASE}"));
-    options
-        .max_connections(pool_size(arguments.scenario))
-        .sqlx_logging(false)
-        .test_before_acquire(false);
-    let db = Database::connect(options).await?;
+    let url = database_url(&arguments.url, server.get_database_backend());
+    let db = pool::connect(&url, pool_size(arguments.scenario)).await?;
     create_tables(&db, arguments.scenario).await?;
     Ok(db)
+}
+
+/// Returns the URL of the benchmark database, given the value of `--url`.
+fn database_url(url: &str, backend: DbBackend) -> String {
+    if backend == DbBackend::Sqlite {
+        return url.to_owned();
+    }
+    let (server_url, _) = url.rsplit_once('/').unwrap();
+    format!("{server_url}/{DATABASE}")
 }
 
 /// Drops the benchmark database and creates it again. `synchronous_commit` applies only to
@@ -180,11 +210,13 @@ async fn recreate_database(
 
 /// Returns the maximum number of connections for a scenario.
 fn pool_size(scenario: Scenario) -> u32 {
-    /// The size of a typical application's pool.
-    const RELAY_CONNECTIONS: u32 = 5;
     match scenario {
-        Scenario::Relay | Scenario::LongTable | Scenario::Idle => RELAY_CONNECTIONS,
-        Scenario::Latency => RELAY_CONNECTIONS + latency::WRITERS,
+        Scenario::Relay | Scenario::LongTable | Scenario::Idle => pool::TYPICAL_SIZE,
+        Scenario::Latency => pool::TYPICAL_SIZE + latency::WRITERS,
+        // The extra connection is for the writer.
+        Scenario::Receivers => pool::TYPICAL_SIZE + 1,
+        // This pool only fills the tables. The measured code opens other pools.
+        Scenario::Memory | Scenario::Scaling => 1,
         Scenario::Import => import::TASKS,
         // Sequential writes share one connection, so that its statement cache stays warm.
         Scenario::Single | Scenario::Many | Scenario::Bulk | Scenario::History => 1,
@@ -233,24 +265,30 @@ async fn run_scenario(
         batch_size,
         ..
     } = arguments;
+    let selection = Selection::new(arguments.only.as_deref());
+    let url = database_url(&arguments.url, db.get_database_backend());
     match arguments.scenario {
         Scenario::Single => capture::single(db, rounds).await,
         Scenario::Many => capture::many(db, rounds).await,
         Scenario::Bulk => capture::bulk(db, rounds).await,
         Scenario::History => capture::history(db, rounds).await,
         Scenario::Import => import::run(db, rounds).await,
-        Scenario::Relay => {
-            relay::drain(db, rounds, events, batch_size, arguments.only.as_deref()).await
-        }
-        Scenario::LongTable => relay::long_table(db, rounds, events, batch_size).await,
+        Scenario::Relay => relay::drain(db, rounds, events, batch_size, selection).await,
+        Scenario::LongTable => relay::long_table(db, rounds, events, batch_size, selection).await,
         Scenario::Latency => latency::run(db, rounds).await,
         Scenario::Idle => idle::run(db, rounds).await,
+        Scenario::Receivers => receivers::run(db, rounds, selection).await,
+        Scenario::Memory => memory::run(db, &url, rounds, selection).await,
+        Scenario::Scaling => scaling::run(db, &url, rounds, events, selection).await,
     }
 }
 
 #[tokio::main]
 async fn main() -> Result<(), DbErr> {
     let arguments = Arguments::parse();
+    if let Some(workload) = arguments.child {
+        return memory::run_child(workload, &arguments.url, arguments.events).await;
+    }
     let server = Database::connect(&arguments.url).await?;
     check_supported(arguments.scenario, server.get_database_backend())?;
     let db = prepare_database(&arguments, &server).await?;
@@ -263,5 +301,12 @@ async fn main() -> Result<(), DbErr> {
         }
     }
     db.close().await?;
-    drop_database(&server).await
+    drop_database(&server).await?;
+    match &arguments.only {
+        Some(only) if comparisons.iter().all(Comparison::is_empty) => Err(DbErr::Custom(format!(
+            "`--only {only}` matches no variant that runs on this database: omit `--only` to see \
+             the names"
+        ))),
+        _ => Ok(()),
+    }
 }

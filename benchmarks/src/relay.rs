@@ -14,12 +14,12 @@ use sea_orm::{
 use sea_orm_migration::SchemaManager;
 use tokio::sync::Semaphore;
 
+use crate::backlog::{self, OUTBOX};
+use crate::by_hand;
 use crate::comparison::Comparison;
 use crate::deliveries::CountingDelivery;
 use crate::error::to_db_err;
-use crate::{backlog, by_hand};
-
-const OUTBOX: &str = "hare_outbox";
+use crate::selection::Selection;
 
 /// The number and configuration of the relays in one measurement.
 #[derive(Clone, Copy)]
@@ -94,7 +94,9 @@ pub async fn long_table(
     rounds: usize,
     events: u32,
     batch_size: usize,
+    selection: Selection<'_>,
 ) -> Result<Vec<Comparison>, DbErr> {
+    let mut polls = Comparison::new("polling for one new event", "nothing else");
     let mut comparison = Comparison::new("delivering from a long table, an event", "nothing else");
     for _ in 0..rounds {
         for (variant, extra) in [
@@ -104,12 +106,37 @@ pub async fn long_table(
             ("blocked before", ExtraEvents::Blocked),
             ("parked before", ExtraEvents::Parked),
         ] {
+            if !selection.includes(variant) {
+                continue;
+            }
             fill_long_table(db, events, extra).await?;
             let time = time_per_event(db, events, RelaySetup::new(batch_size)).await?;
             comparison.add(variant, time);
+            if !matches!(extra, ExtraEvents::Pending) {
+                polls.add(variant, time_per_poll(db).await?);
+            }
         }
     }
-    Ok(vec![comparison])
+    Ok(vec![comparison, polls])
+}
+
+/// Returns the median time that a relay without a backlog takes to deliver one new event.
+async fn time_per_poll(db: &DatabaseConnection) -> Result<Duration, DbErr> {
+    const POLLS: usize = 11;
+    let delivery = CountingDelivery {
+        delivered: Arc::new(Semaphore::new(0)),
+        keeps_key_order: false,
+    };
+    let relay = OutboxRelay::new(db.clone(), delivery);
+    let mut times = Vec::new();
+    for _ in 0..POLLS {
+        backlog::insert(db, OUTBOX, 1, "NULL", "NULL").await?;
+        let start = Instant::now();
+        relay.poll_once().await.map_err(to_db_err)?;
+        times.push(start.elapsed());
+    }
+    times.sort_unstable();
+    Ok(times[POLLS / 2])
 }
 
 /// Replaces the contents of the outbox with a backlog of `events` events and the `extra` events.
@@ -156,21 +183,20 @@ async fn insert_blocked_events(db: &DatabaseConnection) -> Result<(), DbErr> {
 /// Runs `relay`, which drains a backlog with a hand-written loop and with relays in various
 /// configurations. Returns the time per event and, on PostgreSQL, the WAL bytes per event.
 ///
-/// If `only` is set, a relay variant runs only if its name contains one of the comma-separated
-/// parts of `only`. The hand-written loop always runs.
+/// The hand-written loop runs regardless of `selection`.
 pub async fn drain(
     db: &DatabaseConnection,
     rounds: usize,
     events: u32,
     batch_size: usize,
-    only: Option<&str>,
+    selection: Selection<'_>,
 ) -> Result<Vec<Comparison>, DbErr> {
     by_hand::create_table(db).await?;
     let mut benchmark = DrainBenchmark {
         db,
         events,
         base_setup: RelaySetup::new(batch_size),
-        only,
+        selection,
         times: Comparison::new("draining a queue, an event", "no keys"),
         wal_bytes: Comparison::of_bytes(
             "written to the log, from its insert to its delivery, an event",
@@ -200,8 +226,7 @@ struct DrainBenchmark<'a> {
     events: u32,
     /// The setup that the variants start from.
     base_setup: RelaySetup,
-    /// The value of `--only`. `None` selects all variants.
-    only: Option<&'a str>,
+    selection: Selection<'a>,
     times: Comparison,
     wal_bytes: Comparison,
 }
@@ -237,7 +262,7 @@ impl DrainBenchmark<'_> {
             ("10 keys", Some(10), base),
             ("one key", Some(1), base),
         ] {
-            if !self.is_selected(variant) {
+            if !self.selection.includes(variant) {
                 continue;
             }
             let wal_start = wal_position(self.db).await?;
@@ -259,7 +284,7 @@ impl DrainBenchmark<'_> {
             ("50 in rounds", 50),
             ("10 in rounds", 10),
         ] {
-            if self.is_selected(variant) {
+            if self.selection.includes(variant) {
                 backlog::fill(self.db, OUTBOX, self.events, Some(keys)).await?;
                 self.time_relays(variant, setup).await?;
             }
@@ -270,7 +295,7 @@ impl DrainBenchmark<'_> {
     /// Measures a backlog in which every fifth event has the same key, and the rest have none.
     async fn measure_hot_key(&mut self) -> Result<(), DbErr> {
         let variant = "a fifth of one key";
-        if !self.is_selected(variant) {
+        if !self.selection.includes(variant) {
             return Ok(());
         }
         backlog::truncate(self.db, OUTBOX).await?;
@@ -284,7 +309,9 @@ impl DrainBenchmark<'_> {
     /// on PostgreSQL.
     async fn measure_low_fillfactor(&mut self) -> Result<(), DbErr> {
         let variant = "fillfactor 30";
-        if !self.is_selected(variant) || self.db.get_database_backend() != DbBackend::Postgres {
+        if !self.selection.includes(variant)
+            || self.db.get_database_backend() != DbBackend::Postgres
+        {
             return Ok(());
         }
         self.db
@@ -303,7 +330,7 @@ impl DrainBenchmark<'_> {
     /// afterwards, so that it does not affect the other variants.
     async fn measure_previous_events(&mut self) -> Result<(), DbErr> {
         let variant = "2000 keys, previous named";
-        if !self.is_selected(variant) {
+        if !self.selection.includes(variant) {
             return Ok(());
         }
         let table = OutboxTable::new(OUTBOX);
@@ -323,7 +350,8 @@ impl DrainBenchmark<'_> {
     /// from removing dead row versions. Does not run on SQLite.
     async fn measure_old_snapshot(&mut self) -> Result<(), DbErr> {
         let variant = "old snapshot";
-        if !self.is_selected(variant) || self.db.get_database_backend() == DbBackend::Sqlite {
+        if !self.selection.includes(variant) || self.db.get_database_backend() == DbBackend::Sqlite
+        {
             return Ok(());
         }
         backlog::fill(self.db, OUTBOX, self.events, Some(2_000)).await?;
@@ -336,12 +364,6 @@ impl DrainBenchmark<'_> {
             .await?;
         self.time_relays(variant, self.base_setup).await?;
         txn.rollback().await
-    }
-
-    /// Returns whether `--only` selects the variant.
-    fn is_selected(&self, variant: &str) -> bool {
-        self.only
-            .is_none_or(|only| only.split(',').any(|part| variant.contains(part)))
     }
 
     /// Drains the backlog that is in the outbox, and records the time per event.

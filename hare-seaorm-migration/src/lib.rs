@@ -25,6 +25,7 @@
 //! | [`previous_event_migrations`] | An index on `hare_outbox` | Gap detection (`previous_events`) |
 //! | [`history_migrations`] | `hare_history`, `hare_horizon` | The audit log |
 //! | [`inbox_migrations`] | `hare_inbox` | Deduplication in consumers |
+//! | [`rate_limit_migrations`] | `hare_rate_limit` | Receivers with a rate limit |
 //!
 //! Concatenate the lists that your application needs. To create the table of a custom outbox, use
 //! [`OutboxTable`] in one of your own migrations.
@@ -50,6 +51,7 @@ mod m20261222_000004_hare_create_attempt;
 mod m20261222_000005_hare_drop_topic_index;
 mod m20261226_000001_hare_create_horizon;
 mod m20261226_000002_hare_create_history_horizon;
+mod m20261227_000001_hare_create_rate_limit;
 mod outbox_table;
 
 use sea_orm_migration::MigrationTrait;
@@ -141,4 +143,15 @@ pub fn history_migrations() -> Vec<Box<dyn MigrationTrait>> {
 #[must_use]
 pub fn inbox_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![Box::new(m20261201_000002_hare_create_inbox::Migration)]
+}
+
+/// Returns the migrations for the table `hare_rate_limit`.
+///
+/// Relays share the rate limits of their receivers through this table, which has one row per
+/// receiver name. It is needed only if a `hare_seaorm::Receiver` has a `rate_limit`, so
+/// [`migrations`] does not include it.
+#[doc(alias = "throttle", alias = "token bucket")]
+#[must_use]
+pub fn rate_limit_migrations() -> Vec<Box<dyn MigrationTrait>> {
+    vec![Box::new(m20261227_000001_hare_create_rate_limit::Migration)]
 }

@@ -20,9 +20,6 @@ use syn::{Item, UseTree, Visibility};
 /// Connections signal wakeups, and the wakeups in `wakeup::server` use connections and brokers.
 const OWN_LAYERS: [&str; 1] = ["wakeup::server"];
 
-/// Folders whose files still depend on each other in a cycle.
-const KNOWN_CYCLES: [&str; 1] = ["relay"];
-
 /// The segments of a path, such as `["capture", "engine"]`. The crate root is empty.
 type Segments = Vec<String>;
 
@@ -216,11 +213,7 @@ fn workspace() -> PathBuf {
 fn the_library_has_no_import_cycles() {
     let library = Crate::read(&workspace().join("hare-seaorm/src/lib.rs"));
     assert!(library.dependencies().len() > 300);
-    let mut cycles = library.cycles();
-    for folder in KNOWN_CYCLES {
-        let is_needed = cycles.remove(folder).is_some();
-        assert!(is_needed, "remove `{folder}` from `KNOWN_CYCLES`");
-    }
+    let cycles = library.cycles();
     assert!(cycles.is_empty(), "{cycles:#?}");
 }
 

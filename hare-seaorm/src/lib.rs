@@ -102,6 +102,7 @@
 //! |---|---|
 //! | `macros` (default) | The derive and attribute macros |
 //! | `cli` | The `hare-outbox` command-line tool, with all database drivers |
+//! | `axum` | [`relay::RelayHealth`] as an `axum` response |
 //! | `dashboard` | A web UI for operators, as an `axum::Router` |
 //! | `kafka` | `KafkaDelivery` and `KafkaWakeup`. Builds librdkafka, which needs a C compiler, make and zlib. |
 //! | `metrics` | Relay counters, histograms and gauges through the `metrics` crate. See [`telemetry`]. |
@@ -176,7 +177,7 @@ pub use delivery::SnsDelivery;
 pub use delivery::SqsDelivery;
 #[cfg(feature = "webhook")]
 pub use delivery::WebhookDelivery;
-pub use delivery::{CallableDelivery, MemoryDelivery, OutboxDelivery, TopicRouter};
+pub use delivery::{CallableDelivery, MemoryDelivery, OutboxDelivery, Receiver, TopicRouter};
 pub use error::{Cause, ConfigError, Error};
 #[cfg(feature = "macros")]
 pub use hare_seaorm_derive::{ChangeCapture, behavior, outbox_event};

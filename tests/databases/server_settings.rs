@@ -6,7 +6,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::inbox::Inbox;
 use hare_seaorm::outbox::{self, enqueue};
 use hare_seaorm::relay::{DeadLetterFilter, Retention};
-use hare_seaorm::{CallableDelivery, Error, MemoryDelivery, OutboxMessage, OutboxRelay};
+use hare_seaorm::{CallableDelivery, Error, MemoryDelivery, OutboxMessage, OutboxRelay, Receiver};
 use hare_seaorm_tests::{Backend, Empty, Migrator, Private, Server, TestDb, on_backends};
 use sea_orm::sea_query::OnConflict;
 use sea_orm::{ConnectOptions, Database, DatabaseConnection, DbErr, Set, TransactionTrait};
@@ -44,6 +44,7 @@ impl MigratorTrait for AllTables {
         let mut all = hare_seaorm_migration::migrations();
         all.extend(hare_seaorm_migration::inbox_migrations());
         all.extend(hare_seaorm_migration::history_migrations());
+        all.extend(hare_seaorm_migration::rate_limit_migrations());
         all
     }
 }
@@ -109,6 +110,15 @@ async fn exercise(db: &DatabaseConnection) -> Result<(), Box<dyn std::error::Err
             .delivered,
         3
     );
+    admin.cleanup_published(Duration::ZERO).await?;
+
+    enqueue_three().await?;
+    let hour = Duration::from_secs(60 * 60);
+    let receiver = Receiver::new("mail", MemoryDelivery::new()).rate_limit(2, hour);
+    let limited = OutboxRelay::new(db.clone(), receiver);
+    assert_eq!(limited.flush(100).await?.delivered, 2);
+    let unlimited = OutboxRelay::new(db.clone(), MemoryDelivery::new());
+    assert_eq!(unlimited.flush(100).await?.delivered, 1);
     admin.cleanup_published(Duration::ZERO).await?;
 
     let inbox = Inbox::new("billing");

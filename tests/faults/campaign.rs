@@ -11,6 +11,7 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection};
+use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 use crate::backlog::Backlog;
 use crate::compare::Event;
@@ -22,6 +23,17 @@ use crate::writers::Writers;
 
 /// How long the last events may take once all faults are over.
 const DRAIN: Duration = Duration::from_secs(90);
+
+/// Adds the table that the throttling receiver's rate limit needs.
+struct Migrator;
+
+impl MigratorTrait for Migrator {
+    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
+        let mut migrations = hare_seaorm_migration::migrations();
+        migrations.extend(hare_seaorm_migration::rate_limit_migrations());
+        migrations
+    }
+}
 
 #[derive(Debug, Clone, Copy)]
 enum Fault<S> {
@@ -85,6 +97,7 @@ impl<T: Topology> Campaign<T> {
         let seed = number("HARE_TEST_SEED", 1);
         let endpoints = servers.endpoints();
         let t = TestDb::on_server(backend, client_url(backend, &endpoints[0].application)).await;
+        Migrator::up(&t.db, None).await.unwrap();
         let relay_urls = endpoints.iter().map(|endpoint| url(&t, &endpoint.relays));
         let receiver = Receiver::start().await;
         Self {

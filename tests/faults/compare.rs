@@ -5,7 +5,8 @@ use std::time::Instant;
 
 use uuid::Uuid;
 
-use crate::receiver::{Answer, Delivery};
+use crate::receiver::Delivery;
+use crate::routes::Answer;
 
 /// An event of the outbox. Only its id identifies it: sequences are reused after a failover.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,6 +94,7 @@ mod tests {
 
     use super::*;
     use crate::receiver::Sent;
+    use crate::routes::Route;
 
     fn event(sequence: i64, key: Option<&str>) -> Event {
         Event {
@@ -114,6 +116,8 @@ mod tests {
         Delivery {
             sent: Sent {
                 relay,
+                route: Route::Default,
+                topic: "shop.order".to_owned(),
                 at: SystemTime::UNIX_EPOCH,
                 sequence: event.sequence,
                 id: event.id,

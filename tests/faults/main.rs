@@ -7,6 +7,9 @@
 //! cut, and the server killed or stopped and started again. All the while rows are told as they
 //! are, and a receiver has everything delivered again.
 //!
+//! The relays route events to two more receivers. One often hangs until `delivery_timeout`, and the
+//! other throttles. Some ordering keys span all three.
+//!
 //! The relays' connections also go silent, a lagging replica is promoted, and the primary turns
 //! read-only in a switchover. A failover discards events: those may arrive, but need not.
 //!
@@ -32,6 +35,7 @@ mod reckoning;
 mod relays;
 mod replaying;
 mod reused_sequences;
+mod routes;
 mod topology;
 mod writers;
 

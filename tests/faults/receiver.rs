@@ -1,4 +1,5 @@
-//! What the relays deliver to. It notes everything that it is sent, in order.
+//! The server that the relays deliver to. It serves all three routes, so that one log shows the
+//! order of the calls across receivers.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,27 +14,25 @@ use uuid::Uuid;
 
 use hare_seaorm_tests::free_port;
 
-/// What it answers for an event that it has now.
+use crate::routes::{Answer, Misbehaviour, Route};
+
+/// The responses for the [`Answer`]s of the same names.
 pub(crate) const ACCEPTED: &str = "accepted\n";
+pub(crate) const THROTTLED: &str = "throttled\n";
+pub(crate) const UNAVAILABLE: &str = "unavailable\n";
 
 /// An event, as a relay sends it: one line of JSON.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Sent {
     pub(crate) relay: u32,
+    /// The route whose delivery made the call.
+    pub(crate) route: Route,
+    pub(crate) topic: String,
     /// By the relay's clock.
     pub(crate) at: SystemTime,
     pub(crate) sequence: i64,
     pub(crate) id: Uuid,
     pub(crate) key: Option<String>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Answer {
-    Accepted,
-    /// It has the event, but the relay does not hear of it.
-    AcceptedInSilence,
-    Refused,
-    None,
 }
 
 /// One event that was sent once.
@@ -60,12 +59,21 @@ pub(crate) struct Receiver {
 #[derive(Debug)]
 struct Notes {
     is_faulty: AtomicBool,
+    misbehaviour: Mutex<Misbehaviour>,
     deliveries: Mutex<Vec<Delivery>>,
 }
 
 impl Notes {
     fn deliveries(&self) -> MutexGuard<'_, Vec<Delivery>> {
         self.deliveries.lock().unwrap()
+    }
+
+    fn answer(&self, route: Route) -> Answer {
+        if self.is_faulty.load(Ordering::Relaxed) {
+            self.misbehaviour.lock().unwrap().answer(route)
+        } else {
+            Answer::Accepted
+        }
     }
 
     fn add(&self, sent: Sent, answer: Answer) {
@@ -83,6 +91,7 @@ impl Receiver {
         let port = free_port();
         let notes = Arc::new(Notes {
             is_faulty: AtomicBool::new(true),
+            misbehaviour: Mutex::default(),
             deliveries: Mutex::default(),
         });
         let listening = listen(port, &notes).await;
@@ -128,16 +137,10 @@ async fn receive(connection: TcpStream, notes: Arc<Notes>) -> io::Result<()> {
     let mut line = String::new();
     connection.read_line(&mut line).await?;
     // Of a relay that was killed meanwhile there is only a part, or nothing.
-    let Ok(sent) = serde_json::from_str(&line) else {
+    let Ok(sent) = serde_json::from_str::<Sent>(&line) else {
         return Ok(());
     };
-    let answer = match rand::random_range(0..1000) {
-        _ if !notes.is_faulty.load(Ordering::Relaxed) => Answer::Accepted,
-        0..10 => Answer::Refused,
-        10..12 => Answer::None,
-        12..14 => Answer::AcceptedInSilence,
-        _ => Answer::Accepted,
-    };
+    let answer = notes.answer(sent.route);
     // It takes its time before and after it has the event: most kills come in the midst of it.
     tokio::time::sleep(Duration::from_millis(2)).await;
     notes.add(sent, answer);
@@ -145,6 +148,8 @@ async fn receive(connection: TcpStream, notes: Arc<Notes>) -> io::Result<()> {
     match answer {
         Answer::Accepted => connection.write_all(ACCEPTED.as_bytes()).await,
         Answer::Refused => connection.write_all(b"refused\n").await,
+        Answer::Throttled => connection.write_all(THROTTLED.as_bytes()).await,
+        Answer::Unavailable => connection.write_all(UNAVAILABLE.as_bytes()).await,
         // Until the relay does not wait any longer.
         Answer::None | Answer::AcceptedInSilence => connection.read_u8().await.map(drop),
     }

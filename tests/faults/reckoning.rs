@@ -18,6 +18,7 @@ use crate::campaign::{Campaign, Tally};
 use crate::compare::{Event, Wrong, compare, duplicates};
 use crate::receiver::Delivery;
 use crate::replaying::everything;
+use crate::routes::{Answer, HANGING_TOPIC, Route, THROTTLING_TOPIC};
 use crate::topology::Topology;
 use crate::writers::{End, Transaction, account};
 
@@ -87,6 +88,7 @@ impl<T: Topology> Campaign<T> {
                 self.seed
             );
         }
+        self.check_routes(&deliveries).await;
         let again = everything(&self.t.db).await;
         let again = again
             .iter()
@@ -109,6 +111,47 @@ impl<T: Topology> Campaign<T> {
             "no relay had a wrong clock"
         );
         self.relays.stop().await;
+    }
+
+    /// Checks that every event went to its own receiver, and that the hanging and the throttling
+    /// receiver really misbehaved.
+    async fn check_routes(&self, deliveries: &[Delivery]) {
+        let seed = self.seed;
+        for Delivery { sent, .. } in deliveries {
+            assert_eq!(
+                sent.route,
+                Route::of(&sent.topic),
+                "HARE_TEST_SEED={seed}: wrong route for {sent:?}"
+            );
+        }
+        let count = |route: Route, answer: Answer| {
+            deliveries
+                .iter()
+                .filter(|delivery| delivery.sent.route == route && delivery.answer == answer)
+                .count()
+        };
+        let hangs =
+            count(Route::Hanging, Answer::None) + count(Route::Hanging, Answer::AcceptedInSilence);
+        let throttled = count(Route::Throttling, Answer::Throttled);
+        let unavailable = count(Route::Throttling, Answer::Unavailable);
+        // The hanging receiver rejects nothing, so its failed attempts are timeouts.
+        let timed_out = format!("hare_outbox WHERE topic = '{HANGING_TOPIC}' AND attempts > 0");
+        let timed_out = self.t.count(&timed_out).await;
+        // Every key also has captured events, which take the default route.
+        let spanning = format!(
+            "(SELECT ordering_key FROM hare_outbox WHERE ordering_key IS NOT NULL \
+             AND topic IN ('{HANGING_TOPIC}', '{THROTTLING_TOPIC}') GROUP BY ordering_key) AS k"
+        );
+        let spanning = self.t.count(&spanning).await;
+        let summary = format!(
+            "{hangs} calls hung, {timed_out} events timed out, {throttled} calls throttled, \
+             {unavailable} answered as unavailable, {spanning} keys spanned receivers"
+        );
+        println!("{summary}");
+        assert!(
+            hangs > 0 && timed_out > 0 && throttled > 0 && unavailable > 0 && spanning > 0,
+            "HARE_TEST_SEED={seed}: each of these must have occurred: {summary}"
+        );
     }
 
     /// Returns the longest time from writing an event to recording its delivery.
@@ -161,7 +204,7 @@ impl<T: Topology> Campaign<T> {
                 event.try_get_by_index(1).unwrap(),
             );
             let count = of_keys.get(&key).copied().unwrap_or(0);
-            if topic == "shop.order" {
+            if !topic.starts_with("shop.account.") {
                 of_keys.insert(key, count + 1);
                 continue;
             }
@@ -222,11 +265,12 @@ impl<T: Topology> Campaign<T> {
                 let killed = killed.map_or(String::new(), |killed| {
                     format!(", which was killed at {killed:.3?}")
                 });
+                let route = sent.route;
                 let (sequence, key, relay) =
                     (sent.sequence, sent.key.unwrap_or_default(), sent.relay);
                 writeln!(
                     text,
-                    "  {seconds:.3}s: {answer:?} from relay {relay}{killed} (sequence {sequence}, key `{key}`)"
+                    "  {seconds:.3}s: {answer:?} on route {route:?} from relay {relay}{killed} (sequence {sequence}, key `{key}`)"
                 )
                 .unwrap();
             }

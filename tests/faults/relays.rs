@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
-use hare_seaorm::{CallableDelivery, OutboxRelay};
+use hare_seaorm::{CallableDelivery, OutboxRelay, Receiver, TopicRouter};
 use hare_seaorm_tests::server::send;
 use hare_seaorm_tests::within;
 use sea_orm::{ConnectOptions, Database};
@@ -16,7 +16,8 @@ use tempfile::NamedTempFile;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use crate::receiver::{ACCEPTED, Sent};
+use crate::receiver::{ACCEPTED, Sent, THROTTLED, UNAVAILABLE};
+use crate::routes::{HANGING_TOPIC, QUOTA_PERIOD, Route, THROTTLING_TOPIC};
 
 const PROCESSES: usize = 4;
 pub(crate) const LEASE: Duration = Duration::from_millis(1500);
@@ -55,19 +56,16 @@ fn relay_process() {
             .connect_lazy(true)
             .sqlx_logging(false);
         let db = Database::connect(options).await.unwrap();
-        let relay = OutboxRelay::new(
-            db,
-            CallableDelivery::new(move |event| deliver(event, number, receiver)),
-        )
-        .name(format!("relay {number}"))
-        .lease(LEASE)
-        .delivery_timeout(Duration::from_millis(500))
-        .statement_timeout(Duration::from_secs(1))
-        .poll_interval(Duration::from_millis(200))
-        .retry_base(Duration::from_millis(100))
-        .retry_max(Duration::from_secs(1))
-        // No event fails for good by bad luck.
-        .max_delivery_attempts(10_000);
+        let relay = OutboxRelay::new(db, router(number, receiver))
+            .name(format!("relay {number}"))
+            .lease(LEASE)
+            .delivery_timeout(Duration::from_millis(500))
+            .statement_timeout(Duration::from_secs(1))
+            .poll_interval(Duration::from_millis(200))
+            .retry_base(Duration::from_millis(100))
+            .retry_max(Duration::from_secs(1))
+            // Refusals and timeouts count as attempts, and must not create dead letters.
+            .max_delivery_attempts(10_000);
         let input_ends = async {
             drop(
                 tokio::task::spawn_blocking(|| std::io::stdin().read_to_end(&mut Vec::new())).await,
@@ -78,16 +76,36 @@ fn relay_process() {
     std::process::exit(0);
 }
 
-async fn deliver(event: Model, relay: u32, receiver: u16) -> Result<(), DeliveryError> {
+/// Returns the delivery of the relay with the number `relay`.
+fn router(relay: u32, port: u16) -> TopicRouter {
+    let delivery = |route: Route| {
+        CallableDelivery::new(move |event: Model| deliver(event, route, relay, port))
+    };
+    // Hanging events are held for long, so kills often hit them. The limit keeps the number of
+    // possible poison events small, because each of those is delivered alone.
+    let hanging = Receiver::new("hanging", delivery(Route::Hanging)).max_in_flight(10);
+    // The limit is far above the receiver's quota, so the receiver still throttles.
+    let throttling = Receiver::new("throttling", delivery(Route::Throttling))
+        .rate_limit(500, Duration::from_secs(1))
+        .burst(20);
+    TopicRouter::new()
+        .route(HANGING_TOPIC, hanging)
+        .route(THROTTLING_TOPIC, throttling)
+        .default_route(delivery(Route::Default))
+}
+
+async fn deliver(event: Model, route: Route, relay: u32, port: u16) -> Result<(), DeliveryError> {
     let sent = Sent {
         relay,
+        route,
+        topic: event.topic,
         at: SystemTime::now(),
         sequence: event.sequence,
         id: event.id,
         key: event.ordering_key,
     };
     let line = serde_json::to_string(&sent).unwrap() + "\n";
-    let connection = TcpStream::connect(("127.0.0.1", receiver)).await;
+    let connection = TcpStream::connect(("127.0.0.1", port)).await;
     let mut connection = BufReader::new(connection.map_err(DeliveryError::unavailable)?);
     let mut answer = String::new();
     connection
@@ -100,6 +118,8 @@ async fn deliver(event: Model, relay: u32, receiver: u16) -> Result<(), Delivery
         .map_err(DeliveryError::failed)?;
     match answer.as_str() {
         ACCEPTED => Ok(()),
+        THROTTLED => Err(DeliveryError::throttled("over quota", QUOTA_PERIOD)),
+        UNAVAILABLE => Err(DeliveryError::unavailable("over quota").retry_after(QUOTA_PERIOD)),
         other => Err(DeliveryError::failed(format!(
             "the receiver said {other:?}"
         ))),

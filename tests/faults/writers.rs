@@ -19,6 +19,7 @@ use tokio::task::JoinHandle;
 use uuid::Uuid;
 
 use crate::backlog::Backlog;
+use crate::routes::{HANGING_TOPIC, QUOTA, THROTTLING_TOPIC};
 
 pub(crate) mod account {
     use hare_seaorm::ChangeCapture;
@@ -42,6 +43,11 @@ const WRITERS: u64 = 6;
 const KEYS: u32 = 40;
 /// Written more often than the others.
 const HOT_KEYS: u32 = 3;
+/// The number of keys whose events go to all three receivers. These are the last keys, because a
+/// hot key that waited for hangs would fill the backlog on its own.
+const SPANNING_KEYS: u32 = 8;
+/// How often a writer exceeds the throttling receiver's quota, starting with its first commit.
+const COMMITS_PER_BURST: u32 = 50;
 
 /// What a writer knows of a transaction.
 #[derive(Debug)]
@@ -116,6 +122,16 @@ fn name(key: u32) -> String {
     format!("key-{key}")
 }
 
+/// Returns the topic of the hanging or the throttling receiver, each with a probability of 5%, and
+/// otherwise `usual`.
+fn any_topic(rng: &mut StdRng, usual: &'static str) -> &'static str {
+    match rng.random_range(0..20) {
+        0 => HANGING_TOPIC,
+        1 => THROTTLING_TOPIC,
+        _ => usual,
+    }
+}
+
 async fn write(
     db: DatabaseConnection,
     mut rng: StdRng,
@@ -123,10 +139,14 @@ async fn write(
     backlog: Arc<Backlog>,
 ) -> Vec<Transaction> {
     let mut transactions = Vec::new();
+    let mut commits = 0_u32;
     while !is_over.load(Ordering::Relaxed) {
         tokio::time::sleep(Duration::from_millis(rng.random_range(0..20))).await;
         if backlog.has_room() {
-            transactions.push(transact(&db, &mut rng).await);
+            let has_burst = commits.is_multiple_of(COMMITS_PER_BURST);
+            let transaction = transact(&db, &mut rng, has_burst).await;
+            commits += u32::from(transaction.end == End::Committed);
+            transactions.push(transaction);
         }
     }
     transactions
@@ -154,9 +174,9 @@ async fn fill(db: DatabaseConnection, is_over: Arc<AtomicBool>, backlog: Arc<Bac
     }
 }
 
-async fn transact(db: &DatabaseConnection, rng: &mut StdRng) -> Transaction {
+async fn transact(db: &DatabaseConnection, rng: &mut StdRng, has_burst: bool) -> Transaction {
     let mut ids = Vec::new();
-    let end = match begin_and_write(db, rng, &mut ids).await {
+    let end = match begin_and_write(db, rng, has_burst, &mut ids).await {
         Err(error) => {
             let ours = Error::find(&error);
             let is_expected = matches!(
@@ -187,6 +207,7 @@ async fn transact(db: &DatabaseConnection, rng: &mut StdRng) -> Transaction {
 async fn begin_and_write(
     db: &DatabaseConnection,
     rng: &mut StdRng,
+    has_burst: bool,
     ids: &mut Vec<Uuid>,
 ) -> Result<hare_seaorm::Transaction, DbErr> {
     let transaction = hare_seaorm::begin(db).await?;
@@ -202,6 +223,7 @@ async fn begin_and_write(
         })
         .collect();
     for key in keys {
+        let is_spanning = key >= KEYS - SPANNING_KEYS;
         let (key, events) = (name(key), rng.random_range(1..4));
         account::Entity::update_many()
             .col_expr(
@@ -212,11 +234,22 @@ async fn begin_and_write(
             .exec(&transaction)
             .await?;
         for number in 0..events {
-            let message = OutboxMessage::new("shop.order", &number)?.ordering_key(&key);
+            let topic = if is_spanning {
+                any_topic(rng, "shop.order")
+            } else {
+                "shop.order"
+            };
+            let message = OutboxMessage::new(topic, &number)?.ordering_key(&key);
             ids.push(outbox::enqueue(&transaction, message).await?.event.id);
         }
     }
-    let keyless = OutboxMessage::new("shop.mail", &"")?;
+    let keyless = OutboxMessage::new(any_topic(rng, "shop.mail"), &"")?;
     ids.push(outbox::enqueue(&transaction, keyless).await?.event.id);
+    if has_burst {
+        for number in 0..2 * QUOTA {
+            let message = OutboxMessage::new(THROTTLING_TOPIC, &number)?;
+            ids.push(outbox::enqueue(&transaction, message).await?.event.id);
+        }
+    }
     Ok(transaction)
 }

@@ -8,6 +8,7 @@ mod forget;
 mod gaps;
 mod horizon;
 mod library;
+mod paging;
 mod random;
 mod read;
 mod renames;

@@ -113,6 +113,7 @@ on_every_backend! {
         assert_eq!(history.known_since(), None);
         assert!(history.changes.iter().all(|change| change.model == "cases.Loan"));
         assert_eq!(changes_of(&t.db, "one").await[0].model, "cases.Loan");
+        crate::paging::compare_with_unbounded::<loan::Entity>(&t.db, 1, 2).await.unwrap();
     }
 
     async fn erase_reaches_events_under_former_names(t: Loans) {
@@ -189,6 +190,8 @@ on_every_backend! {
         // A change under the new name does not hide the older ones.
         move_item(&t.db, 1, 3).await;
         assert_unsupported(&history::of_id::<item::Entity>(1, &t.db).await.unwrap_err(), "renamed_from");
+        let paged = history::of_paged(&row, history::PageOptions::new(1), &t.db).await;
+        assert_unsupported(&paged.unwrap_err(), "renamed_from");
 
         // A row that was inserted after the rename has its whole history.
         add_item(&t.db, 2, 7).await;

@@ -124,6 +124,9 @@ on_backends! { [postgres]
 
         for db in [&a, &b] {
             assert_names_the_fix(&history::of(&row, db).await.unwrap_err());
+            let options = history::PageOptions::new(1);
+            assert_names_the_fix(&history::of_paged(&row, options.clone(), db).await.unwrap_err());
+            assert_names_the_fix(&history::with_header_paged("request", "one", options, db).await.unwrap_err());
             assert_names_the_fix(&history::of_id::<item::Entity>(1, db).await.unwrap_err());
             assert_changes_are_refused(db, &changes[1..]).await;
         }

@@ -2,6 +2,7 @@
 
 use hare_seaorm_migration::{
     OutboxTable, history_migrations, inbox_migrations, migrations, previous_event_migrations,
+    rate_limit_migrations,
 };
 use hare_seaorm_tests::{Backend, Empty, Migrator, TestDb, on_backends, on_every_backend};
 use sea_orm::ConnectionTrait;
@@ -63,7 +64,7 @@ on_every_backend! {
     async fn every_migration_can_run_twice_in_both_directions(t: Empty) {
         let db = t.another_pool(1).await;
         let manager = SchemaManager::new(&db);
-        let all = [migrations(), inbox_migrations(), previous_event_migrations(), history_migrations()];
+        let all = [migrations(), inbox_migrations(), previous_event_migrations(), history_migrations(), rate_limit_migrations()];
         let mut applied = Vec::new();
         for migration in all.iter().flatten() {
             applied.push((migration, schema(&t).await));

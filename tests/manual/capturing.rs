@@ -223,5 +223,9 @@ async fn rows_that_were_there_before_are_told() -> Result<(), Box<dyn std::error
         "library.loan.snapshot",
         json!({"after": {"status": "open"}}),
     );
+
+    backfill::<loan::Entity>(&db)
+        .memory_budget(16 * 1024 * 1024)
+        .await?;
     Ok(())
 }

@@ -1,10 +1,12 @@
+use std::time::Duration;
+
 use aws_sdk_sqs::config::BehaviorVersion;
 use hare_seaorm::delivery::webhook::{PublicUrlPolicy, Target};
 use hare_seaorm::delivery::{DeliveryError, Receipt};
 use hare_seaorm::{
     CallableDelivery, KafkaDelivery, MemoryDelivery, NatsDelivery, OutboxDelivery, OutboxMessage,
-    OutboxRelay, RabbitMqDelivery, RedisStreamsDelivery, SnsDelivery, SqsDelivery, TaskiqDelivery,
-    TopicRouter, WebhookDelivery, outbox,
+    OutboxRelay, RabbitMqDelivery, Receiver, RedisStreamsDelivery, SnsDelivery, SqsDelivery,
+    TaskiqDelivery, TopicRouter, WebhookDelivery, outbox,
 };
 
 struct ToFile(tokio::sync::Mutex<tokio::fs::File>);
@@ -60,8 +62,11 @@ fn all() -> Vec<Box<dyn OutboxDelivery>> {
         Ok::<_, std::io::Error>(())
     });
 
+    let billing = Receiver::new("billing", MemoryDelivery::new())
+        .concurrency(5)
+        .rate_limit(20, Duration::from_secs(1));
     let router = TopicRouter::new()
-        .route("billing.*", MemoryDelivery::new())
+        .route("billing.*", billing)
         .route("shop.stock.counted", MemoryDelivery::new())
         .default_route(print);
 

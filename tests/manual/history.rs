@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use chrono::{TimeDelta, Utc};
 use hare_seaorm::capture::{ContextHeaders, with_context};
-use hare_seaorm::history::{self, Change};
+use hare_seaorm::history::{self, Change, PageOptions};
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
 use sea_orm::{
     ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbErr, EntityTrait,
@@ -92,6 +92,19 @@ async fn a_row_has_a_history_that_can_be_undone_and_forgotten()
         history.changes[1].header::<String>("user")?.as_deref(),
         Some("Ada")
     );
+
+    let mut cursor = None;
+    loop {
+        let options = PageOptions::new(100).after(cursor);
+        let page = history::of_paged(&loan, options, &db).await?;
+        for change in &page.changes {
+            println!("{} {}", change.occurred_at, change.operation);
+        }
+        cursor = page.next;
+        if cursor.is_none() {
+            break;
+        }
+    }
 
     let yesterday = Utc::now() - TimeDelta::days(1);
     let history = history::of_id::<loan::Entity>(loan.id, &db).await?;

@@ -1,7 +1,10 @@
+use axum::http::StatusCode;
+use axum::response::IntoResponse;
 use hare_seaorm::admin::OutboxAdmin;
-use hare_seaorm::relay::{DeadLetterFilter, DeadLettered, RelayObserver};
+use hare_seaorm::relay::{DeadLetterFilter, DeadLettered, ReceiverState, RelayObserver};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
+use serde_json::Value;
 
 struct Alarm;
 
@@ -80,5 +83,37 @@ async fn what_was_delivered_is_delivered_again() -> Result<(), Box<dyn std::erro
     println!("{events} events");
 
     assert_eq!(received.topics(), ["library.loan.updated"]);
+    Ok(())
+}
+
+fn field_names(object: &Value) -> Vec<&String> {
+    let mut names: Vec<_> = object.as_object().unwrap().keys().collect();
+    names.sort();
+    names
+}
+
+#[tokio::test]
+async fn the_health_response_has_the_documented_form() -> Result<(), Box<dyn std::error::Error>> {
+    let page = include_str!("../../docs/operating.md");
+    let (_, section) = page.split_once("### Health checks").unwrap();
+    let (_, block) = section.split_once("```json").unwrap();
+    let documented: Value = serde_json::from_str(block.split_once("```").unwrap().0)?;
+
+    let relay = OutboxRelay::new(super::database().await, MemoryDelivery::new()).start()?;
+    relay.stop().await;
+    let response = relay.health().into_response();
+    assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
+    let body = axum::body::to_bytes(response.into_body(), usize::MAX).await?;
+    let actual: Value = serde_json::from_slice(&body)?;
+
+    assert_eq!(field_names(&actual), field_names(&documented));
+    assert_eq!(
+        field_names(&actual["receivers"][0]),
+        field_names(&documented["receivers"][0])
+    );
+    for state in ReceiverState::ALL {
+        let row = format!("| `{}` |", state.as_str());
+        assert!(section.contains(&row), "{row}");
+    }
     Ok(())
 }

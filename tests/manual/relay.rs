@@ -1,7 +1,10 @@
 use std::time::Duration;
 
 use hare_seaorm::relay::Retention;
-use hare_seaorm::{CallableDelivery, DeadLetterPolicy, OutboxMessage, OutboxRelay, outbox};
+use hare_seaorm::{
+    CallableDelivery, DeadLetterPolicy, MemoryDelivery, OutboxMessage, OutboxRelay, Receiver,
+    TopicRouter, outbox,
+};
 use serde_json::json;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -32,10 +35,42 @@ async fn a_relay_with_options_runs_until_it_is_stopped() -> Result<(), Box<dyn s
 async fn one_pass_delivers_what_is_due() -> Result<(), Box<dyn std::error::Error>> {
     let db = super::database().await;
     outbox::enqueue(&db, OutboxMessage::new("mail.sent", &json!({}))?).await?;
-    let delivery = hare_seaorm::MemoryDelivery::new();
+    let delivery = MemoryDelivery::new();
     let relay = OutboxRelay::new(db.clone(), delivery);
     let outcome = relay.flush(10_000).await?;
     println!("{} delivered, {} failed", outcome.delivered, outcome.failed);
     assert_eq!(outcome.delivered, 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_route_has_a_name_and_limits() -> Result<(), Box<dyn std::error::Error>> {
+    let db = super::database().await;
+    for migration in hare_seaorm_migration::rate_limit_migrations() {
+        migration
+            .up(&sea_orm_migration::SchemaManager::new(&db))
+            .await?;
+    }
+    for topic in ["mail.sent", "shop.order"] {
+        outbox::enqueue(&db, OutboxMessage::new(topic, &json!({}))?).await?;
+    }
+    let mailer = MemoryDelivery::new();
+    let search = MemoryDelivery::new();
+    let received = [mailer.clone(), search.clone()];
+
+    let mail = Receiver::new("mail", mailer)
+        .concurrency(2)
+        .rate_limit(5, Duration::from_secs(1))
+        .burst(10);
+    let router = TopicRouter::new()
+        .route("mail.*", mail)
+        .default_route(search);
+    let relay = OutboxRelay::new(db.clone(), router).start()?;
+
+    for (delivery, topic) in received.iter().zip(["mail.sent", "shop.order"]) {
+        delivery.wait_for(1).await;
+        assert_eq!(delivery.topics(), [topic]);
+    }
+    relay.stop().await;
     Ok(())
 }

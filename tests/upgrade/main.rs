@@ -9,6 +9,7 @@ mod formats;
 mod names;
 mod operations;
 mod pauses;
+mod rate_limits;
 mod stored;
 /// The application's own, which it keeps when it upgrades.
 #[path = "../released/src/tables.rs"]

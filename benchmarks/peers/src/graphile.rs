@@ -3,11 +3,13 @@
 use std::time::{Duration, Instant};
 
 use graphile_worker::{
-    IntoTaskHandlerResult, LocalQueueConfig, TaskHandler, WorkerContext, WorkerOptions,
+    IntoTaskHandlerResult, JobSpec, LocalQueueConfig, TaskHandler, Worker, WorkerContext,
+    WorkerOptions, WorkerUtils,
 };
 use sea_orm::DatabaseConnection;
 
 use crate::BoxError;
+use crate::end_to_end::{self, Client};
 use crate::queue::{ChangePayload, CountingReceiver, Queue};
 
 const QUEUE: Queue = Queue {
@@ -27,13 +29,12 @@ impl TaskHandler for ChangePayload {
     }
 }
 
-/// Fills the queue, and returns the time that a worker takes to drain it.
-pub async fn drain(
+/// Creates a worker, and the library's tables if they are missing.
+async fn create_worker(
     db: &DatabaseConnection,
-    events: u32,
+    receiver: &CountingReceiver,
     batch_size: u32,
-) -> Result<Duration, BoxError> {
-    let receiver = CountingReceiver::new();
+) -> Result<Worker, BoxError> {
     let worker = WorkerOptions::default()
         .pg_pool(db.get_postgres_connection_pool().clone())
         .define_job::<ChangePayload>()
@@ -46,6 +47,17 @@ pub async fn drain(
         .complete_job_batch_delay(Duration::from_millis(5))
         .init()
         .await?;
+    Ok(worker)
+}
+
+/// Fills the queue, and returns the time that a worker takes to drain it.
+pub async fn drain(
+    db: &DatabaseConnection,
+    events: u32,
+    batch_size: u32,
+) -> Result<Duration, BoxError> {
+    let receiver = CountingReceiver::new();
+    let worker = create_worker(db, &receiver, batch_size).await?;
     QUEUE.fill(db).await?;
     let start = Instant::now();
     let stop_when_drained = async {
@@ -57,4 +69,44 @@ pub async fn drain(
     let elapsed = start.elapsed();
     QUEUE.verify_and_truncate(db).await?;
     Ok(elapsed)
+}
+
+struct GraphileClient {
+    db: DatabaseConnection,
+    utils: WorkerUtils,
+}
+
+impl Client for GraphileClient {
+    async fn enqueue(&self, _: u32, payload: ChangePayload) -> Result<(), BoxError> {
+        let mut txn = self.db.get_postgres_connection_pool().begin().await?;
+        self.utils
+            .clone()
+            .with_executor(&mut txn)
+            .add_job(payload, JobSpec::default())
+            .await?;
+        Ok(txn.commit().await?)
+    }
+}
+
+/// Returns the end-to-end time per event. The worker deletes each job that it completes.
+pub async fn time_end_to_end(
+    db: &DatabaseConnection,
+    events: u32,
+    batch_size: u32,
+) -> Result<Duration, BoxError> {
+    let receiver = CountingReceiver::new();
+    let worker = create_worker(db, &receiver, batch_size).await?;
+    let client = GraphileClient {
+        db: db.clone(),
+        utils: worker.create_utils(),
+    };
+    let measure_and_stop = async {
+        let result = end_to_end::measure(db, &QUEUE, client, &receiver, events).await;
+        worker.request_shutdown();
+        Ok(result)
+    };
+    let ((), result) = tokio::try_join!(worker.run(), measure_and_stop)?;
+    let time = result?;
+    QUEUE.verify_and_truncate(db).await?;
+    Ok(time)
 }

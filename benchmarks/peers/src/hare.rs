@@ -2,14 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use hare_seaorm::OutboxRelay;
 use hare_seaorm::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
-use hare_seaorm::outbox::Model;
+use hare_seaorm::outbox::{self, Model};
 use hare_seaorm::relay::Retention;
+use hare_seaorm::{OutboxMessage, OutboxRelay};
 use sea_orm::DatabaseConnection;
 
 use crate::BoxError;
-use crate::queue::{CountingReceiver, Queue};
+use crate::end_to_end::{self, Client, TOPIC};
+use crate::queue::{ChangePayload, CountingReceiver, Queue};
 
 const QUEUE: Queue = Queue {
     tables: "hare_outbox",
@@ -57,4 +58,32 @@ pub async fn drain(
     let elapsed = start.elapsed();
     QUEUE.verify_and_truncate(db).await?;
     Ok(elapsed)
+}
+
+struct HareClient(DatabaseConnection);
+
+impl Client for HareClient {
+    async fn enqueue(&self, _: u32, payload: ChangePayload) -> Result<(), BoxError> {
+        let txn = hare_seaorm::begin(&self.0).await?;
+        outbox::enqueue(&txn, OutboxMessage::new(TOPIC, &payload)?).await?;
+        Ok(txn.commit().await?)
+    }
+}
+
+/// Returns the end-to-end time per event, with a relay that deletes events on delivery.
+pub async fn time_end_to_end(
+    db: &DatabaseConnection,
+    events: u32,
+    batch_size: u32,
+) -> Result<Duration, BoxError> {
+    let receiver = CountingReceiver::new();
+    let handle = OutboxRelay::new(db.clone(), receiver.clone())
+        .batch_size(batch_size as usize)
+        .retention(Retention::new().published(Duration::ZERO))
+        .start()?;
+    let client = HareClient(db.clone());
+    let time = end_to_end::measure(db, &QUEUE, client, &receiver, events).await?;
+    handle.stop().await;
+    QUEUE.verify_and_truncate(db).await?;
+    Ok(time)
 }

@@ -1,15 +1,22 @@
-//! Compares how long hare-seaorm and other libraries take to drain the same backlog on PostgreSQL,
-//! with a receiver that accepts every event immediately.
+//! Compares hare-seaorm with other libraries on PostgreSQL, with a receiver that accepts every
+//! event immediately. There are two scenarios:
+//!
+//! - `drain` measures how long each library takes to drain the same backlog. A library that keeps
+//!   delivered events is compared with a relay that keeps them, and a library that deletes them
+//!   with a relay that deletes them.
+//! - `end-to-end` measures the time from the writers' first call until every event has been
+//!   delivered and deleted.
 //!
 //! Each round measures every library once, in a dedicated database. The program prints each
-//! library's median over the rounds. A library that keeps delivered events is compared with a relay
-//! that keeps them, and a library that deletes them with a relay that deletes them.
+//! library's median over the rounds.
 //!
 //! Run it from the repository root:
 //!
 //! ```sh
 //! cargo run --release --locked --manifest-path benchmarks/peers/Cargo.toml --target-dir target
 //! ```
+//!
+//! To run one scenario, append `-- --only drain` or `-- --only end-to-end`.
 //!
 //! To include hare-orm, run `pip install hare-orm` in a virtual environment with Python 3.12 or
 //! later, and pass that environment's interpreter as `--python`.
@@ -22,6 +29,7 @@ mod by_hand;
 )]
 #[path = "../../src/comparison.rs"]
 mod comparison;
+mod end_to_end;
 mod gears;
 mod graphile;
 mod hare;
@@ -32,7 +40,7 @@ mod queue;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 use comparison::Comparison;
 use queue::Queue;
 use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection, Statement};
@@ -53,15 +61,30 @@ const BY_HAND_QUEUE: Queue = Queue {
     count_pending_sql: "SELECT count(*) FROM by_hand WHERE published_at IS NULL",
 };
 
-/// Compares how long hare-seaorm and other libraries take to drain a queue on PostgreSQL.
+/// What is measured.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Scenario {
+    /// Draining a backlog of `--events`.
+    Drain,
+    /// Enqueuing, delivering and deleting `--end-to-end-events`.
+    EndToEnd,
+}
+
+/// Compares hare-seaorm with other libraries on PostgreSQL.
 #[derive(Debug, Parser)]
 struct Arguments {
     /// The number of times that each library is measured.
     #[arg(long, default_value_t = 5)]
     rounds: usize,
-    /// How many events the queue holds.
+    /// Runs only this scenario.
+    #[arg(long)]
+    only: Option<Scenario>,
+    /// How many events the queue holds in `drain`.
     #[arg(long, default_value_t = 50_000)]
     events: u32,
+    /// How many events the writers enqueue in `end-to-end`.
+    #[arg(long, default_value_t = 4_000, value_parser = clap::value_parser!(u32).range(1..))]
+    end_to_end_events: u32,
     /// How many events are claimed at once.
     #[arg(long, default_value_t = 1_000)]
     batch_size: u32,
@@ -98,20 +121,23 @@ async fn drain_by_hand(db: &DatabaseConnection, batch_size: u32) -> Result<Durat
     Ok(elapsed)
 }
 
-/// Creates each library's tables in the database at `url`, and runs all rounds. Returns one
-/// comparison for the libraries that keep delivered events, and one for those that delete them.
-async fn compare(arguments: &Arguments, url: &str) -> Result<[Comparison; 2], BoxError> {
-    let &Arguments {
-        events, batch_size, ..
-    } = arguments;
+/// The pools for the benchmark database. The libraries need different types.
+struct Pools {
+    db: DatabaseConnection,
+    sqlx: sqlx::PgPool,
+    toolkit: toolkit_db::Db,
+}
+
+/// Connects to the database at `url`, and creates each library's tables.
+async fn prepare(arguments: &Arguments, url: &str) -> Result<Pools, BoxError> {
     let mut options = ConnectOptions::new(url);
     options.max_connections(MAX_CONNECTIONS).sqlx_logging(false);
     let db = Database::connect(options).await?;
-    queue::create_events(&db, events).await?;
+    queue::create_events(&db, arguments.events).await?;
     Migrator::up(&db, None).await?;
     by_hand::create_table(&db).await?;
     db.execute_unprepared(outbox_postgres::SCHEMA).await?;
-    let pool = sqlx::postgres::PgPoolOptions::new()
+    let sqlx = sqlx::postgres::PgPoolOptions::new()
         .max_connections(MAX_CONNECTIONS)
         .connect(url)
         .await?;
@@ -119,36 +145,103 @@ async fn compare(arguments: &Arguments, url: &str) -> Result<[Comparison; 2], Bo
     if let Some(python) = &arguments.python {
         hare_orm::create_table(python, url).await?;
     }
+    Ok(Pools { db, sqlx, toolkit })
+}
 
+/// Runs all rounds of `drain`. Returns one comparison for the libraries that keep delivered events,
+/// and one for those that delete them.
+async fn compare_drain(
+    arguments: &Arguments,
+    url: &str,
+    pools: &Pools,
+) -> Result<[Comparison; 2], BoxError> {
+    let &Arguments {
+        events, batch_size, ..
+    } = arguments;
+    let Pools { db, sqlx, toolkit } = pools;
     let mut kept = Comparison::new("emptying a queue, delivered events kept", "hare-seaorm");
     let mut deleted = Comparison::new("emptying a queue, delivered events deleted", "hare-seaorm");
     for _ in 0..arguments.rounds {
         kept.add(
             "hare-seaorm",
-            hare::drain(&db, events, batch_size, None).await?,
+            hare::drain(db, events, batch_size, None).await?,
         );
-        kept.add("by hand", drain_by_hand(&db, batch_size).await?);
+        kept.add("by hand", drain_by_hand(db, batch_size).await?);
         kept.add(
             "outbox-core",
-            outbox_postgres::drain(&db, &pool, events, batch_size).await?,
+            outbox_postgres::drain(db, sqlx, events, batch_size).await?,
         );
         kept.add(
             "cf-gears",
-            gears::drain(&db, &toolkit, events, batch_size).await?,
+            gears::drain(db, toolkit, events, batch_size).await?,
         );
         if let Some(python) = &arguments.python {
             kept.add(
                 "hare-orm",
-                hare_orm::drain(&db, python, url, events, batch_size).await?,
+                hare_orm::drain(db, python, url, events, batch_size).await?,
             );
         }
         deleted.add(
             "hare-seaorm",
-            hare::drain(&db, events, batch_size, Some(Duration::ZERO)).await?,
+            hare::drain(db, events, batch_size, Some(Duration::ZERO)).await?,
         );
-        deleted.add("graphile", graphile::drain(&db, events, batch_size).await?);
+        deleted.add("graphile", graphile::drain(db, events, batch_size).await?);
     }
     Ok([kept, deleted])
+}
+
+/// Runs all rounds of `end-to-end`.
+async fn compare_end_to_end(
+    arguments: &Arguments,
+    url: &str,
+    pools: &Pools,
+) -> Result<Comparison, BoxError> {
+    let events = arguments.end_to_end_events;
+    let batch_size = arguments.batch_size;
+    let Pools { db, sqlx, toolkit } = pools;
+    let mut times = Comparison::new(
+        "from enqueue to delivery and cleanup, per event",
+        "hare-seaorm",
+    );
+    for _ in 0..arguments.rounds {
+        times.add(
+            "hare-seaorm",
+            hare::time_end_to_end(db, events, batch_size).await?,
+        );
+        times.add(
+            "outbox-core",
+            outbox_postgres::time_end_to_end(db, sqlx, events, batch_size).await?,
+        );
+        times.add(
+            "cf-gears",
+            gears::time_end_to_end(db, toolkit, events, batch_size).await?,
+        );
+        if let Some(python) = &arguments.python {
+            times.add(
+                "hare-orm",
+                hare_orm::time_end_to_end(db, python, url, events, batch_size).await?,
+            );
+        }
+        times.add(
+            "graphile",
+            graphile::time_end_to_end(db, events, batch_size).await?,
+        );
+    }
+    Ok(times)
+}
+
+/// Runs the selected scenarios in the empty database at `url`.
+async fn compare(arguments: &Arguments, url: &str) -> Result<Vec<Comparison>, BoxError> {
+    let pools = prepare(arguments, url).await?;
+    let is_selected = |scenario: Scenario| arguments.only.is_none_or(|only| only == scenario);
+    let mut comparisons = Vec::new();
+    if is_selected(Scenario::Drain) {
+        comparisons.extend(compare_drain(arguments, url, &pools).await?);
+    }
+    if is_selected(Scenario::EndToEnd) {
+        comparisons.push(compare_end_to_end(arguments, url, &pools).await?);
+    }
+    Ok(comparisons)
 }
 
 #[tokio::main]

@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use outbox_core::prelude::*;
-use outbox_postgres::PostgresOutbox;
+use outbox_postgres::{PostgresOutbox, PostgresWriter};
 use sea_orm::DatabaseConnection;
 use sqlx::PgPool;
 use tokio::sync::watch;
 
 use crate::BoxError;
+use crate::end_to_end::{self, Client, TOPIC};
 use crate::queue::{ChangePayload, CountingReceiver, Queue};
 
 /// The schema from the library's README.
@@ -77,4 +78,63 @@ pub async fn drain(
     let elapsed = start.elapsed();
     QUEUE.verify_and_truncate(db).await?;
     Ok(elapsed)
+}
+
+struct OutboxCoreClient {
+    pool: PgPool,
+    service: OutboxService<PostgresWriter, NoIdempotency, ChangePayload>,
+    storage: Arc<PostgresOutbox<ChangePayload>>,
+}
+
+impl Client for OutboxCoreClient {
+    async fn enqueue(&self, _: u32, payload: ChangePayload) -> Result<(), BoxError> {
+        let mut txn = self.pool.begin().await?;
+        let connection: &mut sqlx::PgConnection = &mut txn;
+        self.service
+            .add_event(TOPIC, payload, None, connection)
+            .await?;
+        Ok(txn.commit().await?)
+    }
+
+    /// Runs one garbage collection. The manager's timer fires at most once per second, so waiting
+    /// for it would add idle time to the measurement.
+    async fn clean_up(&self) -> Result<(), BoxError> {
+        Ok(self.storage.delete_garbage().await?)
+    }
+}
+
+/// Returns the end-to-end time per event, with a retention of zero days.
+pub async fn time_end_to_end(
+    db: &DatabaseConnection,
+    pool: &PgPool,
+    events: u32,
+    batch_size: u32,
+) -> Result<Duration, BoxError> {
+    let receiver = CountingReceiver::new();
+    let mut config = OutboxConfig::<ChangePayload>::default();
+    config.batch_size = batch_size;
+    config.retention_days = 0;
+    let config = Arc::new(config);
+    let storage = Arc::new(PostgresOutbox::new(pool.clone(), Arc::clone(&config)));
+    let client = OutboxCoreClient {
+        pool: pool.clone(),
+        service: OutboxService::new(Arc::new(PostgresWriter), Arc::clone(&config)),
+        storage: Arc::clone(&storage),
+    };
+    let (shutdown_tx, shutdown_rx) = watch::channel(false);
+    let manager = OutboxManagerBuilder::new()
+        .storage(storage)
+        .publisher(Arc::new(receiver.clone()))
+        .config(config)
+        .shutdown_rx(shutdown_rx)
+        .build()?;
+    let measure_and_stop = async {
+        let result = end_to_end::measure(db, &QUEUE, client, &receiver, events).await;
+        shutdown_tx.send_replace(true);
+        Ok(result)
+    };
+    let ((), result) = tokio::try_join!(manager.run(), measure_and_stop)?;
+    let time = result?;
+    QUEUE.verify_and_truncate(db).await?;
+    Ok(time)
 }

@@ -13,6 +13,16 @@ pub struct ChangePayload {
     after: String,
 }
 
+impl ChangePayload {
+    /// Returns a payload of about 200 bytes, like those in the table `events`.
+    pub fn sample() -> Self {
+        Self {
+            before: None,
+            after: "x".repeat(170),
+        }
+    }
+}
+
 /// Creates the table `events`, with the given number of payloads of about 200 bytes each. Every
 /// queue is filled from this table.
 pub async fn create_events(db: &DatabaseConnection, events: u32) -> Result<(), DbErr> {
@@ -41,6 +51,18 @@ impl Queue {
         db.execute_unprepared(self.fill_sql).await?;
         let analyze = format!("VACUUM ANALYZE {}", self.tables);
         db.execute_unprepared(&analyze).await.map(drop)
+    }
+
+    /// Returns `true` if none of the queue's tables has a row.
+    pub async fn is_empty(&self, db: &DatabaseConnection) -> Result<bool, DbErr> {
+        let selects: Vec<String> = self
+            .tables
+            .split(',')
+            .map(|table| format!("SELECT 1 FROM {table}"))
+            .collect();
+        let sql = format!("{} LIMIT 1", selects.join(" UNION ALL "));
+        let any_row = Statement::from_string(db.get_database_backend(), sql);
+        Ok(db.query_one_raw(any_row).await?.is_none())
     }
 
     /// Checks that every event is recorded as delivered, then truncates the queue's tables.

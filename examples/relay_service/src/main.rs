@@ -1,10 +1,12 @@
-//! A long-running service whose relay shuts down gracefully on Ctrl-C or SIGTERM.
+//! A long-running service with a health check, whose relay shuts down gracefully on Ctrl-C or
+//! SIGTERM.
 //!
 //! The service enqueues an event every 200 ms. On shutdown, the relay finishes and records its
 //! in-flight deliveries. Undelivered events stay in the outbox for the next start.
 //!
 //! Run it with `cargo run -p relay-service`. It uses a temporary SQLite database and needs no
-//! server.
+//! server. It serves the relay's health at `/healthz`, on the address in `LISTEN` (default
+//! `127.0.0.1:3000`).
 #![allow(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -12,11 +14,15 @@
 )]
 
 use std::error::Error;
+use std::future::ready;
 use std::time::Duration;
 
+use axum::Router;
+use axum::routing::get;
 use hare_seaorm::{CallableDelivery, OutboxMessage, OutboxRelay, outbox};
 use sea_orm::{Database, DatabaseConnection};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use tokio::net::TcpListener;
 
 /// The application's migrator, which creates the `hare_outbox` table.
 struct Migrator;
@@ -67,12 +73,22 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let db = Database::connect(format!("sqlite://{}?mode=rwc", file.display())).await?;
     Migrator::up(&db, None).await?;
 
+    let address = std::env::var("LISTEN").unwrap_or_else(|_| "127.0.0.1:3000".to_owned());
+    let listener = TcpListener::bind(address).await?;
+    println!("health check: http://{}/healthz", listener.local_addr()?);
+
     let delivery = CallableDelivery::new(|event: outbox::Model| async move {
         println!("{} {}", event.topic, event.payload.as_str());
         Ok::<_, std::io::Error>(())
     });
     let relay = OutboxRelay::new(db.clone(), delivery).start()?;
+
+    let handle = relay.clone();
+    let healthz = get(move || ready(handle.health()));
+    let app = Router::new().route("/healthz", healthz);
+
     tokio::select! {
+        result = axum::serve(listener, app).into_future() => result?,
         result = enqueue_ticks(&db) => result?,
         () = shutdown_signal() => {}
     }

@@ -12,7 +12,7 @@ use sea_orm::prelude::DateTimeUtc;
 use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
 use crate::outbox::topics::{TopicPattern, parse_patterns};
-use crate::relay::name_to_write;
+use crate::relay::require_outbox_name;
 use crate::store::operations::{Action, Hold, NewHold};
 
 /// The maximum length of a topic, in characters.
@@ -113,7 +113,7 @@ impl OutboxAdmin {
     pub async fn resume(&self, topic: &str) -> Result<bool, Error> {
         let store = self.store()?;
         self.require_table().await?;
-        let outbox_name = name_to_write(&store).await?;
+        let outbox_name = require_outbox_name(&store).await?;
         let holds = store.active_holds(&outbox_name).await?;
         let ids: Vec<_> = holds
             .iter()
@@ -206,7 +206,7 @@ impl Pause<'_> {
         ConfigError::check(problems)?;
         let store = self.admin.store()?;
         self.admin.require_table().await?;
-        let outbox_name = name_to_write(&store).await?;
+        let outbox_name = require_outbox_name(&store).await?;
         let new_hold = NewHold {
             action: Action::Pause,
             topic: self.topic,

@@ -181,7 +181,7 @@ impl OutboxAdmin {
             BulkAction::Delete => (Action::Delete, self.relay.remove_failed(filter).await?),
         };
         self.relay
-            .note(recorded_action, description, affected)
+            .record_operation(recorded_action, description, affected)
             .await;
         Ok(affected)
     }

@@ -17,8 +17,12 @@ pub(crate) const MAX_RETRY_AFTER: Duration = Duration::from_secs(60 * 60);
 /// |---|---|---|
 /// | [`failed`](Self::failed) | The receiver rejected this event | Yes |
 /// | [`unavailable`](Self::unavailable) | The receiver cannot accept any event | No |
-/// | [`busy`](Self::busy) | The receiver reported an outage | Only if it accepts a later event of the batch |
-/// | [`not_started`](Self::not_started) | The relay is stopping or has lost the lease | No |
+/// | [`busy`](Self::busy) | The receiver reported an outage | Only if it accepts a later event |
+/// | [`throttled`](Self::throttled) | This event must wait, but others may be sent | No |
+/// | [`not_started`](Self::not_started) | The relay did not allow the send to start | No |
+///
+/// An `unavailable`, `busy` or `throttled` error does count as an attempt once the event has waited
+/// for longer than the relay's `max_unavailable`.
 ///
 /// The relay logs the message, stores it in the event's `last_error` and passes it to observers.
 /// Keep secrets and payloads out of the message.
@@ -44,6 +48,7 @@ enum Kind {
     Unavailable,
     /// The receiver responded with an outage, which the event itself may have caused.
     Busy,
+    Throttled,
     NotStarted,
 }
 
@@ -58,8 +63,9 @@ impl DeliveryError {
     /// Creates an error for a receiver that cannot accept any event, for example because it is
     /// unreachable.
     ///
-    /// The relay releases the receiver's events and waits for it to recover. It counts no attempt
-    /// until an event has waited for longer than the relay's `max_unavailable`.
+    /// The relay starts no further send to the receiver, releases its events and waits for it to
+    /// recover. It counts no attempt until an event has waited for longer than the relay's
+    /// `max_unavailable`.
     #[doc(alias = "outage")]
     pub fn unavailable<S: Into<Box<dyn StdError + Send + Sync>>>(source: S) -> Self {
         Self::new(Kind::Unavailable, source)
@@ -71,12 +77,39 @@ impl DeliveryError {
     /// possibility that the event itself caused the error. If the receiver accepts a later event of
     /// the same batch, this event counts as failed. If the receiver accepts no later event, the
     /// relay probes the receiver with a different event.
+    ///
+    /// The remaining events of the batch are still sent, unless you also set
+    /// [`retry_after`](Self::retry_after).
     pub fn busy<S: Into<Box<dyn StdError + Send + Sync>>>(source: S) -> Self {
         Self::new(Kind::Busy, source)
     }
 
-    /// Creates an error for an event that was not sent because the relay is stopping or has lost
-    /// the lease.
+    /// Creates an error for an event that must wait for `wait`, for example because its tenant has
+    /// exceeded a rate limit.
+    ///
+    /// The relay defers this event by `wait`, capped at one hour, and counts no attempt. It keeps
+    /// sending the receiver's other events, except the later events of the same ordering key. Once
+    /// the event is older than the relay's `max_unavailable`, the error counts as a failed attempt.
+    ///
+    /// If the limit applies to all events of the receiver, use [`unavailable`](Self::unavailable)
+    /// with [`retry_after`](Self::retry_after) instead.
+    ///
+    /// ```
+    /// use hare_seaorm::delivery::DeliveryError;
+    /// use std::time::Duration;
+    ///
+    /// let wait = Duration::from_secs(30);
+    /// let error = DeliveryError::throttled("the tenant has used up its quota", wait);
+    /// assert!(error.is_throttled() && !error.is_unavailable());
+    /// assert_eq!(error.wait(), Some(wait));
+    /// ```
+    #[doc(alias = "snooze", alias = "defer", alias = "429")]
+    pub fn throttled<S: Into<Box<dyn StdError + Send + Sync>>>(source: S, wait: Duration) -> Self {
+        Self::new(Kind::Throttled, source).retry_after(wait)
+    }
+
+    /// Creates an error for an event that was not sent because the relay is stopping, has lost the
+    /// lease, or has paused the receiver after it reported an outage.
     ///
     /// Return this from [`deliver_batch`](super::OutboxDelivery::deliver_batch) if
     /// [`BatchLimits::may_start`](super::BatchLimits::may_start) returns `false`. The relay
@@ -87,7 +120,8 @@ impl DeliveryError {
     pub fn not_started() -> Self {
         Self::new(
             Kind::NotStarted,
-            "the event was not sent: the relay is stopping or has lost the lease",
+            "the event was not sent: the relay is stopping, has lost the lease \
+             or is waiting for the receiver",
         )
     }
 
@@ -128,6 +162,7 @@ impl DeliveryError {
     ///
     /// For a failed event, the requested delay is capped at the relay's `retry_max`. For an
     /// unavailable receiver, the relay sends nothing during the delay, which is capped at one hour.
+    /// For a [throttled](Self::throttled) event, this replaces the delay.
     #[doc(alias = "backoff", alias = "rate limit")]
     #[must_use]
     pub fn retry_after(mut self, wait: Duration) -> Self {
@@ -142,6 +177,9 @@ impl DeliveryError {
     /// However, the event gets ten attempts beyond the usual maximum before such a failure turns it
     /// into a dead letter. Each retry waits for at least [`retry_after`](Self::retry_after), capped
     /// at one hour.
+    ///
+    /// On a [throttled](Self::throttled) error, the mark takes effect only when the error counts as
+    /// an attempt.
     #[doc(alias = "circuit open")]
     #[must_use]
     pub fn untried(mut self) -> Self {
@@ -225,6 +263,30 @@ impl DeliveryError {
         self.kind == Kind::Busy
     }
 
+    /// Returns `true` if the error was created with [`throttled`](Self::throttled).
+    pub fn is_throttled(&self) -> bool {
+        self.kind == Kind::Throttled
+    }
+
+    /// Returns `true` if no further send to the receiver may start, even in the same batch.
+    ///
+    /// A [`busy`](Self::busy) error without a requested delay does not stop sends. The relay needs
+    /// the results of the later events to determine whether this event caused the error.
+    pub(crate) fn stops_sends(&self) -> bool {
+        match self.kind {
+            Kind::Unavailable => true,
+            Kind::Busy => self.retry_after.is_some(),
+            Kind::Failed | Kind::Throttled | Kind::NotStarted => false,
+        }
+    }
+
+    /// Reclassifies the error as [`throttled`](Self::throttled) for `wait`.
+    #[cfg(feature = "webhook")]
+    pub(super) fn into_throttled(mut self, wait: Duration) -> Self {
+        self.kind = Kind::Throttled;
+        self.retry_after(wait)
+    }
+
     /// Reclassifies the error as [`failed`](Self::failed), so that it counts as an attempt.
     pub(crate) fn into_failed(mut self) -> Self {
         self.kind = Kind::Failed;
@@ -242,7 +304,8 @@ impl DeliveryError {
         self.is_not_started()
     }
 
-    /// Returns the delay that was set with [`retry_after`](Self::retry_after).
+    /// Returns the delay that was set with [`retry_after`](Self::retry_after) or
+    /// [`throttled`](Self::throttled).
     pub fn wait(&self) -> Option<Duration> {
         self.retry_after
     }
@@ -273,4 +336,24 @@ impl DeliveryError {
 /// Returns the error message for a panic that was caught in a delivery.
 pub(crate) fn panic_text(panic: &(dyn Any + Send)) -> String {
     format!("the delivery panicked: {}", panic_message(panic))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_outage_of_the_whole_receiver_stops_sends() {
+        let wait = Duration::from_secs(1);
+        for (error, stops_sends) in [
+            (DeliveryError::unavailable(""), true),
+            (DeliveryError::busy("").retry_after(wait), true),
+            (DeliveryError::busy(""), false),
+            (DeliveryError::throttled("", wait), false),
+            (DeliveryError::failed("").retry_after(wait), false),
+            (DeliveryError::not_started(), false),
+        ] {
+            assert_eq!(error.stops_sends(), stops_sends, "{error:?}");
+        }
+    }
 }

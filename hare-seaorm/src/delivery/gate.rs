@@ -1,9 +1,9 @@
-//! Makes the batches of one relay start in order, while letting them overlap at the end.
+//! Makes the batches of one pipeline start in order, while letting them overlap at the end.
 //!
 //! There is a single [`BatchPermit`], and a batch must hold it to start. A delivery can drop the
 //! permit as soon as it has started its last send. The delivery's `deliver_batch` call is then
 //! *draining*: the call only waits for responses. The next batch can start in the meantime, so one
-//! slow send does not stall the relay.
+//! slow send does not stall the pipeline.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -81,6 +81,24 @@ pub(crate) struct BatchPermit {
 }
 
 impl BatchPermit {
+    /// Waits until a send can start without queuing behind earlier batches, and returns how many
+    /// can.
+    ///
+    /// The result stays valid while the permit is held, because no other batch starts sends.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub(crate) async fn free_sends(&self) -> usize {
+        let semaphores = Vec::from_iter(self.send_semaphores.by_delivery.lock().values().cloned());
+        let mut free = self.send_semaphores.concurrency;
+        for semaphore in semaphores {
+            drop(semaphore.acquire().await);
+            free = free.min(semaphore.available_permits());
+        }
+        free.max(1)
+    }
+
     /// Returns the semaphore that limits the sends in flight of the delivery at `delivery_address`.
     ///
     /// The delivery must keep the `Arc` until its `deliver_batch` call returns, because
@@ -96,8 +114,8 @@ impl BatchPermit {
 
 /// The semaphores that limit the sends in flight.
 ///
-/// Each delivery has a separate semaphore, so that a delivery that hangs cannot starve the other
-/// deliveries of a router.
+/// A pipeline normally has one delivery. It has several if a router is wrapped in a single
+/// receiver. Each then has a separate semaphore, so that one that hangs cannot starve the others.
 #[derive(Debug)]
 struct SendSemaphores {
     /// The number of permits of each semaphore.

@@ -7,10 +7,32 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use tracing::Instrument;
 
 use super::batch::{DeliveryResult, fail_all};
-use super::{BatchLimits, DeliveryError, OutboxDelivery, StopSignal, panic_text};
+use super::{BatchLimits, DeliveryError, OutboxDelivery, StopSignal, panic_text, span};
 use crate::outbox::OutboxEvent;
+
+/// Runs [`deliver_batch`] in a `hare.deliver_batch` span.
+///
+/// A relay calls its root delivery with this function. A router calls its deliveries with
+/// [`deliver_batch`], so that each batch has only one span.
+///
+/// # Cancel safety
+///
+/// If cancelled, the events in flight may or may not have reached the receiver.
+pub(crate) async fn deliver_traced_batch<M: OutboxEvent>(
+    delivery: &dyn OutboxDelivery<M>,
+    events: &[M],
+    limits: BatchLimits,
+) -> Vec<DeliveryResult> {
+    let batch_span = span::for_batch(events);
+    let results = deliver_batch(delivery, events, limits)
+        .instrument(batch_span.clone())
+        .await;
+    span::record_results(&batch_span, &results);
+    results
+}
 
 /// Calls [`OutboxDelivery::deliver_batch`] and returns one result per event.
 ///

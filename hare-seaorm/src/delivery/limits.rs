@@ -28,17 +28,19 @@ pub struct BatchLimits {
     /// The relay's next batch waits until all clones of this permit are dropped. `None` if no other
     /// batch waits for this batch.
     pub(super) permit: Option<BatchPermit>,
-    /// Reports whether the relay still holds its lease on an event. `None` if the events are not
-    /// leased, for example in limits from [`new`](Self::new).
-    lease_holder: Option<Arc<dyn LeaseHolder>>,
+    /// `None` in limits from [`new`](Self::new), which allow every send.
+    control: Option<Arc<dyn SendControl>>,
 }
 
-/// Tracks the claimed events on which the relay still holds a lease.
-pub(crate) trait LeaseHolder: std::fmt::Debug + Send + Sync {
-    /// Returns `true` if the event with this sequence is still leased, so that its send may start.
+/// Lets the caller of a delivery stop sends that have not started yet.
+pub(crate) trait SendControl: std::fmt::Debug + Send + Sync {
+    /// Returns `true` if the send of this event may start.
     ///
     /// After returning `false` for a sequence, it must never return `true` for that sequence.
     fn may_start(&self, sequence: i64) -> bool;
+
+    /// Reports a failed send while the rest of its batch is still being sent.
+    fn send_failed(&self, sequence: i64, topic: &str, error: &DeliveryError);
 }
 
 impl BatchLimits {
@@ -52,7 +54,7 @@ impl BatchLimits {
             grace: Duration::from_secs(1),
             stop: StopSignal::default(),
             permit: None,
-            lease_holder: None,
+            control: None,
         }
     }
 
@@ -77,8 +79,8 @@ impl BatchLimits {
         self
     }
 
-    pub(crate) fn with_lease_holder(mut self, holder: Arc<dyn LeaseHolder>) -> Self {
-        self.lease_holder = Some(holder);
+    pub(crate) fn with_send_control(mut self, control: Arc<dyn SendControl>) -> Self {
+        self.control = Some(control);
         self
     }
 
@@ -92,14 +94,23 @@ impl BatchLimits {
 
     /// Returns `true` if the delivery may start sending `event`.
     ///
-    /// Returns `false` if the relay is shutting down or may have lost its lease on the event. The
-    /// lease can be lost, for example, if the process stalls for longer than the lease duration.
+    /// Returns `false` if the relay is shutting down, if the event's receiver has just become
+    /// unavailable, or if the relay may have lost its lease on the event. The lease can be lost,
+    /// for example, if the process stalls for longer than the lease duration.
     ///
     /// Call this method immediately before each send. If it returns `false`, return
     /// [`DeliveryError::not_started`] for this event and for the later events of its ordering key.
     pub fn may_start(&self, event: &impl OutboxEvent) -> bool {
-        let is_leased = |holder: &Arc<dyn LeaseHolder>| holder.may_start(event.sequence());
-        !self.is_stopping() && self.lease_holder.as_ref().is_none_or(is_leased)
+        let allows = |control: &Arc<dyn SendControl>| control.may_start(event.sequence());
+        !self.is_stopping() && self.control.as_ref().is_none_or(allows)
+    }
+
+    /// Reports a failed send before the batch has ended, so that an outage stops the sends that
+    /// have not started yet.
+    pub(crate) fn report_failure(&self, event: &impl OutboxEvent, error: &DeliveryError) {
+        if let Some(control) = &self.control {
+            control.send_failed(event.sequence(), event.topic(), error);
+        }
     }
 
     /// Deprecated name of [`may_start`](Self::may_start).

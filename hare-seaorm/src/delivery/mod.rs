@@ -18,7 +18,6 @@ mod cloud_events;
 mod deduplication;
 mod error;
 mod gate;
-mod glob;
 mod guard;
 mod headers;
 #[cfg(feature = "kafka")]
@@ -31,10 +30,13 @@ mod one_by_one;
 #[cfg(feature = "rabbitmq")]
 pub(crate) mod rabbitmq;
 mod receipt;
+mod receiver;
+mod receivers;
 #[cfg(feature = "redis")]
 pub(crate) mod redis;
 mod router;
 pub(crate) mod signature;
+mod span;
 mod stop;
 #[cfg(any(feature = "nats", feature = "redis"))]
 mod tls;
@@ -57,13 +59,13 @@ pub(crate) use deduplication::REPLAY_ID_HEADER;
 pub use deduplication::deduplication_id;
 pub use error::DeliveryError;
 pub(crate) use error::{MAX_RETRY_AFTER, panic_text};
-pub(crate) use gate::BatchGate;
-pub(crate) use guard::deliver_batch;
+pub(crate) use gate::{BatchGate, BatchPermit};
+pub(crate) use guard::deliver_traced_batch;
 pub use headers::HeaderNames;
 #[cfg(feature = "kafka")]
 pub use kafka::KafkaDelivery;
 pub use limits::BatchLimits;
-pub(crate) use limits::LeaseHolder;
+pub(crate) use limits::SendControl;
 pub use memory::MemoryDelivery;
 #[cfg(feature = "nats")]
 pub use nats::NatsDelivery;
@@ -71,6 +73,9 @@ use one_by_one::deliver_one_by_one;
 #[cfg(feature = "rabbitmq")]
 pub use rabbitmq::RabbitMqDelivery;
 pub use receipt::Receipt;
+pub use receiver::Receiver;
+pub(crate) use receivers::ReceiverSpec;
+pub use receivers::Receivers;
 pub use router::TopicRouter;
 pub(crate) use stop::StopSignal;
 #[cfg(feature = "webhook")]
@@ -161,11 +166,48 @@ pub trait OutboxDelivery<M: OutboxEvent = outbox::Model>: Send + Sync + 'static 
         Ok(())
     }
 
-    /// Returns an id for the receiver of `topic`, if the delivery has several receivers.
+    /// Returns the delivery's receivers. The relay runs an independent pipeline for each.
     ///
-    /// When a receiver is unavailable, the relay pauses only that receiver's topics. The id can be
-    /// any number that distinguishes the receivers, and must always be the same for a given topic.
-    /// The default, `None`, means that the delivery has a single receiver.
+    /// The default is a single receiver that gets every topic. A [`TopicRouter`] has one receiver
+    /// for each of its deliveries, and a [`Receiver`] has a name and limits.
+    ///
+    /// Implement this method only in a delivery that wraps another, and forward the call. Otherwise
+    /// all routes of a wrapped router share one pipeline, and the limits of a wrapped `Receiver`
+    /// are ignored. Every pipeline sends its events through the wrapper.
+    ///
+    /// ```
+    /// use hare_seaorm::delivery::{DeliveryError, OutboxDelivery, Receipt, Receivers};
+    /// use hare_seaorm::outbox;
+    ///
+    /// struct Logged<D>(D);
+    ///
+    /// #[async_trait::async_trait]
+    /// impl<D: OutboxDelivery> OutboxDelivery for Logged<D> {
+    ///     async fn deliver(&self, event: &outbox::Model) -> Result<Receipt, DeliveryError> {
+    ///         println!("sending {}", event.topic);
+    ///         self.0.deliver(event).await
+    ///     }
+    ///
+    ///     fn receivers(&self) -> Receivers {
+    ///         self.0.receivers()
+    ///     }
+    ///
+    ///     // Forward `check`, `close` and the other methods in the same way.
+    /// }
+    /// ```
+    fn receivers(&self) -> Receivers {
+        Receivers::default()
+    }
+
+    /// Returns an id for the *destination* of `topic`, if the delivery has several that can become
+    /// unavailable independently, such as Kafka topics.
+    ///
+    /// The destinations of a receiver share its pipeline and its limits. When one is unavailable,
+    /// the relay pauses only that destination's topics. To isolate destinations that can be slow,
+    /// give them separate routes in a [`TopicRouter`].
+    ///
+    /// The id can be any number that distinguishes the destinations, and must always be the same
+    /// for a given topic. The default, `None`, means that the delivery has a single destination.
     fn receiver_of(&self, topic: &str) -> Option<u64> {
         let _ = topic;
         None
@@ -210,6 +252,9 @@ impl<M: OutboxEvent, D: OutboxDelivery<M> + ?Sized> OutboxDelivery<M> for Arc<D>
     }
     fn check(&self) -> Result<(), ConfigError> {
         (**self).check()
+    }
+    fn receivers(&self) -> Receivers {
+        (**self).receivers()
     }
     fn receiver_of(&self, topic: &str) -> Option<u64> {
         (**self).receiver_of(topic)

@@ -2,13 +2,14 @@
 //! `OutboxDelivery::deliver_batch`.
 
 use std::panic::AssertUnwindSafe;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream};
-use tracing::{Instrument, info_span};
+use tracing::Instrument;
 
 use super::batch::{DeliveryResult, in_order};
-use super::{BatchLimits, DeliveryError, panic_text};
+use super::{BatchLimits, DeliveryError, panic_text, span};
 use crate::outbox::OutboxEvent;
 
 /// A function that sends one event.
@@ -60,27 +61,41 @@ pub(super) async fn deliver_one_by_one<'a, M: OutboxEvent>(
     in_order(results.collect().await)
 }
 
-/// Sends one event in a `hare.deliver` span, and converts a timeout or a panic into a failure.
+/// Sends one event in a `hare.deliver` span, and reports a failure to `limits`.
 ///
-/// Returns [`DeliveryError::not_started`] without sending if the relay is stopping or has lost the
-/// lease.
+/// The caller must hold the send's concurrency slot until this function returns. Otherwise the next
+/// send could start before the relay knows that the receiver is unavailable.
+///
+/// Returns [`DeliveryError::not_started`] without sending if [`BatchLimits::may_start`] returns
+/// `false`.
 async fn send_event<'a, M: OutboxEvent>(
     deliver: &DeliverFn<'a, M>,
     event: &'a M,
     limits: &BatchLimits,
 ) -> DeliveryResult {
     limits.check_may_start(event)?;
-    let span = info_span!(
-        "hare.deliver",
-        sequence = event.sequence(),
-        event_id = %event.id(),
-        topic = event.topic()
-    );
+    let event_span = span::for_event(event);
+    let result = send_within(deliver, event, limits.timeout)
+        .instrument(event_span.clone())
+        .await;
+    if let Err(error) = &result {
+        limits.report_failure(event, error);
+    }
+    span::record_results(&event_span, std::slice::from_ref(&result));
+    result
+}
+
+/// Calls `deliver`, and converts a timeout or a panic into a failure.
+async fn send_within<'a, M: OutboxEvent>(
+    deliver: &DeliverFn<'a, M>,
+    event: &'a M,
+    timeout: Duration,
+) -> DeliveryResult {
     // Call `deliver` inside the `async` block, so that `catch_unwind` also catches a panic that
     // occurs before `deliver` returns its future.
     let sending = AssertUnwindSafe(async { deliver(event).await }).catch_unwind();
-    tokio::time::timeout(limits.timeout, sending.instrument(span))
+    tokio::time::timeout(timeout, sending)
         .await
-        .map_err(|_| DeliveryError::failed(format!("not delivered within {:?}", limits.timeout)))?
+        .map_err(|_| DeliveryError::failed(format!("not delivered within {timeout:?}")))?
         .map_err(|panic| DeliveryError::failed(panic_text(&*panic)))?
 }

@@ -16,11 +16,16 @@ use futures_util::future::join_all;
 use itertools::Itertools;
 
 use super::batch::{in_order, split_failures};
-use super::glob::Glob;
 use super::guard::deliver_batch;
+use super::receivers::{DEFAULT_NAME, DestinationFn, Receivers};
 use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, panic_text};
 use crate::error::ConfigError;
+use crate::event::glob::Glob;
+use crate::event::routes::RouteFilter;
 use crate::outbox::{self, OutboxEvent};
+
+/// The name of the receiver whose pipeline fails the events that have no route.
+const UNROUTED_NAME: &str = "unrouted";
 
 /// Routes each event to a delivery according to its topic.
 ///
@@ -35,7 +40,7 @@ use crate::outbox::{self, OutboxEvent};
 /// });
 /// let router = TopicRouter::new()
 ///     .route("shop.order.*", warehouse.clone())
-///     .route("shop.stock.counted", warehouse) // both routes share one batch
+///     .route("shop.stock.counted", warehouse) // both routes share one pipeline
 ///     .default_route(audit);
 /// # fn is_delivery(_: &impl hare_seaorm::OutboxDelivery) {} is_delivery(&router);
 /// ```
@@ -56,22 +61,35 @@ use crate::outbox::{self, OutboxEvent};
 /// the order in which the routes were added, and then the default route. An event without a route
 /// fails: it is retried and eventually becomes a dead letter.
 ///
-/// # Batches and concurrency
+/// # Receivers
 ///
-/// The router splits each batch by delivery and calls all deliveries concurrently. Each delivery
-/// can use the relay's full `concurrency`. If several routes share one `Arc`, that delivery
-/// receives a single batch and is closed once.
+/// Each delivery of a router is a separate *receiver*. The relay runs one pipeline per receiver,
+/// which claims only that receiver's topics and can use the relay's full `concurrency`. Wrap a
+/// delivery in a [`Receiver`](super::Receiver) to give it a name and limits of its own.
+///
+/// If several routes share one `Arc`, they share one pipeline, and the delivery is closed once.
+/// Each pipeline runs its own queries. To serve hundreds of deliveries with one pipeline, wrap
+/// their router in a `Receiver`.
+///
+/// | Receiver | Name |
+/// |---|---|
+/// | A `Receiver` | Its own name |
+/// | Any other delivery | The pattern of its first route, or `default` for the default route |
+/// | Events without a route | `unrouted` |
+/// | A route of a nested router | The outer and the inner name, as in `shop.*/*.paid` |
+///
+/// If a derived name is already in use, it gets a suffix such as `#2`. Two different `Receiver`s
+/// with the same name prevent the relay from starting.
 ///
 /// # Unavailable and slow receivers
 ///
-/// If a receiver is unavailable, only its own events wait. If the waiting events span more than 512
-/// topics, the relay pauses all routes.
+/// An unavailable or slow receiver delays only its own events, and the events behind them in the
+/// same ordering key.
 ///
-/// A slow delivery delays the next batch for every route. If the delivery sends events
-/// individually, the next batch waits until the last send has started. If the delivery sends whole
-/// batches, the next batch usually waits until the call returns. This can take several times the
-/// [`delivery_timeout`](crate::OutboxRelay::delivery_timeout). To isolate a slow delivery, give it
-/// a separate relay with [`topics`](crate::OutboxRelay::topics).
+/// The events of a key stay in order across routes, because a pipeline claims an event only after
+/// the earlier events of its key have been delivered by the other pipelines. A key that alternates
+/// between routes therefore takes one claim per switch. If the order between routes does not
+/// matter, give their events different ordering keys.
 #[doc(alias = "routing", alias = "dispatch", alias = "glob")]
 #[derive_where(Debug, Default)]
 pub struct TopicRouter<M = outbox::Model> {
@@ -84,6 +102,9 @@ pub struct TopicRouter<M = outbox::Model> {
     /// The deliveries that the routes point to. Each occurs once, even if several routes use it.
     #[derive_where(skip)]
     deliveries: Vec<Arc<dyn OutboxDelivery<M>>>,
+    /// The name of the first route of each of `deliveries`.
+    #[derive_where(skip)]
+    route_names: Vec<String>,
     /// One error message for each invalid route.
     #[derive_where(skip)]
     problems: Vec<String>,
@@ -123,7 +144,7 @@ impl<M: OutboxEvent> TopicRouter<M> {
     #[must_use]
     pub fn route(mut self, pattern: impl Into<String>, delivery: impl OutboxDelivery<M>) -> Self {
         let pattern = pattern.into();
-        let delivery_index = self.register_delivery(delivery);
+        let delivery_index = self.register_delivery(&pattern, delivery);
         match Glob::parse(&pattern) {
             Ok(_) if self.has_route(&pattern) => self.problems.push(format!(
                 "the route `{pattern}` is defined twice: remove one of the definitions"
@@ -149,13 +170,13 @@ impl<M: OutboxEvent> TopicRouter<M> {
     #[doc(alias = "fallback")]
     #[must_use]
     pub fn default_route(mut self, delivery: impl OutboxDelivery<M>) -> Self {
-        self.default = Some(self.register_delivery(delivery));
+        self.default = Some(self.register_delivery(DEFAULT_NAME, delivery));
         self
     }
 
     /// Adds `delivery` to `deliveries` and returns its index. If the same object was added before,
     /// for example through a clone of an `Arc`, returns the existing index.
-    fn register_delivery(&mut self, delivery: impl OutboxDelivery<M>) -> usize {
+    fn register_delivery(&mut self, route_name: &str, delivery: impl OutboxDelivery<M>) -> usize {
         let delivery: Arc<dyn OutboxDelivery<M>> = Arc::new(delivery);
         let existing = self
             .deliveries
@@ -165,6 +186,7 @@ impl<M: OutboxEvent> TopicRouter<M> {
             return index;
         }
         self.deliveries.push(delivery);
+        self.route_names.push(route_name.to_owned());
         self.deliveries.len() - 1
     }
 
@@ -202,6 +224,28 @@ impl<M: OutboxEvent> TopicRouter<M> {
         })
     }
 
+    /// Returns the index of the delivery to which all of `events` go, if there is one.
+    fn common_delivery(&self, events: &[M]) -> Option<usize> {
+        events
+            .iter()
+            .map(|event| self.select_delivery(event).ok())
+            .all_equal_value()
+            .ok()?
+    }
+
+    /// Returns the receivers of the delivery at `index`, whose topics `filter` selects. The index
+    /// after the last delivery stands for the events without a route.
+    fn receivers_at(&self, index: usize, filter: RouteFilter) -> Receivers {
+        let Some(delivery) = self.deliveries.get(index).cloned() else {
+            let destination_of: DestinationFn = Arc::new(|_: &str| None);
+            return Receivers::default().behind_route(UNROUTED_NAME, filter, &destination_of);
+        };
+        let receivers = delivery.receivers();
+        let destination_of: DestinationFn =
+            Arc::new(move |topic: &str| delivery.receiver_of(topic));
+        receivers.behind_route(&self.route_names[index], filter, &destination_of)
+    }
+
     /// Returns the distinct names of the outbox columns in which the deliveries store their
     /// reports.
     fn report_columns(&self) -> BTreeSet<&str> {
@@ -224,6 +268,10 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
         events: &[M],
         limits: BatchLimits,
     ) -> Vec<Result<Receipt, DeliveryError>> {
+        // A pipeline's batch usually has a single delivery, so its events need not be cloned.
+        if let Some(index) = self.common_delivery(events) {
+            return deliver_batch(&*self.deliveries[index], events, limits).await;
+        }
         let mut sub_batches: HashMap<usize, SubBatch<M>> = HashMap::new();
         let (routed, mut results) =
             split_failures(events.iter().map(|event| self.select_delivery(event)));
@@ -248,7 +296,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
         in_order(results)
     }
 
-    /// Validates the routes and each delivery.
+    /// Validates the routes, each delivery and the names of the receivers.
     fn check(&self) -> Result<(), ConfigError> {
         let mut problems = self.problems.clone();
         if self.deliveries.is_empty() {
@@ -268,18 +316,49 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
                 problems.extend(error.problems);
             }
         }
+        let receivers = self.receivers();
+        for name in receivers.explicit_names().duplicates() {
+            let problem = format!(
+                "two different receivers are named `{name}`: rename one, \
+                 or share one `Receiver` between the routes through an `Arc`"
+            );
+            // A nested router may have reported the name already.
+            if !problems.contains(&problem) {
+                problems.push(problem);
+            }
+        }
         ConfigError::check(problems)
     }
 
-    /// Returns an id for the receiver of `topic`: a hash of the index of the topic's delivery and
-    /// of that delivery's own receiver id.
+    /// Returns the receivers of each delivery, and `unrouted` if a topic can lack a route.
     ///
-    /// The index alone is not enough, because one delivery can have several receivers. For example,
-    /// a Kafka delivery can treat each topic as a separate receiver.
+    /// A delivery is left out if earlier routes of the form `prefix*` take all its topics.
+    fn receivers(&self) -> Receivers {
+        let unrouted = self.deliveries.len();
+        let globs = self
+            .patterns
+            .iter()
+            .map(|route| (&route.glob, route.delivery_index));
+        let otherwise = self.default.unwrap_or(unrouted);
+        let routes = RouteFilter::partition(&self.exact, globs, otherwise, unrouted + 1)
+            .into_iter()
+            .enumerate()
+            .filter(|(_, filter)| filter.constant_verdict() != Some(false))
+            .map(|(index, filter)| self.receivers_at(index, filter));
+        Receivers::combined(routes)
+    }
+
+    /// Returns an id for the destination of `topic`: a hash of the index of the topic's delivery
+    /// and of that delivery's own destination id.
+    ///
+    /// The relay uses this id if all routes share one pipeline, as they do inside a
+    /// [`Receiver`](super::Receiver). The index alone is not enough, because one delivery can have
+    /// several destinations, such as Kafka topics.
     fn receiver_of(&self, topic: &str) -> Option<u64> {
         let delivery_index = self.delivery_index(topic);
-        let receiver = delivery_index.and_then(|index| self.deliveries[index].receiver_of(topic));
-        Some(BuildHasherDefault::<DefaultHasher>::new().hash_one((delivery_index, receiver)))
+        let destination =
+            delivery_index.and_then(|index| self.deliveries[index].receiver_of(topic));
+        Some(BuildHasherDefault::<DefaultHasher>::new().hash_one((delivery_index, destination)))
     }
 
     fn report_column(&self) -> Option<&str> {

@@ -1,6 +1,7 @@
 //! The signal that starts the graceful shutdown of a relay.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::watch;
 
@@ -34,5 +35,23 @@ impl StopSignal {
         let mut receiver = self.0.subscribe();
         // `wait_for` fails only if the sender is dropped, and `self` keeps it alive.
         drop(receiver.wait_for(|requested| *requested).await);
+    }
+
+    /// Awaits `work`, but for at most `grace` after the stop is requested. Returns `None` if `work`
+    /// was cancelled.
+    pub(crate) async fn with_grace<T>(
+        &self,
+        grace: Duration,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        let expired = async {
+            self.requested().await;
+            tokio::time::sleep(grace).await;
+        };
+        tokio::select! {
+            biased;
+            output = work => Some(output),
+            () = expired => None,
+        }
     }
 }

@@ -6,10 +6,13 @@ pub(crate) mod backlog;
 mod columns;
 mod dead_letter;
 mod erased;
+pub(crate) mod glob;
 mod headers;
 pub(crate) mod listed;
 mod model;
+pub(crate) mod rate_limit;
 mod recorded;
+pub(crate) mod routes;
 mod status;
 pub(crate) mod topics;
 
@@ -21,3 +24,6 @@ pub(crate) use headers::{Headers, abbreviate};
 pub use model::{OutboxEntity, OutboxEvent};
 pub use recorded::RecordedChanges;
 pub use status::Status;
+
+/// The default memory budget of relays, replays and backfills, in bytes.
+pub(crate) const DEFAULT_MEMORY_BUDGET: usize = 64 * 1024 * 1024;

@@ -8,8 +8,11 @@
 //! counts and cleans up. Tested in `tests/it/relay/topics.rs`.
 
 use std::fmt;
+use std::sync::Arc;
 
 use itertools::Itertools;
+
+use super::routes::RouteFilter;
 
 /// A pattern that matches one topic by name, or all topics with a prefix.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,12 +80,15 @@ impl fmt::Display for TopicPattern {
     }
 }
 
-/// Selects the topics that match an included pattern and no excluded pattern.
+/// Selects the topics that match an included pattern and no excluded pattern, and that pass all
+/// route filters.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct TopicFilter {
     /// `None` includes every topic, and an empty list includes none.
     pub(crate) included: Option<Vec<TopicPattern>>,
     pub(crate) excluded: Vec<TopicPattern>,
+    /// Restricts the filter to the topics of one receiver. Empty for every topic.
+    pub(crate) routes: Vec<Arc<RouteFilter>>,
 }
 
 impl TopicFilter {
@@ -90,7 +96,9 @@ impl TopicFilter {
     pub(crate) fn includes(&self, topic: &str) -> bool {
         let matches_any =
             |patterns: &[TopicPattern]| patterns.iter().any(|pattern| pattern.matches(topic));
-        self.included.as_deref().is_none_or(matches_any) && !matches_any(&self.excluded)
+        self.included.as_deref().is_none_or(matches_any)
+            && !matches_any(&self.excluded)
+            && self.routes.iter().all(|route| route.includes(topic))
     }
 
     /// Returns this filter with `topics` excluded as well.
@@ -111,7 +119,7 @@ impl TopicFilter {
     }
 
     /// Returns true if the list of included patterns is empty, so that no topic can match. Excluded
-    /// patterns are not considered.
+    /// patterns and routes are not considered.
     pub(crate) fn matches_nothing(&self) -> bool {
         self.included.as_ref().is_some_and(Vec::is_empty)
     }
@@ -155,6 +163,7 @@ mod tests {
             Self {
                 included: Some(patterns(included)),
                 excluded: patterns(excluded),
+                routes: Vec::new(),
             }
         }
     }

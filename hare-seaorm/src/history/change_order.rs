@@ -66,7 +66,11 @@ fn remove_outbox_copies(changes: &mut Vec<Change>) {
 /// milliseconds. When a parent's delete cascades to a child, the child's event is stored first but
 /// has the later `written_at`. So `written_at` alone would reverse the stored order. On other
 /// databases `sqlite_foreign_keys` is empty, which disables the rule.
-fn compare_across_outboxes(sqlite_foreign_keys: &[ForeignKey], a: &Change, b: &Change) -> Ordering {
+pub(super) fn compare_across_outboxes(
+    sqlite_foreign_keys: &[ForeignKey],
+    a: &Change,
+    b: &Change,
+) -> Ordering {
     let cascaded_first = || {
         let a_is_cascaded = may_cascade_from(sqlite_foreign_keys, a, b);
         let b_is_cascaded = may_cascade_from(sqlite_foreign_keys, b, a);

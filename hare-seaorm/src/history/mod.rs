@@ -84,6 +84,10 @@
 //!
 //! # Performance
 //!
+//! [`of`], [`of_id`] and [`with_header`] are unbounded: they hold all matching changes in memory.
+//! [`of_paged`], [`of_id_paged`] and [`with_header_paged`] return the same changes one page at a
+//! time. See [`PageOptions`] for an example.
+//!
 //! `hare_history` has an index for looking up a row's events. To add that index to `hare_outbox`,
 //! run `hare_seaorm_migration::previous_event_migrations()`. Without the index, PostgreSQL and
 //! SQLite scan the whole table. Loading a history also queries the row itself.
@@ -105,10 +109,12 @@ mod entity;
 mod erasure;
 mod image;
 mod keys;
+mod paging;
 mod read;
 mod recorded;
 mod renames;
 mod retention;
+mod scanner;
 mod source;
 mod step;
 mod step_order;
@@ -120,6 +126,9 @@ pub use change::Change;
 pub use difference::Difference;
 pub use entity::{ActiveModel, Column, Entity, Model, PrimaryKey, Relation};
 pub use erasure::erase;
+pub use paging::{
+    ChangePage, Cursor, HistoryPage, PageOptions, of_id_paged, of_paged, with_header_paged,
+};
 pub use read::{of, of_id, with_header};
 pub use retention::cleanup;
 pub use timeline::History;

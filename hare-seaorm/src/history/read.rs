@@ -38,6 +38,9 @@ use crate::store::horizon::{self, Horizon};
 ///
 /// With `payload = "before_and_after"`, the history reaches back past changes of the primary key.
 ///
+/// The result is unbounded: it holds all of the row's changes in memory. To read a long history,
+/// use [`of_paged`](super::of_paged).
+///
 /// # Errors
 ///
 /// - [`Error::Unsupported`] if the entity has a `sink`, because no outbox stores its changes.
@@ -60,6 +63,9 @@ where
 }
 
 /// Loads the history of a row by its primary key, even if the row was deleted.
+///
+/// The result is unbounded: it holds all of the row's changes in memory. To read a long history,
+/// use [`of_id_paged`](super::of_id_paged).
 ///
 /// # Errors
 ///
@@ -84,6 +90,9 @@ pub async fn of_id<E: CapturedEntity>(
 /// It scans every outbox table in full. On PostgreSQL, an [index on the header](super#performance)
 /// avoids the scan.
 ///
+/// The result is unbounded: it holds all matching changes in memory. If there can be many, use
+/// [`with_header_paged`](super::with_header_paged).
+///
 /// # Errors
 ///
 /// - [`Error::Validation`] if `value` cannot be serialised as JSON.
@@ -100,21 +109,9 @@ pub async fn with_header<T: Serialize + ?Sized>(
 ) -> Result<Vec<Change>, Error> {
     let conn = Conn::new(db);
     let value = JsonText::of(value)?;
-    let outboxes: BTreeSet<&TableName> = capture::all_captured()
-        .filter(|entity| entity.code != Code::Sink)
-        .flat_map(|entity| [&entity.outbox.table, history_table(entity)])
-        .collect();
     let mut changes = Vec::new();
-    for outbox in outboxes {
-        check_readable(conn, outbox)?;
+    for outbox in event_tables(conn).await? {
         let names = table_names(conn, outbox);
-        // Skip a missing table. Some of the program's entities may be in another database.
-        if !store::table_exists(conn, &names)
-            .await
-            .map_err(read_error)?
-        {
-            continue;
-        }
         let events = store::events_with_header(conn, &names, name, &value)
             .await
             .map_err(read_error)?;
@@ -128,17 +125,42 @@ pub async fn with_header<T: Serialize + ?Sized>(
     }
     check_tenants_of(conn, &changes).await?;
     let mut changes = sort_changes(conn, changes).await.map_err(read_error)?;
+    keep_times_monotonic_per_row(&mut changes);
+    Ok(changes)
+}
+
+/// Returns the existing tables that hold the events of captured entities, sorted by name.
+pub(super) async fn event_tables(conn: Conn<'_>) -> Result<Vec<&'static TableName>, Error> {
+    let declared: BTreeSet<&'static TableName> = capture::all_captured()
+        .filter(|entity| entity.code != Code::Sink)
+        .flat_map(|entity| [&entity.outbox.table, history_table(entity)])
+        .collect();
+    let mut existing = Vec::new();
+    for table in declared {
+        check_readable(conn, table)?;
+        // Skip a missing table. Some of the program's entities may be in another database.
+        if store::table_exists(conn, &table_names(conn, table))
+            .await
+            .map_err(read_error)?
+        {
+            existing.push(table);
+        }
+    }
+    Ok(existing)
+}
+
+/// Applies [`keep_time_monotonic`] to the changes of each row.
+pub(super) fn keep_times_monotonic_per_row(changes: &mut [Change]) {
     let mut latest_by_row = HashMap::new();
-    for change in &mut changes {
+    for change in changes {
         let row = (change.model.clone(), change.pk.as_str().to_owned());
         let latest = latest_by_row.entry(row).or_insert(change.occurred_at);
         keep_time_monotonic(change, latest);
     }
-    Ok(changes)
 }
 
 /// Returns true if the change has the header `name` with this JSON value.
-fn has_header(change: &Change, name: &str, value: &JsonText) -> bool {
+pub(super) fn has_header(change: &Change, name: &str, value: &JsonText) -> bool {
     let headers = parse_object(Some(&change.headers));
     let expected = value.parse::<Box<RawValue>>();
     match (headers.get(name), expected) {
@@ -151,7 +173,7 @@ fn has_header(change: &Change, name: &str, value: &JsonText) -> bool {
 ///
 /// `latest` is the time of the row's previous change. Both `latest` and the change's time are set
 /// to the later of the two.
-fn keep_time_monotonic(change: &mut Change, latest: &mut DateTimeUtc) {
+pub(super) fn keep_time_monotonic(change: &mut Change, latest: &mut DateTimeUtc) {
     *latest = change.occurred_at.max(*latest);
     change.occurred_at = *latest;
 }
@@ -231,7 +253,7 @@ async fn load_changes_and_state(
 
 /// Fails if the row seems to have earlier events under a label that the entity does not declare.
 /// `earliest` is the row's earliest known state.
-async fn check_undeclared_rename(
+pub(super) async fn check_undeclared_rename(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
     key: &Key,
@@ -257,7 +279,10 @@ async fn check_undeclared_rename(
 }
 
 /// Returns the entity's horizon: the time up to which its events may have been deleted.
-async fn load_horizon(conn: Conn<'_>, entity: &'static AnyEntity) -> Result<Horizon, Error> {
+pub(super) async fn load_horizon(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+) -> Result<Horizon, Error> {
     // Horizons are recorded per topic, so list the entity's topics. `topics` is `None` if a
     // function chooses them at run time. `horizon::read` then returns the latest horizon of any
     // topic.
@@ -277,6 +302,8 @@ async fn load_horizon(conn: Conn<'_>, entity: &'static AnyEntity) -> Result<Hori
 /// continues under the row's old key. Under an old key, it omits the changes of other rows that had
 /// that key earlier or later. Under `key` itself, it keeps the changes of earlier rows, such as one
 /// that was deleted and inserted again.
+///
+/// Paged reads apply the same rules in `paging/key_path.rs`.
 async fn load_row_changes(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
@@ -326,7 +353,7 @@ async fn load_row_changes(
 
 /// Returns the row's old primary key if `change` changed it. Returns `None` if the key stayed the
 /// same, or if the event does not show the old key.
-fn previous_key(entity: &'static AnyEntity, change: &Change) -> Option<Key> {
+pub(super) fn previous_key(entity: &'static AnyEntity, change: &Change) -> Option<Key> {
     let old_key = key_from_image(entity, &parse_object(change.before.as_ref()))?;
     let new_key = key_from_pk(entity, &change.pk)?;
     let has_changed = key_text(entity, old_key.clone()).ok() != key_text(entity, new_key).ok();
@@ -362,7 +389,7 @@ async fn load_changes_under_key(
 
 /// Returns the ordering keys of a row's events: one for each label that its entity has had. Fails
 /// if the entity's events cannot be looked up by row.
-fn ordering_keys(entity: &'static AnyEntity, key: &Key) -> Result<Vec<String>, Error> {
+pub(super) fn ordering_keys(entity: &'static AnyEntity, key: &Key) -> Result<Vec<String>, Error> {
     let cannot_load = |reason: &str| {
         let reason = format!(
             "{reason}; add `history` to its capture options, or use `history::with_header` to \
@@ -393,10 +420,10 @@ fn ordering_keys(entity: &'static AnyEntity, key: &Key) -> Result<Vec<String>, E
 }
 
 /// The result of reading a row from its table.
-struct CurrentRow {
-    state: RowState,
+pub(super) struct CurrentRow {
+    pub(super) state: RowState,
     /// The primary key as the table spells it. `None` unless the row was found and decoded.
-    stored_key: Option<Key>,
+    pub(super) stored_key: Option<Key>,
 }
 
 impl CurrentRow {
@@ -422,7 +449,7 @@ impl CurrentRow {
 /// without the row, so three failures are tolerated. Missing RBAC permission and a failed query on
 /// a pool give [`RowState::Unknown`]. A row that the entity cannot decode gives
 /// [`RowState::WithoutValues`].
-async fn load_current_row(
+pub(super) async fn load_current_row(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
     key: &Key,

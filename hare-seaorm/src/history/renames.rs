@@ -4,16 +4,19 @@
 //! ordering key starts with the label and a colon, so renaming an entity changes its rows' ordering
 //! keys.
 
+use std::collections::HashSet;
+
 use itertools::Itertools;
 use sea_orm::DbErr;
 
 use super::change::Change;
 use super::keys::{key_text, key_text_from_pk};
 use super::recorded::RecordedRow;
+use super::scanner::Scanner;
 use super::source::{history_table, table_names};
 use crate::capture::{self, AnyEntity, Key, history_key};
 use crate::connection::Conn;
-use crate::store::history::{self as store, ReadMode};
+use crate::store::history::{self as store, Direction, EventFilter, EventSearch};
 
 /// How many of a table's oldest events are searched for undeclared labels.
 const MAX_SAMPLED_EVENTS: u64 = 1_000;
@@ -48,18 +51,30 @@ pub(super) async fn find_undeclared_label(
         .filter(|label| label.contains('.') && !is_declared(label))
         .filter_map(|label| history_key(entity, label, key.clone()).ok().flatten())
         .collect();
+    if candidate_keys.is_empty() {
+        return Ok(None);
+    }
     let row_key = key_text(entity, key.clone())?;
-    let events =
-        store::events_of_keys(conn, &names, &candidate_keys, 0, ReadMode::Snapshot).await?;
-    let mut last_change_per_label = events
-        .into_iter()
-        .rev()
-        .filter_map(|event| Change::from_stored(table, event))
-        .unique_by(|change| change.model.clone());
-    let found = last_change_per_label.find(|change| {
-        !is_declared(&change.model) && looks_like_row(change, entity, &row_key, earliest)
-    });
-    Ok(found.map(|change| change.model))
+    let search = EventSearch {
+        filter: EventFilter::Keys(candidate_keys),
+        after: 0,
+        before: i64::MAX,
+        direction: Direction::NewestFirst,
+    };
+    let mut scanner = Scanner::new(conn, table, search, usize::MAX);
+    let mut seen_labels = HashSet::new();
+    while let Some(changes) = scanner.next_changes().await? {
+        for change in changes {
+            let is_last_of_label = seen_labels.insert(change.model.clone());
+            if is_last_of_label
+                && !is_declared(&change.model)
+                && looks_like_row(&change, entity, &row_key, earliest)
+            {
+                return Ok(Some(change.model));
+            }
+        }
+    }
+    Ok(None)
 }
 
 /// Returns true if `label` is the current or a former label of any captured entity.

@@ -1,5 +1,4 @@
-//! Deleting old events when the application says so. A relay that does it by itself was given a
-//! [retention](super::Retention).
+//! Deletes old events on demand. For automatic deletion, see [`Retention`](super::Retention).
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -11,10 +10,10 @@ use crate::outbox::OutboxEntity;
 use crate::store::Store;
 use crate::store::cleanup::{BatchStart, CleanupFilter, FinalState};
 
-/// The most events deleted by one statement, unless it is told.
-pub(super) const BATCH: u64 = 1000;
+/// The default for the maximum number of events that one statement deletes.
+pub(super) const DEFAULT_BATCH_SIZE: u64 = 1000;
 
-type Progress<'r> = Box<dyn FnMut(u64) + Send + Sync + 'r>;
+type ProgressCallback<'r> = Box<dyn FnMut(u64) + Send + Sync + 'r>;
 
 /// A cleanup that deletes old events when it is awaited.
 ///
@@ -22,16 +21,16 @@ type Progress<'r> = Box<dyn FnMut(u64) + Send + Sync + 'r>;
 #[must_use = "a cleanup does nothing until it is awaited"]
 pub struct Cleanup<'r, E: OutboxEntity> {
     relay: &'r OutboxRelay<E>,
-    over: FinalState,
+    state: FinalState,
     older_than: Duration,
     batch_size: u64,
-    progress: Option<Progress<'r>>,
+    progress: Option<ProgressCallback<'r>>,
 }
 
 impl<E: OutboxEntity> std::fmt::Debug for Cleanup<'_, E> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Cleanup")
-            .field("over", &self.over)
+            .field("over", &self.state)
             .field("older_than", &self.older_than)
             .field("batch_size", &self.batch_size)
             .finish_non_exhaustive()
@@ -84,12 +83,12 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         self.cleanup(FinalState::DeadLettered, older_than)
     }
 
-    fn cleanup(&self, over: FinalState, older_than: Duration) -> Cleanup<'_, E> {
+    fn cleanup(&self, state: FinalState, older_than: Duration) -> Cleanup<'_, E> {
         Cleanup {
             relay: self,
-            over,
+            state,
             older_than,
-            batch_size: BATCH,
+            batch_size: DEFAULT_BATCH_SIZE,
             progress: None,
         }
     }
@@ -122,12 +121,12 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
     /// This method is cancel safe. It only reads.
     #[doc(alias = "dry run")]
     pub async fn count(&self) -> Result<u64, Error> {
-        let old = self.old()?;
-        self.relay.store().count_old(&old).await
+        let filter = self.filter()?;
+        self.relay.store().count_old(&filter).await
     }
 
-    /// Checks the options, and selects the events to delete.
-    fn old(&self) -> Result<CleanupFilter, ConfigError> {
+    /// Validates the options, and returns the filter for the events to delete.
+    fn filter(&self) -> Result<CleanupFilter, ConfigError> {
         let problem = check(
             "the `batch_size` of the cleanup",
             self.batch_size,
@@ -135,34 +134,35 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
         );
         self.relay.options.check(problem)?;
         Ok(CleanupFilter {
-            state: self.over,
+            state: self.state,
             older_than: self.older_than,
             topics: vec![self.relay.options.topics.filter()],
         })
     }
 
     async fn run(mut self) -> Result<u64, Error> {
-        let old = self.old()?;
+        let filter = self.filter()?;
         let store = self.relay.store();
         let mut deleted = 0;
-        let ended = self.delete(&store, &old, &mut deleted).await;
-        if self.over == FinalState::DeadLettered {
-            let gone_on = self.relay.go_on_behind(&store, deleted).await;
-            return ended.and(gone_on).map(|()| deleted);
+        let result = self.delete(&store, &filter, &mut deleted).await;
+        if self.state == FinalState::DeadLettered {
+            let unblocked = self.relay.unblock_keys(&store, deleted).await;
+            return result.and(unblocked).map(|()| deleted);
         }
-        ended.map(|()| deleted)
+        result.map(|()| deleted)
     }
 
-    /// Adds to `deleted` as it goes.
+    /// Deletes the matching events in batches. Updates `deleted` after each batch, so that the
+    /// count is available even after an error.
     async fn delete(
         &mut self,
         store: &Store,
-        old: &CleanupFilter,
+        filter: &CleanupFilter,
         deleted: &mut u64,
     ) -> Result<(), Error> {
         let mut start = Some(BatchStart::Oldest);
         while let Some(from) = start {
-            let batch = store.delete_old(old, from, self.batch_size).await?;
+            let batch = store.delete_old(filter, from, self.batch_size).await?;
             *deleted += batch.deleted;
             start = batch.next;
             if let Some(progress) = &mut self.progress {

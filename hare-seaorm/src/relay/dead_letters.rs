@@ -1,4 +1,5 @@
-//! Events that failed, for whoever decides what becomes of them.
+//! Operator actions on failed events: managing dead letters and retrying events that are in
+//! backoff.
 
 use uuid::Uuid;
 
@@ -12,14 +13,14 @@ use crate::store::dead_letters::{FailedEvent, FailedEventFilter, FailureState};
 use crate::store::operations::{Action, FinishedOperation};
 use crate::wakeup::SignalBatch;
 
-/// How many are retried or removed by one statement.
-const BATCH: u64 = 1024;
+/// The maximum number of events that one statement retries or deletes.
+const BATCH_SIZE: u64 = 1024;
 
-/// The most ids of a filter.
-const MOST_IDS: usize = 10_000;
+/// The maximum number of ids in a filter.
+const MAX_FILTER_IDS: usize = 10_000;
 
-/// The longest page.
-const LONGEST_PAGE: u64 = 10_000;
+/// The maximum `limit` of [`DeadLetters::list`].
+const MAX_PAGE_SIZE: u64 = 10_000;
 
 /// Selects dead letters by topic or id. A dead letter must match every condition that is set.
 ///
@@ -60,8 +61,8 @@ impl DeadLetterFilter {
         self
     }
 
-    /// The filter in words, for the record of operations.
-    fn described(&self) -> String {
+    /// Returns a description of the filter for `hare_operation`.
+    fn description(&self) -> String {
         match (&self.topics, self.ids.as_deref()) {
             (_, Some([id])) => format!("the event {id}"),
             (_, Some(_)) => "Selected by id".to_owned(),
@@ -79,7 +80,7 @@ impl DeadLetterFilter {
 /// ```no_run
 /// # use hare_seaorm::{MemoryDelivery, OutboxRelay};
 /// # use hare_seaorm::relay::DeadLetterFilter;
-/// # async fn look(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
+/// # async fn inspect(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
 /// # let delivery = MemoryDelivery::new();
 /// let relay = OutboxRelay::new(db, delivery);
 /// let dead = relay.dead_letters();
@@ -148,69 +149,77 @@ impl<E: OutboxEntity> OutboxRelay<E> {
             ids: None,
         };
         let retried = self.retry_failed(selection).await?;
-        let which = DeadLetterFilter {
+        let filter = DeadLetterFilter {
             topics: self.options.topics.included.clone(),
             ids: None,
         };
-        self.note(Action::Retry, which.described(), retried).await;
+        self.record_operation(Action::Retry, filter.description(), retried)
+            .await;
         Ok(retried)
     }
 
-    /// Records in `hare_operation` what an operator did, if there is one and it changed any event.
-    pub(crate) async fn note(&self, action: Action, what: String, events: u64) {
+    /// Records an operator's action in `hare_operation`. Does nothing if the relay has no operator
+    /// or the action changed no events.
+    pub(crate) async fn record_operation(&self, action: Action, description: String, events: u64) {
         let Some(operator) = self.operator.clone().filter(|_| events > 0) else {
             return;
         };
         let store = self.store();
-        let done = FinishedOperation {
+        let operation = FinishedOperation {
             action,
             operator,
-            description: what,
+            description,
             events,
         };
-        // It is done, whether it can be written down or not.
+        // The action has already taken effect, so a failure to record it must not fail the call.
         if let Ok(Some(outbox)) = store.name_in_operations().await {
-            drop(store.record_operation(&outbox, &done).await);
+            drop(store.record_operation(&outbox, &operation).await);
         }
     }
 
-    /// Makes what is selected due at once, batch by batch, and wakes relays.
+    /// Makes the selected events due immediately, in batches, and wakes relays. Returns the number
+    /// of retried events.
     pub(crate) async fn retry_failed(&self, selection: FailedEventFilter) -> Result<u64, Error> {
         let wakeups = self.checked_wakeups()?;
-        let (store, failed) = (&self.store(), selection.state);
-        let (mut retried, mut topics) = (0, SignalBatch::default());
-        let retry = |events: Vec<FailedEvent>| async move { store.retry(failed, &events).await };
+        let store = &self.store();
+        let state = selection.state;
+        let mut retried = 0;
+        let mut signals = SignalBatch::default();
+        let retry = |events: Vec<FailedEvent>| async move { store.retry(state, &events).await };
         let count = |changed, events: &[FailedEvent]| {
             retried += changed;
             for wakeup in &wakeups {
-                topics.add(wakeup, events.iter().map(|event| event.topic.clone()));
+                signals.add(wakeup, events.iter().map(|event| event.topic.clone()));
             }
         };
-        let ended = in_batches(store, &selection, retry, count).await;
-        topics.send().await;
-        ended.map(|()| retried)
+        let result = in_batches(store, &selection, retry, count).await;
+        signals.send().await;
+        result.map(|()| retried)
     }
 
-    /// Deletes dead letters, batch by batch, and unblocks the events behind them.
+    /// Deletes the selected dead letters in batches, and unblocks their ordering keys. Returns the
+    /// number of deleted events.
     pub(crate) async fn remove_failed(&self, selection: FailedEventFilter) -> Result<u64, Error> {
         let store = &self.store();
         let mut removed = 0;
         let remove =
             |events: Vec<FailedEvent>| async move { store.remove_dead_letters(&events).await };
-        let ended = in_batches(store, &selection, remove, |changed, _| removed += changed).await;
-        let gone_on = self.go_on_behind(store, removed).await;
-        ended.and(gone_on).map(|()| removed)
+        let result = in_batches(store, &selection, remove, |changed, _| removed += changed).await;
+        let unblocked = self.unblock_keys(store, removed).await;
+        result.and(unblocked).map(|()| removed)
     }
 
-    /// Unblocks the events behind `deleted` dead letters. Also if that is 0: an earlier call may
-    /// have deleted some and ended before this step.
-    pub(super) async fn go_on_behind(&self, store: &Store, deleted: u64) -> Result<(), Error> {
-        let let_in = store.unpark_all_heads().await;
-        if deleted > 0 || matches!(let_in, Ok(true)) {
-            // What stood behind a dead letter may be of any topic.
+    /// Unparks the events that deleted dead letters were blocking, and wakes relays.
+    ///
+    /// It unparks even if `deleted` is 0, because an earlier call may have deleted dead letters and
+    /// been interrupted before this step.
+    pub(super) async fn unblock_keys(&self, store: &Store, deleted: u64) -> Result<(), Error> {
+        let unparked = store.unpark_all_heads().await;
+        if deleted > 0 || matches!(unparked, Ok(true)) {
+            // Wake all relays, because the unblocked events can have any topic.
             self.wake_relays().await;
         }
-        let_in.map(drop)
+        unparked.map(drop)
     }
 }
 
@@ -234,7 +243,7 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
         limit: u64,
         after: Option<i64>,
     ) -> Result<Vec<DeadLetter>, Error> {
-        let selection = self.selection(filter, check("`limit`", limit, 1..=LONGEST_PAGE))?;
+        let selection = self.selection(filter, check("`limit`", limit, 1..=MAX_PAGE_SIZE))?;
         let after = after.unwrap_or(i64::MIN);
         let store = self.relay.store();
         store.list_dead_letters(&selection, after, limit).await
@@ -285,7 +294,7 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
         let selection = self.selection(filter, None)?;
         let retried = self.relay.retry_failed(selection).await?;
         self.relay
-            .note(Action::Retry, filter.described(), retried)
+            .record_operation(Action::Retry, filter.description(), retried)
             .await;
         Ok(retried)
     }
@@ -311,19 +320,20 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
         let selection = self.selection(filter, None)?;
         let removed = self.relay.remove_failed(selection).await?;
         self.relay
-            .note(Action::Delete, filter.described(), removed)
+            .record_operation(Action::Delete, filter.description(), removed)
             .await;
         Ok(removed)
     }
 
-    /// Checks the options and the filter, and selects what it names among the relay's own topics.
-    /// `more`: a problem of another argument.
+    /// Validates the options and `filter`, and restricts the filter to the relay's topics. The
+    /// error also lists `other_problem`, which is the caller's problem with another argument.
     fn selection(
         &self,
         filter: &DeadLetterFilter,
-        more: Option<String>,
+        other_problem: Option<String>,
     ) -> Result<FailedEventFilter, ConfigError> {
-        let (mut topics, mut problems) = (TopicFilter::default(), Vec::new());
+        let mut topics = TopicFilter::default();
+        let mut problems = Vec::new();
         let patterns = filter
             .topics
             .as_ref()
@@ -333,12 +343,14 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
             Err(found) => problems = found,
         }
         let ids = filter.ids.as_ref().map_or(0, Vec::len);
-        if ids > MOST_IDS {
+        if ids > MAX_FILTER_IDS {
             problems.push(format!(
-                "the filter has {ids} ids: at most {MOST_IDS} are allowed"
+                "the filter has {ids} ids: at most {MAX_FILTER_IDS} are allowed"
             ));
         }
-        self.relay.options.check(problems.into_iter().chain(more))?;
+        self.relay
+            .options
+            .check(problems.into_iter().chain(other_problem))?;
         Ok(FailedEventFilter {
             state: FailureState::DeadLettered,
             topics: vec![self.relay.options.topics.filter(), topics],
@@ -347,23 +359,25 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
     }
 }
 
-/// Applies `change` to the selected events, batch by batch in order, and tells `changed` how many
-/// rows of each batch it changed. Each event is met once, so one that fails again meanwhile does
-/// not keep this going. `change` is no async closure: its future would not be known to be `Send`.
+/// Applies `change` to the selected events, in batches and in sequence order. After each batch,
+/// calls `on_batch` with the number of changed rows and the events of the batch.
+///
+/// Each event is visited once, so the loop ends even if retried events fail again in the meantime.
+/// `change` is not an async closure, because its future could not be required to be `Send`.
 async fn in_batches<F: Future<Output = Result<u64, Error>>>(
     store: &Store,
     selection: &FailedEventFilter,
     change: impl Fn(Vec<FailedEvent>) -> F,
-    mut changed: impl FnMut(u64, &[FailedEvent]),
+    mut on_batch: impl FnMut(u64, &[FailedEvent]),
 ) -> Result<(), Error> {
     let mut after = i64::MIN;
     loop {
-        let events = store.failed_events(selection, after, BATCH).await?;
+        let events = store.failed_events(selection, after, BATCH_SIZE).await?;
         let Some(last) = events.last() else {
             return Ok(());
         };
-        changed(change(events.clone()).await?, &events);
-        if (events.len() as u64) < BATCH {
+        on_batch(change(events.clone()).await?, &events);
+        if (events.len() as u64) < BATCH_SIZE {
             return Ok(());
         }
         after = last.sequence;

@@ -1,17 +1,18 @@
-//! A started relay, seen from outside.
+//! The handle to a running relay, and the task behind it.
 
 use std::sync::{Arc, Weak};
 
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 
+use super::health::{HealthSource, RelayHealth};
 use crate::delivery::StopSignal;
 
 /// A handle to a running relay.
 ///
 /// Call [`stop`](Self::stop) before the process exits. Dropping the last handle without calling
 /// `stop` aborts the relay immediately, and its events wait until their leases expire.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 #[must_use = "dropping the handle aborts the relay"]
 pub struct RelayHandle {
     run: Arc<Run>,
@@ -22,9 +23,27 @@ struct Run {
     stop: StopSignal,
     ended: StopSignal,
     task: AbortHandle,
+    health: HealthSource,
 }
 
 impl RelayHandle {
+    /// Returns the relay's health immediately, without a query.
+    ///
+    /// ```
+    /// # fn check(relay: hare_seaorm::RelayHandle) {
+    /// let health = relay.health();
+    /// for receiver in &health.receivers {
+    ///     println!("{}: {:?}, lag {:?}", receiver.name, receiver.state, receiver.lag);
+    /// }
+    /// let status = if health.is_healthy { 200 } else { 503 };
+    /// # let _ = status;
+    /// # }
+    /// ```
+    #[doc(alias = "healthz", alias = "status")]
+    pub fn health(&self) -> RelayHealth {
+        self.run.health.snapshot()
+    }
+
     /// Shuts the relay down gracefully and waits until it has stopped.
     ///
     /// The relay finishes and records the sends in flight, releases its remaining leases, stops
@@ -51,7 +70,7 @@ impl RelayHandle {
 }
 
 impl Drop for Run {
-    /// A run that was told to stop is not aborted: it still records what it sent.
+    /// Aborts the task, unless it is shutting down and must still record the outcomes of its sends.
     fn drop(&mut self) {
         if !self.stop.is_requested() {
             self.task.abort();
@@ -59,7 +78,7 @@ impl Drop for Run {
     }
 }
 
-/// What a relay remembers of its last run, so that it never runs twice at once.
+/// The most recent run of a relay. It is tracked so that two runs never overlap.
 #[derive(Debug, Default)]
 pub(super) struct LastRun {
     run: Weak<Run>,
@@ -67,11 +86,12 @@ pub(super) struct LastRun {
 }
 
 impl LastRun {
-    /// A handle of the run that is under way, or of a new one, which begins when the last has
-    /// ended.
+    /// Returns a handle to the active run. If there is none, spawns a new run, which starts after
+    /// the previous one has ended.
     pub(super) fn join_or_spawn<F>(
         &mut self,
         runtime: &Handle,
+        health: HealthSource,
         run: impl FnOnce(StopSignal) -> F,
     ) -> RelayHandle
     where
@@ -83,28 +103,34 @@ impl LastRun {
         {
             return RelayHandle { run };
         }
-        let (stop, ended) = (StopSignal::default(), StopSignal::default());
+        let stop = StopSignal::default();
+        let ended = StopSignal::default();
         let running = run(stop.clone());
-        let at_the_end = AtTheEnd(ended.clone());
-        let last = self.ended.replace(ended.clone());
+        let end_guard = EndGuard(ended.clone());
+        let previous_ended = self.ended.replace(ended.clone());
         let task = runtime.spawn(async move {
-            let _at_the_end = at_the_end;
-            if let Some(last) = last {
-                last.requested().await;
+            let _end_guard = end_guard;
+            if let Some(previous_ended) = previous_ended {
+                previous_ended.requested().await;
             }
             running.await;
         });
         let task = task.abort_handle();
-        let run = Arc::new(Run { stop, ended, task });
+        let run = Arc::new(Run {
+            stop,
+            ended,
+            task,
+            health,
+        });
         self.run = Arc::downgrade(&run);
         RelayHandle { run }
     }
 }
 
-/// Tells of the end also when the task panics or is aborted.
-struct AtTheEnd(StopSignal);
+/// Signals the end of a run when dropped, even if the task panics or is aborted.
+struct EndGuard(StopSignal);
 
-impl Drop for AtTheEnd {
+impl Drop for EndGuard {
     fn drop(&mut self) {
         self.0.request();
     }

@@ -1,92 +1,91 @@
-//! Leases: which claimed events are still this relay's, and renewing them while they are delivered.
+//! Tracks which claimed events this relay still holds, and renews their leases during delivery.
 //!
-//! Invariant: an event whose lease is known or presumed to be lost is not begun to be sent. (What
-//! was begun may end, and its success is recorded: it was delivered.) Upheld where rounds are made
-//! and before each single send; tested in `tests/it/relay/lease.rs`.
+//! Invariant: no send starts for an event whose lease is known or presumed to be lost. A send that
+//! is already in flight may finish, and its success is recorded because the event was delivered.
+//! The lease is checked before each delivery round and before each individual send. Tested in
+//! `tests/it/relay/lease.rs`.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use itertools::Itertools;
 use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::settle::sorted;
 use crate::connection::{run_to_completion, spare_pool};
-use crate::delivery::LeaseHolder;
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::store::Store;
 use crate::store::clock::Clock;
 
-/// The events of one claim that are still held.
+/// The leases of one claim.
 #[derive(Debug)]
 pub(super) struct Leases {
-    held: Mutex<LeaseState>,
+    state: Mutex<LeaseState>,
     clock: Clock,
 }
 
 #[derive(Debug)]
 struct LeaseState {
     sequences: HashSet<i64>,
-    /// Until when they are ours if no renewal succeeds, by this process's clock; read before the
-    /// statement that said so, so it is never later than what the table says.
+    /// When the leases expire unless they are renewed, by this process's clock. It is measured from
+    /// before the statement that set the expiry, so it is never later than `lease_until`.
     until: Instant,
-    /// Those that another relay has taken over.
+    /// The events that another relay has taken over.
     lost: Vec<i64>,
-    /// The events for which `may_start` has said no.
-    refused: HashSet<i64>,
 }
 
 impl Leases {
-    /// Whether [`may_start`](LeaseHolder::may_start) has said no.
-    pub(super) fn was_refused(&self, sequence: i64) -> bool {
-        self.held.lock().refused.contains(&sequence)
+    /// Returns whether the relay is sure to hold the lease on this event.
+    pub(super) fn holds(&self, sequence: i64) -> bool {
+        let now = self.clock.monotonic();
+        let state = self.state.lock();
+        now < state.until && state.sequences.contains(&sequence)
     }
 
-    /// Answers how many were lost.
-    fn renewed(&self, still_held: HashSet<i64>, until: Instant) -> usize {
-        let mut held = self.held.lock();
-        let before = std::mem::replace(&mut held.sequences, still_held);
-        held.until = until;
-        let lost = sorted(before.difference(&held.sequences).copied());
-        held.lost.extend(&lost);
+    /// Stops renewing the leases on events that are about to be released.
+    pub(super) fn forget(&self, sequences: &[i64]) {
+        let mut state = self.state.lock();
+        for sequence in sequences {
+            state.sequences.remove(sequence);
+        }
+    }
+
+    /// Records a successful renewal, and returns the number of leases that were lost.
+    fn record_renewal(&self, still_held: &HashSet<i64>, until: Instant) -> usize {
+        let mut state = self.state.lock();
+        state.until = until;
+        let lost = state
+            .sequences
+            .extract_if(|sequence| !still_held.contains(sequence));
+        let lost: Vec<i64> = lost.sorted().collect();
+        state.lost.extend(&lost);
         lost.len()
     }
 
-    /// The events that another relay has taken over, as far as renewals have shown.
+    /// Removes and returns the events that renewals have found to be taken over by another relay.
     pub(super) fn take_lost(&self) -> Vec<i64> {
-        std::mem::take(&mut self.held.lock().lost)
+        std::mem::take(&mut self.state.lock().lost)
     }
 }
 
-impl LeaseHolder for Leases {
-    fn may_start(&self, sequence: i64) -> bool {
-        let now = self.clock.monotonic();
-        let mut held = self.held.lock();
-        let is_held = now < held.until && held.sequences.contains(&sequence);
-        // A renewal may succeed late. Whoever was told no does not ask again.
-        if !is_held {
-            held.refused.insert(sequence);
-        }
-        !held.refused.contains(&sequence)
-    }
-}
-
-/// Renews a claim three times per lease length, in a task of its own: a delivery that blocks its
-/// thread does not stop it. Dropped, it stops at its next await.
+/// Renews the leases of a claim three times per lease period.
+///
+/// Renewal runs in its own task, so that a delivery that blocks its thread does not stop it.
+/// Dropping this value aborts the task.
 #[derive(Debug)]
 pub(super) struct Renewal {
-    /// Locked during each renewal.
+    /// Whether the claim is being settled. The task holds the lock during each renewal.
     is_settling: Arc<AsyncMutex<bool>>,
     task: JoinHandle<()>,
 }
 
 impl Renewal {
-    /// Begins to renew the leases of these events. `since`: from when on they are held, by this
+    /// Starts renewing the leases of these events. `since` is when the leases began, by this
     /// process's clock.
     pub(super) fn start(
         store: Store,
@@ -96,14 +95,14 @@ impl Renewal {
         since: Instant,
         lease: Duration,
     ) -> (Arc<Leases>, Self) {
-        let held = Mutex::new(LeaseState {
+        let state = Mutex::new(LeaseState {
             sequences,
             until: since + lease,
             lost: Vec::new(),
-            refused: HashSet::new(),
         });
         let clock = store.clock().clone();
-        let (leases, is_settling) = (Arc::new(Leases { held, clock }), Arc::default());
+        let leases = Arc::new(Leases { state, clock });
+        let is_settling = Arc::default();
         let renewer = Renewer {
             store,
             spare,
@@ -114,9 +113,9 @@ impl Renewal {
         (leases, Self { is_settling, task })
     }
 
-    /// Runs `settle` after any renewal in flight, and keeps renewing until it ends. Settling may
-    /// have to wait for a connection, and an expired lease would have another relay repeat the
-    /// deliveries.
+    /// Runs `settle` after any renewal in flight, and keeps renewing until it completes. Settling
+    /// may have to wait for a connection. If the leases expired in the meantime, another relay
+    /// would repeat the deliveries.
     pub(super) async fn until_settled<T>(self, settle: impl Future<Output = T>) -> T {
         *self.is_settling.lock().await = true;
         let settled = settle.await;
@@ -131,11 +130,11 @@ impl Drop for Renewal {
     }
 }
 
-/// The permit to open a connection outside the pool. A relay has one.
+/// The permit to open a connection outside the pool. Each relay has one permit.
 #[derive(Debug, Clone, Default)]
 pub(super) struct SpareConnection(Arc<AsyncMutex<()>>);
 
-/// The longest a renewal waits for the pool before it also tries the spare connection.
+/// The maximum time that a renewal waits for the pool before it also tries the spare connection.
 const MAX_POOL_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
@@ -148,21 +147,30 @@ struct Renewer {
 
 impl Renewer {
     async fn run(self, leases: Arc<Leases>, since: Instant, is_settling: Arc<AsyncMutex<bool>>) {
-        let (clock, outbox) = (self.store.clock(), self.store.outbox());
+        let clock = self.store.clock();
+        let outbox = self.store.outbox();
         let mut next = since + self.lease / 3;
         loop {
             clock.wait_until(next).await;
             let is_settling = is_settling.lock().await;
-            let sequences = sorted(leases.held.lock().sequences.iter().copied());
+            // Every statement locks rows in sequence order, which prevents deadlocks.
+            let sequences: Vec<i64> = leases
+                .state
+                .lock()
+                .sequences
+                .iter()
+                .copied()
+                .sorted()
+                .collect();
             if sequences.is_empty() {
                 return;
             }
             let started = clock.monotonic();
             match self.renew(&sequences).await {
-                // Settling ends leases, and those are not lost.
+                // Settling clears leases, which must not be reported as lost.
                 Ok(_) if *is_settling => {}
                 Ok(still_held) => {
-                    let lost = leases.renewed(still_held, started + self.lease);
+                    let lost = leases.record_renewal(&still_held, started + self.lease);
                     if lost > 0 {
                         tracing::warn!(
                             name: "hare.leases_lost",
@@ -171,14 +179,14 @@ impl Renewer {
                         );
                     }
                 }
-                Err(error) => self.log(&error),
+                Err(error) => self.log_failure(&error),
             }
             next = started + self.lease / 3;
         }
     }
 
-    /// Renews through the pool. If that is slow, because handlers hold every connection or this one
-    /// has gone silent, it also renews on the spare connection. Renewing twice is harmless.
+    /// Renews through the pool. If that is slow, because handlers hold every connection or the
+    /// connection is unresponsive, also renews on the spare connection. Renewing twice is harmless.
     async fn renew(&self, sequences: &[i64]) -> Result<HashSet<i64>, Error> {
         let spare = async {
             tokio::time::sleep(MAX_POOL_WAIT.min(self.lease / 6)).await;
@@ -196,20 +204,21 @@ impl Renewer {
     async fn renew_on_spare(&self, sequences: &[i64]) -> Option<HashSet<i64>> {
         let permit = Arc::clone(&self.spare.0).lock_owned().await;
         let db = spare_pool(self.store.db())?;
-        let (renewer, sequences) = (self.clone(), sequences.to_vec());
-        // In a task, so that the permit is held until the connection is closed.
+        let renewer = self.clone();
+        let sequences = sequences.to_vec();
+        // Run in a task, so that the permit is held until the connection is closed.
         let renewed = run_to_completion(async move {
             let store = renewer.store.on_pool(db.clone());
             let renewed = store.renew(renewer.token, renewer.lease, &sequences).await;
-            // Closing waits for a ping, which a silent connection never answers.
+            // Closing waits for a ping, which an unresponsive connection never answers.
             drop(tokio::time::timeout(MAX_POOL_WAIT, db.close()).await);
             drop(permit);
-            Ok(renewed.inspect_err(|error| renewer.log(error)).ok())
+            Ok(renewed.inspect_err(|error| renewer.log_failure(error)).ok())
         });
         renewed.await.ok()?
     }
 
-    fn log(&self, error: &Error) {
+    fn log_failure(&self, error: &Error) {
         let outbox = self.store.outbox();
         tracing::warn!(
             name: "hare.leases_not_renewed",

@@ -1,4 +1,4 @@
-//! Listening to a wakeup, and trying again when that fails; and waking the relays that listen.
+//! Runs a wakeup's listener, restarts it after failures, and signals the relays that listen.
 
 use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
@@ -12,25 +12,26 @@ use tokio::time::Instant;
 use crate::logs::Chain;
 use crate::wakeup::{OutboxWakeup, SignalBatch, Signals, WakeupError};
 
-/// The waits after a failure, until it is given up at the one after the last.
-const WAITS: [Duration; 4] = [
+/// The delays before restarting the listener after the first consecutive failures.
+const RESTART_DELAYS: [Duration; 4] = [
     Duration::from_millis(500),
     Duration::from_secs(1),
     Duration::from_secs(2),
     Duration::from_secs(4),
 ];
 
-/// The wait between tries once it is given up.
-const GIVEN_UP: Duration = Duration::from_secs(60);
+/// The delay between restarts after [`RESTART_DELAYS`] is exhausted. The relay relies on polling in
+/// the meantime.
+const FALLBACK_RESTART_DELAY: Duration = Duration::from_secs(60);
 
-/// A listener that lasted this long was healthy: its end is a first failure.
-const HEALTHY: Duration = Duration::from_secs(60);
+/// A listener that ran for this long was healthy, so its failure resets the backoff.
+const MIN_HEALTHY_UPTIME: Duration = Duration::from_secs(60);
 
-/// Listens for as long as it is polled. A listener that fails is started again; after five failures
-/// in a row the relay only polls, and tries again every minute.
+/// Runs the listener forever, and restarts it with backoff when it fails. After five consecutive
+/// failures, the relay falls back to polling and restarts the listener once a minute.
 ///
 /// # Cancel safety
-/// Cancel safe: dropping it unsubscribes.
+/// This function is cancel safe. Dropping the future unsubscribes.
 pub(super) async fn listen(
     wakeup: &dyn OutboxWakeup,
     outbox: &'static str,
@@ -48,20 +49,20 @@ pub(super) async fn listen(
             Ok(Ok(())) => WakeupError::new("the listener exited unexpectedly"),
             Err(_) => WakeupError::new("the listener panicked"),
         };
-        if started.elapsed() >= HEALTHY {
+        if started.elapsed() >= MIN_HEALTHY_UPTIME {
             failures = 0;
         }
         failures += 1;
-        tokio::time::sleep(wait_after(failures, outbox, &error)).await;
-        // What was signalled in between went by unheard.
+        tokio::time::sleep(report_failure(failures, outbox, &error)).await;
+        // Signals were missed while the listener was down, so any topic may have new events.
         signals.merge(&[]);
     }
 }
 
-/// Says that it failed, and how long to wait.
-fn wait_after(failures: usize, outbox: &'static str, error: &WakeupError) -> Duration {
+/// Logs a listener failure, and returns the delay before the restart.
+fn report_failure(failures: usize, outbox: &'static str, error: &WakeupError) -> Duration {
     let error = tracing::field::display(Chain(error));
-    match WAITS.get(failures - 1) {
+    match RESTART_DELAYS.get(failures - 1) {
         Some(wait) => {
             tracing::warn!(
                 name: "hare.listener_failed",
@@ -70,7 +71,7 @@ fn wait_after(failures: usize, outbox: &'static str, error: &WakeupError) -> Dur
             );
             *wait
         }
-        None if failures == WAITS.len() + 1 => {
+        None if failures == RESTART_DELAYS.len() + 1 => {
             tracing::error!(
                 name: "hare.listener_given_up",
                 outbox,
@@ -79,7 +80,7 @@ fn wait_after(failures: usize, outbox: &'static str, error: &WakeupError) -> Dur
                 "the wakeup listener failed {failures} times in a row; falling back to polling and \
                  retrying every minute"
             );
-            GIVEN_UP
+            FALLBACK_RESTART_DELAY
         }
         None => {
             tracing::debug!(
@@ -87,15 +88,16 @@ fn wait_after(failures: usize, outbox: &'static str, error: &WakeupError) -> Dur
                 outbox, error,
                 "the wakeup listener is still failing"
             );
-            GIVEN_UP
+            FALLBACK_RESTART_DELAY
         }
     }
 }
 
-/// Has every relay poll that these wakeups reach, whatever its topics. Leaves out a wakeup that
-/// cannot work with this database.
+/// Wakes every relay that listens to these wakeups, regardless of its topics. Skips wakeups that do
+/// not support this database.
 pub(super) async fn wake(db: &DatabaseConnection, wakeups: &[Arc<dyn OutboxWakeup>]) {
-    let (backend, mut signals) = (db.get_database_backend(), SignalBatch::default());
+    let backend = db.get_database_backend();
+    let mut signals = SignalBatch::default();
     for wakeup in wakeups
         .iter()
         .filter(|wakeup| wakeup.check(backend).is_ok())
@@ -114,28 +116,28 @@ mod tests {
 
     use super::*;
 
-    /// Fails each time, after `lasts`; keeps when it was tried.
+    /// A wakeup whose listener always fails after `uptime`. It records the time of each start.
     #[derive(Default)]
-    struct Failing {
-        lasts: Duration,
+    struct FailingWakeup {
+        uptime: Duration,
         panics: bool,
-        tries: Mutex<Vec<Instant>>,
+        starts: Mutex<Vec<Instant>>,
     }
 
     #[async_trait::async_trait]
-    impl OutboxWakeup for Failing {
+    impl OutboxWakeup for FailingWakeup {
         async fn signal(&self, _: &[String]) -> Result<(), WakeupError> {
             Ok(())
         }
         async fn listen(&self, _: &DatabaseConnection, _: &Signals) -> Result<(), WakeupError> {
-            self.tries.lock().unwrap().push(Instant::now());
-            tokio::time::sleep(self.lasts).await;
-            assert!(!self.panics, "a mistake in somebody's wakeup");
+            self.starts.lock().unwrap().push(Instant::now());
+            tokio::time::sleep(self.uptime).await;
+            assert!(!self.panics, "a bug in a custom wakeup");
             Err(WakeupError::new("refused"))
         }
     }
 
-    /// Keeps the levels of what is logged.
+    /// Records the level of each log event.
     #[derive(Clone, Default)]
     struct Levels(Arc<Mutex<Vec<Level>>>);
 
@@ -155,62 +157,65 @@ mod tests {
         fn exit(&self, _: &Id) {}
     }
 
-    /// When it was tried within `time`, in milliseconds, and what was logged.
-    async fn tries_within(time: Duration, wakeup: Failing) -> (Vec<u128>, Vec<Level>) {
+    /// Runs the listener for `time`. Returns its start times in milliseconds, and the logged
+    /// levels.
+    async fn listen_for(time: Duration, wakeup: FailingWakeup) -> (Vec<u128>, Vec<Level>) {
         let levels = Levels::default();
         let _logged = tracing::subscriber::set_default(levels.clone());
         let start = Instant::now();
-        let (db, signals) = (DatabaseConnection::default(), Signals::default());
+        let db = DatabaseConnection::default();
+        let signals = Signals::default();
         let listening = listen(&wakeup, "hare_outbox", &db, &signals);
         assert!(tokio::time::timeout(time, listening).await.is_err());
-        let tries = wakeup.tries.into_inner().unwrap();
-        let tries = tries.iter().map(|at| (*at - start).as_millis()).collect();
+        let starts = wakeup.starts.into_inner().unwrap();
+        let starts = starts.iter().map(|at| (*at - start).as_millis()).collect();
         let levels = levels.0.lock().unwrap().clone();
-        (tries, levels)
+        (starts, levels)
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_failing_listener_is_given_up_after_five_failures_and_tried_every_minute() {
-        let (tries, levels) = tries_within(Duration::from_secs(130), Failing::default()).await;
-        assert_eq!(tries, [0, 500, 1_500, 3_500, 7_500, 67_500, 127_500]);
+    async fn listener_restarts_once_a_minute_after_five_failures() {
+        let (starts, levels) = listen_for(Duration::from_secs(130), FailingWakeup::default()).await;
+        assert_eq!(starts, [0, 500, 1_500, 3_500, 7_500, 67_500, 127_500]);
         let count = |level| levels.iter().filter(|logged| **logged == level).count();
         assert_eq!((count(Level::WARN), count(Level::ERROR)), (4, 1));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_listener_that_panics_is_one_that_failed() {
-        let panicking = Failing {
+    async fn listener_panic_counts_as_a_failure() {
+        let panicking = FailingWakeup {
             panics: true,
-            ..Failing::default()
+            ..FailingWakeup::default()
         };
-        let (tries, levels) = tries_within(Duration::from_secs(3), panicking).await;
-        assert_eq!(tries, [0, 500, 1_500]);
+        let (starts, levels) = listen_for(Duration::from_secs(3), panicking).await;
+        assert_eq!(starts, [0, 500, 1_500]);
         assert_eq!(levels, [Level::WARN; 3]);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_minute_of_health_forgets_earlier_failures() {
-        let lasting = Failing {
-            lasts: Duration::from_secs(60),
-            ..Failing::default()
+    async fn a_minute_of_uptime_resets_the_backoff() {
+        let long_lived = FailingWakeup {
+            uptime: Duration::from_secs(60),
+            ..FailingWakeup::default()
         };
-        let (tries, levels) = tries_within(Duration::from_secs(700), lasting).await;
+        let (starts, levels) = listen_for(Duration::from_secs(700), long_lived).await;
         assert_eq!(
-            tries.len(),
+            starts.len(),
             12,
-            "half a second after each minute: {tries:?}"
+            "half a second after each minute: {starts:?}"
         );
         assert!(levels.iter().all(|level| *level == Level::WARN));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_went_by_unheard_may_be_anything() {
-        let wakeup = Failing::default();
-        let (db, signals) = (DatabaseConnection::default(), Signals::default());
-        let heard = tokio::select! {
+    async fn restart_signals_all_topics() {
+        let wakeup = FailingWakeup::default();
+        let db = DatabaseConnection::default();
+        let signals = Signals::default();
+        let received = tokio::select! {
             never = listen(&wakeup, "hare_outbox", &db, &signals) => match never {},
-            heard = tokio::time::timeout(Duration::from_secs(1), signals.take()) => heard,
+            received = tokio::time::timeout(Duration::from_secs(1), signals.take()) => received,
         };
-        assert!(heard.is_ok_and(|pending| pending.any));
+        assert!(received.is_ok_and(|pending| pending.any));
     }
 }

@@ -1,4 +1,4 @@
-//! What a relay says of an event in its headers, beside what the event says itself.
+//! The headers that a relay adds to an event before delivering it.
 
 use std::collections::{BTreeMap, HashMap};
 use std::str::FromStr;
@@ -20,14 +20,14 @@ pub const REPLAY_HEADER: &str = "hare-outbox-replay";
 /// Relays add it if [`previous_events`](super::OutboxRelay::previous_events) is enabled.
 pub const PREVIOUS_HEADER: &str = "hare-outbox-previous-event-id";
 
-/// Gives an event one more header, or takes it away.
-pub(super) fn mark<E: OutboxEntity>(
+/// Sets a header of the event in memory, or removes it if `value` is `None`.
+pub(super) fn set_header<E: OutboxEntity>(
     event: &mut E::Model,
     header: &str,
     value: Option<&impl Serialize>,
 ) {
     let headers: Result<BTreeMap<String, Box<RawValue>>, _> = event.headers().parse();
-    // What is no object the delivery itself refuses.
+    // Leave headers that are not a JSON object unchanged. The delivery rejects them.
     let (Ok(mut headers), Ok(column)) = (headers, E::Column::from_str("headers")) else {
         return;
     };
@@ -40,9 +40,9 @@ pub(super) fn mark<E: OutboxEntity>(
     }
 }
 
-/// Has each of these events name the one before it. If that cannot be looked up they are delivered
-/// without the header, rather than late.
-pub(super) async fn name_previous<'e, E: OutboxEntity>(
+/// Sets [`PREVIOUS_HEADER`] on each event that has a predecessor. If the lookup fails, the events
+/// are delivered without the header instead of being delayed.
+pub(super) async fn set_previous_headers<'e, E: OutboxEntity>(
     store: &Store,
     events: impl Iterator<Item = &'e mut E::Model>,
 ) {
@@ -61,9 +61,10 @@ pub(super) async fn name_previous<'e, E: OutboxEntity>(
     });
     for event in events {
         let id = previous.get(&event.id());
-        // Headers that were copied from a received event may hold that one's.
+        // Headers that were copied from a received event may contain that event's predecessor,
+        // which must be replaced or removed.
         if id.is_some() || event.headers().as_str().contains(PREVIOUS_HEADER) {
-            mark::<E>(event, PREVIOUS_HEADER, id);
+            set_header::<E>(event, PREVIOUS_HEADER, id);
         }
     }
 }

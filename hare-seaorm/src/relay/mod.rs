@@ -7,7 +7,8 @@
 //!
 //! # How a relay works
 //!
-//! A relay repeats three steps:
+//! A relay runs an independent pipeline for each [receiver](crate::Receiver). A pipeline repeats
+//! three steps:
 //!
 //! - It *claims* a batch of due events, which gives it a [lease](OutboxRelay::lease) on them.
 //! - It passes the events to its [delivery](crate::OutboxDelivery), in order per key.
@@ -17,32 +18,40 @@
 //! A crash at any point therefore loses nothing. The leases expire, and the events are delivered
 //! again.
 
-mod availability;
-mod claim;
-mod claim_start;
+mod breaker;
 mod cleanup;
+mod context;
 mod dead_letters;
-mod deliver;
+mod demand;
+mod failure;
 mod handle;
+mod health;
+mod hold;
 mod horizon;
 mod lane;
 mod lease;
 mod listen;
 mod marks;
+mod monitor;
 mod notices;
 mod observer;
 mod options;
-mod parking;
+mod outcomes;
 mod pauses;
+mod pipeline;
+mod planner;
 mod policy;
-mod reach;
+mod poll;
+mod rate_limit;
 mod replay;
+mod resend;
 mod retention;
 mod retry;
 mod run;
-mod serve;
 mod settle;
+mod state;
 mod suspects;
+mod sweep;
 mod telemetry;
 mod topics;
 
@@ -52,34 +61,36 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use sea_orm::sea_query::TableRef;
 use sea_orm::{DatabaseConnection, EntityTrait, IdenStatic, Iterable};
-use tokio::sync::watch;
 
 use crate::capture::TableName;
 use crate::capture::labels;
 use crate::connection::check_driver;
-use crate::delivery::{BatchGate, OutboxDelivery, StopSignal};
+use crate::delivery::{OutboxDelivery, StopSignal};
 use crate::error::{ConfigError, Error};
 use crate::outbox::topics::TopicFilter;
 use crate::outbox::{self, Backlog, OutboxEntity};
 use crate::store::Store;
 use crate::store::clock::Clock;
-use crate::store::deadline::Deadline;
 use crate::wakeup::{InProcessWakeup, OutboxWakeup};
 
 pub use cleanup::Cleanup;
+use context::RunContext;
 pub use dead_letters::{DeadLetterFilter, DeadLetters};
 use handle::LastRun;
 pub use handle::RelayHandle;
+use health::HealthSource;
+pub use health::{ReceiverHealth, ReceiverState, RelayHealth};
+pub(crate) use hold::require_outbox_name;
 pub use marks::{PREVIOUS_HEADER, REPLAY_HEADER};
 pub use observer::{
     DeadLettered, Delivered, Failed, LeasesLost, PollFailed, RelayObserver, Released,
 };
 use options::RelayOptions;
-pub(crate) use pauses::name_to_write;
 pub use policy::DeadLetterPolicy;
 pub use replay::{Progress, Replay};
 pub use retention::Retention;
-use run::{Memory, Runner};
+use run::Run;
+use state::RelayState;
 
 /// Delivers the events of one outbox table.
 ///
@@ -109,21 +120,21 @@ use run::{Memory, Runner};
 #[must_use = "a relay does nothing until it is started"]
 pub struct OutboxRelay<E: OutboxEntity = outbox::Entity> {
     db: DatabaseConnection,
-    /// A table in place of the entity's own, with the same columns.
+    /// Overrides the entity's table. It must have the same columns.
     table: Option<TableRef>,
     delivery: Arc<dyn OutboxDelivery<E::Model>>,
     options: RelayOptions,
     clock: Clock,
-    /// `None` stands for the outbox's own wakeup, which is looked up only when it is needed;
-    /// `Some(None)` for no wakeup.
+    /// `None` selects the outbox's wakeup, which is looked up on demand. `Some(None)` disables the
+    /// wakeup.
     wakeup: Option<Option<Arc<dyn OutboxWakeup>>>,
-    /// Wakes this relay's runs when its own methods have made events pending.
+    /// Wakes this relay after one of its own methods has made events pending.
     own_wakeup: Arc<dyn OutboxWakeup>,
     observer: Option<Arc<dyn RelayObserver>>,
-    memory: Arc<Memory>,
+    state: Arc<RelayState>,
     last_run: Mutex<LastRun>,
-    /// The name under which retries and deletions are recorded in `hare_operation`; `None` records
-    /// nothing.
+    /// The operator name under which retries and deletions are recorded in `hare_operation`. With
+    /// `None`, they are not recorded.
     operator: Option<String>,
 }
 
@@ -149,7 +160,7 @@ pub struct PollOutcome {
     /// The number of events that became dead letters.
     pub dead_lettered: usize,
     /// The number of events released without using up an attempt, because they were blocked by a
-    /// failed event or were not sent.
+    /// failed event, were throttled or were not sent.
     pub released: usize,
 }
 
@@ -178,13 +189,13 @@ impl OutboxRelay {
         OutboxRelay {
             db,
             table: None,
+            state: Arc::new(RelayState::new(delivery.receivers())),
             delivery: Arc::new(delivery),
             options: RelayOptions::default(),
             clock: Clock::default(),
             wakeup: None,
             own_wakeup: Arc::new(InProcessWakeup::new()),
             observer: None,
-            memory: Arc::default(),
             last_run: Mutex::default(),
             operator: None,
         }
@@ -219,9 +230,18 @@ impl<E: OutboxEntity> OutboxRelay<E> {
                  `run_until`",
             )
         })?;
-        let runner = self.runner();
-        let run = |stop| async move { runner.run(&wakeups, stop).await };
-        Ok(self.last_run.lock().join_or_spawn(&runtime, run))
+        let run = |stop| Run::new(self.context(), wakeups).until(stop);
+        Ok(self
+            .last_run
+            .lock()
+            .join_or_spawn(&runtime, self.health_source(), run))
+    }
+
+    /// Returns the relay's health immediately, without a query, like [`RelayHandle::health`].
+    ///
+    /// Use this method with [`run_until`](Self::run_until), which has no handle.
+    pub fn health(&self) -> RelayHealth {
+        self.health_source().snapshot()
     }
 
     /// Runs the relay until `shutdown` completes, then shuts down gracefully like
@@ -242,8 +262,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     pub async fn run_until(&self, shutdown: impl Future<Output = ()>) -> Result<(), ConfigError> {
         let wakeups = self.checked_wakeups()?;
         let stop = StopSignal::default();
-        let runner = self.runner();
-        let running = runner.run(&wakeups, stop.clone());
+        let running = Run::new(self.context(), wakeups).until(stop.clone());
         tokio::pin!(running, shutdown);
         tokio::select! {
             () = &mut running => {}
@@ -255,7 +274,12 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         Ok(())
     }
 
-    /// Claims one batch of events, delivers it and records the outcomes.
+    /// Claims up to [`batch_size`](Self::batch_size) events, delivers them and records the
+    /// outcomes.
+    ///
+    /// If the delivery has several receivers, they share that limit and take turns at being first.
+    /// The method waits up to a second at a time for a receiver's rate limit, and releases events
+    /// that would have to wait longer.
     ///
     /// After a [`DeliveryError::unavailable`](crate::delivery::DeliveryError::unavailable), the
     /// relay backs off from that receiver, initially for 1 s. During that time, this method claims
@@ -278,8 +302,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// If the future is dropped, the leases are not released. Events that were in flight are
     /// delivered again after the leases expire.
     pub async fn poll_once(&self) -> Result<PollOutcome, Error> {
-        self.check_delivering([])?;
-        self.runner().poll(self.options.batch_size).await
+        self.check_for_delivery([])?;
+        telemetry::describe();
+        poll::poll(&self.context(), self.options.batch_size).await
     }
 
     /// Delivers the events that are due, up to `limit`, and then returns.
@@ -289,7 +314,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// - No more events are due.
     /// - It has claimed `limit` events.
-    /// - Every receiver that has due events is unavailable.
+    /// - Every receiver that has due events is unavailable, or must wait more than a second for its
+    ///   rate limit.
     ///
     /// # Errors
     ///
@@ -301,18 +327,19 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// The same as for [`poll_once`](Self::poll_once).
     #[doc(alias = "drain", alias = "cron")]
     pub async fn flush(&self, limit: usize) -> Result<PollOutcome, Error> {
-        self.check_delivering([])?;
-        let runner = self.runner();
-        let mut sum = PollOutcome::default();
-        while sum.claimed < limit {
-            let batch_size = self.options.batch_size.min(limit - sum.claimed);
-            let outcome = runner.poll(batch_size).await?;
-            sum += outcome;
+        self.check_for_delivery([])?;
+        telemetry::describe();
+        let context = self.context();
+        let mut total = PollOutcome::default();
+        while total.claimed < limit {
+            let batch_size = self.options.batch_size.min(limit - total.claimed);
+            let outcome = poll::poll(&context, batch_size).await?;
+            total += outcome;
             if outcome.claimed == 0 {
                 break;
             }
         }
-        Ok(sum)
+        Ok(total)
     }
 
     /// Counts the undelivered events of this relay's topics, for a gauge or a health check.
@@ -338,7 +365,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         Store::new::<E>(self.db.clone(), self.table.clone(), self.clock.clone())
     }
 
-    /// For an operator's tool: serves a table that is known only by its name.
+    /// Overrides the entity's table, for admin tools that know an outbox only by its name.
     pub(crate) fn in_table(mut self, table: TableRef) -> Self {
         self.table = Some(table);
         self
@@ -353,7 +380,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         self.operator.as_deref()
     }
 
-    /// A relay of the same table and options, with another delivery.
+    /// Creates a relay with the same table and options, but a different delivery.
     pub(crate) fn with_delivery(&self, delivery: impl OutboxDelivery<E::Model>) -> Self {
         Self {
             table: self.table.clone(),
@@ -362,21 +389,24 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         }
     }
 
-    /// The table and the topics of this relay, for callers that only read.
+    /// Validates the options, and returns the store and the topic filter for read-only callers.
     pub(crate) fn checked_store(&self) -> Result<(Store, TopicFilter), ConfigError> {
         self.check_options([])?;
         Ok((self.store(), self.options.topics.filter()))
     }
 
-    /// Checks the options and the delivery. The error lists the problems in `more`, too.
-    fn check_options(&self, more: impl IntoIterator<Item = String>) -> Result<(), ConfigError> {
+    /// Validates the options and the delivery. The error also lists `other_problems`.
+    fn check_options(
+        &self,
+        other_problems: impl IntoIterator<Item = String>,
+    ) -> Result<(), ConfigError> {
         let mut problems = problems_of(self.delivery.check());
-        let is_own =
+        let is_custom =
             |column: &str| has_column::<E>(column) && !has_column::<outbox::Entity>(column);
         if let Some(column) = self
             .delivery
             .report_column()
-            .filter(|column| !is_own(column))
+            .filter(|column| !is_custom(column))
         {
             problems.push(format!(
                 "the delivery's report column `{column}` is not a custom column of `{}`: add it to the \
@@ -384,28 +414,33 @@ impl<E: OutboxEntity> OutboxRelay<E> {
                 E::default().table_name()
             ));
         }
-        self.options.check(problems.into_iter().chain(more))
+        self.options
+            .check(problems.into_iter().chain(other_problems))
     }
 
-    /// Also checks the names of captured entities: a clash prevents delivering, but not looking at
-    /// the queue.
-    fn check_delivering(&self, more: impl IntoIterator<Item = String>) -> Result<(), ConfigError> {
-        let clashes = labels::problems_in(&TableName::of::<E>());
-        self.check_options(clashes.into_iter().chain(more))
+    /// Like [`check_options`](Self::check_options), but also checks for captured entities with
+    /// conflicting names. A conflict prevents delivery, but not inspection of the outbox.
+    fn check_for_delivery(
+        &self,
+        other_problems: impl IntoIterator<Item = String>,
+    ) -> Result<(), ConfigError> {
+        let conflicts = labels::problems_in(&TableName::of::<E>());
+        self.check_options(conflicts.into_iter().chain(other_problems))
     }
 
-    /// Checks all that a run needs, and returns its [`wakeups`](Self::wakeups).
+    /// Validates the whole configuration of a run, and returns its [`wakeups`](Self::wakeups).
     fn checked_wakeups(&self) -> Result<Vec<Arc<dyn OutboxWakeup>>, ConfigError> {
-        let (backend, wakeups) = (self.db.get_database_backend(), self.wakeups());
+        let backend = self.db.get_database_backend();
+        let wakeups = self.wakeups();
         let mut problems = problems_of(check_driver(backend));
         for wakeup in &wakeups {
             problems.extend(problems_of(wakeup.check(backend)));
         }
-        self.check_delivering(problems).map(|()| wakeups)
+        self.check_for_delivery(problems).map(|()| wakeups)
     }
 
-    /// What this relay listens to and signals: its private wakeup, and the one that it shares with
-    /// others, if any.
+    /// Returns the wakeups that this relay listens to and signals: its private wakeup and, if there
+    /// is one, the wakeup that it shares with other relays.
     fn wakeups(&self) -> Vec<Arc<dyn OutboxWakeup>> {
         let shared = self.wakeup.clone().unwrap_or_else(E::wakeup);
         [Arc::clone(&self.own_wakeup)]
@@ -414,29 +449,26 @@ impl<E: OutboxEntity> OutboxRelay<E> {
             .collect()
     }
 
-    /// Has every relay poll that this one's wakeups reach.
+    /// Wakes this relay and all relays that share its wakeup.
     pub(crate) async fn wake_relays(&self) {
         listen::wake(&self.db, &self.wakeups()).await;
     }
 
-    fn runner(&self) -> Runner<E> {
-        let drained = StopSignal::default();
-        let deadline = Deadline {
-            timeout: self.options.statement_timeout,
-            stopping: drained.subscribe(),
-            timed_out: Arc::clone(&self.memory.timed_out),
-        };
-        Runner {
-            store: self.store().with_deadline(deadline),
-            delivery: Arc::clone(&self.delivery),
-            options: self.options.clone(),
-            topics: self.options.topics.filter(),
-            memory: Arc::clone(&self.memory),
-            observer: self.observer.clone(),
-            turns: BatchGate::new(self.options.concurrency),
-            removed: self.options.retentions.removed(),
-            sending: watch::Sender::new(()),
-            drained,
+    fn context(&self) -> RunContext<E> {
+        RunContext::new(
+            self.store(),
+            Arc::clone(&self.delivery),
+            self.options.clone(),
+            Arc::clone(&self.state),
+            self.observer.clone(),
+        )
+    }
+
+    fn health_source(&self) -> HealthSource {
+        HealthSource {
+            outbox: E::default().table_name(),
+            state: Arc::clone(&self.state),
+            clock: self.clock.clone(),
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Telling an application what became of its events.
+//! Reports delivery outcomes to the application.
 //!
-//! Invariant: a report follows the stored outcome, when every lease of its batch is settled: an
-//! observer that reads the row sees what it is told, and one that is slow, or panics, holds back
-//! the next poll at most and no event.
+//! Invariant: an outcome is reported only after it is stored and its whole batch is settled. An
+//! observer that reads the row therefore sees the reported outcome. A slow or panicking observer
+//! can delay the next poll, but never leaves an event of the batch unsettled.
 
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
@@ -19,9 +19,10 @@ use crate::delivery::panic_text;
 /// does nothing by default.
 ///
 /// The relay calls the observer after it has recorded all outcomes of a batch. It awaits the calls
-/// one at a time, before it starts the next claim. Together, the calls for a batch may take as long
-/// as the relay's `delivery_timeout`. After that, the relay drops the remaining reports and logs a
-/// warning. If a method panics, the relay logs the panic and continues.
+/// one at a time, before it starts the receiver's next claim. A slow observer therefore delays all
+/// receivers. Together, the calls for a batch may take as long as the relay's `delivery_timeout`.
+/// After that, the relay drops the remaining reports and logs a warning. If a method panics, the
+/// relay logs the panic and continues.
 ///
 /// Each outcome is reported by the relay that recorded it. If that relay crashes between recording
 /// and reporting, the report is lost.
@@ -61,7 +62,7 @@ pub trait RelayObserver: Send + Sync + 'static {
     /// Called after undelivered events were released without using up an attempt.
     ///
     /// The relay releases an event if an earlier event of its key failed, if the relay stopped
-    /// before sending it, or if its receiver is unavailable.
+    /// before sending it, or if its receiver is unavailable, throttles it or is rate limited.
     async fn released(&self, report: &Released) {}
 
     /// Called after another relay took over events that this relay was delivering. The events may
@@ -185,19 +186,19 @@ pub(crate) enum Report {
     PollFailed(PollFailed),
 }
 
-/// Tells an observer, within `limit` for all.
+/// Passes `reports` to the observer in order. `limit` is the timeout for all calls together.
 ///
 /// # Cancel safety
-/// Dropped half-way, the rest is not told.
-pub(super) async fn tell(
+/// If cancelled, the remaining reports are dropped.
+pub(super) async fn notify(
     observer: &dyn RelayObserver,
     outbox: &'static str,
     reports: &[Report],
     limit: Duration,
 ) {
-    let until = Instant::now() + limit;
-    for (told, report) in reports.iter().enumerate() {
-        let telling = AssertUnwindSafe(async {
+    let deadline = Instant::now() + limit;
+    for (index, report) in reports.iter().enumerate() {
+        let call = AssertUnwindSafe(async {
             match report {
                 Report::Delivered(report) => observer.delivered(report).await,
                 Report::Failed(report) => observer.failed(report).await,
@@ -207,14 +208,14 @@ pub(super) async fn tell(
                 Report::PollFailed(report) => observer.poll_failed(report).await,
             }
         });
-        match timeout_at(until, telling.catch_unwind()).await {
+        match timeout_at(deadline, call.catch_unwind()).await {
             Ok(Ok(())) => {}
             Ok(Err(panic)) => {
                 let error = panic_text(&*panic);
                 tracing::warn!(name: "hare.observer_panicked", outbox, error, "the observer panicked");
             }
             Err(_) => {
-                let untold = reports.len() - told;
+                let untold = reports.len() - index;
                 tracing::warn!(
                     name: "hare.observer_too_slow",
                     outbox, untold,

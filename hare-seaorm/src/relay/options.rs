@@ -1,4 +1,4 @@
-//! What a relay can be told, and the ranges.
+//! Relay options, with their defaults and valid ranges.
 
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
@@ -11,17 +11,19 @@ use super::policy::{DeadLetterPolicy, Policies};
 use super::retention::{Retention, Retentions};
 use super::topics::Topics;
 use crate::error::ConfigError;
+use crate::event::DEFAULT_MEMORY_BUDGET;
 use crate::outbox::OutboxEntity;
 use crate::wakeup::OutboxWakeup;
 
 pub(super) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The options of a relay, as given. Checked when a run begins.
+/// The options of a relay, as the user set them. They are validated when a run starts.
 #[derive(Debug, Clone)]
 pub(super) struct RelayOptions {
     pub(super) batch_size: usize,
     pub(super) lane_length: Option<usize>,
     pub(super) concurrency: usize,
+    pub(super) memory_budget: usize,
     pub(super) poll_interval: Duration,
     pub(super) max_delivery_attempts: u32,
     pub(super) retry_base: Duration,
@@ -35,11 +37,11 @@ pub(super) struct RelayOptions {
     pub(super) dead_letter_policies: Policies,
     pub(super) retentions: Retentions,
     pub(super) name: String,
-    /// Whether events name the one before them.
-    pub(super) names_previous: bool,
+    /// Whether to add the id of the previous event to each delivered event.
+    pub(super) previous_events: bool,
 }
 
-/// Host, process and a random part.
+/// Returns a relay name made of the host name, the process id and a random suffix.
 fn default_name() -> String {
     let host = gethostname::gethostname();
     let host: String = host.to_string_lossy().chars().take(200).collect();
@@ -56,7 +58,8 @@ impl RelayOptions {
             .unwrap_or_else(|| (self.batch_size / 4).max(1))
     }
 
-    /// Whether a lane may be longer than that where few keys have all the events.
+    /// Returns whether a lane may exceed [`lane_length`](Self::lane_length) when a few keys have
+    /// all the events.
     pub(super) fn lanes_may_grow(&self) -> bool {
         self.lane_length.is_none()
     }
@@ -65,14 +68,17 @@ impl RelayOptions {
         i32::try_from(self.max_delivery_attempts).unwrap_or(i32::MAX)
     }
 
-    /// Fails if an option is out of its range or there are `more` problems, and lists them all.
-    pub(super) fn check(&self, more: impl IntoIterator<Item = String>) -> Result<(), ConfigError> {
-        ConfigError::check(self.problems().into_iter().chain(more))
+    /// Validates the options. The error lists every invalid option, followed by `other_problems`.
+    pub(super) fn check(
+        &self,
+        other_problems: impl IntoIterator<Item = String>,
+    ) -> Result<(), ConfigError> {
+        ConfigError::check(self.problems().into_iter().chain(other_problems))
     }
 
-    /// Every option out of its range.
+    /// Returns a message for each invalid option.
     fn problems(&self) -> Vec<String> {
-        let instant = Duration::from_nanos(1);
+        let min_duration = Duration::from_nanos(1);
         let checks = [
             check("`batch_size`", self.batch_size, 1..=10_000),
             check(
@@ -82,7 +88,9 @@ impl RelayOptions {
             )
             .map(|problem| format!("{problem} (`batch_size`)")),
             check("`concurrency`", self.concurrency, 1..=1_000),
-            check("`poll_interval`", self.poll_interval, instant..=DAY),
+            (self.memory_budget == 0)
+                .then(|| "`memory_budget` is 0: it must be at least 1 byte".to_owned()),
+            check("`poll_interval`", self.poll_interval, min_duration..=DAY),
             check(
                 "`max_delivery_attempts`",
                 self.max_delivery_attempts,
@@ -96,31 +104,40 @@ impl RelayOptions {
             .map(|problem| format!("{problem} (`retry_max`)")),
             check("`retry_max`", self.retry_max, Duration::ZERO..=DAY),
             check("`retry_jitter`", self.retry_jitter, 0.0..=1.0),
-            check("`lease`", self.lease, instant..=DAY),
-            check("`delivery_timeout`", self.delivery_timeout, instant..=DAY),
-            check("`statement_timeout`", self.statement_timeout, instant..=DAY),
+            check("`lease`", self.lease, min_duration..=DAY),
+            check(
+                "`delivery_timeout`",
+                self.delivery_timeout,
+                min_duration..=DAY,
+            ),
+            check(
+                "`statement_timeout`",
+                self.statement_timeout,
+                min_duration..=DAY,
+            ),
             (self.max_unavailable == Some(Duration::ZERO)).then(|| {
                 "`max_unavailable` is zero: it must be greater than zero, or `None`".to_owned()
             }),
             check("the length of `name`", self.name.chars().count(), 1..=255),
         ];
         let mut problems: Vec<String> = checks.into_iter().flatten().collect();
-        problems.extend(self.topics.read().err().unwrap_or_default());
+        problems.extend(self.topics.parse().err().unwrap_or_default());
         problems.extend(self.dead_letter_policies.problems());
         problems.extend(self.retentions.problems());
         problems
     }
 }
 
-/// What is wrong with an option, if it is out of its range.
+/// Returns an error message if `value` is outside `range`.
 pub(super) fn check<T: PartialOrd + Debug>(
     name: &str,
     value: T,
     range: RangeInclusive<T>,
 ) -> Option<String> {
-    let (least, most) = (range.start(), range.end());
+    let min = range.start();
+    let max = range.end();
     (!range.contains(&value))
-        .then(|| format!("{name} is {value:?}: it must be from {least:?} to {most:?}"))
+        .then(|| format!("{name} is {value:?}: it must be from {min:?} to {max:?}"))
 }
 
 /// The defaults that the setters below document.
@@ -130,6 +147,7 @@ impl Default for RelayOptions {
             batch_size: 100,
             lane_length: None,
             concurrency: 10,
+            memory_budget: DEFAULT_MEMORY_BUDGET,
             poll_interval: Duration::from_secs(5),
             max_delivery_attempts: 25,
             retry_base: Duration::from_secs(1),
@@ -143,7 +161,7 @@ impl Default for RelayOptions {
             dead_letter_policies: Policies::default(),
             retentions: Retentions::default(),
             name: default_name(),
-            names_previous: false,
+            previous_events: false,
         }
     }
 }
@@ -176,13 +194,27 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         self.with(|options| options.lane_length = Some(events))
     }
 
-    /// Sets the maximum number of sends in flight.
+    /// Sets the maximum number of sends in flight to each receiver.
     ///
     /// Events with the same ordering key are never sent concurrently. The default is 10. The range
-    /// is 1 to 1,000.
+    /// is 1 to 1,000. A [`Receiver`](crate::Receiver) can override it.
     #[doc(alias = "max in flight", alias = "parallelism")]
     pub fn concurrency(self, sends: usize) -> Self {
         self.with(|options| options.concurrency = sends)
+    }
+
+    /// Sets how many bytes of payloads the relay holds at once, from their claim until their
+    /// outcomes are recorded. It also limits a [replay](Self::replay).
+    ///
+    /// The default is 64 MiB, and the minimum is 1. The budget is divided equally between the
+    /// receivers, so that one that hangs cannot use up the memory of the others. An event that
+    /// exceeds a receiver's share is delivered while that receiver has no other event in flight.
+    ///
+    /// The budget does not count headers, custom columns, or the copies that the database driver
+    /// and the delivery make. With large events, allow for three times the budget.
+    #[doc(alias = "max bytes", alias = "memory limit")]
+    pub fn memory_budget(self, bytes: usize) -> Self {
+        self.with(|options| options.memory_budget = bytes)
     }
 
     /// Sets how long an idle relay waits between polls. A wakeup ends the wait early.
@@ -230,8 +262,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// failed together are not all retried together. The default is 0.1. The range is 0 (no jitter)
     /// to 1.
     #[doc(alias = "jitter")]
-    pub fn retry_jitter(self, part: f64) -> Self {
-        self.with(|options| options.retry_jitter = part)
+    pub fn retry_jitter(self, fraction: f64) -> Self {
+        self.with(|options| options.retry_jitter = fraction)
     }
 
     /// Deprecated name of [`retry_jitter`](Self::retry_jitter).
@@ -295,13 +327,15 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// Sets how long an event can wait for an unavailable receiver without using up attempts.
     ///
     /// The time is measured from when the event was written or last became due. After that, an
-    /// attempt that finds the receiver unavailable counts as a failure.
+    /// attempt that finds the receiver unavailable counts as a failure. The same applies to an
+    /// event that keeps being [throttled](crate::delivery::DeliveryError::throttled), measured from
+    /// when it was written.
     ///
     /// The default is 24 hours. The duration must be greater than zero. With `None`, events wait
     /// indefinitely.
     #[doc(alias = "outage")]
-    pub fn max_unavailable(self, longest: impl Into<Option<Duration>>) -> Self {
-        self.with(|options| options.max_unavailable = longest.into())
+    pub fn max_unavailable(self, duration: impl Into<Option<Duration>>) -> Self {
+        self.with(|options| options.max_unavailable = duration.into())
     }
 
     /// Restricts the relay to topics that match one of the patterns.
@@ -346,7 +380,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// between two events of a key.
     #[doc(alias = "gap detection")]
     pub fn previous_events(self) -> Self {
-        self.with(|options| options.names_previous = true)
+        self.with(|options| options.previous_events = true)
     }
 
     /// Sets whether dead letters of the matching topics block their ordering keys.
@@ -445,11 +479,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_option_out_of_its_range_is_named_at_once() {
+    fn all_invalid_options_are_reported_together() {
         let mut options = RelayOptions {
             batch_size: 10_001,
             lane_length: Some(0),
             concurrency: 0,
+            memory_budget: 0,
             poll_interval: Duration::ZERO,
             max_delivery_attempts: 0,
             retry_base: DAY,
@@ -476,6 +511,7 @@ mod tests {
             "`batch_size` is 10001: it must be from 1 to 10000",
             "`lane_length` is 0: it must be from 1 to 10001 (`batch_size`)",
             "`concurrency` is 0",
+            "`memory_budget` is 0",
             "`poll_interval` is 0ns",
             "`max_delivery_attempts` is 0",
             "`retry_base` is 86400s: it must be from 0ns to 43200s (`retry_max`)",
@@ -518,9 +554,9 @@ mod tests {
             options.max_unavailable,
             Some(Duration::from_secs(24 * 60 * 60))
         );
-        let waits = (1..options.max_attempts()).map(|attempt| options.backoff(attempt, None, 0.0));
+        let delays = (1..options.max_attempts()).map(|attempt| options.backoff(attempt, None, 0.0));
         assert_eq!(
-            waits.sum::<Duration>().as_secs() / 3600,
+            delays.sum::<Duration>().as_secs() / 3600,
             114,
             "as docs/relay.md says"
         );
@@ -533,14 +569,15 @@ mod tests {
     }
 
     #[test]
-    fn default_names_differ_and_fit() {
-        let (one, two) = (default_name(), default_name());
+    fn default_names_are_unique_and_within_the_length_limit() {
+        let one = default_name();
+        let two = default_name();
         assert_ne!(one, two);
         assert!(one.contains(&format!(":{}:", std::process::id())) && one.chars().count() <= 255);
     }
 
     #[test]
-    fn a_lane_is_a_quarter_of_the_batch_but_not_nothing() {
+    fn default_lane_length_is_a_quarter_of_the_batch_and_at_least_one() {
         let mut options = RelayOptions::default();
         for (batch_size, lane_length) in [(100, 25), (3, 1), (1, 1)] {
             options.batch_size = batch_size;

@@ -1,4 +1,4 @@
-//! What a dead letter does to its ordering key.
+//! Per-topic policies for whether a dead letter blocks its ordering key.
 
 use crate::outbox::topics::TopicPattern;
 
@@ -17,8 +17,8 @@ pub enum DeadLetterPolicy {
     Skip,
 }
 
-/// The policies of a relay, in the order in which they were given; a pattern that cannot be read
-/// with what is wrong with it.
+/// The dead letter policies of a relay, in the order in which they were added. An invalid pattern
+/// is stored as its error message.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Policies(Vec<(Result<TopicPattern, String>, DeadLetterPolicy)>);
 
@@ -34,7 +34,8 @@ impl Policies {
             .map(|problem| format!("`dead_letter_policy` {problem}"))
     }
 
-    /// An exact name first, wherever it was given; else the first pattern that matches.
+    /// Returns the policy for `topic`. An exact name takes precedence. Otherwise the first matching
+    /// pattern applies.
     pub(super) fn of(&self, topic: &str) -> DeadLetterPolicy {
         self.0
             .iter()
@@ -50,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_exact_name_wins_wherever_it_stands_and_else_the_first_pattern() {
+    fn exact_name_takes_precedence_and_otherwise_the_first_match_applies() {
         use DeadLetterPolicy::{Block, Skip};
         let mut policies = Policies::default();
         policies.add("mail.*", Skip);

@@ -1,13 +1,13 @@
-//! Delivering events again that were delivered before and are still kept.
+//! Replays published events that are still in the outbox.
 //!
-//! Nothing is claimed and nothing recorded: the outbox knows of the first time only. So a replay
-//! that ends early is begun again from where it was, which it tells, and there are no dead letters:
-//! an event that cannot be delivered ends it.
+//! A replay claims no events and records no outcomes, so the outbox reflects only the original
+//! delivery. To resume an interrupted replay, the caller restarts it from the last reported
+//! position. A replay creates no dead letters: an event that cannot be delivered ends it with an
+//! error.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::ops::{Bound, RangeBounds};
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use sea_orm::prelude::DateTimeUtc;
@@ -15,17 +15,14 @@ use serde_json::value::RawValue;
 use uuid::Uuid;
 
 use super::OutboxRelay;
-use super::marks::{PREVIOUS_HEADER, REPLAY_HEADER, mark, name_previous};
-use super::pauses::HeldBack;
-use crate::delivery::{BatchLimits, DeliveryError, REPLAY_ID_HEADER, deliver_batch};
+use super::hold::ReplayHold;
+use super::marks::{PREVIOUS_HEADER, REPLAY_HEADER, set_header, set_previous_headers};
+use super::resend::Resender;
+use crate::delivery::REPLAY_ID_HEADER;
 use crate::error::Error;
 use crate::event::is_erased;
-use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::store::events::DeliveredFilter;
-
-/// The longest wait between two attempts: somebody waits for it.
-const LONGEST_WAIT: Duration = Duration::from_secs(30);
 
 impl<E: OutboxEntity> OutboxRelay<E> {
     /// Sends published events that are still in the outbox to this relay's delivery again.
@@ -40,8 +37,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// Use a replay to restore a receiver that lost its data, or to initialise a new one. Create a
     /// separate relay with that receiver's delivery, without starting it. The replay uses the
-    /// relay's options for topics, batch size, concurrency, delivery timeout, retries and previous
-    /// events. Its backoff delay is capped at 30 s.
+    /// relay's options for topics, batch size, memory budget, concurrency, delivery timeout,
+    /// retries and previous events. Its backoff delay is capped at 30 s. It obeys the rate limit of
+    /// each [`Receiver`](crate::Receiver), and the delay that an unavailable receiver requests.
     ///
     /// Each event keeps its id and gets the header [`hare-outbox-replay`](REPLAY_HEADER). An
     /// [`Inbox`](crate::inbox::Inbox) skips the events that it has already processed. To process
@@ -84,8 +82,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     pub fn replay(&self) -> Replay<'_, E> {
         Replay {
             relay: self,
-            past: DeliveredFilter::default(),
-            holds_new: false,
+            filter: DeliveredFilter::default(),
+            holds_new_events: false,
             on_progress: Box::new(|_| {}),
         }
     }
@@ -95,8 +93,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 #[must_use = "a replay does nothing until it is awaited"]
 pub struct Replay<'r, E: OutboxEntity> {
     relay: &'r OutboxRelay<E>,
-    past: DeliveredFilter,
-    holds_new: bool,
+    filter: DeliveredFilter,
+    holds_new_events: bool,
     on_progress: Box<dyn FnMut(&Progress) + Send + 'r>,
 }
 
@@ -130,18 +128,18 @@ impl Progress {
 impl<'r, E: OutboxEntity> Replay<'r, E> {
     /// Restricts the replay to events with this ordering key.
     pub fn ordering_key(mut self, key: impl Into<String>) -> Self {
-        self.past.ordering_key = Some(key.into());
+        self.filter.ordering_key = Some(key.into());
         self
     }
 
     /// Restricts the replay to events whose sequence is in this range, such as `101..` or `..=200`.
     pub fn sequences(mut self, range: impl RangeBounds<i64>) -> Self {
-        self.past.after = match range.start_bound() {
+        self.filter.after = match range.start_bound() {
             Bound::Included(first) => first.saturating_sub(1),
             Bound::Excluded(before) => *before,
             Bound::Unbounded => 0,
         };
-        self.past.last = match range.end_bound() {
+        self.filter.last = match range.end_bound() {
             Bound::Included(last) => *last,
             Bound::Excluded(end) => end.saturating_sub(1),
             Bound::Unbounded => i64::MAX,
@@ -151,13 +149,13 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
 
     /// Restricts the replay to events written at or after this time, by the database's clock.
     pub fn written_since(mut self, time: DateTimeUtc) -> Self {
-        self.past.since = Some(time);
+        self.filter.since = Some(time);
         self
     }
 
     /// Restricts the replay to events written before this time, by the database's clock.
     pub fn written_before(mut self, time: DateTimeUtc) -> Self {
-        self.past.before = Some(time);
+        self.filter.before = Some(time);
         self
     }
 
@@ -179,31 +177,31 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
     /// - [`Error::Retryable`] if the database was unreachable for so long (a minute) that the hold
     ///   may have expired. Relays may then have delivered new events during the replay.
     pub fn hold_new_events(mut self) -> Self {
-        self.holds_new = true;
+        self.holds_new_events = true;
         self
     }
 
     /// Sets a callback that is called after each batch, even if all of its events were skipped.
-    pub fn on_progress(mut self, told: impl FnMut(&Progress) + Send + 'r) -> Self {
-        self.on_progress = Box::new(told);
+    pub fn on_progress(mut self, callback: impl FnMut(&Progress) + Send + 'r) -> Self {
+        self.on_progress = Box::new(callback);
         self
     }
 
     async fn run(self) -> Result<u64, Error> {
-        self.relay.check_delivering([])?;
-        if !self.holds_new {
+        self.relay.check_for_delivery([])?;
+        if !self.holds_new_events {
             return self.deliver().await;
         }
-        let held = HeldBack::begin(self.relay).await?;
+        let hold = ReplayHold::begin(self.relay).await?;
         let delivered = tokio::select! {
             delivered = async {
-                held.until_quiet().await?;
+                hold.wait_until_drained().await?;
                 let events = self.deliver().await?;
-                held.check().await.map(|()| events)
+                hold.check().await.map(|()| events)
             } => delivered,
-            error = held.keep() => Err(error),
+            error = hold.keep_alive() => Err(error),
         };
-        held.end().await;
+        hold.end().await;
         delivered
     }
 
@@ -211,7 +209,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
         let mut progress = Progress {
             events: 0,
             skipped: 0,
-            last: self.past.after,
+            last: self.filter.after,
         };
         let result = self.deliver_batches(&mut progress).await;
         if progress.skipped > 0 {
@@ -227,19 +225,26 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
 
     async fn deliver_batches(&mut self, progress: &mut Progress) -> Result<(), Error> {
         let relay = self.relay;
-        let (store, options) = (relay.store(), &relay.options);
-        self.past.topics = options.topics.filter();
+        let store = relay.store();
+        let options = &relay.options;
+        self.filter.topics = options.topics.filter();
         let replay_id = Uuid::now_v7();
         let mut predecessors = SkippedPredecessors::default();
+        // While a batch is decoded, its rows and its events are both in memory.
+        let max_bytes = options.memory_budget / 2;
+        let mut limit = options.batch_size;
         loop {
             let mut batch: Vec<E::Model> = store
-                .delivered_events(&self.past, options.batch_size)
+                .delivered_events(&self.filter, limit, max_bytes)
                 .await?;
+            // Measuring a payload costs almost as much as reading it, so do not measure many more
+            // than fit into the budget.
+            limit = options.batch_size.min(2 * batch.len());
             let Some(last) = batch.last().map(OutboxEvent::sequence) else {
                 return Ok(());
             };
-            if options.names_previous {
-                name_previous::<E>(&store, batch.iter_mut()).await;
+            if options.previous_events {
+                set_previous_headers::<E>(&store, batch.iter_mut()).await;
             }
             let mut events = Vec::with_capacity(batch.len());
             let mut skipped = 0;
@@ -247,18 +252,18 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
                 predecessors.relink::<E>(&mut event);
                 if is_erased(event.payload()) {
                     skipped += 1;
-                    if options.names_previous {
+                    if options.previous_events {
                         predecessors.record(&event);
                     }
                     continue;
                 }
-                mark::<E>(&mut event, REPLAY_HEADER, Some(&true));
-                mark::<E>(&mut event, REPLAY_ID_HEADER, Some(&replay_id));
+                set_header::<E>(&mut event, REPLAY_HEADER, Some(&true));
+                set_header::<E>(&mut event, REPLAY_ID_HEADER, Some(&replay_id));
                 events.push(event);
             }
             let delivered = events.len() as u64;
-            relay.deliver_again(events).await?;
-            self.past.after = last;
+            Resender::new(relay).send(events).await?;
+            self.filter.after = last;
             progress.events += delivered;
             progress.skipped += skipped;
             progress.last = last;
@@ -289,7 +294,7 @@ impl SkippedPredecessors {
             && let Some(previous) = previous_id(&*event)
             && let Some(earlier) = self.0.remove(&previous)
         {
-            mark::<E>(event, PREVIOUS_HEADER, earlier.as_ref());
+            set_header::<E>(event, PREVIOUS_HEADER, earlier.as_ref());
         }
     }
 }
@@ -297,83 +302,6 @@ impl SkippedPredecessors {
 fn previous_id(event: &impl OutboxEvent) -> Option<Uuid> {
     let headers: BTreeMap<String, Box<RawValue>> = event.headers().parse().ok()?;
     serde_json::from_str(headers.get(PREVIOUS_HEADER)?.get()).ok()
-}
-
-impl<E: OutboxEntity> OutboxRelay<E> {
-    /// Delivers all of these, each key's in order; up to the first that cannot be delivered, which
-    /// it names.
-    async fn deliver_again(&self, mut left: Vec<E::Model>) -> Result<(), Error> {
-        let mut attempts: HashMap<i64, i32> = HashMap::new();
-        let mut ended = None;
-        while !left.is_empty() {
-            let (round, mut rest) = self.next_round(left);
-            let limits = BatchLimits::new(self.options.concurrency, self.options.delivery_timeout);
-            let answers = deliver_batch(&*self.delivery, &round, limits).await;
-            let mut failed: Vec<(E::Model, DeliveryError)> = Vec::new();
-            for (event, answer) in round.into_iter().zip(answers) {
-                let Err(error) = answer else { continue };
-                let is_of_its_key = |(earlier, _): &(E::Model, _)| {
-                    earlier.ordering_key().is_some()
-                        && earlier.ordering_key() == event.ordering_key()
-                };
-                // Held back behind the one that failed.
-                if error.is_not_started() && failed.iter().any(is_of_its_key) {
-                    rest.push(event);
-                } else {
-                    failed.push((event, error));
-                }
-            }
-            let mut longest: Option<(i32, i64, DeliveryError)> = None;
-            for (event, error) in failed {
-                let (sequence, event_id) = (event.sequence(), event.id());
-                rest.push(event);
-                let attempt = attempts.entry(sequence).or_insert(0);
-                *attempt += 1;
-                if error.is_permanent() || *attempt >= self.options.max_attempts() {
-                    // What stands before it is delivered all the same.
-                    rest.retain(|event| event.sequence() < sequence);
-                    ended = Some(Error::undelivered(sequence, event_id, error));
-                    break;
-                }
-                if longest.as_ref().is_none_or(|(most, ..)| *attempt > *most) {
-                    longest = Some((*attempt, sequence, error));
-                }
-            }
-            rest.sort_unstable_by_key(OutboxEvent::sequence);
-            left = rest;
-            if let Some((attempt, sequence, error)) = longest.filter(|_| !left.is_empty()) {
-                self.wait(attempt, sequence, &error).await;
-            }
-        }
-        ended.map_or(Ok(()), Err)
-    }
-
-    /// What goes in one call of the delivery, and what is left for the next.
-    fn next_round(&self, events: Vec<E::Model>) -> (Vec<E::Model>, Vec<E::Model>) {
-        if self.delivery.keeps_key_order() {
-            return (events, Vec::new());
-        }
-        let mut keys = HashSet::new();
-        events.into_iter().partition(|event| {
-            let key = event.ordering_key().map(str::to_owned);
-            key.is_none_or(|key| keys.insert(key))
-        })
-    }
-
-    async fn wait(&self, failures: i32, sequence: i64, error: &DeliveryError) {
-        let chance = rand::random_range(-1.0..=1.0);
-        let wait = self.options.backoff(failures, error.wait(), chance);
-        let wait = wait.min(LONGEST_WAIT);
-        tracing::warn!(
-            name: "hare.replay_failed",
-            outbox = self.store().outbox(),
-            sequence,
-            error = %Chain(error),
-            retry_after_ms = wait.as_millis() as u64,
-            "failed to replay an event; retrying in {wait:?}"
-        );
-        tokio::time::sleep(wait).await;
-    }
 }
 
 impl<'r, E: OutboxEntity> IntoFuture for Replay<'r, E> {
@@ -388,7 +316,7 @@ impl<'r, E: OutboxEntity> IntoFuture for Replay<'r, E> {
 impl<E: OutboxEntity> fmt::Debug for Replay<'_, E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Replay")
-            .field("past", &self.past)
+            .field("past", &self.filter)
             .finish_non_exhaustive()
     }
 }

@@ -1,104 +1,138 @@
-//! Events that were claimed again and again without an outcome: the process that delivered them may
-//! have died of one.
+//! Isolates possible poison events: events that were claimed repeatedly without an outcome, and may
+//! be crashing the process.
 //!
-//! Such an event is given back, and delivered by a poll of its own, while this relay holds nothing
-//! else. If its process dies of it once more, nothing else is suspected for that; and after some
-//! more deaths it is a dead letter.
+//! Such a *suspect* is released, and then claimed and delivered while its pipeline holds no other
+//! event. If the process keeps crashing, the suspect becomes a dead letter.
 //!
-//! Invariant: an event does not become a dead letter for the company it was claimed in, nor for
-//! leases that relays take from each other. Upheld by counting on, beyond the claim that it is
-//! suspected for, only while it is claimed alone, which one relay of a process does at a time. (A
-//! relay whose batches are of one event has no company to tell it from, and always counts on.)
+//! Invariant: an event never becomes a dead letter because of another event in its batch, or
+//! because relays take over each other's leases. Claims count beyond [`ISOLATED_AT_CLAIM`] only
+//! while the event is isolated, and a process delivers one suspect at a time. During a suspect's
+//! last delivery, the relay's other pipelines send nothing either. Tested in
+//! `tests/it/relay/suspects.rs`.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use tokio::sync::{Mutex, MutexGuard};
+use tokio::sync::{Mutex, MutexGuard, OwnedRwLockWriteGuard, RwLock};
 
-use super::deliver::Verdicts;
 use super::lane::Lane;
+use super::outcomes::Outcomes;
 use crate::delivery::DeliveryError;
 use crate::outbox::OutboxEvent;
 
-/// From which claim without an outcome on an event is delivered alone. The claim that it was met in
-/// counts.
-pub(super) const ALONE_AT: i32 = 3;
+/// The number of claims without an outcome, including the current one, that makes a suspect.
+pub(super) const ISOLATED_AT_CLAIM: i32 = 3;
 
-/// From which claim on an event is not delivered any more.
-const GIVEN_UP_AT: i32 = 6;
+/// The number of claims without an outcome at which a suspect becomes a dead letter.
+const GIVEN_UP_AT_CLAIM: i32 = 6;
 
-/// The `last_error` of an event that is given up.
+/// The `last_error` of such a dead letter.
 const NEVER_SETTLED: &str =
     "never settled: the process repeatedly crashed or hung while delivering this event";
 
-/// Held by the relay of this process that delivers a suspect: another's would be counted on for
-/// what this one does.
-static ALONE: Mutex<()> = Mutex::const_new(());
+/// Held while this process delivers a suspect, so that a crash is not blamed on a second one.
+static ISOLATION: Mutex<()> = Mutex::const_new(());
 
-/// How many polls are still to claim one event only.
+/// A relay's pipelines hold this lock for reading while they send, so that a suspect's last
+/// delivery can exclude them.
+pub(super) type SendLock = Arc<RwLock<()>>;
+
+/// The permission to deliver a suspect.
+pub(super) struct Isolation {
+    _process: MutexGuard<'static, ()>,
+    send_lock: Option<OwnedRwLockWriteGuard<()>>,
+}
+
+impl Isolation {
+    /// Returns whether this permission holds the [`SendLock`].
+    pub(super) fn is_exclusive(&self) -> bool {
+        self.send_lock.is_some()
+    }
+}
+
+/// The suspects that a pipeline has set aside and not claimed again.
 #[derive(Debug, Default)]
-pub(super) struct Suspects(AtomicUsize);
+pub(super) struct Suspects {
+    waiting: AtomicUsize,
+    /// Whether one of them has a single delivery left.
+    has_last_chance: AtomicBool,
+}
 
 impl Suspects {
-    /// Whether the next claim is to be of one event only.
+    /// Returns whether the next claim must be isolated.
     pub(super) fn are_waiting(&self) -> bool {
-        self.0.load(Ordering::Relaxed) > 0
+        self.waiting.load(Ordering::Relaxed) > 0
     }
 
-    /// Waits until no other relay of this process delivers a suspect, if the next claim is to be of
-    /// one.
+    /// Waits for the permission to deliver a suspect. Returns `None` if no suspect is waiting.
     ///
     /// # Cancel safety
-    /// Cancel safe: dropped, the place in the order is lost.
-    pub(super) async fn turn(&self) -> Option<MutexGuard<'static, ()>> {
-        match self.are_waiting() {
-            true => Some(ALONE.lock().await),
-            false => None,
+    /// If cancelled, the caller loses its position in the queue.
+    pub(super) async fn take_one(&self, send_lock: &SendLock) -> Option<Isolation> {
+        if !self.are_waiting() {
+            return None;
         }
+        let process = ISOLATION.lock().await;
+        let send_lock = if self.has_last_chance.load(Ordering::Relaxed) {
+            Some(Arc::clone(send_lock).write_owned().await)
+        } else {
+            None
+        };
+        let decrement = |waiting: usize| waiting.checked_sub(1);
+        let waiting = self
+            .waiting
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, decrement)
+            .ok()?;
+        if waiting == 1 {
+            self.has_last_chance.store(false, Ordering::Relaxed);
+        }
+        Some(Isolation {
+            _process: process,
+            send_lock,
+        })
     }
 
-    /// Counts off a suspect, if one waits: this claim is then of one event only.
-    pub(super) fn take_one(&self) -> bool {
-        let one_less = |left: usize| left.checked_sub(1);
-        self.0
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_less)
-            .is_ok()
-    }
-
-    /// Takes out of a claim what must not be delivered with others, and has it claimed alone next.
-    /// What stands behind it in its lane is added to `behind`.
+    /// Ends each lane before its first suspect, and returns the sequences of the suspects. The
+    /// other events that are removed are added to `released`.
     pub(super) fn set_aside<M: OutboxEvent>(
         &self,
         lanes: &mut [Lane<M>],
-        behind: &mut Vec<i64>,
+        released: &mut Vec<i64>,
     ) -> Vec<i64> {
-        let mut suspected = Vec::new();
+        let mut suspects = Vec::new();
         for lane in lanes {
             let first = lane.iter().position(is_suspect).unwrap_or(lane.len());
             for event in lane.drain(first..) {
-                match is_suspect(&event) {
-                    true => suspected.push(event.sequence()),
-                    false => behind.push(event.sequence()),
+                if is_suspect(&event) {
+                    suspects.push(event.sequence());
+                    // The next claim is the last that leads to a delivery.
+                    let is_last_chance = event.claims() >= GIVEN_UP_AT_CLAIM - 2;
+                    self.has_last_chance
+                        .fetch_or(is_last_chance, Ordering::Relaxed);
+                } else {
+                    released.push(event.sequence());
                 }
             }
         }
-        self.0.fetch_max(suspected.len(), Ordering::Relaxed);
-        suspected
+        self.waiting.fetch_max(suspects.len(), Ordering::Relaxed);
+        suspects
     }
 
-    /// Has an event that was claimed alone fail for good, unsent, if it was claimed too often.
+    /// Fails an isolated event permanently, without sending it, if it was claimed too often.
     pub(super) fn give_up<M: OutboxEvent>(
         &self,
         lanes: &mut Vec<Lane<M>>,
-        verdicts: &mut Verdicts<M>,
+        outcomes: &mut Outcomes<M>,
     ) {
         let events = || lanes.iter().flatten();
         if !events().any(is_suspect) {
-            // The suspects that were expected are gone, or another relay's.
-            self.0.store(0, Ordering::Relaxed);
+            // Another relay has taken the expected suspects, or they no longer exist.
+            self.waiting.store(0, Ordering::Relaxed);
+            self.has_last_chance.store(false, Ordering::Relaxed);
         }
-        if events().any(|event| event.claims() >= GIVEN_UP_AT) {
+        if events().any(|event| event.claims() >= GIVEN_UP_AT_CLAIM) {
             let permanent = |event| (event, DeliveryError::failed(NEVER_SETTLED).permanent());
-            verdicts
+            outcomes
                 .failed
                 .extend(lanes.drain(..).flatten().map(permanent));
         }
@@ -106,5 +140,5 @@ impl Suspects {
 }
 
 fn is_suspect<M: OutboxEvent>(event: &M) -> bool {
-    event.claims() >= ALONE_AT
+    event.claims() >= ISOLATED_AT_CLAIM
 }

@@ -68,7 +68,7 @@ impl Store {
         for chunk in attempts.chunks(MAX_CHUNK_ROWS) {
             let insert =
                 |charset| self.execute(DURING, insert_statement(names, relay, chunk, charset));
-            Charset::Unicode.or_smaller(insert).await?;
+            Charset::Unicode.with_fallback(insert).await?;
             self.execute(DURING, prune_statement(names)).await?;
         }
         Ok(())

@@ -1,12 +1,13 @@
 //! Counts the backlog: pending events and dead letters.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbErr, QueryResult, Statement};
 
 use super::run::{Store, count};
-use super::sql::{Fragment, statement, table_sql};
+use super::sql::{Fragment, inline_number, sql, statement, table_sql};
 use super::table::TableNames;
 use super::topics::and_topics;
 use super::waiting::{due_since, has_been_due};
@@ -27,6 +28,61 @@ impl Store {
         })
         .await
     }
+
+    /// Measures the pending events of `topics` for each of `receivers`, with one scan. The filters
+    /// in `receivers` must not overlap. Takes no locks.
+    pub(crate) async fn receiver_backlogs(
+        &self,
+        topics: &TopicFilter,
+        receivers: &[TopicFilter],
+    ) -> Result<Vec<ReceiverBacklog>, Error> {
+        let statement = receiver_backlogs_statement(&self.names, topics, receivers);
+        let read = |row: &QueryResult| {
+            let backlog = ReceiverBacklog {
+                pending: count(row, "pending")?,
+                lag: oldest_pending_age(row)?.unwrap_or_default(),
+            };
+            Ok((row.try_get::<i32>("", "receiver")?, backlog))
+        };
+        let rows = self.all("measuring the lag", statement, read).await?;
+        let by_index: HashMap<i32, ReceiverBacklog> = rows.into_iter().collect();
+        let backlogs = (0..).map(|index| by_index.get(&index).copied().unwrap_or_default());
+        Ok(backlogs.take(receivers.len()).collect())
+    }
+}
+
+/// The pending events of one receiver.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct ReceiverBacklog {
+    pub(crate) pending: u64,
+    /// The longest time that one of them has been due, or zero if none is due.
+    pub(crate) lag: Duration,
+}
+
+/// Builds a query with a row for each receiver that has pending events. The `receiver` column is
+/// an index into `receivers`, which must not be empty.
+fn receiver_backlogs_statement(
+    names: &TableNames,
+    topics: &TopicFilter,
+    receivers: &[TopicFilter],
+) -> Statement {
+    let cases = receivers.iter().enumerate().map(|(index, filter)| {
+        sql!(
+            " WHEN true{topics} THEN {index}",
+            topics = and_topics(names.backend, "o.", filter),
+            index = inline_number(index),
+        )
+    });
+    statement!(
+        names,
+        "SELECT CASE{cases} ELSE -1 END AS receiver, COUNT(*) AS pending,\
+         \n  MIN(CASE WHEN {is_due} THEN {since} END) AS oldest, {now} AS hare_now\
+         \n{pending} GROUP BY 1",
+        cases = Fragment::joined("", cases),
+        is_due = has_been_due(names, "o"),
+        since = due_since(names, "o"),
+        pending = from_unpublished(names, "IS NULL", topics),
+    )
 }
 
 /// Returns how long the oldest pending event has been due, or `None` if no event is pending.
@@ -78,5 +134,14 @@ fn from_unpublished(names: &TableNames, null_test: &str, topics: &TopicFilter) -
 mod tests {
     use super::*;
 
-    reviewed_sql!(|names| vec![backlog_statement(names, &TopicFilter::default())]);
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let all = TopicFilter::default();
+        let receivers = ["a", "b.*"].map(|pattern| TopicFilter::of_patterns(&[pattern], &[]));
+        vec![
+            backlog_statement(names, &all),
+            receiver_backlogs_statement(names, &all, &receivers),
+        ]
+    }
+
+    reviewed_sql!(every_statement);
 }

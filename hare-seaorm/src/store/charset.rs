@@ -27,7 +27,7 @@ impl Charset {
     /// Runs `write` with this character set. Whenever the server rejects a character, retries with
     /// the next smaller set: `Unicode`, then `Bmp`, then `Ascii`. Returns the result of the last
     /// attempt.
-    pub(super) async fn or_smaller<T, F>(mut self, write: impl Fn(Self) -> F) -> Result<T, Error>
+    pub(super) async fn with_fallback<T, F>(mut self, write: impl Fn(Self) -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,
     {

@@ -10,8 +10,10 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr};
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tracing::Instrument;
 
 use crate::connection::CloseOnCancel;
@@ -24,6 +26,17 @@ pub(crate) const STOP_GRACE: Duration = Duration::from_secs(5);
 /// phrase, such as "claiming events".
 pub(crate) type TimedOut = Arc<Mutex<HashSet<&'static str>>>;
 
+/// The most recent statement of a relay that succeeded.
+pub(crate) type LastRoundTrip = Arc<Mutex<Option<RoundTrip>>>;
+
+/// The time at which a statement succeeded.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RoundTrip {
+    /// By the relay's monotonic clock.
+    pub(crate) ended_at: Instant,
+    pub(crate) wall_time: DateTimeUtc,
+}
+
 /// How long a statement may take.
 #[derive(Debug, Clone)]
 pub(crate) struct Deadline {
@@ -31,6 +44,7 @@ pub(crate) struct Deadline {
     /// Becomes true when a stopping relay has finished its sends.
     pub(crate) stopping: watch::Receiver<bool>,
     pub(crate) timed_out: TimedOut,
+    pub(crate) last_round_trip: LastRoundTrip,
 }
 
 /// The reason why a statement was abandoned.

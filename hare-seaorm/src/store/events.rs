@@ -8,12 +8,13 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
+use super::budget::fitting_prefix;
 use super::clock::time_value;
-use super::run::{Store, model, or_default};
+use super::run::{Store, count, model, or_default, sequence};
 use super::sql::{Fragment, number, padded, sql, statement};
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_indexed};
-use super::waiting::first_of_key;
+use super::waiting::head_of_key;
 use crate::error::Error;
 use crate::event::listed::ListedEvent;
 use crate::event::topics::TopicFilter;
@@ -75,14 +76,47 @@ impl Store {
         Ok(events)
     }
 
-    /// Returns the full rows of the first `limit` events that match `filter`, in sequence order.
+    /// Returns the full rows of the first events that match `filter`, in sequence order.
+    ///
+    /// It returns at most `limit` events, whose payloads add up to at most `max_bytes`. If the
+    /// first event is larger, it is returned alone. An empty result means that no event matches.
     pub(crate) async fn delivered_events<M: OutboxEvent>(
         &self,
         filter: &DeliveredFilter,
         limit: usize,
+        max_bytes: usize,
     ) -> Result<Vec<M>, Error> {
-        let statement = delivered_statement(&self.names, filter, limit);
-        self.all("reading delivered events", statement, model).await
+        let sizes = sql!(
+            "o.sequence, {size} AS size",
+            size = self.names.payload_bytes()
+        );
+        let read_size = |row: &QueryResult| {
+            let size = usize::try_from(count(row, "size")?).unwrap_or(usize::MAX);
+            Ok((sequence(row)?, size))
+        };
+        let mut page = filter.clone();
+        loop {
+            page.last = filter.last;
+            let statement = delivered_statement(&self.names, &sizes, &page, limit);
+            let events = self
+                .all("measuring delivered events", statement, read_size)
+                .await?;
+            let fitting = fitting_prefix(events.iter().map(|(_, size)| *size), max_bytes).max(1);
+            let Some(&(last, _)) = events.get(fitting - 1) else {
+                return Ok(Vec::new());
+            };
+            page.last = last;
+            let columns = self.names.columns(Some("o"));
+            let statement = delivered_statement(&self.names, &columns, &page, fitting);
+            let events = self
+                .all("reading delivered events", statement, model)
+                .await?;
+            if !events.is_empty() {
+                return Ok(events);
+            }
+            // A cleanup has deleted the measured events, but later ones may remain.
+            page.after = last;
+        }
     }
 
     /// Returns the events with these sequences, in sequence order. Events that do not exist or
@@ -136,7 +170,12 @@ fn latest_statement(names: &TableNames, options: &ListOptions, limit: u64) -> St
     )
 }
 
-fn delivered_statement(names: &TableNames, filter: &DeliveredFilter, limit: usize) -> Statement {
+fn delivered_statement(
+    names: &TableNames,
+    columns: &Fragment,
+    filter: &DeliveredFilter,
+    limit: usize,
+) -> Statement {
     let to_value = |time: DateTimeUtc| time_value(names.backend, Some(time));
     let key = filter.ordering_key.as_deref();
     let since = filter.since.map(to_value);
@@ -148,9 +187,10 @@ fn delivered_statement(names: &TableNames, filter: &DeliveredFilter, limit: usiz
     ];
     statement!(
         names,
-        "SELECT {all_columns} FROM {table} AS o\
+        "SELECT {columns} FROM {table} AS o\
          \nWHERE o.published_at IS NOT NULL AND o.sequence > {after} AND o.sequence <= {last}{conditions}{topics}\
          \nORDER BY o.sequence LIMIT {limit}",
+        columns,
         after = filter.after,
         last = filter.last,
         conditions = Fragment::joined("", conditions.into_iter().flatten()),
@@ -185,7 +225,7 @@ fn head_statement(names: &TableNames, id: Uuid) -> Statement {
     statement!(
         names,
         "SELECT {all_columns} FROM {table} AS i JOIN {table} AS o ON o.sequence = ({first})\nWHERE i.id = {id}",
-        first = first_of_key(names, "i.ordering_key"),
+        first = head_of_key(names, "i.ordering_key"),
         id,
     )
 }
@@ -246,8 +286,13 @@ mod tests {
             latest_statement(names, &options, 10),
             latest_statement(names, &ListOptions::default(), 10),
             by_sequence_statement(names, &options, &[1, 2]),
-            delivered_statement(names, &DeliveredFilter::default(), 100),
-            delivered_statement(names, &filter, 100),
+            delivered_statement(
+                names,
+                &names.columns(Some("o")),
+                &DeliveredFilter::default(),
+                100,
+            ),
+            delivered_statement(names, &names.columns(Some("o")), &filter, 100),
             find_statement(names, Uuid::nil()),
             head_statement(names, Uuid::nil()),
         ]

@@ -4,6 +4,7 @@
 //! All statements run on the caller's connection, so a transaction sees its own writes. Reads take
 //! no locks, except with [`ReadMode::LatestCommitted`] on MySQL.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
@@ -14,7 +15,8 @@ use uuid::Uuid;
 use super::run::{all, model};
 use super::settle;
 use super::sql::{
-    Fragment, MAX_CHUNK_ROWS, max_list_len, number, pad, padded, sql, statement, table_sql,
+    Fragment, MAX_CHUNK_ROWS, in_sequences, max_list_len, number, pad, padded, sql, statement,
+    table_sql,
 };
 use super::table::TableNames;
 use crate::connection::{CatalogScope, Conn};
@@ -285,7 +287,17 @@ pub(crate) async fn events_with_header(
 }
 
 fn with_header_statement(names: &TableNames, name: &str, value: &JsonText) -> Statement {
-    let condition = match names.backend {
+    statement!(
+        names,
+        "SELECT {columns} FROM {table} AS o WHERE {condition} ORDER BY o.sequence",
+        columns = Fragment::text(STORED_EVENT_COLUMNS),
+        condition = header_condition(names.backend, name, value),
+    )
+}
+
+/// Returns a condition that is true if the header `name` of the event `o` may have this value.
+fn header_condition(backend: DbBackend, name: &str, value: &JsonText) -> Fragment {
+    match backend {
         DbBackend::Postgres => {
             // `->>` returns a JSON string without its quotes.
             let text = value
@@ -303,13 +315,7 @@ fn with_header_statement(names: &TableNames, name: &str, value: &JsonText) -> St
             header.extend([":", value.as_str()]);
             sql!("INSTR(o.headers, {header}) > 0", header)
         }
-    };
-    statement!(
-        names,
-        "SELECT {columns} FROM {table} AS o WHERE {condition} ORDER BY o.sequence",
-        columns = Fragment::text(STORED_EVENT_COLUMNS),
-        condition,
-    )
+    }
 }
 
 /// Returns `text` as a quoted and escaped PostgreSQL string literal.
@@ -318,6 +324,127 @@ fn postgres_literal(text: &str) -> String {
         .expr(Expr::val(text))
         .to_string(PostgresQueryBuilder);
     select.strip_prefix("SELECT ").unwrap_or(&select).to_owned()
+}
+
+/// A search for events, which [`event_sizes`] runs one part at a time.
+#[derive(Debug, Clone)]
+pub(crate) struct EventSearch {
+    pub(crate) filter: EventFilter,
+    /// The exclusive lower bound of the sequences.
+    pub(crate) after: i64,
+    /// The exclusive upper bound of the sequences.
+    pub(crate) before: i64,
+    pub(crate) direction: Direction,
+}
+
+/// The events that a search matches.
+#[derive(Debug, Clone)]
+pub(crate) enum EventFilter {
+    /// The events with one of these ordering keys. The list must not be empty.
+    Keys(Vec<String>),
+    /// The events of [`events_with_header`], including its false positives.
+    Header { name: String, value: JsonText },
+}
+
+/// The order of a search, by sequence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Direction {
+    OldestFirst,
+    NewestFirst,
+}
+
+/// A row of [`event_sizes`].
+#[derive(Debug, FromQueryResult)]
+pub(crate) struct EventSize {
+    pub(crate) sequence: i64,
+    pub(crate) payload_bytes: i64,
+}
+
+/// Returns the payload sizes of the first `limit` events of a search, in its order.
+pub(crate) async fn event_sizes(
+    conn: Conn<'_>,
+    names: &TableNames,
+    search: &EventSearch,
+    limit: usize,
+) -> Result<Vec<EventSize>, DbErr> {
+    all(&conn, event_sizes_statement(names, search, limit), model).await
+}
+
+/// Builds the query for [`event_sizes`]. The payloads are measured outside the subquery that has
+/// the `LIMIT`. Inside it, a plan with a sort would measure every matching event.
+fn event_sizes_statement(names: &TableNames, search: &EventSearch, limit: usize) -> Statement {
+    let matching = match &search.filter {
+        EventFilter::Keys(keys) => table_sql!(
+            names,
+            "{table} AS o{no_primary} WHERE o.ordering_key IN ({keys})",
+            keys = padded(keys),
+        ),
+        EventFilter::Header { name, value } => table_sql!(
+            names,
+            "{table} AS o WHERE {condition}",
+            condition = header_condition(names.backend, name, value),
+        ),
+    };
+    let direction = match search.direction {
+        Direction::OldestFirst => "",
+        Direction::NewestFirst => " DESC",
+    };
+    statement!(
+        names,
+        "SELECT p.sequence,\
+         \n  (SELECT {size} FROM {table} AS o WHERE o.sequence = p.sequence) AS payload_bytes\
+         \nFROM (SELECT o.sequence FROM {matching}\
+         \n  AND o.sequence > {after} AND o.sequence < {before}\
+         \n  ORDER BY o.sequence{direction} LIMIT {limit}) AS p\
+         \nORDER BY p.sequence{direction}",
+        size = names.payload_bytes(),
+        matching,
+        after = search.after,
+        before = search.before,
+        direction = Fragment::text(direction),
+        limit = number(limit),
+    )
+}
+
+/// Returns the events with these sequences, in any order. Events that no longer exist are omitted.
+/// `sequences` must not be empty or longer than [`max_list_len`].
+pub(crate) async fn events_at(
+    conn: Conn<'_>,
+    names: &TableNames,
+    sequences: &[i64],
+) -> Result<Vec<StoredEvent>, DbErr> {
+    all(&conn, events_at_statement(names, sequences), model).await
+}
+
+fn events_at_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+    statement!(
+        names,
+        "SELECT {columns} FROM {table} AS o WHERE {condition}",
+        columns = Fragment::text(STORED_EVENT_COLUMNS),
+        condition = in_sequences(names.backend, "o.sequence", sequences),
+    )
+}
+
+/// Returns those of `ids` for which the table has an event.
+pub(crate) async fn existing_ids(
+    conn: Conn<'_>,
+    names: &TableNames,
+    ids: &[Uuid],
+) -> Result<HashSet<Uuid>, DbErr> {
+    let read = |row: &QueryResult| row.try_get::<Uuid>("", "id");
+    let mut existing = HashSet::new();
+    for chunk in ids.chunks(MAX_CHUNK_ROWS) {
+        existing.extend(all(&conn, existing_ids_statement(names, chunk), read).await?);
+    }
+    Ok(existing)
+}
+
+fn existing_ids_statement(names: &TableNames, ids: &[Uuid]) -> Statement {
+    statement!(
+        names,
+        "SELECT o.id FROM {table} AS o WHERE o.id IN ({ids})",
+        ids = padded(ids),
+    )
 }
 
 /// The payload of an event, and the time of its delivery if it was delivered.
@@ -486,12 +613,30 @@ mod tests {
             id: Uuid::nil(),
             payload: "{}".to_owned(),
         });
+        let by_key = EventSearch {
+            filter: EventFilter::Keys(keys.to_vec()),
+            after: 0,
+            before: i64::MAX,
+            direction: Direction::NewestFirst,
+        };
+        let by_header = EventSearch {
+            filter: EventFilter::Header {
+                name: "user".to_owned(),
+                value: JsonText::of(&17).unwrap(),
+            },
+            direction: Direction::OldestFirst,
+            ..by_key.clone()
+        };
         vec![
             table_exists_statement(names),
             generated_columns_statement(names),
             events_of_keys_statement(names, &keys, 0, ReadMode::LatestCommitted),
             with_header_statement(names, "user's", &JsonText::of("Zoë").unwrap()),
             with_header_statement(names, "user", &JsonText::of(&17).unwrap()),
+            event_sizes_statement(names, &by_key, 16),
+            event_sizes_statement(names, &by_header, 16),
+            events_at_statement(names, &[1, 3]),
+            existing_ids_statement(names, &[Uuid::nil(); 2]),
             payloads_statement(names, &[Uuid::nil(); 2]),
             oldest_keys_statement(names, 1000),
             deferrable_statement(&["loan".to_owned()]),

@@ -33,6 +33,7 @@ macro_rules! reviewed_sql {
 
 pub(crate) mod attempts;
 pub(crate) mod backlog;
+pub(crate) mod budget;
 mod charset;
 pub(crate) mod claim;
 pub(crate) mod cleanup;
@@ -51,7 +52,9 @@ pub(crate) mod leases;
 pub(crate) mod operations;
 mod previous;
 pub(crate) mod publish;
+pub(crate) mod rate_limit;
 pub(crate) mod report;
+mod routes;
 mod run;
 #[cfg(feature = "dashboard")]
 pub(crate) mod search;

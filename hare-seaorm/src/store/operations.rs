@@ -139,7 +139,7 @@ impl Store {
         let statement =
             |charset| add_hold_statement(&self.names, &outbox.qualified, id, hold, charset);
         let insert = |charset| self.execute("pausing topics", statement(charset));
-        Charset::Unicode.or_smaller(insert).await.map(|_| id)
+        Charset::Unicode.with_fallback(insert).await.map(|_| id)
     }
 
     /// Sets a hold to expire `duration` from now. Returns false and changes nothing if the hold has
@@ -161,7 +161,7 @@ impl Store {
             let statement = end_holds_statement(&self.names, ids, operator);
             self.execute("resuming topics", statement)
         };
-        Ok(Charset::Unicode.or_smaller(update).await? > 0)
+        Ok(Charset::Unicode.with_fallback(update).await? > 0)
     }
 
     /// Records a finished operation.
@@ -181,7 +181,7 @@ impl Store {
             )
         };
         let insert = |charset| self.execute("recording an operation", statement(charset));
-        Charset::Unicode.or_smaller(insert).await.map(drop)
+        Charset::Unicode.with_fallback(insert).await.map(drop)
     }
 
     /// Returns the active holds of this outbox, oldest first.

@@ -24,7 +24,7 @@ use super::sql::{
     Fragment, MAX_CHUNK_ROWS, in_sequences, max_list_len, padded, sql, statement, unindexed,
 };
 use super::table::TableNames;
-use super::waiting::first_of_key;
+use super::waiting::head_of_key;
 use crate::error::Error;
 use crate::event::OutboxEvent;
 
@@ -224,7 +224,7 @@ fn current_statement(names: &TableNames, events: &[EventRef]) -> Statement {
         names,
         "SELECT o.sequence, o.id, ({first}) AS first\
          \nFROM {table} AS o{by_primary} WHERE {rows}",
-        first = first_of_key(names, "o.ordering_key"),
+        first = head_of_key(names, "o.ordering_key"),
         rows = RowFilter::ById(events).condition(names.backend, "o."),
     )
 }

@@ -26,7 +26,7 @@ use sea_orm::{
 
 use super::charset::Charset;
 use super::clock::Clock;
-use super::deadline::{Deadline, Expiry};
+use super::deadline::{Deadline, Expiry, RoundTrip};
 use super::sql::max_list_len;
 use super::table::TableNames;
 use crate::connection::{
@@ -250,7 +250,16 @@ impl Store {
             run_to_completion(
                 async move { Ok(supervise(&db, outbox, deadline, during, work).await) },
             );
-        task.await.map_err(|error| Error::database(during, error))?
+        let value = task
+            .await
+            .map_err(|error| Error::database(during, error))??;
+        if let Some(deadline) = &self.deadline {
+            *deadline.last_round_trip.lock() = Some(RoundTrip {
+                ended_at: self.clock().monotonic(),
+                wall_time: chrono::Utc::now(),
+            });
+        }
+        Ok(value)
     }
 
     /// Returns the timeout that the server should enforce for this operation, if any. See

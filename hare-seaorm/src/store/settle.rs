@@ -1,4 +1,5 @@
-//! Records failures, releases events and renews leases. Successes are recorded in `publish`.
+//! Records failures, defers and releases events, and renews leases. Successes are recorded in
+//! `publish`.
 //!
 //! An event is *held* by a claim while it is unpublished and carries that claim's lease token.
 //!
@@ -39,6 +40,18 @@ pub(crate) struct Failure {
     pub(crate) releases_key: bool,
 }
 
+/// An event to postpone without counting an attempt.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Deferral {
+    pub(crate) sequence: i64,
+    /// The text to store in `last_error`.
+    pub(crate) reason: String,
+    pub(crate) delay: Duration,
+}
+
+/// The `SET` assignment that undoes a claim's increment of `claims`.
+const UNCOUNT_CLAIM: &str = "claims = CASE WHEN claims > 0 THEN claims - 1 ELSE 0 END, ";
+
 /// The `SET` assignments that clear an event's lease.
 pub(super) const CLEAR_LEASE: &str = "lease_token = NULL, lease_until = NULL, leased_by = NULL";
 
@@ -53,7 +66,7 @@ impl Store {
         let mut recorded = HashSet::new();
         for chunk in failures.chunks(MAX_CHUNK_ROWS) {
             let record_chunk = |charset| self.fail_chunk(token, chunk, charset);
-            recorded.extend(Charset::Unicode.or_smaller(record_chunk).await?);
+            recorded.extend(Charset::Unicode.with_fallback(record_chunk).await?);
         }
         Ok(recorded)
     }
@@ -97,6 +110,18 @@ impl Store {
             |chunk: &[i64]| release_statement(&self.names, token, chunk, ClaimCount::Decrement);
         self.in_chunks("releasing leases", sequences, statement)
             .await
+    }
+
+    /// Like [`release`](Self::release), but makes each event due after its delay.
+    pub(crate) async fn defer(&self, token: Uuid, deferrals: &[Deferral]) -> Result<(), Error> {
+        for chunk in deferrals.chunks(MAX_CHUNK_ROWS) {
+            let defer_chunk = |charset| {
+                let statement = defer_statement(&self.names, token, chunk, charset);
+                self.execute("deferring events", statement)
+            };
+            Charset::Unicode.with_fallback(defer_chunk).await?;
+        }
+        Ok(())
     }
 
     /// Like [`release`](Self::release), but leaves `claims` unchanged. Use it for possible poison
@@ -202,6 +227,32 @@ fn fail_statement(
     )
 }
 
+fn defer_statement(
+    names: &TableNames,
+    token: Uuid,
+    deferrals: &[Deferral],
+    charset: Charset,
+) -> Statement {
+    let backend = names.backend;
+    let delay = |event: &Deferral| (event.sequence, interval_value(backend, Some(event.delay)));
+    let reason = |event: &Deferral| (event.sequence, charset.text(&event.reason));
+    let sequences: Vec<i64> = deferrals.iter().map(|event| event.sequence).collect();
+    statement!(
+        names,
+        "UPDATE {table}{by_primary} SET last_error = {reasons},\
+         \n  next_attempt_at = {next},\
+         \n  {uncount_claim}{clear_lease}\
+         \nWHERE {is_held}",
+        reasons = case_by_sequence(deferrals, reason),
+        next = names
+            .clock
+            .now_plus(backend, Some(case_by_sequence(deferrals, delay))),
+        uncount_claim = Fragment::text(UNCOUNT_CLAIM),
+        clear_lease = Fragment::text(CLEAR_LEASE),
+        is_held = is_held(backend, token, &sequences),
+    )
+}
+
 /// The effect of a release on the event's `claims` counter.
 #[derive(Clone, Copy)]
 enum ClaimCount {
@@ -217,7 +268,7 @@ fn release_statement(
     claim_count: ClaimCount,
 ) -> Statement {
     let claims = match claim_count {
-        ClaimCount::Decrement => "claims = CASE WHEN claims > 0 THEN claims - 1 ELSE 0 END, ",
+        ClaimCount::Decrement => UNCOUNT_CLAIM,
         ClaimCount::Keep => "",
     };
     statement!(
@@ -323,6 +374,11 @@ mod tests {
             releases_key,
         };
         let failures = [failure(1, Some(second), false), failure(2, None, true)];
+        let deferral = Deferral {
+            sequence: 1,
+            reason: "throttled".to_owned(),
+            delay: second,
+        };
         vec![
             fail_statement(names, token, &failures, Charset::Unicode),
             fail_statement(names, token, &failures[..1], Charset::Unicode),
@@ -330,6 +386,7 @@ mod tests {
             release_statement(names, token, &[1, 2], ClaimCount::Keep),
             renew_statement(names, token, Duration::from_secs(60), &[1, 2]),
             held_statement(names, token, &[1, 2], RowLock::ForUpdate),
+            defer_statement(names, token, &[deferral], Charset::Unicode),
         ]
     }
 

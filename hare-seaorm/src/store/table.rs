@@ -10,7 +10,7 @@ use sea_orm::sea_query::{
 use sea_orm::{ColumnTrait, DbBackend, IdenStatic, Iterable};
 
 use super::clock::{Clock, interval_value, parked};
-use super::sql::Fragment;
+use super::sql::{Fragment, number, sql};
 use crate::event::OutboxEntity;
 
 /// The name, column list and clock that statements on one outbox table use, for one backend.
@@ -26,7 +26,7 @@ pub(crate) struct TableNames {
     pub(super) name: String,
     /// [`select_list`] for the entity. It is a function pointer so that this type need not be
     /// generic.
-    columns: fn(DbBackend, Option<&str>) -> String,
+    columns: fn(DbBackend, Option<&str>, &[&str]) -> String,
 }
 
 impl TableNames {
@@ -147,7 +147,29 @@ impl TableNames {
     /// Returns the entity's [select list](select_list), qualified with the table alias if there is
     /// one.
     pub(crate) fn columns(&self, alias: Option<&str>) -> Fragment {
-        Fragment::text((self.columns)(self.backend, alias))
+        Fragment::text((self.columns)(self.backend, alias, &[]))
+    }
+
+    /// Returns an expression for the uncompressed size of the payload of the row `o`, in bytes.
+    pub(super) fn payload_bytes(&self) -> Fragment {
+        Fragment::text(match self.backend {
+            // `pg_column_size` would be cheaper, but returns the compressed size.
+            DbBackend::Postgres => "CAST(octet_length(CAST(o.payload AS text)) AS bigint)",
+            DbBackend::MySql => "CAST(LENGTH(o.payload) AS SIGNED)",
+            _ => "length(CAST(o.payload AS BLOB))",
+        })
+    }
+
+    /// Returns the select list of the row `o`, with a null payload if that exceeds `max_bytes`.
+    /// The extra column `hare_payload_bytes` has the payload's size.
+    pub(super) fn columns_with_small_payload(&self, max_bytes: usize) -> Fragment {
+        sql!(
+            "{others},\
+             \n  CASE WHEN {size} <= {max} THEN o.payload END AS payload, {size} AS hare_payload_bytes",
+            others = Fragment::text((self.columns)(self.backend, Some("o"), &["payload"])),
+            size = self.payload_bytes(),
+            max = number(max_bytes),
+        )
     }
 }
 
@@ -179,11 +201,16 @@ pub(crate) fn quoted(backend: DbBackend, table: TableRef) -> String {
     table.strip_prefix("* FROM ").unwrap_or(&table).to_owned()
 }
 
-/// Returns a select list of all columns of `E`, each aliased to its name and cast as SeaORM reads
-/// it (enums as text on PostgreSQL). `alias` is the table alias that qualifies the columns.
-fn select_list<E: OutboxEntity>(backend: DbBackend, alias: Option<&str>) -> String {
+/// Returns a select list of the columns of `E` other than `omitted`, each aliased to its name and
+/// cast as SeaORM reads it (enums as text on PostgreSQL). `alias` is the table alias that qualifies
+/// the columns.
+fn select_list<E: OutboxEntity>(
+    backend: DbBackend,
+    alias: Option<&str>,
+    omitted: &[&str],
+) -> String {
     let mut select = Query::select();
-    for column in E::Column::iter() {
+    for column in E::Column::iter().filter(|column| !omitted.contains(&column.as_str())) {
         let expr = match alias {
             Some(alias) => Expr::col((Alias::new(alias), column)),
             None => Expr::col(column),

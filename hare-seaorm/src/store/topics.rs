@@ -12,6 +12,7 @@
 
 use sea_orm::{DbBackend, Value};
 
+use super::routes::{and_routes, starts_with};
 use super::sql::{Fragment, sql};
 use crate::event::topics::{TopicFilter, TopicPattern};
 
@@ -61,9 +62,9 @@ pub(crate) fn unindexed_topic(backend: DbBackend, qualifier: &str) -> Fragment {
     })
 }
 
-/// Returns one ` AND` condition for the included patterns and one for the excluded patterns. A
-/// condition that every topic would pass is left out. `topic` is the expression that exact names
-/// are compared with.
+/// Returns one ` AND` condition for the included patterns, one for the excluded patterns and one
+/// for each route filter. A condition that every topic would pass is left out. `topic` is the
+/// expression that exact names are compared with.
 fn conditions(
     backend: DbBackend,
     topic: &Fragment,
@@ -82,7 +83,8 @@ fn conditions(
         let any = any_of(backend, topic, &column, &filter.excluded);
         conditions = sql!("{conditions} AND NOT ({any})", conditions, any);
     }
-    conditions
+    let routes = and_routes(backend, topic, &column, &filter.routes);
+    Fragment::joined("", [conditions, routes])
 }
 
 /// Returns the condition that at least one of `patterns` matches. Exact names are compared with the
@@ -106,27 +108,6 @@ fn any_of(
         alternatives.insert(0, sql!("{topic} IN ({names})", topic, names));
     }
     Fragment::joined(" OR ", alternatives)
-}
-
-/// Returns the condition that `topic` starts with `prefix`.
-fn starts_with(backend: DbBackend, topic: &Fragment, prefix: &str) -> Fragment {
-    let to_i32 = |length: usize| i32::try_from(length).unwrap_or(i32::MAX);
-    match backend {
-        DbBackend::Postgres => sql!("starts_with({topic}, {prefix})", topic, prefix),
-        DbBackend::MySql => {
-            // `left` counts characters.
-            let length = to_i32(prefix.chars().count());
-            sql!("left({topic}, {length}) = {prefix}", topic, length, prefix)
-        }
-        // Cast to a blob and compare bytes. On text, SQLite's `substr` would stop at the first NUL
-        // character.
-        _ => sql!(
-            "substr(CAST({topic} AS BLOB), 1, {length}) = {prefix}",
-            topic,
-            length = to_i32(prefix.len()),
-            prefix = prefix.as_bytes(),
-        ),
-    }
 }
 
 #[cfg(test)]

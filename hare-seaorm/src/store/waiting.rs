@@ -29,8 +29,8 @@ use sea_orm::{DbBackend, FromQueryResult, QueryResult, Statement};
 use super::clock::time_value;
 use super::run::{Store, model};
 use super::sql::{
-    Fragment, MAX_CHUNK_ROWS, in_sequences, number, pad, selective, sql, statement, table_sql,
-    unindexed,
+    Fragment, MAX_CHUNK_ROWS, in_sequences, inline_number, number, pad, selective, sql, statement,
+    table_sql, unindexed,
 };
 use super::table::TableNames;
 use super::topics::and_topics;
@@ -53,11 +53,12 @@ pub(crate) fn is_parked_until(time: DateTimeUtc) -> bool {
 }
 
 /// Returns the condition that the pending row `alias` has been due at some point, that is, it was
-/// never delayed or its delay has elapsed. Events that are parked or await a retry count too.
+/// never delayed or its delay has elapsed. Events that are parked, deferred or await a retry count
+/// too.
 pub(super) fn has_been_due(names: &TableNames, alias: &str) -> Fragment {
     table_sql!(
         names,
-        "({of}.attempts > 0 OR {of}.next_attempt_at IS NULL OR {of}.next_attempt_at <= {now} OR {of}.next_attempt_at = {parked})",
+        "({of}.attempts > 0 OR {of}.last_error IS NOT NULL OR {of}.next_attempt_at IS NULL OR {of}.next_attempt_at <= {now} OR {of}.next_attempt_at = {parked})",
         of = Fragment::text(alias),
     )
 }
@@ -65,12 +66,13 @@ pub(super) fn has_been_due(names: &TableNames, alias: &str) -> Fragment {
 /// Returns an expression for the time at which the row `alias` became due, provided that it [has
 /// been due](has_been_due).
 ///
-/// The time is normally `created_at`. For a delayed event it is `next_attempt_at`, unless a failure
-/// or parking has overwritten that column.
+/// The time is normally `created_at`. For a delayed event it is `next_attempt_at`, unless a
+/// failure, a deferral or parking has overwritten that column.
 pub(super) fn due_since(names: &TableNames, alias: &str) -> Fragment {
     table_sql!(
         names,
         "CASE WHEN {of}.attempts = 0 AND {of}.next_attempt_at > {of}.created_at AND {of}.next_attempt_at <> {parked}\
+         \n    AND ({of}.last_error IS NULL OR {of}.next_attempt_at <= {now})\
          \n    THEN {of}.next_attempt_at ELSE {of}.created_at END",
         of = Fragment::text(alias),
     )
@@ -112,7 +114,7 @@ impl DueRange {
 
 /// Returns a subquery for the sequence of the head of a key. `key` is an SQL expression. The
 /// subquery costs one probe of the *lane index*, which orders events by key and sequence.
-pub(super) fn first_of_key(names: &TableNames, key: &str) -> Fragment {
+pub(super) fn head_of_key(names: &TableNames, key: &str) -> Fragment {
     select_from_head(names, &Fragment::text("e.sequence"), &Fragment::text(key))
 }
 
@@ -158,10 +160,11 @@ impl Store {
     /// window of `range`. Takes no locks.
     async fn blocked_events(
         &self,
+        topics: &TopicFilter,
         range: DueRange,
         window: ParkingWindow,
     ) -> Result<Vec<(i64, String)>, Error> {
-        let statement = window_statement(&self.names, range, window.length);
+        let statement = window_statement(&self.names, topics, range, window.length);
         let events = self
             .all(DURING_PARKING, statement, model::<QueuedEvent>)
             .await?;
@@ -190,16 +193,18 @@ impl Store {
     /// blocked events, parks those events and returns the range. Returns `None` if neither range
     /// exceeds `tolerated`.
     ///
+    /// Only events of `topics` are scanned.
     /// Events that have been claimed since the scan, or are no longer due, are not parked.
     pub(crate) async fn park_blocked(
         &self,
+        topics: &TopicFilter,
         window: ParkingWindow,
         tolerated: usize,
     ) -> Result<Option<DueRange>, Error> {
         // Check `Scheduled` first, because its blocked events slow down every claim. Claims always
         // scan that range from its start, but can resume `Immediate` at a later sequence.
         for range in [DueRange::Scheduled, DueRange::Immediate] {
-            let blocked = self.blocked_events(range, window).await?;
+            let blocked = self.blocked_events(topics, range, window).await?;
             if blocked.len() > tolerated {
                 let (sequences, keys): (Vec<i64>, BTreeSet<String>) = blocked.into_iter().unzip();
                 let statement = |chunk: &[i64]| park_statement(&self.names, chunk);
@@ -231,6 +236,30 @@ impl Store {
                 .await?;
         }
         Ok(())
+    }
+
+    /// Returns the head of each of these keys that has one. Takes no locks.
+    pub(crate) async fn heads_of_keys(&self, keys: &[String]) -> Result<Vec<KeyHead>, Error> {
+        let mut heads = Vec::new();
+        for chunk in keys.chunks(MAX_CHUNK_ROWS) {
+            let statement = heads_of_keys_statement(&self.names, chunk);
+            heads.extend(
+                self.all("finding the next events of keys", statement, model)
+                    .await?,
+            );
+        }
+        Ok(heads)
+    }
+
+    /// Returns whether any event of any topic is due, parked, or becomes due within `horizon`. It
+    /// reads at most three index entries that are visible, however long the queue is.
+    pub(crate) async fn has_work_within(&self, horizon: Duration) -> Result<bool, Error> {
+        let statement = has_work_statement(&self.names, horizon);
+        let read = |row: &QueryResult| row.try_get::<Option<i32>>("", "found");
+        let found = self
+            .one("checking for pending events", statement, read)
+            .await?;
+        Ok(found.is_some())
     }
 
     /// Scans the next [`PAGE_SIZE`] parked events with a sequence above `after`, and unparks those
@@ -302,9 +331,18 @@ impl Store {
     }
 }
 
-/// Builds the scan of the first `limit` unleased events in `range`.
-fn window_statement(names: &TableNames, range: DueRange, limit: usize) -> Statement {
-    let condition = is_unleased_and(names, &range.condition(names));
+/// Builds the scan of the first `limit` unleased events of `topics` in `range`.
+fn window_statement(
+    names: &TableNames,
+    topics: &TopicFilter,
+    range: DueRange,
+    limit: usize,
+) -> Statement {
+    let condition = sql!(
+        "{is_queued}{topics}",
+        is_queued = is_unleased_and(names, &range.condition(names)),
+        topics = and_topics(names.backend, "o.", topics),
+    );
     queue_scan_statement(names, &condition, range, limit)
 }
 
@@ -348,7 +386,7 @@ fn queue_scan_statement(
          \n    ORDER BY {order} LIMIT {limit}\
          \n  ) AS p\
          \n) AS o ORDER BY {order}",
-        first = first_of_key(names, "o.ordering_key"),
+        first = head_of_key(names, "o.ordering_key"),
         condition,
         order = range.order(names.backend),
         limit = number(limit),
@@ -395,6 +433,52 @@ fn parked_heads_statement(names: &TableNames, keys: &[String]) -> Statement {
         first = select_from_head(names, &if_parked, &Fragment::text("k.ordering_key")),
         keys = Fragment::joined(" UNION ALL ", keys),
         any_parked = any_parked(names),
+    )
+}
+
+/// The head of an ordering key.
+#[derive(Debug, FromQueryResult)]
+pub(crate) struct KeyHead {
+    pub(crate) sequence: i64,
+    pub(crate) topic: String,
+}
+
+fn heads_of_keys_statement(names: &TableNames, keys: &[String]) -> Statement {
+    let keys = pad(keys).map(|key| sql!("SELECT {key} AS ordering_key", key));
+    // The limit cannot remove a row. It keeps the planner from merging the subquery into the outer
+    // query, which would look up each head several times.
+    statement!(
+        names,
+        "SELECT h.sequence, (SELECT o.topic FROM {table} AS o WHERE o.sequence = h.sequence) AS topic\
+         \nFROM (SELECT ({first}) AS sequence FROM ({keys}) AS k LIMIT {limit}) AS h\
+         \nWHERE h.sequence IS NOT NULL",
+        first = head_of_key(names, "k.ordering_key"),
+        keys = Fragment::joined(" UNION ALL ", keys),
+        limit = inline_number(MAX_CHUNK_ROWS),
+    )
+}
+
+fn has_work_statement(names: &TableNames, horizon: Duration) -> Statement {
+    let any_pending = |condition: &Fragment, range: DueRange| {
+        table_sql!(
+            names,
+            "SELECT 1 FROM {table} AS o{in_queue_order}\
+             \n  WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {condition}\
+             \n  ORDER BY {order} LIMIT 1",
+            condition,
+            order = range.order(names.backend),
+        )
+    };
+    let is_due_soon = sql!(
+        "o.next_attempt_at <= {until}",
+        until = names.after(Some(horizon))
+    );
+    statement!(
+        names,
+        "SELECT COALESCE(({immediate}),\n  ({scheduled}),\n  ({parked_event})) AS found",
+        immediate = any_pending(&DueRange::Immediate.condition(names), DueRange::Immediate),
+        scheduled = any_pending(&is_due_soon, DueRange::Scheduled),
+        parked_event = any_parked(names),
     )
 }
 
@@ -495,11 +579,13 @@ mod tests {
         let topics = TopicFilter::default();
         let minute = Duration::from_secs(60);
         vec![
-            window_statement(names, DueRange::Immediate, 2000),
-            window_statement(names, DueRange::Scheduled, 2000),
+            window_statement(names, &topics, DueRange::Immediate, 2000),
+            window_statement(names, &topics, DueRange::Scheduled, 2000),
             parked_heads_statement(names, &["a", "b"].map(str::to_owned)),
             parked_page_statement(names, 7, 1000),
             next_due_statement(names, &topics, None, minute),
+            heads_of_keys_statement(names, &["a", "b"].map(str::to_owned)),
+            has_work_statement(names, minute),
         ]
     }
 

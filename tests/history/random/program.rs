@@ -242,6 +242,11 @@ impl<'a> Program<'a> {
             let answers = Box::pin(Answers::load(key, &self.times, self.db)).await;
             let Answers { known_since, rows } =
                 answers.map_err(|error| format!("cannot load {key:?}: {error:?}"))?;
+            // Paged reads take many statements, so they are compared only on the embedded database.
+            if self.db.get_database_backend() == sea_orm::DbBackend::Sqlite {
+                let compared = Box::pin(compare_pages(key, self.db)).await;
+                compared.map_err(|difference| format!("the pages of {key:?}: {difference}"))?;
+            }
             let has_changed = self
                 .changed_keys
                 .iter()
@@ -309,6 +314,18 @@ async fn read_rows<E: EntityTrait>(db: &DatabaseConnection) -> Result<Vec<Row>, 
         .iter()
         .map(|model| row_of::<E>(|column| Some(model.get(column))))
         .collect())
+}
+
+/// Compares the pages of one key's history with the unbounded read.
+async fn compare_pages(key: &Key, db: &DatabaseConnection) -> Result<(), String> {
+    use crate::paging::compare_with_unbounded as compare;
+
+    let (id, code) = (key.id, key.code.clone());
+    match key.table {
+        Table::Node => compare::<node::Entity>(db, id, 3).await,
+        Table::Tag => compare::<tag::Entity>(db, code, 3).await,
+        Table::Link => compare::<link::Entity>(db, (id, code), 3).await,
+    }
 }
 
 /// The results of one key's history for a list of times.

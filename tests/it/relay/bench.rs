@@ -7,7 +7,9 @@ use std::time::Duration;
 use hare_seaorm::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use hare_seaorm::outbox::{self, Model};
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{OutboxMessage, OutboxRelay};
+use hare_seaorm::{
+    InProcessWakeup, OutboxMessage, OutboxRelay, OutboxWakeup, Receiver, TopicRouter,
+};
 use hare_seaorm_tests::database::count_innodb_sessions;
 use hare_seaorm_tests::wakeup::RecordingWakeup;
 use hare_seaorm_tests::{Backend, TestDb, within};
@@ -16,6 +18,35 @@ use tokio::sync::{mpsc, oneshot};
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
+
+/// Arguments for [`TestDb::count`].
+pub(super) const UNPUBLISHED: &str = "hare_outbox WHERE published_at IS NULL";
+pub(super) const LEASED: &str = "hare_outbox WHERE lease_token IS NOT NULL";
+
+/// How the routes of a router are assigned to pipelines.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Layout {
+    PipelinePerRoute,
+    /// The router is wrapped in a `Receiver`, so its routes are destinations of one pipeline.
+    SharedPipeline,
+}
+
+impl Layout {
+    pub(super) const ALL: [Self; 2] = [Self::PipelinePerRoute, Self::SharedPipeline];
+
+    pub(super) fn apply(self, router: TopicRouter) -> Arc<dyn OutboxDelivery> {
+        match self {
+            Self::PipelinePerRoute => Arc::new(router),
+            Self::SharedPipeline => Arc::new(Receiver::new("all", router)),
+        }
+    }
+
+    /// Empties the outbox, and prints the layout so that the output of a failed test shows it.
+    pub(super) async fn reset(self, t: &TestDb) {
+        println!("{self:?}");
+        t.execute("DELETE FROM hare_outbox").await;
+    }
+}
 
 /// A relay with exact waits that is woken by nothing.
 pub(crate) fn relay(db: &DatabaseConnection, delivery: impl OutboxDelivery<Model>) -> OutboxRelay {
@@ -56,6 +87,36 @@ pub(crate) async fn write_keys<const N: usize>(t: &TestDb, keys: [&str; N]) -> [
         *sequence = write(t, "shop.order", (!key.is_empty()).then_some(key)).await;
     }
     sequences
+}
+
+pub(super) fn message(topic: &str) -> OutboxMessage {
+    OutboxMessage::new(topic, &"body").unwrap()
+}
+
+/// Writes events in bulk without waking any relay, and returns their sequences.
+pub(super) async fn write_messages(
+    t: &TestDb,
+    messages: impl IntoIterator<Item = OutboxMessage>,
+) -> Vec<i64> {
+    write_and_wake(t, messages, &Arc::new(InProcessWakeup::new())).await
+}
+
+/// Writes events in one transaction, signals `wakeup` and returns their sequences.
+pub(super) async fn write_and_wake(
+    t: &TestDb,
+    messages: impl IntoIterator<Item = OutboxMessage>,
+    wakeup: &Arc<InProcessWakeup>,
+) -> Vec<i64> {
+    let wakeup: Arc<dyn OutboxWakeup> = wakeup.clone();
+    let messages: Vec<OutboxMessage> = messages
+        .into_iter()
+        .map(|message| message.wakeup(Arc::clone(&wakeup)))
+        .collect();
+    let written = outbox::enqueue_many(&t.db, messages).await.unwrap();
+    written
+        .iter()
+        .map(|enqueued| enqueued.event.sequence)
+        .collect()
 }
 
 /// The database's now, so many seconds later.
@@ -227,6 +288,17 @@ impl OutboxDelivery for Batches {
 /// Whether the library has given a statement this name.
 pub(super) fn is_for(sql: &str, work: &str) -> bool {
     sql.ends_with(&format!("/* hare: {work} */"))
+}
+
+/// Returns whether a started relay runs this statement on a timer, even if the outbox is empty.
+pub(super) fn is_background(sql: &str) -> bool {
+    let labels = [
+        "checking for pending events",
+        "measuring the lag",
+        "counting the backlog",
+        "counting delivered events",
+    ];
+    labels.iter().any(|label| is_for(sql, label))
 }
 
 /// The statements of a pool, as they end.

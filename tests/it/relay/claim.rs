@@ -296,7 +296,7 @@ on_backends! { [mariadb, mysql]
 }
 
 on_every_backend! {
-    async fn after_a_slow_claim_the_next_begin_where_it_found_its_events(t: TestDb) {
+    async fn after_two_slow_claims_the_next_resumes_where_they_found_their_events(t: TestDb) {
         let events = write_keys(&t, [""; 8]).await;
         let (mut pool, clock, receiver) = (t.another_pool(2).await, TestClock::new(), MemoryDelivery::new());
         let time = clock.clone();
@@ -311,10 +311,11 @@ on_every_backend! {
             sequences(&receiver.take())
         };
         assert_eq!(poll().await, events[..2]);
+        assert_eq!(poll().await, events[2..4]);
         set(&t, events[0], "published_at = NULL").await;
-        assert_eq!(poll().await, events[2..4], "what stands before the place is not read");
+        assert_eq!(poll().await, events[4..6], "events before the cursor are skipped");
         clock.advance(5 * SECOND);
-        assert_eq!(poll().await, [events[0], events[4]], "for five seconds at most");
+        assert_eq!(poll().await, [events[0], events[6]], "a rescan follows within five seconds");
     }
 
     async fn keys_that_follow_a_long_queue_without_any_are_delivered_once_and_in_order(t: TestDb) {

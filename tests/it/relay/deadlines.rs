@@ -1,9 +1,10 @@
 //! A database that does not answer stalls neither the relay nor its shutdown.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use hare_seaorm::{Error, MemoryDelivery, OutboxRelay};
-use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
+use hare_seaorm::{Error, InProcessWakeup, MemoryDelivery, OutboxRelay, OutboxWakeup};
+use hare_seaorm_tests::database::{until_so_many_wait_for_a_lock, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::silence::Silence;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, Server, TestDb, on_backends, on_every_backend, within};
@@ -104,11 +105,16 @@ on_backends! { [postgres, mariadb, mysql]
     async fn a_relay_stops_behind_a_table_lock(t: TestDb) {
         let pool = t.another_pool(3).await;
         let (relay, clock) = relay_with_clock(&pool, MemoryDelivery::new());
-        let handle = relay.poll_interval(MINUTE).statement_timeout(HOUR).delivery_timeout(HOUR).start().unwrap();
+        let wakeup = Arc::new(InProcessWakeup::new());
+        let relay = relay.wakeup(wakeup.clone()).poll_interval(MINUTE);
+        let handle = relay.statement_timeout(HOUR).delivery_timeout(HOUR).start().unwrap();
         within(clock.until_idle()).await;
         let lock = lock_outbox(&t).await;
-        clock.advance(2 * MINUTE);
+        // First a claim waits for the lock, and then the relay's periodic queries do.
+        wakeup.signal(&[]).await.unwrap();
         until_someone_waits_for_a_lock(&t).await;
+        clock.advance(2 * MINUTE);
+        until_so_many_wait_for_a_lock(&t, 2).await;
         within(handle.stop()).await;
         // The relay holds no connection that would keep the pool from closing.
         within(pool.close()).await.unwrap();

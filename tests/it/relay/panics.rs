@@ -2,7 +2,7 @@
 //! other.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use hare_seaorm::delivery::{DeliveryError, OutboxDelivery, Receipt};
 use hare_seaorm::outbox::{self, Model};
@@ -17,19 +17,27 @@ use super::logs;
 /// The topic that the delivery panics over.
 const ODD: &str = "shop.odd";
 
-/// Panics when it is asked for the receiver of that topic, if it does so at this question.
+/// Where the delivery panics if a batch contains the topic [`ODD`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PanicAt {
+    /// In `receiver_of`, so that the relay can blame one event.
+    Event,
+    /// In the next call of `keeps_key_order`, which concerns the whole batch.
+    Batch,
+}
+
 struct Panicking {
     receiver: MemoryDelivery,
-    questions: AtomicUsize,
-    panics: fn(usize) -> bool,
+    panic_at: PanicAt,
+    is_armed: AtomicBool,
 }
 
 impl Panicking {
-    fn new(receiver: &MemoryDelivery, panics: fn(usize) -> bool) -> Self {
+    fn new(receiver: &MemoryDelivery, panic_at: PanicAt) -> Self {
         Self {
             receiver: receiver.clone(),
-            questions: AtomicUsize::new(0),
-            panics,
+            panic_at,
+            is_armed: AtomicBool::new(false),
         }
     }
 }
@@ -42,21 +50,17 @@ impl OutboxDelivery for Panicking {
 
     fn receiver_of(&self, topic: &str) -> Option<u64> {
         if topic == ODD {
-            let question = self.questions.fetch_add(1, Ordering::SeqCst);
-            assert!(!(self.panics)(question), "nobody takes this topic");
+            assert!(self.panic_at != PanicAt::Event, "nobody takes this topic");
+            self.is_armed.store(true, Ordering::SeqCst);
         }
         None
     }
-}
 
-/// At every question.
-fn always(_: usize) -> bool {
-    true
-}
-
-/// Not at the first of each batch, but at the next: nobody can tell what it is about.
-fn later(question: usize) -> bool {
-    question % 2 == 1
+    fn keeps_key_order(&self) -> bool {
+        let is_armed = self.is_armed.swap(false, Ordering::SeqCst);
+        assert!(!is_armed, "nobody takes this topic");
+        false
+    }
 }
 
 /// Writes an event and wakes a relay.
@@ -69,9 +73,9 @@ async fn enqueue(t: &TestDb, topic: &str, wakeup: &Arc<InProcessWakeup>) {
 
 on_every_backend! {
     async fn a_started_relay_goes_on_after_a_panic(t: TestDb) {
-        for panics in [always, later] {
+        for panic_at in [PanicAt::Event, PanicAt::Batch] {
             let (receiver, wakeup) = (MemoryDelivery::new(), Arc::new(InProcessWakeup::new()));
-            let (relay, clock) = relay_with_clock(&t.db, Panicking::new(&receiver, panics));
+            let (relay, clock) = relay_with_clock(&t.db, Panicking::new(&receiver, panic_at));
             let handle = relay.wakeup(wakeup.clone()).start().unwrap();
             within(clock.until_idle()).await;
             enqueue(&t, ODD, &wakeup).await;
@@ -88,7 +92,7 @@ on_every_backend! {
         let behind = write(&t, "a", Some("key")).await;
         let free = write(&t, "a", None).await;
         let receiver = MemoryDelivery::new();
-        let relay = relay(&t.db, Panicking::new(&receiver, always)).concurrency(1);
+        let relay = relay(&t.db, Panicking::new(&receiver, PanicAt::Event)).concurrency(1);
         let outcome = relay.poll_once().await.unwrap();
         assert_eq!((outcome.delivered, outcome.failed, outcome.released), (2, 0, 2));
         assert_eq!(sequences(&receiver.take()), [before, free]);
@@ -105,7 +109,7 @@ on_every_backend! {
         let odd = write(&t, ODD, None).await;
         let after = write(&t, "a", None).await;
         let receiver = MemoryDelivery::new();
-        let (relay, clock) = relay_with_clock(&t.db, Panicking::new(&receiver, later));
+        let (relay, clock) = relay_with_clock(&t.db, Panicking::new(&receiver, PanicAt::Batch));
         let mut panics = 0;
         loop {
             match within(relay.poll_once()).await {

@@ -9,7 +9,9 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::{CallableDelivery, ConfigError, Error, MemoryDelivery, TopicRouter};
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 
-use super::bench::{Batches, MINUTE, asking, relay, relay_with_clock, row, sequences, write};
+use super::bench::{
+    Batches, Layout, MINUTE, asking, relay, relay_with_clock, row, sequences, write,
+};
 
 /// Which of several receivers each topic reaches, by their numbers in `routes`; the last is the
 /// default.
@@ -77,42 +79,48 @@ on_every_backend! {
     }
 
     async fn a_batch_is_split_per_delivery_object_and_each_gets_one_batch(t: TestDb) {
-        let mut all = Vec::new();
-        for topic in ["a.1", "b", "c", "a.2", "b", "x"] {
-            all.push(write(&t, topic, None).await);
-        }
-        let shared = Arc::new(Batches::refusing(&[all[3]]));
-        let other = Batches::refusing(&[all[2]]);
-        let seen = [Arc::clone(&shared.seen), Arc::clone(&other.seen)];
-        let function = CallableDelivery::new(|_: Model| async { Err::<(), _>("the function refuses") });
-        let as_trait: Arc<dyn OutboxDelivery> = shared.clone();
-        let router = TopicRouter::new().route("a.*", shared.clone()).route("c", other).route("b", as_trait).default_route(function);
-        let outcome = relay(&t.db, router).poll_once().await.unwrap();
-        assert_eq!((outcome.delivered, outcome.failed), (3, 3));
-        assert_eq!(*seen[0].lock().unwrap(), [vec![all[0], all[1], all[3], all[4]]]);
-        assert_eq!(*seen[1].lock().unwrap(), [vec![all[2]]]);
-        for (sequence, error) in all.into_iter().zip([None, None, Some("refused"), Some("refused"), None, Some("the function refuses")]) {
-            assert_eq!(row(&t, sequence).await.last_error.as_deref(), error);
+        for layout in Layout::ALL {
+            layout.reset(&t).await;
+            let mut all = Vec::new();
+            for topic in ["a.1", "b", "c", "a.2", "b", "x"] {
+                all.push(write(&t, topic, None).await);
+            }
+            let shared = Arc::new(Batches::refusing(&[all[3]]));
+            let other = Batches::refusing(&[all[2]]);
+            let seen = [Arc::clone(&shared.seen), Arc::clone(&other.seen)];
+            let function = CallableDelivery::new(|_: Model| async { Err::<(), _>("the function refuses") });
+            let as_trait: Arc<dyn OutboxDelivery> = shared.clone();
+            let router = TopicRouter::new().route("a.*", shared.clone()).route("c", other).route("b", as_trait).default_route(function);
+            let outcome = relay(&t.db, layout.apply(router)).poll_once().await.unwrap();
+            assert_eq!((outcome.delivered, outcome.failed), (3, 3));
+            assert_eq!(*seen[0].lock().unwrap(), [vec![all[0], all[1], all[3], all[4]]]);
+            assert_eq!(*seen[1].lock().unwrap(), [vec![all[2]]]);
+            for (sequence, error) in all.into_iter().zip([None, None, Some("refused"), Some("refused"), None, Some("the function refuses")]) {
+                assert_eq!(row(&t, sequence).await.last_error.as_deref(), error);
+            }
         }
     }
 
     async fn a_group_that_panics_or_miscounts_fails_only_its_own_events(t: TestDb) {
-        let mut all = Vec::new();
-        for topic in ["panics", "miscounts", "fine", "panics"] {
-            all.push(write(&t, topic, None).await);
-        }
-        let receiver = MemoryDelivery::new();
-        let router = TopicRouter::new()
-            .route("panics", Batches::new(|_| panic!("out of cheese")))
-            .route("miscounts", Batches::new(|_| Vec::new()))
-            .default_route(receiver.clone());
-        let outcome = relay(&t.db, router).poll_once().await.unwrap();
-        assert_eq!((outcome.delivered, outcome.failed), (1, 3));
-        assert_eq!(sequences(&receiver.take()), [all[2]]);
-        assert!(row(&t, all[2]).await.published_at.is_some());
-        for (sequence, part) in [(all[0], "out of cheese"), (all[1], "0 results for 1 events"), (all[3], "out of cheese")] {
-            let error = row(&t, sequence).await.last_error.unwrap();
-            assert!(error.contains(part), "{error}");
+        for layout in Layout::ALL {
+            layout.reset(&t).await;
+            let mut all = Vec::new();
+            for topic in ["panics", "miscounts", "fine", "panics"] {
+                all.push(write(&t, topic, None).await);
+            }
+            let receiver = MemoryDelivery::new();
+            let router = TopicRouter::new()
+                .route("panics", Batches::new(|_| panic!("out of cheese")))
+                .route("miscounts", Batches::new(|_| Vec::new()))
+                .default_route(receiver.clone());
+            let outcome = relay(&t.db, layout.apply(router)).poll_once().await.unwrap();
+            assert_eq!((outcome.delivered, outcome.failed), (1, 3));
+            assert_eq!(sequences(&receiver.take()), [all[2]]);
+            assert!(row(&t, all[2]).await.published_at.is_some());
+            for (sequence, part) in [(all[0], "out of cheese"), (all[1], "0 results for 1 events"), (all[3], "out of cheese")] {
+                let error = row(&t, sequence).await.last_error.unwrap();
+                assert!(error.contains(part), "{error}");
+            }
         }
     }
 
@@ -120,7 +128,7 @@ on_every_backend! {
         let hangs = write(&t, "hangs", None).await;
         let fine = write(&t, "fine", None).await;
         let router = TopicRouter::new().route("hangs", Hanging).route("fine", MemoryDelivery::new());
-        let relay = relay(&t.db, router).delivery_timeout(Duration::from_millis(50));
+        let relay = relay(&t.db, Layout::SharedPipeline.apply(router)).delivery_timeout(Duration::from_millis(50));
         let outcome = within(relay.poll_once()).await.unwrap();
         assert_eq!((outcome.delivered, outcome.failed), (1, 1));
         assert!(row(&t, fine).await.published_at.is_some());
@@ -148,9 +156,6 @@ impl OutboxDelivery for Hanging {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn groups_are_delivered_at_the_same_time() {
     let t = TestDb::new(Backend::Sqlite).await;
-    for topic in ["a", "b"] {
-        write(&t, topic, None).await;
-    }
     let together = Arc::new(tokio::sync::Barrier::new(2));
     let meeting = || {
         let together = Arc::clone(&together);
@@ -162,13 +167,17 @@ async fn groups_are_delivered_at_the_same_time() {
             }
         })
     };
-    let router = TopicRouter::new()
-        .route("a", meeting())
-        .route("b", meeting());
-    let outcome = within(relay(&t.db, router).concurrency(1).poll_once())
-        .await
-        .unwrap();
-    assert_eq!(outcome.delivered, 2);
+    for layout in Layout::ALL {
+        layout.reset(&t).await;
+        for topic in ["a", "b"] {
+            write(&t, topic, None).await;
+        }
+        let router = TopicRouter::new()
+            .route("a", meeting())
+            .route("b", meeting());
+        let relay = relay(&t.db, layout.apply(router)).concurrency(1);
+        assert_eq!(within(relay.poll_once()).await.unwrap().delivered, 2);
+    }
 }
 
 /// Takes everything; counts how often it is closed, and says what it is told to then.

@@ -8,7 +8,9 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm_tests::{TestDb, on_every_backend, within};
 
-use super::bench::{MINUTE, SECOND, at, relay_with_clock, row, sequences, set, write_keys};
+use super::bench::{
+    Batches, MINUTE, SECOND, at, relay_with_clock, row, sequences, set, write_keys,
+};
 use super::logs;
 
 fn away(_: &Model) -> Option<DeliveryError> {
@@ -109,9 +111,9 @@ on_every_backend! {
         let [old, fresh, delayed] = write_keys(&t, ["", "", ""]).await;
         set(&t, old, &format!("created_at = {}", at(&t, -7200.0))).await;
         set(&t, delayed, &format!("created_at = {}, next_attempt_at = {}", at(&t, -7200.0), at(&t, -1.0))).await;
-        let receiver = MemoryDelivery::new();
-        receiver.fail_when(away);
-        let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+        // If the events were sent one by one, the outage would stop the sends after the first.
+        let receiver = Batches::new(|events| events.iter().filter_map(away).map(Err).collect());
+        let (relay, clock) = relay_with_clock(&t.db, receiver);
         let relay = relay.max_unavailable(60 * MINUTE);
         let outcome = relay.poll_once().await.unwrap();
         assert_eq!((outcome.failed, outcome.released), (1, 2));

@@ -17,8 +17,8 @@ use tokio::sync::watch;
 
 use super::receiver::{ClosedPort, IntoAnswer, Peer, Receiver, read_head};
 
-/// To this URL, told for each event.
-fn with_target(url: impl Into<String>) -> WebhookDelivery {
+/// Returns a delivery with a target per event, which is always `url`.
+pub(super) fn with_target(url: impl Into<String>) -> WebhookDelivery {
     let url = url.into();
     WebhookDelivery::with_target(move |_: outbox::Model| {
         let target = Target::new(&url);
@@ -30,7 +30,7 @@ async fn error_of(delivery: &WebhookDelivery) -> DeliveryError {
     within(delivery.deliver(&event("a", &1))).await.unwrap_err()
 }
 
-fn http(address: SocketAddr) -> String {
+pub(super) fn http(address: SocketAddr) -> String {
     format!("http://{address}/")
 }
 
@@ -39,7 +39,7 @@ async fn keep(stream: TcpStream) {
     drop(stream);
 }
 
-async fn answer(mut stream: TcpStream, text: &'static str) {
+pub(super) async fn answer(mut stream: TcpStream, text: &'static str) {
     read_head(&mut stream).await;
     let _ = stream.write_all(text.as_bytes()).await;
     let _ = stream.shutdown().await;
@@ -78,7 +78,7 @@ async fn only_a_success_delivers_and_redirects_are_not_followed() {
         assert!(!error.is_permanent(), "{error}");
         let error = error_of(&with_target(receiver.url(&format!("/{status}")))).await;
         assert_eq!(error.is_permanent(), status == 410, "{error}");
-        assert!(!error.is_unavailable());
+        assert!(!error.is_unavailable() && !error.is_throttled(), "{error}");
     }
     assert!(elsewhere.has_nothing().await);
 }
@@ -352,6 +352,7 @@ async fn a_silent_receiver_is_left_alone_for_a_while_and_the_others_are_not() {
     for _ in 0..20 {
         let error = to_dead().await.unwrap_err();
         assert!(error.is_untried() && !error.is_unavailable(), "{error}");
+        assert!(!error.is_throttled(), "{error}");
         assert!(
             error
                 .wait()
@@ -409,9 +410,14 @@ async fn one_of_many_receivers_that_asks_for_a_pause_has_it_at_once() {
         })
         .await;
         let delivery = with_target(receiver.url("/"));
-        assert!(!error_of(&delivery).await.is_untried());
         let error = error_of(&delivery).await;
-        assert!(error.is_untried(), "{status}: {error}");
+        assert!(!error.is_untried() && !error.is_unavailable(), "{error}");
+        assert_eq!(error.is_throttled(), status == 429, "{error}");
+        let error = error_of(&delivery).await;
+        assert!(
+            error.is_untried() && error.is_throttled(),
+            "{status}: {error}"
+        );
         assert!(
             error
                 .wait()

@@ -4,6 +4,7 @@ mod failures;
 mod policy;
 mod receiver;
 mod relay;
+mod throttling;
 
 use std::time::Duration;
 
@@ -334,9 +335,10 @@ async fn what_cannot_work_is_told_together_and_shows_no_secret() {
         .header("x-a", "hidden\n")
         .signature_header("no name")
         .time_limit(Duration::ZERO)
+        .endpoint_concurrency(0)
         .circuit_breaker(0, Duration::ZERO);
     let error = delivery.check().unwrap_err();
-    assert_eq!(error.problems.len(), 8, "{error}");
+    assert_eq!(error.problems.len(), 9, "{error}");
     let shown = format!("{error} {delivery:?}");
     assert!(!shown.contains("hidden"), "{shown}");
 }

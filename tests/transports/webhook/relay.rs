@@ -123,6 +123,35 @@ async fn a_relay_does_not_start_without_the_column_for_reports() {
     assert!(error.contains("`nothing`"), "{error}");
 }
 
+#[tokio::test]
+async fn a_deferral_without_a_request_keeps_the_last_report() {
+    let t = TestDb::new(Backend::Sqlite).await;
+    create(&t, &["a"]).await;
+    let receiver = Receiver::answering(|_| {
+        let mut response = 429_u16.into_answer();
+        response
+            .headers_mut()
+            .insert("retry-after", "600".parse().unwrap());
+        response
+    })
+    .await;
+    let url = receiver.url("/");
+    let delivery = WebhookDelivery::with_target(move |_: noted::Model| {
+        let target = Target::new(&url);
+        async move { Ok::<_, std::io::Error>(target) }
+    })
+    .reports_to("result");
+    let clock = hare_seaorm::testing::TestClock::new();
+    let relay =
+        OutboxRelay::for_outbox::<noted::Entity>(t.db.clone(), delivery).clock(clock.clone());
+    // The test clock does not end the endpoint's pause, so only the first poll sends a request.
+    for _ in 0..2 {
+        assert_eq!(relay.poll_once().await.unwrap().released, 1);
+        assert_eq!(result_of(&t, "a").await["status_code"], 429);
+        clock.advance(Duration::from_secs(601));
+    }
+}
+
 async fn enqueue(t: &TestDb, max_attempts: u32, count: usize) {
     for number in 0..count {
         let message = OutboxMessage::new("a", &number)

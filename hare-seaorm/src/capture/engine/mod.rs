@@ -33,6 +33,7 @@
 //!
 //! - [`uncaptured`] runs a write to an uncaptured table that cascades to captured rows.
 //! - [`snapshot`] emits events for existing rows during a backfill, without changing the rows.
+//!   [`batches`] decides how many rows it holds in memory at a time.
 //! - [`written_tables`] rejects a `WITH` clause that would change captured rows without events.
 //!
 //! Invariant: a captured row and its event are written atomically, in one statement or in one call
@@ -40,6 +41,7 @@
 //! Upheld in `transaction/scope.rs`. Tested in `tests/it/capture/atomicity.rs` and `abort.rs`.
 
 mod assignments;
+pub(super) mod batches;
 pub(super) mod cascade;
 pub(super) mod emit;
 pub(super) mod find;

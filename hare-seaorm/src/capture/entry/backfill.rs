@@ -11,17 +11,20 @@ use derive_where::derive_where;
 use futures_util::future::BoxFuture;
 use sea_orm::sea_query::{FromValueTuple, IntoCondition, IntoValueTuple};
 use sea_orm::{Condition, ConnectionTrait, DbErr, EntityTrait, PrimaryKeyTrait};
+use tokio::time::{Instant, sleep_until};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::{Key, value_tuple};
 use crate::capture::data::row_change::Snapshot;
 use crate::capture::declaration::CapturedEntity;
+use crate::capture::engine::batches::split_into_batches;
 use crate::capture::engine::find::keys::MAX_CHUNK_ROWS;
 use crate::capture::engine::find::paging::{Cursor, Pager};
 use crate::capture::engine::route;
 use crate::capture::engine::snapshot::{BackfillSpec, emit_snapshots};
 use crate::connection::{Conn, Kind, unknown_connection};
 use crate::error::Error;
+use crate::event::DEFAULT_MEMORY_BUDGET;
 use crate::outbox::check_key;
 
 /// The maximum number of times that a row is looked up by its key. A lookup is repeated because
@@ -53,6 +56,9 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 /// The backfill reads the table in primary key order and commits one batch of rows at a time, so
 /// `db` must be a pool, not a transaction. To resume an interrupted backfill, pass the last key
 /// from [`on_progress`](Backfill::on_progress) to [`after`](Backfill::after).
+///
+/// A batch is limited by [`batch_size`](Backfill::batch_size) and by
+/// [`memory_budget`](Backfill::memory_budget), so large rows need no configuration.
 ///
 /// ```
 /// # mod loan {
@@ -93,6 +99,7 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 /// - [`Error::Unsupported`] if a row cannot be found by its primary key, for example because the
 ///   key's field rounds the stored value.
 /// - [`Error::Validation`] if the topic is empty, is longer than 255 characters or contains NUL.
+/// - [`Error::Validation`] if the memory budget is 0.
 /// - The database's error if a statement fails.
 ///
 /// Batches that were committed before the error remain in the outbox.
@@ -114,6 +121,7 @@ pub fn backfill<E: CapturedEntity>(db: &impl ConnectionTrait) -> Backfill<'_, E>
         topic: None,
         after: None,
         batch_size: 1_000,
+        memory_budget: DEFAULT_MEMORY_BUDGET,
         rows_per_second: None,
         on_progress: Box::new(|_| {}),
     }
@@ -130,6 +138,7 @@ pub struct Backfill<'c, E: CapturedEntity> {
     /// The key to resume after. `None` starts at the first row.
     after: Option<Key>,
     batch_size: usize,
+    memory_budget: usize,
     /// `None` means no limit.
     rows_per_second: Option<NonZeroU32>,
     on_progress: ProgressCallback<'c, E>,
@@ -164,10 +173,11 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
         self
     }
 
-    /// Sets the number of rows per transaction. The default is 1,000.
+    /// Sets the maximum number of rows per transaction. The default is 1,000.
     ///
     /// The value is clamped to between 1 and 5,000. A batch is held in memory, and its rows stay
-    /// locked until it commits.
+    /// locked until it commits. It has fewer rows if it would exceed the
+    /// [`memory_budget`](Self::memory_budget).
     pub fn batch_size(mut self, rows: usize) -> Self {
         self.batch_size = rows.clamp(1, MAX_CHUNK_ROWS);
         self
@@ -177,6 +187,23 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     #[deprecated(note = "renamed to `batch_size`")]
     pub fn rows_at_once(self, rows: usize) -> Self {
         self.batch_size(rows)
+    }
+
+    /// Sets the memory that one batch may use, in bytes. The default is 64 MiB, and the minimum
+    /// is 1.
+    ///
+    /// The database measures each row before the backfill reads it. A batch ends before the row
+    /// that would exceed the budget. A row that exceeds the budget by itself is emitted alone.
+    ///
+    /// The budget is compared with an estimate that includes the copies of a row, such as its model
+    /// and its event. Text and binary data count 4 times, so by default a batch has up to 16 MiB of
+    /// them. JSON documents and arrays count 32 times, because the model holds them in parsed form.
+    /// The estimate does not include data that an `extend` function adds, or the growth of a row
+    /// after it was measured.
+    #[doc(alias = "max_bytes", alias = "memory limit")]
+    pub fn memory_budget(mut self, bytes: usize) -> Self {
+        self.memory_budget = bytes;
+        self
     }
 
     /// Limits the rate, to reduce the load on the database and on consumers.
@@ -196,7 +223,8 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
         self
     }
 
-    /// Emits the rows one page of keys at a time, and returns the number of emitted rows.
+    /// Emits the rows, and returns their number. Reads one page of keys at a time, and splits each
+    /// page into batches that fit in the memory budget.
     ///
     /// On a mock connection, emits nothing and returns 0.
     async fn run(mut self) -> Result<u64, DbErr> {
@@ -205,7 +233,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
         if conn.is_mock() {
             return Ok(0);
         }
-        check_preconditions(conn, entity, self.topic.as_deref())?;
+        check_preconditions(conn, entity, self.topic.as_deref(), self.memory_budget)?;
         let spec = Arc::new(BackfillSpec {
             entity,
             condition: self.condition,
@@ -224,31 +252,38 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
             None => None,
         };
         let mut total_rows = 0;
+        let mut throttled_until = None;
         loop {
-            let started_at = tokio::time::Instant::now();
+            let mut started_at = wait_for_rate_limit(throttled_until.take()).await;
             let page = pager
                 .page(&spec.condition, cursor.as_ref(), page_size)
                 .await?;
-            let Some(last_key) = page.keys.last().cloned() else {
-                return Ok(total_rows);
-            };
-            let is_last_page = page.keys.len() < page_size;
-            let page_rows = emit_page(conn, &spec, &pager, cursor.as_ref(), page.keys).await?;
-            total_rows += page_rows as u64;
-            (self.on_progress)(&Progress {
-                rows: total_rows,
-                last: last_key,
-                entity: PhantomData,
-            });
-            if is_last_page {
+            let key_count = page.keys.len();
+            for batch in split_into_batches(conn, entity, page.keys, self.memory_budget).await? {
+                let Some(last_key) = batch.last().cloned() else {
+                    continue;
+                };
+                if throttled_until.is_some() {
+                    started_at = wait_for_rate_limit(throttled_until).await;
+                }
+                let rows =
+                    emit_batch(conn, &spec, &pager, cursor.as_ref(), key_count, batch).await?;
+                total_rows += rows as u64;
+                (self.on_progress)(&Progress {
+                    rows: total_rows,
+                    last: last_key,
+                    entity: PhantomData,
+                });
+                throttled_until = rate_limit.map(|rows_per_second| {
+                    started_at + Duration::from_secs_f64(rows as f64 / f64::from(rows_per_second))
+                });
+            }
+            // Only a short page marks the end. A batch can also be short because its rows are
+            // large.
+            if key_count < page_size {
                 return Ok(total_rows);
             }
             cursor = page.end;
-            if let Some(rows_per_second) = rate_limit {
-                let min_duration =
-                    Duration::from_secs_f64(page_rows as f64 / f64::from(rows_per_second));
-                tokio::time::sleep_until(started_at + min_duration).await;
-            }
         }
     }
 }
@@ -295,12 +330,13 @@ impl<E: EntityTrait> Progress<E> {
     }
 }
 
-/// Checks that `conn` is a pool on which the entity can be read and captured, and that the custom
-/// `topic`, if there is one, is valid.
+/// Checks that `conn` is a pool on which the entity can be read and captured, and that the
+/// options are valid.
 fn check_preconditions(
     conn: Conn<'_>,
     entity: &AnyEntity,
     topic: Option<&str>,
+    memory_budget: usize,
 ) -> Result<(), DbErr> {
     match conn.kind() {
         Kind::Pool(_) => {}
@@ -320,11 +356,26 @@ fn check_preconditions(
     if let Some(topic) = topic {
         check_key("the topic", topic, true)?;
     }
+    if memory_budget == 0 {
+        return Err(Error::validation(
+            format!("the memory budget of a backfill of `{}`", entity.label),
+            "it is 0; pass at least 1 byte, or `usize::MAX` for no limit",
+        )
+        .into());
+    }
     Ok(())
 }
 
-/// Emits an event for the row of each key, and returns the number of emitted rows. `keys` is the
-/// page that follows `cursor`.
+/// Sleeps until `deadline`, if there is one, and returns the current time.
+async fn wait_for_rate_limit(deadline: Option<Instant>) -> Instant {
+    if let Some(deadline) = deadline {
+        sleep_until(deadline).await;
+    }
+    Instant::now()
+}
+
+/// Emits an event for the row of each key, and returns the number of emitted rows. `keys` is a part
+/// of the page of `page_size` keys that follows `cursor`.
 ///
 /// The keys were read earlier, so a key's row may be missing by now. In that case the page of keys
 /// is read again. A missing key that is no longer in the page is skipped, because its row was
@@ -333,14 +384,14 @@ fn check_preconditions(
 ///
 /// # Errors
 /// Fails if a key is still in the page after [`MAX_LOOKUPS`] lookups have not found its row.
-async fn emit_page(
+async fn emit_batch(
     conn: Conn<'_>,
     spec: &Arc<BackfillSpec>,
     pager: &Pager<'_>,
     cursor: Option<&Cursor>,
+    page_size: usize,
     mut keys: Vec<Key>,
 ) -> Result<usize, DbErr> {
-    let page_size = keys.len();
     let mut rows = 0;
     for _ in 0..MAX_LOOKUPS {
         let emitted = emit_snapshots(conn, spec, &keys).await?;

@@ -100,7 +100,7 @@ pub(super) fn parse_filter(view: &View<'_>) -> Result<SearchFilter, Error> {
     };
     let topics = TopicFilter {
         included: topic_pattern(view)?.map(|pattern| vec![pattern]),
-        excluded: Vec::new(),
+        ..TopicFilter::default()
     };
     Ok(SearchFilter {
         state,

@@ -63,6 +63,18 @@ impl SendError {
         }
     }
 
+    /// Returns whether the service is unreachable, unavailable or throttling, so that a batch must
+    /// start no further requests.
+    pub(super) fn stops_batch(&self) -> bool {
+        match self {
+            Self::NoResponse(_) => true,
+            // The codes include `RequestThrottled`, `ThrottlingException` and `KMSThrottling`.
+            Self::Rejected { code, .. } => {
+                code.contains("Throttl") || code.contains("ServiceUnavailable")
+            }
+        }
+    }
+
     /// Determines from the error code and description what is at fault.
     pub(super) fn cause(&self) -> Cause {
         let Self::Rejected { code, text } = self else {

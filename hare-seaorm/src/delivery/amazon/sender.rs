@@ -134,8 +134,9 @@ fn split_into_requests<M: OutboxEvent>(events: &[M]) -> Vec<Range<usize>> {
 struct Batch<'a, S> {
     sender: &'a BatchSender<S>,
     limits: &'a BatchLimits,
-    /// The reason why a request got no response. Once this is set, no more requests are started.
-    outage: OnceLock<String>,
+    /// The first error that [stops the batch](SendError::stops_batch). Once this is set, no more
+    /// requests are started.
+    outage: OnceLock<SendError>,
 }
 
 impl<S: Service> Batch<'_, S> {
@@ -146,8 +147,10 @@ impl<S: Service> Batch<'_, S> {
         let (indexes, messages): (Vec<_>, Vec<_>) = messages.into_iter().unzip();
         let send_results = self.send_with_fallback(&messages).await;
         for (index, result) in indexes.into_iter().zip(send_results) {
-            if let Err(SendError::NoResponse(reason)) = &result {
-                self.outage.get_or_init(|| reason.clone());
+            if let Err(error) = &result
+                && error.stops_batch()
+            {
+                self.outage.get_or_init(|| error.clone());
             }
             let result = result
                 .map(|()| Receipt::default())
@@ -161,13 +164,12 @@ impl<S: Service> Batch<'_, S> {
     ///
     /// # Errors
     ///
-    /// Fails if an earlier request of this batch got no response, because sending the event would
-    /// probably just wait for another timeout. Fails if the relay is stopping or has lost the
-    /// event's lease. Fails if the event's stored headers are not a JSON object.
+    /// Fails if an earlier request of this batch got no response or was throttled. Fails if the
+    /// relay is stopping or has lost the event's lease. Fails if the event's stored headers are not
+    /// a JSON object.
     fn prepare_message<M: OutboxEvent>(&self, event: &M) -> Result<Message, DeliveryError> {
-        if let Some(reason) = self.outage.get() {
-            let error = SendError::NoResponse(reason.clone());
-            return Err(self.sender.delivery_error(error));
+        if let Some(error) = self.outage.get() {
+            return Err(self.sender.delivery_error(error.clone()));
         }
         self.limits.check_may_start(event)?;
         Message::from_event(event, &self.sender.names, self.sender.is_fifo())
@@ -204,8 +206,54 @@ impl<S: Service> Batch<'_, S> {
 #[cfg(feature = "testing")]
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::time::Duration;
+
     use super::*;
     use crate::testing::event;
+
+    /// Rejects every request with `code`.
+    struct Rejecting {
+        code: &'static str,
+        requests: AtomicUsize,
+    }
+
+    #[async_trait::async_trait]
+    impl Service for Rejecting {
+        const NAME: &'static str = "SQS";
+
+        fn destination_hint(&self, _: &str) -> String {
+            String::new()
+        }
+
+        async fn send_batch(&self, _: &str, _: &[Message]) -> Result<Vec<SendResult>, SendError> {
+            self.requests.fetch_add(1, Ordering::Relaxed);
+            Err(SendError::rejected(self.code, None))
+        }
+    }
+
+    #[tokio::test]
+    async fn no_request_starts_after_throttling_or_an_outage() {
+        let events: Vec<_> = (0..30).map(|number| event("a", &number)).collect();
+        let limits = BatchLimits::new(1, Duration::from_secs(30));
+        for (code, expected_requests) in [
+            ("RequestThrottled", 1),
+            ("KMSThrottling", 1),
+            ("ServiceUnavailable", 1),
+            // A message may have caused this error, so the other requests are still sent.
+            ("InternalError", 3),
+        ] {
+            let requests = AtomicUsize::new(0);
+            let sender = BatchSender::new(Rejecting { code, requests }, "events".to_owned());
+            let results = sender.deliver_batch(&events, &limits).await;
+            let requests = sender.service.requests.load(Ordering::Relaxed);
+            assert_eq!(requests, expected_requests, "{code}");
+            assert_eq!(results.len(), events.len());
+            for result in results {
+                assert!(result.is_err_and(|error| error.is_busy()), "{code}");
+            }
+        }
+    }
 
     #[test]
     fn requests_respect_the_message_and_byte_limits() {

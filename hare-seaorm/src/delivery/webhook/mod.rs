@@ -5,8 +5,9 @@
 //! server-side request forgery (SSRF) through URLs that customers provide.
 
 mod addresses;
-mod breaker;
+mod attempt;
 mod client;
+mod endpoints;
 mod header;
 mod policy;
 mod request;
@@ -15,34 +16,25 @@ mod target;
 
 use std::error::Error as StdError;
 use std::fmt;
-use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
-use chrono::Utc;
 use derive_where::derive_where;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, TryFutureExt};
-use reqwest::header::HeaderMap;
 #[doc(no_inline)]
 pub use reqwest::{ClientBuilder, Url};
-use tokio::time::{Instant, timeout_at};
 
-use super::cloud_events::Content;
-use super::limits::response_timeout;
 use super::one_by_one::deliver_one_by_one;
 use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt};
 use crate::error::ConfigError;
-use crate::logs::Chain;
 use crate::outbox::{self, OutboxEvent};
-use breaker::{CircuitBreaker, EndpointId};
-use client::{ClientCustomizer, Clients, Resolution};
+use client::{ClientCustomizer, Clients};
+use endpoints::Endpoints;
 use header::{header_problems, parse_header};
 pub use policy::{Allowed, PublicUrlPolicy, UrlPolicy};
 use request::RequestOptions;
-use response::{WebhookResponse, build_report};
 pub use target::Target;
-use target::origin;
 
 /// The upper bound for `time_limit` and for the pause of the circuit breaker.
 const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
@@ -68,7 +60,9 @@ const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
 /// | Condition | One URL | Target per event |
 /// |---|---|---|
 /// | Status 200 to 299 | Delivered | Delivered |
-/// | No connection, or status 429 | [Unavailable](DeliveryError::unavailable) | Failed |
+/// | No connection | [Unavailable](DeliveryError::unavailable) | Failed |
+/// | Status 429 with `Retry-After` | Unavailable | [Throttled](DeliveryError::throttled) |
+/// | Status 429 without `Retry-After` | Unavailable | Failed |
 /// | Status 502, 503 or 504 | [Busy](DeliveryError::busy) | Failed |
 /// | Status 410 (Gone) | [Failed](DeliveryError::failed) | Dead letter immediately |
 /// | Any other status | Failed | Failed |
@@ -82,10 +76,21 @@ const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
 /// With a target per event, an outage counts as a failure, so that one customer's dead endpoint
 /// cannot block events indefinitely. Its events are retried and eventually become dead letters.
 ///
-/// Each endpoint (a URL without its query string) has a [circuit breaker](Self::circuit_breaker),
-/// so that a dead endpoint does not slow down the others. While the circuit is open, the endpoint's
-/// events fail immediately. An event that fails this way gets ten extra attempts; see
-/// [`DeliveryError::untried`].
+/// An endpoint is a URL without its query string. Three mechanisms keep one endpoint from slowing
+/// down the others:
+///
+/// - **`Retry-After`.** A 429 or 503 response with this header pauses the endpoint. The events that
+///   are not sent during the pause are [throttled](DeliveryError::throttled), so they use up no
+///   attempts.
+/// - **[Concurrency limit](Self::endpoint_concurrency).** An endpoint that hangs can occupy only
+///   part of the relay's concurrency. Its other events are throttled.
+/// - **[Circuit breaker](Self::circuit_breaker).** While the circuit is open, the endpoint's events
+///   fail immediately. An event that fails this way gets ten extra attempts; see
+///   [`DeliveryError::untried`].
+///
+/// The throttled events of an endpoint become due again in a burst of 100, and then at 100 per
+/// second, so that a large backlog cannot crowd out other endpoints. All of this state is kept in
+/// memory, and clones of the delivery share it.
 ///
 /// # Headers
 ///
@@ -128,6 +133,8 @@ struct Options {
     breaker_threshold: u32,
     /// How long a circuit stays open the first time.
     breaker_pause: Duration,
+    /// The maximum number of requests in flight per endpoint. `None` selects the default.
+    endpoint_concurrency: Option<usize>,
     policy: Option<Arc<dyn UrlPolicy>>,
     report_column: Option<String>,
     client_customizer: Option<ClientCustomizer>,
@@ -137,16 +144,8 @@ struct Options {
 #[derive(Default)]
 struct SharedState {
     clients: Clients,
-    breaker: CircuitBreaker,
-    /// Hashes a URL into the id under which `breaker` tracks it, so that no URLs are stored.
-    endpoint_hasher: RandomState,
-}
-
-/// The outcome of a request to which the receiver responded.
-struct CompletedRequest {
-    response: WebhookResponse,
-    /// The error that the response represents. `None` if the receiver accepted the event.
-    error: Option<DeliveryError>,
+    /// Unused with a fixed target, for which the relay itself handles outages.
+    endpoints: Endpoints,
 }
 
 impl<M> fmt::Debug for WebhookDelivery<M> {
@@ -173,7 +172,8 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     ///
     /// `target` is called with a clone of the event before each attempt. If it returns an error,
     /// only that event fails. If the error is [`permanent`](DeliveryError::permanent), the event
-    /// becomes a dead letter immediately.
+    /// becomes a dead letter immediately. If it is [`throttled`](DeliveryError::throttled), the
+    /// event is deferred without using up an attempt.
     #[doc(alias = "multi-tenant")]
     pub fn with_target<F, Found, E>(target: F) -> Self
     where
@@ -193,6 +193,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
             max_payload_size: 16 * 1024 * 1024,
             breaker_threshold: 5,
             breaker_pause: Duration::from_secs(5),
+            endpoint_concurrency: None,
             policy: None,
             report_column: None,
             client_customizer: None,
@@ -301,6 +302,35 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         self.update_options(|options| options.report_column = Some(column.into()))
     }
 
+    /// Sets the maximum number of concurrent requests to each endpoint. It applies only to a
+    /// delivery with a [target per event](Self::with_target).
+    ///
+    /// `requests` must be at least 1. The default is half of the receiver's `concurrency`, rounded
+    /// up. Direct calls of [`deliver`](OutboxDelivery::deliver) have no limit by default.
+    ///
+    /// If an endpoint is at its limit, its events wait in FIFO order. An event stops waiting when
+    /// the endpoint's oldest request has been in flight for one second, or when half of its own
+    /// [`time_limit`](Self::time_limit) has passed. It is then
+    /// [throttled](DeliveryError::throttled) for at least one second. An endpoint that hangs
+    /// therefore delays the others by about a second, and then occupies only its own share of the
+    /// concurrency.
+    ///
+    /// ```
+    /// use hare_seaorm::delivery::webhook::Target;
+    /// use hare_seaorm::{WebhookDelivery, outbox};
+    ///
+    /// let delivery = WebhookDelivery::with_target(|event: outbox::Model| async move {
+    ///     Ok::<_, std::io::Error>(Target::new(format!("https://hooks.example/{}", event.topic)))
+    /// })
+    /// .endpoint_concurrency(2);
+    /// # fn is_delivery(_: &impl hare_seaorm::OutboxDelivery) {} is_delivery(&delivery);
+    /// ```
+    #[doc(alias = "bulkhead", alias = "noisy neighbour")]
+    #[must_use]
+    pub fn endpoint_concurrency(self, requests: usize) -> Self {
+        self.update_options(|options| options.endpoint_concurrency = Some(requests))
+    }
+
     /// Configures the circuit breaker of each endpoint. It applies only to a delivery with a
     /// [target per event](Self::with_target).
     ///
@@ -340,281 +370,12 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     ) -> Self {
         self.update_options(|options| options.client_customizer = Some(Arc::new(customize)))
     }
-
-    fn has_target_per_event(&self) -> bool {
-        matches!(self.source, TargetSource::PerEvent(_))
-    }
-
-    /// Delivers `event` within `timeout` and returns the result for the relay.
-    ///
-    /// If a report column is configured, the result carries a report of the attempt.
-    async fn deliver_within(&self, event: &M, timeout: Duration) -> Result<Receipt, DeliveryError> {
-        let (response, error) = match self.attempt_delivery(event, timeout).await {
-            Ok(CompletedRequest { response, error }) => (Some(response), error),
-            Err(error) => (None, Some(error)),
-        };
-        let has_report_column = self.options.report_column.is_some();
-        let report = has_report_column.then(|| build_report(response.as_ref(), error.as_ref()));
-        let Some(error) = error else {
-            return Ok(Receipt { report });
-        };
-        let mut error = self.reclassify(error, response.as_ref());
-        error.report = report;
-        Err(error)
-    }
-
-    /// Adjusts the kind of `error` according to whether the delivery has a target per event.
-    ///
-    /// With a fixed target, an `unavailable` or `busy` error keeps its kind. Any other error
-    /// becomes `failed`, which counts as an attempt.
-    ///
-    /// With a target per event, every error becomes `failed`. The relay sees all endpoints as one
-    /// receiver, so reporting one endpoint as unavailable would pause the events of all of them.
-    /// Status 410 (Gone) also makes the failure permanent.
-    fn reclassify(
-        &self,
-        mut error: DeliveryError,
-        response: Option<&WebhookResponse>,
-    ) -> DeliveryError {
-        let is_per_event = self.has_target_per_event();
-        if is_per_event || !error.is_unavailable() {
-            error = error.into_failed();
-        }
-        if is_per_event && response.is_some_and(WebhookResponse::is_gone) {
-            error = error.permanent();
-        }
-        error
-    }
-
-    /// Builds the request for `event`, checks the circuit breaker and the URL policy, and sends it.
-    ///
-    /// Returns `Ok` if the receiver responded, whatever the status.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the request was not sent or got no response within `timeout`.
-    async fn attempt_delivery(
-        &self,
-        event: &M,
-        timeout: Duration,
-    ) -> Result<CompletedRequest, DeliveryError> {
-        let started_at = Instant::now();
-        let deadline = started_at + timeout;
-        let target = self.look_up_target(event, started_at + timeout / 2).await?;
-        let url = target.validated_url().map_err(DeliveryError::failed)?;
-        let options = &self.options.request;
-        let content = Content::of(event.payload().as_str(), options.is_binary_mode);
-        let body = &*content.body;
-        self.check_payload_size(body)?;
-        let headers = options.build_headers(event, &content, &target, Utc::now().timestamp())?;
-
-        let endpoint = self.breaker_endpoint(url);
-        let sent_at = Instant::now();
-        if let Some(endpoint) = endpoint
-            && let Err(delay) = self.state.breaker.admit(endpoint, sent_at, timeout)
-        {
-            let message = format!(
-                "the event was not sent: the circuit breaker for {} is open",
-                origin(url)
-            );
-            return Err(DeliveryError::failed(message).untried().retry_after(delay));
-        }
-        let result = match self.check_policy(url, deadline).await {
-            Ok(allowed) => {
-                self.send(url, allowed, headers, body, timeout, deadline)
-                    .await
-            }
-            // The policy could not check the URL, for example because its DNS lookup failed.
-            // Continue, so that the breaker below records a failure.
-            Err(error) if error.is_unavailable() => Err(error),
-            // A rejected URL is no evidence about the endpoint, so the breaker is not updated.
-            Err(rejection) => return Err(rejection),
-        };
-        if let Some(endpoint) = endpoint {
-            self.update_breaker(endpoint, sent_at, result.as_ref().ok());
-        }
-
-        let response = result?;
-        let header_values = options.headers.iter().map(|(_, value)| value.as_str());
-        let secrets = target.secrets().chain(header_values);
-        let error = response.to_error(&origin(url), secrets);
-        Ok(CompletedRequest { response, error })
-    }
-
-    /// Returns the target of `event`.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the user's lookup function fails or has not finished by `deadline`.
-    async fn look_up_target(
-        &self,
-        event: &M,
-        deadline: Instant,
-    ) -> Result<Arc<Target>, DeliveryError> {
-        match &self.source {
-            TargetSource::Fixed(target) => Ok(Arc::clone(target)),
-            TargetSource::PerEvent(lookup) => {
-                match timeout_at(deadline, lookup(event.clone())).await {
-                    Ok(result) => result.map(Arc::new),
-                    Err(_) => Err(DeliveryError::failed(
-                        "the target lookup timed out: it must finish within half of `time_limit`",
-                    )),
-                }
-            }
-        }
-    }
-
-    /// Fails if `body` is larger than `max_payload_size`.
-    fn check_payload_size(&self, body: &str) -> Result<(), DeliveryError> {
-        let size = body.len();
-        let max_size = self.options.max_payload_size;
-        if size > max_size {
-            return Err(DeliveryError::failed(format!(
-                "the payload is too large: it has {size} bytes, \
-                 but `max_payload_size` is {max_size}"
-            )));
-        }
-        Ok(())
-    }
-
-    /// Returns the id under which the circuit breaker tracks `url`.
-    ///
-    /// Returns `None` for a fixed target, which needs no breaker because the relay itself backs off
-    /// when the receiver is unavailable.
-    fn breaker_endpoint(&self, url: &Url) -> Option<EndpointId> {
-        if !self.has_target_per_event() {
-            return None;
-        }
-        let endpoint = (url.scheme(), url.host_str(), url.port(), url.path());
-        Some(self.state.endpoint_hasher.hash_one(endpoint))
-    }
-
-    /// Records the outcome of a request in the circuit breaker. `response` is `None` if the request
-    /// got no response.
-    ///
-    /// A 429 or 503 response with `Retry-After` opens the circuit for the requested delay. A
-    /// missing response or any other 502, 503 or 504 counts as a failure. All remaining responses
-    /// close the circuit.
-    fn update_breaker(
-        &self,
-        endpoint: EndpointId,
-        sent_at: Instant,
-        response: Option<&WebhookResponse>,
-    ) {
-        let breaker = &self.state.breaker;
-        let now = Instant::now();
-        // Ignore a delay of zero, so that a 503 with `Retry-After: 0` counts as a failure below.
-        // Recording that delay would reset the failure count without blocking any request.
-        let delay = response
-            .and_then(WebhookResponse::requested_delay)
-            .filter(|delay| !delay.is_zero());
-        if let Some(delay) = delay {
-            breaker.record_retry_after(endpoint, now, delay);
-        } else if response.is_some_and(|response| !response.is_gateway_error()) {
-            breaker.record_response(endpoint);
-        } else {
-            let threshold = self.options.breaker_threshold;
-            let pause = self.options.breaker_pause;
-            breaker.record_failure(endpoint, sent_at, now, threshold, pause);
-        }
-    }
-
-    /// Checks `url` against the URL policy and returns the addresses that the request may use.
-    /// Without a policy, any address is allowed.
-    ///
-    /// # Errors
-    ///
-    /// Returns the policy's error if the policy rejects the URL or cannot check it. Fails if the
-    /// URL's host is an IP address that the policy did not allow. Returns
-    /// [`DeliveryError::unavailable`] if the policy has not finished by `deadline`.
-    async fn check_policy(&self, url: &Url, deadline: Instant) -> Result<Allowed, DeliveryError> {
-        let Some(policy) = &self.options.policy else {
-            return Ok(Allowed::anywhere());
-        };
-        let Ok(result) = timeout_at(deadline, policy.allow(url)).await else {
-            let message = format!("the URL policy timed out for {}", origin(url));
-            return Err(DeliveryError::unavailable(message));
-        };
-        let allowed = result?;
-        // If the URL's host is an IP address, check it against the allowed addresses here. For a
-        // host name, the HTTP client's resolver enforces them by returning no other address. The
-        // client skips its resolver for an IP address.
-        if let Some(address) = policy::literal_address(url)
-            && let Some(addresses) = &allowed.addresses
-            && !addresses.contains(&address)
-        {
-            return Err(policy::rejection(
-                url,
-                "the URL policy does not allow this address",
-            ));
-        }
-        Ok(allowed)
-    }
-
-    /// Sends the POST request to one of the `allowed` addresses and reads the response.
-    ///
-    /// The request must finish by `deadline`. `timeout` is the total time for the attempt. If this
-    /// call builds the HTTP client, half of `timeout` becomes the client's connect timeout.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`DeliveryError::unavailable`] if connecting fails, and [`DeliveryError::failed`] if
-    /// there is no response for any other reason.
-    async fn send(
-        &self,
-        url: &Url,
-        allowed: Allowed,
-        headers: HeaderMap,
-        body: &str,
-        timeout: Duration,
-        deadline: Instant,
-    ) -> Result<WebhookResponse, DeliveryError> {
-        let clients = &self.state.clients;
-        let resolution = if allowed.addresses.is_some() {
-            Resolution::Pinned
-        } else {
-            Resolution::Dns
-        };
-        let client = clients
-            .get_or_build(resolution, timeout, self.options.client_customizer.as_ref())
-            .map_err(|error| {
-                DeliveryError::failed(format!("cannot build the HTTP client: {}", Chain(&error)))
-            })?;
-        let host = url.host_str().unwrap_or_default();
-        // Until this guard is dropped, the client resolves `host` only to the allowed addresses.
-        let _pin_guard = allowed
-            .addresses
-            .map(|addresses| clients.pin(host, addresses));
-        let request = client
-            .post(url.clone())
-            .headers(headers)
-            .body(body.to_owned());
-        let Ok(result) = timeout_at(deadline, request.send()).await else {
-            let message = format!("{} did not respond within {timeout:?}", origin(url));
-            return Err(DeliveryError::failed(message));
-        };
-        let response = result.map_err(|error| request_error(url, error))?;
-        Ok(WebhookResponse::read(response, deadline).await)
-    }
-}
-
-/// Converts an error of the HTTP client. A failure to connect means that the receiver is
-/// unavailable, and any other error is a failure of the event.
-fn request_error(url: &Url, error: reqwest::Error) -> DeliveryError {
-    // Remove the URL from the error, because a URL can contain secrets.
-    let error = error.without_url();
-    let cause = Chain(&error);
-    if error.is_connect() {
-        DeliveryError::unavailable(format!("{} cannot be reached: {cause}", origin(url)))
-    } else {
-        DeliveryError::failed(format!("the request to {} failed: {cause}", origin(url)))
-    }
 }
 
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        self.deliver_within(event, self.options.time_limit).await
+        self.deliver_event(event, None).await
     }
 
     async fn deliver_batch(
@@ -622,11 +383,12 @@ impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
         events: &[M],
         limits: BatchLimits,
     ) -> Vec<Result<Receipt, DeliveryError>> {
-        let timeout = self
-            .options
-            .time_limit
-            .min(response_timeout(limits.timeout));
-        let deliver = move |event| self.deliver_within(event, timeout).boxed();
+        // The relay's next batch waits until every clone of the permit is dropped, and this copy of
+        // the limits lives until the last response.
+        let mut event_limits = limits.clone();
+        event_limits.permit = None;
+        let batch = Some(&event_limits);
+        let deliver = move |event| self.deliver_event(event, batch).boxed();
         deliver_one_by_one(self.address(), &deliver, events, limits).await
     }
 
@@ -663,6 +425,9 @@ impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
         }
         if options.breaker_threshold == 0 {
             problems.push("`circuit_breaker` is 0: the count must be at least 1".to_owned());
+        }
+        if options.endpoint_concurrency == Some(0) {
+            problems.push("`endpoint_concurrency` is 0: it must be at least 1".to_owned());
         }
         ConfigError::check(problems)
     }

@@ -9,6 +9,7 @@ use reqwest::header::{HeaderMap, RETRY_AFTER};
 use reqwest::{Response, StatusCode};
 use tokio::time::{Instant, timeout_at};
 
+use super::endpoints::Outcome;
 use crate::delivery::DeliveryError;
 use crate::logs::Chain;
 
@@ -33,6 +34,10 @@ const MAX_READ_BYTES: usize = 64 * 1024;
 
 /// The timeout for reading a body.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The shortest pause after a 429 response with `Retry-After`. The response counts as no attempt,
+/// so a delay of zero or a date in the past would otherwise cause a busy loop.
+const MIN_RATE_LIMIT_PAUSE: Duration = Duration::from_secs(1);
 
 /// The parts of an HTTP response that the delivery needs.
 #[derive(Debug)]
@@ -69,7 +74,7 @@ impl WebhookResponse {
 
     /// Returns `true` for status 502, 503 or 504, which mean that the server behind a gateway or
     /// load balancer is unavailable.
-    pub(super) fn is_gateway_error(&self) -> bool {
+    fn is_gateway_error(&self) -> bool {
         matches!(self.status.as_u16(), 502..=504)
     }
 
@@ -80,10 +85,24 @@ impl WebhookResponse {
 
     /// Returns the delay that the receiver requested with `Retry-After`. The header is ignored
     /// unless the status is 429 or 503.
-    pub(super) fn requested_delay(&self) -> Option<Duration> {
+    fn requested_delay(&self) -> Option<Duration> {
         match self.status {
             StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => self.retry_after,
             _ => None,
+        }
+    }
+
+    /// Classifies the response by its effect on a per-customer endpoint.
+    pub(super) fn outcome(&self) -> Outcome {
+        match self.requested_delay() {
+            Some(delay) if self.status == StatusCode::TOO_MANY_REQUESTS => {
+                Outcome::RateLimited(delay.max(MIN_RATE_LIMIT_PAUSE))
+            }
+            // A 503 with a delay of zero counts as a gateway error. Otherwise it would reset the
+            // breaker's failure count without pausing anything.
+            Some(delay) if !delay.is_zero() => Outcome::Unavailable(delay),
+            _ if self.is_gateway_error() => Outcome::Unreachable,
+            _ => Outcome::Responded,
         }
     }
 
@@ -222,7 +241,6 @@ fn parse_retry_after(headers: &HeaderMap, now: DateTime<Utc>) -> Option<Duration
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::delivery::WebhookDelivery;
 
     #[test]
     fn retry_after_is_in_seconds_or_a_date() {
@@ -253,23 +271,26 @@ mod tests {
     }
 
     #[test]
-    fn a_gateway_error_with_retry_after_zero_opens_the_circuit() {
-        let now = Instant::now();
-        let pause = Duration::from_secs(60);
-        let delivery: WebhookDelivery = WebhookDelivery::new("").circuit_breaker(1, pause);
-        let response = WebhookResponse {
-            status: StatusCode::SERVICE_UNAVAILABLE,
-            retry_after: Some(Duration::ZERO),
-            body: Vec::new(),
-        };
-        delivery.update_breaker(1, now, Some(&response));
-        assert!(
-            delivery
-                .state
-                .breaker
-                .admit(1, now + pause / 2, pause)
-                .is_err()
-        );
+    fn the_outcome_depends_on_the_status_and_on_retry_after() {
+        let minute = Duration::from_secs(60);
+        for (status, seconds, outcome) in [
+            (204, Some(60), Outcome::Responded),
+            (500, Some(60), Outcome::Responded),
+            (429, None, Outcome::Responded),
+            (429, Some(0), Outcome::RateLimited(MIN_RATE_LIMIT_PAUSE)),
+            (429, Some(60), Outcome::RateLimited(minute)),
+            (503, Some(60), Outcome::Unavailable(minute)),
+            (503, Some(0), Outcome::Unreachable),
+            (503, None, Outcome::Unreachable),
+            (502, Some(60), Outcome::Unreachable),
+        ] {
+            let response = WebhookResponse {
+                status: StatusCode::from_u16(status).unwrap(),
+                retry_after: seconds.map(Duration::from_secs),
+                body: Vec::new(),
+            };
+            assert_eq!(response.outcome(), outcome, "{response:?}");
+        }
     }
 
     #[test]

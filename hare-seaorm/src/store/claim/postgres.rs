@@ -1,39 +1,43 @@
-//! PostgreSQL: everything in one statement. `ready`, `due` and `locked` lock what they return, so
-//! the UPDATE waits for nothing.
+//! The claim for PostgreSQL, which is a single statement. The CTEs `ready`, `due` and `locked` lock
+//! the rows that they return, so the UPDATE never waits for a row lock.
 //!
-//! Its commit does not wait for the disk ([asynchronous
-//! commit](https://www.postgresql.org/docs/current/wal-async-commit.html), for this transaction
-//! only): a server that goes down may forget leases, and their events are delivered again, as if
-//! the relay had gone down.
+//! The claim's transaction uses
+//! [asynchronous commit](https://www.postgresql.org/docs/current/wal-async-commit.html), so it does
+//! not wait for the WAL flush. If the server crashes, it may lose recent leases. Their events are
+//! then delivered again, as if the relay had crashed.
 
 use sea_orm::{DbErr, QueryResult, Statement};
 
-use super::{Claimed, Parts};
+use super::claimed::Claimed;
+use super::parts::Parts;
 use crate::store::sql::{Fragment, inline_number, sql, statement, table_sql, unindexed};
 use crate::store::waiting::DueRange;
 
-pub(super) fn read(events: Vec<QueryResult>) -> Result<Claimed, DbErr> {
-    let (heads, reached) = match events.first() {
+/// Decodes the rows that the claim statement returned.
+pub(super) fn read(rows: Vec<QueryResult>) -> Result<Claimed, DbErr> {
+    let (heads, scanned_to) = match rows.first() {
         Some(row) => (
             row.try_get("", "hare_heads")?,
             row.try_get("", "hare_reached")?,
         ),
         None => (0_i64, None),
     };
-    Claimed::new(events, usize::try_from(heads).unwrap_or(0), reached)
+    Claimed::new(rows, usize::try_from(heads).unwrap_or(0), scanned_to)
 }
 
+/// Builds the claim statement.
 pub(super) fn statement(parts: &Parts<'_>) -> Statement {
-    let (names, request) = (parts.names, parts.request);
-    let ready = match request.window {
-        Some(window) => parts.named_heads(&sql!(
+    let names = parts.names;
+    let request = parts.request;
+    let ready = match request.scan.window {
+        Some(window) => parts.listed_heads(&sql!(
             "o.sequence = ANY (ARRAY({heads}))",
-            heads = parts.heads_in(window),
+            heads = parts.heads_in_window(window),
         )),
-        None if request.is_obstructed && request.from == 0 => {
-            parts.heads(DueRange::Immediate, &is_first_of_many(parts))
+        None if request.scan.is_obstructed && request.scan.from == 0 => {
+            parts.heads(DueRange::Immediate, &is_head_when_obstructed(parts))
         }
-        None => parts.heads(DueRange::Immediate, &parts.is_first()),
+        None => parts.heads(DueRange::Immediate, &parts.is_head()),
     };
     statement!(
         names,
@@ -49,21 +53,23 @@ pub(super) fn statement(parts: &Parts<'_>) -> Statement {
          \nUPDATE {table} AS o SET {lease}\
          \nWHERE o.sequence = ANY (ARRAY({taken}))\
          \n  AND (SELECT set_config('synchronous_commit', 'off', true)) = 'off'\
-         \nRETURNING {all_columns}, {now} AS hare_claimed_at,\
+         \nRETURNING {columns}, {now} AS hare_claimed_at,\
          \n  (SELECT COUNT(*) FROM heads AS h) AS hare_heads,\
          \n  (SELECT CASE WHEN COUNT(*) = {heads} THEN MAX(r.sequence) END FROM ready AS r) AS hare_reached",
         ready,
-        due = parts.heads(DueRange::Scheduled, &parts.is_first()),
-        heads = inline_number(request.heads),
-        taken = taken(parts),
+        due = parts.heads(DueRange::Scheduled, &parts.is_head()),
+        heads = inline_number(request.scan.heads),
+        taken = sequences_to_lease(parts),
         lease = parts.lease(true),
+        columns = names.columns_with_small_payload(request.max_payload_bytes),
     )
 }
 
-/// [`Parts::is_first`] for a claim that passes many events. One whose key the front of the queue
-/// has too is no head, and the server tells that from a hash table, without a look into the lane
-/// index.
-fn is_first_of_many(parts: &Parts<'_>) -> Fragment {
+/// A variant of [`Parts::is_head`] for a claim that scans past many blocked events.
+///
+/// An event cannot be a head if it comes after the first 1,000 events of the queue and shares a key
+/// with one of them. The server checks this in a hash table, without probing the lane index.
+fn is_head_when_obstructed(parts: &Parts<'_>) -> Fragment {
     let front = table_sql!(
         parts.names,
         "(SELECT o.sequence, o.ordering_key FROM {table} AS o{in_queue_order}\
@@ -72,16 +78,16 @@ fn is_first_of_many(parts: &Parts<'_>) -> Fragment {
     );
     sql!(
         "CASE WHEN o.sequence > (SELECT MAX(f.sequence) FROM {front})\
-         \n      AND o.ordering_key IN (SELECT f.ordering_key FROM {front}) THEN false ELSE {is_first} END",
+         \n      AND o.ordering_key IN (SELECT f.ordering_key FROM {front}) THEN false ELSE {is_head} END",
         front,
-        is_first = parts.is_first(),
+        is_head = parts.is_head(),
     )
 }
 
-/// The sequences to lease: of the lanes of `heads` what fits into the batch, each up to its first
-/// event that cannot be locked.
-fn taken(parts: &Parts<'_>) -> Fragment {
-    if parts.request.lane_length == 1 {
+/// Returns a query for the sequences to lease. It selects as many events from the lanes of `heads`
+/// as fit into the batch, and ends each lane before its first event that cannot be locked.
+fn sequences_to_lease(parts: &Parts<'_>) -> Fragment {
+    if parts.request.scan.lane_length == 1 {
         return Fragment::text("SELECT h.sequence FROM heads AS h");
     }
     table_sql!(
@@ -100,27 +106,27 @@ fn taken(parts: &Parts<'_>) -> Fragment {
          \nSELECT c.sequence FROM chosen AS c\
          \nWHERE NOT EXISTS (SELECT FROM left_out AS l WHERE l.ordering_key = c.ordering_key AND l.sequence <= c.sequence)",
         lanes = lanes(parts),
-        limit = inline_number(parts.request.limit),
+        limit = inline_number(parts.request.scan.limit),
         claimable = unindexed(parts.names.backend, &parts.claimable("o")),
     )
 }
 
-/// The lane of each head.
+/// Returns a query for the lane of each head.
 ///
-/// Its events are named by a [comparison of
-/// rows](https://www.postgresql.org/docs/current/functions-comparisons.html#ROW-WISE-COMPARISON),
-/// which only the lane index fits: told that the key is equal, PostgreSQL walks the primary key
-/// where keys are few.
+/// The followers are selected with a
+/// [row comparison](https://www.postgresql.org/docs/current/functions-comparisons.html#ROW-WISE-COMPARISON),
+/// which only the lane index can serve. With an equality on the key, PostgreSQL scans the primary
+/// key if there are few distinct keys.
 ///
-/// `num_nulls` makes PostgreSQL estimate a single head: a plan that looks dear is
-/// [compiled](https://www.postgresql.org/docs/current/jit-decision.html) at each claim, which takes
-/// longer than a hundred claims.
+/// `num_nulls` makes PostgreSQL estimate a single head. A plan with a high estimated cost would be
+/// [JIT-compiled](https://www.postgresql.org/docs/current/jit-decision.html) for every claim, which
+/// takes longer than a hundred claims.
 fn lanes(parts: &Parts<'_>) -> Fragment {
     table_sql!(
         parts.names,
         "SELECT h.sequence AS place, h.sequence, h.ordering_key, true AS is_head FROM heads AS h\
          \n  UNION ALL\
-         \n  SELECT CASE WHEN l.position < {together} THEN h.sequence ELSE l.sequence END, l.sequence, h.ordering_key, false\
+         \n  SELECT CASE WHEN l.position < {lane_priority} THEN h.sequence ELSE l.sequence END, l.sequence, h.ordering_key, false\
          \n  FROM heads AS h CROSS JOIN LATERAL (\
          \n    SELECT s.sequence, row_number() OVER lane AS position, bool_and(s.claimable) OVER lane AS unbroken\
          \n    FROM (\
@@ -130,9 +136,9 @@ fn lanes(parts: &Parts<'_>) -> Fragment {
          \n    ) AS s\
          \n    WINDOW lane AS (ORDER BY s.ordering_key, s.sequence ROWS UNBOUNDED PRECEDING)\
          \n  ) AS l WHERE l.unbroken AND num_nulls(h.ordering_key) = 0 AND num_nulls(h.sequence) = 0",
-        together = inline_number(parts.request.together),
+        lane_priority = inline_number(parts.request.scan.lane_priority),
         claimable = parts.claimable("e"),
-        followers = inline_number(parts.request.lane_length - 1),
+        followers = inline_number(parts.request.scan.lane_length - 1),
     )
 }
 
@@ -142,16 +148,17 @@ mod tests {
 
     use super::*;
     use crate::outbox;
-    use crate::store::claim::tests::request;
+    use crate::store::claim::parts::tests::request;
     use crate::store::table::TableNames;
 
     #[test]
     fn reviewed_sql_postgres() {
         let names = TableNames::of::<outbox::Entity>(DbBackend::Postgres);
         let mut requests = [(); 4].map(|()| request());
-        requests[1].window = Some(200);
-        requests[2].is_obstructed = true;
-        (requests[3].from, requests[3].lane_length) = (7, 1);
+        requests[1].scan.window = Some(200);
+        requests[2].scan.is_obstructed = true;
+        requests[3].scan.from = 7;
+        requests[3].scan.lane_length = 1;
         let claims = requests.map(|request| statement(&Parts::new(&names, &request)).sql);
         insta::assert_snapshot!(claims.join("\n\n-- next form\n"));
     }

@@ -1,11 +1,13 @@
-//! MariaDB, MySQL and SQLite: a claim in steps, as they have no lateral query or none that reads a
-//! range of an index.
+//! The multi-statement claim for MariaDB, MySQL and SQLite. These databases have no lateral
+//! queries, or none that can read an index range.
 //!
-//! Heads are found, their lanes read, and what fits is leased and read. On MySQL that is a
-//! transaction, which locks heads and followers and looks at them again. On SQLite a transaction
-//! would keep all writers waiting, also while a delivery blocks the relay's thread. So there one
-//! statement leases all the events or, if one is no longer claimable, none, and the claim begins
-//! anew.
+//! The claim finds heads, reads their lanes, leases the events that fit into the batch, and reads
+//! the leased rows.
+//!
+//! On MariaDB and MySQL, the steps run in a transaction that locks and rechecks the heads and their
+//! followers. On SQLite, a transaction would block all writers, even while a delivery blocks the
+//! relay's thread. Instead, one statement leases either all of the events or, if any is no longer
+//! claimable, none. In that case the claim starts over.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -13,7 +15,10 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 
-use super::{Claimed, DURING, Parts, Request};
+use super::DURING;
+use super::claimed::Claimed;
+use super::parts::Parts;
+use super::request::ClaimRequest;
 use crate::store::layout::PENDING_COLUMNS;
 use crate::store::run::{all, model, sequence, with_label};
 use crate::store::sql::{
@@ -23,22 +28,23 @@ use crate::store::sql::{
 use crate::store::table::TableNames;
 use crate::store::waiting::DueRange;
 
-/// How often a claim begins anew on SQLite. Each time another relay has taken events.
-const TRIES: usize = 100;
+/// The maximum number of tries for a claim on SQLite. A try fails if another relay has claimed one
+/// of its events first.
+const MAX_TRIES: usize = 100;
 
 pub(super) async fn claim(
     db: &impl ConnectionTrait,
     names: &TableNames,
-    request: &Request,
+    request: &ClaimRequest,
 ) -> Result<Claimed, DbErr> {
     let mut parts = Parts::new(names, request);
     if names.backend == DbBackend::MySql
-        && request.from > 0
+        && request.scan.from > 0
         && let Some(index) = pending_index(db, names).await?
     {
         parts.hint = sql!(" FORCE INDEX ({index})", index = names.column(&index));
     }
-    for _ in 0..TRIES {
+    for _ in 0..MAX_TRIES {
         if let Some(claimed) = try_claim(db, &parts).await? {
             return Ok(claimed);
         }
@@ -46,15 +52,18 @@ pub(super) async fn claim(
     Ok(Claimed::default())
 }
 
+/// Runs the steps once. Returns `None` on SQLite if a selected event changed before it was leased.
 async fn try_claim(db: &impl ConnectionTrait, parts: &Parts<'_>) -> Result<Option<Claimed>, DbErr> {
-    let (names, request) = (parts.names, parts.request);
+    let names = parts.names;
+    let request = parts.request;
     let is_mysql = names.backend == DbBackend::MySql;
-    let found = match request.window {
+    let found = match request.scan.window {
         Some(window) => Some(all(db, find_heads(parts, window), sequence).await?),
         None => None,
     };
     let lock = lock_heads(parts, found.as_deref());
-    let mut heads: Vec<Head> = short_rows(db, DURING, "sequence, has_due_time, lane", lock).await?;
+    let mut heads: Vec<Head> =
+        query_small_rows(db, DURING, "sequence, has_due_time, lane", lock).await?;
     heads.sort_unstable_by_key(|head| head.sequence);
     let mut chosen = choose(db, parts, &heads).await?;
     chosen.sort_unstable_by_key(|event| event.sequence);
@@ -65,38 +74,36 @@ async fn try_claim(db: &impl ConnectionTrait, parts: &Parts<'_>) -> Result<Optio
         for chunk in followers.chunks(max_list_len(names.backend)) {
             locked.extend(all(db, lock_followers(parts, chunk), sequence).await?);
         }
-        end_lanes(&mut chosen, |event| {
+        truncate_lanes(&mut chosen, |event| {
             event.sequence == event.head || locked.contains(&event.sequence)
         });
     }
 
-    // SQLite writes anew each index that has a column which is set, changed or not. On MySQL one
-    // may have been parked since it was read.
+    // SQLite rewrites the index entries of every assigned column, even if its value is unchanged,
+    // so unpark only if necessary. On MySQL, an event may have been parked since it was read.
     let may_be_parked = is_mysql || chosen.iter().any(|event| event.is_parked);
-    let taken: Vec<i64> = chosen.iter().map(|event| event.sequence).collect();
-    let mut events = Vec::with_capacity(taken.len());
-    let at_once = if is_mysql {
+    let sequences: Vec<i64> = chosen.iter().map(|event| event.sequence).collect();
+    let mut events = Vec::with_capacity(sequences.len());
+    let chunk_size = if is_mysql {
         max_list_len(names.backend)
     } else {
         usize::MAX
     };
-    for chunk in taken.chunks(at_once) {
+    for chunk in sequences.chunks(chunk_size) {
         let leased = db.execute_raw(lease(parts, chunk, may_be_parked)).await?;
         if !is_mysql && leased.rows_affected() == 0 {
             return Ok(None);
         }
         events.extend(db.query_all_raw(read_leased(parts, chunk)).await?);
     }
-    let has_stopped = heads.len() >= request.heads && heads.iter().all(|head| !head.has_due_time);
-    let reached = heads
-        .last()
-        .filter(|_| has_stopped)
-        .map(|head| head.sequence);
-    Claimed::new(events, heads.len(), reached).map(Some)
+    let hit_limit =
+        heads.len() >= request.scan.heads && heads.iter().all(|head| !head.has_due_time);
+    let scanned_to = heads.last().filter(|_| hit_limit).map(|head| head.sequence);
+    Claimed::new(events, heads.len(), scanned_to).map(Some)
 }
 
-/// The name of the index that heads are read from. Unless it is forced, MariaDB reads that from the
-/// beginning of what is pending, also where a claim begins further on.
+/// Returns the name of the index of pending events. Unless that index is forced, MariaDB scans it
+/// from the first pending event, even if the claim starts at a later sequence.
 async fn pending_index(
     db: &impl ConnectionTrait,
     names: &TableNames,
@@ -104,11 +111,12 @@ async fn pending_index(
     let statement = statement!(names, "SHOW INDEX FROM {table}");
     let mut indexes: BTreeMap<String, Vec<Option<String>>> = BTreeMap::new();
     for row in db.query_all_raw(statement).await? {
-        // In the order of the index. MySQL's index of an expression has no column.
+        // The rows list the columns in index order. A functional key part in MySQL has no column
+        // name.
         let columns = indexes.entry(row.try_get("", "Key_name")?).or_default();
         columns.push(row.try_get("", "Column_name")?);
     }
-    let is_it = |columns: &[Option<String>]| {
+    let is_pending_index = |columns: &[Option<String>]| {
         columns
             .iter()
             .map(Option::as_deref)
@@ -116,12 +124,14 @@ async fn pending_index(
     };
     Ok(indexes
         .into_iter()
-        .find_map(|(name, columns)| is_it(&columns).then_some(name)))
+        .find_map(|(name, columns)| is_pending_index(&columns).then_some(name)))
 }
 
-/// Reads rows of few `columns`, which are the fields of `T` in their order. SQLite gives all as one
-/// text: its driver takes longer to hand a row to another thread than the database to find it.
-async fn short_rows<T: FromQueryResult + DeserializeOwned>(
+/// Runs a query with a few small `columns`, which must list the fields of `T` in order.
+///
+/// On SQLite, the rows are aggregated into one JSON text, because the driver takes longer to pass a
+/// row between threads than the database takes to find it.
+async fn query_small_rows<T: FromQueryResult + DeserializeOwned>(
     db: &impl ConnectionTrait,
     during: &'static str,
     columns: &str,
@@ -141,29 +151,31 @@ async fn short_rows<T: FromQueryResult + DeserializeOwned>(
     serde_json::from_str(&text.concat()).map_err(|error| DbErr::Json(error.to_string()))
 }
 
-fn flag<'de, D: Deserializer<'de>>(number: D) -> Result<bool, D::Error> {
+/// Deserializes a SQLite boolean, which is an integer.
+fn bool_from_int<'de, D: Deserializer<'de>>(number: D) -> Result<bool, D::Error> {
     Ok(u8::deserialize(number)? != 0)
 }
 
 #[derive(FromQueryResult, Deserialize)]
 struct Head {
     sequence: i64,
-    #[serde(deserialize_with = "flag")]
+    #[serde(deserialize_with = "bool_from_int")]
     has_due_time: bool,
-    /// Its key, if that has more events.
+    /// The head's ordering key, if the head has followers.
     lane: Option<String>,
 }
 
-/// An event of a lane. They are taken in this order.
+/// An event of a lane. The derived ordering is the order in which events fill the batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, FromQueryResult, Deserialize)]
 struct Candidate {
-    /// The sequence in whose place it is taken: its head's, or its own.
+    /// The event's position in the queue: its head's sequence if it has lane priority, and
+    /// otherwise its own.
     place: i64,
     sequence: i64,
     head: i64,
-    #[serde(deserialize_with = "flag")]
+    #[serde(deserialize_with = "bool_from_int")]
     is_claimable: bool,
-    #[serde(deserialize_with = "flag")]
+    #[serde(deserialize_with = "bool_from_int")]
     is_parked: bool,
 }
 
@@ -179,19 +191,20 @@ impl Candidate {
     }
 }
 
-/// Leaves of each lane what stands before its first event that may not be taken. Those of a lane
-/// are given in order.
-fn end_lanes(events: &mut Vec<Candidate>, may_be_taken: impl Fn(&Candidate) -> bool) {
+/// Truncates each lane before its first event that fails `can_claim`. The events of each lane must
+/// be in sequence order.
+fn truncate_lanes(events: &mut Vec<Candidate>, can_claim: impl Fn(&Candidate) -> bool) {
     let mut ended = HashSet::new();
     events.retain(|event| {
-        if !may_be_taken(event) {
+        if !can_claim(event) {
             ended.insert(event.head);
         }
         !ended.contains(&event.head)
     });
 }
 
-/// The first events of the lanes of these heads, which are in order, within the limit.
+/// Selects the events of the batch from the lanes of `heads`, up to the limit. `heads` must be in
+/// sequence order.
 async fn choose(
     db: &impl ConnectionTrait,
     parts: &Parts<'_>,
@@ -206,22 +219,23 @@ async fn choose(
         .iter()
         .filter_map(|head| Some((head.sequence, head.lane.as_deref()?)))
         .collect();
-    // No more at once than may fill the batch.
-    let at_once = request
+    // Read no more lanes per statement than could fill the batch.
+    let chunk_size = request
+        .scan
         .limit
-        .div_ceil(request.together)
+        .div_ceil(request.scan.lane_priority)
         .min(lanes_per_statement(parts));
-    for lanes in lanes.chunks(at_once) {
-        // What would only be cut off again is not read.
+    for lanes in lanes.chunks(chunk_size) {
+        // Skip the lanes that start after the end of a full batch.
         let end = chosen
-            .get(request.limit - 1)
+            .get(request.scan.limit - 1)
             .map_or(i64::MAX, |last| last.place);
         let lanes = &lanes[..lanes.partition_point(|(head, _)| *head < end)];
         if lanes.is_empty() {
             break;
         }
         let columns = "place, sequence, head, is_claimable, is_parked";
-        let mut followers: Vec<Candidate> = short_rows(
+        let mut followers: Vec<Candidate> = query_small_rows(
             db,
             "reading events by key",
             columns,
@@ -229,30 +243,34 @@ async fn choose(
         )
         .await?;
         followers.sort_unstable_by_key(|event| (event.head, event.sequence));
-        end_lanes(&mut followers, |event| event.is_claimable);
+        truncate_lanes(&mut followers, |event| event.is_claimable);
         for lane in followers.chunk_by_mut(|one, next| one.head == next.head) {
-            for event in lane.iter_mut().take(request.together - 1) {
+            for event in lane.iter_mut().take(request.scan.lane_priority - 1) {
                 event.place = event.head;
             }
         }
         chosen.extend(followers);
         chosen.sort_unstable();
-        chosen.truncate(request.limit);
+        chosen.truncate(request.scan.limit);
     }
     Ok(chosen)
 }
 
-/// How many lanes one statement reads: 64, or fewer where many topics are named, because each lane
-/// binds them all and a statement of SQLite binds at most 32,766 values. A power of two, as lanes
-/// are padded to one.
+/// Returns the number of lanes that one statement reads.
+///
+/// It is 64, or fewer if the filter lists many topics: each lane binds all of them, and SQLite
+/// allows at most 32,766 bound values per statement. The result is a power of two, because
+/// [`read_lanes`] pads the number of lanes to a power of two.
 fn lanes_per_statement(parts: &Parts<'_>) -> usize {
-    const MOST_LANES: usize = 64;
-    const MOST_VALUES: usize = 32_000;
-    let lane = 3 + parts.claimable("e").value_count();
-    1 << (MOST_VALUES / lane).clamp(1, MOST_LANES).ilog2()
+    const MAX_LANES: usize = 64;
+    const MAX_BOUND_VALUES: usize = 32_000;
+    let values_per_lane = 3 + parts.claimable("e").value_count();
+    1 << (MAX_BOUND_VALUES / values_per_lane)
+        .clamp(1, MAX_LANES)
+        .ilog2()
 }
 
-/// Queries as one, each with its own order and limit.
+/// Combines queries with `UNION ALL`. Each query keeps its own order and limit.
 fn union(backend: DbBackend, queries: impl IntoIterator<Item = Fragment>) -> Fragment {
     let template = match backend {
         DbBackend::MySql => "({query})",
@@ -263,29 +281,32 @@ fn union(backend: DbBackend, queries: impl IntoIterator<Item = Fragment>) -> Fra
 }
 
 fn find_heads(parts: &Parts<'_>, window: usize) -> Statement {
-    parts.heads_in(window).into_statement(parts.names.backend)
+    parts
+        .heads_in_window(window)
+        .into_statement(parts.names.backend)
 }
 
-/// Locks the first heads; of those without a due time only the `named` ones, if there is such a
-/// list.
-fn lock_heads(parts: &Parts<'_>, named: Option<&[i64]>) -> Statement {
-    let (backend, is_first) = (parts.names.backend, parts.is_first());
-    let ready = match named {
-        None => Some(parts.heads(DueRange::Immediate, &is_first)),
+/// Builds the query that selects the first heads and, on MySQL, locks them. If `listed` is set, it
+/// restricts the heads without a due time to those sequences.
+fn lock_heads(parts: &Parts<'_>, listed: Option<&[i64]>) -> Statement {
+    let backend = parts.names.backend;
+    let is_head = parts.is_head();
+    let ready = match listed {
+        None => Some(parts.heads(DueRange::Immediate, &is_head)),
         Some([]) => None,
-        Some(named) => {
-            // An earlier event of a key may have come since they were found.
-            let is_one = in_sequences(backend, "o.sequence", named);
-            let is_first = unindexed(backend, &is_first);
-            Some(parts.named_heads(&sql!("{is_one} AND {is_first}", is_one, is_first)))
+        Some(listed) => {
+            // Recheck, because an earlier event of the key may have appeared since the search.
+            let is_listed = in_sequences(backend, "o.sequence", listed);
+            let is_head = unindexed(backend, &is_head);
+            Some(parts.listed_heads(&sql!("{is_listed} AND {is_head}", is_listed, is_head)))
         }
     };
     let lock = match backend {
         DbBackend::MySql => " FOR UPDATE SKIP LOCKED",
         _ => "",
     };
-    // The subqueries are not locking: they read committed rows, skipping none.
-    let lane = match parts.request.lane_length {
+    // The subqueries take no locks, so they read all committed rows and skip none.
+    let lane = match parts.request.scan.lane_length {
         1 => Fragment::text("NULL"),
         _ => table_sql!(
             parts.names,
@@ -297,7 +318,7 @@ fn lock_heads(parts: &Parts<'_>, named: Option<&[i64]>) -> Statement {
             ),
         ),
     };
-    let heads = ready.into_iter().chain([parts.heads(DueRange::Scheduled, &is_first)]).map(|heads| {
+    let heads = ready.into_iter().chain([parts.heads(DueRange::Scheduled, &is_head)]).map(|heads| {
         sql!(
             "SELECT o.sequence, o.next_attempt_at IS NOT NULL AS has_due_time,\n  {lane} AS lane\n  {heads}{lock}",
             lane,
@@ -305,7 +326,8 @@ fn lock_heads(parts: &Parts<'_>, named: Option<&[i64]>) -> Statement {
             lock = Fragment::text(lock),
         )
     });
-    let (heads, limit) = (union(backend, heads), inline_number(parts.request.heads));
+    let heads = union(backend, heads);
+    let limit = inline_number(parts.request.scan.heads);
     statement!(
         parts.names,
         "{heads}\nORDER BY 1 LIMIT {limit}",
@@ -314,21 +336,23 @@ fn lock_heads(parts: &Parts<'_>, named: Option<&[i64]>) -> Statement {
     )
 }
 
-/// The events `e` that hold a key behind its head: one range of the lane index.
+/// Returns the `FROM` and `WHERE` clauses for the events `e` that hold `key` and come after `head`.
+/// They are one range of the lane index.
 fn followers(parts: &Parts<'_>, key: &Fragment, head: &Fragment) -> Fragment {
     table_sql!(
         parts.names,
-        "FROM {table} AS e{no_primary}\n  WHERE {is_of_key} AND {is_behind} AND {e_holds_key}",
-        is_of_key = selective(parts.names.backend, &sql!("e.ordering_key = {key}", key)),
-        // The sign keeps SQLite from walking the primary key from there.
-        is_behind = sql!("+e.sequence > {head}", head),
+        "FROM {table} AS e{no_primary}\n  WHERE {has_key} AND {is_after_head} AND {e_holds_key}",
+        has_key = selective(parts.names.backend, &sql!("e.ordering_key = {key}", key)),
+        // The unary `+` keeps SQLite from scanning the primary key from `head` onwards.
+        is_after_head = sql!("+e.sequence > {head}", head),
     )
 }
 
-/// Reads the followers of some heads, without locks. Padded to few lengths with lanes of no key.
+/// Builds the query that reads the followers of `heads` without locking them. It is padded with
+/// empty lanes to limit the number of distinct statements.
 fn read_lanes(parts: &Parts<'_>, heads: &[(i64, &str)]) -> Statement {
-    let lanes = (0..heads.len().next_power_of_two()).map(|place| {
-        let (head, key) = heads.get(place).copied().unzip();
+    let lanes = (0..heads.len().next_power_of_two()).map(|index| {
+        let (head, key) = heads.get(index).copied().unzip();
         let head = Fragment::value(head.unwrap_or(0));
         table_sql!(
             parts.names,
@@ -339,13 +363,13 @@ fn read_lanes(parts: &Parts<'_>, heads: &[(i64, &str)]) -> Statement {
             head,
             claimable = parts.claimable("e"),
             followers = followers(parts, &Fragment::value(key.map(str::to_owned)), &head),
-            limit = inline_number(parts.request.lane_length - 1),
+            limit = inline_number(parts.request.scan.lane_length - 1),
         )
     });
     union(parts.names.backend, lanes).into_statement(parts.names.backend)
 }
 
-/// Locks the followers that are still claimable, as they are now.
+/// Builds the query that locks the followers whose latest version is still claimable.
 fn lock_followers(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
     statement!(
         parts.names,
@@ -357,31 +381,33 @@ fn lock_followers(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
     )
 }
 
-/// Leases events. On MySQL they are locked; on SQLite it takes them only if all are still as they
-/// were read.
+/// Builds the statement that leases events. On MySQL, the rows are already locked. On SQLite, the
+/// statement leases them only if all are still claimable and, unless `may_be_parked` is true, none
+/// has been parked.
 fn lease(parts: &Parts<'_>, sequences: &[i64], may_be_parked: bool) -> Statement {
-    let (names, backend) = (parts.names, parts.names.backend);
-    let is_one = in_sequences(backend, "sequence", sequences);
-    let mut is_as_read = parts.claimable("o");
+    let names = parts.names;
+    let backend = names.backend;
+    let is_listed = in_sequences(backend, "sequence", sequences);
+    let mut is_unchanged = parts.claimable("o");
     if !may_be_parked {
         let is_not_parked = table_sql!(names, "o.next_attempt_at IS NOT {parked}");
-        is_as_read = Fragment::joined(" AND ", [is_as_read, is_not_parked]);
+        is_unchanged = Fragment::joined(" AND ", [is_unchanged, is_not_parked]);
     }
     let guard = match backend {
         DbBackend::MySql => Fragment::default(),
         _ => table_sql!(
             names,
-            "\n  AND (SELECT COUNT(*) FROM {table} AS o WHERE {is_one} AND {is_as_read}) = {all}",
-            is_one,
-            is_as_read = unindexed(backend, &is_as_read),
+            "\n  AND (SELECT COUNT(*) FROM {table} AS o WHERE {is_listed} AND {is_unchanged}) = {all}",
+            is_listed,
+            is_unchanged = unindexed(backend, &is_unchanged),
             all = number(sequences.len()),
         ),
     };
     statement!(
         names,
-        "UPDATE {table}{by_primary} SET {lease}\nWHERE {is_one}{guard}",
+        "UPDATE {table}{by_primary} SET {lease}\nWHERE {is_listed}{guard}",
         lease = parts.lease(may_be_parked),
-        is_one,
+        is_listed,
         guard,
     )
 }
@@ -389,9 +415,11 @@ fn lease(parts: &Parts<'_>, sequences: &[i64], may_be_parked: bool) -> Statement
 fn read_leased(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
     statement!(
         parts.names,
-        "SELECT {columns}, {now} AS hare_claimed_at FROM {table}{by_primary}\nWHERE {is_one}",
-        columns = parts.names.columns(None),
-        is_one = in_sequences(parts.names.backend, "sequence", sequences),
+        "SELECT {columns}, {now} AS hare_claimed_at FROM {table} AS o{by_primary}\nWHERE {is_listed}",
+        columns = parts
+            .names
+            .columns_with_small_payload(parts.request.max_payload_bytes),
+        is_listed = in_sequences(parts.names.backend, "sequence", sequences),
     )
 }
 
@@ -400,7 +428,7 @@ mod tests {
     use super::*;
     use crate::outbox;
     use crate::outbox::topics::{TopicFilter, TopicPattern};
-    use crate::store::claim::tests::request;
+    use crate::store::claim::parts::tests::request;
     use crate::store::table::tests::assert_indexes_are_used;
 
     fn searches(parts: &Parts<'_>) -> Vec<Statement> {
@@ -433,7 +461,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn statistics_of_a_long_queue_make_no_claim_read_all_of_it() {
+    async fn claims_use_indexes_despite_statistics_of_a_long_queue() {
         assert_indexes_are_used(|names| searches(&Parts::new(names, &request()))).await;
     }
 
@@ -444,12 +472,10 @@ mod tests {
             let topic = |number| TopicPattern::Name(format!("topic.{number}"));
             let topics = TopicFilter {
                 included: Some((0..topics).map(topic).collect()),
-                excluded: vec![],
+                ..TopicFilter::default()
             };
-            let request = Request {
-                topics,
-                ..request()
-            };
+            let mut request = request();
+            request.filter.topics = topics;
             let parts = Parts::new(&names, &request);
             let lanes = lanes_per_statement(&parts);
             let statement = read_lanes(&parts, &vec![(1, "key"); lanes]);
@@ -464,7 +490,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lane_ends_before_the_first_row_that_may_not_be_taken() {
+    fn a_lane_ends_before_its_first_unclaimable_event() {
         let events = [
             (1, 11),
             (2, 12),
@@ -480,7 +506,7 @@ mod tests {
                 ..Candidate::head(sequence)
             })
             .to_vec();
-        end_lanes(&mut events, |event| ![13, 16].contains(&event.sequence));
+        truncate_lanes(&mut events, |event| ![13, 16].contains(&event.sequence));
         assert!(events.iter().map(|event| event.sequence).eq([11, 12, 15]));
     }
 }

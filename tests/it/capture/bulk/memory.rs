@@ -1,9 +1,12 @@
 //! How much memory a statement over very many rows takes. The runner gives each test a process of
 //! its own.
 
+use hare_seaorm::capture::backfill;
 use hare_seaorm_tests::shop::widget;
-use hare_seaorm_tests::{Shop, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, Shop, TestDb, numbers, on_every_backend};
 use sea_orm::sea_query::Expr;
+
+use super::backfill_budget::{Documents, document};
 
 /// The most memory that this process has had, in kB.
 fn peak() -> Option<u64> {
@@ -37,6 +40,26 @@ on_every_backend! {
         if let Some(peak) = peak() {
             println!("{affected} rows: {} MB", peak / 1024);
             assert!(peak < 300 * 1024, "{affected} rows took {} MB", peak / 1024);
+        }
+    }
+
+    // Set `HARE_TEST_LARGE_ROWS` to 1000 to measure a full page of keys.
+    async fn a_backfill_of_large_rows_stays_under_300_mb(t: Documents) {
+        let rows: usize = std::env::var("HARE_TEST_LARGE_ROWS").map_or(16, |rows| rows.parse().unwrap());
+        let body = match t.backend {
+            Backend::Sqlite => "hex(zeroblob(550000))",
+            _ => "REPEAT('x', 1100000)",
+        };
+        t.execute(&format!("INSERT INTO budget_document (id, body) SELECT n, {body} FROM {}", numbers(rows))).await;
+        let mut batches = 0_usize;
+        let emitted = backfill::<document::Entity>(&t.db).on_progress(|_| batches += 1).await.unwrap();
+        assert_eq!(emitted, rows as u64);
+        assert_eq!(t.count("hare_outbox").await, rows as i64);
+        // The default budget holds 15 of these rows.
+        assert!(batches >= rows.div_ceil(15), "{batches} batches");
+        if let Some(peak) = peak() {
+            println!("{rows} rows: {} MB", peak / 1024);
+            assert!(peak < 300 * 1024, "{rows} rows took {} MB", peak / 1024);
         }
     }
 }

@@ -2,6 +2,7 @@
 //! like write and tell.
 
 mod backfill;
+mod backfill_budget;
 mod concurrency;
 mod delete;
 mod each;

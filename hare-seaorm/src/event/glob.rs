@@ -20,10 +20,15 @@ use std::str::Chars;
 
 /// A parsed pattern.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Glob(Vec<Token>);
+pub(crate) struct Glob {
+    tokens: Vec<Token>,
+    /// The characters before the first wildcard or set.
+    literal_prefix: String,
+}
 
+/// One element of a pattern.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Token {
+pub(crate) enum Token {
     /// `*`
     AnySequence,
     /// `?`
@@ -42,7 +47,7 @@ impl Glob {
     /// # Errors
     ///
     /// Returns a message if the pattern is empty, has an unclosed `[` or has a reversed range.
-    pub(super) fn parse(pattern: &str) -> Result<Self, String> {
+    pub(crate) fn parse(pattern: &str) -> Result<Self, String> {
         if pattern.is_empty() {
             return Err("it is empty".to_owned());
         }
@@ -56,20 +61,46 @@ impl Glob {
                 literal => Token::Literal(literal),
             });
         }
-        Ok(Self(tokens))
+        let literal_prefix = tokens
+            .iter()
+            .map_while(|token| match token {
+                Token::Literal(literal) => Some(*literal),
+                _ => None,
+            })
+            .collect();
+        Ok(Self {
+            tokens,
+            literal_prefix,
+        })
+    }
+
+    pub(crate) fn tokens(&self) -> &[Token] {
+        &self.tokens
+    }
+
+    /// Returns the text before the first wildcard or set. Every matching topic starts with it.
+    pub(crate) fn literal_prefix(&self) -> &str {
+        &self.literal_prefix
+    }
+
+    /// Returns `true` if the pattern has the form `prefix*`, so that it matches every topic that
+    /// starts with its [literal prefix](Self::literal_prefix).
+    pub(crate) fn is_prefix(&self) -> bool {
+        let rest = &self.tokens[self.literal_prefix.chars().count()..];
+        !rest.is_empty() && rest.iter().all(|token| *token == Token::AnySequence)
     }
 
     /// Returns `true` if the pattern has no wildcards or sets, so that it matches only its own
     /// text.
-    pub(super) fn is_exact(&self) -> bool {
-        self.0
+    pub(crate) fn is_exact(&self) -> bool {
+        self.tokens
             .iter()
             .all(|token| matches!(token, Token::Literal(_)))
     }
 
     /// Returns `true` if the pattern matches the whole of `topic`.
-    pub(super) fn matches(&self, topic: &str) -> bool {
-        let mut tokens = self.0.as_slice();
+    pub(crate) fn matches(&self, topic: &str) -> bool {
+        let mut tokens = self.tokens();
         let mut rest = topic.chars();
         // The tokens after the most recent `*`, and the input that this `*` has not consumed.
         let mut backtrack = None;
@@ -218,6 +249,20 @@ mod tests {
     }
 
     #[test]
+    fn the_literal_prefix_ends_at_the_first_wildcard_or_set() {
+        for (pattern, prefix, is_prefix) in [
+            ("*", "", true),
+            ("é.**", "é.", true),
+            ("a.b", "a.b", false),
+            ("a*b*", "a", false),
+            ("a[b]*", "a", false),
+        ] {
+            assert_eq!(glob(pattern).literal_prefix(), prefix);
+            assert_eq!(glob(pattern).is_prefix(), is_prefix, "{pattern}");
+        }
+    }
+
+    #[test]
     fn invalid_patterns_report_the_problem() {
         for (pattern, part) in [
             ("", "it is empty"),
@@ -269,7 +314,7 @@ mod tests {
                 continue;
             };
             let topic = random_string(&['a', 'b', '.', ']'], 9);
-            let expected = matches_naively(&pattern.0, &topic.chars().collect::<Vec<_>>());
+            let expected = matches_naively(pattern.tokens(), &topic.chars().collect::<Vec<_>>());
             assert_eq!(pattern.matches(&topic), expected, "{pattern:?} and {topic}");
             if expected {
                 matched += 1;

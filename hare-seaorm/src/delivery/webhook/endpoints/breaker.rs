@@ -2,11 +2,12 @@
 //!
 //! A *failure* in this module is a request that did not reach a working receiver: there was no
 //! connection, no response in time, or a gateway error. Any other response closes the circuit,
-//! whatever its status, because a receiver that responds costs little time. The exception is a
-//! 429 or 503 response with `Retry-After`, which opens the circuit for the requested delay.
+//! whatever its status, because a receiver that responds costs little time. That includes a 503
+//! response with `Retry-After`, for which `throttle` pauses the endpoint instead.
 //!
 //! After a number of consecutive failures, the circuit opens for a *pause*. When the pause is over,
-//! one request probes the endpoint. If the probe fails, the next pause is twice as long.
+//! one request probes the endpoint. If the probe fails, the next pause is twice as long. A request
+//! that was sent before the pause is not a probe, so its outcome does not change the pause.
 //!
 //! # Dead letters
 //!
@@ -22,7 +23,7 @@
 //!
 //! # Memory
 //!
-//! Memory use is bounded. Only endpoints with failures or a pause are tracked, in an LRU cache.
+//! Memory use is bounded. Only endpoints with failures are tracked, in an LRU cache.
 
 use std::time::Duration;
 
@@ -30,18 +31,13 @@ use hashlink::LruCache;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::delivery::MAX_RETRY_AFTER;
-
-/// The maximum number of tracked endpoints. An evicted endpoint starts again with a closed circuit.
-const MAX_ENDPOINTS: usize = 10_000;
+use super::{EndpointId, MAX_ENDPOINTS};
 
 /// The length at which pauses stop doubling. A longer initial pause stays constant.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
-/// A hash that identifies an endpoint, which is a URL without its query string.
-pub(super) type EndpointId = u64;
-
-/// The circuits of the endpoints that have recently failed or requested a delay.
+/// The circuits of the endpoints that have recently failed. An evicted endpoint starts again with a
+/// closed circuit.
 pub(super) struct CircuitBreaker(Mutex<LruCache<EndpointId, Circuit>>);
 
 /// The state of one endpoint.
@@ -55,9 +51,6 @@ struct Circuit {
 /// A period in which no requests are sent to an endpoint.
 #[derive(Debug, Clone, Copy)]
 struct Pause {
-    /// The length that is doubled for the next pause if the probe fails. It is normally the length
-    /// of this pause. For a pause from `Retry-After`, it is capped at [`MAX_PAUSE`], but
-    /// `open_until` still reflects the longer delay.
     length: Duration,
     started_at: Instant,
     /// Requests are rejected until this time. It is extended while a probe is in flight.
@@ -71,6 +64,19 @@ impl Default for CircuitBreaker {
 }
 
 impl CircuitBreaker {
+    /// Checks the circuit of `endpoint` without starting a probe.
+    ///
+    /// # Errors
+    ///
+    /// If the circuit is open, returns how long it will stay open.
+    pub(super) fn check(&self, endpoint: EndpointId, now: Instant) -> Result<(), Duration> {
+        let mut circuits = self.0.lock();
+        match circuits.get(&endpoint).and_then(|circuit| circuit.pause) {
+            Some(pause) if now < pause.open_until => Err(pause.open_until - now),
+            _ => Ok(()),
+        }
+    }
+
     /// Checks whether a request may be sent to `endpoint`.
     ///
     /// The first request after a pause becomes the probe. Further requests are rejected until the
@@ -101,23 +107,16 @@ impl CircuitBreaker {
         Ok(())
     }
 
-    /// Records that `endpoint` responded, which closes its circuit and resets its failure count.
-    pub(super) fn record_response(&self, endpoint: EndpointId) {
-        self.0.lock().remove(&endpoint);
-    }
-
-    /// Opens the circuit for the `delay` that the endpoint requested, up to [`MAX_RETRY_AFTER`].
-    pub(super) fn record_retry_after(&self, endpoint: EndpointId, now: Instant, delay: Duration) {
-        let delay = delay.min(MAX_RETRY_AFTER);
-        let circuit = Circuit {
-            consecutive_failures: 0,
-            pause: Some(Pause {
-                length: delay.min(MAX_PAUSE),
-                started_at: now,
-                open_until: now + delay,
-            }),
-        };
-        self.0.lock().insert(endpoint, circuit);
+    /// Records the response to a request that was sent at `sent_at`.
+    ///
+    /// This closes the circuit and resets its failure count, unless the request was sent before the
+    /// current pause started.
+    pub(super) fn record_response(&self, endpoint: EndpointId, sent_at: Instant) {
+        let mut circuits = self.0.lock();
+        let pause = circuits.get(&endpoint).and_then(|circuit| circuit.pause);
+        if pause.is_none_or(|pause| sent_at >= pause.started_at) {
+            circuits.remove(&endpoint);
+        }
     }
 
     /// Records the failure of a request that was sent at `sent_at`.
@@ -142,8 +141,7 @@ impl CircuitBreaker {
             // This request was sent before the pause started, so it is not a probe. Leave the pause
             // unchanged.
             Some(pause) if sent_at < pause.started_at => None,
-            // The probe failed, so double the pause. Use at least `initial_pause`, because the
-            // previous pause may have come from a short `Retry-After`.
+            // The probe failed, so double the pause.
             Some(pause) => {
                 Some((pause.length * 2).clamp(initial_pause, MAX_PAUSE.max(initial_pause)))
             }
@@ -179,7 +177,7 @@ mod tests {
             fail(&breaker, 1, now);
             fail(&breaker, 1, now);
             assert_eq!(breaker.admit(1, now, TIMEOUT), Ok(()));
-            breaker.record_response(1);
+            breaker.record_response(1, now);
         }
         for _ in 0..3 {
             fail(&breaker, 1, now);
@@ -190,7 +188,7 @@ mod tests {
             Ok(()),
             "other endpoints are unaffected"
         );
-        breaker.record_response(1);
+        breaker.record_response(1, now);
         assert_eq!(breaker.admit(1, now, TIMEOUT), Ok(()));
     }
 
@@ -226,31 +224,22 @@ mod tests {
     }
 
     #[test]
-    fn retry_after_opens_the_circuit() {
+    fn only_the_response_to_a_probe_ends_a_pause() {
         let breaker = CircuitBreaker::default();
-        let now = Instant::now();
-        let wait = Duration::from_secs(600);
-        breaker.record_retry_after(1, now, wait);
-        assert_eq!(breaker.admit(1, now, TIMEOUT), Err(wait));
-        assert_eq!(
-            breaker.admit(1, now + wait, TIMEOUT),
-            Ok(()),
-            "one request probes"
-        );
-        assert_eq!(breaker.admit(1, now + wait, TIMEOUT), Err(TIMEOUT));
-        breaker.record_retry_after(1, now, Duration::MAX);
-        assert_eq!(breaker.admit(1, now, TIMEOUT), Err(MAX_RETRY_AFTER));
-    }
-
-    #[test]
-    fn a_failure_after_a_short_retry_after_starts_a_full_pause() {
-        let breaker = CircuitBreaker::default();
-        let now = Instant::now();
-        for wait in [Duration::ZERO, Duration::from_millis(1)] {
-            breaker.record_retry_after(1, now, wait);
-            fail(&breaker, 1, now + wait);
-            assert_eq!(breaker.admit(1, now + wait, TIMEOUT), Err(INITIAL_PAUSE));
+        let sent_at = Instant::now();
+        let now = sent_at + TIMEOUT;
+        for _ in 0..3 {
+            fail(&breaker, 1, now);
         }
+        breaker.record_response(1, sent_at);
+        assert_eq!(breaker.check(1, now), Err(INITIAL_PAUSE));
+
+        let now = now + INITIAL_PAUSE;
+        assert_eq!(breaker.check(1, now), Ok(()), "a check starts no probe");
+        assert_eq!(breaker.admit(1, now, TIMEOUT), Ok(()));
+        assert_eq!(breaker.check(1, now), Err(TIMEOUT));
+        breaker.record_response(1, now);
+        assert_eq!(breaker.check(1, now), Ok(()));
     }
 
     #[test]

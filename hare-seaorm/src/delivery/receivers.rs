@@ -1,0 +1,303 @@
+//! Describes the receivers of a delivery, for each of which a relay runs one pipeline.
+//!
+//! Invariant: every topic belongs to exactly one receiver. A plain delivery has a single receiver,
+//! and a router divides the topics with [`RouteFilter::partition`].
+
+use std::collections::HashSet;
+use std::fmt;
+use std::sync::Arc;
+
+use itertools::Itertools;
+
+use crate::event::rate_limit::RateLimit;
+use crate::event::routes::RouteFilter;
+
+/// The name of a plain delivery's receiver, and of a router's default route.
+pub(super) const DEFAULT_NAME: &str = "default";
+
+/// A delivery's [`receiver_of`](super::OutboxDelivery::receiver_of) method.
+pub(crate) type DestinationFn = Arc<dyn Fn(&str) -> Option<u64> + Send + Sync>;
+
+/// The receivers of a delivery, with their names, topics and limits.
+///
+/// [`OutboxDelivery::receivers`](super::OutboxDelivery::receivers) returns this opaque type. The
+/// default value describes a single receiver, named `default`, that gets every topic and uses the
+/// relay's options. Other values come from a [`Receiver`](super::Receiver) or a
+/// [`TopicRouter`](super::TopicRouter).
+#[derive(Debug, Clone)]
+pub struct Receivers(Vec<Entry>);
+
+#[derive(Debug, Clone)]
+struct Entry {
+    spec: ReceiverSpec,
+    name_source: NameSource,
+}
+
+/// The origin of a receiver's name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum NameSource {
+    /// The receiver is a plain delivery. A router replaces its name with that of the route.
+    Default,
+    /// The name is that of a route. An outer router puts the name of its own route in front.
+    Route,
+    /// The user chose the name, for the `Receiver` at this memory address.
+    Explicit { address: usize },
+}
+
+/// The configuration of one pipeline. An option that is `None` is left to the relay.
+#[derive(Clone)]
+pub(crate) struct ReceiverSpec {
+    pub(crate) name: String,
+    /// A topic must pass all of these filters. Empty for every topic.
+    pub(crate) routes: Vec<Arc<RouteFilter>>,
+    pub(crate) concurrency: Option<usize>,
+    pub(crate) max_in_flight: Option<usize>,
+    pub(crate) rate_limit: Option<RateLimit>,
+    /// The `receiver_of` method of the route's own delivery. If `None`, ask the root delivery.
+    pub(crate) destination_of: Option<DestinationFn>,
+}
+
+impl ReceiverSpec {
+    /// Creates a receiver that gets every topic and has no limits of its own.
+    pub(super) fn named(name: impl Into<String>) -> Self {
+        Self {
+            name: name.into(),
+            routes: Vec::new(),
+            concurrency: None,
+            max_in_flight: None,
+            rate_limit: None,
+            destination_of: None,
+        }
+    }
+}
+
+impl fmt::Debug for ReceiverSpec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ReceiverSpec")
+            .field("name", &self.name)
+            .field("routes", &self.routes)
+            .field("concurrency", &self.concurrency)
+            .field("max_in_flight", &self.max_in_flight)
+            .field("rate_limit", &self.rate_limit)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Default for Receivers {
+    fn default() -> Self {
+        Self(vec![Entry {
+            spec: ReceiverSpec::named(DEFAULT_NAME),
+            name_source: NameSource::Default,
+        }])
+    }
+}
+
+impl Receivers {
+    /// Describes the `Receiver` at the memory address `address`.
+    pub(super) fn explicit(spec: ReceiverSpec, address: usize) -> Self {
+        let name_source = NameSource::Explicit { address };
+        Self(vec![Entry { spec, name_source }])
+    }
+
+    /// Places these receivers behind a router's route, which is named `route_name` and selects
+    /// topics with `filter`. `destination_of` belongs to the route's delivery.
+    pub(super) fn behind_route(
+        mut self,
+        route_name: &str,
+        filter: RouteFilter,
+        destination_of: &DestinationFn,
+    ) -> Self {
+        let filter = Arc::new(filter);
+        for Entry { spec, name_source } in &mut self.0 {
+            match *name_source {
+                NameSource::Default => {
+                    spec.name = route_name.to_owned();
+                    *name_source = NameSource::Route;
+                }
+                NameSource::Route => spec.name = format!("{route_name}/{}", spec.name),
+                NameSource::Explicit { .. } => {}
+            }
+            if filter.constant_verdict() != Some(true) {
+                spec.routes.insert(0, Arc::clone(&filter));
+            }
+            spec.destination_of
+                .get_or_insert_with(|| Arc::clone(destination_of));
+        }
+        self
+    }
+
+    /// Combines the receivers of a router's routes. A `Receiver` that several nested routers share
+    /// becomes one receiver with the topics of all its routes.
+    pub(super) fn combined(routes: impl IntoIterator<Item = Self>) -> Self {
+        let mut entries: Vec<Entry> = Vec::new();
+        for entry in routes.into_iter().flat_map(|receivers| receivers.0) {
+            let is_same = |other: &Entry| {
+                other.name_source == entry.name_source && other.spec.name == entry.spec.name
+            };
+            if entry.is_explicit()
+                && let Some(index) = entries.iter().position(is_same)
+            {
+                let routes = &mut entries[index].spec.routes;
+                let paths = vec![std::mem::take(routes), entry.spec.routes];
+                routes.push(Arc::new(RouteFilter::AnyPath(paths)));
+            } else {
+                entries.push(entry);
+            }
+        }
+        Self(entries)
+    }
+
+    /// Returns the name of each `Receiver`. A name occurs twice if two of them use it.
+    pub(super) fn explicit_names(&self) -> impl Iterator<Item = &str> {
+        self.0
+            .iter()
+            .filter(|entry| entry.is_explicit())
+            .map(|entry| entry.spec.name.as_str())
+    }
+
+    /// Returns the receivers, of which there is at least one, with unique names.
+    ///
+    /// A name that is already in use gets the suffix `#2`, `#3` and so on. Explicit names are
+    /// assigned first, because rate limits are shared by name.
+    pub(crate) fn resolve(mut self) -> Vec<ReceiverSpec> {
+        let mut used_names = HashSet::new();
+        let explicit_first = self
+            .0
+            .iter_mut()
+            .sorted_by_key(|entry| !entry.is_explicit());
+        for Entry { spec, .. } in explicit_first {
+            let name = spec.name.clone();
+            let mut number = 1_usize;
+            while !used_names.insert(spec.name.clone()) {
+                number += 1;
+                spec.name = format!("{name}#{number}");
+            }
+        }
+        self.0.into_iter().map(|entry| entry.spec).collect()
+    }
+}
+
+impl Entry {
+    fn is_explicit(&self) -> bool {
+        matches!(self.name_source, NameSource::Explicit { .. })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::delivery::{MemoryDelivery, OutboxDelivery, Receiver, TopicRouter};
+
+    fn names(delivery: &impl OutboxDelivery) -> Vec<String> {
+        let specs = delivery.receivers().resolve();
+        specs.into_iter().map(|spec| spec.name).collect()
+    }
+
+    /// Returns the name of the only receiver that gets `topic`.
+    fn receiver_name(delivery: &impl OutboxDelivery, topic: &str) -> String {
+        let mut specs = delivery.receivers().resolve();
+        specs.retain(|spec| spec.routes.iter().all(|route| route.includes(topic)));
+        assert_eq!(specs.len(), 1, "{topic}: {specs:?}");
+        specs.remove(0).name
+    }
+
+    fn named(name: &str) -> Receiver {
+        Receiver::new(name, MemoryDelivery::new())
+    }
+
+    #[test]
+    fn a_plain_delivery_is_one_receiver() {
+        assert_eq!(names(&MemoryDelivery::new()), ["default"]);
+        assert_eq!(names(&Arc::new(named("mail"))), ["mail"]);
+        let router = TopicRouter::new().route("a", MemoryDelivery::new());
+        assert_eq!(names(&Receiver::new("all", router)), ["all"]);
+    }
+
+    #[test]
+    fn a_router_has_one_receiver_per_delivery() {
+        let shared = Arc::new(MemoryDelivery::new());
+        let router = TopicRouter::new()
+            .route("shop.*", shared.clone())
+            .route("mail.*", named("mail"))
+            .route("stock", shared);
+        assert_eq!(names(&router), ["shop.*", "mail", "unrouted"]);
+        assert_eq!(receiver_name(&router, "stock"), "shop.*");
+        assert_eq!(receiver_name(&router, "other"), "unrouted");
+        let router = router.default_route(MemoryDelivery::new());
+        assert_eq!(names(&router), ["shop.*", "mail", "default"]);
+        assert_eq!(names(&TopicRouter::new()), ["unrouted"]);
+    }
+
+    #[test]
+    fn an_unreachable_route_has_no_receiver() {
+        let router = TopicRouter::new()
+            .route("*", MemoryDelivery::new())
+            .route("a.*", MemoryDelivery::new());
+        assert_eq!(names(&router), ["*"]);
+        assert!(router.receivers().resolve()[0].routes.is_empty());
+    }
+
+    #[test]
+    fn nested_routers_are_flattened() {
+        let inner = TopicRouter::new()
+            .route("*.paid", MemoryDelivery::new())
+            .route("*.sent", named("mail"));
+        let router = TopicRouter::new()
+            .route("shop.*", inner)
+            .default_route(MemoryDelivery::new());
+        for (topic, name) in [
+            ("shop.paid", "shop.*/*.paid"),
+            ("shop.sent", "mail"),
+            ("shop.other", "shop.*/unrouted"),
+            ("bank.paid", "default"),
+        ] {
+            assert_eq!(receiver_name(&router, topic), name);
+        }
+    }
+
+    #[test]
+    fn a_receiver_that_nested_routers_share_gets_the_topics_of_all_its_routes() {
+        let mail = Arc::new(named("mail"));
+        let inner = || TopicRouter::new().route("*.sent", mail.clone());
+        let router = TopicRouter::new()
+            .route("a.*", inner())
+            .route("b.*", inner())
+            .route("mail", mail.clone());
+        assert_eq!(router.check(), Ok(()));
+        for topic in ["a.sent", "b.sent", "mail"] {
+            assert_eq!(receiver_name(&router, topic), "mail");
+        }
+        assert_eq!(receiver_name(&router, "c.sent"), "unrouted");
+    }
+
+    #[test]
+    fn implicit_names_give_way_to_explicit_names() {
+        let router = TopicRouter::new()
+            .route("default", MemoryDelivery::new())
+            .route("a", named("default"))
+            .default_route(MemoryDelivery::new());
+        assert_eq!(router.check(), Ok(()));
+        assert_eq!(names(&router), ["default#2", "default", "default#3"]);
+    }
+
+    #[test]
+    fn two_receivers_cannot_have_the_same_explicit_name() {
+        let inner = TopicRouter::new()
+            .route("a", named("mail"))
+            .route("b", named("mail"));
+        let router = TopicRouter::new().default_route(inner);
+        let problems = router.check().unwrap_err().problems;
+        assert_eq!(problems.len(), 1, "{problems:?}");
+        assert!(problems[0].contains("`mail`") && problems[0].contains("`Arc`"));
+    }
+
+    #[test]
+    fn destinations_come_from_the_delivery_of_the_route() {
+        let inner = TopicRouter::new().default_route(MemoryDelivery::new());
+        let router = TopicRouter::new().route("a", inner);
+        assert!(router.receiver_of("a").is_some());
+        for spec in router.receivers().resolve() {
+            assert_eq!(spec.destination_of.unwrap()("a"), None, "{}", spec.name);
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! Paged reads, which return the same changes as `read.rs` in bounded memory.
+//!
+//! - [`options`] has the limits of a page, and [`cursor`] the position at which it starts.
+//! - [`row`] reads a page of one row's history, along the keys that [`key_path`] finds.
+//! - [`header`] reads a page of the changes that have a given header.
+//!
+//! Invariant: if nothing is written or deleted in between, the pages of a read concatenate to the
+//! result of its unbounded counterpart. Tested in `tests/history/paging.rs` and
+//! `tests/history/random/`.
+
+mod cursor;
+mod header;
+mod key_path;
+mod options;
+mod row;
+
+pub use cursor::Cursor;
+pub use header::{ChangePage, with_header_paged};
+pub use options::PageOptions;
+pub use row::{HistoryPage, of_id_paged, of_paged};

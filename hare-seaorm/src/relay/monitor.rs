@@ -1,0 +1,95 @@
+//! Measures the backlog in the background, for health checks and metrics.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use super::context::RunContext;
+use super::telemetry;
+use crate::error::Error;
+use crate::logs::Chain;
+use crate::outbox::OutboxEntity;
+use crate::outbox::topics::TopicFilter;
+
+const HEALTH_INTERVAL: Duration = Duration::from_secs(5);
+const BACKLOG_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The minimum time between two measurements of the lag, as a multiple of the time that the last
+/// one took. A measurement reads the whole backlog.
+const LAG_COST_FACTOR: u32 = 50;
+
+const MAX_LAG_INTERVAL: Duration = Duration::from_secs(5 * 60);
+
+/// Keeps the receivers' lag and the last round trip current, even while no pipeline claims.
+pub(super) async fn measure_lag<E: OutboxEntity>(context: &RunContext<E>) -> Infallible {
+    let clock = context.store.clock();
+    let mut next_measurement_at = clock.monotonic();
+    let mut next_check_at = next_measurement_at + HEALTH_INTERVAL;
+    loop {
+        clock.wait_until(next_check_at).await;
+        let now = clock.monotonic();
+        next_check_at = now + HEALTH_INTERVAL;
+        let result = if now < next_measurement_at {
+            context
+                .store
+                .has_work_within(Duration::ZERO)
+                .await
+                .map(drop)
+        } else {
+            let started_at = std::time::Instant::now();
+            let result = update_backlogs(context).await;
+            next_measurement_at =
+                now + MAX_LAG_INTERVAL.min(LAG_COST_FACTOR * started_at.elapsed());
+            result
+        };
+        if let Err(error) = result {
+            log_failure(context.store.outbox(), &error);
+        }
+    }
+}
+
+async fn update_backlogs<E: OutboxEntity>(context: &RunContext<E>) -> Result<(), Error> {
+    let pipelines = &context.state.pipelines;
+    let receivers: Vec<TopicFilter> = pipelines
+        .iter()
+        .map(|pipeline| pipeline.topics_within(&TopicFilter::default()))
+        .collect();
+    let store = context.store.for_background();
+    let backlogs = store.receiver_backlogs(&context.topics, &receivers).await;
+    for (index, pipeline) in pipelines.iter().enumerate() {
+        // After a failure the lag is unknown. An old value would look like a current one.
+        pipeline.status.lock().backlog = backlogs.as_ref().ok().map(|backlogs| backlogs[index]);
+    }
+    backlogs.map(drop)
+}
+
+/// Exports the health as metrics. It runs no query, so it continues while the database hangs.
+pub(super) async fn export_health<E: OutboxEntity>(context: &RunContext<E>) -> Infallible {
+    let clock = context.store.clock();
+    let health = context.health();
+    loop {
+        let next_export_at = clock.monotonic() + HEALTH_INTERVAL;
+        telemetry::record_health(&health.snapshot());
+        clock.wait_until(next_export_at).await;
+    }
+}
+
+/// Exports the backlog of the whole relay as metrics.
+pub(super) async fn export_backlog<E: OutboxEntity>(context: &RunContext<E>) -> Infallible {
+    let store = context.store.for_background();
+    loop {
+        match store.backlog(&context.topics).await {
+            Ok(backlog) => telemetry::record_backlog(store.outbox(), &backlog),
+            Err(error) => log_failure(store.outbox(), &error),
+        }
+        tokio::time::sleep(BACKLOG_INTERVAL).await;
+    }
+}
+
+/// Logs at DEBUG, because the next poll reports a failing database.
+fn log_failure(outbox: &'static str, error: &Error) {
+    tracing::debug!(
+        name: "hare.backlog_not_measured",
+        outbox, error = %Chain(error),
+        "failed to measure the backlog"
+    );
+}

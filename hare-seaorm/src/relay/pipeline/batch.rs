@@ -1,0 +1,302 @@
+//! Takes a claimed batch through decoding, delivery and settling.
+//!
+//! Invariant: a panic in user code ends its batch, and not the relay. Tested in
+//! `tests/it/relay/panics.rs`.
+
+use std::collections::HashMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::Pipeline;
+use super::control::BatchControl;
+use super::deliver::BatchSender;
+use super::in_flight::BatchKind;
+use crate::delivery::{DeliveryError, panic_text};
+use crate::error::Error;
+use crate::outbox::{OutboxEntity, OutboxEvent};
+use crate::relay::breaker::Destination;
+use crate::relay::lane::{Lane, arrange};
+use crate::relay::lease::{Leases, Renewal};
+use crate::relay::marks::set_previous_headers;
+use crate::relay::observer::{LeasesLost, Report};
+use crate::relay::outcomes::Outcomes;
+use crate::relay::settle::{Settled, Settler};
+use crate::relay::state::PipelineState;
+use crate::relay::suspects::Isolation;
+use crate::store::claim::{Claimed, ClaimedRow};
+use crate::store::deadline::STOP_GRACE;
+
+/// The events of one claim, before they are decoded.
+pub(super) struct Batch {
+    pub(super) claimed: Claimed,
+    pub(super) token: Uuid,
+    /// Larger payloads have not been read yet.
+    pub(super) max_payload_bytes: usize,
+    /// The leases run from this time.
+    pub(super) leased_at: Instant,
+    pub(super) kind: BatchKind,
+    pub(super) probe: Option<ProbeGuard>,
+    /// Held until the batch has been settled.
+    pub(super) isolation: Option<Isolation>,
+}
+
+/// Marks a probe of a destination as in flight, until it is dropped.
+pub(super) struct ProbeGuard {
+    state: Arc<PipelineState>,
+    destination: Destination,
+}
+
+impl ProbeGuard {
+    /// Returns `None` if the circuit has closed or another probe is in flight.
+    pub(super) fn start(state: &Arc<PipelineState>, destination: Destination) -> Option<Self> {
+        let may_probe = state.breaker.lock().start_probe(destination);
+        may_probe.then(|| Self {
+            state: Arc::clone(state),
+            destination,
+        })
+    }
+}
+
+impl Drop for ProbeGuard {
+    fn drop(&mut self) {
+        self.state.breaker.lock().end_probe(self.destination);
+    }
+}
+
+impl<E: OutboxEntity> Pipeline<'_, E> {
+    /// Delivers and settles a batch.
+    pub(super) async fn process_catching_panics(&self, batch: Batch) -> Settled {
+        let token = batch.token;
+        let kind = batch.kind;
+        let sequences = batch.claimed.sequences();
+        let settled = match AssertUnwindSafe(self.process(batch)).catch_unwind().await {
+            Ok(Ok(settled)) => settled,
+            Ok(Err(error)) => Settled::from(error),
+            Err(panic) => {
+                self.abandon(token, kind, &sequences).await;
+                Settled::from(Error::Retryable {
+                    what: "delivering events",
+                    reason: panic_text(&*panic),
+                    source: None,
+                })
+            }
+        };
+        self.state.status.lock().batch_failed_at = settled.error.is_some().then(|| self.now());
+        settled
+    }
+
+    /// Gives up a batch after a panic.
+    ///
+    /// The events are released and their claim stays counted. An event that keeps causing panics is
+    /// therefore soon isolated. It then keeps its lease, so that it does not become a dead letter
+    /// within moments.
+    async fn abandon(&self, token: Uuid, kind: BatchKind, sequences: &[i64]) {
+        let store = &self.context.store;
+        tracing::error!(
+            name: "hare.poll_panicked", target: "hare_seaorm::relay::serve",
+            outbox = store.outbox(),
+            "processing a batch panicked; its events will be claimed again"
+        );
+        if kind != BatchKind::Isolated {
+            // If this fails, the leases expire.
+            drop(store.release_keeping_count(token, sequences).await);
+        }
+    }
+
+    /// Delivers and settles a batch. If this fails, the leases are left to expire.
+    async fn process(&self, mut batch: Batch) -> Result<Settled, Error> {
+        let context = self.context;
+        let store = &context.store;
+        let Batch {
+            token, leased_at, ..
+        } = batch;
+        let claimed_at = batch.claimed.claimed_at;
+        let mut rows = std::mem::take(&mut batch.claimed.rows);
+        let event_count = rows.len();
+        let first_sequence = rows.first().map_or(0, |row| row.sequence);
+        let has_keys = rows.iter().any(|row| row.ordering_key.is_some());
+
+        // Let the task of the next claim send its statement before this thread starts decoding.
+        tokio::task::yield_now().await;
+        let sequences = rows.iter().map(|row| row.sequence).collect();
+        let spare = context.state.spare_connection.clone();
+        let lease = context.options.lease;
+        let (leases, renewal) =
+            Renewal::start(store.clone(), spare, token, sequences, leased_at, lease);
+        store
+            .load_large_payloads(token, batch.max_payload_bytes, &mut rows)
+            .await?;
+        let (mut lanes, mut outcomes) = arrange(rows.into_iter().map(ClaimedRow::decode));
+        self.remove_suspects(&batch, &leases, &mut lanes, &mut outcomes)
+            .await;
+        let sent = self.send(&mut batch, &leases, lanes, &mut outcomes).await;
+
+        let settler = Settler::new(context, token, claimed_at, leased_at);
+        let settling = async {
+            let (settled, freed_keys) = renewal.until_settled(settler.settle(outcomes)).await;
+            self.hand_over(&freed_keys).await;
+            settled
+        };
+        let settled = context.drained.with_grace(STOP_GRACE, settling).await;
+        let mut settled = settled.unwrap_or_else(|| {
+            Settled::from(Error::Retryable {
+                what: "recording outcomes",
+                reason: format!("it timed out after {STOP_GRACE:?} during shutdown"),
+                source: None,
+            })
+        });
+        settled.keep_error(sent);
+        settled.outcome.claimed = event_count;
+        if batch.kind != BatchKind::Regular {
+            // Claims have skipped the events that waited for this one.
+            self.planner().rewind(0);
+        } else if has_keys || settled.outcome.delivered < event_count {
+            self.planner().rewind(first_sequence);
+        }
+        let lost = leases.take_lost();
+        if context.needs_reports() && !lost.is_empty() {
+            settled.reports.push(Report::LeasesLost(LeasesLost {
+                outbox: store.outbox(),
+                sequences: lost,
+            }));
+        }
+        Ok(settled)
+    }
+
+    /// Sends the lanes of `batch`, and adds an outcome for each of their events.
+    async fn send(
+        &self,
+        batch: &mut Batch,
+        leases: &Arc<Leases>,
+        mut lanes: Vec<Lane<E::Model>>,
+        outcomes: &mut Outcomes<E::Model>,
+    ) -> Result<(), Error> {
+        let store = &self.context.store;
+        let probe = batch.probe.take();
+        let mut destinations = self.find_destinations(&mut lanes, outcomes);
+        if probe
+            .as_ref()
+            .is_some_and(|probe| probe.destination.is_none())
+        {
+            // The result must apply to the circuit that is being probed.
+            destinations.clear();
+        }
+        if self.context.options.previous_events {
+            set_previous_headers::<E>(store, lanes.iter_mut().flatten()).await;
+        }
+        let _sending = self.context.sending.subscribe();
+        let sender = BatchSender {
+            pipeline: self,
+            control: Arc::new(BatchControl {
+                outbox: store.outbox(),
+                clock: store.clock().clone(),
+                pipeline: Arc::clone(&self.state),
+                leases: Arc::clone(leases),
+                destinations,
+                is_probe: probe.is_some(),
+                sends: Mutex::default(),
+            }),
+            claimed_at: batch.claimed.claimed_at,
+            holds_send_lock: batch
+                .isolation
+                .as_ref()
+                .is_some_and(Isolation::is_exclusive),
+            lanes,
+            outcomes,
+        };
+        sender.send().await
+    }
+
+    /// Takes the possible poison events out of the lanes, unless the batch may deliver them.
+    async fn remove_suspects(
+        &self,
+        batch: &Batch,
+        leases: &Leases,
+        lanes: &mut Vec<Lane<E::Model>>,
+        outcomes: &mut Outcomes<E::Model>,
+    ) {
+        if batch.kind == BatchKind::Isolated {
+            return self.state.suspects.give_up(lanes, outcomes);
+        }
+        let suspects = self.state.suspects.set_aside(lanes, &mut outcomes.released);
+        // Release them at once, so that they are not held while other events are delivered.
+        let store = &self.context.store;
+        leases.forget(&suspects);
+        if store
+            .release_keeping_count(batch.token, &suspects)
+            .await
+            .is_err()
+        {
+            outcomes.released.extend(suspects);
+        }
+    }
+
+    /// Returns the destination of each event that has one, by sequence.
+    ///
+    /// A lane ends before an event for which the delivery panics. The event fails if it is the head
+    /// of the lane, and is released otherwise.
+    fn find_destinations(
+        &self,
+        lanes: &mut [Lane<E::Model>],
+        outcomes: &mut Outcomes<E::Model>,
+    ) -> HashMap<i64, u64> {
+        let destination_of = |topic: &str| match &self.state.receiver.destination_of {
+            Some(destination_of) => destination_of(topic),
+            None => self.context.delivery.receiver_of(topic),
+        };
+        let mut destinations = HashMap::new();
+        for lane in lanes {
+            for position in 0..lane.len() {
+                let event = &lane[position];
+                match catch_unwind(AssertUnwindSafe(|| destination_of(event.topic()))) {
+                    Ok(destination) => {
+                        destinations.extend(destination.map(|id| (event.sequence(), id)))
+                    }
+                    Err(panic) => {
+                        let mut rest = lane.split_off(position);
+                        if position == 0
+                            && let Some(head) = rest.pop_front()
+                        {
+                            outcomes
+                                .failed
+                                .push((head, DeliveryError::failed(panic_text(&*panic))));
+                        }
+                        outcomes.release(rest);
+                        break;
+                    }
+                }
+            }
+        }
+        destinations
+    }
+
+    /// Wakes the other pipelines that deliver the next events of `keys`.
+    async fn hand_over(&self, keys: &[String]) {
+        if !self.has_siblings() {
+            return;
+        }
+        let demand = &self.context.demand;
+        let heads = self.context.store.heads_of_keys(keys).await;
+        // Without the heads, every pipeline has to look for itself.
+        let Ok(heads) = heads else {
+            return demand.wake_all();
+        };
+        for head in heads {
+            if let Some(index) = demand
+                .pipeline_of(&head.topic)
+                .filter(|&index| index != self.index)
+            {
+                self.context.state.pipelines[index]
+                    .planner
+                    .lock()
+                    .rewind(head.sequence);
+                demand.wake(index);
+            }
+        }
+    }
+}

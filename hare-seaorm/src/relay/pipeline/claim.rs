@@ -1,0 +1,378 @@
+//! The claim step of a pipeline: due probes first, then one batch.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::batch::{Batch, ProbeGuard};
+use super::in_flight::{BatchKind, InFlightBatches};
+use super::{Mode, Pipeline};
+use crate::capture::check_format;
+use crate::error::{Error, is_read_only};
+use crate::outbox::OutboxEntity;
+use crate::outbox::topics::TopicFilter;
+use crate::relay::breaker::Probe;
+use crate::relay::planner::{Capacity, ClaimStats, NextClaim};
+use crate::relay::suspects::ISOLATED_AT_CLAIM;
+use crate::relay::telemetry;
+use crate::store::budget::fitting_prefix;
+use crate::store::claim::{ClaimFilter, ClaimRequest, Claimed, Narrowing, NewLease, Scan};
+
+/// The delays before a claim is retried.
+const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(100)];
+
+/// The result of one claim step.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::relay) struct ClaimStep {
+    /// The number of events that the step has put in flight.
+    pub(in crate::relay) events: usize,
+    pub(super) next: NextClaim,
+}
+
+/// A claim that the database has executed.
+struct Claim {
+    request: ClaimRequest,
+    claimed: Claimed,
+    /// The leases run from this time.
+    started_at: Instant,
+    duration: Duration,
+}
+
+impl<E: OutboxEntity> Pipeline<'_, E> {
+    /// Claims up to `limit` events and adds them to `batches`.
+    pub(super) async fn claim<'a>(
+        &'a self,
+        batches: &mut InFlightBatches<'a>,
+        limit: usize,
+    ) -> Result<ClaimStep, Error> {
+        let check = || check_format::<E>(&self.context.store);
+        let format_checked = self.context.state.format_checked.get_or_try_init(check);
+        batches.drive_during(format_checked).await?;
+        let topics = batches.drive_during(self.unpaused_topics()).await?;
+        let mut step = ClaimStep {
+            events: 0,
+            next: NextClaim::OnDemand,
+        };
+        if topics.matches_nothing() {
+            return Ok(step);
+        }
+        // Each probe costs a claim, so many unavailable destinations must not keep a batch waiting.
+        let max_probes = self.limits.concurrency;
+        let probes = self.state.breaker.lock().due_probes(self.now(), max_probes);
+        let more_probes = if probes.len() == max_probes {
+            NextClaim::Now
+        } else {
+            NextClaim::OnDemand
+        };
+        let mut probes = probes.into_iter();
+        loop {
+            let capacity = self.capacity(batches);
+            let Some(mut capacity) = capacity.filter(|_| step.events < limit) else {
+                step.next = NextClaim::Now;
+                return Ok(step);
+            };
+            capacity.events = capacity.events.min(limit - step.events);
+            if self.stop.is_requested() {
+                return Ok(step);
+            }
+            if let Some(probe) = probes.next() {
+                step.events += self.claim_probe(batches, &topics, probe, capacity).await?;
+                continue;
+            }
+            if self.state.breaker.lock().blocks_receiver() {
+                return Ok(step);
+            }
+            let last = if self.isolates_events() || self.state.suspects.are_waiting() {
+                self.claim_isolated(batches, topics, capacity).await?
+            } else {
+                self.claim_batch(batches, topics, capacity).await?
+            };
+            step.events += last.events;
+            step.next = last.next.min(more_probes);
+            return Ok(step);
+        }
+    }
+
+    /// Claims a batch as the planner directs.
+    async fn claim_batch<'a>(
+        &'a self,
+        batches: &mut InFlightBatches<'a>,
+        topics: TopicFilter,
+        capacity: Capacity,
+    ) -> Result<ClaimStep, Error> {
+        let was_busy = batches.load(&self.gate).batches > 0;
+        let scan = self
+            .planner()
+            .plan(&self.limits, capacity.events, self.now());
+        let request = self.request(self.available_events(topics), scan, capacity);
+        let claim = self.execute(batches, request).await?;
+
+        let heads = claim.claimed.head_sequences();
+        let stats = ClaimStats {
+            events: claim.claimed.rows.len(),
+            found_heads: claim.claimed.found_heads,
+            taken_heads: heads.len(),
+            longest_lane: claim.claimed.longest_lane(),
+            position: heads.get(heads.len() / 2).copied(),
+            was_busy,
+            duration: claim.duration,
+            ended_at: self.now(),
+        };
+        // A poll cannot schedule a rescan, so it does not keep the cursor once it has caught up.
+        let shares_queue = self.mode == Mode::Run && self.topics != TopicFilter::default();
+        let next = self
+            .planner()
+            .record_claim(&self.limits, &scan, &stats, shares_queue);
+
+        let batch = self
+            .fit_batch(batches, claim, capacity, BatchKind::Regular)
+            .await?;
+        let events = self.start_batch(batches, batch);
+        let next = if events < stats.events {
+            NextClaim::Now
+        } else {
+            next
+        };
+        Ok(ClaimStep { events, next })
+    }
+
+    /// Claims one event, which the pipeline delivers while it holds no other.
+    async fn claim_isolated<'a>(
+        &'a self,
+        batches: &mut InFlightBatches<'a>,
+        topics: TopicFilter,
+        capacity: Capacity,
+    ) -> Result<ClaimStep, Error> {
+        let isolation = tokio::select! {
+            biased;
+            () = self.stop.requested() => {
+                return Ok(ClaimStep { events: 0, next: NextClaim::OnDemand });
+            }
+            isolation = batches.drive_during(self.state.suspects.take_one(&self.context.state.send_lock)) => isolation,
+        };
+        let mut request = self.request(
+            self.available_events(topics),
+            Scan::single_event(),
+            capacity,
+        );
+        request.lease.max_claims = i32::MAX;
+        let claim = self.execute(batches, request).await?;
+        let mut batch = self
+            .fit_batch(batches, claim, capacity, BatchKind::Isolated)
+            .await?;
+        batch.isolation = isolation;
+        let events = self.start_batch(batches, batch);
+        let next = if events > 0 {
+            NextClaim::Now
+        } else {
+            NextClaim::OnDemand
+        };
+        Ok(ClaimStep { events, next })
+    }
+
+    /// Claims the event for a probe, and returns the number of events claimed.
+    async fn claim_probe<'a>(
+        &'a self,
+        batches: &mut InFlightBatches<'a>,
+        topics: &TopicFilter,
+        probe: Probe,
+        capacity: Capacity,
+    ) -> Result<usize, Error> {
+        let Some(guard) = ProbeGuard::start(&self.state, probe.destination) else {
+            return Ok(0);
+        };
+        // A possible poison event must be isolated even as a probe, or it could never be sent.
+        let isolation = tokio::select! {
+            biased;
+            () = self.stop.requested() => return Ok(0),
+            isolation = batches.drive_during(self.state.suspects.take_one(&self.context.state.send_lock)) => isolation,
+        };
+        let is_isolated = self.isolates_events() || isolation.is_some();
+        let narrowing = match probe.destination {
+            Some(_) => Narrowing::Only(probe.topics),
+            None => Narrowing::Without(Vec::new()),
+        };
+        let filter = ClaimFilter {
+            topics: topics.clone(),
+            narrowing,
+            except: probe.avoid,
+        };
+        let mut request = self.request(filter, Scan::single_event(), capacity);
+        if is_isolated {
+            request.lease.max_claims = i32::MAX;
+        }
+        let mut claim = self.execute(batches, request).await?;
+        if claim.claimed.rows.is_empty() && claim.request.filter.except.take().is_some() {
+            claim = self.execute(batches, claim.request).await?;
+        }
+        if claim.claimed.rows.is_empty() {
+            self.state
+                .breaker
+                .lock()
+                .record_empty_probe(probe.destination);
+        }
+        let kind = if is_isolated {
+            BatchKind::Isolated
+        } else {
+            BatchKind::Probe
+        };
+        let mut batch = self.fit_batch(batches, claim, capacity, kind).await?;
+        batch.probe = Some(guard);
+        batch.isolation = isolation;
+        Ok(self.start_batch(batches, batch))
+    }
+
+    async fn unpaused_topics(&self) -> Result<TopicFilter, Error> {
+        let paused = self
+            .context
+            .state
+            .pauses
+            .paused_topics(&self.context.store)
+            .await?;
+        Ok(self.topics.clone().without(&paused))
+    }
+
+    /// Selects the events of `topics` whose circuits are not known to be open.
+    fn available_events(&self, topics: TopicFilter) -> ClaimFilter {
+        ClaimFilter {
+            topics,
+            narrowing: Narrowing::Without(self.state.breaker.lock().excluded_topics()),
+            except: None,
+        }
+    }
+
+    fn request(&self, filter: ClaimFilter, scan: Scan, capacity: Capacity) -> ClaimRequest {
+        ClaimRequest {
+            filter,
+            scan,
+            lease: NewLease {
+                token: Uuid::now_v7(),
+                duration: self.context.options.lease,
+                holder: self.context.options.name.clone(),
+                max_claims: ISOLATED_AT_CLAIM,
+            },
+            // However many events the claim returns, their payloads fit into the capacity.
+            max_payload_bytes: capacity.bytes / scan.limit,
+        }
+    }
+
+    /// Runs a claim, after a parking pass if one is due.
+    async fn execute(
+        &self,
+        batches: &mut InFlightBatches<'_>,
+        mut request: ClaimRequest,
+    ) -> Result<Claim, Error> {
+        let store = &self.context.store;
+        self.park_if_due(&request.scan, batches).await?;
+        request.scan.is_obstructed = self.planner().is_obstructed();
+        loop {
+            let claim = batches
+                .drive_during(self.execute_with_retries(request))
+                .await?;
+            let events = claim.claimed.rows.len();
+            if events > 0 {
+                // A topic may have been paused while the claim ran.
+                let topics = batches.drive_during(self.unpaused_topics()).await;
+                if !topics
+                    .as_ref()
+                    .is_ok_and(|topics| *topics == claim.request.filter.topics)
+                {
+                    request = claim.request;
+                    let sequences = claim.claimed.sequences();
+                    batches
+                        .drive_during(store.release(request.lease.token, &sequences))
+                        .await?;
+                    request.filter.topics = topics?;
+                    request.lease.token = Uuid::now_v7();
+                    continue;
+                }
+            }
+            telemetry::record_claim(store.outbox(), events, claim.duration);
+            if claim.request.scan.window.is_none() {
+                self.planner().record_scan_end(claim.claimed.scanned_to);
+            }
+            return Ok(claim);
+        }
+    }
+
+    /// Runs a claim. Unless the relay is stopping, retries after a conflict with another session,
+    /// and after an error for which the store has replaced the pool's connections.
+    async fn execute_with_retries(&self, request: ClaimRequest) -> Result<Claim, Error> {
+        let mut delays = RETRY_DELAYS.into_iter();
+        loop {
+            let claim_lock = self.context.lock_claims().await;
+            let started_at = self.now();
+            let result = if request.filter.topics.matches_nothing() {
+                Ok(Claimed::default())
+            } else {
+                self.context.store.claim(&request).await
+            };
+            drop(claim_lock);
+            let error = match result {
+                Ok(claimed) => {
+                    return Ok(Claim {
+                        request,
+                        claimed,
+                        started_at,
+                        duration: self.now().saturating_duration_since(started_at),
+                    });
+                }
+                Err(error) => error,
+            };
+            let has_reconnected =
+                matches!(&error, Error::Database { source, .. } if is_read_only(source));
+            let may_retry = (error.is_retryable() || has_reconnected) && !self.stop.is_requested();
+            match delays.next() {
+                Some(delay) if may_retry => tokio::time::sleep(delay).await,
+                _ => return Err(error),
+            }
+        }
+    }
+
+    /// Keeps the claimed events that fit into `capacity`, and releases the others.
+    ///
+    /// The kept events are a prefix by sequence, so no lane gets a gap.
+    async fn fit_batch(
+        &self,
+        batches: &mut InFlightBatches<'_>,
+        claim: Claim,
+        capacity: Capacity,
+        kind: BatchKind,
+    ) -> Result<Batch, Error> {
+        let Claim {
+            request,
+            mut claimed,
+            started_at,
+            ..
+        } = claim;
+        let store = &self.context.store;
+        let token = request.lease.token;
+        if let Some(first) = claimed.rows.first() {
+            let sizes = claimed.rows.iter().map(|row| row.payload_bytes);
+            let kept = fitting_prefix(sizes, capacity.bytes).max(usize::from(
+                first.payload_bytes <= capacity.single_event_bytes,
+            ));
+            // If the first event does not fit, the pipeline must wait until there is room for it.
+            let expected_bytes = match kept {
+                0 => first.payload_bytes,
+                _ => claimed.payload_bytes() / claimed.rows.len(),
+            };
+            self.planner().expect_event_bytes(expected_bytes);
+            let excess: Vec<i64> = claimed.rows.drain(kept..).map(|row| row.sequence).collect();
+            if let Some(&first_excess) = excess.first() {
+                self.planner().rewind(first_excess);
+                batches.drive_during(store.release(token, &excess)).await?;
+            }
+        }
+        Ok(Batch {
+            claimed,
+            token,
+            max_payload_bytes: request.max_payload_bytes,
+            leased_at: started_at,
+            kind,
+            probe: None,
+            isolation: None,
+        })
+    }
+}

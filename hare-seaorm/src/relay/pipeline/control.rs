@@ -1,0 +1,131 @@
+//! Decides whether each send of a batch may start, and reports outages to the circuit breaker.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use crate::delivery::{DeliveryError, SendControl};
+use crate::relay::breaker::{Destination, Outage, Recovery};
+use crate::relay::lease::Leases;
+use crate::relay::outcomes::loggable_text;
+use crate::relay::state::PipelineState;
+use crate::store::clock::Clock;
+
+/// The [`SendControl`] of one batch.
+#[derive(Debug)]
+pub(super) struct BatchControl {
+    pub(super) outbox: &'static str,
+    pub(super) clock: Clock,
+    pub(super) pipeline: Arc<PipelineState>,
+    pub(super) leases: Arc<Leases>,
+    /// The destination of each event that has one, by sequence.
+    pub(super) destinations: HashMap<i64, u64>,
+    pub(super) is_probe: bool,
+    pub(super) sends: Mutex<SendLog>,
+}
+
+/// The sequences of the events for which a decision is final.
+#[derive(Debug, Default)]
+pub(super) struct SendLog {
+    refused: HashSet<i64>,
+    reported_outages: HashSet<i64>,
+}
+
+impl BatchControl {
+    pub(super) fn destination(&self, sequence: i64) -> Destination {
+        self.destinations.get(&sequence).copied()
+    }
+
+    /// Returns whether [`may_start`](SendControl::may_start) has returned `false` for the event.
+    pub(super) fn was_refused(&self, sequence: i64) -> bool {
+        self.sends.lock().refused.contains(&sequence)
+    }
+
+    /// Opens the circuit of the event's destination. Does nothing for an event that was reported.
+    pub(super) fn record_outage(&self, sequence: i64, topic: &str, error: &DeliveryError) {
+        if !self.sends.lock().reported_outages.insert(sequence) {
+            return;
+        }
+        let outage = Outage {
+            topic,
+            retry_after: error.wait(),
+            possible_cause: error.is_busy().then_some(sequence),
+            is_probe: self.is_probe,
+        };
+        let destination = self.destination(sequence);
+        let now = self.clock.monotonic();
+        let delay = self
+            .pipeline
+            .breaker
+            .lock()
+            .record_outage(destination, outage, now);
+        if let Some(delay) = delay {
+            tracing::warn!(
+                name: "hare.receiver_unavailable", target: "hare_seaorm::relay::serve",
+                outbox = self.outbox,
+                receiver = self.pipeline.receiver.name,
+                topic,
+                error = loggable_text(error),
+                "the receiver is unavailable; retrying in {delay:?}"
+            );
+        }
+    }
+
+    /// Records that the event's destination has responded. If this is a probe, closes its circuit.
+    pub(super) fn record_response(&self, sequence: i64) {
+        if !self.is_probe {
+            return;
+        }
+        let now = self.clock.monotonic();
+        let recovery = self
+            .pipeline
+            .breaker
+            .lock()
+            .close(self.destination(sequence), now);
+        if let Some(Recovery { topic, downtime }) = recovery {
+            tracing::info!(
+                name: "hare.receiver_available", target: "hare_seaorm::relay::serve",
+                outbox = self.outbox,
+                receiver = self.pipeline.receiver.name,
+                topic,
+                away_ms = u64::try_from(downtime.as_millis()).unwrap_or(u64::MAX),
+                "the receiver is available again after {downtime:?}"
+            );
+        }
+    }
+
+    /// Keeps an unsent event out of the next claims if its circuit is open. Returns a delay if the
+    /// event must be deferred to that end.
+    pub(super) fn exclude(&self, sequence: i64, topic: &str) -> Option<Duration> {
+        let now = self.clock.monotonic();
+        self.pipeline
+            .breaker
+            .lock()
+            .exclude(self.destination(sequence), topic, now)
+    }
+}
+
+impl SendControl for BatchControl {
+    fn may_start(&self, sequence: i64) -> bool {
+        let is_available = self.is_probe
+            || !self
+                .pipeline
+                .breaker
+                .lock()
+                .is_open(self.destination(sequence));
+        let mut sends = self.sends.lock();
+        // A refusal is final, even if a late renewal succeeds or the circuit closes.
+        if !is_available || !self.leases.holds(sequence) {
+            sends.refused.insert(sequence);
+        }
+        !sends.refused.contains(&sequence)
+    }
+
+    fn send_failed(&self, sequence: i64, topic: &str, error: &DeliveryError) {
+        if error.stops_sends() {
+            self.record_outage(sequence, topic, error);
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! The state that a relay keeps from one poll or run to the next.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+
+use parking_lot::Mutex;
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
+
+use super::breaker::CircuitBreaker;
+use super::horizon::HorizonCache;
+use super::lease::SpareConnection;
+use super::pauses::PauseCache;
+use super::planner::ClaimPlanner;
+use super::suspects::{SendLock, Suspects};
+use crate::delivery::{ReceiverSpec, Receivers};
+use crate::outbox::topics::TopicFilter;
+use crate::store::backlog::ReceiverBacklog;
+use crate::store::deadline::{LastRoundTrip, TimedOut};
+
+/// The state that all pipelines of a relay share.
+#[derive(Debug, Default)]
+pub(super) struct RelayState {
+    /// One entry per receiver. Never empty.
+    pub(super) pipelines: Vec<Arc<PipelineState>>,
+    /// The number of runs that have started and not ended.
+    pub(super) runs: AtomicUsize,
+    /// The index of the pipeline with which `poll_once` starts, so that receivers take turns.
+    pub(super) first_to_poll: AtomicUsize,
+    /// Set once the outbox table is known to have a supported format.
+    pub(super) format_checked: OnceCell<()>,
+    /// Whether `hare_attempt` exists. Looked up at the first failure.
+    pub(super) has_attempts_table: OnceCell<bool>,
+    pub(super) horizons: HorizonCache,
+    pub(super) pauses: PauseCache,
+    pub(super) send_lock: SendLock,
+    pub(super) spare_connection: SpareConnection,
+    pub(super) timed_out: TimedOut,
+    pub(super) last_round_trip: LastRoundTrip,
+}
+
+impl RelayState {
+    pub(super) fn new(receivers: Receivers) -> Self {
+        let pipelines = receivers.resolve().into_iter().map(PipelineState::new);
+        Self {
+            pipelines: pipelines.map(Arc::new).collect(),
+            ..Self::default()
+        }
+    }
+}
+
+/// The state of one receiver's pipeline.
+#[derive(Debug)]
+pub(super) struct PipelineState {
+    pub(super) receiver: ReceiverSpec,
+    pub(super) breaker: Mutex<CircuitBreaker>,
+    pub(super) planner: Mutex<ClaimPlanner>,
+    pub(super) suspects: Suspects,
+    pub(super) status: Mutex<PipelineStatus>,
+}
+
+impl PipelineState {
+    fn new(receiver: ReceiverSpec) -> Self {
+        Self {
+            receiver,
+            breaker: Mutex::default(),
+            planner: Mutex::default(),
+            suspects: Suspects::default(),
+            status: Mutex::default(),
+        }
+    }
+
+    /// Returns those of `topics` that are routed to this receiver.
+    pub(super) fn topics_within(&self, topics: &TopicFilter) -> TopicFilter {
+        TopicFilter {
+            routes: self.receiver.routes.clone(),
+            ..topics.clone()
+        }
+    }
+}
+
+/// The facts about a pipeline that health checks report.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct PipelineStatus {
+    /// The number of events that are claimed and not yet settled.
+    pub(super) in_flight: usize,
+    /// The pipeline claims nothing before this time, when its rate limit has a token again.
+    pub(super) rate_limited_until: Option<Instant>,
+    /// When the last claim failed. `None` if it succeeded.
+    pub(super) claim_failed_at: Option<Instant>,
+    /// When the last batch ended with an error. `None` if it was settled.
+    pub(super) batch_failed_at: Option<Instant>,
+    /// The last measurement.
+    pub(super) backlog: Option<ReceiverBacklog>,
+}

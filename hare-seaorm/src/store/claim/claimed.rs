@@ -1,0 +1,159 @@
+//! The result of a claim, and the decoding of its rows.
+
+use std::collections::HashSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use itertools::Itertools;
+use sea_orm::prelude::DateTimeUtc;
+use sea_orm::{DbErr, QueryResult};
+use uuid::Uuid;
+
+use crate::error::panic_message;
+use crate::event::OutboxEvent;
+use crate::store::run::{count, sequence};
+
+/// The events that a claim has leased.
+#[derive(Default)]
+pub(crate) struct Claimed {
+    /// In sequence order.
+    pub(crate) rows: Vec<ClaimedRow>,
+    /// The database's time at the claim.
+    pub(crate) claimed_at: DateTimeUtc,
+    /// The number of heads that the claim found, including those that did not fit.
+    pub(crate) found_heads: usize,
+    /// The last sequence that the claim searched among the events without a due time. `None` if it
+    /// searched them all, or if the position is unknown.
+    pub(crate) scanned_to: Option<i64>,
+}
+
+impl Claimed {
+    pub(super) fn new(
+        rows: Vec<QueryResult>,
+        found_heads: usize,
+        scanned_to: Option<i64>,
+    ) -> Result<Self, DbErr> {
+        let claimed_at = rows.first().map(|row| row.try_get("", "hare_claimed_at"));
+        let claimed_at = claimed_at.transpose()?.unwrap_or_default();
+        let rows = rows.into_iter().map(ClaimedRow::new);
+        let mut rows = rows.collect::<Result<Vec<_>, DbErr>>()?;
+        rows.sort_unstable_by_key(|row| row.sequence);
+        Ok(Self {
+            rows,
+            claimed_at,
+            found_heads,
+            scanned_to,
+        })
+    }
+
+    pub(crate) fn sequences(&self) -> Vec<i64> {
+        self.rows.iter().map(|row| row.sequence).collect()
+    }
+
+    /// Returns the sequence of the first event of each lane, in order.
+    pub(crate) fn head_sequences(&self) -> Vec<i64> {
+        let mut keys = HashSet::new();
+        self.rows
+            .iter()
+            .filter(|row| row.ordering_key.as_ref().is_none_or(|key| keys.insert(key)))
+            .map(|row| row.sequence)
+            .collect()
+    }
+
+    /// Returns the most events that the claim has of one key, and at least 1.
+    pub(crate) fn longest_lane(&self) -> usize {
+        let keys = self.rows.iter().filter_map(|row| row.ordering_key.as_ref());
+        keys.counts().into_values().max().unwrap_or(1)
+    }
+
+    /// Returns the total size of the payloads.
+    pub(crate) fn payload_bytes(&self) -> usize {
+        self.rows.iter().map(|row| row.payload_bytes).sum()
+    }
+}
+
+/// A claimed event that has not been decoded yet.
+///
+/// Decoding takes a third of a claim's time, so a pipeline does it while its next claim runs.
+pub(crate) struct ClaimedRow {
+    pub(crate) sequence: i64,
+    pub(crate) ordering_key: Option<String>,
+    pub(crate) payload_bytes: usize,
+    pub(super) columns: QueryResult,
+}
+
+impl ClaimedRow {
+    pub(super) fn new(columns: QueryResult) -> Result<Self, DbErr> {
+        let payload_bytes = count(&columns, "hare_payload_bytes")?;
+        Ok(Self {
+            sequence: sequence(&columns)?,
+            ordering_key: columns.try_get("", "ordering_key")?,
+            payload_bytes: usize::try_from(payload_bytes).unwrap_or(usize::MAX),
+            columns,
+        })
+    }
+
+    /// Decodes all columns. A decoder that panics makes the row unreadable.
+    pub(crate) fn decode<M: OutboxEvent>(self) -> DecodedRow<M> {
+        let event = catch_panic(|| M::from_query_result(&self.columns, ""));
+        let event = event.map_err(|error| {
+            let summary = self.summary();
+            Box::new(UnreadableEvent { summary, error })
+        });
+        DecodedRow {
+            sequence: self.sequence,
+            ordering_key: self.ordering_key,
+            event,
+        }
+    }
+
+    fn summary(&self) -> EventSummary {
+        let row = &self.columns;
+        EventSummary {
+            sequence: self.sequence,
+            id: row.try_get("", "id").ok(),
+            topic: row.try_get("", "topic").unwrap_or_default(),
+            ordering_key: self.ordering_key.clone(),
+            created_at: catch_panic(|| row.try_get("", "created_at")).ok(),
+            attempts: row.try_get("", "attempts").unwrap_or_default(),
+            max_attempts: row.try_get("", "max_attempts").unwrap_or_default(),
+        }
+    }
+}
+
+/// A claimed event after decoding.
+#[derive(Debug)]
+pub(crate) struct DecodedRow<M> {
+    pub(crate) sequence: i64,
+    pub(crate) ordering_key: Option<String>,
+    pub(crate) event: Result<M, Box<UnreadableEvent>>,
+}
+
+/// A row with a value that its column's Rust type cannot represent.
+#[derive(Debug)]
+pub(crate) struct UnreadableEvent {
+    pub(crate) summary: EventSummary,
+    pub(crate) error: DbErr,
+}
+
+/// The columns that are needed to record and report a failure, as far as they can be decoded.
+#[derive(Debug, Default)]
+pub(crate) struct EventSummary {
+    pub(crate) sequence: i64,
+    pub(crate) id: Option<Uuid>,
+    pub(crate) topic: String,
+    pub(crate) ordering_key: Option<String>,
+    pub(crate) created_at: Option<DateTimeUtc>,
+    pub(crate) attempts: i32,
+    pub(crate) max_attempts: Option<i32>,
+}
+
+/// Converts a panic in `decode` into an error. sqlx panics on PostgreSQL's infinite timestamps, and
+/// a custom column type can panic on any unexpected value.
+fn catch_panic<T>(decode: impl FnOnce() -> Result<T, DbErr>) -> Result<T, DbErr> {
+    catch_unwind(AssertUnwindSafe(decode)).unwrap_or_else(|panic| {
+        Err(DbErr::Type(format!(
+            "decoding a column panicked: {}",
+            panic_message(&*panic)
+        )))
+    })
+}
