@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use async_nats::jetstream::consumer::pull;
@@ -13,8 +14,10 @@ use futures_util::future::join_all;
 use hare_seaorm::delivery::{BatchLimits, DeliveryError, Receipt};
 use hare_seaorm::testing::deliveries::{Arrived, TestedDelivery};
 use hare_seaorm::testing::event;
-use hare_seaorm::{NatsDelivery, OutboxDelivery, delivery_contract, outbox};
-use hare_seaorm_tests::{free_port, freeze, unique_name, within};
+use hare_seaorm::{
+    NatsDelivery, OutboxDelivery, OutboxMessage, OutboxRelay, delivery_contract, outbox,
+};
+use hare_seaorm_tests::{Backend, TestDb, free_port, freeze, unique_name, within};
 use tempfile::TempDir;
 use tokio::sync::Mutex;
 
@@ -452,6 +455,41 @@ async fn what_the_client_had_no_room_for_in_time_is_not_sent_and_counts_nothing(
         within(delivery.deliver(&event("a", &3))).await.unwrap();
     }
     assert_eq!(stream.info().await.unwrap().state.messages, 4);
+}
+
+#[tokio::test]
+async fn a_429_stops_the_rest_of_the_batch() {
+    const REJECTION: &str =
+        r#"{"error":{"code":429,"err_code":10167,"description":"too many requests"}}"#;
+    let server = NatsServer::start().await;
+    for waits in [true, false] {
+        let t = TestDb::new(Backend::Sqlite).await;
+        let subject = unique_name();
+        let messages = (0..3).map(|number| OutboxMessage::new(subject.as_str(), &number).unwrap());
+        outbox::enqueue_many(&t.db, messages).await.unwrap();
+        // With one slot, the second event waits for the response to the first.
+        let context = narrow(&server, 1, waits).await;
+        // A subscriber stands in for an overloaded stream. On one connection, the subscription
+        // reaches the server before the events.
+        let client = context.client();
+        let mut subscriber = client.subscribe(subject).await.unwrap();
+        let published = AtomicUsize::new(0);
+        let rejecting = async {
+            while let Some(message) = subscriber.next().await {
+                published.fetch_add(1, Ordering::SeqCst);
+                let reply = message.reply.unwrap();
+                client.publish(reply, REJECTION.into()).await.unwrap();
+            }
+        };
+
+        let relay = OutboxRelay::new(t.db.clone(), NatsDelivery::with_context(context));
+        let outcome = tokio::select! {
+            outcome = within(relay.poll_once()) => outcome.unwrap(),
+            () = rejecting => panic!("the subscription has ended"),
+        };
+        assert_eq!(published.load(Ordering::SeqCst), 1, "waits: {waits}");
+        assert_eq!((outcome.claimed, outcome.released), (3, 3), "{outcome:?}");
+    }
 }
 
 #[test]

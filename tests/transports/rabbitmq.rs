@@ -10,6 +10,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use hare_seaorm::delivery::{BatchLimits, DeliveryError, Receipt};
 use hare_seaorm::outbox::{self, enqueue};
+use hare_seaorm::relay::ReceiverState;
 use hare_seaorm::testing::deliveries::{Arrived, TestedDelivery};
 use hare_seaorm::testing::event;
 use hare_seaorm::testing::wakeups::TestedWakeup;
@@ -17,6 +18,7 @@ use hare_seaorm::{
     MemoryDelivery, OutboxDelivery, OutboxMessage, OutboxRelay, OutboxWakeup, RabbitMqDelivery,
     RabbitMqWakeup, delivery_contract, wakeup_contract,
 };
+use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, unique_name, within};
 use lapin::message::Delivery;
 use lapin::options::{
@@ -29,6 +31,8 @@ use lapin::{
     ExchangeKind,
 };
 use sea_orm::DbBackend;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 
 use crate::node::{Line, Node};
@@ -403,6 +407,72 @@ async fn a_queue_that_is_full_is_waited_for() {
         usize::try_from(declared.message_count()).unwrap(),
         taken.len()
     );
+}
+
+/// Forwards one connection to the shared broker, and drops the broker's `basic.ack` frames.
+async fn forward_without_acks(listener: TcpListener) -> std::io::Result<()> {
+    const METHOD_FRAME: u8 = 1;
+    /// The class id and the method id.
+    const BASIC_ACK: [u8; 4] = [0, 60, 0, 80];
+    let (mut from_client, mut to_client) = listener.accept().await?.0.into_split();
+    let (mut from_broker, mut to_broker) = TcpStream::connect(address()).await?.into_split();
+    let responses = async {
+        // A frame is a type, a channel, the payload's size, the payload and an end marker.
+        let mut header = [0_u8; 7];
+        while from_broker.read_exact(&mut header).await.is_ok() {
+            let size = u32::from_be_bytes(header[3..].try_into().unwrap());
+            let mut rest = vec![0_u8; usize::try_from(size).unwrap() + 1];
+            from_broker.read_exact(&mut rest).await?;
+            if header[0] != METHOD_FRAME || !rest.starts_with(&BASIC_ACK) {
+                to_client.write_all(&header).await?;
+                to_client.write_all(&rest).await?;
+            }
+        }
+        Ok::<(), std::io::Error>(())
+    };
+    tokio::select! {
+        copied = tokio::io::copy(&mut from_client, &mut to_broker) => copied.map(drop),
+        result = responses => result,
+    }
+}
+
+#[tokio::test]
+async fn a_nack_opens_the_circuit_while_other_confirms_are_pending() {
+    let (t, queue) = (TestDb::new(Backend::Sqlite).await, Queue::new().await);
+    let full = unique_name();
+    let mut arguments = FieldTable::default();
+    arguments.insert("x-max-length".into(), AMQPValue::LongInt(0));
+    arguments.insert(
+        "x-overflow".into(),
+        AMQPValue::LongString("reject-publish".into()),
+    );
+    let options = QueueDeclareOptions::exclusive();
+    let declared = queue
+        .channel
+        .queue_declare(full.as_str().into(), options, arguments);
+    declared.await.unwrap();
+    // The rejected event comes first, because a nack can cover all earlier unconfirmed messages.
+    for topic in [full.as_str(), queue.name.as_str()] {
+        let message = OutboxMessage::new(topic, &1).unwrap();
+        enqueue(&t.db, message).await.unwrap();
+    }
+
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let delivery = RabbitMqDelivery::new(&url_through(listener.local_addr().unwrap().port()));
+    let relay = OutboxRelay::new(t.db.clone(), delivery).delivery_timeout(HOUR);
+    // The second event is never confirmed, so the batch cannot end. An open circuit keeps further
+    // batches from starting.
+    let is_open = async || relay.health().receivers[0].state == ReceiverState::Unavailable;
+    let checking = async {
+        assert_eq!(queue.next_body().await, "1");
+        eventually(is_open).await;
+    };
+    tokio::select! {
+        biased;
+        outcome = relay.poll_once() => panic!("the batch has ended: {outcome:?}"),
+        result = forward_without_acks(listener) => panic!("the proxy has ended: {result:?}"),
+        () = checking => {}
+    }
 }
 
 #[tokio::test]

@@ -201,8 +201,8 @@ impl NatsDelivery {
     ///
     /// The client limits the number of unacknowledged messages, so this call may have to wait for a
     /// free slot. The event is not sent if `interruption` completes first, which means that the
-    /// connection is lost or the batch has timed out. It is also not sent if the relay is stopping
-    /// or has lost the lease.
+    /// connection is lost or the batch has timed out. It is also not sent if
+    /// [`BatchLimits::may_start`] returns `false`.
     async fn publish<M: OutboxEvent>(
         &self,
         context: &Context,
@@ -213,8 +213,8 @@ impl NatsDelivery {
         loop {
             let (subject, message) = self.build_message(event)?;
             let mut publishing = pin!(context.send_publish(subject.clone(), message));
-            // Call `check_may_start` before every poll, because the relay can stop or lose the
-            // lease while the message waits for the client.
+            // Call `check_may_start` before every poll, because the relay can stop, lose the lease
+            // or learn of an outage while the message waits for the client.
             let checked_publishing = poll_fn(|task| match limits.check_may_start(event) {
                 Ok(()) => publishing.as_mut().poll(task).map(Ok),
                 Err(error) => Poll::Ready(Err(error)),
@@ -572,19 +572,27 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
         for (index, event) in events.iter().enumerate() {
             let mut publishing = pin!(self.publish(&context, event, &limits, interruption.clone()));
             // Keep collecting acknowledgements while `publishing` waits. It may be waiting for one
-            // of the client's slots, and collecting an acknowledgement frees a slot.
+            // of the client's slots, and collecting an acknowledgement frees a slot. Collect them
+            // first, so that a rejection that has already arrived stops this event.
             let published = loop {
                 tokio::select! {
                     biased;
-                    published = &mut publishing => break published,
                     Some(result) = pending_acks.next() => results.push(result),
+                    published = &mut publishing => break published,
                 }
             };
             match published {
                 Ok((subject, ack)) => {
                     let waiting =
                         wait_for_ack(&context, subject, ack, diagnose_at, interruption.clone());
-                    pending_acks.push(async move { (index, waiting.await) });
+                    let limits = &limits;
+                    pending_acks.push(async move {
+                        let result = waiting.await;
+                        if let Err(error) = &result {
+                            limits.report_failure(event, error);
+                        }
+                        (index, result)
+                    });
                 }
                 Err(error) => results.push((index, Err(error))),
             }

@@ -190,7 +190,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for RabbitMqDelivery {
         };
         let messages = events.iter().map(prepare_message).collect();
         self.publisher
-            .publish(&self.exchange, messages, limits)
+            .publish_events(&self.exchange, events, messages, limits)
             .await
     }
 

@@ -40,6 +40,8 @@ pub(super) enum PublishError {
         "the headers are too large: they have {size} bytes, but RabbitMQ's `frame_max` is {frame_max}"
     )]
     HeadersTooLong { size: usize, frame_max: usize },
+    #[error("the relay did not allow the send to start")]
+    NotStarted,
 }
 
 impl From<PublishError> for DeliveryError {
@@ -49,6 +51,7 @@ impl From<PublishError> for DeliveryError {
             | PublishError::Blocked
             | PublishError::ChannelTimedOut(_)
             | PublishError::Nacked => Self::unavailable(error),
+            PublishError::NotStarted => Self::not_started(),
             _ => Self::failed(error),
         }
     }

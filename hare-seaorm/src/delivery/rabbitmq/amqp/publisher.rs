@@ -28,6 +28,7 @@ use crate::delivery::batch::{DeliveryResult, fail_all, in_order, split_failures}
 use crate::delivery::gate::BatchPermit;
 use crate::delivery::{BatchLimits, DeliveryError, Receipt};
 use crate::logs::Chain;
+use crate::outbox::{self, OutboxEvent};
 
 /// How long to keep waiting for confirms after the broker has blocked the connection.
 const BLOCKED_GRACE: Duration = Duration::from_secs(1);
@@ -59,11 +60,29 @@ struct ChannelPool {
     runtime_alive: oneshot::Sender<()>,
 }
 
-/// The settings that all messages of one [`Publisher::publish`] call share.
-struct BatchSettings {
+/// The settings that all messages of one [`Publisher::publish_events`] call share.
+struct BatchSettings<'a, M> {
     exchange: ShortString,
     timeout: Duration,
     deadline: Instant,
+    /// The event of each message, by the message's index. Empty if the caller passed no events.
+    events: &'a [M],
+    limits: BatchLimits,
+}
+
+impl<M: OutboxEvent> BatchSettings<'_, M> {
+    fn check_may_start(&self, index: usize) -> Result<(), PublishError> {
+        match self.events.get(index) {
+            Some(event) if !self.limits.may_start(event) => Err(PublishError::NotStarted),
+            _ => Ok(()),
+        }
+    }
+
+    fn report_failure(&self, index: usize, error: &DeliveryError) {
+        if let Some(event) = self.events.get(index) {
+            self.limits.report_failure(event, error);
+        }
+    }
 }
 
 impl fmt::Debug for Publisher {
@@ -94,20 +113,38 @@ impl Publisher {
         &self,
         exchange: &str,
         messages: Vec<Result<Message, DeliveryError>>,
+        limits: BatchLimits,
+    ) -> Vec<DeliveryResult> {
+        self.publish_events::<outbox::Model>(exchange, &[], messages, limits)
+            .await
+    }
+
+    /// Like [`publish`](Self::publish), for `messages` that were built from `events`, in the same
+    /// order.
+    ///
+    /// Reports an outage to `limits` without waiting for the rest of the batch. A message is not
+    /// sent or resent if [`BatchLimits::may_start`] returns `false` for its event.
+    pub(crate) async fn publish_events<M: OutboxEvent>(
+        &self,
+        exchange: &str,
+        events: &[M],
+        messages: Vec<Result<Message, DeliveryError>>,
         mut limits: BatchLimits,
     ) -> Vec<DeliveryResult> {
         let exchange = match short_string(exchange) {
             Ok(exchange) => exchange,
             Err(error) => return fail_all(&messages, || DeliveryError::failed(error.to_string())),
         };
+        // The relay's next batch cannot start until this permit and all its clones are dropped.
+        let mut permit = limits.permit.take();
         let timeout = limits.timeout.min(MAX_TIMEOUT);
         let settings = BatchSettings {
             exchange,
             timeout,
             deadline: Instant::now() + timeout,
+            events,
+            limits,
         };
-        // The relay's next batch cannot start until this permit and all its clones are dropped.
-        let mut permit = limits.permit.take();
         // Hold the `Arc` of this publisher's send semaphore until this call returns, without
         // acquiring the semaphore. Once `permit` is dropped, the relay counts each such `Arc` as a
         // batch that only waits for confirms, and may start one additional batch for it.
@@ -125,7 +162,11 @@ impl Publisher {
             for ((index, message), outcome) in group.into_iter().zip(outcomes) {
                 match outcome {
                     Outcome::Confirmed => results.push((index, Ok(Receipt::default()))),
-                    Outcome::Failed(error) => results.push((index, Err(error.into()))),
+                    Outcome::Failed(error) => {
+                        let error = DeliveryError::from(error);
+                        settings.report_failure(index, &error);
+                        results.push((index, Err(error)));
+                    }
                     Outcome::Ambiguous => ambiguous.push((index, message)),
                 }
             }
@@ -141,9 +182,9 @@ impl Publisher {
     /// Publishes `messages` once, on one channel, and returns their outcomes in order.
     ///
     /// Drops `permit` when all messages are written, so that the relay can start its next batch.
-    async fn publish_group(
+    async fn publish_group<M: OutboxEvent>(
         &self,
-        settings: &BatchSettings,
+        settings: &BatchSettings<'_, M>,
         messages: &[(usize, Message)],
         permit: Option<BatchPermit>,
     ) -> Vec<Outcome> {
@@ -166,8 +207,13 @@ impl Publisher {
         // An element is `None` while its message is in flight.
         let mut responses: Vec<Option<Response>> = Vec::with_capacity(messages.len());
         let mut in_flight = FuturesUnordered::new();
-        for (index, (_, message)) in messages.iter().enumerate() {
-            if let Err(error) = message.check_frame_size(frame_max) {
+        for (index, (batch_index, message)) in messages.iter().enumerate() {
+            // An outage may have been reported while this batch waited for its channel, or since
+            // the message was first sent.
+            let checked = settings
+                .check_may_start(*batch_index)
+                .and_then(|()| message.check_frame_size(frame_max));
+            if let Err(error) = checked {
                 responses.push(Some(Response::Missing(error)));
                 continue;
             }
@@ -187,6 +233,12 @@ impl Publisher {
                 biased;
                 next = in_flight.next() => match next {
                     Some((index, Ok(confirm))) => {
+                        // Report a nack at once. The other confirms can take until the deadline,
+                        // and the relay would start further batches in the meantime.
+                        if matches!(confirm, Confirmation::Nack(_)) {
+                            let error = DeliveryError::from(PublishError::Nacked);
+                            settings.report_failure(messages[index].0, &error);
+                        }
                         responses[index] = Some(Response::Confirm(confirm));
                     }
                     Some((index, Err(error))) => responses[index] = Some(Response::Error(error)),
@@ -199,7 +251,7 @@ impl Publisher {
         drop(in_flight);
 
         // Check whether every message that was sent has a confirm. So far, `Missing` marks only the
-        // messages that failed `check_frame_size` above, and those were never sent.
+        // messages that failed the checks above, and those were never sent.
         let has_all_confirms = responses
             .iter()
             .all(|response| matches!(response, Some(Response::Missing(_) | Response::Confirm(_))));
