@@ -236,22 +236,24 @@ impl TaskiqDelivery {
             let (route, message) = match routed {
                 Ok((route, message)) => (route, Ok(message)),
                 // Add the error to the immediate batch, so that this event still gets a result.
-                // `publish` sends nothing for an `Err` entry and returns it unchanged, so either
-                // batch would do.
+                // The publisher sends nothing for an `Err` entry and returns it unchanged, so
+                // either batch would do.
                 Err(error) => (Route::Immediate, Err(error)),
             };
             routes.push(route);
             match route {
-                Route::Immediate => immediate.push(message),
-                Route::Delayed => delayed.push(message),
+                Route::Immediate => immediate.push((event, message)),
+                Route::Delayed => delayed.push((event, message)),
             }
         }
+        let (immediate_events, immediate): (Vec<_>, _) = immediate.into_iter().unzip();
+        let (delayed_events, delayed): (Vec<_>, _) = delayed.into_iter().unzip();
         let exchange = self.exchange.as_deref().unwrap_or("taskiq");
         // Publish delayed tasks to the default exchange, whose name is empty and which routes by
         // queue name. The delay queue is not bound to any other exchange.
         let (immediate_results, delayed_results) = join(
-            publisher.publish(exchange, immediate, limits.clone()),
-            publisher.publish("", delayed, limits),
+            publisher.publish_events(exchange, &immediate_events, immediate, limits.clone()),
+            publisher.publish_events("", &delayed_events, delayed, limits),
         )
         .await;
         let mut immediate_results = immediate_results.into_iter();

@@ -189,8 +189,9 @@ impl<M: OutboxEvent> OutboxDelivery<M> for RabbitMqDelivery {
                 .and_then(|()| self.build_message(event))
         };
         let messages = events.iter().map(prepare_message).collect();
+        let events = Vec::from_iter(events);
         self.publisher
-            .publish_events(&self.exchange, events, messages, limits)
+            .publish_events(&self.exchange, &events, messages, limits)
             .await
     }
 

@@ -66,20 +66,20 @@ struct BatchSettings<'a, M> {
     timeout: Duration,
     deadline: Instant,
     /// The event of each message, by the message's index. Empty if the caller passed no events.
-    events: &'a [M],
+    events: &'a [&'a M],
     limits: BatchLimits,
 }
 
 impl<M: OutboxEvent> BatchSettings<'_, M> {
     fn check_may_start(&self, index: usize) -> Result<(), PublishError> {
         match self.events.get(index) {
-            Some(event) if !self.limits.may_start(event) => Err(PublishError::NotStarted),
+            Some(&event) if !self.limits.may_start(event) => Err(PublishError::NotStarted),
             _ => Ok(()),
         }
     }
 
     fn report_failure(&self, index: usize, error: &DeliveryError) {
-        if let Some(event) = self.events.get(index) {
+        if let Some(&event) = self.events.get(index) {
             self.limits.report_failure(event, error);
         }
     }
@@ -127,7 +127,7 @@ impl Publisher {
     pub(crate) async fn publish_events<M: OutboxEvent>(
         &self,
         exchange: &str,
-        events: &[M],
+        events: &[&M],
         messages: Vec<Result<Message, DeliveryError>>,
         mut limits: BatchLimits,
     ) -> Vec<DeliveryResult> {
