@@ -88,7 +88,8 @@ on_every_backend! {
         let [dead, ..] = write_keys(&t, [""; 12]).await;
         kill(&t, &[dead]).await;
         let mut db = t.another_pool(1).await;
-        let is_slow = AtomicBool::new(true);
+        let slow_next_claim = Arc::new(AtomicBool::new(false));
+        let is_slow = Arc::clone(&slow_next_claim);
         db.set_metric_callback(move |info| {
             // As over a long queue that an old snapshot keeps from being cleared away.
             if is_for(&info.statement.sql, "claiming events") && is_slow.swap(false, Ordering::SeqCst) {
@@ -97,8 +98,11 @@ on_every_backend! {
         });
         let receiver = MemoryDelivery::new();
         let relay = relay(&db, receiver.clone()).batch_size(2);
-        relay.poll_once().await.unwrap();
-        relay.poll_once().await.unwrap();
+        // Claims use the cursor only after two slow rescans.
+        for _ in 0..2 {
+            slow_next_claim.store(true, Ordering::SeqCst);
+            relay.poll_once().await.unwrap();
+        }
         // Behind the place where the next begins, like one that was committed late.
         let late = receiver.take()[0].sequence;
         set(&t, late, "published_at = NULL").await;
