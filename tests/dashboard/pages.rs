@@ -1,11 +1,14 @@
 //! What the pages say.
 
+use std::time::Duration;
+
 use axum::http::StatusCode;
 use chrono::{TimeDelta, Utc};
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::capture::{ContextHeaders, with_context};
 use hare_seaorm::dashboard::Dashboard;
-use hare_seaorm::outbox;
+use hare_seaorm::delivery::DeliveryError;
+use hare_seaorm::{MemoryDelivery, OutboxRelay, outbox};
 use hare_seaorm_tests::shop::widget;
 use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
@@ -94,6 +97,21 @@ on_every_backend! {
         deliver(&t).await;
         let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
         assert_says(&page, &["<b>1 event is retrying</b> in order: <q>the bank answered 503</q>"]);
+    }
+
+    async fn a_deferred_event_is_shown_as_retrying(t: TestDb) {
+        let event = write(&t, "order", "", "fine").await;
+        let delivery = MemoryDelivery::new();
+        delivery.fail_next_with(DeliveryError::throttled("slow down", Duration::from_secs(600)));
+        OutboxRelay::new(t.db.clone(), delivery).poll_once().await.unwrap();
+        let dashboard = Dashboard::new(t.db.clone()).operator(|_| Some("ada".to_owned()));
+        let site = Site::of(dashboard).await;
+        let overview = site.page("").await;
+        assert_says(&overview, &["<b>1 event is retrying</b> in order: <q>deferred: slow down</q>"]);
+        let list = site.page("?show=events&state=retrying").await;
+        assert_says(&list, &["<span class=\"chip warn\">retrying</span>"]);
+        let page = site.page(&format!("?event={}", event.id)).await;
+        assert_says(&page, &["cannot take this event yet", "Retry now", "<b>Deferred</b>", "Next retry"]);
     }
 
     async fn events_of_several_topics_that_fail_alike_are_told_and_listed_together(t: TestDb) {

@@ -9,6 +9,9 @@ use crate::error::panic_message;
 /// The upper bound for a delay that a receiver requests with [`DeliveryError::retry_after`].
 pub(crate) const MAX_RETRY_AFTER: Duration = Duration::from_secs(60 * 60);
 
+/// The shortest wait for a throttled event. A wait of zero would make the sender spin.
+const MIN_THROTTLE_DELAY: Duration = Duration::from_millis(10);
+
 /// The reason why an event was not delivered.
 ///
 /// The constructor determines what the relay does next:
@@ -308,6 +311,12 @@ impl DeliveryError {
     /// [`throttled`](Self::throttled).
     pub fn wait(&self) -> Option<Duration> {
         self.retry_after
+    }
+
+    /// Returns how long a throttled event waits before it is sent again.
+    pub(crate) fn throttle_delay(&self) -> Duration {
+        let requested = self.retry_after.unwrap_or_default();
+        requested.clamp(MIN_THROTTLE_DELAY, MAX_RETRY_AFTER)
     }
 
     /// Returns the error message, or the type name of the source if the message is blank.

@@ -36,7 +36,8 @@ pub struct BatchLimits {
 pub(crate) trait SendControl: std::fmt::Debug + Send + Sync {
     /// Returns `true` if the send of this event may start.
     ///
-    /// After returning `false` for a sequence, it must never return `true` for that sequence.
+    /// After returning `false` for a sequence, it must not return `true` for that sequence during
+    /// the same call of the delivery.
     fn may_start(&self, sequence: i64) -> bool;
 
     /// Reports a failed send while the rest of its batch is still being sent.

@@ -69,6 +69,11 @@ impl ReceiverSpec {
             destination_of: None,
         }
     }
+
+    /// Returns whether `topic` is routed to this receiver.
+    pub(crate) fn receives(&self, topic: &str) -> bool {
+        self.routes.iter().all(|route| route.includes(topic))
+    }
 }
 
 impl fmt::Debug for ReceiverSpec {

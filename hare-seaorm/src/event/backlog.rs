@@ -32,7 +32,7 @@ pub struct Counts {
     /// The number of pending events that are not due yet, because they are delayed or waiting for a
     /// retry.
     pub waiting: u64,
-    /// The number of `waiting` events that have failed and will be retried.
+    /// The number of `waiting` events that have failed or were deferred, and will be retried.
     pub retrying: u64,
     /// The number of pending events that are blocked by a dead letter or a retrying event of their
     /// ordering key.

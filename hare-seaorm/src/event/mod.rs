@@ -5,6 +5,7 @@
 pub(crate) mod backlog;
 mod columns;
 mod dead_letter;
+pub(crate) mod deferral;
 mod erased;
 pub(crate) mod glob;
 mod headers;

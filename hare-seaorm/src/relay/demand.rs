@@ -55,6 +55,11 @@ impl Demand {
             .position(|waker| waker.topics.includes(topic))
     }
 
+    /// Returns the topics that a pipeline delivers.
+    pub(super) fn topics_of(&self, index: usize) -> &TopicFilter {
+        &self.pipelines[index].topics
+    }
+
     pub(super) fn wake(&self, index: usize) {
         self.flags.lock().woken.insert(index);
         self.set_idle(index, false);

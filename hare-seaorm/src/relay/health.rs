@@ -71,7 +71,8 @@ pub enum ReceiverState {
     RateLimited,
     /// The circuit breaker is open, for the receiver or for one of its destinations.
     Unavailable,
-    /// The last claim, or the last attempt to record outcomes, failed less than 30 s ago.
+    /// The last claim, or the last attempt to record outcomes, failed less than 30 s ago. An older
+    /// failure of a claim still counts while the next claim is running.
     PollFailed,
 }
 
@@ -153,7 +154,9 @@ impl HealthSource {
 fn receiver_health(pipeline: &PipelineState, now: Instant) -> ReceiverHealth {
     let status = *pipeline.status.lock();
     let failed_at = status.claim_failed_at.max(status.batch_failed_at);
-    let state = if failed_at.is_some_and(|at| is_recent(at, now)) {
+    // A claim that times out can take longer than `MAX_EVIDENCE_AGE`.
+    let is_retrying_claim = status.is_claiming && status.claim_failed_at.is_some();
+    let state = if is_retrying_claim || failed_at.is_some_and(|at| is_recent(at, now)) {
         ReceiverState::PollFailed
     } else if pipeline.breaker.lock().has_outage() {
         ReceiverState::Unavailable
@@ -175,4 +178,25 @@ fn receiver_health(pipeline: &PipelineState, now: Instant) -> ReceiverHealth {
 
 fn is_recent(time: Instant, now: Instant) -> bool {
     now.saturating_duration_since(time) <= MAX_EVIDENCE_AGE
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::delivery::Receivers;
+
+    #[test]
+    fn a_failed_claim_counts_for_as_long_as_its_retry_runs() {
+        let state = RelayState::new(Receivers::default());
+        let pipeline = &state.pipelines[0];
+        let failed_at = Instant::now();
+        let later = failed_at + 2 * MAX_EVIDENCE_AGE;
+        pipeline.status.lock().claim_failed_at = Some(failed_at);
+        assert_eq!(receiver_health(pipeline, later).state, ReceiverState::Idle);
+        pipeline.status.lock().is_claiming = true;
+        assert_eq!(
+            receiver_health(pipeline, later).state,
+            ReceiverState::PollFailed
+        );
+    }
 }

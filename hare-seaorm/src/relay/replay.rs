@@ -39,7 +39,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// separate relay with that receiver's delivery, without starting it. The replay uses the
     /// relay's options for topics, batch size, memory budget, concurrency, delivery timeout,
     /// retries and previous events. Its backoff delay is capped at 30 s. It obeys the rate limit of
-    /// each [`Receiver`](crate::Receiver), and the delay that an unavailable receiver requests.
+    /// each [`Receiver`](crate::Receiver), and the delay that an unavailable receiver requests. A
+    /// throttled event is retried for up to `max_unavailable` before its attempts count.
     ///
     /// Each event keeps its id and gets the header [`hare-outbox-replay`](REPLAY_HEADER). An
     /// [`Inbox`](crate::inbox::Inbox) skips the events that it has already processed. To process

@@ -12,7 +12,7 @@ use super::OutboxRelay;
 use super::breaker::Destination;
 use super::rate_limit::take_tokens;
 use crate::delivery::{
-    BatchLimits, DeliveryError, MAX_RETRY_AFTER, ReceiverSpec, SendControl, deliver_traced_batch,
+    BatchLimits, DeliveryError, MAX_RETRY_AFTER, SendControl, deliver_traced_batch,
 };
 use crate::error::Error;
 use crate::logs::Chain;
@@ -22,9 +22,6 @@ use crate::store::rate_limit::Grant;
 
 /// The cap on a replay's backoff. It is lower than a relay's, because a caller is waiting.
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
-
-/// The shortest wait for a throttled event. Without it, a delay of zero would make the replay spin.
-const MIN_THROTTLE_WAIT: Duration = Duration::from_millis(10);
 
 pub(super) struct Resender<'r, E: OutboxEntity> {
     relay: &'r OutboxRelay<E>,
@@ -36,6 +33,9 @@ pub(super) struct Resender<'r, E: OutboxEntity> {
     attempts: HashMap<i64, i32>,
     /// The failure that ends the replay, once the events before it are delivered.
     error: Option<Error>,
+    /// Whether the delivery recovered from an outage that a send reported during a round, as a
+    /// wrapper with a fallback does. Such reports then stop no sends.
+    masks_outages: bool,
 }
 
 impl<'r, E: OutboxEntity> Resender<'r, E> {
@@ -47,6 +47,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             remaining: Vec::new(),
             attempts: HashMap::new(),
             error: None,
+            masks_outages: false,
         }
     }
 
@@ -109,7 +110,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             };
             let events = round
                 .iter()
-                .filter(|event| receives(receiver, *event))
+                .filter(|event| receiver.receives(event.topic()))
                 .count();
             // Take tokens only for sends that start at once.
             let wanted = events.min(self.concurrency(round));
@@ -125,7 +126,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             };
             let mut position = 0;
             self.remaining.extend(round.extract_if(.., |event| {
-                let is_limited = receives(receiver, &*event);
+                let is_limited = receiver.receives(event.topic());
                 position += usize::from(is_limited);
                 is_limited && position > tokens
             }));
@@ -143,7 +144,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             .iter()
             .map(|pipeline| &pipeline.receiver);
         receivers
-            .filter(|receiver| round.iter().any(|event| receives(receiver, event)))
+            .filter(|receiver| round.iter().any(|event| receiver.receives(event.topic())))
             .map(|receiver| receiver.concurrency.unwrap_or(default))
             .min()
             .unwrap_or(default)
@@ -153,12 +154,10 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
     async fn send_round(&mut self, round: Vec<E::Model>) -> Vec<(E::Model, DeliveryError)> {
         let delivery = &*self.relay.delivery;
         let control = Arc::new(OutageControl::default());
-        for event in &round {
-            control
-                .0
-                .lock()
-                .destinations
-                .insert(event.sequence(), delivery.receiver_of(event.topic()));
+        if !self.masks_outages {
+            let destination =
+                |event: &E::Model| (event.sequence(), delivery.receiver_of(event.topic()));
+            control.0.lock().destinations = round.iter().map(destination).collect();
         }
         let limits = BatchLimits::new(
             self.concurrency(&round),
@@ -181,70 +180,64 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
                 failures.push((event, error));
             }
         }
+        let has_outage = failures.iter().any(|(_, error)| error.is_unavailable());
+        self.masks_outages |= !has_outage && !control.0.lock().unavailable.is_empty();
         failures
     }
 
     /// Counts the failures of a round, and returns the delay before the next round.
     fn record_failures(&mut self, failures: Vec<(E::Model, DeliveryError)>) -> Duration {
-        let options = &self.relay.options;
-        let is_overdue = options
-            .max_unavailable
-            .is_some_and(|limit| self.started_at.elapsed() > limit);
-        let mut throttle_wait: Option<Duration> = None;
-        let mut longest_backoff: Option<(Duration, i64, DeliveryError)> = None;
+        let max_unavailable = self.relay.options.max_unavailable;
+        let is_overdue = max_unavailable.is_some_and(|limit| self.started_at.elapsed() > limit);
+        let mut longest: Option<(Duration, i64, DeliveryError)> = None;
         for (event, error) in failures {
             let sequence = event.sequence();
             let event_id = event.id();
             self.remaining.push(event);
-            let requested = error.wait().unwrap_or_default().min(MAX_RETRY_AFTER);
-            if error.is_throttled() && !is_overdue {
-                let wait = requested.max(MIN_THROTTLE_WAIT);
-                throttle_wait = throttle_wait.max(Some(wait));
-                continue;
-            }
-            let attempts = self.attempts.entry(sequence).or_insert(0);
-            *attempts += 1;
-            if error.is_permanent() || *attempts >= options.max_attempts() {
+            let delay = if error.is_throttled() && !is_overdue {
+                error.throttle_delay()
+            } else if let Some(backoff) = self.count_attempt(sequence, &error) {
+                backoff
+            } else {
                 self.remaining.retain(|event| event.sequence() < sequence);
                 self.error = Some(Error::undelivered(sequence, event_id, error));
                 break;
-            }
-            let jitter = rand::random_range(-1.0..=1.0);
-            let mut backoff = options
-                .backoff(*attempts, error.wait(), jitter)
-                .min(MAX_BACKOFF);
-            if error.is_unavailable() {
-                backoff = backoff.max(requested);
-            }
-            if longest_backoff
+            };
+            if longest
                 .as_ref()
-                .is_none_or(|(longest, ..)| backoff > *longest)
+                .is_none_or(|(longest, ..)| delay > *longest)
             {
-                longest_backoff = Some((backoff, sequence, error));
+                longest = Some((delay, sequence, error));
             }
         }
-        let Some((backoff, sequence, error)) =
-            longest_backoff.filter(|_| !self.remaining.is_empty())
-        else {
-            return throttle_wait.unwrap_or_default();
+        let Some((delay, sequence, error)) = longest.filter(|_| !self.remaining.is_empty()) else {
+            return Duration::ZERO;
         };
         tracing::warn!(
             name: "hare.replay_failed", target: "hare_seaorm::relay::replay",
             outbox = self.store.outbox(),
             sequence,
             error = %Chain(&error),
-            retry_after_ms = u64::try_from(backoff.as_millis()).unwrap_or(u64::MAX),
-            "failed to replay an event; retrying in {backoff:?}"
+            retry_after_ms = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX),
+            "failed to replay an event; retrying in {delay:?}"
         );
-        backoff.max(throttle_wait.unwrap_or_default())
+        delay
     }
-}
 
-fn receives(receiver: &ReceiverSpec, event: &impl OutboxEvent) -> bool {
-    receiver
-        .routes
-        .iter()
-        .all(|route| route.includes(event.topic()))
+    /// Counts a failed attempt, and returns the backoff. Returns `None` after the last attempt.
+    fn count_attempt(&mut self, sequence: i64, error: &DeliveryError) -> Option<Duration> {
+        let options = &self.relay.options;
+        let attempts = self.attempts.entry(sequence).or_insert(0);
+        *attempts += 1;
+        if error.is_permanent() || *attempts >= options.max_attempts() {
+            return None;
+        }
+        let jitter = rand::random_range(-1.0..=1.0);
+        let backoff = options.backoff(*attempts, error.wait(), jitter);
+        let requested = error.wait().filter(|_| error.is_unavailable());
+        let requested = requested.unwrap_or_default().min(MAX_RETRY_AFTER);
+        Some(backoff.min(MAX_BACKOFF).max(requested))
+    }
 }
 
 /// Stops the sends of a round to a destination that has reported an outage.
@@ -253,7 +246,7 @@ struct OutageControl(Mutex<Outages>);
 
 #[derive(Debug, Default)]
 struct Outages {
-    /// The destination of each event, by sequence.
+    /// The destination of each event, by sequence. An event without an entry is never stopped.
     destinations: HashMap<i64, Destination>,
     unavailable: HashSet<Destination>,
 }

@@ -1,7 +1,7 @@
 //! The state that a relay keeps from one poll or run to the next.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
@@ -57,6 +57,9 @@ pub(super) struct PipelineState {
     pub(super) planner: Mutex<ClaimPlanner>,
     pub(super) suspects: Suspects,
     pub(super) status: Mutex<PipelineStatus>,
+    /// Whether the delivery recovered from the last outage that a send reported during a round. A
+    /// wrapper with a fallback does so. Only a round's results can then open a circuit.
+    pub(super) masks_outages: AtomicBool,
 }
 
 impl PipelineState {
@@ -67,6 +70,7 @@ impl PipelineState {
             planner: Mutex::default(),
             suspects: Suspects::default(),
             status: Mutex::default(),
+            masks_outages: AtomicBool::new(false),
         }
     }
 
@@ -88,6 +92,8 @@ pub(super) struct PipelineStatus {
     pub(super) rate_limited_until: Option<Instant>,
     /// When the last claim failed. `None` if it succeeded.
     pub(super) claim_failed_at: Option<Instant>,
+    /// Whether a claim step is running.
+    pub(super) is_claiming: bool,
     /// When the last batch ended with an error. `None` if it was settled.
     pub(super) batch_failed_at: Option<Instant>,
     /// The last measurement.

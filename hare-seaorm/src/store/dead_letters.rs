@@ -14,6 +14,7 @@ use super::settle::delete_clause;
 use super::sql::{Fragment, number, padded, sql, statement, table_sql, unindexed};
 use super::table::TableNames;
 use super::topics::and_all_filters;
+use super::waiting::has_been_postponed;
 use crate::error::Error;
 use crate::event::topics::TopicFilter;
 use crate::event::{DeadLetter, OutboxEvent};
@@ -185,16 +186,20 @@ fn remove_statement(names: &TableNames, events: &[FailedEvent]) -> Statement {
 ///
 /// `prefix` precedes each column name. It is a table alias with a dot, or empty.
 fn is_in_state(names: &TableNames, prefix: &str, state: FailureState) -> Fragment {
-    let template = match state {
-        FailureState::DeadLettered => {
-            "{of}published_at IS NULL AND {of}dead_lettered_at IS NOT NULL"
-        }
-        FailureState::AwaitingRetry => {
-            "{of}published_at IS NULL AND {of}dead_lettered_at IS NULL AND {of}attempts > 0 \
-             AND {of}next_attempt_at > {now} AND {of}next_attempt_at <> {parked}"
-        }
-    };
-    table_sql!(names, template, of = Fragment::text(prefix))
+    let of = Fragment::text(prefix);
+    match state {
+        FailureState::DeadLettered => sql!(
+            "{of}published_at IS NULL AND {of}dead_lettered_at IS NOT NULL",
+            of
+        ),
+        FailureState::AwaitingRetry => table_sql!(
+            names,
+            "{of}published_at IS NULL AND {of}dead_lettered_at IS NULL AND {postponed} \
+             AND {of}next_attempt_at > {now} AND {of}next_attempt_at <> {parked}",
+            of,
+            postponed = has_been_postponed(prefix),
+        ),
+    }
 }
 
 /// Returns the condition that a row is one of `events` and is still in `state`. For `prefix`, see

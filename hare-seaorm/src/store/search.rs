@@ -19,7 +19,7 @@ use super::sql::{Fragment, inline_number, number, sql, statement, table_sql};
 use super::status::read_recorded;
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_indexed};
-use super::waiting::{due_since, has_been_due};
+use super::waiting::{due_since, has_been_due, has_been_postponed};
 use crate::error::Error;
 use crate::event::RecordedChanges;
 use crate::event::listed::ListedEvent;
@@ -45,7 +45,7 @@ const DURING_LAST_HOUR: &str = "counting events of the last hour";
 pub(crate) enum State {
     /// Neither delivered nor dead-lettered. This includes events that are being retried.
     Pending,
-    /// Pending, with at least one failed attempt.
+    /// Pending, after at least one failed attempt or deferral.
     Retrying,
     /// Dead-lettered.
     Dead,
@@ -56,14 +56,20 @@ impl State {
     /// Returns the condition that the row `o` is in this state. It repeats the predicates of the
     /// partial indexes, so that the planner can use those indexes.
     fn condition(self) -> Fragment {
-        Fragment::text(match self {
-            Self::Pending => "o.published_at IS NULL AND o.dead_lettered_at IS NULL",
-            Self::Retrying => {
-                "o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.attempts > 0"
+        match self {
+            Self::Pending => {
+                Fragment::text("o.published_at IS NULL AND o.dead_lettered_at IS NULL")
             }
-            Self::Dead => "o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL",
-            Self::Delivered => "o.published_at IS NOT NULL",
-        })
+            Self::Retrying => sql!(
+                "{pending} AND {postponed}",
+                pending = Self::Pending.condition(),
+                postponed = has_been_postponed("o."),
+            ),
+            Self::Dead => {
+                Fragment::text("o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL")
+            }
+            Self::Delivered => Fragment::text("o.published_at IS NOT NULL"),
+        }
     }
 }
 
@@ -393,16 +399,16 @@ pub(crate) struct UndeliveredCounts {
 }
 
 fn undelivered_statement(names: &TableNames) -> Statement {
-    const COLUMNS: &str =
-        "o.topic, o.attempts, o.dead_lettered_at, o.next_attempt_at, o.created_at, o.sequence";
+    const COLUMNS: &str = "o.topic, o.attempts, o.last_error, o.dead_lettered_at, o.next_attempt_at, o.created_at, o.sequence";
     statement!(
         names,
         "SELECT o.topic, COUNT(CASE WHEN o.dead_lettered_at IS NULL THEN 1 END) AS pending,\
-         \n  COUNT(CASE WHEN o.dead_lettered_at IS NULL AND o.attempts > 0 THEN 1 END) AS retrying,\
+         \n  COUNT(CASE WHEN o.dead_lettered_at IS NULL AND {postponed} THEN 1 END) AS retrying,\
          \n  COUNT(o.dead_lettered_at) AS dead,\
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN {since} END) AS due_since,\
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN o.sequence END) AS first\
          \nFROM {events} GROUP BY o.topic ORDER BY o.topic",
+        postponed = has_been_postponed("o."),
         is_due = has_been_due(names, "o"),
         since = due_since(names, "o"),
         events = undelivered_sample(names, COLUMNS),
@@ -450,17 +456,17 @@ pub(crate) struct ErrorGroup {
 /// Builds the query for the `limit` largest [`ErrorGroup`]s.
 fn errors_statement(names: &TableNames, limit: usize) -> Statement {
     const COLUMNS: &str = "o.topic, o.attempts, o.dead_lettered_at, o.last_error";
-    // `attempts > 0` excludes dead letters that an operator has retried. The retry makes them
-    // pending and resets `attempts` to 0, but keeps the old `last_error`.
+    // A dead letter that an operator has retried keeps its old `last_error`, and must not count.
     statement!(
         names,
         "SELECT o.last_error AS error, COUNT(CASE WHEN o.dead_lettered_at IS NULL THEN 1 END) AS retrying,\
          \n  COUNT(o.dead_lettered_at) AS dead, MIN(o.topic) AS topic, COUNT(DISTINCT o.topic) AS topics,\
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL THEN o.topic END) AS retrying_topic,\
          \n  COUNT(DISTINCT CASE WHEN o.dead_lettered_at IS NULL THEN o.topic END) AS retrying_topics\
-         \nFROM {events} WHERE o.last_error IS NOT NULL AND (o.attempts > 0 OR o.dead_lettered_at IS NOT NULL)\
+         \nFROM {events} WHERE o.last_error IS NOT NULL AND ({postponed} OR o.dead_lettered_at IS NOT NULL)\
          \nGROUP BY o.last_error ORDER BY COUNT(*) DESC, o.last_error LIMIT {limit}",
         events = undelivered_sample(names, COLUMNS),
+        postponed = has_been_postponed("o."),
         limit = number(limit),
     )
 }
@@ -509,8 +515,8 @@ fn finished_statement(names: &TableNames, final_state: FinalState) -> Statement 
     };
     statement!(
         names,
-        "SELECT {minute} AS minute, COUNT(*) AS events, MIN({due_since}) AS due_since FROM (\
-         \n  SELECT o.{column}, o.created_at, o.next_attempt_at, o.attempts FROM {table} AS o{no_primary} WHERE {state} AND o.{column} >= {since}\
+        "SELECT {minute} AS minute, COUNT(*) AS events, MIN(o.due_since) AS due_since FROM (\
+         \n  SELECT o.{column}, {due_since} AS due_since FROM {table} AS o{no_primary} WHERE {state} AND o.{column} >= {since}\
          \n  ORDER BY o.{column} DESC LIMIT {limit}\
          \n) AS o GROUP BY 1",
         minute = epoch_minute(names.backend, column),

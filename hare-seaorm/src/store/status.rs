@@ -9,7 +9,7 @@ use super::run::{Store, count};
 use super::sql::{statement, table_sql};
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_indexed, unindexed_topic};
-use super::waiting::{due_since, has_been_due};
+use super::waiting::{due_since, has_been_due, has_been_postponed};
 use crate::error::Error;
 use crate::event::RecordedChanges;
 use crate::event::backlog::Counts;
@@ -123,7 +123,7 @@ fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
          \n  SELECT {topic} AS topic, COUNT(*) AS pending,\
          \n    COUNT(CASE WHEN o.lease_until >= {now} THEN 1 END) AS leased,\
          \n    COUNT(CASE WHEN {waits} THEN 1 END) AS waiting,\
-         \n    COUNT(CASE WHEN o.attempts > 0 AND {waits} THEN 1 END) AS retrying,\
+         \n    COUNT(CASE WHEN {postponed} AND {waits} THEN 1 END) AS retrying,\
          \n    0 AS held_back, 0 AS dead_lettered, MIN(CASE WHEN {is_due} THEN o.sequence END) AS lowest\
          \n  FROM {table} AS o{no_primary} WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
          \n  UNION ALL\
@@ -131,7 +131,7 @@ fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
          \n  FROM (\
          \n    SELECT d.ordering_key, MIN(d.sequence) AS sequence FROM {table} AS d{no_primary}\
          \n    WHERE d.published_at IS NULL AND d.ordering_key IS NOT NULL\
-         \n      AND (d.dead_lettered_at IS NULL AND d.attempts > 0 OR d.dead_lettered_at IS NOT NULL AND NOT d.releases_key)\
+         \n      AND (d.dead_lettered_at IS NULL AND {blocker_postponed} OR d.dead_lettered_at IS NOT NULL AND NOT d.releases_key)\
          \n    GROUP BY d.ordering_key\
          \n  ) AS b JOIN {table} AS o{no_primary} ON o.ordering_key = b.ordering_key AND o.sequence > b.sequence\
          \n  WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
@@ -141,6 +141,8 @@ fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
          \n) AS s",
         since = due_since(names, "f"),
         is_due = has_been_due(names, "o"),
+        postponed = has_been_postponed("o."),
+        blocker_postponed = has_been_postponed("d."),
         waits,
         topic = unindexed_topic(names.backend, "o."),
         topics = and_topics(names.backend, "o.", topics),

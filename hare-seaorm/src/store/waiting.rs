@@ -35,6 +35,7 @@ use super::sql::{
 use super::table::TableNames;
 use super::topics::and_topics;
 use crate::error::Error;
+use crate::event::deferral::DEFERRAL_PREFIX;
 use crate::event::topics::TopicFilter;
 
 /// The number of parked events that one statement scans for heads.
@@ -52,13 +53,26 @@ pub(crate) fn is_parked_until(time: DateTimeUtc) -> bool {
     time.timestamp_micros() == 253_370_764_800_000_001
 }
 
+/// Returns the condition that a row has had a failed attempt or a deferral. A dead letter that an
+/// operator has retried counts as new. `prefix` is a table alias with a dot, or empty.
+///
+/// The condition can be null, so it must not be negated.
+pub(super) fn has_been_postponed(prefix: &str) -> Fragment {
+    sql!(
+        "({of}attempts > 0 OR {of}last_error LIKE '{deferral}%')",
+        of = Fragment::text(prefix),
+        deferral = Fragment::text(DEFERRAL_PREFIX),
+    )
+}
+
 /// Returns the condition that the pending row `alias` has been due at some point, that is, it was
 /// never delayed or its delay has elapsed. Events that are parked, deferred or await a retry count
 /// too.
 pub(super) fn has_been_due(names: &TableNames, alias: &str) -> Fragment {
     table_sql!(
         names,
-        "({of}.attempts > 0 OR {of}.last_error IS NOT NULL OR {of}.next_attempt_at IS NULL OR {of}.next_attempt_at <= {now} OR {of}.next_attempt_at = {parked})",
+        "({postponed} OR {of}.next_attempt_at IS NULL OR {of}.next_attempt_at <= {now} OR {of}.next_attempt_at = {parked})",
+        postponed = has_been_postponed(&format!("{alias}.")),
         of = Fragment::text(alias),
     )
 }
@@ -71,9 +85,10 @@ pub(super) fn has_been_due(names: &TableNames, alias: &str) -> Fragment {
 pub(super) fn due_since(names: &TableNames, alias: &str) -> Fragment {
     table_sql!(
         names,
-        "CASE WHEN {of}.attempts = 0 AND {of}.next_attempt_at > {of}.created_at AND {of}.next_attempt_at <> {parked}\
-         \n    AND ({of}.last_error IS NULL OR {of}.next_attempt_at <= {now})\
+        "CASE WHEN {postponed} THEN {of}.created_at\
+         \n    WHEN {of}.next_attempt_at > {of}.created_at AND {of}.next_attempt_at <> {parked}\
          \n    THEN {of}.next_attempt_at ELSE {of}.created_at END",
+        postponed = has_been_postponed(&format!("{alias}.")),
         of = Fragment::text(alias),
     )
 }

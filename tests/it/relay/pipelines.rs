@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::ReceiverState;
@@ -20,6 +21,38 @@ use super::bench::{
 
 /// The number of topics of an unavailable receiver. A claim can exclude only 512 by name.
 const MANY_TOPICS: usize = 2_000;
+
+/// Passes the events that `primary` does not accept to `secondary`.
+struct Failover {
+    primary: MemoryDelivery,
+    secondary: MemoryDelivery,
+}
+
+#[async_trait::async_trait]
+impl OutboxDelivery<Model> for Failover {
+    async fn deliver(&self, _: &Model) -> Result<Receipt, DeliveryError> {
+        unreachable!("relays and replays call `deliver_batch`")
+    }
+
+    async fn deliver_batch(
+        &self,
+        events: &[Model],
+        limits: BatchLimits,
+    ) -> Vec<Result<Receipt, DeliveryError>> {
+        let mut results = self.primary.deliver_batch(events, limits.clone()).await;
+        for (event, result) in events.iter().zip(&mut results) {
+            if result.is_err() {
+                let event = std::slice::from_ref(event);
+                *result = self
+                    .secondary
+                    .deliver_batch(event, limits.clone())
+                    .await
+                    .remove(0);
+            }
+        }
+        results
+    }
+}
 
 /// Makes calls hang until [`resume`](Self::resume) is called.
 #[derive(Clone, Default)]
@@ -344,7 +377,7 @@ on_every_backend! {
         assert_eq!(sequences(&received.take()), [other_key, keyless]);
         let deferred = row(&t, throttled).await;
         assert_eq!((deferred.attempts, deferred.claims, deferred.lease_token), (0, 0, None));
-        assert_eq!(deferred.last_error.as_deref(), Some("slow down"));
+        assert_eq!(deferred.last_error.as_deref(), Some("deferred: slow down"));
         assert_eq!(t.count("hare_attempt").await, 0);
         assert_eq!(relay.health().receivers[0].state, ReceiverState::Idle);
 
@@ -367,6 +400,47 @@ on_every_backend! {
         let backlog = relay.backlog().await.unwrap();
         assert_eq!(backlog.pending, 1);
         assert!(backlog.oldest_pending_age > Some(99 * SECOND), "{backlog:?}");
+
+        set(&t, event, &format!("next_attempt_at = {}", at(&t, -1.0))).await;
+        let backlog = relay.backlog().await.unwrap();
+        assert!(backlog.oldest_pending_age > Some(99 * SECOND), "due again: {backlog:?}");
+    }
+
+    async fn a_wrapper_can_fall_back_when_its_primary_is_unavailable(t: TestDb) {
+        let keys = ["a", "b", "a", "", "b", "a"];
+        let secondary = MemoryDelivery::new();
+        let primary = MemoryDelivery::new();
+        primary.fail_when(|_: &Model| Some(DeliveryError::unavailable("connection refused")));
+        let delivery = Failover { primary, secondary: secondary.clone() };
+        let relay = relay(&t.db, delivery).concurrency(1);
+        let received = || {
+            let mut events = secondary.take();
+            events.sort_by_key(|event| event.ordering_key.clone());
+            sequences(&events)
+        };
+        for _ in 0..2 {
+            let [a1, b1, a2, keyless, b2, a3] = write_keys(&t, keys).await;
+            assert_eq!(relay.poll_once().await.unwrap().delivered, 6);
+            assert_eq!(received(), [keyless, a1, a2, a3, b1, b2]);
+            assert_eq!(relay.health().receivers[0].state, ReceiverState::Idle);
+        }
+        assert_eq!(within(relay.replay().into_future()).await.unwrap(), 12);
+        assert_eq!(received().len(), 12);
+    }
+
+    async fn an_operator_sees_and_retries_a_deferred_event(t: TestDb) {
+        let events = write_keys(&t, ["a", "a"]).await;
+        let received = MemoryDelivery::new();
+        received.fail_next_with(DeliveryError::throttled("slow down", 10 * MINUTE));
+        let relay = relay(&t.db, received.clone());
+        assert_eq!(relay.poll_once().await.unwrap().delivered, 0);
+
+        let admin = OutboxAdmin::new(t.db.clone());
+        let counts = admin.status().await.unwrap().total;
+        assert_eq!((counts.pending, counts.retrying, counts.held_back), (2, 1, 1));
+        assert_eq!(admin.retry_waiting().await.unwrap(), 1);
+        relay.flush(100).await.unwrap();
+        assert_eq!(sequences(&received.take()), events);
     }
 
     async fn an_event_that_stays_throttled_fails_after_max_unavailable(t: TestDb) {

@@ -257,7 +257,9 @@ impl Output {
             extra_fields.push(("Blocks key", describe_key_blocking(event)));
         }
         if let Some(waits_for) = &shown.waits_for {
-            extra_fields.push(("Reason", explain_wait(waits_for, event.id, event.attempts)));
+            let last_error = event.last_error.as_deref();
+            let reason = explain_wait(waits_for, event.id, event.attempts, last_error);
+            extra_fields.push(("Reason", reason));
         }
         if let Some(WaitsFor::Earlier {
             event: blocker,
@@ -265,7 +267,8 @@ impl Output {
             ..
         }) = &shown.waits_for
         {
-            let reason = explain_wait(waits_for, blocker.id, blocker.attempts);
+            let last_error = blocker.last_error.as_deref();
+            let reason = explain_wait(waits_for, blocker.id, blocker.attempts, last_error);
             extra_fields.push(("Blocking event", reason));
         }
         for attempt in &shown.failed_attempts {

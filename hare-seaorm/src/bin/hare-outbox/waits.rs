@@ -9,7 +9,12 @@ use crate::text::{
 };
 
 /// Explains why the event `id`, which has failed `attempts` times, has not been delivered.
-pub(crate) fn explain_wait(waits_for: &WaitsFor, id: Uuid, attempts: i32) -> String {
+pub(crate) fn explain_wait(
+    waits_for: &WaitsFor,
+    id: Uuid,
+    attempts: i32,
+    last_error: Option<&str>,
+) -> String {
     match waits_for {
         WaitsFor::Outcome { relay, lease_until } => format!(
             "in flight: relay {} holds the lease until {}; if it has crashed, another relay takes over then",
@@ -24,6 +29,12 @@ pub(crate) fn explain_wait(waits_for: &WaitsFor, id: Uuid, attempts: i32) -> Str
                 "failed attempt",
                 "failed attempts"
             )
+        ),
+        // Only a deferral delays an event that has an error and no failed attempt.
+        WaitsFor::Time { due_at } if last_error.is_some() => format!(
+            "retry at {}, because the receiver cannot take the event yet; to retry now, run \
+             `hare-outbox retry`",
+            format_time(*due_at)
         ),
         WaitsFor::Time { due_at } => format!("scheduled for {}", format_time(*due_at)),
         // Do not suggest `hare-outbox resume`, which cannot end the pause of a replay.

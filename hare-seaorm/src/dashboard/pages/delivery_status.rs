@@ -8,11 +8,14 @@ use crate::dashboard::format::{error_preview, pluralize, relative_time, truncate
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::view::View;
+use crate::event::deferral::is_deferral;
 
 /// The facts about an undelivered event that [`explain_status`] needs.
 pub(super) struct UndeliveredEvent<'a> {
     pub(super) id: Uuid,
     pub(super) attempts: i32,
+    /// Whether the relay last postponed the event without counting an attempt.
+    pub(super) is_deferred: bool,
     /// The last error to show. `None` if there is none, or if the caller shows it itself.
     pub(super) last_error: Option<&'a str>,
     pub(super) waits_for: &'a WaitsFor,
@@ -39,6 +42,13 @@ pub(super) fn explain_status(
             pluralize(attempts, "attempt", "attempts"),
             view.retry_button("Retry", "dead", &id),
             view.action_button("Delete\u{2026}", &delete_params)
+        ),
+        WaitsFor::Time { due_at } if event.is_deferred => html!(
+            "{}<p>The receiver cannot take this event yet. The next retry is {}.</p>\
+             <div class=\"acts\">{}</div>",
+            error,
+            relative_time(*due_at, now),
+            view.retry_button("Retry now", "retrying", &id)
         ),
         WaitsFor::Time { due_at } if attempts > 0 => html!(
             "{}<p>{} failed. The next retry is {}.</p><div class=\"acts\">{}</div>",
@@ -72,6 +82,7 @@ pub(super) fn explain_status(
             let blocking_event = UndeliveredEvent {
                 id: earlier.id,
                 attempts: earlier.attempts,
+                is_deferred: is_deferral(earlier.last_error.as_deref()),
                 last_error: None,
                 waits_for,
             };

@@ -18,6 +18,7 @@ use crate::dashboard::json::{JsonObject, pretty_print};
 use crate::dashboard::payload::{CapturedChange, FieldDiff};
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
+use crate::event::deferral::{has_been_postponed, is_deferral};
 use crate::outbox::{self, Status};
 use crate::store::search::SearchFilter;
 
@@ -52,7 +53,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         // status can still change.
         shown.waits_for.is_some().then(|| html!(" data-live")),
         event.topic,
-        status_chip(view, shown.status, event.attempts),
+        status_chip(view, shown.status, is_retrying(&shown)),
         status_section(view, &shown, now),
         payload_section(event),
         timeline_section(&shown, now),
@@ -116,6 +117,7 @@ fn status_section(view: &View<'_>, shown: &ShownEvent, now: DateTimeUtc) -> Opti
     let event = UndeliveredEvent {
         id: shown.event.id,
         attempts: shown.event.attempts,
+        is_deferred: is_deferral(shown.event.last_error.as_deref()),
         last_error: shown.event.last_error.as_deref(),
         waits_for,
     };
@@ -249,6 +251,7 @@ fn failure_steps(shown: &ShownEvent) -> Vec<TimelineStep> {
     let is_last_error_listed = previous_error.is_some() && previous_error == last_error;
     if has_failed && !is_last_error_listed {
         let label = match event.attempts {
+            0 if is_deferral(last_error) => "Deferred".to_owned(),
             0 => "Failed previously".to_owned(),
             1 => "Failed once".to_owned(),
             times => format!("Failed {times} times"),
@@ -263,7 +266,7 @@ fn failure_steps(shown: &ShownEvent) -> Vec<TimelineStep> {
 fn next_step(shown: &ShownEvent) -> Option<TimelineStep> {
     let step = |label: &str, time: Option<DateTimeUtc>| TimelineStep::new("next", label, time);
     Some(match shown.waits_for.as_ref()? {
-        WaitsFor::Time { due_at } if shown.event.attempts > 0 => step("Next retry", Some(*due_at)),
+        WaitsFor::Time { due_at } if is_retrying(shown) => step("Next retry", Some(*due_at)),
         WaitsFor::Time { due_at } => step("Scheduled", Some(*due_at)),
         WaitsFor::Outcome { relay, lease_until } => {
             step("In flight, lease expires", Some(*lease_until))
@@ -274,6 +277,10 @@ fn next_step(shown: &ShownEvent) -> Option<TimelineStep> {
         WaitsFor::Relay => step("Waiting for a relay", None),
         WaitsFor::Decision => return None,
     })
+}
+
+fn is_retrying(shown: &ShownEvent) -> bool {
+    has_been_postponed(shown.event.attempts, shown.event.last_error.as_deref())
 }
 
 /// Returns a note if a table of `total` fields or headers is truncated.

@@ -16,6 +16,7 @@ use crate::dashboard::payload::payload_summary;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::dashboard::widgets::{nav_link, text_input};
 use crate::error::Error;
+use crate::event::deferral::has_been_postponed;
 use crate::outbox::Status;
 use crate::store::search::{SearchFilter, SearchHit, State};
 
@@ -192,12 +193,12 @@ fn pagination(view: &View<'_>, results: &SearchPage, is_first_page: bool) -> Htm
 }
 
 /// Renders an event's status as a coloured label.
-pub(super) fn status_chip(view: &View<'_>, status: Status, attempts: i32) -> Html {
+pub(super) fn status_chip(view: &View<'_>, status: Status, is_retrying: bool) -> Html {
     let (class, label) = match status {
         _ if view.admin.is_audit_log() => ("", "recorded"),
         Status::Published => ("good", "delivered"),
         Status::DeadLettered => ("bad", "dead letter"),
-        Status::Pending if attempts > 0 => ("warn", "retrying"),
+        Status::Pending if is_retrying => ("warn", "retrying"),
         Status::Pending => ("", "pending"),
     };
     html!("<span class=\"chip {}\">{}</span>", class, label)
@@ -208,6 +209,7 @@ pub(super) fn status_chip(view: &View<'_>, status: Status, attempts: i32) -> Htm
 pub(super) fn event_row(view: &View<'_>, hit: &SearchHit, now: DateTimeUtc) -> Html {
     let event = &hit.event;
     let id = event.id.to_string();
+    let is_retrying = has_been_postponed(event.attempts, event.last_error.as_deref());
     let error = event
         .last_error
         .as_deref()
@@ -225,7 +227,7 @@ pub(super) fn event_row(view: &View<'_>, hit: &SearchHit, now: DateTimeUtc) -> H
             .map(|headers| header_summary(headers.as_str())),
         event.ordering_key,
         compact_time(event.created_at, now),
-        status_chip(view, event.status, event.attempts)
+        status_chip(view, event.status, is_retrying)
     )
 }
 

@@ -1,5 +1,6 @@
 //! The claim step of a pipeline: due probes first, then one batch.
 
+use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -14,7 +15,7 @@ use crate::outbox::OutboxEntity;
 use crate::outbox::topics::TopicFilter;
 use crate::relay::breaker::Probe;
 use crate::relay::planner::{Capacity, ClaimStats, NextClaim};
-use crate::relay::suspects::ISOLATED_AT_CLAIM;
+use crate::relay::suspects::{ISOLATED_AT_CLAIM, Isolation};
 use crate::relay::telemetry;
 use crate::store::budget::fitting_prefix;
 use crate::store::claim::{ClaimFilter, ClaimRequest, Claimed, Narrowing, NewLease, Scan};
@@ -28,6 +29,14 @@ pub(in crate::relay) struct ClaimStep {
     /// The number of events that the step has put in flight.
     pub(in crate::relay) events: usize,
     pub(super) next: NextClaim,
+}
+
+impl ClaimStep {
+    /// A step that claimed nothing and has no reason to try again.
+    const IDLE: Self = Self {
+        events: 0,
+        next: NextClaim::OnDemand,
+    };
 }
 
 /// A claim that the database has executed.
@@ -50,10 +59,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let format_checked = self.context.state.format_checked.get_or_try_init(check);
         batches.drive_during(format_checked).await?;
         let topics = batches.drive_during(self.unpaused_topics()).await?;
-        let mut step = ClaimStep {
-            events: 0,
-            next: NextClaim::OnDemand,
-        };
+        let mut step = ClaimStep::IDLE;
         if topics.matches_nothing() {
             return Ok(step);
         }
@@ -108,19 +114,19 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let request = self.request(self.available_events(topics), scan, capacity);
         let claim = self.execute(batches, request).await?;
 
-        let heads = claim.claimed.head_sequences();
+        let lanes = claim.claimed.lane_summary();
         let stats = ClaimStats {
             events: claim.claimed.rows.len(),
             found_heads: claim.claimed.found_heads,
-            taken_heads: heads.len(),
-            longest_lane: claim.claimed.longest_lane(),
-            position: heads.get(heads.len() / 2).copied(),
+            taken_heads: lanes.heads.len(),
+            longest_lane: lanes.longest,
+            position: lanes.heads.get(lanes.heads.len() / 2).copied(),
             was_busy,
             duration: claim.duration,
             ended_at: self.now(),
         };
         // A poll cannot schedule a rescan, so it does not keep the cursor once it has caught up.
-        let shares_queue = self.mode == Mode::Run && self.topics != TopicFilter::default();
+        let shares_queue = self.mode == Mode::Run && *self.topics != TopicFilter::default();
         let next = self
             .planner()
             .record_claim(&self.limits, &scan, &stats, shares_queue);
@@ -144,12 +150,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         topics: TopicFilter,
         capacity: Capacity,
     ) -> Result<ClaimStep, Error> {
-        let isolation = tokio::select! {
-            biased;
-            () = self.stop.requested() => {
-                return Ok(ClaimStep { events: 0, next: NextClaim::OnDemand });
-            }
-            isolation = batches.drive_during(self.state.suspects.take_one(&self.context.state.send_lock)) => isolation,
+        let Continue(isolation) = self.wait_for_isolation(batches).await else {
+            return Ok(ClaimStep::IDLE);
         };
         let mut request = self.request(
             self.available_events(topics),
@@ -183,10 +185,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             return Ok(0);
         };
         // A possible poison event must be isolated even as a probe, or it could never be sent.
-        let isolation = tokio::select! {
-            biased;
-            () = self.stop.requested() => return Ok(0),
-            isolation = batches.drive_during(self.state.suspects.take_one(&self.context.state.send_lock)) => isolation,
+        let Continue(isolation) = self.wait_for_isolation(batches).await else {
+            return Ok(0);
         };
         let is_isolated = self.isolates_events() || isolation.is_some();
         let narrowing = match probe.destination {
@@ -221,6 +221,20 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         batch.probe = Some(guard);
         batch.isolation = isolation;
         Ok(self.start_batch(batches, batch))
+    }
+
+    /// If a possible poison event is waiting, waits until it can be sent alone. Breaks if the relay
+    /// is stopping.
+    async fn wait_for_isolation(
+        &self,
+        batches: &mut InFlightBatches<'_>,
+    ) -> ControlFlow<(), Option<Isolation>> {
+        let isolation = self.state.suspects.take_one(&self.context.state.send_lock);
+        tokio::select! {
+            biased;
+            () = self.stop.requested() => Break(()),
+            isolation = batches.drive_during(isolation) => Continue(isolation),
+        }
     }
 
     async fn unpaused_topics(&self) -> Result<TopicFilter, Error> {

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -26,11 +27,14 @@ pub(super) struct BatchControl {
     pub(super) sends: Mutex<SendLog>,
 }
 
-/// The sequences of the events for which a decision is final.
+/// What is known about the sends of a batch, by sequence.
 #[derive(Debug, Default)]
 pub(super) struct SendLog {
     refused: HashSet<i64>,
+    /// The events whose outages the circuit breaker knows.
     reported_outages: HashSet<i64>,
+    /// The events whose sends have reported an outage during the current round.
+    early_outages: Vec<i64>,
 }
 
 impl BatchControl {
@@ -75,9 +79,41 @@ impl BatchControl {
 
     /// Records that the event's destination has responded. If this is a probe, closes its circuit.
     pub(super) fn record_response(&self, sequence: i64) {
-        if !self.is_probe {
-            return;
+        if self.is_probe {
+            self.close_circuit(sequence);
         }
+    }
+
+    /// Ends a round. `has_outage` is whether any of its results is an outage.
+    ///
+    /// If a send has reported an outage that the results do not confirm, a wrapper has handled the
+    /// error. This method then closes the circuits again, and returns whether that was necessary.
+    pub(super) fn retract_masked_outages(&self, has_outage: bool) -> bool {
+        let early_outages = std::mem::take(&mut self.sends.lock().early_outages);
+        if early_outages.is_empty() {
+            return false;
+        }
+        let masks_outages = &self.pipeline.masks_outages;
+        masks_outages.store(!has_outage, Ordering::Relaxed);
+        if has_outage {
+            return false;
+        }
+        let mut has_retracted = false;
+        for sequence in early_outages {
+            if self.sends.lock().reported_outages.remove(&sequence) {
+                self.close_circuit(sequence);
+                has_retracted = true;
+            }
+        }
+        has_retracted
+    }
+
+    /// Lets an event that was refused start in a later round.
+    pub(super) fn forget_refusal(&self, sequence: i64) {
+        self.sends.lock().refused.remove(&sequence);
+    }
+
+    fn close_circuit(&self, sequence: i64) {
         let now = self.clock.monotonic();
         let recovery = self
             .pipeline
@@ -124,7 +160,11 @@ impl SendControl for BatchControl {
     }
 
     fn send_failed(&self, sequence: i64, topic: &str, error: &DeliveryError) {
-        if error.stops_sends() {
+        if !error.stops_sends() {
+            return;
+        }
+        self.sends.lock().early_outages.push(sequence);
+        if !self.pipeline.masks_outages.load(Ordering::Relaxed) {
             self.record_outage(sequence, topic, error);
         }
     }

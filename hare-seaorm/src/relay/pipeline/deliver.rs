@@ -15,10 +15,10 @@ use sea_orm::prelude::DateTimeUtc;
 use super::Pipeline;
 use super::control::BatchControl;
 use crate::delivery::{
-    BatchLimits, BatchPermit, DeliveryError, MAX_RETRY_AFTER, Receipt, SendControl, StopSignal,
-    deliver_traced_batch,
+    BatchLimits, BatchPermit, DeliveryError, Receipt, SendControl, StopSignal, deliver_traced_batch,
 };
 use crate::error::Error;
+use crate::event::deferral::{DEFERRAL_PREFIX, is_deferral};
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::breaker::Destination;
 use crate::relay::lane::Lane;
@@ -33,9 +33,6 @@ const MAX_TOKEN_WAIT: Duration = Duration::from_secs(1);
 
 /// How long a pipeline claims nothing after it failed to read its rate limit.
 const TOKEN_ERROR_BACKOFF: Duration = Duration::from_secs(5);
-
-/// The shortest deferral. Without it, a delay of zero would make the pipeline spin.
-const MIN_DEFERRAL: Duration = Duration::from_millis(10);
 
 type SendResult = Result<Receipt, DeliveryError>;
 
@@ -191,15 +188,27 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             .with_send_control(Arc::clone(&self.control) as Arc<dyn SendControl>)
             .with_permit(permit);
         let results = deliver_traced_batch(&*context.delivery, &events, limits).await;
+        let mut errors = results.iter().filter_map(|result| result.as_ref().err());
+        let has_outage = errors.any(DeliveryError::is_unavailable);
+        let has_retracted = self.control.retract_masked_outages(has_outage);
         let results = self.blame_busy_events(&events, results);
 
         let mut ended_lanes = HashSet::new();
+        let mut refused_in_error = Vec::new();
         for ((index, event), result) in zip(lane_indexes, events).zip(results) {
             let is_blocked = ended_lanes.contains(&index);
+            if has_retracted && result.as_ref().is_err_and(DeliveryError::is_not_started) {
+                refused_in_error.push((index, event));
+                continue;
+            }
             if result.is_err() {
                 ended_lanes.insert(index);
             }
             self.record_result(event, result, is_blocked);
+        }
+        for (index, event) in refused_in_error.into_iter().rev() {
+            self.control.forget_refusal(event.sequence());
+            self.lanes[index].push_front(event);
         }
         for index in ended_lanes {
             self.outcomes.release(self.lanes[index].drain(..));
@@ -266,14 +275,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         if is_blocked || (error.is_unavailable() && !self.is_overdue(due_since(&event))) {
             self.release_unsent(&event);
         } else if error.is_throttled() && !self.is_overdue(throttled_since(&event)) {
-            self.outcomes.deferred.push(Deferral {
-                sequence,
-                reason: storable_text(&error.text_with_answer()),
-                delay: error
-                    .wait()
-                    .unwrap_or_default()
-                    .clamp(MIN_DEFERRAL, MAX_RETRY_AFTER),
-            });
+            self.defer(sequence, &error.text_with_answer(), error.throttle_delay());
         } else {
             self.outcomes.failed.push((event, error));
         }
@@ -284,12 +286,16 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         let sequence = event.sequence();
         match self.control.exclude(sequence, event.topic()) {
             None => self.outcomes.released.push(sequence),
-            Some(delay) => self.outcomes.deferred.push(Deferral {
-                sequence,
-                reason: "the event was not sent: its destination is unavailable".to_owned(),
-                delay,
-            }),
+            Some(delay) => self.defer(sequence, "the destination is unavailable", delay),
         }
+    }
+
+    fn defer(&mut self, sequence: i64, reason: &str, delay: Duration) {
+        self.outcomes.deferred.push(Deferral {
+            sequence,
+            reason: storable_text(&format!("{DEFERRAL_PREFIX}{reason}")),
+            delay,
+        });
     }
 
     /// Returns whether an event that has waited since `time` has exceeded `max_unavailable`.
@@ -301,13 +307,19 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
 }
 
 /// Returns when the event was written or, if that is later, when it last became due.
+///
+/// Ignores a due time that a deferral has set. Otherwise an event that is always deferred would
+/// never become overdue.
 fn due_since(event: &impl OutboxEvent) -> DateTimeUtc {
     let created_at = event.created_at();
+    if is_deferral(event.last_error()) {
+        return created_at;
+    }
     created_at.max(event.next_attempt_at().unwrap_or(created_at))
 }
 
-/// Like [`due_since`], but ignores a due time that an earlier deferral may have set. Otherwise an
-/// event that is always throttled would never become overdue.
+/// Like [`due_since`], but also ignores a due time that a failure has set. An event that is overdue
+/// then stays overdue.
 fn throttled_since(event: &impl OutboxEvent) -> DateTimeUtc {
     if event.last_error().is_some() {
         event.created_at()

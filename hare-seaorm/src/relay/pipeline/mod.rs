@@ -52,7 +52,7 @@ pub(super) struct Pipeline<'r, E: OutboxEntity> {
     index: usize,
     state: Arc<PipelineState>,
     /// The relay's topics that are routed to this receiver.
-    topics: TopicFilter,
+    topics: &'r TopicFilter,
     limits: Limits,
     gate: BatchGate,
     stop: &'r StopSignal,
@@ -68,7 +68,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
                 context,
                 index,
                 state: Arc::clone(state),
-                topics: state.topics_within(&context.topics),
+                topics: context.demand.topics_of(index),
                 gate: BatchGate::new(limits.concurrency),
                 limits,
                 stop,
@@ -135,6 +135,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
             self.planner().batch_ended();
         }
         let started_at = self.now();
+        self.state.status.lock().is_claiming = true;
         let claiming = AssertUnwindSafe(self.claim(batches, usize::MAX)).catch_unwind();
         let step = match claiming.await {
             Ok(result) => batches.settled.keep_error(result),
@@ -147,7 +148,10 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
                 None
             }
         };
-        self.state.status.lock().claim_failed_at = step.is_none().then(|| self.now());
+        let mut status = self.state.status.lock();
+        status.is_claiming = false;
+        status.claim_failed_at = step.is_none().then(|| self.now());
+        drop(status);
         let next_claim = step.map_or_else(|| self.retry_time(), |step| step.next);
         schedule.record_claim(started_at, next_claim);
     }

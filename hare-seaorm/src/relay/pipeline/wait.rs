@@ -107,7 +107,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let horizon = context.options.poll_interval;
         let next_due = context
             .store
-            .next_due(&self.topics, schedule.due_checked_at, horizon);
+            .next_due(self.topics, schedule.due_checked_at, horizon);
         // If the query fails, the next poll finds the event.
         let next_due = next_due.await.ok()?;
         schedule.due_checked_at = Some(next_due.checked_at);

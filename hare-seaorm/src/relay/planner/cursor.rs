@@ -91,13 +91,16 @@ impl Cursor {
             self.resumed_duration = stats.duration;
         }
 
+        // Such a rescan has not shown that nothing is claimable between its window and the cursor.
+        let is_incomplete_rescan = scan.from == 0 && scan.window.is_some() && stats.events == 0;
         if stats.events >= scan.limit {
             self.position = stats.position.unwrap_or(0);
             self.trailing = None;
-        } else if shares_queue {
+        } else if shares_queue && !is_incomplete_rescan {
             self.trail(stats.position, now);
         } else {
             self.position = 0;
+            self.trailing = None;
         }
         if let Some(sequence) = self.rewound_to {
             self.rewind(sequence);
@@ -198,6 +201,24 @@ mod tests {
         simulation.now = rescan_at;
         assert_eq!(simulation.claim(1, 11), (3, NextClaim::At(rescan_at)));
         assert_eq!(simulation.claim(0, 0), (0, NextClaim::OnDemand));
+    }
+
+    #[test]
+    fn a_rescan_that_finds_nothing_in_its_window_resets_the_cursor() {
+        let mut simulation = Simulation::new([100, 1], true);
+        simulation.claim(100, 70);
+        simulation.claim(100, 80);
+        let mut cursor = simulation.cursor;
+        let rescan = Scan {
+            window: Some(500),
+            ..Scan::single_event()
+        };
+        let stats = ClaimStats {
+            duration: Duration::from_millis(100),
+            ..ClaimStats::new(0, 0, 0, simulation.now)
+        };
+        cursor.record(&rescan, &stats, true);
+        assert_eq!(cursor.start_claim(simulation.now), 0);
     }
 
     #[test]

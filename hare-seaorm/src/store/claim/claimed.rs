@@ -1,9 +1,8 @@
 //! The result of a claim, and the decoding of its rows.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use itertools::Itertools;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbErr, QueryResult};
 use uuid::Uuid;
@@ -49,26 +48,36 @@ impl Claimed {
         self.rows.iter().map(|row| row.sequence).collect()
     }
 
-    /// Returns the sequence of the first event of each lane, in order.
-    pub(crate) fn head_sequences(&self) -> Vec<i64> {
-        let mut keys = HashSet::new();
-        self.rows
-            .iter()
-            .filter(|row| row.ordering_key.as_ref().is_none_or(|key| keys.insert(key)))
-            .map(|row| row.sequence)
-            .collect()
-    }
-
-    /// Returns the most events that the claim has of one key, and at least 1.
-    pub(crate) fn longest_lane(&self) -> usize {
-        let keys = self.rows.iter().filter_map(|row| row.ordering_key.as_ref());
-        keys.counts().into_values().max().unwrap_or(1)
+    /// Groups the events into lanes. An event without a key is a lane of its own.
+    pub(crate) fn lane_summary(&self) -> LaneSummary {
+        let mut lengths: HashMap<&str, usize> = HashMap::new();
+        let mut heads = Vec::new();
+        for row in &self.rows {
+            let position = row.ordering_key.as_deref().map_or(1, |key| {
+                let length = lengths.entry(key).or_default();
+                *length += 1;
+                *length
+            });
+            if position == 1 {
+                heads.push(row.sequence);
+            }
+        }
+        let longest = lengths.into_values().max().unwrap_or(1);
+        LaneSummary { heads, longest }
     }
 
     /// Returns the total size of the payloads.
     pub(crate) fn payload_bytes(&self) -> usize {
         self.rows.iter().map(|row| row.payload_bytes).sum()
     }
+}
+
+/// The lanes of a claim.
+pub(crate) struct LaneSummary {
+    /// The sequence of the first event of each lane, in order.
+    pub(crate) heads: Vec<i64>,
+    /// The number of events in the longest lane, and at least 1.
+    pub(crate) longest: usize,
 }
 
 /// A claimed event that has not been decoded yet.
