@@ -54,7 +54,8 @@ jobs:
       - uses: taiki-e/install-action@v2
         with:
           tool: cargo-nextest
-      - run: scripts/test
+      - run: scripts/in-memory scripts/test
+      - run: scripts/soak applications
 
   features:
     runs-on: ubuntu-24.04
