@@ -22,5 +22,6 @@ mod rights;
 mod server_settings;
 mod tables;
 mod triggers;
+mod upsert_parameters;
 mod values;
 mod writing_methods;

@@ -1,7 +1,9 @@
 //! Adds conditions and hints to rendered statements, where sea-query's builders cannot.
 
+use sea_orm::Value;
+
 use super::insert_parts::Assignment;
-use super::sql_fragment::SqlFragment;
+use super::sql_fragment::{PARAMETER_MARKER, SqlFragment};
 
 impl SqlFragment {
     /// Adds `condition` to the `DO UPDATE` clause of a PostgreSQL upsert, so that a conflicting row
@@ -27,6 +29,11 @@ impl SqlFragment {
     /// The first assignment, `column = value`, becomes `column = IF(probe, NULL, value)`. `probe`
     /// is evaluated only for its side effects. It must never be true, or the column would be set to
     /// NULL.
+    ///
+    /// If `value` has parameters, the NULL is a parameter too. MySQL
+    /// [derives a parameter's type](https://dev.mysql.com/doc/refman/8.4/en/prepare.html) from the
+    /// other branch unless both are parameters, and a literal NULL is a binary string. Text would
+    /// then not be converted to the column's character set, and JSON would be rejected.
     ///
     /// MySQL has no `DO NOTHING`, so an upsert skips conflicting rows with assignments such as
     /// `id = id`. If all assignments have that form and `noop_column` is set, they are first
@@ -56,9 +63,13 @@ impl SqlFragment {
         let first = assignments.next()?;
         let value = Assignment::parse(&first)?.expr;
         let column_and_equals = &first.text()[..first.text().len() - value.text().len()];
-        upsert.push(&format!(
-            "{CLAUSE_PREFIX}{column_and_equals}IF({probe}, NULL, "
-        ));
+        upsert.push(&format!("{CLAUSE_PREFIX}{column_and_equals}IF({probe}, "));
+        upsert.append(if value.parameters().is_empty() {
+            Self::from_text("NULL")
+        } else {
+            Self::from_parts(PARAMETER_MARKER.to_string(), vec![Value::String(None)])
+        });
+        upsert.push(", ");
         upsert.append(value);
         upsert.push(")");
         for assignment in assignments {
@@ -132,7 +143,7 @@ mod tests {
             .to_owned();
         assert_eq!(
             rewritten_clause(DbBackend::MySql, &both),
-            "ON DUPLICATE KEY UPDATE `b` = IF(x, NULL, f(\u{0}, \u{0})), `a` = VALUES(`a`)"
+            "ON DUPLICATE KEY UPDATE `b` = IF(x, \u{0}, f(\u{0}, \u{0})), `a` = VALUES(`a`)"
         );
         let existing_condition = Expr::col(("t", "b"))
             .ne("WHERE")
