@@ -203,6 +203,12 @@ pub(crate) fn is_missing_unique_key(error: &DbErr) -> bool {
     driver_details(error).postgres_code == "42P10"
 }
 
+/// Like [`is_missing_unique_key`], for SQLite, which has no specific error code.
+pub(crate) fn is_unmatched_sqlite_conflict_target(error: &DbErr) -> bool {
+    let message = driver_details(error).message;
+    message.starts_with("ON CONFLICT clause does not match")
+}
+
 /// Returns true if a statement read the PostgreSQL setting `name`, and the setting does not exist
 /// (`undefined_object`). `name` is matched as a substring of the error message.
 pub(crate) fn is_unknown_setting(error: &DbErr, name: &str) -> bool {

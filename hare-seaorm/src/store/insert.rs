@@ -18,7 +18,7 @@ use uuid::Uuid;
 
 use super::clock::time_value;
 use crate::connection::Conn;
-use crate::error::{Error, is_duplicate, is_unknown_index};
+use crate::error::{Error, is_duplicate, is_unknown_index, is_unmatched_sqlite_conflict_target};
 use crate::event::{OutboxEntity, OutboxEvent};
 
 /// A validated event that is ready to be inserted.
@@ -260,7 +260,18 @@ async fn execute_returning<O: OutboxEntity>(
     }
     let returned = |column: O::Column| column.select_as(column.into_returning_expr(conn.backend()));
     insert.returning(Query::returning().exprs(O::Column::iter().map(returned)));
-    conn.query_all(&insert).await
+    match conn.query_all(&insert).await {
+        // SQLite checks the conflict target against the connection's cached schema, which may be
+        // older than the unique index. A query on the same connection makes it reload the schema.
+        Err(error) if is_unmatched_sqlite_conflict_target(&error) => {
+            let mut retry = conn.backend().build(&insert);
+            retry
+                .sql
+                .insert_str(0, "SELECT 1 FROM sqlite_master LIMIT 0; ");
+            conn.query_all_raw(retry).await
+        }
+        result => result,
+    }
 }
 
 /// Reads back the rows that the transaction has just inserted on MySQL. `first_sequence` is the

@@ -358,3 +358,24 @@ on_backends! { [sqlite]
         assert_eq!(t.count("hare_outbox").await, 1);
     }
 }
+
+on_backends! { [sqlite]
+    async fn a_connection_whose_schema_predates_the_unique_index_uses_it(t: TestDb) {
+        const CREATE: &str = "CREATE UNIQUE INDEX hare_outbox_idempotency_key ON hare_outbox (idempotency_key)";
+        for key in ["on a pool", "in a transaction"] {
+            let stale = t.another_pool(1).await;
+            stale.execute_unprepared("DROP INDEX hare_outbox_idempotency_key").await.unwrap();
+            t.another_pool(1).await.execute_unprepared(CREATE).await.unwrap();
+            let first = if key == "on a pool" {
+                enqueue(&stale, message("own", key)).await.unwrap()
+            } else {
+                let txn = stale.begin().await.unwrap();
+                let first = enqueue(&txn, message("own", key)).await.unwrap();
+                txn.commit().await.unwrap();
+                first
+            };
+            assert_eq!(enqueue(&stale, message("own", key)).await.unwrap().event, first.event);
+        }
+        assert_eq!(t.count("hare_outbox").await, 2);
+    }
+}
