@@ -3,6 +3,8 @@
 #
 # The rules group by `job`, because the outboxes of different services often have the same name.
 # Every relay of an outbox reports the same backlog, so those rules take the maximum.
+# A subscription is also a `receiver`. Rules about a relay sum over the label `subscription`, so that
+# one incident raises one alert.
 groups:
   - name: hare-seaorm
     rules:
@@ -56,6 +58,17 @@ groups:
           summary: The receiver {{ $labels.receiver }} is unavailable
           description: The log event `hare.receiver_unavailable` has the error.
 
+      # Only relays with subscriptions report this. If none is running, `HareOutboxRelayAbsent` fires.
+      - alert: HareOutboxSubscriptionUnserved
+        expr: max by (job, outbox, subscription) (hare_outbox_subscription_unserved) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: No relay serves the subscription {{ $labels.subscription }}
+          description: Start a relay for it, or run `hare-outbox subscriptions remove`.
+
+      # The gauge includes the dead letters of all subscriptions.
       - alert: HareOutboxDeadLetters
         expr: max by (job, outbox) (hare_outbox_dead_letters) > 0
         for: 1m
@@ -67,7 +80,7 @@ groups:
 
       # `for` is longer than the range, so that a single failure does not fire the alert.
       - alert: HareOutboxPollsFailing
-        expr: increase(hare_outbox_polls_failed_total[5m]) > 0
+        expr: sum without (subscription) (increase(hare_outbox_polls_failed_total[5m])) > 0
         for: 10m
         labels:
           severity: warning
@@ -76,7 +89,7 @@ groups:
           description: The log event `hare.poll_failed` has the error.
 
       - alert: HareOutboxLeasesLost
-        expr: increase(hare_outbox_leases_lost_total[15m]) > 0
+        expr: sum without (subscription) (increase(hare_outbox_leases_lost_total[15m])) > 0
         labels:
           severity: warning
         annotations:

@@ -172,3 +172,56 @@ tests:
             exp_annotations:
               summary: The backlog of orders keeps growing
               description: Run `hare-outbox status --by-topic --table orders`.
+
+  - name: an unserved subscription fires once until it is served, and a short gap does not
+    interval: 1m
+    input_series:
+      - series: hare_outbox_subscription_unserved{job="shop", instance="a", outbox="orders", subscription="mail"}
+        values: 0 1x6 0
+      - series: hare_outbox_subscription_unserved{job="shop", instance="b", outbox="orders", subscription="mail"}
+        values: _ 1x6 0
+      - series: hare_outbox_subscription_unserved{job="shop", instance="a", outbox="orders", subscription="search"}
+        values: 0x2 1x3 0x1
+      - series: hare_outbox_subscription_unserved{job="shop", instance="a", outbox="orders", subscription="audit"}
+        values: 0x8
+    alert_rule_test:
+      - { alertname: HareOutboxSubscriptionUnserved, eval_time: 5m, exp_alerts: [] }
+      - alertname: HareOutboxSubscriptionUnserved
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: shop, outbox: orders, subscription: mail }
+            exp_annotations:
+              summary: No relay serves the subscription mail
+              description: Start a relay for it, or run `hare-outbox subscriptions remove`.
+      - { alertname: HareOutboxSubscriptionUnserved, eval_time: 8m, exp_alerts: [] }
+
+  - name: a relay whose subscriptions fail together fires once
+    interval: 1m
+    input_series:
+      - series: hare_outbox_polls_failed_total{job="shop", instance="a", outbox="orders"}
+        values: 0x15
+      - series: hare_outbox_polls_failed_total{job="shop", instance="a", outbox="orders", subscription="mail"}
+        values: 0+1x15
+      - series: hare_outbox_polls_failed_total{job="shop", instance="a", outbox="orders", subscription="search"}
+        values: 0+1x15
+      - series: hare_outbox_leases_lost_total{job="shop", instance="a", outbox="orders"}
+        values: 0x15
+      - series: hare_outbox_leases_lost_total{job="shop", instance="a", outbox="orders", subscription="mail"}
+        values: 0 1x14
+      - series: hare_outbox_leases_lost_total{job="shop", instance="a", outbox="orders", subscription="search"}
+        values: 0 2x14
+    alert_rule_test:
+      - alertname: HareOutboxPollsFailing
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: shop, instance: a, outbox: orders }
+            exp_annotations:
+              summary: Polls of orders keep failing on a
+              description: The log event `hare.poll_failed` has the error.
+      - alertname: HareOutboxLeasesLost
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: shop, instance: a, outbox: orders }
+            exp_annotations:
+              summary: The relay for orders on a lost leases
+              description: Events may be delivered twice. Look for process stalls and a slow database.

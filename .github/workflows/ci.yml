@@ -55,7 +55,7 @@ jobs:
         with:
           tool: cargo-nextest
       - run: scripts/in-memory scripts/test
-      - run: scripts/soak applications
+      - run: scripts/soak applications --no-loco
 
   features:
     runs-on: ubuntu-24.04

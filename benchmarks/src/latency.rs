@@ -19,7 +19,7 @@ const COMMITS_PER_SECOND: u32 = 1_000;
 const WRITE_SECONDS: u32 = 5;
 
 /// The timing of one committed event.
-struct Commit {
+pub struct Commit {
     event_id: Uuid,
     /// When `enqueue` returned.
     committed_at: Instant,
@@ -28,11 +28,11 @@ struct Commit {
 }
 
 /// Enqueues one writer's share of the events at a steady rate, one event per commit.
-async fn run_writer(db: DatabaseConnection) -> Result<Vec<Commit>, DbErr> {
-    let mut ticks = tokio::time::interval(Duration::from_secs(1) * WRITERS / COMMITS_PER_SECOND);
+async fn run_writer(db: DatabaseConnection, rate: u32, seconds: u32) -> Result<Vec<Commit>, DbErr> {
+    let mut ticks = tokio::time::interval(Duration::from_secs(1) * WRITERS / rate);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     let mut commits = Vec::new();
-    for _ in 0..WRITE_SECONDS * COMMITS_PER_SECOND / WRITERS {
+    for _ in 0..seconds * rate / WRITERS {
         ticks.tick().await;
         let start = Instant::now();
         let message = OutboxMessage::new("library.loan.updated", &"x".repeat(170))?;
@@ -46,16 +46,41 @@ async fn run_writer(db: DatabaseConnection) -> Result<Vec<Commit>, DbErr> {
     Ok(commits)
 }
 
-/// Runs all writers concurrently, and returns their commits.
-async fn run_writers(db: &DatabaseConnection) -> Result<Vec<Commit>, DbErr> {
+/// Runs all writers concurrently, and returns their commits. Together they commit `rate` events a
+/// second, for `seconds` if they keep up.
+pub async fn run_writers(
+    db: &DatabaseConnection,
+    rate: u32,
+    seconds: u32,
+) -> Result<Vec<Commit>, DbErr> {
     let writers: Vec<_> = (0..WRITERS)
-        .map(|_| tokio::spawn(run_writer(db.clone())))
+        .map(|_| tokio::spawn(run_writer(db.clone(), rate, seconds)))
         .collect();
     let mut commits = Vec::new();
     for writer in writers {
         commits.extend(writer.await.map_err(to_db_err)??);
     }
     Ok(commits)
+}
+
+/// Waits until `delivery` has all events, and returns the time from each commit to its delivery.
+pub async fn wait_for_latencies(
+    commits: &[Commit],
+    delivery: &TimestampingDelivery,
+) -> Vec<Duration> {
+    while commits
+        .iter()
+        .any(|commit| delivery.delivered_at(commit.event_id).is_none())
+    {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    let latency = |commit: &Commit| {
+        let delivered_at = delivery.delivered_at(commit.event_id).unwrap();
+        // Saturate at zero, because an event can be delivered before `enqueue` returns to its
+        // writer.
+        delivered_at.saturating_duration_since(commit.committed_at)
+    };
+    commits.iter().map(latency).collect()
 }
 
 /// Returns the given percentile of `times`, which must not be empty.
@@ -79,7 +104,7 @@ pub async fn run(db: &DatabaseConnection, rounds: usize) -> Result<Vec<Compariso
     let mut commit_latency =
         Comparison::new("a commit then, at the 99th percentile", "with a relay");
     for _ in 0..rounds {
-        let commits_without_relay = run_writers(db).await?;
+        let commits_without_relay = run_writers(db, COMMITS_PER_SECOND, WRITE_SECONDS).await?;
         commit_latency.add("alone", p99_duration(&commits_without_relay));
 
         let delivery = TimestampingDelivery::default();
@@ -88,25 +113,10 @@ pub async fn run(db: &DatabaseConnection, rounds: usize) -> Result<Vec<Compariso
         // measured ones.
         relay.flush(usize::MAX).await?;
         let handle = relay.start().map_err(to_db_err)?;
-        let commits = run_writers(db).await?;
+        let commits = run_writers(db, COMMITS_PER_SECOND, WRITE_SECONDS).await?;
         commit_latency.add("with a relay", p99_duration(&commits));
-        while commits
-            .iter()
-            .any(|commit| delivery.delivered_at(commit.event_id).is_none())
-        {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let latencies = wait_for_latencies(&commits, &delivery).await;
         handle.stop().await;
-
-        let latencies: Vec<Duration> = commits
-            .iter()
-            .map(|commit| {
-                let delivered_at = delivery.delivered_at(commit.event_id).unwrap();
-                // Saturate at zero, because an event can be delivered before `enqueue` returns to
-                // its writer.
-                delivered_at.saturating_duration_since(commit.committed_at)
-            })
-            .collect();
         delivery_latency.add("median", percentile(latencies.clone(), 50));
         delivery_latency.add("99th", percentile(latencies, 99));
     }

@@ -25,6 +25,7 @@ mod receivers;
 mod relay;
 mod scaling;
 mod selection;
+mod subscriptions;
 
 use clap::{Parser, ValueEnum};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, DbBackend, DbErr};
@@ -73,6 +74,9 @@ enum Scenario {
     /// Throughput by number of relays, split of topics, pool size and rate limit, on PostgreSQL.
     #[value(name = "relay-scaling")]
     Scaling,
+    /// The throughput of 3, 10 and 30 subscriptions and the latency of 3, compared with a plain
+    /// relay.
+    Subscriptions,
 }
 
 /// Benchmarks the overhead of change capture and the performance of relays.
@@ -83,15 +87,16 @@ struct Arguments {
     #[arg(long, default_value_t = 9)]
     rounds: usize,
     /// How many events the queue holds in `relay`, `relay-long` and the variants of
-    /// `relay-scaling` that have an instant receiver.
+    /// `relay-scaling` that have an instant receiver. In `subscriptions`, the number of deliveries
+    /// per variant.
     #[arg(long, default_value_t = 20_000)]
     events: u32,
     /// How many events a relay claims at once in `relay` and `relay-long`.
     #[arg(long, default_value_t = 1_000)]
     batch_size: usize,
     /// Runs only the variants whose name contains one of these comma-separated strings. Applies to
-    /// `relay`, `relay-long`, `relay-receivers`, `relay-memory` and `relay-scaling`. The
-    /// hand-written loop of `relay` always runs.
+    /// `relay`, `relay-long`, `relay-receivers`, `relay-memory`, `relay-scaling` and
+    /// `subscriptions`. The hand-written loop of `relay` always runs.
     #[arg(long)]
     only: Option<String>,
     /// Prints one JSON object per line.
@@ -100,7 +105,8 @@ struct Arguments {
     /// The database server. The benchmark creates a database on it, and drops it afterwards.
     /// All scenarios except `capture-bulk`, `relay-latency` and `relay-scaling` also run on MariaDB
     /// and MySQL (mysql://root@127.0.0.1:3306/mysql).
-    /// `relay` and `relay-memory` also run on SQLite, in a new file: sqlite:/tmp/new.db?mode=rwc
+    /// `relay`, `relay-memory` and `subscriptions` also run on SQLite, in a new file:
+    /// sqlite:/tmp/new.db?mode=rwc
     #[arg(
         long,
         env = "HARE_TEST_POSTGRES_URL",
@@ -111,6 +117,9 @@ struct Arguments {
     /// hides their differences. MariaDB and MySQL use their server settings.
     #[arg(long)]
     synchronous_commit: bool,
+    /// Makes `subscriptions` use `ListenNotifyWakeup` instead of the default, in-process wakeup.
+    #[arg(long)]
+    listen_notify: bool,
     /// Set by `relay-memory` for its child processes. Runs this workload on the `--events` events
     /// or rows in the database at `--url`, and prints the peak memory.
     #[arg(long, hide = true)]
@@ -144,9 +153,13 @@ async fn drop_database(server: &DatabaseConnection) -> Result<(), DbErr> {
 
 /// Returns an error if the scenario cannot run on this kind of database.
 fn check_supported(scenario: Scenario, backend: DbBackend) -> Result<(), DbErr> {
-    if backend == DbBackend::Sqlite && !matches!(scenario, Scenario::Relay | Scenario::Memory) {
+    let runs_on_sqlite = matches!(
+        scenario,
+        Scenario::Relay | Scenario::Memory | Scenario::Subscriptions
+    );
+    if backend == DbBackend::Sqlite && !runs_on_sqlite {
         return Err(DbErr::Custom(
-            "on SQLite only `relay` and `relay-memory` are measured".to_owned(),
+            "on SQLite only `relay`, `relay-memory` and `subscriptions` are measured".to_owned(),
         ));
     }
     let needs_postgres = matches!(
@@ -212,7 +225,7 @@ async fn recreate_database(
 fn pool_size(scenario: Scenario) -> u32 {
     match scenario {
         Scenario::Relay | Scenario::LongTable | Scenario::Idle => pool::TYPICAL_SIZE,
-        Scenario::Latency => pool::TYPICAL_SIZE + latency::WRITERS,
+        Scenario::Latency | Scenario::Subscriptions => pool::TYPICAL_SIZE + latency::WRITERS,
         // The extra connection is for the writer.
         Scenario::Receivers => pool::TYPICAL_SIZE + 1,
         // This pool only fills the tables. The measured code opens other pools.
@@ -280,6 +293,9 @@ async fn run_scenario(
         Scenario::Receivers => receivers::run(db, rounds, selection).await,
         Scenario::Memory => memory::run(db, &url, rounds, selection).await,
         Scenario::Scaling => scaling::run(db, &url, rounds, events, selection).await,
+        Scenario::Subscriptions => {
+            subscriptions::run(db, rounds, events, selection, arguments.listen_notify).await
+        }
     }
 }
 

@@ -21,7 +21,7 @@ const STRUCT_KEYS: [&str; 2] = ["capture", "crate"];
 /// The keys of `#[hare(...)]` on a field.
 const FIELD_KEYS: [&str; 3] = ["json_with", "renamed_from", "sensitive"];
 /// The keys inside `capture(...)`.
-const CAPTURE_KEYS: [&str; 25] = [
+const CAPTURE_KEYS: [&str; 27] = [
     "app",
     "envelope",
     "exclude",
@@ -38,11 +38,13 @@ const CAPTURE_KEYS: [&str; 25] = [
     "ordering_key",
     "ordering_key_with",
     "outbox",
+    "outbox_columns",
     "payload",
     "profile",
     "removed_fields",
     "renamed_from",
     "sink",
+    "skip_unchanged",
     "strategy",
     "topic",
     "topic_with",
@@ -50,7 +52,7 @@ const CAPTURE_KEYS: [&str; 25] = [
 ];
 /// Pairs of mutually exclusive capture keys. A sink receives changes instead of events, so `sink`
 /// conflicts with the keys that format or route events.
-const CONFLICTING_KEYS: [(&str, &str); 16] = [
+const CONFLICTING_KEYS: [(&str, &str); 17] = [
     ("fields", "exclude"),
     ("topic", "topic_with"),
     ("ordering_key", "unordered"),
@@ -64,6 +66,7 @@ const CONFLICTING_KEYS: [(&str, &str); 16] = [
     ("sink", "ordering_key"),
     ("sink", "ordering_key_with"),
     ("sink", "outbox"),
+    ("sink", "outbox_columns"),
     ("sink", "topic"),
     ("sink", "topic_with"),
     ("sink", "unordered"),
@@ -139,6 +142,15 @@ pub(crate) enum ChangeHandler {
     Sink(Path),
 }
 
+/// An entry of `outbox_columns(...)`: `target = source`, or one name that stands for both.
+#[derive(Debug)]
+pub(crate) struct OutboxColumnEntry {
+    /// The field of the outbox.
+    pub(crate) target: Ident,
+    /// The field of the captured entity.
+    pub(crate) source: Ident,
+}
+
 /// The parsed `#[hare(...)]` attributes of a struct.
 ///
 /// `None` means that the key is absent or invalid. The value then comes from the entity's profile
@@ -152,7 +164,11 @@ pub(crate) struct StructAttributes {
     pub(crate) renamed_from: Vec<LitStr>,
     pub(crate) removed_fields: Vec<LitStr>,
     pub(crate) outbox: Option<Path>,
+    pub(crate) outbox_columns: Vec<OutboxColumnEntry>,
     pub(crate) history: bool,
+    pub(crate) skip_unchanged: bool,
+    /// The entries of `skip_unchanged(ignore(...))`.
+    pub(crate) ignored: Vec<Ident>,
     pub(crate) profile: Option<Path>,
     pub(crate) payload: Option<&'static str>,
     pub(crate) operations: Option<Vec<String>>,
@@ -249,6 +265,11 @@ impl StructAttributes {
                 key.expect_flag()?;
             }
             "outbox" => self.outbox = Some(key.path("Entity")?),
+            "outbox_columns" => self.outbox_columns = parse_outbox_columns(key, errors)?,
+            "skip_unchanged" => {
+                self.skip_unchanged = true;
+                self.ignored = parse_ignored(key, errors)?;
+            }
             "payload" => self.payload = Some(key.variant("payload", PAYLOADS)?),
             "operations" => {
                 let listed = key.idents("insert, update, delete")?;
@@ -359,6 +380,45 @@ impl FieldAttributes {
         seen.report_duplicates(errors);
         parsed
     }
+}
+
+/// Returns the fields in `skip_unchanged(ignore(a, b))`, or none for a bare `skip_unchanged`.
+fn parse_ignored(key: &Key, errors: &mut Accumulator) -> Result<Vec<Ident>> {
+    let mut ignored = Vec::new();
+    let mut seen = Occurrences::default();
+    for option in key.nested_keys()? {
+        if option.name == "ignore" {
+            seen.add(&option.name, option.span);
+            let fields = errors.handle(option.idents("updated_at"));
+            ignored.extend(fields.unwrap_or_default());
+        } else {
+            errors.push(option.error(
+                "is not an option of `skip_unchanged`; list fields as in \
+                 `skip_unchanged(ignore(updated_at))`",
+            ));
+        }
+    }
+    seen.report_duplicates(errors);
+    Ok(ignored)
+}
+
+/// Returns the entries of `outbox_columns(a, b = c)`. Reports and skips each malformed entry.
+fn parse_outbox_columns(key: &Key, errors: &mut Accumulator) -> Result<Vec<OutboxColumnEntry>> {
+    let listed = key.nested_keys()?;
+    if listed.is_empty() {
+        return Err(key.error("requires at least one column: `outbox_columns(tenant_id)`"));
+    }
+    let mut entries = Vec::new();
+    let mut seen = Occurrences::default();
+    for entry in &listed {
+        seen.add(&entry.name, entry.span);
+        let source = errors.handle(entry.ident_or_name("field"));
+        if let Some((target, source)) = entry.ident().cloned().zip(source) {
+            entries.push(OutboxColumnEntry { target, source });
+        }
+    }
+    seen.report_duplicates(errors);
+    Ok(entries)
 }
 
 /// Reports each entry of `listed` that is repeated or is not in `known`, and returns the names of

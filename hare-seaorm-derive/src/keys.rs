@@ -90,6 +90,26 @@ impl Key {
         Ok(value)
     }
 
+    /// Returns the identifier in `name = other`, or the key's own name if it has no value.
+    pub(crate) fn ident_or_name(&self, example: &str) -> Result<Ident> {
+        let (path, span) = match &self.meta {
+            Meta::Path(path) => (Some(path), self.span),
+            Meta::List(_) | Meta::NameValue(_) => match self.value(example)? {
+                Expr::Path(value) if value.qself.is_none() => (Some(&value.path), value.span()),
+                other => (None, other.span()),
+            },
+        };
+        path.and_then(Path::get_ident).cloned().ok_or_else(|| {
+            let problem = format!("expects an unquoted name: `{} = {example}`", self.name);
+            self.error_at(span, problem)
+        })
+    }
+
+    /// Returns the key's name as written, including any `r#`.
+    pub(crate) fn ident(&self) -> Option<&Ident> {
+        self.meta.path().get_ident()
+    }
+
     /// Returns the string literal in `name = "value"`.
     pub(crate) fn string(&self) -> Result<&LitStr> {
         let value = self.value("\"...\"")?;

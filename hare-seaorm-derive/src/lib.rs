@@ -90,6 +90,7 @@ mod template;
 /// | Option | Effect | Default |
 /// |---|---|---|
 /// | `operations(insert, update, delete)` | Selects the operations that produce events. `operations()` selects none. | All three |
+/// | `skip_unchanged`, `skip_unchanged(ignore(a, b))` | Writes no event for an [unchanged row](#unchanged-rows). | Off |
 /// | `payload = "..."` | Selects the row data: `"keys"`, `"after"` or `"before_and_after"`. | `"after"` |
 /// | `fields(a, b)` | Includes only these columns, in this order. | Every stored column that is not `sensitive` |
 /// | `exclude(a, b)` | Omits these columns. | None |
@@ -98,8 +99,8 @@ mod template;
 /// | `extend = path` | Calls a function for each change, to add payload keys, headers and outbox columns. | None |
 /// | `extend_many = path` | Like `extend`, but calls the function once per statement. | None |
 ///
-/// Under `#[sea_orm::model]`, `fields` and `exclude` can name a `belongs_to` relation, which
-/// selects its foreign key columns.
+/// Under `#[sea_orm::model]`, `fields`, `exclude` and `ignore` can name a `belongs_to` relation,
+/// which selects its foreign key columns.
 ///
 /// `fields`, `exclude` and `sensitive` affect only values. An event's `changed` list names every
 /// column that the caller set, including sensitive ones, but never contains their values.
@@ -117,11 +118,21 @@ mod template;
 /// `Option<Extension>` per change, in the same order. If a bulk write is split into chunks, the
 /// function is called once per chunk.
 ///
+/// ## Unchanged rows
+///
+/// With `skip_unchanged`, an update or upsert produces an event only for the rows in which it
+/// changes a captured column. All columns are captured unless `fields` or `exclude` omits them, so
+/// a new value in a `sensitive` column counts. The primary key and the sources of `outbox_columns`
+/// count too. To disregard other columns, list them in `skip_unchanged(ignore(updated_at))`.
+///
+/// With `history`, a change of any column is still written to `hare_history`.
+///
 /// ## Destination and behaviour
 ///
 /// | Option | Effect | Default |
 /// |---|---|---|
 /// | `outbox = path` | Writes events to this outbox entity. | `hare_seaorm::outbox::Entity` |
+/// | `outbox_columns(a, b = c)` | Copies the row's field `a` to the outbox's field `a`, and `c` to `b`. | None |
 /// | `history` | Also writes each event to `hare_history`; see [History](#history). | Off |
 /// | `sink = path` | Passes changes to this `ChangeSink` instead of an outbox. | None |
 /// | `profile = path` | Takes defaults from this `CaptureProfile`. The entity's own options override them. | None |
@@ -129,6 +140,9 @@ mod template;
 /// | `no_shadow(a, b)` | Skips these [generated methods](#generated-code). | None |
 /// | `on_pool = "..."` | Rejects (`"refuse"`) or allows (`"non_atomic"`) inserts and deletes by generic code on a plain pool. | `"refuse"` |
 /// | `strategy = "..."` | Selects how a write runs on PostgreSQL: `"auto"` or `"portable"`. | `"auto"` |
+///
+/// Each target in `outbox_columns` must be a custom field of the outbox. It must have the type of
+/// its source, or be an `Option` of that type. A `sensitive` field cannot be a source.
 ///
 /// With `on_pool = "non_atomic"`, the row and its event are written separately, so a crash between
 /// them loses the event.

@@ -77,6 +77,15 @@ impl Dialect {
             .take()
     }
 
+    /// Returns a column for Unicode text of any length.
+    pub(crate) fn text_column(&self, name: &'static str) -> ColumnDef {
+        let sql_type = match self.backend {
+            DbBackend::MySql => "longtext CHARACTER SET utf8mb4",
+            _ => "text",
+        };
+        ColumnDef::new(name).custom(sql_type).take()
+    }
+
     /// Returns a timestamp column with microsecond precision.
     pub(crate) fn timestamp_column(&self, name: &'static str) -> ColumnDef {
         ColumnDef::new(name).custom(self.timestamp_type).take()

@@ -25,7 +25,8 @@
 //! | [`previous_event_migrations`] | An index on `hare_outbox` | Gap detection (`previous_events`) |
 //! | [`history_migrations`] | `hare_history`, `hare_horizon` | The audit log |
 //! | [`inbox_migrations`] | `hare_inbox` | Deduplication in consumers |
-//! | [`rate_limit_migrations`] | `hare_rate_limit` | Receivers with a rate limit |
+//! | [`rate_limit_migrations`] | `hare_rate_limit` | Receivers and subscriptions with a rate limit |
+//! | [`subscription_migrations`] | `hare_subscription`, `hare_delivery` | Subscriptions |
 //!
 //! Concatenate the lists that your application needs. To create the table of a custom outbox, use
 //! [`OutboxTable`] in one of your own migrations.
@@ -52,6 +53,7 @@ mod m20261222_000005_hare_drop_topic_index;
 mod m20261226_000001_hare_create_horizon;
 mod m20261226_000002_hare_create_history_horizon;
 mod m20261227_000001_hare_create_rate_limit;
+mod m20261227_000002_hare_create_subscription;
 mod outbox_table;
 
 use sea_orm_migration::MigrationTrait;
@@ -154,4 +156,18 @@ pub fn inbox_migrations() -> Vec<Box<dyn MigrationTrait>> {
 #[must_use]
 pub fn rate_limit_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![Box::new(m20261227_000001_hare_create_rate_limit::Migration)]
+}
+
+/// Returns the migrations for the tables `hare_subscription` and `hare_delivery`.
+///
+/// They store the subscriptions of all outboxes in the default schema, and the state of each event
+/// in each subscription. Only applications with a `hare_seaorm::Subscription` need them, so
+/// [`migrations`] does not include them. A subscription with a rate limit also needs
+/// [`rate_limit_migrations`].
+#[doc(alias = "fan-out", alias = "consumer group")]
+#[must_use]
+pub fn subscription_migrations() -> Vec<Box<dyn MigrationTrait>> {
+    vec![Box::new(
+        m20261227_000002_hare_create_subscription::Migration,
+    )]
 }

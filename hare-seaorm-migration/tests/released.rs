@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use hare_seaorm_migration::{
     OutboxTable, history_migrations, inbox_migrations, migrations, previous_event_migrations,
-    rate_limit_migrations,
+    rate_limit_migrations, subscription_migrations,
 };
 use sea_orm_migration::prelude::*;
 use sea_orm_migration::sea_orm::{
@@ -58,6 +58,7 @@ async fn statements(backend: DbBackend, version: &str) -> String {
         previous_event_migrations(),
         history_migrations(),
         rate_limit_migrations(),
+        subscription_migrations(),
     ];
     for migration in all.iter().flatten() {
         let db = server(backend, version, migration.name().contains("_drop_"));

@@ -12,7 +12,7 @@ pub use crate::capture::declaration::template::{
     check_ordering_key, check_topic, ordering_key_pieces, topic_pieces,
 };
 pub use crate::capture::declaration::{
-    json_form, name_of_module, ordering_key_of, sensitive_key, topic_of,
+    json_form, name_of_module, ordering_key_of, outbox_column, sensitive_key, topic_of,
 };
 pub use crate::capture::{
     AnyEntity, CaptureBehavior, CaptureProfile, CapturedChange, CapturedEntity, ChangeSink, Code,
@@ -52,4 +52,27 @@ impl<E> NoOutbox for Probe<E> {}
 #[cfg(feature = "dashboard")]
 pub async fn require_table(admin: &crate::admin::OutboxAdmin) -> Result<(), crate::Error> {
     admin.require_table().await
+}
+
+/// Returns a handle for each subscription of `admin`'s outbox, ordered by name.
+///
+/// # Errors
+/// Returns an error if a topic pattern is invalid or a query fails.
+#[cfg(feature = "dashboard")]
+pub async fn each_subscription(
+    admin: &crate::admin::OutboxAdmin,
+) -> Result<Vec<crate::admin::OutboxAdmin>, crate::Error> {
+    admin.each_subscription().await
+}
+
+/// Returns whether a relay has dispatched the event to subscriptions, instead of delivering it.
+#[cfg(feature = "dashboard")]
+pub fn is_dispatched(event: &crate::outbox::Model) -> bool {
+    crate::store::search::is_dispatched(event.leased_by.as_deref())
+}
+
+/// Returns whether `last_error` was written by a deferral.
+#[cfg(feature = "dashboard")]
+pub fn is_deferral(last_error: Option<&str>) -> bool {
+    crate::event::deferral::is_deferral(last_error)
 }

@@ -67,6 +67,8 @@
 //! | Write custom events: batches, idempotency keys, delayed delivery | [`outbox::enqueue()`], [`outbox::enqueue_many()`], [`OutboxMessage`] |
 //! | Define a custom outbox table with extra columns | [`outbox_event`], [`outbox::OutboxEntity`] |
 //! | Deliver events and route them by topic | [`OutboxRelay`], [`delivery`], [`TopicRouter`] |
+//! | Deliver each event to several consumers | [`Subscription`] |
+//! | Stream events to every process, for server-sent events and caches | [`LiveFeed`], [`feed`] |
 //! | Consume events: verify signatures, parse changes, deduplicate | [`inbox`] |
 //! | Publish JSON Schemas and AsyncAPI documents for consumers | [`contract`] |
 //! | Manage dead letters, retention and the backlog | [`OutboxRelay::dead_letters`], [`OutboxRelay::retention`], [`OutboxRelay::backlog`] |
@@ -141,6 +143,7 @@ pub mod dashboard;
 pub mod delivery;
 mod error;
 mod event;
+pub mod feed;
 pub mod history;
 pub mod inbox;
 pub mod json;
@@ -179,11 +182,14 @@ pub use delivery::SqsDelivery;
 pub use delivery::WebhookDelivery;
 pub use delivery::{CallableDelivery, MemoryDelivery, OutboxDelivery, Receiver, TopicRouter};
 pub use error::{Cause, ConfigError, Error};
+pub use feed::LiveFeed;
 #[cfg(feature = "macros")]
 pub use hare_seaorm_derive::{ChangeCapture, behavior, outbox_event};
 pub use outbox::OutboxMessage;
 pub use outbox::after_commit::signal_after_commit;
-pub use relay::{DeadLetterPolicy, OutboxRelay, PollOutcome, RelayHandle, RelayObserver};
+pub use relay::{
+    DeadLetterPolicy, OutboxRelay, PollOutcome, RelayHandle, RelayObserver, Start, Subscription,
+};
 #[cfg(feature = "taskiq")]
 pub use taskiq::TaskiqDelivery;
 #[cfg(feature = "kafka")]

@@ -6,10 +6,11 @@ use axum::Router;
 use axum::response::Html;
 use axum::routing::{get, post};
 use hare_seaorm::dashboard::Dashboard;
+use hare_seaorm::{OutboxRelay, Subscription};
 use hare_seaorm_tests::{Backend, TestDb, within};
 use tokio::sync::mpsc;
 
-use crate::site::{Site, deliver, write};
+use crate::site::{Site, create_subscription_tables, deliver, picky_receiver, write};
 
 /// Ended with the test.
 struct Browser(Child);
@@ -57,12 +58,25 @@ async fn problems(width: u32, is_dark: bool) -> Vec<String> {
         write(&t, "payment", "", payload).await;
     }
     deliver(&t).await;
+    let subscribed = TestDb::new(Backend::Sqlite).await;
+    create_subscription_tables(&subscribed).await;
+    let dispatched = write(&subscribed, long, "", "gone").await;
+    let relay = OutboxRelay::with_subscriptions(subscribed.db.clone())
+        .subscribe(Subscription::new(long, picky_receiver()))
+        .subscribe(Subscription::new("mail", picky_receiver()).topics(["mail"]));
+    relay.flush(10).await.unwrap();
     let (told, mut tells) = mpsc::unbounded_channel();
     let db = t.db.clone();
     let router = Router::new()
         .nest(
             "/ops/outbox",
             Dashboard::new(t.db.clone())
+                .operator(|_| Some("ada".to_owned()))
+                .into_router(),
+        )
+        .nest(
+            "/subscribed",
+            Dashboard::new(subscribed.db.clone())
                 .operator(|_| Some("ada".to_owned()))
                 .into_router(),
         )
@@ -95,8 +109,20 @@ async fn problems(width: u32, is_dark: bool) -> Vec<String> {
     let pages = pages
         .map(|page| format!("&page=/ops/outbox{page}"))
         .concat();
+    let subscription_pages = [
+        String::new(),
+        "?show=subscriptions".to_owned(),
+        format!("?event={}", dispatched.id),
+        format!("?subscription={long}"),
+    ];
+    let subscription_pages = subscription_pages
+        .map(|page| format!("&page=/subscribed{page}"))
+        .concat();
     let profile = tempfile::tempdir().unwrap();
-    let url = format!("http://{}/look?width={width}{pages}", site.address);
+    let url = format!(
+        "http://{}/look?width={width}{pages}{subscription_pages}",
+        site.address
+    );
     let _browser = Browser::open(&url, profile.path(), is_dark);
     let problems = within(tells.recv()).await.unwrap();
     serde_json::from_str(&problems).unwrap()

@@ -9,3 +9,4 @@ mod page_size;
 mod pages;
 mod round_trips;
 mod site;
+mod subscriptions;

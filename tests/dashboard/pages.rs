@@ -14,15 +14,7 @@ use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{EntityTrait, Set};
 
-use crate::site::{Site, between, deliver, write};
-
-/// Whether all of these stand in a page.
-#[track_caller]
-fn assert_says(page: &str, wanted: &[&str]) {
-    for wanted in wanted {
-        assert!(page.contains(wanted), "`{wanted}` is not in {page}");
-    }
-}
+use crate::site::{Site, assert_says, between, deliver, write};
 
 /// Has all events written, or delivered, so long ago.
 async fn set_times(t: &TestDb, columns: &[outbox::Column], ago: TimeDelta) {

@@ -7,7 +7,7 @@ use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, EntityTrait, QueryFilter};
 
-use crate::site::{Site, between, deliver, named, write};
+use crate::site::{Site, between, create_subscription_tables, deliver, named, write};
 
 /// Returns names that would select each other if a character were lost or taken for a wildcard.
 fn names(t: &TestDb) -> Vec<&'static str> {
@@ -191,6 +191,33 @@ on_every_backend! {
             let confirmation = site.page(&link(&overview, "Resume")).await;
             site.done(&submit(&confirmation)).await;
             assert!(admin.pauses().await.unwrap().is_empty(), "{topic:?}");
+        }
+    }
+
+    async fn every_subscription_is_paused_on_its_own(t: TestDb) {
+        create_subscription_tables(&t).await;
+        let admin = OutboxAdmin::new(t.db.clone());
+        let names = ["a", "A", "a#1", "a&b=c", "a+b", "a b", "a%62", "aä", "\"a\"", "a\u{202e}b", "\"><script>{}"];
+        for name in names {
+            admin.create_subscription(name).await.unwrap();
+        }
+        let site = site(&t).await;
+        for name in names {
+            let overview = site.page(&format!("?subscription={}", encode(name))).await;
+            let form = site.page(&link(&overview, "Pause all topics")).await;
+            let paused = site.page(&site.done(&submit(&form)).await).await;
+            let subscription = admin.subscription(name).await.unwrap();
+            assert_eq!(subscription.pauses().await.unwrap()[0].subscription.as_deref(), Some(name));
+
+            let list = site.page("?show=subscriptions&state=paused").await;
+            assert_eq!(list.matches("<td class=\"name\">").count(), 1, "{list}");
+            let listed = site.page(&unescape(between(&list, "<td class=\"name\"><a href=\"", "\""))).await;
+            let confirmation = site.page(&link(&listed, "Resume")).await;
+            for page in [&overview, &form, &paused, &list, &confirmation, &site.page("").await] {
+                assert!(!page.contains("<script>"), "{page}");
+            }
+            site.done(&submit(&confirmation)).await;
+            assert!(subscription.pauses().await.unwrap().is_empty(), "{name:?}");
         }
     }
 

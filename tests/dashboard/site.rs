@@ -3,11 +3,12 @@
 use axum::Router;
 use axum::http::request::Parts;
 use hare_seaorm::dashboard::Dashboard;
-use hare_seaorm::delivery::DeliveryError;
+use hare_seaorm::delivery::{DeliveryError, OutboxDelivery};
 use hare_seaorm::{CallableDelivery, OutboxMessage, OutboxRelay, outbox};
 use hare_seaorm_tests::TestDb;
 use reqwest::redirect::Policy;
 use reqwest::{Client, Response, StatusCode};
+use sea_orm_migration::SchemaManager;
 use tokio::net::TcpListener;
 
 /// Served for as long as the test's runtime.
@@ -95,10 +96,16 @@ pub(crate) async fn write(t: &TestDb, topic: &str, key: &str, payload: &str) -> 
     outbox::enqueue(&t.db, message).await.unwrap().event
 }
 
-/// Delivers what is due to a receiver that takes all but payloads with `gone` (refused for good)
-/// and `busy` (tried again).
-pub(crate) async fn deliver(t: &TestDb) {
-    let receiver = CallableDelivery::new(|event: outbox::Model| async move {
+pub(crate) async fn create_subscription_tables(t: &TestDb) {
+    for migration in hare_seaorm_migration::subscription_migrations() {
+        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
+    }
+}
+
+/// Returns a receiver that accepts every payload, except those with `gone` (a permanent failure)
+/// or `busy` (a temporary one).
+pub(crate) fn picky_receiver() -> impl OutboxDelivery {
+    CallableDelivery::new(|event: outbox::Model| async move {
         match event.payload.as_str() {
             payload if payload.contains("gone") => Err(DeliveryError::failed(
                 "no such address, see amqp://me:s3cret@mail/x",
@@ -109,10 +116,22 @@ pub(crate) async fn deliver(t: &TestDb) {
             }
             _ => Ok(()),
         }
-    });
-    let relay =
-        OutboxRelay::new(t.db.clone(), receiver).retry_base(std::time::Duration::from_secs(3600));
+    })
+}
+
+/// Delivers what is due to a [`picky_receiver`].
+pub(crate) async fn deliver(t: &TestDb) {
+    let relay = OutboxRelay::new(t.db.clone(), picky_receiver())
+        .retry_base(std::time::Duration::from_secs(3600));
     relay.flush(1000).await.unwrap();
+}
+
+/// Asserts that `page` contains each of these texts.
+#[track_caller]
+pub(crate) fn assert_says(page: &str, wanted: &[&str]) {
+    for wanted in wanted {
+        assert!(page.contains(wanted), "`{wanted}` is not in {page}");
+    }
 }
 
 /// The first part of a text between two others.

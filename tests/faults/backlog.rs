@@ -9,10 +9,12 @@ use std::time::Duration;
 
 use sea_orm::{ConnectionTrait, DatabaseConnection, Statement};
 
+use crate::consumers::Consumers;
+
 /// Writers pause while this many events are undelivered.
 const MAX_PENDING: i64 = 1_000;
 
-/// The number of undelivered events, counted in the outbox every 100 ms.
+/// The number of undelivered events, counted in the database every 100 ms.
 #[derive(Debug, Default)]
 pub(crate) struct Backlog {
     pending: AtomicI64,
@@ -22,10 +24,10 @@ pub(crate) struct Backlog {
 
 impl Backlog {
     /// Starts counting, until the result is dropped.
-    pub(crate) fn watch(db: DatabaseConnection) -> Arc<Self> {
+    pub(crate) fn watch(db: DatabaseConnection, consumers: Consumers) -> Arc<Self> {
         let backlog = Arc::new(Self::default());
         let watched = Arc::downgrade(&backlog);
-        let sql = "SELECT COUNT(*) FROM hare_outbox WHERE published_at IS NULL";
+        let sql = format!("SELECT COUNT(*) FROM {}", consumers.undelivered());
         let count = Statement::from_string(db.get_database_backend(), sql);
         tokio::spawn(async move {
             while let Some(backlog) = watched.upgrade() {

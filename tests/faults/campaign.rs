@@ -1,39 +1,32 @@
 //! The faults, one after the other. What came of them is reckoned up in [`crate::reckoning`].
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::relay::DeadLetterFilter;
-use hare_seaorm::{MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::replica::client_url;
 use hare_seaorm_tests::{Backend, Proxy, TestDb};
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection};
-use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use uuid::Uuid;
 
 use crate::backlog::Backlog;
 use crate::compare::Event;
+use crate::consumers::Consumers;
 use crate::receiver::Receiver;
 use crate::relays::{LEASE, Relays};
 use crate::replaying::Replaying;
+use crate::retention::Cleaner;
+use crate::subscribers::Subscriber;
 use crate::topology::{Topology, on_server};
 use crate::writers::Writers;
 
 /// How long the last events may take once all faults are over.
 const DRAIN: Duration = Duration::from_secs(90);
-
-/// Adds the table that the throttling receiver's rate limit needs.
-struct Migrator;
-
-impl MigratorTrait for Migrator {
-    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::rate_limit_migrations());
-        migrations
-    }
-}
 
 #[derive(Debug, Clone, Copy)]
 enum Fault<S> {
@@ -72,6 +65,16 @@ pub(crate) struct Tally {
     pub(crate) replays: usize,
 }
 
+/// The state of the outbox when the fourth subscription was added.
+#[derive(Debug)]
+pub(crate) struct Addition {
+    pub(crate) at: Instant,
+    /// The newest event just before.
+    pub(crate) last_sequence: i64,
+    /// The events that had been deleted just after. The subscription must receive all others.
+    pub(crate) deleted: HashSet<Uuid>,
+}
+
 /// Dropped in this order: the servers last.
 #[derive(Debug)]
 pub(crate) struct Campaign<T> {
@@ -80,6 +83,8 @@ pub(crate) struct Campaign<T> {
     rng: StdRng,
     pub(crate) begun: Instant,
     pub(crate) tally: Tally,
+    pub(crate) consumers: Consumers,
+    pub(crate) addition: Option<Addition>,
     /// Events that were committed on a primary and lost in a failover.
     pub(crate) discarded: Vec<Event>,
     pub(crate) backlog: Arc<Backlog>,
@@ -90,25 +95,31 @@ pub(crate) struct Campaign<T> {
 }
 
 impl<T: Topology> Campaign<T> {
-    pub(crate) async fn new(backend: Backend, servers: T) -> Self {
+    pub(crate) async fn new(backend: Backend, servers: T, consumers: Consumers) -> Self {
         let number = |variable, default| {
             std::env::var(variable).map_or(default, |number| number.parse().expect("a number"))
         };
         let seed = number("HARE_TEST_SEED", 1);
+        let seconds = match consumers {
+            Consumers::Router => 30,
+            Consumers::Subscriptions => 15,
+        };
         let endpoints = servers.endpoints();
         let t = TestDb::on_server(backend, client_url(backend, &endpoints[0].application)).await;
-        Migrator::up(&t.db, None).await.unwrap();
+        consumers.prepare(&t).await;
         let relay_urls = endpoints.iter().map(|endpoint| url(&t, &endpoint.relays));
         let receiver = Receiver::start().await;
         Self {
             seed,
-            length: Duration::from_secs(number("HARE_TEST_FAULT_SECONDS", 30)),
+            length: Duration::from_secs(number("HARE_TEST_FAULT_SECONDS", seconds)),
             rng: StdRng::seed_from_u64(seed),
             begun: Instant::now(),
             tally: Tally::default(),
+            consumers,
+            addition: None,
             discarded: Vec::new(),
-            backlog: Backlog::watch(t.db.clone()),
-            relays: Relays::start(relay_urls.collect(), receiver.port),
+            backlog: Backlog::watch(t.db.clone(), consumers),
+            relays: Relays::start(relay_urls.collect(), receiver.port, consumers),
             receiver,
             t,
             servers,
@@ -119,11 +130,21 @@ impl<T: Topology> Campaign<T> {
         println!("{:?}: HARE_TEST_SEED={}", self.t.backend, self.seed);
         let pools = self.writer_pools().await;
         let writers = Writers::start(&self.t, &pools, self.seed, Arc::clone(&self.backlog)).await;
-        let replaying = Replaying::start(self.t.db.clone());
+        let replaying = Replaying::start(self.replayed_queue().await);
+        let cleaner =
+            (self.consumers == Consumers::Subscriptions).then(|| Cleaner::start(self.t.db.clone()));
         let round = round::<T>();
         let mut left = Vec::new();
         let mut faults = 0;
-        while faults < round.len() || self.begun.elapsed() < self.length {
+        while faults < round.len() || self.begun.elapsed() < self.length || self.is_archive_behind()
+        {
+            let is_halfway = 2 * faults >= round.len() && 2 * self.begun.elapsed() >= self.length;
+            if let Some(cleaner) = &cleaner
+                && is_halfway
+                && self.addition.is_none()
+            {
+                self.add_archive(cleaner).await;
+            }
             if left.is_empty() {
                 left.clone_from(&round);
                 left.shuffle(&mut self.rng);
@@ -145,7 +166,13 @@ impl<T: Topology> Campaign<T> {
         self.tally.replays = replaying.stop().await;
         self.relays.thaw_all();
         self.receiver.recover();
+        if self.addition.is_some() {
+            self.until_archive_is_started().await;
+        }
         self.drain().await;
+        if let Some(cleaner) = cleaner {
+            cleaner.stop().await;
+        }
         self.reckon(&transactions).await;
     }
 
@@ -159,6 +186,29 @@ impl<T: Topology> Campaign<T> {
             pools.push(Database::connect(options).await.unwrap());
         }
         pools
+    }
+
+    /// Returns a handle for a subscription, or for the outbox if `subscriber` is `None`.
+    async fn queue(&self, subscriber: Option<Subscriber>) -> OutboxAdmin {
+        let admin = OutboxAdmin::new(self.t.db.clone());
+        match subscriber {
+            Some(subscriber) => admin.subscription(subscriber.name()).await.unwrap(),
+            None => admin,
+        }
+    }
+
+    /// Returns the subscription that is replayed, or `None` if the whole outbox is.
+    pub(crate) fn replayed(&self) -> Option<Subscriber> {
+        self.relays.subscribers.first().copied()
+    }
+
+    pub(crate) async fn replayed_queue(&self) -> OutboxAdmin {
+        self.queue(self.replayed()).await
+    }
+
+    pub(crate) async fn last_sequence(&self) -> i64 {
+        let sql = "SELECT COALESCE(MAX(sequence), 0) FROM hare_outbox";
+        self.t.rows(sql).await[0].try_get_by_index(0).unwrap()
     }
 
     pub(crate) async fn pause(&mut self, max_ms: u64) {
@@ -222,8 +272,15 @@ impl<T: Topology> Campaign<T> {
     /// An event that relays were killed or frozen with again and again is given up; nothing else
     /// may be.
     pub(crate) async fn retry_dead_letters(&mut self) {
-        let relay = OutboxRelay::new(self.t.db.clone(), MemoryDelivery::new());
-        let dead = relay.dead_letters();
+        self.retry_dead_letters_of(None).await;
+        for subscriber in self.relays.subscribers.clone() {
+            self.retry_dead_letters_of(Some(subscriber)).await;
+        }
+    }
+
+    async fn retry_dead_letters_of(&mut self, subscriber: Option<Subscriber>) {
+        let queue = self.queue(subscriber).await;
+        let dead = queue.dead_letters();
         let letters = dead
             .list(&DeadLetterFilter::all(), 10_000, None)
             .await
@@ -240,17 +297,17 @@ impl<T: Topology> Campaign<T> {
     }
 
     async fn drain(&mut self) {
-        const LEFT: &str = "hare_outbox WHERE published_at IS NULL";
+        let undelivered = self.consumers.undelivered();
         let begun = Instant::now();
         loop {
-            let left = self.t.count(LEFT).await;
+            let left = self.t.count(undelivered).await;
             if left == 0 {
                 return;
             }
             self.relays.check();
             self.retry_dead_letters().await;
             if begun.elapsed() > DRAIN {
-                let first = format!("SELECT id FROM {LEFT} ORDER BY sequence LIMIT 1");
+                let first = format!("SELECT id FROM {undelivered} ORDER BY sequence LIMIT 1");
                 let first = self.t.rows(&first).await;
                 let first = self.history(first[0].try_get_by_index(0).unwrap()).await;
                 panic!(

@@ -13,6 +13,7 @@ use crate::routes::Answer;
 pub(crate) struct Event {
     pub(crate) sequence: i64,
     pub(crate) id: Uuid,
+    pub(crate) topic: String,
     pub(crate) key: Option<String>,
     /// The preceding event of its key.
     pub(crate) previous: Option<Uuid>,
@@ -23,7 +24,7 @@ pub(crate) struct Event {
 pub(crate) struct Wrong {
     /// In the surviving outbox, but never arrived.
     pub(crate) lost: Vec<Uuid>,
-    /// Sent, but never committed with this sequence and key.
+    /// Sent, but never committed with this sequence, topic and key.
     pub(crate) invented: Vec<Uuid>,
     /// Sent before another had arrived, which is before it in its key.
     pub(crate) out_of_order: Vec<(Uuid, Uuid)>,
@@ -39,7 +40,11 @@ pub(crate) fn compare(events: &[Event], discarded: &[Event], deliveries: &[Deliv
     for delivery in deliveries {
         let sent = &delivery.sent;
         match committed.get(&sent.id) {
-            Some(event) if event.sequence == sent.sequence && event.key == sent.key => {
+            Some(event)
+                if event.sequence == sent.sequence
+                    && event.topic == sent.topic
+                    && event.key == sent.key =>
+            {
                 let missing = event
                     .previous
                     .filter(|previous| !arrived.contains(previous));
@@ -56,6 +61,34 @@ pub(crate) fn compare(events: &[Event], discarded: &[Event], deliveries: &[Deliv
     let ids = events.iter().map(|event| event.id);
     wrong.lost = ids.filter(|id| !arrived.contains(id)).collect();
     wrong
+}
+
+/// Returns the wanted ones among `events` and among `discarded`. The `previous` of each is the last
+/// wanted event before it in its key.
+pub(crate) fn select(
+    events: &[Event],
+    discarded: &[Event],
+    is_wanted: impl Fn(&Event) -> bool,
+) -> (Vec<Event>, Vec<Event>) {
+    let committed = events.iter().chain(discarded);
+    let committed: HashMap<Uuid, &Event> = committed.map(|event| (event.id, event)).collect();
+    let relink = |event: &Event| {
+        let mut previous = event.previous;
+        while let Some(id) = previous
+            && !is_wanted(committed[&id])
+        {
+            previous = committed[&id].previous;
+        }
+        Event {
+            previous,
+            ..event.clone()
+        }
+    };
+    let select_from = |events: &[Event]| {
+        let wanted = events.iter().filter(|event| is_wanted(event));
+        Vec::from_iter(wanted.map(relink))
+    };
+    (select_from(events), select_from(discarded))
 }
 
 /// Events that arrived once more, by what had become of the arrival before.
@@ -100,6 +133,7 @@ mod tests {
         Event {
             sequence,
             id: Uuid::now_v7(),
+            topic: "shop.order".to_owned(),
             key: key.map(str::to_owned),
             previous: None,
         }
@@ -116,8 +150,9 @@ mod tests {
         Delivery {
             sent: Sent {
                 relay,
+                subscriber: None,
                 route: Route::Default,
-                topic: "shop.order".to_owned(),
+                topic: event.topic.clone(),
                 at: SystemTime::UNIX_EPOCH,
                 sequence: event.sequence,
                 id: event.id,
@@ -180,6 +215,30 @@ mod tests {
         assert_eq!(
             wrong(&[old, &first, new]).out_of_order,
             [(old.id, first.id)]
+        );
+    }
+
+    #[test]
+    fn a_subscription_must_get_its_own_events_in_order_and_no_others() {
+        let first = event(1, Some("k"));
+        let other = after(&first, 2);
+        let last = after(&other, 3);
+        let old = after(&other, 3);
+        let (events, discarded) = select(
+            &[first.clone(), other.clone(), last.clone()],
+            std::slice::from_ref(&old),
+            |event| event.id != other.id,
+        );
+        let wrong = |arrived: &[&Event]| {
+            let deliveries = arrived.iter().map(|event| sent(1, event, Answer::Accepted));
+            compare(&events, &discarded, &Vec::from_iter(deliveries))
+        };
+        assert_eq!(wrong(&[&first, &old, &last]), Wrong::default());
+        assert_eq!(wrong(&[&first]).lost, [last.id]);
+        assert_eq!(wrong(&[&first, &other, &last]).invented, [other.id]);
+        assert_eq!(
+            wrong(&[&old, &last, &first]).out_of_order,
+            [(old.id, first.id), (last.id, first.id)]
         );
     }
 

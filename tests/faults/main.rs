@@ -13,6 +13,9 @@
 //! The relays' connections also go silent, a lagging replica is promoted, and the primary turns
 //! read-only in a switchover. A failover discards events: those may arrive, but need not.
 //!
+//! A second campaign has the same faults, but delivers to three subscriptions, and adds a fourth
+//! halfway. No relay declares all four, and a cleanup deletes events throughout.
+//!
 //! On Galera and Group Replication clusters, nodes die and rejoin instead, and no event may be
 //! lost.
 //!
@@ -29,23 +32,34 @@
 mod backlog;
 mod campaign;
 mod compare;
+mod consumers;
 mod listening;
 mod receiver;
 mod reckoning;
 mod relays;
 mod replaying;
+mod retention;
 mod reused_sequences;
 mod routes;
+mod subscribers;
+mod subscriptions;
 mod topology;
 mod writers;
 
 use campaign::Campaign;
+use consumers::Consumers;
 use hare_seaorm_tests::{Private, on_backends};
 use topology::Replicated;
 
 on_backends! { [postgres, mariadb, mysql]
     async fn nothing_is_lost_invented_or_out_of_order_whatever_dies(backend: Private) {
-        Campaign::new(backend, Replicated::start(backend).await).await.run().await;
+        let servers = Replicated::start(backend).await;
+        Campaign::new(backend, servers, Consumers::Router).await.run().await;
+    }
+
+    async fn no_subscription_loses_invents_or_reorders_an_event(backend: Private) {
+        let servers = Replicated::start(backend).await;
+        Campaign::new(backend, servers, Consumers::Subscriptions).await.run().await;
     }
 }
 
@@ -53,19 +67,22 @@ mod clusters {
     use hare_seaorm_tests::Backend;
 
     use crate::campaign::Campaign;
+    use crate::consumers::Consumers;
     use crate::topology::{Galera, Group};
 
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "run by `scripts/soak clusters`"]
     async fn galera() {
         let cluster = Galera::start().await;
-        Campaign::new(Backend::MariaDb, cluster).await.run().await;
+        let campaign = Campaign::new(Backend::MariaDb, cluster, Consumers::Router).await;
+        campaign.run().await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "run by `scripts/soak clusters`"]
     async fn group_replication() {
         let group = Group::start().await;
-        Campaign::new(Backend::MySql, group).await.run().await;
+        let campaign = Campaign::new(Backend::MySql, group, Consumers::Router).await;
+        campaign.run().await;
     }
 }

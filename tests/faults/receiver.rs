@@ -15,6 +15,7 @@ use uuid::Uuid;
 use hare_seaorm_tests::free_port;
 
 use crate::routes::{Answer, Misbehaviour, Route};
+use crate::subscribers::Subscriber;
 
 /// The responses for the [`Answer`]s of the same names.
 pub(crate) const ACCEPTED: &str = "accepted\n";
@@ -25,7 +26,9 @@ pub(crate) const UNAVAILABLE: &str = "unavailable\n";
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Sent {
     pub(crate) relay: u32,
-    /// The route whose delivery made the call.
+    /// The subscription whose delivery made the call, or `None` for a router's.
+    pub(crate) subscriber: Option<Subscriber>,
+    /// The route whose delivery made the call. For a subscription, it only selects the answers.
     pub(crate) route: Route,
     pub(crate) topic: String,
     /// By the relay's clock.

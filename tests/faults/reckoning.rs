@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt::Write;
 use std::time::{Duration, SystemTime};
 
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::inbox::ReceivedChange;
 use hare_seaorm::json::JsonText;
 use hare_seaorm::outbox;
@@ -16,20 +17,45 @@ use uuid::Uuid;
 
 use crate::campaign::{Campaign, Tally};
 use crate::compare::{Event, Wrong, compare, duplicates};
+use crate::consumers::Consumers;
 use crate::receiver::Delivery;
 use crate::replaying::everything;
 use crate::routes::{Answer, HANGING_TOPIC, Route, THROTTLING_TOPIC};
+use crate::subscribers::Subscriber;
 use crate::topology::Topology;
 use crate::writers::{End, Transaction, account};
 
 impl<T: Topology> Campaign<T> {
     /// Compares what was committed with what arrived.
     pub(crate) async fn reckon(mut self, transactions: &[Transaction]) {
-        let events = read_events(&self.t.db).await;
+        let events = read_events(&self.t.db, self.consumers).await;
         self.check_commits(&events, transactions).await;
         let deliveries = self.receiver.deliveries();
-        let wrong = compare(&events, &self.discarded, &deliveries);
-        let duplicates = duplicates(&deliveries, &self.relays.killed);
+        self.print_summary(&events, transactions).await;
+        match self.consumers {
+            Consumers::Router => {
+                self.check_deliveries("router", &events, &self.discarded, &deliveries)
+                    .await;
+            }
+            Consumers::Subscriptions => self.check_subscriptions(&events).await,
+        }
+        self.check_routes(&deliveries).await;
+        self.check_replay().await;
+        let is_an_hour_off = |delivery: &Delivery| {
+            let now = SystemTime::now();
+            let off = now
+                .duration_since(delivery.sent.at)
+                .unwrap_or_else(|ahead| ahead.duration());
+            off.abs_diff(delivery.at.elapsed()) > Duration::from_secs(3_000)
+        };
+        assert!(
+            deliveries.iter().any(is_an_hour_off),
+            "no relay had a wrong clock"
+        );
+        self.relays.stop().await;
+    }
+
+    async fn print_summary(&self, events: &[Event], transactions: &[Transaction]) {
         let Tally {
             kills,
             freezes,
@@ -45,23 +71,15 @@ impl<T: Topology> Campaign<T> {
             .iter()
             .filter(|transaction| transaction.end == End::RolledBack);
         println!(
-            "{:?}, seed {}: {} events committed, {} rolled back, {} delivered; {kills} relays killed, {freezes} frozen, {restarts} restarts \
-             of the server, {cuts} connections cut; {} duplicates by kills ({:.1} per kill), {} by answers that did not come, {} by the rest; \
-             {given_up} given up and retried; {replays} replays; lost {}, invented {}, out of order {}",
+            "{:?}, seed {}: {} events committed, {} rolled back; {kills} relays killed, \
+             {freezes} frozen, {restarts} restarts of the server, {cuts} connections cut; \
+             {given_up} given up and retried; {replays} replays",
             self.t.backend,
             self.seed,
             events.len(),
             rolled_back
                 .map(|transaction| transaction.ids.len())
                 .sum::<usize>(),
-            events.len() - wrong.lost.len(),
-            duplicates.by_kills,
-            duplicates.by_kills as f64 / kills.max(1) as f64,
-            duplicates.by_silence,
-            duplicates.by_others,
-            wrong.lost.len(),
-            wrong.invented.len(),
-            wrong.out_of_order.len(),
         );
         println!(
             "{silenced} connections silenced, {switchovers} switchovers, {failovers} failovers that discarded {} events; \
@@ -69,6 +87,31 @@ impl<T: Topology> Campaign<T> {
             self.discarded.len(),
             self.backlog.peak(),
             self.longest_delay_seconds().await,
+        );
+    }
+
+    /// Checks that `consumer` has received all `events`, in order per key, and no others except for
+    /// `discarded` ones.
+    pub(crate) async fn check_deliveries(
+        &self,
+        consumer: &str,
+        events: &[Event],
+        discarded: &[Event],
+        deliveries: &[Delivery],
+    ) {
+        let wrong = compare(events, discarded, deliveries);
+        let duplicates = duplicates(deliveries, &self.relays.killed);
+        println!(
+            "{consumer}: {} delivered; {} duplicates by kills ({:.1} per kill), {} by answers that \
+             did not come, {} by the rest; lost {}, invented {}, out of order {}",
+            events.len() - wrong.lost.len(),
+            duplicates.by_kills,
+            duplicates.by_kills as f64 / self.tally.kills.max(1) as f64,
+            duplicates.by_silence,
+            duplicates.by_others,
+            wrong.lost.len(),
+            wrong.invented.len(),
+            wrong.out_of_order.len(),
         );
         if wrong != Wrong::default() {
             let pairs = wrong
@@ -84,33 +127,26 @@ impl<T: Topology> Campaign<T> {
                 histories += &self.history(*event).await;
             }
             panic!(
-                "HARE_TEST_SEED={}: events are lost, invented or out of order\n{histories}",
+                "HARE_TEST_SEED={}: events of `{consumer}` are lost, invented or out of order\n{histories}",
                 self.seed
             );
         }
-        self.check_routes(&deliveries).await;
-        let again = everything(&self.t.db).await;
-        let again = again
-            .iter()
-            .map(|event| event.sequence)
-            .collect::<BTreeSet<_>>();
-        let committed = events
-            .iter()
-            .map(|event| event.sequence)
-            .collect::<BTreeSet<_>>();
-        assert_eq!(again, committed, "a replay delivers all that was delivered");
-        let is_an_hour_off = |delivery: &Delivery| {
-            let now = SystemTime::now();
-            let off = now
-                .duration_since(delivery.sent.at)
-                .unwrap_or_else(|ahead| ahead.duration());
-            off.abs_diff(delivery.at.elapsed()) > Duration::from_secs(3_000)
-        };
-        assert!(
-            deliveries.iter().any(is_an_hour_off),
-            "no relay had a wrong clock"
+    }
+
+    /// Checks that a replay delivers all events of its queue that the outbox still holds.
+    async fn check_replay(&self) {
+        let queue = self.replayed_queue().await;
+        let replayed = everything(&queue).await;
+        let replayed = BTreeSet::from_iter(replayed.iter().map(|event| event.sequence));
+        let mut retained = self.t.outbox().await;
+        if let Some(subscriber) = self.replayed() {
+            retained.retain(|event| subscriber.matches(&event.topic));
+        }
+        let retained = BTreeSet::from_iter(retained.iter().map(|event| event.sequence));
+        assert_eq!(
+            replayed, retained,
+            "a replay delivers all that was delivered"
         );
-        self.relays.stop().await;
     }
 
     /// Checks that every event went to its own receiver, and that the hanging and the throttling
@@ -118,9 +154,8 @@ impl<T: Topology> Campaign<T> {
     async fn check_routes(&self, deliveries: &[Delivery]) {
         let seed = self.seed;
         for Delivery { sent, .. } in deliveries {
-            assert_eq!(
-                sent.route,
-                Route::of(&sent.topic),
+            assert!(
+                sent.subscriber.is_some() || sent.route == Route::of(&sent.topic),
                 "HARE_TEST_SEED={seed}: wrong route for {sent:?}"
             );
         }
@@ -135,7 +170,8 @@ impl<T: Topology> Campaign<T> {
         let throttled = count(Route::Throttling, Answer::Throttled);
         let unavailable = count(Route::Throttling, Answer::Unavailable);
         // The hanging receiver rejects nothing, so its failed attempts are timeouts.
-        let timed_out = format!("hare_outbox WHERE topic = '{HANGING_TOPIC}' AND attempts > 0");
+        let table = self.consumers.queue_table();
+        let timed_out = format!("{table} WHERE topic = '{HANGING_TOPIC}' AND attempts > 0");
         let timed_out = self.t.count(&timed_out).await;
         // Every key also has captured events, which take the default route.
         let spanning = format!(
@@ -160,9 +196,10 @@ impl<T: Topology> Campaign<T> {
             Backend::Postgres => "CAST(EXTRACT(EPOCH FROM published_at - created_at) AS bigint)",
             _ => "TIMESTAMPDIFF(SECOND, created_at, published_at)",
         };
+        let table = self.consumers.queue_table();
         let rows = self
             .t
-            .rows(&format!("SELECT MAX({seconds}) FROM hare_outbox"))
+            .rows(&format!("SELECT MAX({seconds}) FROM {table}"))
             .await;
         rows[0].try_get_by_index(0).unwrap()
     }
@@ -196,9 +233,13 @@ impl<T: Topology> Campaign<T> {
             );
         }
         let mut of_keys = BTreeMap::new();
-        let keyed = "SELECT ordering_key, topic, payload FROM hare_outbox WHERE ordering_key IS NOT NULL ORDER BY sequence";
+        let keyed = format!(
+            "SELECT ordering_key, topic, payload FROM {} \
+             WHERE ordering_key IS NOT NULL ORDER BY sequence",
+            self.consumers.committed()
+        );
         let mut snapshots = 0;
-        for event in self.t.rows(keyed).await {
+        for event in self.t.rows(&keyed).await {
             let (key, topic): (String, String) = (
                 event.try_get_by_index(0).unwrap(),
                 event.try_get_by_index(1).unwrap(),
@@ -254,6 +295,12 @@ impl<T: Topology> Campaign<T> {
             .await
             .unwrap();
         let mut text = format!("event {id}: {row:?}\n");
+        let admin = OutboxAdmin::new(self.t.db.clone());
+        if let Some(shown) = admin.show(id).await.unwrap() {
+            for state in &shown.subscriptions {
+                writeln!(text, "  {state:?}").unwrap();
+            }
+        }
         for Delivery { sent, at, answer } in self.receiver.deliveries() {
             if sent.id == id {
                 let seconds = (at - self.begun).as_secs_f64();
@@ -266,11 +313,12 @@ impl<T: Topology> Campaign<T> {
                     format!(", which was killed at {killed:.3?}")
                 });
                 let route = sent.route;
+                let consumer = sent.subscriber.map_or("router", Subscriber::name);
                 let (sequence, key, relay) =
                     (sent.sequence, sent.key.unwrap_or_default(), sent.relay);
                 writeln!(
                     text,
-                    "  {seconds:.3}s: {answer:?} on route {route:?} from relay {relay}{killed} (sequence {sequence}, key `{key}`)"
+                    "  {seconds:.3}s: {answer:?} by {consumer} on route {route:?} from relay {relay}{killed} (sequence {sequence}, key `{key}`)"
                 )
                 .unwrap();
             }
@@ -279,9 +327,12 @@ impl<T: Topology> Campaign<T> {
     }
 }
 
-/// Reads all events of an outbox, in sequence order.
-pub(crate) async fn read_events(db: &DatabaseConnection) -> Vec<Event> {
-    let sql = "SELECT sequence, id, ordering_key FROM hare_outbox ORDER BY sequence";
+/// Reads all committed events, in sequence order.
+pub(crate) async fn read_events(db: &DatabaseConnection, consumers: Consumers) -> Vec<Event> {
+    let sql = format!(
+        "SELECT sequence, id, ordering_key, topic FROM {} ORDER BY sequence",
+        consumers.committed()
+    );
     let rows = db.query_all_raw(Statement::from_string(db.get_database_backend(), sql));
     let mut last_of_key = HashMap::new();
     let read = |row: &sea_orm::QueryResult| {
@@ -290,6 +341,7 @@ pub(crate) async fn read_events(db: &DatabaseConnection) -> Vec<Event> {
         Event {
             sequence: row.try_get_by_index(0).unwrap(),
             id,
+            topic: row.try_get_by_index(3).unwrap(),
             previous: key.clone().and_then(|key| last_of_key.insert(key, id)),
             key,
         }

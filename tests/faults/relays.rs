@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
-use hare_seaorm::{CallableDelivery, OutboxRelay, Receiver, TopicRouter};
+use hare_seaorm::{CallableDelivery, OutboxRelay, Receiver, Start, Subscription, TopicRouter};
 use hare_seaorm_tests::server::send;
 use hare_seaorm_tests::within;
 use sea_orm::{ConnectOptions, Database};
@@ -16,8 +16,10 @@ use tempfile::NamedTempFile;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
+use crate::consumers::Consumers;
 use crate::receiver::{ACCEPTED, Sent, THROTTLED, UNAVAILABLE};
 use crate::routes::{HANGING_TOPIC, QUOTA_PERIOD, Route, THROTTLING_TOPIC};
+use crate::subscribers::Subscriber;
 
 const PROCESSES: usize = 4;
 pub(crate) const LEASE: Duration = Duration::from_millis(1500);
@@ -26,19 +28,23 @@ const MAX_FREEZE: Duration = Duration::from_secs(3_600);
 const URL: &str = "HARE_TEST_RELAY_URL";
 const RECEIVER: &str = "HARE_TEST_RELAY_RECEIVER";
 const NUMBER: &str = "HARE_TEST_RELAY_NUMBER";
+/// A JSON array of the subscriptions to declare. If it is empty, the relay has a router.
+const SUBSCRIBERS: &str = "HARE_TEST_RELAY_SUBSCRIBERS";
 
 /// Such a process: relays until its input ends.
 #[test]
 #[ignore = "run by the campaign, in processes of their own"]
 fn relay_process() {
-    let (Ok(url), Ok(receiver), Ok(number)) = (
+    let (Ok(url), Ok(receiver), Ok(number), Ok(subscribers)) = (
         std::env::var(URL),
         std::env::var(RECEIVER),
         std::env::var(NUMBER),
+        std::env::var(SUBSCRIBERS),
     ) else {
         return;
     };
     let (receiver, number) = (receiver.parse().unwrap(), number.parse().unwrap());
+    let subscribers: Vec<Subscriber> = serde_json::from_str(&subscribers).unwrap();
     tracing_subscriber::fmt()
         .with_max_level(tracing::Level::WARN)
         .with_ansi(false)
@@ -56,7 +62,15 @@ fn relay_process() {
             .connect_lazy(true)
             .sqlx_logging(false);
         let db = Database::connect(options).await.unwrap();
-        let relay = OutboxRelay::new(db, router(number, receiver))
+        let mut relay = if subscribers.is_empty() {
+            OutboxRelay::new(db, router(number, receiver))
+        } else {
+            OutboxRelay::with_subscriptions(db)
+        };
+        for subscriber in subscribers {
+            relay = relay.subscribe(subscription(subscriber, number, receiver));
+        }
+        let relay = relay
             .name(format!("relay {number}"))
             .lease(LEASE)
             .delivery_timeout(Duration::from_millis(500))
@@ -79,7 +93,7 @@ fn relay_process() {
 /// Returns the delivery of the relay with the number `relay`.
 fn router(relay: u32, port: u16) -> TopicRouter {
     let delivery = |route: Route| {
-        CallableDelivery::new(move |event: Model| deliver(event, route, relay, port))
+        CallableDelivery::new(move |event: Model| deliver(event, None, route, relay, port))
     };
     // Hanging events are held for long, so kills often hit them. The limit keeps the number of
     // possible poison events small, because each of those is delivered alone.
@@ -94,9 +108,34 @@ fn router(relay: u32, port: u16) -> TopicRouter {
         .default_route(delivery(Route::Default))
 }
 
-async fn deliver(event: Model, route: Route, relay: u32, port: u16) -> Result<(), DeliveryError> {
+/// Returns a subscription of the relay with the number `relay`. Its limits have the same purpose as
+/// those in [`router`].
+fn subscription(subscriber: Subscriber, relay: u32, port: u16) -> Subscription {
+    let delivery = CallableDelivery::new(move |event: Model| {
+        let route = subscriber.route(&event.topic);
+        deliver(event, Some(subscriber), route, relay, port)
+    });
+    let subscription = Subscription::new(subscriber.name(), delivery).topics(subscriber.topics());
+    match subscriber {
+        Subscriber::Search => subscription,
+        Subscriber::Partner => subscription.max_in_flight(30),
+        Subscriber::Sms => subscription
+            .rate_limit(500, Duration::from_secs(1))
+            .burst(20),
+        Subscriber::Archive => subscription.start_at(Start::Retained),
+    }
+}
+
+async fn deliver(
+    event: Model,
+    subscriber: Option<Subscriber>,
+    route: Route,
+    relay: u32,
+    port: u16,
+) -> Result<(), DeliveryError> {
     let sent = Sent {
         relay,
+        subscriber,
         route,
         topic: event.topic,
         at: SystemTime::now(),
@@ -132,6 +171,8 @@ pub(crate) struct Relays {
     /// The processes are spread over these.
     urls: Vec<String>,
     receiver: u16,
+    /// The subscriptions so far. A new process declares those that belong to its place.
+    pub(crate) subscribers: Vec<Subscriber>,
     log: NamedTempFile,
     started: u32,
     processes: Vec<Relay>,
@@ -147,10 +188,14 @@ struct Relay {
 }
 
 impl Relays {
-    pub(crate) fn start(urls: Vec<String>, receiver: u16) -> Self {
+    pub(crate) fn start(urls: Vec<String>, receiver: u16, consumers: Consumers) -> Self {
         let mut relays = Self {
             urls,
             receiver,
+            subscribers: match consumers {
+                Consumers::Router => Vec::new(),
+                Consumers::Subscriptions => Subscriber::INITIAL.to_vec(),
+            },
             log: NamedTempFile::new().unwrap(),
             started: 0,
             processes: Vec::new(),
@@ -170,6 +215,8 @@ impl Relays {
     /// The clock of the one at place 0 is an hour ahead, or behind.
     fn start_one(&mut self, place: usize) -> Relay {
         self.started += 1;
+        let mut declared = self.subscribers.clone();
+        declared.retain(|subscriber| subscriber.places().contains(&place));
         let mut command = Command::new(std::env::current_exe().unwrap());
         command
             .args([
@@ -181,6 +228,7 @@ impl Relays {
             .env(URL, &self.urls[place % self.urls.len()])
             .env(RECEIVER, self.receiver.to_string())
             .env(NUMBER, self.started.to_string())
+            .env(SUBSCRIBERS, serde_json::to_string(&declared).unwrap())
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(self.log.as_file().try_clone().unwrap());

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use hare_seaorm::MemoryDelivery;
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::outbox::Model;
-use hare_seaorm::{MemoryDelivery, OutboxRelay};
-use sea_orm::DatabaseConnection;
 use tokio::task::JoinHandle;
 
 #[derive(Debug)]
@@ -17,10 +17,11 @@ pub(crate) struct Replaying {
 }
 
 impl Replaying {
-    pub(crate) fn start(db: DatabaseConnection) -> Self {
+    /// Starts replaying `queue`, which is the outbox or a subscription.
+    pub(crate) fn start(queue: OutboxAdmin) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
         Self {
-            task: tokio::spawn(again_and_again(db, Arc::clone(&is_over))),
+            task: tokio::spawn(again_and_again(queue, Arc::clone(&is_over))),
             is_over,
         }
     }
@@ -32,10 +33,10 @@ impl Replaying {
     }
 }
 
-async fn again_and_again(db: DatabaseConnection, is_over: Arc<AtomicBool>) -> usize {
+async fn again_and_again(queue: OutboxAdmin, is_over: Arc<AtomicBool>) -> usize {
     let mut times = 0;
     while !is_over.load(Ordering::Relaxed) {
-        everything(&db).await;
+        everything(&queue).await;
         times += 1;
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
@@ -43,9 +44,9 @@ async fn again_and_again(db: DatabaseConnection, is_over: Arc<AtomicBool>) -> us
 }
 
 /// All events that were delivered, in order per key. A replay that was cut goes on where it was.
-pub(crate) async fn everything(db: &DatabaseConnection) -> Vec<Model> {
+pub(crate) async fn everything(queue: &OutboxAdmin) -> Vec<Model> {
     let receiver = MemoryDelivery::new();
-    let relay = OutboxRelay::new(db.clone(), receiver.clone()).batch_size(500);
+    let relay = queue.relay_to(receiver.clone()).batch_size(500);
     let mut last = 0;
     while let Err(error) = relay
         .replay()

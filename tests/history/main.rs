@@ -13,5 +13,6 @@ mod random;
 mod read;
 mod renames;
 mod tenants;
+mod unchanged;
 mod undo;
 mod values;

@@ -1,7 +1,7 @@
 //! The outbox table: its columns, keys and indexes on each backend.
 
 use hare_seaorm::outbox::{self, OutboxMessage};
-use hare_seaorm_migration::{OutboxTable, migrations};
+use hare_seaorm_migration::{OutboxTable, migrations, subscription_migrations};
 use hare_seaorm_tests::database::{Migrator, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::{Backend, Empty, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{DatabaseConnection, DbErr, TransactionTrait};
@@ -336,6 +336,11 @@ on_every_backend! {
         table.drop_previous_index(&manager).await.unwrap();
         table.drop_idempotency_key(&manager).await.unwrap();
         table.add_idempotency_key(&manager).await.unwrap();
+        table.create_subscription_tables(&manager).await.unwrap();
+        for sibling in ["hare_subscription", "hare_delivery"] {
+            assert_eq!(t.count(&format!("{schema}.{sibling}")).await, 0);
+        }
+        table.drop_subscription_tables(&manager).await.unwrap();
         let name = format!("{schema}.own");
         t.insert_event(&name, &[("idempotency_key", text("k"))]).await.unwrap();
         t.insert_event(&name, &[("idempotency_key", text("k"))]).await.unwrap_err();
@@ -346,7 +351,7 @@ on_every_backend! {
 
 #[test]
 fn every_migration_says_hare_in_its_name() {
-    for migration in hare_seaorm_migration::migrations() {
+    for migration in migrations().into_iter().chain(subscription_migrations()) {
         assert!(migration.name().contains("hare"), "{}", migration.name());
     }
 }

@@ -2,7 +2,7 @@
 
 use hare_seaorm_migration::{
     OutboxTable, history_migrations, inbox_migrations, migrations, previous_event_migrations,
-    rate_limit_migrations,
+    rate_limit_migrations, subscription_migrations,
 };
 use hare_seaorm_tests::{Backend, Empty, Migrator, TestDb, on_backends, on_every_backend};
 use sea_orm::ConnectionTrait;
@@ -64,7 +64,7 @@ on_every_backend! {
     async fn every_migration_can_run_twice_in_both_directions(t: Empty) {
         let db = t.another_pool(1).await;
         let manager = SchemaManager::new(&db);
-        let all = [migrations(), inbox_migrations(), previous_event_migrations(), history_migrations(), rate_limit_migrations()];
+        let all = [migrations(), inbox_migrations(), previous_event_migrations(), history_migrations(), rate_limit_migrations(), subscription_migrations()];
         let mut applied = Vec::new();
         for migration in all.iter().flatten() {
             applied.push((migration, schema(&t).await));
@@ -106,6 +106,23 @@ on_every_backend! {
         }
     }
 
+    async fn the_tables_of_subscriptions_are_completed_from_any_point(t: Empty) {
+        let db = t.another_pool(1).await;
+        let manager = SchemaManager::new(&db);
+        own().create_subscription_tables(&manager).await.unwrap();
+        let expected = schema(&t).await;
+        let on = |table: &str| if t.backend.is_mysql_family() { format!(" ON {table}") } else { String::new() };
+        for undo in [
+            format!("DROP INDEX hare_subscription_name{}", on("hare_subscription")),
+            "DROP TABLE hare_subscription".to_owned(),
+            format!("DROP INDEX hare_delivery_lane{}", on("hare_delivery")),
+        ] {
+            db.execute_unprepared(&undo).await.unwrap();
+            own().create_subscription_tables(&manager).await.unwrap();
+            assert_eq!(schema(&t).await, expected, "after {undo}");
+        }
+    }
+
     async fn a_migration_of_several_steps_can_be_rerun_from_the_start(t: Empty) {
         let db = t.another_pool(1).await;
         let manager = SchemaManager::new(&db);
@@ -120,10 +137,14 @@ on_every_backend! {
             table.set_fillfactor(&manager).await.unwrap();
             table.index_previous(&manager).await.unwrap();
             table.drop_topic_index(&manager).await.unwrap();
+            table.create_subscription_tables(&manager).await.unwrap();
+            table.index_previous_deliveries(&manager).await.unwrap();
             schemas.push(schema(&t).await);
         }
         assert_eq!(schemas[0], schemas[1]);
         for _ in 0..2 {
+            table.drop_previous_deliveries_index(&manager).await.unwrap();
+            table.drop_subscription_tables(&manager).await.unwrap();
             table.drop_previous_index(&manager).await.unwrap();
             table.drop_idempotency_key(&manager).await.unwrap();
             table.reset_fillfactor(&manager).await.unwrap();

@@ -24,7 +24,7 @@ fn program(url: &str, arguments: &[&str]) -> Command {
 }
 
 /// Its exit code, what it printed, and what it said beside that.
-async fn run(url: &str, arguments: &[&str]) -> (i32, String, String) {
+pub(crate) async fn run(url: &str, arguments: &[&str]) -> (i32, String, String) {
     let Output {
         status,
         stdout,
@@ -53,7 +53,7 @@ fn start_at_a_terminal(url: &str, arguments: &[&str]) -> tokio::process::Child {
 }
 
 /// The same for a person who types this at a terminal: its exit code, and what is to be read there.
-async fn run_at_a_terminal(url: &str, arguments: &[&str], typed: &str) -> (i32, String) {
+pub(crate) async fn run_at_a_terminal(url: &str, arguments: &[&str], typed: &str) -> (i32, String) {
     let mut terminal = start_at_a_terminal(url, arguments);
     // Open until the end: else the terminal would hang up.
     let mut keyboard = terminal.stdin.take().unwrap();
@@ -67,7 +67,7 @@ async fn run_at_a_terminal(url: &str, arguments: &[&str], typed: &str) -> (i32, 
 }
 
 /// The objects that it printed, one a line.
-async fn objects(url: &str, arguments: &[&str]) -> Vec<Json> {
+pub(crate) async fn objects(url: &str, arguments: &[&str]) -> Vec<Json> {
     let (code, output, errors) = run(url, &[arguments, &["--json"]].concat()).await;
     assert_eq!(code, 0, "{output}{errors}");
     output
@@ -85,7 +85,7 @@ async fn run_with_closed_output(url: &str, arguments: &[&str]) -> i32 {
     within(program.status()).await.unwrap().code().unwrap()
 }
 
-fn redis_url() -> String {
+pub(crate) fn redis_url() -> String {
     std::env::var("HARE_TEST_REDIS_URL").unwrap_or_else(|_| "redis://127.0.0.1:6379/0".to_owned())
 }
 
@@ -321,6 +321,18 @@ on_every_backend! {
         let mut connection = client.get_multiplexed_async_connection().await.unwrap();
         let arrived: usize = redis::cmd("XLEN").arg(&stream).query_async(&mut connection).await.unwrap();
         assert_eq!(arrived, 3);
+
+        set(&t, keys[1], r#"headers = '{"traceparent":"00-1","user":"ada"}'"#).await;
+        let replay = ["replay", "--to", &redis_url(), "--destination", &stream, "--key", "b", "--forward-headers"];
+        for (names, has_trace) in [(&["tenant,traceparent"][..], true), (&[][..], false)] {
+            assert_eq!(objects(&t.url, &[&replay[..], names].concat()).await, [json!({"replayed": 1, "skipped": 0})]);
+            let last: redis::streams::StreamRangeReply = redis::cmd("XREVRANGE").arg(&stream).arg("+").arg("-").arg("COUNT").arg(1).query_async(&mut connection).await.unwrap();
+            let sent: String = last.ids[0].get("event").unwrap();
+            assert!(sent.contains("hare-outbox-replay") && !sent.contains("user"), "{sent}");
+            assert_eq!(sent.contains("traceparent"), has_trace, "{sent}");
+        }
+        let (code, _, error) = run(&t.url, &[&replay[..], &["trace*"]].concat()).await;
+        assert!(code == 2 && error.contains("`trace*`"), "{error}");
 
         let (code, _, error) = run(&t.url, &["replay", "--to", "ftp://me:s3cret@host"]).await;
         assert!(code == 2 && error.contains("must start with amqp://") && !error.contains("s3cret"), "{error}");

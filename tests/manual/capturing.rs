@@ -30,6 +30,46 @@ mod order_line {
     }
 }
 
+mod product {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "product")]
+    #[hare(capture(app = "catalog", skip_unchanged(ignore(updated_at))))]
+    pub struct Model {
+        #[sea_orm(primary_key)]
+        pub id: i32,
+        pub name: String,
+        pub updated_at: DateTimeUtc,
+    }
+}
+
+mod tenant_outbox {
+    #[hare_seaorm::outbox_event(table_name = "tenant_outbox")]
+    pub struct Model {
+        pub tenant_id: i32,
+    }
+}
+
+mod contract {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    use super::tenant_outbox;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "contract")]
+    #[hare(capture(app = "sales", outbox = tenant_outbox::Entity, outbox_columns(tenant_id)))]
+    pub struct Model {
+        #[sea_orm(primary_key)]
+        pub id: i32,
+        pub tenant_id: i32,
+    }
+}
+
 pub struct Library;
 
 use hare_seaorm::capture::{CaptureProfile, Payload, backfill};
@@ -115,6 +155,8 @@ async fn database() -> DatabaseConnection {
         schema.create_table_from_entity(order_line::Entity),
         schema.create_table_from_entity(reader::Entity),
         schema.create_table_from_entity(member::Entity),
+        schema.create_table_from_entity(product::Entity),
+        schema.create_table_from_entity(contract::Entity),
     ] {
         db.execute(&table).await.unwrap();
     }
@@ -227,5 +269,43 @@ async fn rows_that_were_there_before_are_told() -> Result<(), Box<dyn std::error
     backfill::<loan::Entity>(&db)
         .memory_budget(16 * 1024 * 1024)
         .await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_new_timestamp_alone_makes_no_event() -> Result<(), Box<dyn std::error::Error>> {
+    let db = database().await;
+    let tea = |updated_at| product::ActiveModel {
+        id: Set(1),
+        name: Set("Tea".to_owned()),
+        updated_at: Set(updated_at),
+    };
+    let created_at = sea_orm::prelude::DateTimeUtc::UNIX_EPOCH;
+    tea(created_at).insert(&db).await?;
+    let updated_at = created_at + std::time::Duration::from_secs(1);
+    assert_eq!(tea(updated_at).update(&db).await?.updated_at, updated_at);
+
+    assert_eq!(outbox::Entity::find().all(&db).await?.len(), 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_event_has_the_tenant_of_its_row() -> Result<(), Box<dyn std::error::Error>> {
+    use hare_seaorm_migration::OutboxTable;
+    use sea_orm::sea_query::ColumnDef;
+    use sea_orm_migration::SchemaManager;
+
+    let db = database().await;
+    let table =
+        OutboxTable::new("tenant_outbox").column(ColumnDef::new("tenant_id").integer().not_null());
+    table.create(&SchemaManager::new(&db)).await?;
+    let new = contract::ActiveModel {
+        tenant_id: Set(12),
+        ..Default::default()
+    };
+    new.insert(&db).await?;
+
+    let event = tenant_outbox::Entity::find().one(&db).await?;
+    assert_eq!(event.map(|event| event.tenant_id), Some(12));
     Ok(())
 }

@@ -70,6 +70,11 @@ fn all() -> Vec<Box<dyn OutboxDelivery>> {
         .route("shop.stock.counted", MemoryDelivery::new())
         .default_route(print);
 
+    let partner = WebhookDelivery::new("https://partner.example/events")
+        .forward_headers(["traceparent", "tracestate"]);
+    let index = MemoryDelivery::new();
+    let search = Receiver::new("search", index).forward_headers(["tenant"]);
+
     vec![
         Box::new(kafka),
         Box::new(rabbitmq),
@@ -81,6 +86,8 @@ fn all() -> Vec<Box<dyn OutboxDelivery>> {
         Box::new(taskiq),
         Box::new(customers),
         Box::new(router),
+        Box::new(partner),
+        Box::new(search),
     ]
 }
 

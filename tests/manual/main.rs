@@ -12,11 +12,13 @@
 mod capturing;
 mod deliveries;
 mod errors;
+mod feed;
 mod history;
 mod operating;
 mod own_events;
 mod pages;
 mod relay;
+mod subscriptions;
 mod testing;
 
 use sea_orm::{ConnectOptions, Database, DatabaseConnection};

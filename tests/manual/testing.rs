@@ -16,8 +16,9 @@ mod loan {
 use std::time::Duration;
 
 use hare_seaorm::testing::{self, TestClock};
-use hare_seaorm::{MemoryDelivery, OutboxRelay};
+use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription};
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr, Schema, Set};
+use sea_orm_migration::SchemaManager;
 use serde_json::json;
 
 async fn test_database() -> DatabaseConnection {
@@ -63,4 +64,26 @@ async fn a_receiver_that_fails_once_gets_the_event_later() {
     clock.advance(Duration::from_secs(2));
     assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
     assert_eq!(receiver.topics(), ["library.loan.inserted"]);
+}
+
+#[tokio::test]
+async fn a_subscription_awaits_an_event_and_then_receives_it() {
+    let db = test_database().await;
+    for migration in hare_seaorm_migration::subscription_migrations() {
+        migration.up(&SchemaManager::new(&db)).await.unwrap();
+    }
+    let mailer = MemoryDelivery::new();
+
+    let relay = OutboxRelay::with_subscriptions(db.clone())
+        .subscribe(Subscription::new("mail", mailer).topics(["library.loan.*"]));
+    relay.register_subscriptions().await.unwrap();
+    lend(&db).await.unwrap();
+
+    let mail = testing::subscription(&db, "mail").await;
+    mail.pending.assert_one("library.loan.inserted", ());
+
+    relay.poll_once().await.unwrap();
+    let mail = testing::subscription(&db, "mail").await;
+    mail.delivered.assert_one("library.loan.inserted", ());
+    mail.dead_lettered.assert_none("*");
 }

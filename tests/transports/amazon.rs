@@ -17,6 +17,7 @@ use hare_seaorm_tests::{free_port, unique_name, within};
 use serde_json::json;
 
 use crate::deduplication::replays_arrive_and_retries_do_not;
+use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
 
 const LONGEST: usize = 100_000;
 
@@ -205,6 +206,28 @@ async fn a_copy_is_left_out_and_no_header_is() {
 }
 
 #[tokio::test]
+async fn only_the_listed_headers_are_forwarded() {
+    let queue = Queue::new(false).await;
+    let sqs = queue
+        .delivery()
+        .forward_headers(FORWARDED)
+        .header_prefix("x-");
+    let sns = topic_for(&queue)
+        .await
+        .forward_headers(FORWARDED)
+        .header_prefix("x-");
+    let deliveries: [&dyn OutboxDelivery; 2] = [&sqs, &sns];
+    for delivery in deliveries {
+        let event = with_mixed_headers(event("shop.order", &1));
+        within(delivery.deliver(&event)).await.unwrap();
+        let arrived = queue.next().await;
+        assert_filtered(&arrived);
+        assert_eq!(arrived.header("x-event-id"), Some(&*event.id.to_string()));
+        assert_eq!(arrived.header("x-headers"), None);
+    }
+}
+
+#[tokio::test]
 async fn a_fifo_queue_does_not_deduplicate_a_replay() {
     let queue = Queue::new(true).await;
     replays_arrive_and_retries_do_not(queue.delivery(), async || queue.next().await).await;
@@ -374,4 +397,8 @@ fn options_that_cannot_work_are_refused() {
     assert!(problem(&queue).contains("`events`"));
     let topic = SnsDelivery::new(client!(aws_sdk_sns, moto()), "https://sns");
     assert!(problem(&topic).contains("`https://sns`"));
+    let queue = SqsDelivery::new(client!(aws_sdk_sqs, moto()), moto());
+    assert_rejects_pattern(&queue.forward_headers(["trace*"]));
+    let topic = SnsDelivery::new(client!(aws_sdk_sns, moto()), "arn:aws:sns:eu-central-1:1:a");
+    assert_rejects_pattern(&topic.forward_headers(["trace*"]));
 }

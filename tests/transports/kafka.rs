@@ -29,6 +29,8 @@ use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 use sea_orm::{DatabaseConnection, DbBackend};
 
+use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
+
 /// The longest wait for anything that must come.
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -231,7 +233,7 @@ async fn an_events_own_topic_gets_it_with_its_key_and_headers() {
 }
 
 #[tokio::test]
-async fn a_cloud_event_is_read_by_the_official_sdk_in_both_modes() {
+async fn a_cloud_event_with_filtered_headers_is_read_by_the_official_sdk_in_both_modes() {
     let topic = unique_name();
     create(&brokers(), &topic, 1).await;
     let reader = reader(&brokers(), &topic);
@@ -239,15 +241,20 @@ async fn a_cloud_event_is_read_by_the_official_sdk_in_both_modes() {
         KafkaDelivery::new(brokers()),
         KafkaDelivery::new(brokers()).binary_cloud_events(),
     ] {
-        let event = crate::cloud_events::written(&topic);
+        // The allow-list must not remove the content type or the attributes.
+        let delivery = delivery.forward_headers(FORWARDED).header_prefix("x-");
+        let event = with_mixed_headers(crate::cloud_events::written(&topic));
         send(&delivery, std::slice::from_ref(&event))
             .await
             .remove(0)
             .unwrap();
         let arrived = arrived(&next(&reader).await);
+        assert_filtered(&arrived);
+        assert_eq!(arrived.header("x-topic"), Some(&*topic));
         let message = serde_json::json!({"through": "kafka", "headers": arrived.headers, "body": arrived.body});
         crate::cloud_events::assert_python_reads(&event, &message).await;
     }
+    assert_rejects_pattern(&KafkaDelivery::new(brokers()).forward_headers(["trace*"]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -10,6 +10,7 @@ mod amazon;
 mod cloud_events;
 mod databases;
 mod deduplication;
+mod headers;
 mod inbox;
 mod kafka;
 mod missed;

@@ -22,6 +22,7 @@ use tempfile::TempDir;
 use tokio::sync::Mutex;
 
 use crate::deduplication::replays_arrive_and_retries_do_not;
+use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
 
 const START: Duration = Duration::from_secs(60);
 
@@ -250,6 +251,24 @@ async fn a_message_says_what_it_is_and_is_kept_once() {
         .await
         .unwrap();
     within(delivery.deliver(&event)).await.unwrap();
+}
+
+#[tokio::test]
+async fn only_the_listed_headers_are_forwarded() {
+    let server = NatsServer::start().await;
+    let stream = server.stream(taking("shop.>")).await;
+    let delivery = NatsDelivery::with_context(server.context().await)
+        .forward_headers(FORWARDED)
+        .header_prefix("x-");
+    let event = with_mixed_headers(event("shop.order", &7));
+    within(delivery.deliver(&event)).await.unwrap();
+    let arrived = next(&mut arriving(&stream).await).await;
+    assert_filtered(&arrived);
+    for name in ["x-event-id", "Nats-Msg-Id"] {
+        assert_eq!(arrived.header(name), Some(&*event.id.to_string()), "{name}");
+    }
+    assert_eq!(arrived.header("Content-Type"), Some("application/json"));
+    assert_rejects_pattern(&delivery.forward_headers(["trace*"]));
 }
 
 #[tokio::test]

@@ -35,6 +35,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 
+use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
 use crate::node::{Line, Node};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
@@ -272,6 +273,27 @@ async fn a_message_says_what_it_is() {
     let message = queue.next().await;
     assert_eq!(message.routing_key.as_str(), "for all");
     assert!(headers(&message).contains(&("x-topic".to_owned(), "a.topic".to_owned())));
+}
+
+#[tokio::test]
+async fn only_the_listed_headers_are_forwarded() {
+    let queue = Queue::new().await;
+    let delivery = RabbitMqDelivery::new(&url())
+        .binary_cloud_events()
+        .forward_headers(FORWARDED)
+        .header_prefix("x-");
+    let event = with_mixed_headers(crate::cloud_events::written(&queue.name));
+    send(&delivery, &event).await.unwrap();
+    let message = queue.next().await;
+    let arrived = Arrived {
+        key: None,
+        headers: headers(&message),
+        body: String::from_utf8(message.data.clone()).unwrap(),
+    };
+    assert_filtered(&arrived);
+    assert_eq!(arrived.header("x-event-id"), Some(&*event.id.to_string()));
+    assert_eq!(arrived.header("ce-specversion"), Some("1.0"));
+    assert_rejects_pattern(&delivery.forward_headers(["trace*"]));
 }
 
 #[tokio::test]

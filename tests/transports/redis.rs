@@ -28,6 +28,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
+use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
 use crate::redis_server::{RedisServer, connect};
 
 /// Longer than anything takes that is expected to come.
@@ -263,6 +264,17 @@ async fn an_entry_holds_the_event_to_the_letter() {
         fields(&all[0]),
         wanted.map(|(name, value)| (name.to_owned(), value))
     );
+}
+
+#[tokio::test]
+async fn only_the_listed_headers_are_forwarded() {
+    let server = RedisServer::start(&[]).await;
+    let mut connection = server.connection().await;
+    let delivery = RedisStreamsDelivery::new(server.url()).forward_headers(FORWARDED);
+    let sent = with_mixed_headers(event("shop.order", &1));
+    delivery.deliver(&sent).await.unwrap();
+    assert_filtered(&arrived(&entries(&mut connection, "shop.order").await[0]));
+    assert_rejects_pattern(&delivery.forward_headers(["trace*"]));
 }
 
 #[tokio::test]

@@ -11,6 +11,7 @@ mod operations;
 mod pauses;
 mod rate_limits;
 mod stored;
+mod subscriptions;
 /// The application's own, which it keeps when it upgrades.
 #[path = "../released/src/tables.rs"]
 #[expect(

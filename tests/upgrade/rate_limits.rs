@@ -21,7 +21,7 @@ impl MigratorTrait for WithRateLimits {
     }
 }
 
-async fn row_counts(t: &TestDb) -> Vec<i64> {
+pub(crate) async fn row_counts(t: &TestDb) -> Vec<i64> {
     let tables = [
         "billing_outbox",
         "hare_attempt",

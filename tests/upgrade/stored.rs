@@ -33,7 +33,7 @@ fn states(events: &[outbox::Model]) -> Vec<String> {
 }
 
 /// Topic and number of each event.
-fn told(events: &[outbox::Model]) -> Vec<String> {
+pub(crate) fn told(events: &[outbox::Model]) -> Vec<String> {
     let told = |event: &outbox::Model| {
         let payload: Json = serde_json::from_str(event.payload.as_str()).unwrap();
         format!("{} {}", event.topic, payload["number"])

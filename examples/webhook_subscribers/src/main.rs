@@ -1,9 +1,9 @@
-//! Sends webhooks to subscribers that are stored in a table.
+//! Sends webhooks to subscribers that register at run time.
 //!
-//! Each subscriber gets a separate copy of an event, signed with its own secret. A URL policy
-//! protects the internal network against server-side request forgery (SSRF).
+//! Each subscriber has a subscription, with its own retries and dead letters, and its own signing
+//! secret. A URL policy protects the internal network against server-side request forgery (SSRF).
 //!
-//! The example sends one order to four subscribers:
+//! The example writes one event, which goes to four subscribers:
 //!
 //! - Ada accepts it.
 //! - Bob verifies it with the wrong secret and rejects it.
@@ -19,34 +19,34 @@
 )]
 
 use std::error::Error;
+use std::net::Ipv4Addr;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::delivery::webhook::{PublicUrlPolicy, Target};
-use hare_seaorm::outbox::{self, Status};
 use hare_seaorm::relay::{DeadLettered, RelayObserver};
-use hare_seaorm::{OutboxMessage, OutboxRelay, Transaction, WebhookDelivery};
-use hare_seaorm_migration::OutboxTable;
+use hare_seaorm::{OutboxMessage, OutboxRelay, Subscription, WebhookDelivery, outbox};
 use sea_orm::prelude::Uuid;
 use sea_orm::{
-    ActiveModelTrait, ColumnTrait, ConnectionTrait, Database, DatabaseConnection, DbErr,
-    EntityTrait, ModelTrait, QueryFilter, Schema, Set, Unchanged,
+    ActiveModelTrait, ConnectionTrait, Database, DatabaseConnection, DbErr, EntityTrait, Schema,
+    Set, Unchanged,
 };
-use sea_orm_migration::prelude::{ColumnDef, SchemaManager};
+use sea_orm_migration::{MigrationTrait, MigratorTrait};
 use serde::Serialize;
 
 mod receiver;
 mod subscriber;
-mod webhook;
 
-/// Builds a delivery that looks up the subscriber on every attempt, because its URL may change.
-fn build_delivery(db: DatabaseConnection) -> WebhookDelivery<webhook::Model> {
-    let resolve_target = move |event: webhook::Model| {
+/// Defines a subscriber's subscription. The relay calls this when it first has events for it.
+fn define_subscription(db: DatabaseConnection, name: &str) -> Subscription {
+    let subscription = name.to_owned();
+    // Look up the subscriber on every attempt, because its URL and secret may change.
+    let resolve_target = move |_event: outbox::Model| {
         let db = db.clone();
+        let subscription = subscription.clone();
         async move {
-            let subscriber = event
-                .find_related(subscriber::Entity)
-                .one(&db)
+            let subscriber = subscriber::of_subscription(&db, &subscription)
                 .await?
                 .filter(|subscriber| subscriber.is_on)
                 .ok_or_else(|| DeliveryError::failed("the subscriber is disabled").permanent())?;
@@ -54,12 +54,11 @@ fn build_delivery(db: DatabaseConnection) -> WebhookDelivery<webhook::Model> {
             Ok::<_, Box<dyn Error + Send + Sync>>(target)
         }
     };
-    // Subscribers choose their URLs, so allow only public addresses. The loopback exception is for
-    // this example's local receivers. In production, remove it and add `https_only()`.
-    let policy = PublicUrlPolicy::new().except(|address| address.is_loopback());
-    WebhookDelivery::with_target(resolve_target)
-        .allows_url(policy)
-        .reports_to("answer")
+    // Subscribers choose their URLs, so allow only public addresses. The exception is for this
+    // example's local receivers. In production, remove it and add `https_only()`.
+    let policy = PublicUrlPolicy::new().except(|address| address == Ipv4Addr::LOCALHOST);
+    let webhook = WebhookDelivery::with_target(resolve_target).allows_url(policy);
+    Subscription::new(name, webhook)
 }
 
 /// Disables a subscriber when one of its events becomes a dead letter. This happens on `410 Gone`,
@@ -67,19 +66,26 @@ fn build_delivery(db: DatabaseConnection) -> WebhookDelivery<webhook::Model> {
 struct SubscriberDisabler(DatabaseConnection);
 
 impl SubscriberDisabler {
-    /// Disables the subscriber that the event is addressed to. Does nothing if there is no such
-    /// event.
-    async fn disable_subscriber(&self, event_id: Option<Uuid>) -> Result<(), DbErr> {
-        let query = webhook::Entity::find().filter(webhook::Column::Id.eq(event_id));
-        let Some(event) = query.one(&self.0).await? else {
+    /// Disables the subscriber, and removes its subscription with all undelivered events. Otherwise
+    /// the subscription would collect events forever, and retention would keep them.
+    async fn disable_subscriber(&self, subscription: &str, reason: &str) -> Result<(), DbErr> {
+        let Some(subscriber) = subscriber::of_subscription(&self.0, subscription).await? else {
             return Ok(());
         };
-        let subscriber = subscriber::ActiveModel {
-            id: Unchanged(event.subscriber_id),
+        let disabled = subscriber::ActiveModel {
+            id: Unchanged(subscriber.id),
             is_on: Set(false),
             ..Default::default()
         };
-        subscriber.update(&self.0).await?;
+        disabled.update(&self.0).await?;
+        // If the process crashes here, the next event becomes a dead letter and repeats this call.
+        let admin = OutboxAdmin::new(self.0.clone());
+        match admin.remove_subscription(subscription).await {
+            Ok(_) => println!("disabled {}: {reason}", subscriber.name),
+            // Another dead letter has already caused the removal.
+            Err(hare_seaorm::Error::Config(_)) => {}
+            Err(error) => return Err(error.into()),
+        }
         Ok(())
     }
 }
@@ -87,7 +93,9 @@ impl SubscriberDisabler {
 #[async_trait::async_trait]
 impl RelayObserver for SubscriberDisabler {
     async fn dead_lettered(&self, report: &DeadLettered) {
-        if let Err(error) = self.disable_subscriber(report.event_id).await {
+        if let Some(subscription) = &report.subscription
+            && let Err(error) = self.disable_subscriber(subscription, &report.error).await
+        {
             eprintln!("failed to disable a subscriber: {error}");
         }
     }
@@ -99,29 +107,7 @@ struct PaidOrder {
     order: i32,
 }
 
-/// Enqueues one event per subscriber of the topic, so that an unavailable subscriber does not delay
-/// the others.
-///
-/// For ordered delivery, set an `ordering_key` that combines the subscriber and the subject of the
-/// event, such as the order id.
-async fn enqueue_for_subscribers(
-    txn: &Transaction,
-    topic: &str,
-    payload: &impl Serialize,
-) -> Result<(), Box<dyn Error>> {
-    let subscribers = subscriber::Entity::find()
-        .filter(subscriber::Column::Topic.eq(topic))
-        .filter(subscriber::Column::IsOn.eq(true));
-    let mut messages = Vec::new();
-    for subscriber in subscribers.all(txn).await? {
-        let message = OutboxMessage::for_outbox::<webhook::Entity>(topic, payload)?;
-        messages.push(message.set(webhook::Column::SubscriberId, subscriber.id));
-    }
-    outbox::enqueue_many(txn, messages).await?;
-    Ok(())
-}
-
-/// Adds a subscriber to the topic `order.paid`.
+/// Adds a subscriber to the topic `order.paid`. Any process can do this while relays are running.
 async fn subscribe(
     db: &DatabaseConnection,
     name: &str,
@@ -130,13 +116,17 @@ async fn subscribe(
 ) -> Result<(), DbErr> {
     let subscriber = subscriber::ActiveModel {
         name: Set(name.to_owned()),
-        topic: Set("order.paid".to_owned()),
         url: Set(url),
         secret: Set(secret),
         is_on: Set(true),
         ..Default::default()
     };
-    subscriber.insert(db).await?;
+    // Store the subscriber first, so that the relay finds it when the first event arrives.
+    let subscriber = subscriber.insert(db).await?;
+    OutboxAdmin::new(db.clone())
+        .create_subscription(subscriber.subscription())
+        .topics(["order.paid"])
+        .await?;
     Ok(())
 }
 
@@ -155,52 +145,69 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let db = Database::connect(format!("sqlite://{}?mode=rwc", file.display())).await?;
     create_tables(&db).await?;
 
+    let lookup_db = db.clone();
+    let relay = OutboxRelay::with_subscriptions(db.clone())
+        .serve_subscriptions(format!("{}*", subscriber::PREFIX), move |name| {
+            define_subscription(lookup_db.clone(), name)
+        })
+        .observer(SubscriberDisabler(db.clone()));
+
     let secret = generate_secret();
     let url = receiver::start("Ada", &secret).await?;
     subscribe(&db, "Ada", url, secret).await?;
     let url = receiver::start("Bob", &generate_secret()).await?; // verifies with the wrong secret
     subscribe(&db, "Bob", url, generate_secret()).await?;
-    let metadata_url = "http://169.254.169.254/latest/meta-data"; // serves cloud credentials
-    subscribe(&db, "Mallory", metadata_url.to_owned(), generate_secret()).await?;
+    let url = receiver::start_internal().await?;
+    subscribe(&db, "Mallory", url, generate_secret()).await?;
     let url = receiver::start_gone().await?;
     subscribe(&db, "Carol", url, generate_secret()).await?;
 
     let txn = hare_seaorm::begin(&db).await?;
     // A real application would write the order here, in the same transaction.
-    enqueue_for_subscribers(&txn, "order.paid", &PaidOrder { order: 7 }).await?;
+    let message = OutboxMessage::new("order.paid", &PaidOrder { order: 7 })?;
+    let event = outbox::enqueue(&txn, message).await?.event;
     txn.commit().await?;
 
     // A service would call `start()`, so that the relay keeps retrying failed deliveries.
-    let relay = OutboxRelay::for_outbox::<webhook::Entity>(db.clone(), build_delivery(db.clone()))
-        .observer(SubscriberDisabler(db.clone()));
     relay.flush(100).await?;
-    print_outcomes(&db).await?;
-    Ok(())
+    print_outcomes(&db, event.id).await
 }
 
-/// Prints each event's subscriber, its status and the result of its last attempt.
-async fn print_outcomes(db: &DatabaseConnection) -> Result<(), DbErr> {
-    let webhooks = webhook::Entity::find().find_also_related(subscriber::Entity);
-    for (webhook, subscriber) in webhooks.all(db).await? {
-        let Some(subscriber) = subscriber else {
-            continue;
+/// Prints an event's status and last error for each subscriber, which you can also show to it.
+async fn print_outcomes(db: &DatabaseConnection, event_id: Uuid) -> Result<(), Box<dyn Error>> {
+    let shown = OutboxAdmin::new(db.clone()).show(event_id).await?;
+    let states = shown.ok_or("the event has been deleted")?.subscriptions;
+    for subscriber in subscriber::Entity::find().all(db).await? {
+        let subscription = subscriber.subscription();
+        let state = states
+            .iter()
+            .find(|state| state.subscription == subscription);
+        let outcome = match state.map(|state| (state.status, &state.last_error)) {
+            Some((status, Some(error))) => format!("{status}, {error}"),
+            Some((status, None)) => status.to_string(),
+            None => "no subscription".to_owned(),
         };
         let suffix = if subscriber.is_on { "" } else { " (disabled)" };
-        let status = Status::of(&webhook);
-        let last_result = webhook.answer.unwrap_or_default();
-        println!("{}{suffix}: {status}, {last_result}", subscriber.name);
+        println!("{}{suffix}: {outcome}", subscriber.name);
     }
     Ok(())
 }
 
-/// Creates the tables. An application would use migrations; see the example on `OutboxTable`.
+struct Migrator;
+
+impl MigratorTrait for Migrator {
+    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
+        let mut migrations = hare_seaorm_migration::migrations();
+        migrations.extend(hare_seaorm_migration::subscription_migrations());
+        migrations
+    }
+}
+
+/// Creates the tables. An application would add its own to the `Migrator`.
 async fn create_tables(db: &DatabaseConnection) -> Result<(), DbErr> {
+    Migrator::up(db, None).await?;
     let schema = Schema::new(db.get_database_backend());
     db.execute(&schema.create_table_from_entity(subscriber::Entity))
         .await?;
-    OutboxTable::new("webhook")
-        .column(ColumnDef::new("subscriber_id").integer().not_null())
-        .column(ColumnDef::new("answer").json())
-        .create(&SchemaManager::new(db))
-        .await
+    Ok(())
 }

@@ -1,11 +1,13 @@
 //! A subscriber's webhook endpoint. It shares only the signing secret with the sender.
 
+use std::net::SocketAddr;
+
 use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::post;
 use hare_seaorm::inbox::WebhookVerifier;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, ToSocketAddrs};
 
 #[derive(Clone)]
 struct Receiver {
@@ -15,7 +17,18 @@ struct Receiver {
 
 /// Starts an endpoint that always responds with `410 Gone`, and returns its URL.
 pub async fn start_gone() -> Result<String, Box<dyn std::error::Error>> {
-    serve(Router::new().route("/", post(StatusCode::GONE))).await
+    let app = Router::new().route("/", post(StatusCode::GONE));
+    serve("127.0.0.1:0", app).await
+}
+
+/// Starts a stand-in for an internal service that no webhook may reach, and returns its URL.
+///
+/// It listens on a loopback address other than `127.0.0.1`, so the URL policy does not except it.
+pub async fn start_internal() -> Result<String, Box<dyn std::error::Error>> {
+    let report = || async { println!("the internal service received a request") };
+    // Some systems lack the first address. `bind` then tries the second.
+    let addresses: [SocketAddr; 2] = ["127.0.0.2:0".parse()?, "[::1]:0".parse()?];
+    serve(&addresses[..], Router::new().route("/", post(report))).await
 }
 
 /// Starts an endpoint that verifies signatures with `secret`, and returns its URL.
@@ -24,12 +37,15 @@ pub async fn start(name: &'static str, secret: &str) -> Result<String, Box<dyn s
     let app = Router::new()
         .route("/", post(receive))
         .with_state(Receiver { name, verifier });
-    serve(app).await
+    serve("127.0.0.1:0", app).await
 }
 
-/// Serves `app` in the background on a free local port, and returns its URL.
-async fn serve(app: Router) -> Result<String, Box<dyn std::error::Error>> {
-    let listener = TcpListener::bind("127.0.0.1:0").await?;
+/// Serves `app` in the background on `address`, and returns its URL.
+async fn serve(
+    address: impl ToSocketAddrs,
+    app: Router,
+) -> Result<String, Box<dyn std::error::Error>> {
+    let listener = TcpListener::bind(address).await?;
     let url = format!("http://{}", listener.local_addr()?);
     tokio::spawn(async move {
         if let Err(error) = axum::serve(listener, app).await {

@@ -4,26 +4,29 @@
 use std::process::Command;
 
 #[test]
-fn each_subscriber_has_its_own_fate() {
+fn each_subscriber_has_its_own_outcome() {
     let output = Command::new(env!("CARGO_BIN_EXE_webhook-subscribers"))
         .output()
         .unwrap();
-    let told = String::from_utf8(output.stdout).unwrap();
-    assert!(
-        output.status.success(),
-        "{told}{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    for line in [
-        r#"Ada received {"order":7}, event "#,
-        r#"Ada: published, {"#,
-        r#"Bob: pending, {"#,
-        "the signature does not match",
-        r#"Mallory: pending, {"#,
-        "cannot send to http://169.254.169.254",
-        r#"Carol (disabled): dead_lettered, {"#,
-    ] {
-        assert!(told.contains(line), "{line} is missing in:\n{told}");
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.success(), "{stdout}{stderr}");
+    assert_eq!(stderr, "");
+    let expected = [
+        ("Ada received ", r#"{"order":7}, event "#),
+        ("disabled Carol: ", "410 Gone"),
+        ("Ada: ", "published"),
+        ("Bob: pending, ", "the signature does not match"),
+        (
+            "Mallory: pending, ",
+            "its host is not on the public internet",
+        ),
+        ("Carol (disabled): ", "no subscription"),
+    ];
+    for (start, part) in expected {
+        let matches = |line: &str| line.starts_with(start) && line.contains(part);
+        assert!(stdout.lines().any(matches), "{start}{part} in:\n{stdout}");
     }
-    assert!(!told.contains("Bob received"), "{told}");
+    // Bob and the internal service would each print a line if they accepted a request.
+    assert_eq!(stdout.lines().count(), expected.len(), "{stdout}");
 }

@@ -19,6 +19,8 @@ pub(super) struct Column {
     pub(super) ty: Type,
     /// The variant of the entity's `Column` enum.
     pub(super) variant: Ident,
+    /// Whether the field is marked `primary_key`. Always false in SeaORM's expanded format.
+    pub(super) is_primary_key: bool,
     /// If true, events contain the value only if `fields(...)` lists the column.
     pub(super) is_sensitive: bool,
     /// The user's function that converts the value for JSON output.
@@ -89,6 +91,7 @@ impl ModelField {
                 field_name: name.clone(),
                 ty: field.ty.clone(),
                 variant,
+                is_primary_key: sea_orm.has("primary_key"),
                 is_sensitive: hare.sensitive.is_some(),
                 json_with: hare.json_with.as_ref().and_then(|key| key.function.clone()),
                 renamed_from: hare

@@ -6,6 +6,7 @@ use proc_macro2::TokenStream;
 use syn::Visibility;
 
 use super::columns::Column;
+use super::outbox_columns::CopiedColumn;
 use crate::attributes::StructAttributes;
 
 /// Everything that code generation needs to know about an entity.
@@ -23,6 +24,10 @@ pub(super) struct CheckedEntity<'a> {
     pub(super) stored_columns: Vec<Column>,
     /// The columns whose values events contain, in output order.
     pub(super) selected_columns: Vec<Column>,
+    /// The columns that `skip_unchanged` compares, if the entity or its profile sets that option.
+    pub(super) compared_columns: Vec<Column>,
+    /// The entries of `outbox_columns(...)`.
+    pub(super) copied_columns: Vec<CopiedColumn>,
     pub(super) app: ResolvedApp,
     pub(super) attributes: StructAttributes,
 }

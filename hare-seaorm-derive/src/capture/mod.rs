@@ -22,6 +22,7 @@ use crate::sea_orm::SeaOrmAttributes;
 
 mod columns;
 mod entity;
+mod outbox_columns;
 mod output;
 mod package;
 mod renames;
@@ -84,7 +85,13 @@ fn check_entity<'a>(
         .filter_map(|field| ModelField::parse(field, errors))
         .collect();
     let stored: Vec<_> = stored_columns(&fields).cloned().collect();
-    let selected = selection::selected_columns(&attributes.columns, &fields, errors);
+    let captured = selection::captured_columns(&attributes.columns, &fields, errors);
+    let selected = selection::selected_columns(&attributes.columns, &captured);
+    let copied = outbox_columns::copied_columns(&attributes.outbox_columns, &fields, errors);
+    // A copied value is part of the event, even if `fields` or `exclude` omit it from the payload.
+    let sources = copied.iter().map(|column| &column.source);
+    let candidates = captured.iter().chain(sources);
+    let compared = selection::compared_columns(candidates, &attributes.ignored, &fields, errors);
     renames::check_labels(&attributes, errors);
     renames::check_fields(&attributes, &stored, errors);
     let app = resolve_app(&attributes, errors);
@@ -94,6 +101,8 @@ fn check_entity<'a>(
         has_model_ex: input.ident == "ModelEx",
         stored_columns: stored,
         selected_columns: selected,
+        compared_columns: compared,
+        copied_columns: copied,
         app,
         attributes,
     }

@@ -1,4 +1,5 @@
-//! Resolves `fields(...)` and `exclude(...)` to the columns whose values events contain.
+//! Resolves `fields(...)`, `exclude(...)` and `ignore(...)` to the columns that events contain and
+//! that `skip_unchanged` compares.
 
 use darling::Result;
 use darling::error::Accumulator;
@@ -9,25 +10,24 @@ use crate::attributes::ColumnSelection;
 use crate::diagnostics;
 use crate::syntax::ident_name;
 
-/// Returns the columns whose values events contain, without duplicates.
+/// Returns the *captured* columns, without duplicates: those that `selection` does not leave out.
+/// They include sensitive columns.
 ///
 /// The columns are in declaration order, unless `fields(...)` lists them in another order. An
 /// invalid entry is reported and skipped.
-pub(super) fn selected_columns(
+pub(super) fn captured_columns(
     selection: &ColumnSelection,
     fields: &[ModelField],
     errors: &mut Accumulator,
 ) -> Vec<Column> {
-    let non_sensitive = stored_columns(fields)
-        .filter(|column| !column.is_sensitive)
-        .cloned();
+    let stored = stored_columns(fields).cloned();
     let resolve = |entry: &Ident| {
         errors
             .handle(resolve_entry(entry, fields))
             .unwrap_or_default()
     };
     match selection {
-        ColumnSelection::Default => non_sensitive.collect(),
+        ColumnSelection::Default => stored.collect(),
         ColumnSelection::Fields(entries) => {
             let mut selected = Vec::new();
             for column in entries.iter().flat_map(resolve) {
@@ -39,18 +39,53 @@ pub(super) fn selected_columns(
         }
         ColumnSelection::Exclude(entries) => {
             let excluded: Vec<_> = entries.iter().flat_map(resolve).collect();
-            non_sensitive
-                .filter(|column| !excluded.contains(column))
-                .collect()
+            stored.filter(|column| !excluded.contains(column)).collect()
         }
     }
 }
 
-/// Returns the columns that one entry of `fields(...)` or `exclude(...)` refers to.
+/// Returns the `captured` columns whose values events contain. A sensitive column is included only
+/// if `fields(...)` lists it.
+pub(super) fn selected_columns(selection: &ColumnSelection, captured: &[Column]) -> Vec<Column> {
+    let is_listed = matches!(selection, ColumnSelection::Fields(_));
+    captured
+        .iter()
+        .filter(|column| is_listed || !column.is_sensitive)
+        .cloned()
+        .collect()
+}
+
+/// Returns the columns that `skip_unchanged` compares: the `candidates` that are not in `ignored`,
+/// the entries of `ignore(...)`. An invalid entry is reported and skipped.
+pub(super) fn compared_columns<'a>(
+    candidates: impl Iterator<Item = &'a Column>,
+    ignored: &[Ident],
+    fields: &[ModelField],
+    errors: &mut Accumulator,
+) -> Vec<Column> {
+    let mut compared: Vec<Column> = candidates.cloned().collect();
+    for entry in ignored {
+        let columns = errors
+            .handle(resolve_entry(entry, fields))
+            .unwrap_or_default();
+        if let Some(key) = columns.iter().find(|column| column.is_primary_key) {
+            let message = format!(
+                "cannot ignore `{}`: it is part of the primary key, and a changed key always \
+                 produces an event",
+                key.field_name
+            );
+            errors.push(diagnostics::error(entry.span(), message));
+        }
+        compared.retain(|column| !columns.contains(column));
+    }
+    compared
+}
+
+/// Returns the columns that an entry of `fields(...)`, `exclude(...)` or `ignore(...)` refers to.
 ///
 /// The entry must name a column, or a `belongs_to` relation, which stands for its foreign key
 /// columns.
-fn resolve_entry(entry: &Ident, fields: &[ModelField]) -> Result<Vec<Column>> {
+pub(super) fn resolve_entry(entry: &Ident, fields: &[ModelField]) -> Result<Vec<Column>> {
     let name = ident_name(entry);
     let reject = |message: String| Err(diagnostics::error(entry.span(), message));
     let Some(field) = fields.iter().find(|field| field.name == name) else {

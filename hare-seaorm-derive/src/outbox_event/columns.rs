@@ -12,7 +12,7 @@ use crate::sea_orm::{SeaOrmAttributes, default_variant, is_relation};
 use crate::syntax::{ident_name, is_type_named};
 
 /// Returns the field names in [`standard_fields`].
-pub(super) fn standard_column_names() -> Vec<String> {
+pub(crate) fn standard_column_names() -> Vec<String> {
     let fields = standard_fields(&CratePath::default(), false);
     let fields: FieldsNamed = syn::parse_quote!({ #fields });
     fields

@@ -24,6 +24,8 @@ mod columns;
 mod conflict;
 mod output;
 
+pub(crate) use self::columns::standard_column_names;
+
 const EXPECTED_ITEM: &str = "`outbox_event` can only be used on the `Model` struct of an outbox";
 const MODEL_ALREADY_APPLIED: &str = "`outbox_event` already applies `#[sea_orm::model]`";
 const OUTBOX_NOT_CAPTURABLE: &str =

@@ -28,6 +28,7 @@ mod receiver;
 #[cfg(feature = "dashboard")]
 pub(crate) mod search;
 mod shown;
+mod subscriptions;
 mod tail;
 
 use std::collections::BTreeMap;
@@ -47,6 +48,7 @@ use crate::store::table::table_ref;
 use crate::wakeup::OutboxWakeup;
 
 pub use crate::event::RecordedChanges;
+pub use crate::event::subscription::EventInSubscription;
 pub use crate::outbox::backlog::Counts;
 pub use crate::outbox::listed::ListedEvent;
 pub use crate::store::attempts::FailedAttempt;
@@ -54,6 +56,7 @@ pub use audit_log::AuditLogStatus;
 pub use pauses::{Pause, TopicPause};
 pub use receiver::receiver;
 pub use shown::{ShownEvent, WaitsFor};
+pub use subscriptions::{CreateSubscription, SubscriptionStatus};
 pub use tail::Tail;
 
 /// A handle for inspecting and managing one outbox.
@@ -142,6 +145,9 @@ impl OutboxAdmin {
     /// This runs one statement that reads every undelivered event, so its cost grows with the
     /// backlog. For `hare_history`, use [`audit_log_status`](Self::audit_log_status).
     ///
+    /// If the outbox has [subscriptions](Self::subscriptions), this counts only the events that
+    /// have not been dispatched to them, unless you [select one](Self::subscription).
+    ///
     /// # Errors
     /// Returns [`Error::Config`] if a topic pattern is invalid, and [`Error::Database`] if the
     /// query fails.
@@ -214,6 +220,9 @@ impl OutboxAdmin {
     /// sequence numbers in increasing order. To check captured entities as well, call
     /// [`capture::check`](crate::capture::check()) from the application that defines them.
     ///
+    /// If the outbox has subscriptions, the check also reports retained events that a relay of an
+    /// earlier version took from them. That reads all events since the oldest subscription.
+    ///
     /// # Errors
     /// Returns [`Error::Database`] if the database's catalog cannot be read. Problems with the
     /// table are listed in the [`Report`] instead.
@@ -221,7 +230,11 @@ impl OutboxAdmin {
     /// # Cancel safety
     /// This method is cancel safe. It only reads.
     pub async fn check(&self) -> Result<Report, Error> {
-        check_outbox(&self.db, &self.table).await
+        let mut report = check_outbox(&self.db, &self.table).await?;
+        if report.problems().is_empty() {
+            self.check_for_bypass(&mut report).await?;
+        }
+        Ok(report)
     }
 
     /// Fails with [`Error::Config`] unless the table exists and has the columns of an outbox.

@@ -35,6 +35,8 @@ pub struct TopicPause {
     /// Whether the pause belongs to a replay that [holds new
     /// events](crate::relay::Replay::hold_new_events), and ends with that replay.
     pub is_replay: bool,
+    /// The subscription that is paused, or `None` if the pause applies to the whole outbox.
+    pub subscription: Option<String>,
 }
 
 impl TopicPause {
@@ -53,6 +55,7 @@ impl From<Hold> for TopicPause {
             operator: hold.operator,
             reason: hold.reason,
             is_replay: hold.is_replay,
+            subscription: hold.subscription,
         }
     }
 }
@@ -118,6 +121,7 @@ impl OutboxAdmin {
         let ids: Vec<_> = holds
             .iter()
             .filter(|hold| !hold.is_replay && hold.topic == topic)
+            .filter(|hold| hold.subscription.as_deref() == self.subscription_name())
             .map(|hold| hold.id)
             .collect();
         if ids.is_empty() {
@@ -133,7 +137,8 @@ impl OutboxAdmin {
 
     /// Returns the active pauses, oldest first.
     ///
-    /// The [`topics`](Self::topics) filter does not apply.
+    /// The [`topics`](Self::topics) filter does not apply. For a
+    /// [subscription](Self::subscription), the list also has the pauses of the whole outbox.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if the outbox table is missing, and [`Error::Database`] if a query

@@ -37,8 +37,9 @@ const MAX_WINDOW: i64 = 50_000;
 /// The maximum window size of a search that has to read payloads and headers.
 const MAX_BODY_SEARCH_WINDOW: i64 = 5_000;
 
-/// The maximum number of sequences that are scanned to count the events written per minute.
-const MAX_ACTIVITY_SEQUENCES: u64 = 100_000;
+/// The maximum number of sequences that are scanned to count the events written per minute, and a
+/// subscription's deliveries per minute.
+pub(crate) const MAX_ACTIVITY_SEQUENCES: u64 = 100_000;
 
 /// The number of recent events whose topics [`OutboxAdmin::known_topics`] reads.
 const RECENT_EVENTS: u64 = 10_000;
@@ -80,6 +81,9 @@ pub(crate) struct RecentActivity {
     pub(crate) written_from: i64,
     pub(crate) delivered: Vec<FinishedCount>,
     pub(crate) dead: Vec<FinishedCount>,
+    /// Whether `delivered` omits the events before the newest [`MAX_ACTIVITY_SEQUENCES`]. That
+    /// happens only for a subscription.
+    pub(crate) omits_old_events: bool,
 }
 
 /// An operator's action on a set of failed events.
@@ -202,6 +206,9 @@ impl OutboxAdmin {
     /// hour.
     pub(crate) async fn recent_activity(&self) -> Result<RecentActivity, Error> {
         let store = self.store()?;
+        if store.subscription().is_some() {
+            return subscription_activity(&store).await;
+        }
         let retained = store.retained_range().await?;
         let (lowest, highest) = store.sequence_range().await?;
         let minute_an_hour_ago = retained.now.timestamp() / 60 - 60;
@@ -249,6 +256,7 @@ impl OutboxAdmin {
             dead: store
                 .count_finished_by_minute(FinalState::DeadLettered)
                 .await?,
+            omits_old_events: false,
         })
     }
 
@@ -263,6 +271,43 @@ impl OutboxAdmin {
         };
         store.recent_operations(&outbox_name).await.map(Some)
     }
+}
+
+/// Returns the [`RecentActivity`] of a subscription. No index orders its rows by the time of
+/// delivery, so this scans the newest [`MAX_ACTIVITY_SEQUENCES`] of the outbox.
+async fn subscription_activity(store: &Store) -> Result<RecentActivity, Error> {
+    let retained = store.retained_range().await?;
+    let (lowest, highest) = store.sequence_range().await?;
+    let from = highest.saturating_sub_unsigned(MAX_ACTIVITY_SEQUENCES - 1);
+    let mut activity = RecentActivity {
+        retained,
+        written: CountsByMinute::new(),
+        written_from: retained.now.timestamp() / 60 - 60,
+        delivered: Vec::new(),
+        dead: store
+            .count_finished_by_minute(FinalState::DeadLettered)
+            .await?,
+        omits_old_events: from > lowest,
+    };
+    if activity.omits_old_events
+        && let Some(first) = store.first_written_at(from).await?
+    {
+        // The minute of the first scanned event may have earlier events too.
+        activity.written_from = activity.written_from.max(first.timestamp() / 60 + 1);
+    }
+    for group in store.count_activity(from).await? {
+        if let Some(minute) = group.written_minute {
+            activity.written.push((minute, group.events));
+        }
+        if let Some(minute) = group.delivered_minute {
+            activity.delivered.push(FinishedCount {
+                minute,
+                events: group.events,
+                due_since: group.due_since,
+            });
+        }
+    }
+    Ok(activity)
 }
 
 /// Returns up to `limit` events that match `filter`, newest first. Scans the sequences less than

@@ -5,6 +5,7 @@ use uuid::Uuid;
 
 use super::{OutboxAdmin, TopicPause};
 use crate::error::Error;
+use crate::event::subscription::EventInSubscription;
 use crate::outbox::listed::ListedEvent;
 use crate::outbox::{self, Status};
 use crate::store::attempts::FailedAttempt;
@@ -27,6 +28,12 @@ pub struct ShownEvent {
     ///
     /// Attempts are kept for 30 days. The list is empty if the table `hare_attempt` is missing.
     pub failed_attempts: Vec<FailedAttempt>,
+    /// The event's state in each subscription to which it has been dispatched, ordered by name.
+    ///
+    /// For an outbox with subscriptions, the status `Published` means only that the event has been
+    /// dispatched. To learn why it waits in one of them, call `show` on
+    /// [that subscription](OutboxAdmin::subscription).
+    pub subscriptions: Vec<EventInSubscription>,
 }
 
 /// The reason why an event has not been delivered.
@@ -123,11 +130,17 @@ impl OutboxAdmin {
                 _ => WaitsFor::for_event(&event, now, &pauses),
             })
         };
+        let subscriptions = if store.has_subscription_tables().await? {
+            store.subscriptions_of_event(id).await?
+        } else {
+            Vec::new()
+        };
         Ok(Some(ShownEvent {
             event,
             status,
             waits_for,
             failed_attempts,
+            subscriptions,
         }))
     }
 }

@@ -35,7 +35,7 @@ mod check;
 
 pub(crate) use check::{check_format, check_outbox, require_outbox};
 pub(crate) use data::column::Column;
-pub(crate) use data::key::Key;
+pub(crate) use data::key::{Key, value_tuple};
 pub(crate) use data::row::{Row, select_rows, value_from_json};
 pub(crate) use data::row_change::RowChange;
 pub(crate) use data::table_name::{TableName, same_name, table_ref};
@@ -48,6 +48,7 @@ pub(crate) use engine::route::check_permission;
 pub(crate) use engine::route::{check_capture, route};
 pub(crate) use engine::run::{Handled, count};
 pub(crate) use engine::write::Write;
+pub(crate) use entry::subscription_backfill;
 pub(crate) use event::cloud_events::source_of;
 pub(crate) use event::envelope::{SNAPSHOT, write_image};
 pub(crate) use event::exact::{EXACT, exact_values};

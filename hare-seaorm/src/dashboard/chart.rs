@@ -16,7 +16,9 @@ const HEIGHT: u64 = 100;
 const MINUTE_WIDTH: usize = 10;
 
 /// Renders the events per minute: delivered events as bars, and written events as a line.
-pub(super) fn throughput(minutes: &[MinuteStats]) -> Html {
+///
+/// `published` is the label of the bars: `delivered` or `dispatched`.
+pub(super) fn throughput(minutes: &[MinuteStats], published: &str) -> Html {
     let max = minutes
         .iter()
         .map(|minute| minute.written.max(minute.delivered))
@@ -36,10 +38,13 @@ pub(super) fn throughput(minutes: &[MinuteStats]) -> Html {
     let tooltip = |minute: &MinuteStats| {
         let written = format_number(minute.written);
         let delivered = format_number(minute.delivered);
-        format!("{delivered} delivered, {written} written")
+        format!("{delivered} {published}, {written} written")
     };
     let title = "Events per minute";
-    let legend = html!("<i class=\"bars\"></i>delivered <i class=\"lines\"></i>written, ");
+    let legend = html!(
+        "<i class=\"bars\"></i>{} <i class=\"lines\"></i>written, ",
+        published
+    );
     figure_element(minutes, title, legend, &format_number(max), plot, tooltip)
 }
 
@@ -184,7 +189,7 @@ mod tests {
             ..MinuteStats::default()
         };
         assert!(backlog(&[minute]).is_none());
-        let shown = throughput(&[minute]).into_string();
+        let shown = throughput(&[minute], "delivered").into_string();
         assert!(
             shown.contains("<title>00:00: 2 delivered, 3 written</title>"),
             "{shown}"

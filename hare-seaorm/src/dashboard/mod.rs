@@ -1,7 +1,8 @@
 //! A web UI for inspecting and managing an outbox.
 //!
 //! The dashboard shows the backlog, failed events and their errors, the status of each event, and
-//! an audit log of operator actions. Mount it in an axum application:
+//! an audit log of operator actions, for the outbox and for each of its
+//! [subscriptions](crate::Subscription). Mount it in an axum application:
 //!
 //! ```no_run
 //! use axum::Router;
@@ -36,6 +37,7 @@ mod pages;
 mod params;
 mod payload;
 mod stats;
+mod subscription_stats;
 mod view;
 mod widgets;
 
@@ -54,7 +56,7 @@ use sea_orm::DatabaseConnection;
 use crate::admin::OutboxAdmin;
 use outbox::Outbox;
 use params::Params;
-use view::{Reply, View};
+use view::{Reply, Scope, View};
 
 const MAX_FORM_BYTES: usize = 64 * 1024;
 
@@ -198,7 +200,7 @@ impl Dashboard {
     }
 
     /// Resolves the outbox and the operator of a request. If the `outbox` parameter is missing or
-    /// unknown, the first outbox is used.
+    /// unknown, the first outbox is used. [`View::select_scope`] then resolves the subscription.
     fn view<'r>(&'r self, params: &'r Params, parts: &Parts) -> View<'r> {
         let operator = self
             .authorizer
@@ -216,6 +218,7 @@ impl Dashboard {
         View {
             outboxes: &self.outboxes,
             outbox,
+            scope: Scope::PlainOutbox,
             admin,
             params,
             operator,
@@ -232,7 +235,7 @@ async fn handle_get(State(dashboard): State<Arc<Dashboard>>, parts: Parts) -> Re
     if let Some(file) = params.get("file") {
         return serve_asset(file);
     }
-    to_response(pages::render(&dashboard.view(&params, &parts)).await)
+    to_response(pages::render(dashboard.view(&params, &parts)).await)
 }
 
 /// Handles a form submission. Checks the host, the origin, the outbox and the user's permission
@@ -270,7 +273,7 @@ async fn handle_post(
     } else if view.operator.is_none() {
         view.read_only_page()
     } else {
-        pages::submit(&view).await
+        pages::submit(view).await
     };
     to_response(reply)
 }

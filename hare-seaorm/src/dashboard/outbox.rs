@@ -1,17 +1,27 @@
 //! The dashboard's state for one outbox table.
 
+use std::collections::HashMap;
 use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::cache::Cache;
 use super::stats::OutboxStats;
+use super::subscription_stats::SubscriptionStats;
 use crate::admin::{OutboxAdmin, RecordedChanges};
 use crate::error::Error;
+
+/// The number of queues whose statistics are kept while no request uses them.
+const MAX_CACHED_QUEUES: usize = 32;
 
 /// An outbox table and its cached statistics, which all requests share.
 pub(super) struct Outbox {
     pub(super) table: String,
-    pub(super) stats_cache: Cache<OutboxStats>,
-    /// Used instead of `stats_cache` if the table is an audit log (`hare_history`).
+    /// The statistics of the outbox (`None`) and of its subscriptions. The key is the id, because a
+    /// new subscription can have the name of a removed one.
+    stats_caches: Mutex<HashMap<Option<i64>, Arc<Cache<OutboxStats>>>>,
+    subscriptions_cache: Cache<SubscriptionStats>,
+    /// Used instead of the other caches if the table is an audit log (`hare_history`).
     pub(super) audit_log_cache: Cache<RecordedChanges>,
 }
 
@@ -19,13 +29,47 @@ impl Outbox {
     pub(super) fn new(table: impl Into<String>) -> Self {
         Self {
             table: table.into(),
-            stats_cache: Cache::default(),
+            stats_caches: Mutex::default(),
+            subscriptions_cache: Cache::default(),
             audit_log_cache: Cache::default(),
         }
     }
 
-    /// Returns the cached statistics, or loads them through `admin` if they are missing or expired.
+    /// Returns the cached statistics of the outbox or subscription that `admin` manages. Loads them
+    /// if they are missing or expired.
     pub(super) async fn stats(&self, admin: &OutboxAdmin) -> Result<Arc<OutboxStats>, Error> {
-        self.stats_cache.get_or_load(OutboxStats::load(admin)).await
+        let id = admin.store()?.subscription().map(|selected| selected.id);
+        let cache = self.stats_cache(id);
+        cache.get_or_load(OutboxStats::load(admin)).await
+    }
+
+    fn stats_cache(&self, subscription_id: Option<i64>) -> Arc<Cache<OutboxStats>> {
+        let mut caches = self.stats_caches.lock();
+        if caches.len() >= MAX_CACHED_QUEUES && !caches.contains_key(&subscription_id) {
+            caches.retain(|id, cache| id.is_none() || Arc::strong_count(cache) > 1);
+        }
+        Arc::clone(caches.entry(subscription_id).or_default())
+    }
+
+    /// Returns the cached state of all subscriptions. Loads it if it is missing or expired, or if
+    /// it is older than the subscription that `admin` manages.
+    pub(super) async fn subscriptions(
+        &self,
+        admin: &OutboxAdmin,
+    ) -> Result<Arc<SubscriptionStats>, Error> {
+        let id = admin.store()?.subscription().map(|selected| selected.id);
+        let cache = &self.subscriptions_cache;
+        let stats = cache.get_or_load(SubscriptionStats::load(admin)).await?;
+        if id.is_none_or(|id| stats.get(id).is_some()) {
+            return Ok(stats);
+        }
+        cache.invalidate().await;
+        cache.get_or_load(SubscriptionStats::load(admin)).await
+    }
+
+    /// Discards the cached statistics, so that the next page shows the effect of an action.
+    pub(super) async fn invalidate(&self) {
+        self.stats_caches.lock().clear();
+        self.subscriptions_cache.invalidate().await;
     }
 }

@@ -1,4 +1,4 @@
-//! The statistics of an outbox that the overview and topics pages show.
+//! The statistics that the overview and topics pages show for an outbox or one subscription.
 //!
 //! The queries read a bounded number of rows, so on a large table the statistics may be partial.
 
@@ -14,6 +14,9 @@ use crate::store::search::{
     CountsByMinute, ErrorGroup, FinishedCount, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS,
     UndeliveredCounts,
 };
+
+/// A topic or a subscription is *overdue* once its oldest pending event has been due for this long.
+pub(super) const OVERDUE_AFTER: Duration = Duration::from_secs(60);
 
 const MAX_TOP_ERRORS: usize = 10;
 
@@ -32,6 +35,8 @@ pub(super) struct OutboxStats {
     /// The most frequent last errors of undelivered events.
     pub(super) top_errors: Vec<ErrorGroup>,
     pub(super) last_hour: LastHour,
+    /// Whether `last_hour` may lack deliveries: see [`RecentActivity::omits_old_events`].
+    pub(super) omits_old_events: bool,
 }
 
 /// Per-minute statistics for the part of the last hour for which the data is complete.
@@ -71,6 +76,7 @@ impl OutboxStats {
             last_hour: LastHour::reconstruct(&activity, pending, earliest_due(&topics)),
             topics,
             top_errors,
+            omits_old_events: activity.omits_old_events,
         })
     }
 
@@ -258,6 +264,7 @@ mod tests {
             written_from: NOW - 60,
             delivered: delivered.iter().map(group).collect(),
             dead: vec![group(&(NOW, 1))],
+            omits_old_events: false,
         }
     }
 

@@ -10,7 +10,11 @@ use super::widgets::{hidden_input, link_button, nav_link};
 use crate::admin::OutboxAdmin;
 use crate::admin::logins::without_logins;
 use crate::error::Error;
+use crate::event::subscription::SubscriptionRef;
 use crate::logs::Chain;
+
+/// The parameter that selects a subscription by name.
+const SUBSCRIPTION: &str = "subscription";
 
 /// The result of a page handler, before it is converted to an HTTP response.
 pub(super) enum Reply {
@@ -27,8 +31,19 @@ pub(super) enum Tab {
     Events,
     Topics,
     Operations,
+    Subscriptions,
     /// The page belongs to no tab.
     None,
+}
+
+/// The queue that a request's pages and actions apply to.
+#[derive(PartialEq, Eq)]
+pub(super) enum Scope {
+    /// An outbox without subscriptions.
+    PlainOutbox,
+    /// An outbox whose events are dispatched to subscriptions instead of delivered.
+    AllSubscriptions,
+    Subscription(SubscriptionRef),
 }
 
 /// The context of one request: its parameters, its user, and the outbox that it selects.
@@ -37,7 +52,8 @@ pub(super) struct View<'r> {
     pub(super) outboxes: &'r [Outbox],
     /// The selected outbox.
     pub(super) outbox: &'r Outbox,
-    /// Operates on the selected outbox, in the name of `operator`.
+    pub(super) scope: Scope,
+    /// Operates on `scope`, in the name of `operator`.
     pub(super) admin: OutboxAdmin,
     /// The query string of a GET, or the form of a POST.
     pub(super) params: &'r Params,
@@ -46,9 +62,72 @@ pub(super) struct View<'r> {
 }
 
 impl View<'_> {
-    /// Returns a link to the page of this outbox that the query parameters in `pairs` select. If
-    /// `pairs` is empty, the link leads to the overview.
+    /// Sets `scope` and `admin` from the `subscription` parameter and the outbox's subscriptions.
+    /// Returns an error page if the requested subscription does not exist, or if a query fails.
+    pub(super) async fn select_scope(&mut self) -> Option<Reply> {
+        match self.try_select_scope().await {
+            Ok(()) => None,
+            Err(Error::Config(_)) if self.params.get(SUBSCRIPTION).is_some() => {
+                Some(self.error_page(
+                    StatusCode::NOT_FOUND,
+                    "Subscription not found",
+                    "This outbox has no subscription with the requested name. It may have been \
+                     removed. No changes were made.",
+                ))
+            }
+            Err(error) => Some(self.failure_page(&error).await),
+        }
+    }
+
+    async fn try_select_scope(&mut self) -> Result<(), Error> {
+        if let Some(name) = self.params.get(SUBSCRIPTION) {
+            self.admin = self.admin.subscription(name).await?;
+        }
+        let store = self.admin.store()?;
+        if let Some(subscription) = store.subscription() {
+            self.scope = Scope::Subscription(subscription.clone());
+        } else if !self.admin.is_audit_log()
+            && store.has_subscription_tables().await?
+            && store.has_subscriptions().await?
+        {
+            self.scope = Scope::AllSubscriptions;
+        }
+        Ok(())
+    }
+
+    /// Returns the selected subscription, or `None` if the request is for the whole outbox.
+    pub(super) fn subscription(&self) -> Option<&SubscriptionRef> {
+        match &self.scope {
+            Scope::Subscription(subscription) => Some(subscription),
+            Scope::PlainOutbox | Scope::AllSubscriptions => None,
+        }
+    }
+
+    /// Returns true if publishing an event of the selected queue means dispatching it.
+    pub(super) fn dispatches(&self) -> bool {
+        self.scope == Scope::AllSubscriptions
+    }
+
+    /// Returns a link to the page of the selected outbox or subscription that the query parameters
+    /// in `pairs` select. If `pairs` is empty, the link leads to the overview.
     pub(super) fn link<'a>(
+        &'a self,
+        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> String {
+        self.outbox_link(self.subscription_param().into_iter().chain(pairs))
+    }
+
+    /// Like [`link`](Self::link), but for the subscription `name`.
+    pub(super) fn subscription_link<'a>(
+        &'a self,
+        name: &'a str,
+        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> String {
+        self.outbox_link([(SUBSCRIPTION, name)].into_iter().chain(pairs))
+    }
+
+    /// Like [`link`](Self::link), but for the whole outbox even if a subscription is selected.
+    pub(super) fn outbox_link<'a>(
         &'a self,
         pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> String {
@@ -67,6 +146,10 @@ impl View<'_> {
     /// which is the default.
     fn outbox_param<'o>(&self, outbox: &'o Outbox) -> Option<(&'o str, &'o str)> {
         (outbox.table != self.outboxes[0].table).then_some(("outbox", outbox.table.as_str()))
+    }
+
+    fn subscription_param(&self) -> Option<(&str, &str)> {
+        Some((SUBSCRIPTION, &*self.subscription()?.name))
     }
 
     /// Renders a button that retries one event without confirmation. `state` is the event's current
@@ -88,10 +171,12 @@ impl View<'_> {
         self.operator.is_some().then_some(button)
     }
 
-    /// Renders a form's hidden inputs for `fields` and for the selected outbox. Omits empty values.
+    /// Renders a form's hidden inputs for `fields` and for the selected outbox and subscription.
+    /// Omits empty values.
     pub(super) fn hidden_fields(&self, fields: &[(&str, &str)]) -> Html {
         let mut fields = fields.to_vec();
         fields.extend(self.outbox_param(self.outbox));
+        fields.extend(self.subscription_param());
         outgoing_params(fields)
             .into_iter()
             .map(|(name, value)| hidden_input(name, &value))
@@ -110,22 +195,26 @@ impl View<'_> {
             Some(name) => html!("<span class=\"who\">{}</span>", name),
             None => html!("<span class=\"soft\">read-only</span>"),
         };
+        let subscription = self.subscription().map(|selected| &*selected.name);
         let page = html!(
             "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
              <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
              <meta name=\"color-scheme\" content=\"light dark\"><meta name=\"robots\" content=\"noindex\">\
-             <title>{} \u{b7} {}</title><link rel=\"icon\" href=\"?file=hare.svg\">\
+             <title>{} \u{b7} {}{}</title><link rel=\"icon\" href=\"?file=hare.svg\">\
              <link rel=\"stylesheet\" href=\"?file=dashboard.css&amp;v={}\"><script src=\"?file=dashboard.js&amp;v={}\" defer></script></head>\n\
              <body><a class=\"skip\" href=\"#main\">Skip to content</a>\
-             <header><div><a class=\"home\" href=\"{}\"><img src=\"?file=hare.svg\" alt=\"\" width=\"26\" height=\"26\">Outbox</a>{}\
+             <header><div><a class=\"home\" href=\"{}\"><img src=\"?file=hare.svg\" alt=\"\" width=\"26\" height=\"26\">Outbox</a>{}{}\
              <span class=\"state\"><span id=\"live\" role=\"status\"></span>{}</span></div>\
              <nav class=\"tabs\" aria-label=\"Pages\">{}</nav></header>\n<main id=\"main\">{}{}</main></body></html>\n",
             title,
+            subscription.map(|name| html!("{} \u{b7} ", name)),
             self.outbox.table,
             VERSION,
             VERSION,
-            self.link([]),
+            self.outbox_link([]),
             self.outbox_switcher(),
+            subscription
+                .map(|name| html!("<span class=\"scope\">Subscription <b>{}</b></span>", name)),
             user,
             self.tab_links(tab),
             self.action_notice(),
@@ -136,7 +225,7 @@ impl View<'_> {
 
     /// Renders the navigation tabs. The change history table, `hare_history`, gets only the
     /// Overview and Events tabs. The tab labelled "Audit log" is unrelated to that table: it lists
-    /// operator actions.
+    /// operator actions. The Subscriptions tab appears only if the outbox has any.
     fn tab_links(&self, current: Tab) -> Html {
         let tabs = [
             (Tab::Overview, "Overview", ""),
@@ -145,12 +234,18 @@ impl View<'_> {
             (Tab::Operations, "Audit log", "operations"),
         ];
         let is_audit_log = self.admin.is_audit_log();
+        let subscriptions = (self.scope != Scope::PlainOutbox).then(|| {
+            let link = self.outbox_link([("show", "subscriptions")]);
+            let aria_current = (current == Tab::Subscriptions).then_some("page");
+            nav_link("Subscriptions", &link, aria_current)
+        });
         tabs.into_iter()
             .filter(|(tab, ..)| !is_audit_log || matches!(tab, Tab::Overview | Tab::Events))
             .map(|(tab, label, show)| {
                 let aria_current = (tab == current).then_some("page");
                 nav_link(label, &self.link([("show", show)]), aria_current)
             })
+            .chain(subscriptions)
             .collect()
     }
 
@@ -193,6 +288,19 @@ impl View<'_> {
             _ => return None,
         };
         Some(html!("<p class=\"done\" role=\"status\">{}.</p>", text))
+    }
+
+    /// Renders a paragraph that says which subscriptions an action affects. Returns `None` if the
+    /// outbox has none.
+    pub(super) fn scope_note(&self) -> Option<Html> {
+        match &self.scope {
+            Scope::PlainOutbox => None,
+            Scope::AllSubscriptions => Some(html!("<p>This affects <b>all subscriptions</b>.</p>")),
+            Scope::Subscription(selected) => Some(html!(
+                "<p>This affects only the subscription <b>{}</b>.</p>",
+                &*selected.name
+            )),
+        }
     }
 
     /// Returns a page with an error message and a link back to the overview.

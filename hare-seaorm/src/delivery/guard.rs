@@ -53,6 +53,7 @@ pub(crate) async fn deliver_batch<M: OutboxEvent>(
         shutdown_timeout,
         limits.stop.clone(),
     );
+    let control = limits.send_control();
     let nested_limits = limits.for_nested_call();
     // Call the delivery inside the `async` block, so that `catch_unwind` also catches a panic that
     // occurs before the delivery returns its future.
@@ -73,6 +74,9 @@ pub(crate) async fn deliver_batch<M: OutboxEvent>(
         },
         message = timeout_future => message,
     };
+    if let Some(control) = control {
+        control.call_aborted();
+    }
     fail_all(events, || DeliveryError::failed(message.clone()))
 }
 

@@ -1,11 +1,9 @@
 //! Converts an event's headers to the name and value strings that every transport sends.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use serde_json::value::RawValue;
-
 use super::DeliveryError;
+use super::header_filter::{HeaderFilter, LIBRARY_PREFIX, parse_headers};
 use crate::outbox::OutboxEvent;
 
 /// Builds the message headers that a delivery sends with an event.
@@ -26,14 +24,29 @@ use crate::outbox::OutboxEvent;
 /// }
 /// # let _ = headers;
 /// ```
+///
+/// # Allow-list
+///
+/// To send only some of the event's own headers, call the `forward_headers` method of a built-in
+/// transport. For any other delivery, use
+/// [`Receiver::forward_headers`](super::Receiver::forward_headers). The rules are the same:
+///
+/// - A name must match in full, ignoring ASCII case. It is compared with the event's header before
+///   the transport encodes that.
+/// - The library's headers are always sent, and so is any header that starts with `hare-outbox-`.
+/// - An empty list, such as `Vec::<String>::new()`, sends no other header of the event.
+/// - A second call replaces the list.
+/// - [`check`](super::OutboxDelivery::check) rejects a name that is empty, starts or ends with
+///   whitespace, or contains a control character, `*` or a comma.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HeaderNames {
-    prefix: String,
+    pub(crate) prefix: String,
+    pub(crate) filter: HeaderFilter,
 }
 
 impl Default for HeaderNames {
     fn default() -> Self {
-        Self::with_prefix("hare-outbox-")
+        Self::with_prefix(LIBRARY_PREFIX)
     }
 }
 
@@ -42,6 +55,7 @@ impl HeaderNames {
     pub fn with_prefix(prefix: impl Into<String>) -> Self {
         Self {
             prefix: prefix.into(),
+            filter: HeaderFilter::default(),
         }
     }
 
@@ -84,10 +98,8 @@ impl HeaderNames {
         &self,
         event: &M,
     ) -> Result<Vec<(String, String)>, DeliveryError> {
-        let mut stored: BTreeMap<String, Box<RawValue>> =
-            event.headers().parse().map_err(|_| {
-                DeliveryError::failed("the event's stored headers are not a JSON object")
-            })?;
+        let mut stored = parse_headers(event.headers())?;
+        stored.retain(|name, _| self.filter.allows(name));
         let library_headers = [
             (self.event_id(), Some(event.id().to_string())),
             (self.topic(), Some(event.topic().to_owned())),

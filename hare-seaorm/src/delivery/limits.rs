@@ -42,6 +42,10 @@ pub(crate) trait SendControl: std::fmt::Debug + Send + Sync {
 
     /// Reports a failed send while the rest of its batch is still being sent.
     fn send_failed(&self, sequence: i64, topic: &str, error: &DeliveryError);
+
+    /// Reports that a call of the delivery timed out or panicked. Its results then do not show
+    /// whether a wrapper has recovered from the failed sends.
+    fn call_aborted(&self) {}
 }
 
 impl BatchLimits {
@@ -112,6 +116,10 @@ impl BatchLimits {
         if let Some(control) = &self.control {
             control.send_failed(event.sequence(), event.topic(), error);
         }
+    }
+
+    pub(super) fn send_control(&self) -> Option<Arc<dyn SendControl>> {
+        self.control.clone()
     }
 
     /// Deprecated name of [`may_start`](Self::may_start).

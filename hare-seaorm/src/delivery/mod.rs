@@ -19,6 +19,7 @@ mod deduplication;
 mod error;
 mod gate;
 mod guard;
+pub(crate) mod header_filter;
 mod headers;
 #[cfg(feature = "kafka")]
 pub(crate) mod kafka;

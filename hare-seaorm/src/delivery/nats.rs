@@ -21,6 +21,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::batch::{fail_all, in_order};
 use super::cloud_events::Content;
+use super::header_filter::HeaderFilter;
 use super::headers::{encoded_name, encoded_value};
 use super::limits::response_timeout;
 use super::{
@@ -157,7 +158,20 @@ impl NatsDelivery {
     /// Sets the name prefix of the [library's headers](HeaderNames). The default is `hare-outbox-`.
     #[must_use]
     pub fn header_prefix(mut self, prefix: impl Into<String>) -> Self {
-        self.names = HeaderNames::with_prefix(prefix);
+        self.names.prefix = prefix.into();
+        self
+    }
+
+    /// Sends only the listed headers of each event. By default, all of them are sent.
+    ///
+    /// The library's headers are always sent. See [`HeaderNames`](HeaderNames#allow-list) for how
+    /// names are matched and validated.
+    ///
+    /// The list does not affect `Content-Type` or `Nats-Msg-Id`.
+    #[doc(alias = "allow-list", alias = "filter headers")]
+    #[must_use]
+    pub fn forward_headers(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.names.filter = HeaderFilter::only(names);
         self
     }
 
@@ -625,6 +639,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
             prefix_problem
                 .map(|problem| format!("the `subject_prefix` of `NatsDelivery`: {problem}")),
         );
+        problems.extend(self.names.filter.problems());
         ConfigError::check(problems)
     }
 

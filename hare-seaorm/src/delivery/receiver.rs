@@ -1,12 +1,18 @@
-//! Gives a delivery a name and limits of its own.
+//! Gives a delivery its own name, limits and header allow-list.
 
+use std::borrow::Cow;
+use std::collections::HashSet;
 use std::fmt::Debug;
+use std::iter::zip;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use derive_where::derive_where;
 use itertools::Itertools;
 
+use super::batch::{DeliveryResult, in_order, split_failures};
+use super::guard::deliver_batch;
+use super::header_filter::HeaderFilter;
 use super::receivers::{ReceiverSpec, Receivers};
 use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use crate::error::ConfigError;
@@ -30,7 +36,8 @@ const MAX_REFILL_TIME: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 /// A relay runs an independent pipeline for each receiver. A plain delivery is one receiver, and a
 /// [`TopicRouter`](super::TopicRouter) has one for each of its deliveries. Wrap a delivery in a
 /// `Receiver` to set the limits of its pipeline, or to give it a stable name in
-/// [health reports](crate::OutboxRelay::health), logs and metrics.
+/// [health reports](crate::OutboxRelay::health), logs and metrics. A `Receiver` can also
+/// [limit the headers](Self::forward_headers) that its delivery gets.
 ///
 /// ```
 /// use hare_seaorm::{MemoryDelivery, OutboxDelivery, Receiver, TopicRouter};
@@ -85,6 +92,7 @@ pub struct Receiver<M = outbox::Model> {
     /// The number of events, and the period in which they are allowed.
     rate: Option<(u32, Duration)>,
     burst: Option<u32>,
+    header_filter: HeaderFilter,
 }
 
 impl<M: OutboxEvent> Receiver<M> {
@@ -100,6 +108,7 @@ impl<M: OutboxEvent> Receiver<M> {
             max_in_flight: None,
             rate: None,
             burst: None,
+            header_filter: HeaderFilter::default(),
         }
     }
 
@@ -179,6 +188,84 @@ impl<M: OutboxEvent> Receiver<M> {
         self
     }
 
+    /// Passes only the listed headers of each event to the delivery. By default, it gets all of
+    /// them.
+    ///
+    /// This works for any delivery, including a function. The delivery gets a copy of the event
+    /// without the other headers, and the stored event is unchanged. Headers that start with
+    /// `hare-outbox-` are always kept. See [`HeaderNames`](super::HeaderNames#allow-list) for how
+    /// names are matched and validated.
+    ///
+    /// ```
+    /// use hare_seaorm::{MemoryDelivery, OutboxDelivery, Receiver};
+    ///
+    /// # let webhook = MemoryDelivery::new();
+    /// let partner = Receiver::new("partner", webhook).forward_headers(["traceparent"]);
+    /// assert!(partner.check().is_ok());
+    /// ```
+    ///
+    /// If the delivery has its own `forward_headers`, a header is sent only if both lists allow it.
+    /// An event fails if its stored headers are not a JSON object.
+    ///
+    /// # Headers that the delivery needs
+    ///
+    /// No code inside the delivery sees a removed header. If a webhook's `with_target` function
+    /// reads a header, include it in this list. To keep it out of the request, also call the
+    /// webhook's own `forward_headers` without it.
+    ///
+    /// Likewise, the `hare.deliver` span links to the writer's trace only if the list includes
+    /// `traceparent`. The `hare.deliver_batch` span is not affected.
+    #[doc(alias = "allow-list", alias = "filter headers")]
+    #[must_use]
+    pub fn forward_headers(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.header_filter = HeaderFilter::only(names);
+        self
+    }
+
+    /// Applies the allow-list to each event of a batch.
+    ///
+    /// If that fails for an event, the later events of its ordering key are not started. The
+    /// delivery never sees the failed event, so it could not keep them from overtaking it.
+    fn filter_batch<'e>(&self, events: &'e [M]) -> Vec<Result<Cow<'e, M>, DeliveryError>> {
+        let mut blocked_keys: HashSet<&str> = HashSet::new();
+        let mut filtered = Vec::with_capacity(events.len());
+        for event in events {
+            let key = event.ordering_key();
+            let result = if key.is_some_and(|key| blocked_keys.contains(key)) {
+                Err(DeliveryError::not_started())
+            } else {
+                self.header_filter.apply_to_event(event)
+            };
+            if result.is_err() {
+                blocked_keys.extend(key);
+            }
+            filtered.push(result);
+        }
+        filtered
+    }
+
+    /// Delivers `events` with only their allowed headers, and returns one result per event.
+    async fn deliver_filtered(&self, events: &[M], limits: BatchLimits) -> Vec<DeliveryResult> {
+        let filtered = self.filter_batch(events);
+        if filtered
+            .iter()
+            .all(|event| matches!(event, Ok(Cow::Borrowed(_))))
+        {
+            return self.delivery.deliver_batch(events, limits).await;
+        }
+        let (ready, mut results) = split_failures(filtered.into_iter());
+        let (indexes, copies): (Vec<usize>, Vec<M>) = ready
+            .into_iter()
+            .map(|(index, event)| (index, event.into_owned()))
+            .unzip();
+        if !copies.is_empty() {
+            // The guard ensures one result per event, which `in_order` requires.
+            let delivered = deliver_batch(&*self.delivery, &copies, limits).await;
+            results.extend(zip(indexes, delivered));
+        }
+        in_order(results)
+    }
+
     /// Returns the rate limit, if one is set, with the default burst size applied.
     fn token_bucket(&self) -> Option<RateLimit> {
         self.rate.map(|(events, period)| RateLimit {
@@ -198,6 +285,7 @@ impl<M: OutboxEvent> Receiver<M> {
             problems.push("`max_in_flight` is 0: it must be at least 1".to_owned());
         }
         problems.extend(self.rate_limit_problems());
+        problems.extend(self.header_filter.problems());
         let inner = self.delivery.receivers();
         let inner_names = inner.explicit_names().join("`, `");
         if !inner_names.is_empty() {
@@ -280,7 +368,8 @@ fn range_problem<T: PartialOrd + Debug>(
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        self.delivery.deliver(event).await
+        let event = self.header_filter.apply_to_event(event)?;
+        self.delivery.deliver(&event).await
     }
 
     async fn deliver_batch(
@@ -288,7 +377,10 @@ impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
         events: &[M],
         limits: BatchLimits,
     ) -> Vec<Result<Receipt, DeliveryError>> {
-        self.delivery.deliver_batch(events, limits).await
+        if self.header_filter.allows_all() {
+            return self.delivery.deliver_batch(events, limits).await;
+        }
+        self.deliver_filtered(events, limits).await
     }
 
     fn keeps_key_order(&self) -> bool {
@@ -299,7 +391,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
         self.delivery.report_column()
     }
 
-    /// Validates the name, the limits and the wrapped delivery.
+    /// Validates the name, the options and the wrapped delivery.
     fn check(&self) -> Result<(), ConfigError> {
         let name = abbreviate(&self.name);
         let mut problems: Vec<String> = self
@@ -404,6 +496,7 @@ mod tests {
             (mail().rate_limit(1, SECOND).burst(0), "`burst` is 0"),
             (mail().rate_limit(1, DAY).burst(366), "more than a year"),
             (mail().burst(5), "without a rate limit"),
+            (mail().forward_headers(["a*"]), "`mail`: the name `a*`"),
             (Receiver::new("all", mail()), "other receivers (`mail`)"),
             (Receiver::new("all", router()), "other receivers (`mail`)"),
             (Receiver::new("all", TopicRouter::new()), "has no routes"),

@@ -15,6 +15,7 @@ pub(crate) mod rate_limit;
 mod recorded;
 pub(crate) mod routes;
 mod status;
+pub(crate) mod subscription;
 pub(crate) mod topics;
 
 pub use backlog::Backlog;

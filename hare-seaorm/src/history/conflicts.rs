@@ -18,9 +18,9 @@ use super::recorded::RecordedRow;
 use super::renames::labels_of;
 use super::source::table_names;
 use super::step::column_named;
-use super::undo_errors::{REVERT_MANUALLY, undo_error};
+use super::undo_errors::{REVERT_MANUALLY, skipped_update_hint, undo_error};
 use crate::capture::{
-    AnyEntity, Column, ForeignKey, Key, LockFor, Operation, history_key, keys_per_chunk,
+    AnyEntity, Column, ForeignKey, Key, LockFor, Operation, TableName, history_key, keys_per_chunk,
     read_by_keys, resolve_stored_keys,
 };
 use crate::connection::Conn;
@@ -52,6 +52,76 @@ pub(super) struct RestoredRow {
     pub(super) key: Key,
     /// The restored values. `None` if no row has this key after the undo.
     pub(super) row: Option<RecordedRow>,
+}
+
+/// The number of events that one query loads from `hare_history`.
+const RELOAD_CHUNK_SIZE: usize = 256;
+
+/// Replaces changes from an outbox with their copies in `hare_history`, if `skip_unchanged` keeps
+/// some of the entity's updates out of that outbox.
+///
+/// [`lock_and_check`] searches for later writes in the table that a change came from. In the outbox
+/// it would miss an update of a column that events omit, and the undo could destroy that value.
+///
+/// # Errors
+/// Fails if such a change has no copy.
+pub(super) async fn use_history_copies(
+    conn: Conn<'_>,
+    changes: &[Change],
+) -> Result<Vec<Change>, DbErr> {
+    let mut result = Vec::with_capacity(changes.len());
+    let mut to_reload: HashMap<&TableName, Vec<&Change>> = HashMap::new();
+    for change in changes {
+        match table_to_reload_from(change) {
+            Some(history) => to_reload.entry(history).or_default().push(change),
+            None => result.push(change.clone()),
+        }
+    }
+    for (history, originals) in to_reload {
+        for chunk in originals.chunks(RELOAD_CHUNK_SIZE) {
+            result.extend(load_copies(conn, history, chunk).await?);
+        }
+    }
+    Ok(result)
+}
+
+/// Returns the entity's history table, if it can have updates that the change's own table lacks.
+fn table_to_reload_from(change: &Change) -> Option<&'static TableName> {
+    let entity = change.entity()?;
+    let history = &entity.history.as_ref()?.table;
+    let has_history_only_updates =
+        entity.tracked_columns().count() > entity.compared_columns().count();
+    let is_from_outbox = change.location.outbox != *history;
+    (has_history_only_updates && is_from_outbox && !change.is_snapshot).then_some(history)
+}
+
+/// Loads the copies of `originals` from `history`, in any order. Fails if one is missing.
+async fn load_copies(
+    conn: Conn<'_>,
+    history: &TableName,
+    originals: &[&Change],
+) -> Result<Vec<Change>, DbErr> {
+    let names = table_names(conn, history);
+    let ids = originals.iter().map(|change| change.event_id).collect_vec();
+    let found = store::read_payloads(conn, &names, &ids).await?;
+    let sequences = found.into_iter().map(|event| event.sequence).collect_vec();
+    let mut copies = Vec::with_capacity(sequences.len());
+    if !sequences.is_empty() {
+        for event in store::events_at(conn, &names, &sequences).await? {
+            copies.extend(Change::from_stored(history, event));
+        }
+    }
+    let copied_ids: HashSet<Uuid> = copies.iter().map(|copy| copy.event_id).collect();
+    let missing = originals
+        .iter()
+        .find(|original| !copied_ids.contains(&original.event_id));
+    match missing {
+        Some(original) => Err(undo_error(original.cannot_undo(format!(
+            "the event has no copy in `{history}`, so later updates that `skip_unchanged` kept out \
+             of the outbox cannot be ruled out; {REVERT_MANUALLY}"
+        )))),
+        None => Ok(copies),
+    }
 }
 
 /// Locks the rows, and fails if a write whose event is not in `undone_ids` has changed one of them.
@@ -100,8 +170,9 @@ pub(super) async fn lock_and_check(
     }
     match rows.iter().find(|row| current.differs_from(row)) {
         Some(row) => {
+            let hint = skipped_update_hint(row.entity).unwrap_or_default();
             let reason =
-                format!("the row was changed again by an unknown write; {REVERT_MANUALLY}");
+                format!("the row was changed again by an unknown write{hint}; {REVERT_MANUALLY}");
             Err(undo_error(row.newest_change.cannot_undo(reason)))
         }
         None => Ok(()),

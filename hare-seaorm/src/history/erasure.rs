@@ -3,12 +3,12 @@
 use itertools::Itertools;
 use sea_orm::ConnectionTrait;
 use serde_json::value::RawValue;
-use uuid::Uuid;
 
 use super::change::Change;
 use super::entity::Entity;
 use super::image::{Image, to_json_text};
 use super::source::{check_tenants_of, table_names};
+use super::subscriptions::{check_received, unlisted_snapshots};
 use crate::capture::TableName;
 #[cfg(feature = "rbac")]
 use crate::capture::{Operation, check_permission, table_ref};
@@ -17,6 +17,8 @@ use crate::error::Error;
 use crate::json::JsonText;
 use crate::store::attempts;
 use crate::store::history::{self as store, NewPayload, StoredPayload};
+use crate::store::publish::EventRef;
+use crate::store::subscriptions::erasure as deliveries;
 use crate::store::table::TableNames;
 
 /// Permanently removes the column values from changes, for example to honour an erasure request
@@ -29,12 +31,16 @@ use crate::store::table::TableNames;
 ///
 /// To erase a person's data, erase the history of each row that holds it. Erased changes cannot be
 /// undone, and a replay skips them. With `capture(history)`, both copies of each event are erased.
+/// So are the snapshots of the same rows from a [subscription's backfill](crate::Start::Backfill),
+/// which `hare_history` does not list.
 ///
 /// # Errors
 ///
 /// - [`Error::Unsupported`] if several tenants share the outbox. Nothing is erased.
 /// - [`Error::Unsupported`] if an event outside `hare_history` has not been delivered yet, because
 ///   its consumers would receive it without the values. Nothing is erased.
+/// - [`Error::Unsupported`] if an event is pending or a dead letter in any subscription, or if a
+///   new subscription is still copying the retained events. Nothing is erased.
 /// - [`Error::Database`] or [`Error::Retryable`] if a statement fails. Some changes may already be
 ///   erased. Call it again.
 ///
@@ -50,12 +56,16 @@ use crate::store::table::TableNames;
 pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), Error> {
     let conn = Conn::new(db);
     check_tenants_of(conn, changes).await?;
+    let erase_error = |source| Error::database("erasing a history", source);
+    let snapshots = unlisted_snapshots(conn, changes)
+        .await
+        .map_err(erase_error)?;
     let ids_by_table = changes
         .iter()
+        .chain(&snapshots)
         .flat_map(|change| tables_of(change).map(|table| (table, change.event_id)))
         .unique()
         .into_group_map();
-    let erase_error = |source| Error::database("erasing a history", source);
     // Check all tables before writing to any, so that a rejected call erases nothing.
     let mut erasures = Vec::new();
     for (outbox, ids) in ids_by_table {
@@ -66,13 +76,29 @@ pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), 
             .await
             .map_err(erase_error)?;
         check_delivered(outbox, &events)?;
-        erasures.push(TableErasure::new(names, &events));
+        let has_deliveries = !events.is_empty()
+            && *outbox != TableName::of::<Entity>()
+            && deliveries::has_tables(conn, &names)
+                .await
+                .map_err(erase_error)?;
+        let erasure = TableErasure::new(names, &events, has_deliveries);
+        // A dispatch adds an event's rows before it publishes the event, so they are visible.
+        if has_deliveries {
+            check_received(conn, &erasure.names, &erasure.events).await?;
+        }
+        erasures.push(erasure);
     }
     for erasure in erasures {
         store::replace_payloads(conn, &erasure.names, &erasure.payloads)
             .await
             .map_err(erase_error)?;
-        attempts::remove(conn, &erasure.event_ids)
+        if erasure.has_deliveries {
+            deliveries::clear_errors(conn, &erasure.names, &erasure.events)
+                .await
+                .map_err(erase_error)?;
+        }
+        let event_ids = erasure.events.iter().map(|event| event.id).collect_vec();
+        attempts::remove(conn, &event_ids)
             .await
             .map_err(erase_error)?;
     }
@@ -84,12 +110,14 @@ struct TableErasure {
     names: TableNames,
     /// The events' payloads without their column values.
     payloads: Vec<NewPayload>,
-    /// The events whose recorded delivery attempts are deleted.
-    event_ids: Vec<Uuid>,
+    /// The events whose recorded delivery errors are removed.
+    events: Vec<EventRef>,
+    /// Whether the events may have rows in `hare_delivery`.
+    has_deliveries: bool,
 }
 
 impl TableErasure {
-    fn new(names: TableNames, events: &[StoredPayload]) -> Self {
+    fn new(names: TableNames, events: &[StoredPayload], has_deliveries: bool) -> Self {
         let payloads = events.iter().filter_map(|event| {
             Some(NewPayload {
                 sequence: event.sequence,
@@ -97,10 +125,15 @@ impl TableErasure {
                 payload: without_values(&event.payload)?,
             })
         });
+        let references = events.iter().map(|event| EventRef {
+            sequence: event.sequence,
+            id: event.id,
+        });
         Self {
             names,
             payloads: payloads.collect(),
-            event_ids: events.iter().map(|event| event.id).collect(),
+            events: references.collect(),
+            has_deliveries,
         }
     }
 }

@@ -118,6 +118,7 @@ mod scanner;
 mod source;
 mod step;
 mod step_order;
+mod subscriptions;
 mod timeline;
 mod undo;
 mod undo_errors;

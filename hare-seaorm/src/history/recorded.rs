@@ -122,8 +122,6 @@ pub(super) fn is_known_field(entity: &AnyEntity, field: &str) -> bool {
 /// Converts a column's JSON back to its value. Returns `None` if the column uses `json_with` or is
 /// a vector, or if the JSON does not fit the column's type.
 fn parse_value(column: &Column, json: &RawValue, may_be_sql_null: bool) -> Option<Value> {
-    // `value_from_json` picks its parser by the column's `ArrayType`, and SeaORM has no `ArrayType`
-    // for vectors.
     if column.json_with.is_some() || matches!(column.kind.as_ref()?.column, ColumnType::Vector(_)) {
         return None;
     }

@@ -59,7 +59,8 @@ impl<E: CapturedEntity> History<E> {
 
     /// Returns the row as it was at `time`, or `None` if it did not exist then.
     ///
-    /// Columns that the events omit, and columns with `json_with`, are `NotSet`.
+    /// Columns that the events omit, and columns with `json_with`, are `NotSet`. So are the columns
+    /// in `skip_unchanged(ignore(...))`, unless the history is kept in `hare_history`.
     ///
     /// Call `try_into_model()` on the result to get a model, `update(&db)` to restore the row's
     /// values, or `insert(&db)` to restore a deleted row. Before you write it:
@@ -136,7 +137,7 @@ impl<E: CapturedEntity> History<E> {
                 reason,
             )
         };
-        let recorded = match self.state_at(time).map_err(cannot_reconstruct)? {
+        let mut recorded = match self.state_at(time).map_err(cannot_reconstruct)? {
             RowState::Absent => return Ok(None),
             RowState::Present(recorded) => recorded,
             RowState::WithoutValues => {
@@ -164,6 +165,12 @@ impl<E: CapturedEntity> History<E> {
                  in `removed_fields`",
                 missing.field
             )));
+        }
+        // A column that can change without an event may have had any value at `time`.
+        for column in entity.image_columns() {
+            if entity.may_change_unrecorded(column) {
+                recorded.image.remove(column.field);
+            }
         }
         Ok(Some(recorded))
     }
@@ -331,12 +338,14 @@ impl RowState {
             (Self::Unknown, _) | (_, Self::Unknown) | (Self::Absent, Self::Absent) => false,
             (Self::Absent, _) | (_, Self::Absent) => true,
             // Skip columns with a custom serialiser (`json_with`). If the serialiser encrypts, for
-            // example, an unchanged value can have different JSON each time.
+            // example, an unchanged value can have different JSON each time. Also skip columns that
+            // `skip_unchanged` lets change without an event.
             (Self::Present(a), Self::Present(b)) => !a.agrees_with(
                 b,
                 entity
                     .image_columns()
-                    .filter(|column| column.json_with.is_none()),
+                    .filter(|column| column.json_with.is_none())
+                    .filter(|column| !entity.may_change_unrecorded(column)),
             ),
             _ => false,
         }

@@ -15,13 +15,15 @@ use uuid::Uuid;
 use super::apply::apply_steps;
 use super::change::Change;
 use super::change_order::sort_changes;
-use super::conflicts::{ExpectedRow, RestoredRow, check_restored, lock_and_check, rows_agree};
+use super::conflicts::{
+    ExpectedRow, RestoredRow, check_restored, lock_and_check, rows_agree, use_history_copies,
+};
 use super::decoded_change::DecodedChange;
 use super::keys::key_text;
 use super::recorded::RecordedRow;
 use super::source::{check_tenants_of, table_names};
 use super::step::Step;
-use super::undo_errors::{REVERT_MANUALLY, undo_error};
+use super::undo_errors::{REVERT_MANUALLY, skipped_update_hint, undo_error};
 use crate::capture::{Key, TableName, all_foreign_keys, check_capture, route};
 use crate::connection::{Conn, Kind, begin, log_rollback_failure};
 use crate::error::Error;
@@ -61,6 +63,8 @@ use crate::transaction::{Written, atomic};
 ///   `payload = "before_and_after"` and every column that the update set. Undoing a delete requires
 ///   every column, except generated columns and nullable columns that were added later.
 /// - The entity cannot read a restored row, for example because an enum variant was removed.
+/// - The entity has both `history` and `skip_unchanged`, and a change that was loaded from the
+///   outbox has no copy in `hare_history`.
 /// - Several tenants share the outbox.
 /// - A foreign key would delete rows that are not part of the undo, or clear their references.
 ///
@@ -79,8 +83,9 @@ pub async fn undo<C: ConnectionTrait>(changes: &[Change], db: &C) -> Result<(), 
     if changes.is_empty() || conn.is_mock() {
         return Ok(());
     }
-    check_tenants_of(conn, changes).await.map_err(undo_error)?;
-    let changes = sort_changes(conn, changes.to_vec()).await?;
+    let changes = Box::pin(use_history_copies(conn, changes)).await?;
+    check_tenants_of(conn, &changes).await.map_err(undo_error)?;
+    let changes = sort_changes(conn, changes).await?;
     let generated = load_generated_columns(conn, &changes).await?;
     let plan = UndoPlan::new(changes, &generated, conn.backend()).map_err(undo_error)?;
     // Check permissions and capture settings before anything is locked or written.
@@ -230,10 +235,17 @@ impl RowTracker {
             if rows_agree(entity, before_next.row.as_ref(), after.as_ref()) {
                 return Ok(());
             }
-            return Err(change.cannot_undo(format!(
-                "another write changed the row between this event and the next one in the list; \
-                 include that write in the undo, or {REVERT_MANUALLY}"
-            )));
+            return Err(change.cannot_undo(match skipped_update_hint(entity) {
+                Some(hint) => format!(
+                    "the row was changed between this event and the next one in the list by \
+                     another write{hint}; include the write in the undo if it has an event, or \
+                     {REVERT_MANUALLY}"
+                ),
+                None => format!(
+                    "another write changed the row between this event and the next one in the \
+                     list; include that write in the undo, or {REVERT_MANUALLY}"
+                ),
+            }));
         }
         // A row's later events are looked up by ordering key. If this event has none, a later write
         // can be detected only by comparing `after` with the row in the table. So require `after`

@@ -6,10 +6,22 @@
 use sea_orm::DbErr;
 
 use super::change::Change;
+use crate::capture::AnyEntity;
 use crate::error::{Error, is_undecodable};
 
 /// The advice for a change that cannot be undone automatically.
 pub(super) const REVERT_MANUALLY: &str = "revert the change manually";
+
+/// Returns a clause to append to "changed by a write", if `skip_unchanged` can change a column of
+/// the entity's events without recording that anywhere.
+pub(super) fn skipped_update_hint(entity: &AnyEntity) -> Option<&'static str> {
+    const HINT: &str =
+        ", or by an update that `skip_unchanged` ignored, which only `capture(history)` records";
+    let mut columns = entity.image_columns();
+    columns
+        .any(|column| entity.may_change_unrecorded(column))
+        .then_some(HINT)
+}
 
 /// Converts an undo's error to a [`DbErr`]. `DbErr::from` is not used, because its message would
 /// describe a failed write instead of a failed undo.

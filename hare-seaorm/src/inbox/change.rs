@@ -118,13 +118,28 @@ impl<T> ReceivedChange<T> {
         let raw = self.remaining.get(key).filter(|_| key != PK);
         raw.map(|raw| parse_member(key, raw)).transpose()
     }
+
+    /// Replaces the rows with values of another type.
+    pub(super) fn with_rows<U>(self, before: Option<U>, after: Option<U>) -> ReceivedChange<U> {
+        ReceivedChange {
+            model: self.model,
+            operation: self.operation,
+            is_snapshot: self.is_snapshot,
+            changed: self.changed,
+            before,
+            after,
+            occurred_at: self.occurred_at,
+            event_id: self.event_id,
+            remaining: self.remaining,
+        }
+    }
 }
 
 /// The name of the envelope member that holds the primary key.
 const PK: &str = "pk";
 
 /// The members of a JSON object by name, with their values still unparsed.
-type Members = BTreeMap<String, Box<RawValue>>;
+pub(super) type Members = BTreeMap<String, Box<RawValue>>;
 
 impl<'de, T: DeserializeOwned> Deserialize<'de> for ReceivedChange<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

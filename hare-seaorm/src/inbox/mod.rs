@@ -7,7 +7,8 @@
 //! 1. [`WebhookVerifier`] checks that a webhook was signed with a shared secret. Events that arrive
 //!    through a broker do not need it.
 //! 2. [`ReceivedChange`] deserialises a captured change into the consumer's own type. For custom
-//!    events, use serde directly.
+//!    events, use serde directly. A consumer that has the producer's entity can use
+//!    [`EntityChange`] and [`ChangeDelivery`] instead.
 //! 3. [`Inbox::process_once`] runs your handler only for event ids that it has not seen. The id
 //!    commits together with the handler's writes, so neither a duplicate nor a crash can repeat or
 //!    lose them.
@@ -80,11 +81,17 @@
 //! grows by one row per event. Use [`Inbox::cleanup`] to delete old rows.
 
 mod change;
+mod change_delivery;
 mod connection;
+mod entity_change;
+mod label;
 mod once;
 mod webhook;
 
 pub use change::ReceivedChange;
+pub use change_delivery::{ChangeDelivery, ChangeHandler};
 pub use connection::InboxConnection;
+pub use entity_change::EntityChange;
+pub(crate) use label::label_of;
 pub use once::{Inbox, Processed};
 pub use webhook::{WebhookError, WebhookVerifier};

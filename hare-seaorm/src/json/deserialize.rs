@@ -15,7 +15,7 @@ use sea_orm::sea_query::{ArrayType, Enum, OptionEnum, ValueType};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, Deserializer, Error as _};
 use serde_json::Value as Json;
-#[cfg(feature = "postgres-array")]
+#[cfg(any(feature = "postgres-array", feature = "postgres-vector"))]
 use serde_json::value::RawValue;
 
 /// The start of the error message of [`from_column`]. The name of the expected type follows it.
@@ -116,7 +116,7 @@ type ParseResult<T> = Result<Option<T>, TypeMismatch>;
 fn from_json<T: ValueType>(json: Json) -> Option<T> {
     match T::column_type() {
         #[cfg(feature = "postgres-vector")]
-        sea_query::ColumnType::Vector(_) => T::try_from(vector_value(json).ok()?).ok(),
+        sea_query::ColumnType::Vector(_) => T::try_from(vector_value(&json.to_string())?).ok(),
         #[cfg(feature = "postgres-array")]
         sea_query::ColumnType::Array(_) => array_from_json(&json),
         _ => {
@@ -144,17 +144,20 @@ fn array_from_json<T: ValueType>(json: &Json) -> Option<T> {
     convert(true).or_else(|| convert(false))
 }
 
-/// Converts a JSON array of floats, or `null`, to a pgvector value. Elements must not be `null`.
+/// Parses a JSON array of floats, or `null`, as a pgvector value. Returns `None` for any other
+/// text, and if an element is `null` or overflows an `f32`.
 #[cfg(feature = "postgres-vector")]
-fn vector_value(json: Json) -> Result<Value, TypeMismatch> {
-    let Some(elements) = deserialize_nullable::<Vec<Json>>(json)? else {
-        return Ok(Value::Vector(None));
+pub(crate) fn vector_value(text: &str) -> Option<Value> {
+    let Some(elements) = serde_json::from_str::<Option<Vec<&RawValue>>>(text).ok()? else {
+        return Some(Value::Vector(None));
     };
-    let numbers = elements
-        .into_iter()
-        .map(|element| parse_f32(element)?.ok_or(TypeMismatch))
-        .collect::<Result<Vec<f32>, TypeMismatch>>()?;
-    Ok(Value::Vector(Some(numbers.into())))
+    // Parse a number directly as an `f32`, because `parse_f32` would round it twice.
+    let parse = |element: &RawValue| match element.get().parse::<f32>() {
+        Ok(number) => number.is_finite().then_some(number),
+        Err(_) => parse_f32(serde_json::from_str(element.get()).ok()?).ok()?,
+    };
+    let numbers: Vec<f32> = elements.into_iter().map(parse).collect::<Option<_>>()?;
+    Some(Value::Vector(Some(numbers.into())))
 }
 
 /// Parses the JSON text of a column of type `kind`, or of an array of `kind` if `is_array` is true.
@@ -419,6 +422,23 @@ mod tests {
         assert_round_trip(Some(at.time()));
         let Read(nan) = serde_json::from_str::<Read<f64>>(r#""NaN""#).unwrap();
         assert!(nan.is_nan());
+    }
+
+    #[cfg(feature = "postgres-vector")]
+    #[test]
+    fn the_text_of_a_pgvector_column_is_parsed_exactly() {
+        // Rounding the last number to an `f64` first would yield a different `f32`.
+        let Some(Value::Vector(Some(vector))) = vector_value("[1,-0,1e-05,1e+20,7.038531e-26]")
+        else {
+            panic!("rejected")
+        };
+        let bits: Vec<u32> = vector.as_slice().iter().map(|it| it.to_bits()).collect();
+        assert_eq!(
+            bits,
+            [1.0, -0.0, 1e-5, 1e20, 7.038531e-26].map(f32::to_bits)
+        );
+        assert!(matches!(vector_value("null"), Some(Value::Vector(None))));
+        assert!(vector_value(r#""[1,2]""#).is_none());
     }
 
     #[test]

@@ -15,6 +15,8 @@ pub use serialize::{as_column, as_seconds};
 pub use text::JsonText;
 
 pub(crate) use column::{has_time_of_day, nanosecond_time, write_document, write_value};
+#[cfg(feature = "postgres-vector")]
+pub(crate) use deserialize::vector_value;
 pub(crate) use deserialize::{COLUMN_ERROR_PREFIX, column_value};
 pub(crate) use encoding::{
     EncodeError, MAX_JSON_DEPTH, check_depth, contains_nul, to_text, write_string,

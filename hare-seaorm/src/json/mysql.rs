@@ -55,8 +55,9 @@ fn scalar_sql(kind: &ArrayType, value: &str) -> String {
                 "JSON_EXTRACT(CASE WHEN {value} THEN 'true' WHEN NOT {value} THEN 'false' END, '$')"
             )
         }
-        // `+ 0e0` converts to `DOUBLE`, because MySQL prints only six digits of a `FLOAT`.
-        Type::Float | Type::Double => format!("{value} + 0e0"),
+        // `* 1e0` converts to `DOUBLE`, because MySQL prints only six digits of a `FLOAT`. Adding
+        // zero instead would turn -0.0 into 0.0.
+        Type::Float | Type::Double => format!("{value} * 1e0"),
         // Remove the line break that `TO_BASE64` inserts every 76 characters.
         Type::Bytes => cast_to_char(&format!("REPLACE(TO_BASE64({value}), CHAR(10), '')")),
         Type::ChronoDateTime => date_time(),

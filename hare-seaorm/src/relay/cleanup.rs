@@ -122,7 +122,12 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
     #[doc(alias = "dry run")]
     pub async fn count(&self) -> Result<u64, Error> {
         let filter = self.filter()?;
-        self.relay.store().count_old(&filter).await
+        let store = self.relay.store();
+        let mut old = store.count_old(&filter).await?;
+        for subscription in store.subscriptions_to_clean(&filter).await? {
+            old += subscription.count_old(&filter).await?;
+        }
+        Ok(old)
     }
 
     /// Validates the options, and returns the filter for the events to delete.
@@ -132,7 +137,16 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
             self.batch_size,
             1..=10_000,
         );
-        self.relay.options.check(problem)?;
+        let is_shared =
+            self.state == FinalState::Published && self.relay.store().subscription().is_some();
+        let scope_problem = is_shared.then(|| {
+            "delivered events cannot be deleted from one subscription, because all subscriptions \
+             share them: clean up the whole outbox instead"
+                .to_owned()
+        });
+        self.relay
+            .options
+            .check(problem.into_iter().chain(scope_problem))?;
         Ok(CleanupFilter {
             state: self.state,
             older_than: self.older_than,
@@ -144,12 +158,26 @@ impl<'r, E: OutboxEntity> Cleanup<'r, E> {
         let filter = self.filter()?;
         let store = self.relay.store();
         let mut deleted = 0;
-        let result = self.delete(&store, &filter, &mut deleted).await;
-        if self.state == FinalState::DeadLettered {
-            let unblocked = self.relay.unblock_keys(&store, deleted).await;
-            return result.and(unblocked).map(|()| deleted);
+        self.clean(&store, &filter, &mut deleted).await?;
+        for subscription in store.subscriptions_to_clean(&filter).await? {
+            self.clean(&subscription, &filter, &mut deleted).await?;
         }
-        result.map(|()| deleted)
+        Ok(deleted)
+    }
+
+    /// Cleans up one queue, and adds the number of deleted rows to `deleted`.
+    async fn clean(
+        &mut self,
+        store: &Store,
+        filter: &CleanupFilter,
+        deleted: &mut u64,
+    ) -> Result<(), Error> {
+        let result = self.delete(store, filter, deleted).await;
+        if self.state == FinalState::DeadLettered {
+            let unblocked = self.relay.unblock_keys(store, *deleted).await;
+            return result.and(unblocked);
+        }
+        result
     }
 
     /// Deletes the matching events in batches. Updates `deleted` after each batch, so that the

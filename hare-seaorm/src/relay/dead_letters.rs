@@ -142,7 +142,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// If cancelled, some events may already be due. Relays find them at their next poll.
     #[doc(alias = "retry now", alias = "skip backoff")]
     pub async fn retry_waiting(&self) -> Result<u64, Error> {
-        self.options.check([])?;
+        self.options.check(self.single_queue_problem())?;
         let selection = FailedEventFilter {
             state: FailureState::AwaitingRetry,
             topics: vec![self.options.topics.filter()],
@@ -180,7 +180,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// Makes the selected events due immediately, in batches, and wakes relays. Returns the number
     /// of retried events.
     pub(crate) async fn retry_failed(&self, selection: FailedEventFilter) -> Result<u64, Error> {
-        let wakeups = self.checked_wakeups()?;
+        let wakeups = self.checked_wakeups(None)?;
         let store = &self.store();
         let state = selection.state;
         let mut retried = 0;
@@ -342,6 +342,7 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
             Ok(patterns) => topics.included = patterns,
             Err(found) => problems = found,
         }
+        problems.extend(self.relay.single_queue_problem());
         let ids = filter.ids.as_ref().map_or(0, Vec::len);
         if ids > MAX_FILTER_IDS {
             problems.push(format!(

@@ -1,12 +1,12 @@
 //! Tracks which pipelines may have events to claim, and wakes them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::activity::{Active, Activity};
 use crate::outbox::topics::TopicFilter;
-use crate::store::clock::Clock;
 use crate::wakeup::PendingSignals;
 
 /// The wake-up flags of a run's pipelines, which are identified by their indexes.
@@ -14,7 +14,7 @@ use crate::wakeup::PendingSignals;
 pub(super) struct Demand {
     pipelines: Vec<Waker>,
     flags: Mutex<Flags>,
-    clock: Clock,
+    activity: Activity,
 }
 
 #[derive(Debug)]
@@ -26,16 +26,18 @@ struct Waker {
 #[derive(Debug)]
 struct Flags {
     woken: BTreeSet<usize>,
-    /// The pipelines that are not idle. A test clock reports when there are none.
-    active: BTreeSet<usize>,
+    /// The pipelines that are not idle.
+    active: BTreeMap<usize, Active>,
 }
 
 impl Demand {
     /// Creates the flags for pipelines with these topics.
-    pub(super) fn new(topics: Vec<TopicFilter>, clock: Clock) -> Self {
+    pub(super) fn new(topics: Vec<TopicFilter>, activity: Activity) -> Self {
         let flags = Flags {
             woken: BTreeSet::new(),
-            active: (0..topics.len()).collect(),
+            active: (0..topics.len())
+                .map(|index| (index, activity.begin()))
+                .collect(),
         };
         let waker = |topics| Waker {
             topics,
@@ -44,7 +46,7 @@ impl Demand {
         Self {
             pipelines: topics.into_iter().map(waker).collect(),
             flags: Mutex::new(flags),
-            clock,
+            activity,
         }
     }
 
@@ -102,9 +104,11 @@ impl Demand {
         if is_idle && !flags.woken.contains(&index) {
             flags.active.remove(&index);
         } else {
-            flags.active.insert(index);
+            flags
+                .active
+                .entry(index)
+                .or_insert_with(|| self.activity.begin());
         }
-        self.clock.set_idle(flags.active.is_empty());
     }
 }
 
@@ -118,7 +122,7 @@ mod tests {
             TopicFilter::of_patterns(&["a"], &[]),
             TopicFilter::of_patterns(&["b.*"], &["b.secret.*"]),
         ];
-        let demand = Demand::new(topics, Clock::default());
+        let demand = Demand::new(topics, Activity::default());
         let woken = |topics: &[&str]| {
             let mut signals = PendingSignals::default();
             signals.add(&Vec::from_iter(topics.iter().map(ToString::to_string)));

@@ -9,9 +9,14 @@ use super::policy::DeadLetterPolicy;
 use crate::delivery::DeliveryError;
 use crate::logs::Chain;
 use crate::outbox::OutboxEvent;
+use crate::store::Store;
 use crate::store::attempts::NewAttempt;
 use crate::store::claim::{EventSummary, UnreadableEvent};
 use crate::store::settle::Failure;
+
+/// The `last_error` of a subscription's row whose event is no longer in the outbox.
+const MISSING_EVENT: &str = "the event was deleted from the outbox before this subscription \
+    received it, by hand or by the cleanup of a version without subscriptions";
 
 /// A failed attempt, with the details for the log and the observer.
 pub(super) struct FailedAttempt {
@@ -44,7 +49,12 @@ impl FailedAttempt {
         let UnreadableEvent {
             summary: event,
             error: source,
+            is_missing,
         } = unreadable;
+        if is_missing {
+            let error = DeliveryError::failed(MISSING_EVENT).permanent();
+            return Self::new(options, event, &error, MISSING_EVENT.to_owned());
+        }
         let text = |source: &dyn std::fmt::Display| {
             format!("the row cannot be read as an event: {source}")
         };
@@ -77,7 +87,9 @@ impl FailedAttempt {
         }
     }
 
-    pub(super) fn log(&self, outbox: &'static str) {
+    pub(super) fn log(&self, store: &Store) {
+        let outbox = store.outbox();
+        let subscription = store.subscription_name();
         let sequence = self.record.sequence;
         let releases_key = self.record.releases_key;
         let event_id = self.event.id.map(tracing::field::display);
@@ -89,13 +101,13 @@ impl FailedAttempt {
                 let retry_after_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
                 tracing::warn!(
                     name: "hare.delivery_failed", target: "hare_seaorm::relay::settle",
-                    outbox, sequence, event_id, topic, attempt, error, retry_after_ms,
+                    outbox, subscription, sequence, event_id, topic, attempt, error, retry_after_ms,
                     "delivery failed; retrying in {wait:?}"
                 );
             }
             None => tracing::error!(
                 name: "hare.dead_lettered", target: "hare_seaorm::relay::settle",
-                outbox, sequence, event_id, topic, attempt, error, releases_key,
+                outbox, subscription, sequence, event_id, topic, attempt, error, releases_key,
                 "delivery failed and will not be retried; the event is now a dead letter"
             ),
         }
@@ -109,11 +121,14 @@ impl FailedAttempt {
         })
     }
 
-    pub(super) fn into_report(self, outbox: &'static str, delay: Option<Duration>) -> Report {
+    pub(super) fn into_report(self, store: &Store, delay: Option<Duration>) -> Report {
+        let outbox = store.outbox();
+        let subscription = store.subscription_name().map(str::to_owned);
         let Self { record, .. } = self;
         match record.retry_after {
             Some(retry_after) => Report::Failed(observer::Failed {
                 outbox,
+                subscription,
                 sequence: record.sequence,
                 event_id: self.event.id,
                 topic: self.event.topic,
@@ -125,6 +140,7 @@ impl FailedAttempt {
             }),
             None => Report::DeadLettered(DeadLettered {
                 outbox,
+                subscription,
                 sequence: record.sequence,
                 event_id: self.event.id,
                 topic: self.event.topic,

@@ -8,7 +8,7 @@ use sea_orm::prelude::DateTimeUtc;
 use serde::{Serialize, Serializer};
 use tokio::time::Instant;
 
-use super::state::{PipelineState, RelayState};
+use super::state::{PipelineState, RelayState, SubscriptionStates};
 use crate::store::clock::Clock;
 
 /// How long a successful round trip or a failed poll determines the health.
@@ -34,6 +34,9 @@ pub struct RelayHealth {
     /// When a statement of the relay last succeeded, by this host's clock.
     pub last_round_trip_at: Option<DateTimeUtc>,
     /// The health of each receiver.
+    ///
+    /// A relay with [subscriptions](crate::Subscription) lists those that it serves, and those that
+    /// no relay serves.
     pub receivers: Vec<ReceiverHealth>,
 }
 
@@ -56,6 +59,10 @@ pub struct ReceiverHealth {
     /// as `lag_ms`.
     #[serde(rename = "lag_ms", serialize_with = "as_millis")]
     pub lag: Option<Duration>,
+    /// The number of dead letters of a subscription. It is `None`, and is not serialised, for other
+    /// receivers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dead_lettered: Option<u64>,
 }
 
 /// The state of a receiver's pipeline. If several apply, the last of this list is reported.
@@ -74,6 +81,11 @@ pub enum ReceiverState {
     /// The last claim, or the last attempt to record outcomes, failed less than 30 s ago. An older
     /// failure of a claim still counts while the next claim is running.
     PollFailed,
+    /// The subscription is idle or delivering, and has not yet got all its retained events or its
+    /// whole backfill.
+    Starting,
+    /// No relay has served the subscription for a minute. Its events accumulate.
+    Unserved,
 }
 
 impl ReceiverState {
@@ -84,6 +96,8 @@ impl ReceiverState {
         Self::RateLimited,
         Self::Unavailable,
         Self::PollFailed,
+        Self::Starting,
+        Self::Unserved,
     ];
 
     /// Returns the state's name as it is serialised, such as `rate_limited`.
@@ -94,6 +108,8 @@ impl ReceiverState {
             Self::RateLimited => "rate_limited",
             Self::Unavailable => "unavailable",
             Self::PollFailed => "poll_failed",
+            Self::Starting => "starting",
+            Self::Unserved => "unserved",
         }
     }
 }
@@ -136,15 +152,20 @@ impl HealthSource {
     pub(super) fn snapshot(&self) -> RelayHealth {
         let now = self.clock.monotonic();
         let pipelines = self.state.pipelines.iter();
-        let receivers = Vec::from_iter(pipelines.map(|state| receiver_health(state, now)));
+        let has_failed = |receiver: &ReceiverHealth| receiver.state == ReceiverState::PollFailed;
+        let mut receivers = Vec::from_iter(pipelines.map(|state| receiver_health(state, now)));
+        let mut has_failure = receivers.iter().any(has_failed);
+        if let Some(subscriptions) = &self.state.subscriptions {
+            receivers = subscription_health(subscriptions, now);
+            has_failure |= receivers.iter().any(has_failed);
+        }
         let is_running = self.state.runs.load(Ordering::Relaxed) > 0;
         let round_trip = *self.state.last_round_trip.lock();
         let is_connected = round_trip.is_some_and(|trip| is_recent(trip.ended_at, now));
-        let has_failed = |receiver: &ReceiverHealth| receiver.state == ReceiverState::PollFailed;
         RelayHealth {
             outbox: self.outbox,
             is_running,
-            is_healthy: is_running && is_connected && !receivers.iter().any(has_failed),
+            is_healthy: is_running && is_connected && !has_failure,
             last_round_trip_at: round_trip.map(|trip| trip.wall_time),
             receivers,
         }
@@ -173,7 +194,44 @@ fn receiver_health(pipeline: &PipelineState, now: Instant) -> ReceiverHealth {
         in_flight: status.in_flight,
         pending: status.backlog.map(|backlog| backlog.pending),
         lag: status.backlog.map(|backlog| backlog.lag),
+        dead_lettered: None,
     }
+}
+
+fn subscription_health(subscriptions: &SubscriptionStates, now: Instant) -> Vec<ReceiverHealth> {
+    let set = Arc::clone(&subscriptions.set.lock());
+    let mut receivers = Vec::new();
+    for (&id, entry) in subscriptions.entries.lock().iter() {
+        let Some(stored) = set
+            .get(id)
+            .filter(|_| entry.is_local || entry.is_unserved())
+        else {
+            continue;
+        };
+        let pipeline = entry
+            .queue
+            .as_ref()
+            .map(|queue| receiver_health(&queue.pipelines[0], now));
+        let (state, in_flight) = pipeline.map_or((ReceiverState::Idle, 0), |pipeline| {
+            (pipeline.state, pipeline.in_flight)
+        });
+        let state = match state {
+            _ if !entry.is_served_here() => ReceiverState::Unserved,
+            ReceiverState::Idle | ReceiverState::Delivering if !stored.is_started => {
+                ReceiverState::Starting
+            }
+            state => state,
+        };
+        receivers.push(ReceiverHealth {
+            name: stored.name.to_string(),
+            state,
+            in_flight,
+            pending: entry.backlog.map(|backlog| backlog.pending),
+            lag: entry.backlog.map(|backlog| backlog.lag.unwrap_or_default()),
+            dead_lettered: entry.backlog.map(|backlog| backlog.dead_lettered),
+        });
+    }
+    receivers
 }
 
 fn is_recent(time: Instant, now: Instant) -> bool {

@@ -44,6 +44,15 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
     /// Adds a hold for each topic pattern that the relay includes. Exclusions are ignored.
     pub(super) async fn begin(relay: &'r OutboxRelay<E>) -> Result<Self, Error> {
         let store = relay.store();
+        // The hold would not wait for the events that subscriptions have in flight.
+        if store.subscription().is_none()
+            && store.has_subscription_tables().await?
+            && store.has_subscriptions().await?
+        {
+            let problem = "`hold_new_events` cannot hold all subscriptions of an outbox at once: \
+                           replay one subscription, or pause it during this replay";
+            return Err(ConfigError::new(problem).into());
+        }
         let outbox = require_outbox_name(&store).await?;
         let topics = relay.options.topics.included.clone();
         let mut ids = Vec::new();

@@ -69,7 +69,11 @@ mod tests {
         };
         row.event = {
             let error = DbErr::Custom("not JSON".to_owned());
-            Err(Box::new(UnreadableEvent { summary, error }))
+            Err(Box::new(UnreadableEvent {
+                summary,
+                error,
+                is_missing: false,
+            }))
         };
         row
     }

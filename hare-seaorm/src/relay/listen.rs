@@ -32,7 +32,7 @@ const MIN_HEALTHY_UPTIME: Duration = Duration::from_secs(60);
 ///
 /// # Cancel safety
 /// This function is cancel safe. Dropping the future unsubscribes.
-pub(super) async fn listen(
+pub(crate) async fn listen(
     wakeup: &dyn OutboxWakeup,
     outbox: &'static str,
     db: &DatabaseConnection,

@@ -5,6 +5,8 @@
 //! events](OutboxRelay::replay) and measuring the [backlog](OutboxRelay::backlog). To run your own
 //! code after each delivery outcome, implement [`RelayObserver`].
 //!
+//! To deliver each event to several consumers, use [`Subscription`]s.
+//!
 //! # How a relay works
 //!
 //! A relay runs an independent pipeline for each [receiver](crate::Receiver). A pipeline repeats
@@ -18,6 +20,7 @@
 //! A crash at any point therefore loses nothing. The leases expire, and the events are delivered
 //! again.
 
+mod activity;
 mod breaker;
 mod cleanup;
 mod context;
@@ -30,7 +33,7 @@ mod hold;
 mod horizon;
 mod lane;
 mod lease;
-mod listen;
+pub(crate) mod listen;
 mod marks;
 mod monitor;
 mod notices;
@@ -50,6 +53,7 @@ mod retry;
 mod run;
 mod settle;
 mod state;
+mod subscriptions;
 mod suspects;
 mod sweep;
 mod telemetry;
@@ -58,6 +62,7 @@ mod topics;
 use std::fmt;
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use sea_orm::sea_query::TableRef;
 use sea_orm::{DatabaseConnection, EntityTrait, IdenStatic, Iterable};
@@ -67,12 +72,14 @@ use crate::capture::labels;
 use crate::connection::check_driver;
 use crate::delivery::{OutboxDelivery, StopSignal};
 use crate::error::{ConfigError, Error};
+use crate::event::subscription::SubscriptionRef;
 use crate::outbox::topics::TopicFilter;
 use crate::outbox::{self, Backlog, OutboxEntity};
 use crate::store::Store;
 use crate::store::clock::Clock;
 use crate::wakeup::{InProcessWakeup, OutboxWakeup};
 
+pub use crate::event::subscription::Start;
 pub use cleanup::Cleanup;
 use context::RunContext;
 pub use dead_letters::{DeadLetterFilter, DeadLetters};
@@ -91,6 +98,8 @@ pub use replay::{Progress, Replay};
 pub use retention::Retention;
 use run::Run;
 use state::RelayState;
+use subscriptions::Declarations;
+pub use subscriptions::Subscription;
 
 /// Delivers the events of one outbox table.
 ///
@@ -136,6 +145,10 @@ pub struct OutboxRelay<E: OutboxEntity = outbox::Entity> {
     /// The operator name under which retries and deletions are recorded in `hare_operation`. With
     /// `None`, they are not recorded.
     operator: Option<String>,
+    /// The subscriptions that the relay serves.
+    declarations: Declarations<E::Model>,
+    /// The subscription that this value manages, if it is only a handle for that.
+    subscription: Option<SubscriptionRef>,
 }
 
 impl<E: OutboxEntity> fmt::Debug for OutboxRelay<E> {
@@ -198,6 +211,8 @@ impl OutboxRelay {
             observer: None,
             last_run: Mutex::default(),
             operator: None,
+            declarations: Declarations::default(),
+            subscription: None,
         }
     }
 }
@@ -223,14 +238,14 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// Also returns an error if called outside a tokio runtime.
     #[doc(alias = "spawn")]
     pub fn start(&self) -> Result<RelayHandle, ConfigError> {
-        let wakeups = self.checked_wakeups()?;
+        let wakeups = self.checked_wakeups(self.run_problem())?;
         let runtime = tokio::runtime::Handle::try_current().map_err(|_| {
             ConfigError::new(
                 "cannot start the relay outside a tokio runtime: call `start` from within one, or use \
                  `run_until`",
             )
         })?;
-        let run = |stop| Run::new(self.context(), wakeups).until(stop);
+        let run = |stop| self.run(wakeups).until(stop);
         Ok(self
             .last_run
             .lock()
@@ -260,9 +275,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// that were in flight are delivered again after the leases expire.
     #[doc(alias = "graceful shutdown", alias = "with_graceful_shutdown")]
     pub async fn run_until(&self, shutdown: impl Future<Output = ()>) -> Result<(), ConfigError> {
-        let wakeups = self.checked_wakeups()?;
+        let wakeups = self.checked_wakeups(self.run_problem())?;
         let stop = StopSignal::default();
-        let running = Run::new(self.context(), wakeups).until(stop.clone());
+        let running = self.run(wakeups).until(stop.clone());
         tokio::pin!(running, shutdown);
         tokio::select! {
             () = &mut running => {}
@@ -302,9 +317,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// If the future is dropped, the leases are not released. Events that were in flight are
     /// delivered again after the leases expire.
     pub async fn poll_once(&self) -> Result<PollOutcome, Error> {
-        self.check_for_delivery([])?;
+        self.check_for_delivery(self.run_problem())?;
         telemetry::describe();
-        poll::poll(&self.context(), self.options.batch_size).await
+        self.poll(&self.context(), self.options.batch_size).await
     }
 
     /// Delivers the events that are due, up to `limit`, and then returns.
@@ -327,13 +342,13 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// The same as for [`poll_once`](Self::poll_once).
     #[doc(alias = "drain", alias = "cron")]
     pub async fn flush(&self, limit: usize) -> Result<PollOutcome, Error> {
-        self.check_for_delivery([])?;
+        self.check_for_delivery(self.run_problem())?;
         telemetry::describe();
         let context = self.context();
         let mut total = PollOutcome::default();
         while total.claimed < limit {
             let batch_size = self.options.batch_size.min(limit - total.claimed);
-            let outcome = poll::poll(&context, batch_size).await?;
+            let outcome = self.poll(&context, batch_size).await?;
             total += outcome;
             if outcome.claimed == 0 {
                 break;
@@ -347,6 +362,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// The method runs one statement, which reads the whole backlog. Call it periodically, not on
     /// every request.
     ///
+    /// With [subscriptions](Subscription), an event counts once for each subscription that still
+    /// needs it. The age is then the highest among the subscriptions.
+    ///
     /// # Errors
     ///
     /// Returns [`Error::Config`] if the options are invalid, and [`Error::Database`] if the query
@@ -358,11 +376,30 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     #[doc(alias = "lag", alias = "queue depth")]
     pub async fn backlog(&self) -> Result<Backlog, Error> {
         self.check_options([])?;
-        self.store().backlog(&self.options.topics.filter()).await
+        monitor::backlog(&self.store(), &self.options.topics.filter(), &self.state).await
+    }
+
+    fn run(&self, wakeups: Vec<Arc<dyn OutboxWakeup>>) -> Run<E> {
+        let declarations = self.has_subscriptions().then(|| self.declarations.clone());
+        Run::new(self.context(), wakeups, declarations)
+    }
+
+    async fn poll(&self, context: &RunContext<E>, limit: usize) -> Result<PollOutcome, Error> {
+        if self.has_subscriptions() {
+            subscriptions::poll(context, &self.declarations, limit)
+                .boxed()
+                .await
+        } else {
+            poll::poll(context, limit).await
+        }
     }
 
     fn store(&self) -> Store {
-        Store::new::<E>(self.db.clone(), self.table.clone(), self.clock.clone())
+        let store = Store::new::<E>(self.db.clone(), self.table.clone(), self.clock.clone());
+        match &self.subscription {
+            Some(subscription) => store.for_subscription(subscription.clone()),
+            None => store,
+        }
     }
 
     /// Overrides the entity's table, for admin tools that know an outbox only by its name.
@@ -385,6 +422,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         Self {
             table: self.table.clone(),
             options: self.options.clone(),
+            subscription: self.subscription.clone(),
             ..OutboxRelay::for_outbox(self.db.clone(), delivery)
         }
     }
@@ -401,6 +439,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         other_problems: impl IntoIterator<Item = String>,
     ) -> Result<(), ConfigError> {
         let mut problems = problems_of(self.delivery.check());
+        problems.extend(self.subscription_problems());
         let is_custom =
             |column: &str| has_column::<E>(column) && !has_column::<outbox::Entity>(column);
         if let Some(column) = self
@@ -429,10 +468,14 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     }
 
     /// Validates the whole configuration of a run, and returns its [`wakeups`](Self::wakeups).
-    fn checked_wakeups(&self) -> Result<Vec<Arc<dyn OutboxWakeup>>, ConfigError> {
+    fn checked_wakeups(
+        &self,
+        other_problem: Option<String>,
+    ) -> Result<Vec<Arc<dyn OutboxWakeup>>, ConfigError> {
         let backend = self.db.get_database_backend();
         let wakeups = self.wakeups();
         let mut problems = problems_of(check_driver(backend));
+        problems.extend(other_problem);
         for wakeup in &wakeups {
             problems.extend(problems_of(wakeup.check(backend)));
         }

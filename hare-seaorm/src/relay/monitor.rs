@@ -4,13 +4,15 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use super::context::RunContext;
+use super::state::RelayState;
 use super::telemetry;
 use crate::error::Error;
 use crate::logs::Chain;
-use crate::outbox::OutboxEntity;
 use crate::outbox::topics::TopicFilter;
+use crate::outbox::{Backlog, OutboxEntity};
+use crate::store::Store;
 
-const HEALTH_INTERVAL: Duration = Duration::from_secs(5);
+pub(super) const HEALTH_INTERVAL: Duration = Duration::from_secs(5);
 const BACKLOG_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The minimum time between two measurements of the lag, as a multiple of the time that the last
@@ -37,14 +39,36 @@ pub(super) async fn measure_lag<E: OutboxEntity>(context: &RunContext<E>) -> Inf
         } else {
             let started_at = std::time::Instant::now();
             let result = update_backlogs(context).await;
-            next_measurement_at =
-                now + MAX_LAG_INTERVAL.min(LAG_COST_FACTOR * started_at.elapsed());
+            next_measurement_at = now + measurement_interval(started_at.elapsed());
             result
         };
         if let Err(error) = result {
             log_failure(context.store.outbox(), &error);
         }
     }
+}
+
+/// Returns the minimum time until the next measurement of the lag, given the duration of the last.
+pub(super) fn measurement_interval(duration: Duration) -> Duration {
+    MAX_LAG_INTERVAL.min(LAG_COST_FACTOR * duration)
+}
+
+/// Counts the undelivered events of a relay. With subscriptions, an event counts once for each
+/// subscription that still needs it, or once if it has not been dispatched.
+pub(super) async fn backlog(
+    store: &Store,
+    topics: &TopicFilter,
+    state: &RelayState,
+) -> Result<Backlog, Error> {
+    let mut total = store.backlog(topics).await?;
+    if state.subscriptions.is_some() {
+        for backlog in store.subscription_backlogs().await?.into_values() {
+            total.pending += backlog.pending;
+            total.dead_lettered += backlog.dead_lettered;
+            total.oldest_pending_age = total.oldest_pending_age.max(backlog.lag);
+        }
+    }
+    Ok(total)
 }
 
 async fn update_backlogs<E: OutboxEntity>(context: &RunContext<E>) -> Result<(), Error> {
@@ -77,7 +101,7 @@ pub(super) async fn export_health<E: OutboxEntity>(context: &RunContext<E>) -> I
 pub(super) async fn export_backlog<E: OutboxEntity>(context: &RunContext<E>) -> Infallible {
     let store = context.store.for_background();
     loop {
-        match store.backlog(&context.topics).await {
+        match backlog(&store, &context.topics, &context.state).await {
             Ok(backlog) => telemetry::record_backlog(store.outbox(), &backlog),
             Err(error) => log_failure(store.outbox(), &error),
         }
@@ -86,7 +110,7 @@ pub(super) async fn export_backlog<E: OutboxEntity>(context: &RunContext<E>) -> 
 }
 
 /// Logs at DEBUG, because the next poll reports a failing database.
-fn log_failure(outbox: &'static str, error: &Error) {
+pub(super) fn log_failure(outbox: &'static str, error: &Error) {
     tracing::debug!(
         name: "hare.backlog_not_measured",
         outbox, error = %Chain(error),

@@ -80,6 +80,8 @@ pub trait RelayObserver: Send + Sync + 'static {
 pub struct Delivered {
     /// The name of the outbox table.
     pub outbox: &'static str,
+    /// The name of the [subscription](crate::Subscription) that the report concerns, if any.
+    pub subscription: Option<String>,
     /// The event's sequence number.
     pub sequence: i64,
     /// The event's id.
@@ -100,6 +102,8 @@ pub struct Delivered {
 pub struct Failed {
     /// The name of the outbox table.
     pub outbox: &'static str,
+    /// The name of the [subscription](crate::Subscription) that the report concerns, if any.
+    pub subscription: Option<String>,
     /// The event's sequence number.
     pub sequence: i64,
     /// The event's id, or `None` if the row cannot be decoded.
@@ -125,6 +129,8 @@ pub struct Failed {
 pub struct DeadLettered {
     /// The name of the outbox table.
     pub outbox: &'static str,
+    /// The name of the [subscription](crate::Subscription) that the report concerns, if any.
+    pub subscription: Option<String>,
     /// The event's sequence number.
     pub sequence: i64,
     /// The event's id, or `None` if the row cannot be decoded.
@@ -151,6 +157,8 @@ pub struct DeadLettered {
 pub struct Released {
     /// The name of the outbox table.
     pub outbox: &'static str,
+    /// The name of the [subscription](crate::Subscription) that the report concerns, if any.
+    pub subscription: Option<String>,
     /// The sequence numbers of the events.
     pub sequences: Vec<i64>,
 }
@@ -161,6 +169,8 @@ pub struct Released {
 pub struct LeasesLost {
     /// The name of the outbox table.
     pub outbox: &'static str,
+    /// The name of the [subscription](crate::Subscription) that the report concerns, if any.
+    pub subscription: Option<String>,
     /// The sequence numbers of the events.
     pub sequences: Vec<i64>,
 }
@@ -171,6 +181,8 @@ pub struct LeasesLost {
 pub struct PollFailed {
     /// The name of the outbox table.
     pub outbox: &'static str,
+    /// The name of the [subscription](crate::Subscription) that the report concerns, if any.
+    pub subscription: Option<String>,
     /// The error message followed by its causes, separated by colons.
     pub error: String,
 }

@@ -77,7 +77,7 @@ impl RelayOptions {
     }
 
     /// Returns a message for each invalid option.
-    fn problems(&self) -> Vec<String> {
+    pub(super) fn problems(&self) -> Vec<String> {
         let min_duration = Duration::from_nanos(1);
         let checks = [
             check("`batch_size`", self.batch_size, 1..=10_000),

@@ -54,7 +54,7 @@ impl PauseCache {
         // The table may have been dropped, so the next lookup checks for it again.
         let lookup = result.inspect_err(|_| cached.outbox = None)?;
         if lookup.topics != cached.topics {
-            log_change(store.outbox(), &lookup.topics);
+            log_change(store, &lookup.topics);
         }
         *cached = lookup;
         Ok(cached.topics.clone())
@@ -83,14 +83,20 @@ async fn look_up(store: &Store, outbox: Option<OutboxName>, now: Instant) -> Res
     })
 }
 
-fn log_change(outbox: &'static str, paused: &[TopicPattern]) {
+fn log_change(store: &Store, paused: &[TopicPattern]) {
+    let outbox = store.outbox();
+    let subscription = store.subscription_name();
     if paused.is_empty() {
-        tracing::info!(name: "hare.topics_resumed", outbox, "all topics have been resumed");
+        tracing::info!(
+            name: "hare.topics_resumed",
+            outbox, subscription,
+            "all topics have been resumed"
+        );
     } else {
         let topics = paused.iter().join(", ");
         tracing::info!(
             name: "hare.topics_paused",
-            outbox, topics,
+            outbox, subscription, topics,
             "topics are paused; their events will not be claimed until they are resumed"
         );
     }

@@ -189,7 +189,8 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
     }
 
     async fn run(self) -> Result<u64, Error> {
-        self.relay.check_for_delivery([])?;
+        self.relay
+            .check_for_delivery(self.relay.single_queue_problem())?;
         if !self.holds_new_events {
             return self.deliver().await;
         }

@@ -33,7 +33,8 @@ impl Retention {
     /// The event's idempotency key stays in use for the same period.
     ///
     /// With zero, the relay deletes each event instead of marking it as published. This gives the
-    /// highest throughput, but the events cannot be inspected or replayed.
+    /// highest throughput, but the events cannot be inspected or replayed, and a
+    /// [live feed](crate::feed) misses them.
     pub fn published(mut self, keep: Duration) -> Self {
         self.published = Some(keep);
         self

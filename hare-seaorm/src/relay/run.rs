@@ -14,9 +14,9 @@ use super::context::RunContext;
 use super::health::HealthSource;
 use super::listen::listen;
 use super::pipeline::{Mode, Pipeline};
+use super::subscriptions::{self, Declarations};
 use super::{monitor, notices, sweep, telemetry};
-use crate::delivery::{DeliveryError, StopSignal};
-use crate::logs::Chain;
+use crate::delivery::StopSignal;
 use crate::outbox::OutboxEntity;
 use crate::store::deadline::STOP_GRACE;
 use crate::wakeup::{OutboxWakeup, Signals};
@@ -29,16 +29,23 @@ pub(super) struct Run<E: OutboxEntity> {
     context: RunContext<E>,
     health: HealthSource,
     wakeups: Vec<Arc<dyn OutboxWakeup>>,
+    /// `None` for a relay without subscriptions.
+    declarations: Option<Declarations<E::Model>>,
 }
 
 impl<E: OutboxEntity> Run<E> {
-    pub(super) fn new(context: RunContext<E>, wakeups: Vec<Arc<dyn OutboxWakeup>>) -> Self {
+    pub(super) fn new(
+        context: RunContext<E>,
+        wakeups: Vec<Arc<dyn OutboxWakeup>>,
+        declarations: Option<Declarations<E::Model>>,
+    ) -> Self {
         telemetry::describe();
         context.state.runs.fetch_add(1, Ordering::Relaxed);
         Self {
             health: context.health(),
             context,
             wakeups,
+            declarations,
         }
     }
 
@@ -52,11 +59,9 @@ impl<E: OutboxEntity> Run<E> {
             // The listeners start before the first claim, so that one of the two sees each event.
             biased;
             never = self.listen(&signals) => match never {},
-            never = self.dispatch_signals(&signals) => match never {},
-            never = self.poll_periodically() => match never {},
             never = self.run_background_tasks() => match never {},
             never = self.signal_drained(&stop) => match never {},
-            ended = stop.with_grace(shutdown_timeout, self.run_pipelines(&stop)) => {
+            ended = stop.with_grace(shutdown_timeout, self.deliver(&signals, &stop)) => {
                 if ended.is_none() {
                     tracing::warn!(
                         name: "hare.stop_timed_out",
@@ -67,10 +72,13 @@ impl<E: OutboxEntity> Run<E> {
                 }
             }
         }
-        self.close_delivery().await;
+        match &self.declarations {
+            Some(declarations) => declarations.close(&self.context).await,
+            None => self.context.close(&*self.context.delivery).await,
+        }
     }
 
-    async fn run_pipelines(&self, stop: &StopSignal) {
+    async fn deliver(&self, signals: &Signals, stop: &StopSignal) {
         let context = &self.context;
         tokio::select! {
             biased;
@@ -78,7 +86,19 @@ impl<E: OutboxEntity> Run<E> {
             // A notice that panics is skipped, like one that fails.
             _ = AssertUnwindSafe(notices::log_startup_notices(context)).catch_unwind() => {}
         }
-        let pipelines = Pipeline::all(context, stop, Mode::Run);
+        if let Some(declarations) = &self.declarations {
+            return subscriptions::run(context, declarations, signals, stop).await;
+        }
+        tokio::select! {
+            biased;
+            never = self.dispatch_signals(signals) => match never {},
+            never = self.poll_periodically() => match never {},
+            () = self.run_pipelines(stop) => {}
+        }
+    }
+
+    async fn run_pipelines(&self, stop: &StopSignal) {
+        let pipelines = Pipeline::all(&self.context, stop, Mode::Run);
         let mut running = FuturesUnordered::new();
         for pipeline in &pipelines {
             running.push(pipeline.run().boxed());
@@ -122,8 +142,11 @@ impl<E: OutboxEntity> Run<E> {
         let mut tasks = vec![
             self.restart_after_panics(|| sweep::apply_retentions(context, &self.wakeups).boxed())
                 .boxed(),
-            self.restart_after_panics(|| monitor::measure_lag(context).boxed())
-                .boxed(),
+            self.restart_after_panics(|| match &context.state.subscriptions {
+                Some(states) => subscriptions::monitor(context, states).boxed(),
+                None => monitor::measure_lag(context).boxed(),
+            })
+            .boxed(),
         ];
         if !context.options.retentions.deletes_published() {
             tasks.push(
@@ -166,19 +189,6 @@ impl<E: OutboxEntity> Run<E> {
         self.context.sending.closed().await;
         self.context.drained.request();
         std::future::pending().await
-    }
-
-    async fn close_delivery(&self) {
-        let timeout = self.context.options.delivery_timeout;
-        let timed_out = |_| DeliveryError::failed(format!("closing timed out after {timeout:?}"));
-        let closed = tokio::time::timeout(timeout, self.context.delivery.close()).await;
-        if let Err(error) = closed.map_err(timed_out).flatten() {
-            tracing::warn!(
-                name: "hare.delivery_not_closed",
-                outbox = self.context.store.outbox(), error = %Chain(&error),
-                "failed to close the delivery"
-            );
-        }
     }
 }
 

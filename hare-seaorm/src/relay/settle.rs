@@ -139,6 +139,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             for event in events {
                 let report = Delivered {
                     outbox: self.context.store.outbox(),
+                    subscription: self.context.store.subscription_name().map(str::to_owned),
                     sequence: event.sequence(),
                     event_id: event.id(),
                     topic: event.topic().to_owned(),
@@ -204,7 +205,6 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     /// Records failures, and returns the rows for `hare_attempt`.
     async fn settle_failed(&mut self, mut failures: Vec<FailedAttempt>) -> Vec<NewAttempt> {
         let store = &self.context.store;
-        let outbox = store.outbox();
         // An event behind a delivery that will be repeated must be sent again after it. As a dead
         // letter it would not be, although it may have reached the receiver.
         failures.retain(|failure| {
@@ -227,7 +227,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
 
         let attempts = failures.iter().filter_map(FailedAttempt::attempt).collect();
         for failure in failures {
-            failure.log(outbox);
+            failure.log(store);
             if failure.record.retry_after.is_some() {
                 self.settled.outcome.failed += 1;
             } else {
@@ -238,9 +238,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             }
             if self.context.needs_reports() {
                 let delay = failure.event.created_at.map(|time| self.time_since(time));
-                self.settled
-                    .reports
-                    .push(failure.into_report(outbox, delay));
+                self.settled.reports.push(failure.into_report(store, delay));
             }
         }
         attempts
@@ -273,10 +271,12 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         }
         self.settled.outcome.released += sequences.len();
         if self.context.needs_reports() {
-            let outbox = self.context.store.outbox();
-            self.settled
-                .reports
-                .push(Report::Released(Released { outbox, sequences }));
+            let store = &self.context.store;
+            self.settled.reports.push(Report::Released(Released {
+                outbox: store.outbox(),
+                subscription: store.subscription_name().map(str::to_owned),
+                sequences,
+            }));
         }
     }
 

@@ -1,5 +1,6 @@
 //! The state that a relay keeps from one poll or run to the next.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 
@@ -14,23 +15,30 @@ use super::pauses::PauseCache;
 use super::planner::ClaimPlanner;
 use super::suspects::{SendLock, Suspects};
 use crate::delivery::{ReceiverSpec, Receivers};
+use crate::event::subscription::SubscriptionSet;
 use crate::outbox::topics::TopicFilter;
 use crate::store::backlog::ReceiverBacklog;
 use crate::store::deadline::{LastRoundTrip, TimedOut};
+use crate::store::subscriptions::SubscriptionBacklog;
 
 /// The state that all pipelines of a relay share.
 #[derive(Debug, Default)]
 pub(super) struct RelayState {
-    /// One entry per receiver. Never empty.
+    /// One entry per receiver. Never empty. In a relay with subscriptions, the only entry holds the
+    /// status of dispatching.
     pub(super) pipelines: Vec<Arc<PipelineState>>,
     /// The number of runs that have started and not ended.
     pub(super) runs: AtomicUsize,
     /// The index of the pipeline with which `poll_once` starts, so that receivers take turns.
     pub(super) first_to_poll: AtomicUsize,
     /// Set once the outbox table is known to have a supported format.
-    pub(super) format_checked: OnceCell<()>,
+    pub(super) format_checked: Arc<OnceCell<()>>,
     /// Whether `hare_attempt` exists. Looked up at the first failure.
-    pub(super) has_attempts_table: OnceCell<bool>,
+    pub(super) has_attempts_table: Arc<OnceCell<bool>>,
+    /// Whether a relay without subscriptions found, at its last check, that the outbox has some.
+    pub(super) has_found_subscriptions: AtomicBool,
+    /// `None` for a relay without subscriptions.
+    pub(super) subscriptions: Option<SubscriptionStates>,
     pub(super) horizons: HorizonCache,
     pub(super) pauses: PauseCache,
     pub(super) send_lock: SendLock,
@@ -46,6 +54,71 @@ impl RelayState {
             pipelines: pipelines.map(Arc::new).collect(),
             ..Self::default()
         }
+    }
+
+    /// Creates the state of a relay with subscriptions.
+    pub(super) fn with_subscriptions() -> Self {
+        Self {
+            subscriptions: Some(SubscriptionStates::default()),
+            ..Self::new(Receivers::default())
+        }
+    }
+
+    /// Creates the state of one subscription, which shares what concerns the whole relay.
+    pub(super) fn for_subscription(&self, receivers: Receivers) -> Self {
+        Self {
+            format_checked: Arc::clone(&self.format_checked),
+            has_attempts_table: Arc::clone(&self.has_attempts_table),
+            send_lock: Arc::clone(&self.send_lock),
+            spare_connection: self.spare_connection.clone(),
+            ..Self::new(receivers)
+        }
+    }
+}
+
+/// What a relay knows about the subscriptions of its outbox.
+#[derive(Debug, Default)]
+pub(super) struct SubscriptionStates {
+    /// Set once the relay has stored the subscriptions that it declares.
+    pub(super) registered: OnceCell<()>,
+    /// Whether the relay has logged that it dispatches events although there is no subscription.
+    pub(super) has_warned_of_none: AtomicBool,
+    /// The subscriptions as of the last dispatch.
+    pub(super) set: Mutex<Arc<SubscriptionSet>>,
+    /// Has an entry for each subscription in `set`, by id.
+    pub(super) entries: Mutex<BTreeMap<i64, SubscriptionState>>,
+}
+
+impl SubscriptionStates {
+    /// Returns the ids of the subscriptions that this relay serves, in ascending order.
+    pub(super) fn served_ids(&self) -> Vec<i64> {
+        let entries = self.entries.lock();
+        let served = entries.iter().filter(|(_, entry)| entry.is_served_here());
+        served.map(|(&id, _)| id).collect()
+    }
+}
+
+/// The state of one subscription in this relay.
+#[derive(Debug, Default)]
+pub(super) struct SubscriptionState {
+    /// Whether this relay serves the subscription.
+    pub(super) is_local: bool,
+    /// Whether the application's last definition of it was invalid.
+    pub(super) is_invalid: bool,
+    /// The state of its pipeline, once it has had events.
+    pub(super) queue: Option<Arc<RelayState>>,
+    /// The last measurement.
+    pub(super) backlog: Option<SubscriptionBacklog>,
+}
+
+impl SubscriptionState {
+    pub(super) fn is_served_here(&self) -> bool {
+        self.is_local && !self.is_invalid
+    }
+
+    /// Returns whether no relay is known to serve the subscription.
+    pub(super) fn is_unserved(&self) -> bool {
+        !self.is_served_here() && self.backlog.is_some_and(|backlog| backlog.is_unserved)
     }
 }
 

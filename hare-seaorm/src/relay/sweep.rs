@@ -60,7 +60,7 @@ pub(super) async fn apply_retentions<E: OutboxEntity>(
         clock.wait_until(next).await;
         for (filter, sweep) in &mut sweeps {
             match sweep
-                .run(&context.store.for_background(), filter, &wakeups)
+                .run_in_all_queues(&context.store.for_background(), filter, &wakeups)
                 .await
             {
                 Ok(0) => {}
@@ -94,6 +94,20 @@ struct Sweep {
 }
 
 impl Sweep {
+    /// Sweeps the outbox and its subscriptions, and returns the number of deleted rows.
+    async fn run_in_all_queues(
+        &mut self,
+        store: &Store,
+        filter: &CleanupFilter,
+        wakeups: &[Arc<dyn OutboxWakeup>],
+    ) -> Result<u64, Error> {
+        let mut deleted = self.run(store, filter, wakeups).await?;
+        for subscription in store.subscriptions_to_clean(filter).await? {
+            deleted += Self::default().run(&subscription, filter, wakeups).await?;
+        }
+        Ok(deleted)
+    }
+
     /// Deletes the events that have expired since the last sweep, and returns their number.
     async fn run(
         &mut self,

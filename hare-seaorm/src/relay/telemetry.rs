@@ -99,6 +99,14 @@ const GAUGES: &[(&str, &str)] = &[
         "hare_outbox_receiver_lag_seconds",
         "How long the receiver's first pending event has been due, or 0 if there is none",
     ),
+    (
+        "hare_outbox_subscription_dead_letters",
+        "Dead letters of the subscription",
+    ),
+    (
+        "hare_outbox_subscription_unserved",
+        "1 if no relay serves the subscription, otherwise 0",
+    ),
 ];
 
 /// Registers the HELP text and unit of every metric.
@@ -132,33 +140,47 @@ fn unit_of(name: &str) -> Unit {
 
 /// Records delivery outcomes and failed polls.
 #[cfg(feature = "metrics")]
-pub(super) fn record_reports(reports: &[Report]) {
+pub(super) fn record_reports(reports: &[Report], subscription: Option<&str>) {
+    let labels = |outbox: &str, topic: Option<&str>| {
+        let labels = [
+            ("outbox", Some(outbox)),
+            ("topic", topic),
+            ("subscription", subscription),
+        ];
+        let present = labels
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?.to_owned())));
+        Vec::from_iter(present)
+    };
     for report in reports {
         match report {
             Report::Delivered(event) => {
-                let labels = labels(event.outbox, "topic", &event.topic);
+                let labels = labels(event.outbox, Some(&event.topic));
                 counter!("hare_outbox_delivered_total", &labels).increment(1);
                 histogram!("hare_outbox_delay_seconds", &labels).record(event.delay);
                 histogram!("hare_outbox_attempts", &labels).record(f64::from(event.attempts) + 1.0);
             }
             Report::Failed(event) => {
-                let labels = labels(event.outbox, "topic", &event.topic);
+                let labels = labels(event.outbox, Some(&event.topic));
                 counter!("hare_outbox_failed_total", &labels).increment(1);
             }
             Report::DeadLettered(event) => {
-                let labels = labels(event.outbox, "topic", &event.topic);
+                let labels = labels(event.outbox, Some(&event.topic));
                 counter!("hare_outbox_dead_lettered_total", &labels).increment(1);
             }
             Report::Released(events) => {
-                counter!("hare_outbox_released_total", "outbox" => events.outbox)
+                counter!("hare_outbox_released_total", &labels(events.outbox, None))
                     .increment(events.sequences.len() as u64);
             }
             Report::LeasesLost(events) => {
-                counter!("hare_outbox_leases_lost_total", "outbox" => events.outbox)
-                    .increment(events.sequences.len() as u64);
+                counter!(
+                    "hare_outbox_leases_lost_total",
+                    &labels(events.outbox, None)
+                )
+                .increment(events.sequences.len() as u64);
             }
             Report::PollFailed(poll) => {
-                counter!("hare_outbox_polls_failed_total", "outbox" => poll.outbox).increment(1);
+                counter!("hare_outbox_polls_failed_total", &labels(poll.outbox, None)).increment(1);
             }
         }
     }
@@ -204,7 +226,32 @@ pub(super) fn record_health(health: &RelayHealth) {
             gauge!("hare_outbox_receiver_pending", &labels).set(pending as f64);
             gauge!("hare_outbox_receiver_lag_seconds", &labels).set(lag);
         }
+        if let Some(dead_letters) = receiver.dead_lettered {
+            let is_unserved = receiver.state == ReceiverState::Unserved;
+            record_subscription(outbox, &receiver.name, dead_letters, is_unserved);
+        }
     }
+}
+
+#[cfg(feature = "metrics")]
+fn record_subscription(outbox: &str, name: &str, dead_letters: u64, is_unserved: bool) {
+    let labels = labels(outbox, "subscription", name);
+    gauge!("hare_outbox_subscription_dead_letters", &labels).set(dead_letters as f64);
+    gauge!("hare_outbox_subscription_unserved", &labels).set(f64::from(u8::from(is_unserved)));
+    // As in `record_health`, so that the first incident is an increase.
+    counter!("hare_outbox_leases_lost_total", &labels).increment(0);
+    counter!("hare_outbox_polls_failed_total", &labels).increment(0);
+}
+
+/// Resets the gauges of a subscription that this relay no longer reports, which ends its alerts.
+#[cfg(feature = "metrics")]
+pub(super) fn clear_subscription(outbox: &str, name: &str) {
+    let labels = labels(outbox, "receiver", name);
+    gauge!("hare_outbox_receiver_available", &labels).set(1.0);
+    gauge!("hare_outbox_receiver_in_flight", &labels).set(0.0);
+    gauge!("hare_outbox_receiver_pending", &labels).set(0.0);
+    gauge!("hare_outbox_receiver_lag_seconds", &labels).set(0.0);
+    record_subscription(outbox, name, 0, false);
 }
 
 /// Returns the `outbox` label and a second label.
@@ -217,7 +264,10 @@ fn labels(outbox: &str, name: &'static str, value: &str) -> [(&'static str, Stri
 pub(super) fn describe() {}
 
 #[cfg(not(feature = "metrics"))]
-pub(super) fn record_reports(_: &[Report]) {}
+pub(super) fn record_reports(_: &[Report], _: Option<&str>) {}
+
+#[cfg(not(feature = "metrics"))]
+pub(super) fn clear_subscription(_: &str, _: &str) {}
 
 #[cfg(not(feature = "metrics"))]
 pub(super) fn record_claim(_: &'static str, _: usize, _: Duration) {}
@@ -393,6 +443,7 @@ mod tests {
                 in_flight,
                 pending,
                 lag,
+                dead_lettered: None,
             };
             let lag = Some(Duration::from_millis(1500));
             let health = RelayHealth {

@@ -23,6 +23,13 @@ const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// that one `INSERT` adds, so that pruning keeps up.
 const MAX_PRUNED_ROWS: u64 = 2 * MAX_CHUNK_ROWS as u64;
 
+/// For an attempt of a subscription, the `relay` column has this prefix, the subscription's id and
+/// a colon before the relay's name.
+const SUBSCRIPTION_PREFIX: &str = "hare:subscription:";
+
+/// The length of the `relay` column.
+const MAX_RELAY_CHARS: usize = 255;
+
 /// A failed attempt that is about to be recorded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct NewAttempt {
@@ -65,6 +72,8 @@ impl Store {
     ) -> Result<(), Error> {
         const DURING: &str = "recording failed attempts";
         let names = &self.names;
+        let relay = self.attempt_prefix() + relay;
+        let relay = &relay.chars().take(MAX_RELAY_CHARS).collect::<String>();
         for chunk in attempts.chunks(MAX_CHUNK_ROWS) {
             let insert =
                 |charset| self.execute(DURING, insert_statement(names, relay, chunk, charset));
@@ -74,7 +83,15 @@ impl Store {
         Ok(())
     }
 
-    /// Returns the failed attempts of an event, oldest first.
+    /// Returns the text with which the `relay` column starts for the attempts of this queue.
+    fn attempt_prefix(&self) -> String {
+        self.subscription()
+            .map_or_else(String::new, |subscription| {
+                format!("{SUBSCRIPTION_PREFIX}{}:", subscription.id)
+            })
+    }
+
+    /// Returns the failed attempts of an event in this queue, oldest first.
     ///
     /// The list is empty if the table is missing or the role may not read it.
     pub(crate) async fn failed_attempts(
@@ -93,13 +110,19 @@ impl Store {
             })
         };
         let statement = list_statement(self.backend(), event_id);
-        match self.all("reading failed attempts", statement, read).await {
+        let attempts = match self.all("reading failed attempts", statement, read).await {
             // Treat a denied read as an empty log. MySQL's catalog lists a table for a user with
             // any privilege on it, so `has_attempts_table` can return true for a user without
             // `SELECT`.
-            Err(Error::Database { source, .. }) if is_denied(&source) => Ok(Vec::new()),
-            result => result,
-        }
+            Err(Error::Database { source, .. }) if is_denied(&source) => Vec::new(),
+            result => result?,
+        };
+        let prefix = self.attempt_prefix();
+        let of_this_queue = |mut attempt: FailedAttempt| {
+            attempt.relay = attempt.relay.strip_prefix(&prefix)?.to_owned();
+            (!attempt.relay.starts_with(SUBSCRIPTION_PREFIX)).then_some(attempt)
+        };
+        Ok(attempts.into_iter().filter_map(of_this_queue).collect())
     }
 }
 

@@ -124,7 +124,7 @@ fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
 fn from_unpublished(names: &TableNames, null_test: &str, topics: &TopicFilter) -> Fragment {
     table_sql!(
         names,
-        "FROM {table} AS o{no_primary} WHERE o.published_at IS NULL AND o.dead_lettered_at {dead}{topics}",
+        "FROM {table} AS o{no_primary} WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at {dead}{topics}",
         dead = Fragment::text(null_test),
         topics = and_topics(names.backend, "o.", topics),
     )
@@ -143,5 +143,5 @@ mod tests {
         ]
     }
 
-    reviewed_sql!(every_statement);
+    reviewed_queue_sql!(every_statement);
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a row is deleted only if, *at the time of the `DELETE`*, it has been published or
 //! dead-lettered for longer than the requested age. A dead letter that is retried during a cleanup
-//! is kept.
+//! is kept. So is an event that a subscription still needs.
 //!
 //! Each batch selects its rows without waiting for locks, raises the [horizon](super::horizon) of
 //! their topics, and then deletes the rows by primary key. The *horizon* is the time up to which a
@@ -21,6 +21,7 @@ use super::clock::time_value;
 use super::horizon::{TopicTimes, add_events, event_columns};
 use super::run::{Store, count, sequence};
 use super::sql::{Fragment, in_sequences, number, sql, statement, unindexed};
+use super::subscriptions::is_unneeded;
 use super::table::TableNames;
 use super::topics::{and_all_filters, and_topics};
 use crate::error::Error;
@@ -64,6 +65,14 @@ pub(crate) enum BatchStart {
     At(DateTimeUtc),
 }
 
+/// Which of the expired rows a cleanup must keep.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Protection {
+    None,
+    /// The events that a subscription still needs.
+    Subscriptions,
+}
+
 /// The result of deleting one batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct BatchOutcome {
@@ -81,7 +90,8 @@ impl Store {
         limit: u64,
     ) -> Result<BatchOutcome, Error> {
         const DURING: &str = "cleaning up";
-        let statement = select_batch_statement(&self.names, filter, start, limit);
+        let protection = self.protection(filter).await?;
+        let statement = select_batch_statement(&self.names, filter, protection, start, limit);
         let rows = self.rows(DURING, statement).await?;
         if rows.is_empty() {
             return Ok(BatchOutcome {
@@ -105,8 +115,14 @@ impl Store {
         let mut times = TopicTimes::new();
         add_events(&mut times, &rows);
         self.raise_horizon(&times).await?;
-        let statement = delete_statement(&self.names, filter, &sequences, latest_time);
-        let deleted = self.execute(DURING, statement).await?;
+        let statement = delete_statement(&self.names, filter, protection, &sequences, latest_time);
+        let deleted = match protection {
+            Protection::None => self.execute(DURING, statement).await?,
+            Protection::Subscriptions => {
+                self.delete_with_deliveries(DURING, statement, &sequences)
+                    .await?
+            }
+        };
 
         // The next batch starts at `latest_time` rather than after it, because `limit` may have cut
         // off other rows with the same time.
@@ -119,9 +135,39 @@ impl Store {
         Ok(BatchOutcome { deleted, next })
     }
 
+    /// Returns the stores of this outbox's subscriptions in which `filter` may match dead letters.
+    /// Their delivered rows need no cleanup, because they are deleted with their events.
+    pub(crate) async fn subscriptions_to_clean(
+        &self,
+        filter: &CleanupFilter,
+    ) -> Result<Vec<Self>, Error> {
+        if filter.state == FinalState::Published
+            || self.subscription().is_some()
+            || !self.has_subscription_tables().await?
+        {
+            return Ok(Vec::new());
+        }
+        let subscriptions = self
+            .subscriptions_with_dead_letters(filter.older_than)
+            .await?;
+        let to_store = |subscription| self.for_subscription(subscription);
+        Ok(subscriptions.into_iter().map(to_store).collect())
+    }
+
+    async fn protection(&self, filter: &CleanupFilter) -> Result<Protection, Error> {
+        let may_be_needed = filter.state == FinalState::Published
+            && self.subscription().is_none()
+            && self.has_subscription_tables().await?;
+        Ok(if may_be_needed {
+            Protection::Subscriptions
+        } else {
+            Protection::None
+        })
+    }
+
     /// Counts the events that a cleanup with this filter would delete. Takes no locks.
     pub(crate) async fn count_old(&self, filter: &CleanupFilter) -> Result<u64, Error> {
-        let statement = count_statement(&self.names, filter);
+        let statement = count_statement(&self.names, filter, self.protection(filter).await?);
         self.one("counting old events", statement, |row| count(row, "old"))
             .await
     }
@@ -138,11 +184,15 @@ impl Store {
     }
 }
 
-fn count_statement(names: &TableNames, filter: &CleanupFilter) -> Statement {
+fn count_statement(
+    names: &TableNames,
+    filter: &CleanupFilter,
+    protection: Protection,
+) -> Statement {
     statement!(
         names,
-        "SELECT COUNT(*) AS old FROM {table} AS o\nWHERE {condition}",
-        condition = is_expired(names, filter),
+        "SELECT COUNT(*) AS old FROM {table} AS o\nWHERE {o_scope}{condition}",
+        condition = is_expired(names, filter, protection),
     )
 }
 
@@ -151,7 +201,7 @@ fn nth_published_statement(names: &TableNames, topics: &TopicFilter, n: u64) -> 
     statement!(
         names,
         "SELECT o.sequence FROM {table} AS o{no_primary}\
-         \nWHERE o.published_at IS NOT NULL{topics}\
+         \nWHERE {o_scope}o.published_at IS NOT NULL{topics}\
          \nORDER BY o.published_at LIMIT 1 OFFSET {before}",
         topics = and_topics(names.backend, "o.", topics),
         before = number(n.saturating_sub(1)),
@@ -160,7 +210,7 @@ fn nth_published_statement(names: &TableNames, topics: &TopicFilter, n: u64) -> 
 
 /// Returns the condition that the row `o` matches `filter`. It repeats the predicates of the
 /// partial indexes, so that the planner can use those indexes.
-fn is_expired(names: &TableNames, filter: &CleanupFilter) -> Fragment {
+fn is_expired(names: &TableNames, filter: &CleanupFilter, protection: Protection) -> Fragment {
     let template = match filter.state {
         FinalState::Published => "o.published_at IS NOT NULL AND o.published_at < {before}{topics}",
         FinalState::DeadLettered => {
@@ -168,7 +218,11 @@ fn is_expired(names: &TableNames, filter: &CleanupFilter) -> Fragment {
         }
     };
     let topics = and_all_filters(names.backend, &filter.topics);
-    sql!(template, before = names.before(filter.older_than), topics)
+    let is_old = sql!(template, before = names.before(filter.older_than), topics);
+    match protection {
+        Protection::None => is_old,
+        Protection::Subscriptions => Fragment::joined("\n  AND ", [is_old, is_unneeded(names)]),
+    }
 }
 
 /// Builds the query that selects the next batch to delete.
@@ -179,6 +233,7 @@ fn is_expired(names: &TableNames, filter: &CleanupFilter) -> Fragment {
 fn select_batch_statement(
     names: &TableNames,
     filter: &CleanupFilter,
+    protection: Protection,
     start: BatchStart,
     limit: u64,
 ) -> Statement {
@@ -198,11 +253,11 @@ fn select_batch_statement(
     statement!(
         names,
         "SELECT o.sequence, o.{since} AS since, {columns} FROM {table} AS o\
-         \nWHERE {condition}{from}\
+         \nWHERE {o_scope}{condition}{from}\
          \nORDER BY o.{since} LIMIT {limit}{skip_locked}",
         since,
         columns = event_columns(names.backend),
-        condition = is_expired(names, filter),
+        condition = is_expired(names, filter, protection),
         from = from.unwrap_or_default(),
         limit = number(limit),
         skip_locked = Fragment::text(skip_locked),
@@ -217,11 +272,12 @@ fn select_batch_statement(
 fn delete_statement(
     names: &TableNames,
     filter: &CleanupFilter,
+    protection: Protection,
     sequences: &[i64],
     latest_time: Option<DateTimeUtc>,
 ) -> Statement {
     let backend = names.backend;
-    let mut is_old = is_expired(names, filter);
+    let mut is_old = is_expired(names, filter, protection);
     // Omit the `latest_time` bound on SQLite, which has no failover. SQLite also compares times as
     // text, so the bound could wrongly keep a row whose time is stored in another format.
     if latest_time.is_some() && backend != DbBackend::Sqlite {
@@ -231,12 +287,12 @@ fn delete_statement(
     }
     let template = match backend {
         DbBackend::Postgres => {
-            "{delete} WHERE sequence = ANY (ARRAY(\
-             \n  SELECT o.sequence FROM {table} AS o WHERE {is_one} AND {is_old}\
+            "{delete} WHERE {scope}sequence = ANY (ARRAY(\
+             \n  SELECT o.sequence FROM {table} AS o WHERE {o_scope}{is_one} AND {is_old}\
              \n  FOR UPDATE OF o SKIP LOCKED))"
         }
-        DbBackend::MySql => "{delete}\nWHERE {is_one} AND {is_old}",
-        _ => "{delete} AS o\nWHERE {is_one} AND {is_old}",
+        DbBackend::MySql => "{delete}\nWHERE {o_scope}{is_one} AND {is_old}",
+        _ => "{delete} AS o\nWHERE {o_scope}{is_one} AND {is_old}",
     };
     statement!(
         names,
@@ -264,15 +320,17 @@ mod tests {
                 BatchStart::Ago(Duration::from_secs(120)),
                 BatchStart::At(DateTimeUtc::UNIX_EPOCH),
             ];
-            statements
-                .extend(starts.map(|start| select_batch_statement(names, &filter, start, 1000)));
+            statements.extend(starts.map(|start| {
+                select_batch_statement(names, &filter, Protection::None, start, 1000)
+            }));
             statements.push(delete_statement(
                 names,
                 &filter,
+                Protection::None,
                 &[1, 3],
                 Some(DateTimeUtc::UNIX_EPOCH),
             ));
-            statements.push(count_statement(names, &filter));
+            statements.push(count_statement(names, &filter, Protection::None));
         }
         statements.push(nth_published_statement(
             names,
@@ -282,5 +340,5 @@ mod tests {
         statements
     }
 
-    reviewed_sql!(every_statement);
+    reviewed_queue_sql!(every_statement);
 }

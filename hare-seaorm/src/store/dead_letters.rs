@@ -156,7 +156,7 @@ fn read_dead_letter(row: &QueryResult) -> Result<DeadLetter, DbErr> {
 fn find_statement(names: &TableNames, filter: &FailedEventFilter) -> Statement {
     statement!(
         names,
-        "SELECT {all_columns} FROM {table} AS o\nWHERE {selected}",
+        "SELECT {all_columns} FROM {table} AS o{event_join}\nWHERE {o_scope}{selected}",
         selected = matches_filter(names, filter),
     )
 }
@@ -170,7 +170,7 @@ fn retry_statement(names: &TableNames, state: FailureState, events: &[FailedEven
     };
     statement!(
         names,
-        "UPDATE {table}{by_primary} SET {fresh}\nWHERE {named}",
+        "UPDATE {table}{by_primary} SET {fresh}\nWHERE {scope}{named}",
         fresh = table_sql!(names, template, no = false),
         named = is_one_of(names, "", state, events),
     )
@@ -179,7 +179,7 @@ fn retry_statement(names: &TableNames, state: FailureState, events: &[FailedEven
 fn remove_statement(names: &TableNames, events: &[FailedEvent]) -> Statement {
     let (delete, prefix) = delete_clause(names);
     let named = is_one_of(names, prefix, FailureState::DeadLettered, events);
-    statement!(names, "{delete}\nWHERE {named}", delete, named)
+    statement!(names, "{delete}\nWHERE {scope}{named}", delete, named)
 }
 
 /// Returns the condition that a row is in `state`.
@@ -239,7 +239,7 @@ fn page_statement(
     statement!(
         names,
         "SELECT {columns} FROM {table} AS o\
-         \nWHERE {selected} AND o.sequence + 0 > {after}\
+         \nWHERE {o_scope}{selected} AND o.sequence + 0 > {after}\
          \nORDER BY o.sequence + 0 LIMIT {limit}",
         columns = Fragment::text(columns),
         selected = matches_filter(names, filter),
@@ -303,5 +303,5 @@ mod tests {
         ]
     }
 
-    reviewed_sql!(every_statement);
+    reviewed_queue_sql!(every_statement);
 }

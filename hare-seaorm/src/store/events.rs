@@ -2,7 +2,7 @@
 //!
 //! Sequences are allocated before the commit, so an event can become visible after one with a
 //! higher sequence. A reader that follows the outbox must therefore check again later for any
-//! sequences that were missing, with [`Store::events_by_sequence`].
+//! sequences that were missing. See [`feed`](super::feed).
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbErr, QueryResult, Statement};
@@ -11,7 +11,7 @@ use uuid::Uuid;
 use super::budget::fitting_prefix;
 use super::clock::time_value;
 use super::run::{Store, count, model, or_default, sequence};
-use super::sql::{Fragment, number, padded, sql, statement};
+use super::sql::{Fragment, number, padded, sql, statement, table_sql};
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_indexed};
 use super::waiting::head_of_key;
@@ -156,15 +156,18 @@ impl Store {
 }
 
 fn newest_statement(names: &TableNames) -> Statement {
-    statement!(names, "SELECT MAX(o.sequence) AS newest FROM {table} AS o")
+    statement!(
+        names,
+        "SELECT MAX(o.sequence) AS newest FROM {outbox_table} AS o"
+    )
 }
 
 fn latest_statement(names: &TableNames, options: &ListOptions, limit: u64) -> Statement {
     // `o.sequence > 0` is always true. It is there because `{topics}` starts with `AND`.
     statement!(
         names,
-        "SELECT {columns} FROM {table} AS o WHERE o.sequence > 0{topics} ORDER BY o.sequence DESC LIMIT {limit}",
-        columns = list_columns(options),
+        "SELECT {columns} FROM {table} AS o{event_join} WHERE {o_scope}o.sequence > 0{topics} ORDER BY o.sequence DESC LIMIT {limit}",
+        columns = list_columns(names, options),
         topics = and_topics_indexed(names.backend, "o.", &options.topics),
         limit = number(limit),
     )
@@ -184,11 +187,16 @@ fn delivered_statement(
         key.map(|key| sql!(" AND o.ordering_key = {key}", key)),
         since.map(|since| sql!(" AND o.created_at >= {since}", since)),
         before.map(|before| sql!(" AND o.created_at < {before}", before)),
+        // An earlier version's cleanup deletes events, but not their rows in `hare_delivery`.
+        names
+            .subscription
+            .as_ref()
+            .map(|_| Fragment::text(" AND x.id IS NOT NULL")),
     ];
     statement!(
         names,
-        "SELECT {columns} FROM {table} AS o\
-         \nWHERE o.published_at IS NOT NULL AND o.sequence > {after} AND o.sequence <= {last}{conditions}{topics}\
+        "SELECT {columns} FROM {table} AS o{event_join}\
+         \nWHERE {o_scope}o.published_at IS NOT NULL AND o.sequence > {after} AND o.sequence <= {last}{conditions}{topics}\
          \nORDER BY o.sequence LIMIT {limit}",
         columns,
         after = filter.after,
@@ -206,8 +214,8 @@ fn by_sequence_statement(
 ) -> Statement {
     statement!(
         names,
-        "SELECT {columns} FROM {table} AS o WHERE o.sequence IN ({sequences}){topics} ORDER BY o.sequence",
-        columns = list_columns(options),
+        "SELECT {columns} FROM {table} AS o{event_join} WHERE {o_scope}o.sequence IN ({sequences}){topics} ORDER BY o.sequence",
+        columns = list_columns(names, options),
         sequences = padded(sequences),
         topics = and_topics(names.backend, "o.", &options.topics),
     )
@@ -216,31 +224,40 @@ fn by_sequence_statement(
 fn find_statement(names: &TableNames, id: Uuid) -> Statement {
     statement!(
         names,
-        "SELECT {all_columns}, {now} AS hare_now FROM {table} AS o WHERE o.id = {id}",
-        id,
+        "SELECT {all_columns}, {now} AS hare_now FROM {table} AS o{event_join} WHERE {o_scope}{has_id}",
+        has_id = has_id(names, "o", id),
     )
 }
 
 fn head_statement(names: &TableNames, id: Uuid) -> Statement {
     statement!(
         names,
-        "SELECT {all_columns} FROM {table} AS i JOIN {table} AS o ON o.sequence = ({first})\nWHERE i.id = {id}",
+        "SELECT {all_columns} FROM {table} AS i JOIN {table} AS o ON {o_scope}o.sequence = ({first}){event_join}\nWHERE {i_scope}{has_id}",
         first = head_of_key(names, "i.ordering_key"),
-        id,
+        has_id = has_id(names, "i", id),
     )
+}
+
+/// Returns the condition that the row `alias` is that of the event `id`.
+fn has_id(names: &TableNames, alias: &str, id: Uuid) -> Fragment {
+    let template = match names.subscription {
+        None => "{of}.id = {id}",
+        // `hare_delivery` has no index on `id`.
+        Some(_) => {
+            "{of}.sequence = (SELECT y.sequence FROM {outbox_table} AS y WHERE y.id = {id}) AND {of}.id = {id}"
+        }
+    };
+    table_sql!(names, template, of = Fragment::text(alias), id)
 }
 
 /// The columns of a [`ListedEvent`], except for the optional payload.
 pub(super) const LISTED_COLUMNS: &str = "o.sequence, o.id, o.topic, o.ordering_key, o.created_at, o.attempts, o.last_error, o.published_at, \
                            o.dead_lettered_at";
 
-fn list_columns(options: &ListOptions) -> Fragment {
-    let payload = if options.with_payload {
-        ", o.payload"
-    } else {
-        ""
-    };
-    Fragment::text(format!("{LISTED_COLUMNS}{payload}"))
+fn list_columns(names: &TableNames, options: &ListOptions) -> Fragment {
+    let payload = options.with_payload.then(|| names.payload());
+    let columns = [Fragment::text(LISTED_COLUMNS)].into_iter().chain(payload);
+    Fragment::joined(", ", columns)
 }
 
 /// Decodes a row that has the [`LISTED_COLUMNS`] and, optionally, `payload`.
@@ -298,5 +315,5 @@ mod tests {
         ]
     }
 
-    reviewed_sql!(every_statement);
+    reviewed_queue_sql!(every_statement);
 }

@@ -33,7 +33,7 @@ pub(crate) struct StoredEvent {
     pub(crate) headers: JsonText,
 }
 
-const STORED_EVENT_COLUMNS: &str =
+pub(super) const STORED_EVENT_COLUMNS: &str =
     "o.sequence, o.id, o.ordering_key, o.created_at, o.payload, o.headers";
 
 /// Returns whether the table exists. On SQLite, if the name is qualified with a database, the

@@ -26,8 +26,10 @@ use super::clock::time_value;
 use super::run::Store;
 use super::sql::{Fragment, MAX_CHUNK_ROWS, in_sequences, max_list_len, padded, sql, statement};
 use super::table::{TableNames, quoted, table_ref};
+use super::topics::and_topics;
 use crate::connection::Conn;
 use crate::error::{Error, is_denied, is_unknown_table};
+use crate::event::topics::TopicFilter;
 
 const TABLE: &str = "hare_horizon";
 const DURING: &str = "accessing the horizon";
@@ -62,8 +64,9 @@ pub(crate) async fn read(
     if topics.is_some_and(<[String]>::is_empty) {
         return Ok(Horizon::None);
     }
+    let topics = and_named(topics);
     Executor::Caller(conn)
-        .read(names, topics)
+        .read(names, &topics)
         .await
         .map_err(into_db_error)
 }
@@ -83,13 +86,26 @@ pub(crate) async fn record(
 }
 
 impl Store {
+    /// Like [`read`], for the topics that match a filter.
+    pub(crate) async fn horizon_of_topics(&self, topics: &TopicFilter) -> Result<Horizon, Error> {
+        let topics = and_topics(self.backend(), "", topics);
+        Executor::Store(self).read(&self.names, &topics).await
+    }
+
     /// Like [`record`], for relays and operators.
     pub(super) async fn record_horizon(&self, sequences: &[i64]) -> Result<(), Error> {
+        // The events of a subscription's rows stay in the outbox.
+        if self.subscription().is_some() {
+            return Ok(());
+        }
         Executor::Store(self).record(&self.names, sequences).await
     }
 
     /// Raises each topic's horizon to the time in `times`. A later horizon is left unchanged.
     pub(crate) async fn raise_horizon(&self, times: &TopicTimes) -> Result<(), Error> {
+        if self.subscription().is_some() {
+            return Ok(());
+        }
         Executor::Store(self).raise(&self.names, times).await
     }
 }
@@ -172,8 +188,9 @@ enum Executor<'a> {
 }
 
 impl Executor<'_> {
-    /// Returns the latest horizon of `topics` across all [locations](Self::locations).
-    async fn read(self, names: &TableNames, topics: Option<&[String]>) -> Result<Horizon, Error> {
+    /// Returns the latest horizon across all [locations](Self::locations). `topics` is empty, or
+    /// conditions that start with `AND`.
+    async fn read(self, names: &TableNames, topics: &Fragment) -> Result<Horizon, Error> {
         let mut latest: Option<DateTimeUtc> = None;
         let mut was_read = false;
         let mut was_denied = false;
@@ -380,13 +397,18 @@ fn events_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     )
 }
 
-fn read_statement(backend: DbBackend, location: &Location, topics: Option<&[String]>) -> Statement {
+/// Returns the condition for these topics, or an empty fragment for `None`.
+fn and_named(topics: Option<&[String]>) -> Fragment {
     let topics = topics.map(|topics| sql!(" AND topic IN ({topics})", topics = padded(topics)));
+    topics.unwrap_or_default()
+}
+
+fn read_statement(backend: DbBackend, location: &Location, topics: &Fragment) -> Statement {
     sql!(
         "SELECT MAX(deleted_until) AS deleted_until FROM {horizon} WHERE outbox = {outbox}{topics}",
         horizon = location.table,
         outbox = location.outbox,
-        topics = topics.unwrap_or_default(),
+        topics,
     )
     .into_statement(backend)
 }
@@ -434,8 +456,8 @@ mod tests {
         let time = DateTimeUtc::UNIX_EPOCH;
         let mut statements = vec![
             events_statement(names, &[1, 3]),
-            read_statement(backend, &location, None),
-            read_statement(backend, &location, Some(topics.as_slice())),
+            read_statement(backend, &location, &and_named(None)),
+            read_statement(backend, &location, &and_named(Some(topics.as_slice()))),
             raise_statement(
                 backend,
                 &location,

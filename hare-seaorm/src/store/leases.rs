@@ -52,7 +52,7 @@ fn has_leases_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
     statement!(
         names,
         "SELECT 1 AS held FROM {table} AS o{no_primary}\
-         \nWHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.lease_until >= {now}{topics}\
+         \nWHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.lease_until >= {now}{topics}\
          \nLIMIT 1",
         topics = and_topics(names.backend, "o.", topics),
     )
@@ -75,7 +75,7 @@ fn by_relay_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
             names,
             "SELECT w.leased_by, w.lease_until FROM (\
              \n    SELECT o.leased_by, o.lease_until FROM {table} AS o{in_queue_order}\
-             \n    WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {due}{topics}\
+             \n    WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {due}{topics}\
              \n    ORDER BY {order} LIMIT {limit}\
              \n  ) AS w",
             due = due.condition(names),
@@ -109,5 +109,5 @@ mod tests {
         ]
     }
 
-    reviewed_sql!(every_statement);
+    reviewed_queue_sql!(every_statement);
 }

@@ -31,6 +31,20 @@ macro_rules! reviewed_sql {
     };
 }
 
+/// Like `reviewed_sql!`, for statements that also serve subscriptions. It adds a test that they
+/// touch the rows of only one subscription.
+#[cfg(test)]
+macro_rules! reviewed_queue_sql {
+    ($statements:expr) => {
+        reviewed_sql!($statements);
+
+        #[test]
+        fn every_statement_is_restricted_to_its_subscription() {
+            $crate::store::table::tests::assert_scoped($statements);
+        }
+    };
+}
+
 pub(crate) mod attempts;
 pub(crate) mod backlog;
 pub(crate) mod budget;
@@ -41,6 +55,7 @@ pub(crate) mod clock;
 pub(crate) mod dead_letters;
 pub(crate) mod deadline;
 pub(crate) mod events;
+pub(crate) mod feed;
 pub(crate) mod format;
 pub(crate) mod history;
 pub(crate) mod horizon;
@@ -62,6 +77,7 @@ pub(crate) mod sequence;
 pub(crate) mod settle;
 mod sql;
 pub(crate) mod status;
+pub(crate) mod subscriptions;
 pub(crate) mod table;
 pub(crate) mod tail;
 pub(crate) mod topics;

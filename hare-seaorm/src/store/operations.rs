@@ -20,6 +20,8 @@
 //! operation adds a marker row, with an empty `outbox` and the outbox's name in `topic`. Earlier
 //! library versions never read that row.
 //!
+//! The name of a subscription is that of its outbox, followed by `#` and the subscription's id.
+//!
 //! Tested in `tests/it/relay/restored_pauses.rs`.
 
 use std::time::Duration;
@@ -62,7 +64,7 @@ impl Action {
 /// How `hare_operation` refers to an outbox.
 #[derive(Debug, Clone, FromQueryResult)]
 pub(crate) struct OutboxName {
-    /// The value that is written to the `outbox` column.
+    /// The outbox's value in the `outbox` column.
     pub(super) qualified: String,
     /// Whether the outbox is in a different schema from `hare_operation`.
     pub(super) is_external: bool,
@@ -82,6 +84,8 @@ pub(crate) struct Hold {
     pub(crate) since: DateTimeUtc,
     /// When the hold expires. `None` if it lasts until it is ended.
     pub(crate) until: Option<DateTimeUtc>,
+    /// The subscription that the hold applies to. `None` if it applies to the whole outbox.
+    pub(crate) subscription: Option<String>,
 }
 
 /// A [`Hold`] to be added.
@@ -136,8 +140,8 @@ impl Store {
     ) -> Result<Uuid, Error> {
         self.mark_if_external(outbox).await?;
         let id = Uuid::now_v7();
-        let statement =
-            |charset| add_hold_statement(&self.names, &outbox.qualified, id, hold, charset);
+        let name = queue_name(&self.names, &outbox.qualified);
+        let statement = |charset| add_hold_statement(&self.names, &name, id, hold, charset);
         let insert = |charset| self.execute("pausing topics", statement(charset));
         Charset::Unicode.with_fallback(insert).await.map(|_| id)
     }
@@ -174,7 +178,7 @@ impl Store {
         let statement = |charset| {
             record_operation_statement(
                 &self.names,
-                &outbox.qualified,
+                &queue_name(&self.names, &outbox.qualified),
                 Uuid::now_v7(),
                 operation,
                 charset,
@@ -184,12 +188,20 @@ impl Store {
         Charset::Unicode.with_fallback(insert).await.map(drop)
     }
 
-    /// Returns the active holds of this outbox, oldest first.
+    /// Returns the active holds of this outbox and, if the store has one, of its subscription,
+    /// oldest first.
     pub(crate) async fn active_holds(&self, outbox: &OutboxName) -> Result<Vec<Hold>, Error> {
         const DURING: &str = "looking for paused topics";
         let statement = active_holds_statement(&self.names, outbox);
         let mut holds = Vec::new();
-        for hold in self.all(DURING, statement, read_hold).await? {
+        let subscription_suffix = queue_name(&self.names, "");
+        for mut hold in self.all(DURING, statement, read_hold).await? {
+            if let Some(name) = self.subscription_name()
+                && let Some(outbox) = hold.outbox.strip_suffix(&subscription_suffix)
+            {
+                hold.outbox = outbox.to_owned();
+                hold.subscription = Some(name.to_owned());
+            }
             // The query can return holds under another schema, such as `old.hare_outbox` for
             // `public.hare_outbox`. Keep such a hold if it is this outbox's own, from before a
             // restore. Skip it if `old.hare_outbox` exists as an external outbox. The query
@@ -252,20 +264,49 @@ fn name_statement(names: &TableNames) -> Statement {
 /// to `public.hare_outbox` if it has that name. Unless this outbox is external, a row under another
 /// schema, such as `old.hare_outbox`, belongs to it too. The exception is a row whose name was
 /// already marked as external when the row was written.
+///
+/// If `names` has a subscription, the rows of that subscription match too.
 pub(super) fn belongs_to_outbox(names: &TableNames, outbox: &OutboxName) -> Fragment {
+    let of_outbox = has_name(names, outbox, "");
+    if names.subscription.is_none() {
+        return of_outbox;
+    }
+    let of_subscription = has_name(names, outbox, &queue_name(names, ""));
+    sql!(
+        "({of_outbox} OR {of_subscription})",
+        of_outbox,
+        of_subscription
+    )
+}
+
+/// Returns the value of the `outbox` column for the queue of `names`, given that of its outbox.
+fn queue_name(names: &TableNames, outbox: &str) -> String {
+    match &names.subscription {
+        Some(subscription) => format!("{outbox}#{}", subscription.id),
+        None => outbox.to_owned(),
+    }
+}
+
+/// Returns the condition that the row `o` has the outbox's name, followed by `suffix`.
+fn has_name(names: &TableNames, outbox: &OutboxName, suffix: &str) -> Fragment {
     let template = match names.backend {
         // SQLite's table names are case-insensitive.
         DbBackend::Sqlite => "o.outbox = {name} COLLATE NOCASE",
         _ if outbox.is_external => "o.outbox = {name}",
         _ => {
             "(o.outbox = {name} OR RIGHT(o.outbox, CHAR_LENGTH({suffix})) = {suffix} AND NOT EXISTS (\
-             \n  SELECT 1 FROM hare_operation AS m WHERE m.outbox = '' AND m.topic = o.outbox AND m.began_at <= o.began_at))"
+             \n  SELECT 1 FROM hare_operation AS m WHERE m.outbox = '' AND {marked_name} = o.outbox AND m.began_at <= o.began_at))"
         }
+    };
+    let marked_name = match suffix {
+        "" => Fragment::text("m.topic"),
+        _ => sql!("CONCAT(m.topic, {suffix})", suffix),
     };
     sql!(
         template,
-        name = outbox.qualified,
-        suffix = format!(".{}", names.name)
+        marked_name,
+        name = format!("{}{suffix}", outbox.qualified),
+        suffix = format!(".{}{suffix}", names.name)
     )
 }
 
@@ -380,6 +421,7 @@ fn read_hold(row: &QueryResult) -> Result<Hold, DbErr> {
         reason: row.try_get("", "reason")?,
         since: row.try_get("", "began_at")?,
         until: row.try_get("", "holds_until")?,
+        subscription: None,
     })
 }
 

@@ -72,11 +72,11 @@ fn correlated_statement(names: &TableNames, sequences: &[i64]) -> Statement {
         names,
         "SELECT o.id, (\
          \n  SELECT p.id FROM {table} AS p\
-         \n  WHERE p.ordering_key = o.ordering_key AND p.topic = o.topic AND p.sequence < o.sequence\
+         \n  WHERE {p_scope}p.ordering_key = o.ordering_key AND p.topic = o.topic AND p.sequence < o.sequence\
          \n    AND (p.published_at IS NOT NULL OR p.dead_lettered_at IS NOT NULL OR p.lease_token = o.lease_token)\
          \n  ORDER BY p.sequence DESC LIMIT 1\
          \n) AS previous\
-         \nFROM {table} AS o WHERE o.sequence IN ({sequences})",
+         \nFROM {table} AS o WHERE {o_scope}o.sequence IN ({sequences})",
         sequences = padded(sequences),
     )
 }
@@ -86,7 +86,7 @@ fn positions_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     statement!(
         names,
         "SELECT o.id, o.sequence, o.topic, o.ordering_key, o.lease_token\
-         \nFROM {table} AS o{by_primary} WHERE o.sequence IN ({sequences})",
+         \nFROM {table} AS o{by_primary} WHERE {o_scope}o.sequence IN ({sequences})",
         sequences = padded(sequences),
     )
 }
@@ -105,7 +105,7 @@ fn lookups_statement(names: &TableNames, events: &[Position]) -> Statement {
         table_sql!(
             names,
             "(SELECT CAST({id} AS BINARY(16)) AS id, p.id AS previous FROM {table} AS p{no_primary}\
-             \n  WHERE p.ordering_key = {key} AND p.topic = {topic} AND p.sequence < {sequence}\
+             \n  WHERE {p_scope}p.ordering_key = {key} AND p.topic = {topic} AND p.sequence < {sequence}\
              \n    AND (p.published_at IS NOT NULL OR p.dead_lettered_at IS NOT NULL OR p.lease_token = {token})\
              \n  ORDER BY p.sequence DESC LIMIT 1)",
             id = event.id,
@@ -122,7 +122,7 @@ fn lookups_statement(names: &TableNames, events: &[Position]) -> Statement {
 mod tests {
     use super::*;
 
-    reviewed_sql!(|names| match names.backend {
+    reviewed_queue_sql!(|names| match names.backend {
         DbBackend::MySql => vec![
             positions_statement(names, &[1, 2]),
             lookups_statement(names, &[Position::default(), Position::default()]),

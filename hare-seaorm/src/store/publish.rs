@@ -186,7 +186,7 @@ fn publish_statement(names: &TableNames, rows: RowFilter<'_>) -> Statement {
     statement!(
         names,
         "UPDATE {table}{by_primary} SET published_at = {now}, claims = 0, dead_lettered_at = NULL, releases_key = {no}, {clear_lease}\
-         \nWHERE {rows} AND {unpublished}",
+         \nWHERE {scope}{rows} AND {unpublished}",
         no = false,
         clear_lease = Fragment::text(CLEAR_LEASE),
         rows = rows.condition(names.backend, ""),
@@ -194,26 +194,33 @@ fn publish_statement(names: &TableNames, rows: RowFilter<'_>) -> Statement {
     )
 }
 
+/// Builds the `DELETE` of delivered events. It keeps an event that has been published meanwhile,
+/// because a subscription may need it.
 fn remove_statement(names: &TableNames, rows: RowFilter<'_>) -> Statement {
     let (delete, qualifier) = delete_clause(names);
     statement!(
         names,
-        "{delete} WHERE {rows}",
+        "{delete} WHERE {scope}{rows} AND {unpublished}",
         delete,
-        rows = rows.condition(names.backend, qualifier)
+        rows = rows.condition(names.backend, qualifier),
+        unpublished = unpublished(names.backend),
     )
 }
 
+/// Builds the `DELETE` of published events. It keeps one that has been dispatched to subscriptions,
+/// which `leased_by` shows.
 fn remove_published_statement(names: &TableNames, events: &[EventRef]) -> Statement {
     let (delete, qualifier) = delete_clause(names);
     statement!(
         names,
-        "{delete} WHERE {rows} AND {published}",
+        "{delete} WHERE {scope}{rows} AND {published}",
         delete,
         rows = RowFilter::ById(events).condition(names.backend, qualifier),
         published = unindexed(
             names.backend,
-            &Fragment::text(format!("{qualifier}published_at IS NOT NULL"))
+            &Fragment::text(format!(
+                "{qualifier}published_at IS NOT NULL AND {qualifier}leased_by IS NULL"
+            ))
         ),
     )
 }
@@ -223,7 +230,7 @@ fn current_statement(names: &TableNames, events: &[EventRef]) -> Statement {
     statement!(
         names,
         "SELECT o.sequence, o.id, ({first}) AS first\
-         \nFROM {table} AS o{by_primary} WHERE {rows}",
+         \nFROM {table} AS o{by_primary} WHERE {o_scope}{rows}",
         first = head_of_key(names, "o.ordering_key"),
         rows = RowFilter::ById(events).condition(names.backend, "o."),
     )
@@ -250,5 +257,5 @@ mod tests {
         ]
     }
 
-    reviewed_sql!(every_statement);
+    reviewed_queue_sql!(every_statement);
 }

@@ -35,6 +35,7 @@ use crate::connection::{
 };
 use crate::error::{Error, is_read_only};
 use crate::event::OutboxEntity;
+use crate::event::subscription::SubscriptionRef;
 use crate::logs::Chain;
 
 /// An outbox table with its connection pool and its clock.
@@ -93,6 +94,30 @@ impl Store {
     /// Returns the same store on another pool of the same database.
     pub(crate) fn on_pool(&self, db: DatabaseConnection) -> Self {
         Self { db, ..self.clone() }
+    }
+
+    /// Returns the store for the queue of `subscription`.
+    pub(crate) fn for_subscription(&self, subscription: SubscriptionRef) -> Self {
+        let mut store = self.clone();
+        store.names.subscription = Some(subscription);
+        store
+    }
+
+    /// Returns the store for the outbox table itself.
+    pub(crate) fn for_outbox(&self) -> Self {
+        let mut store = self.clone();
+        store.names.subscription = None;
+        store
+    }
+
+    /// Returns the subscription whose queue this store uses.
+    pub(crate) fn subscription(&self) -> Option<&SubscriptionRef> {
+        self.names.subscription.as_ref()
+    }
+
+    /// Returns the subscription's name, for logs and reports.
+    pub(crate) fn subscription_name(&self) -> Option<&str> {
+        self.subscription().map(|subscription| &*subscription.name)
     }
 
     pub(crate) fn db(&self) -> &DatabaseConnection {

@@ -4,7 +4,12 @@
 //! therefore reads a bounded part of the table: a range of sequences, or a limited number of rows
 //! (see [`MAX_SCANNED_EVENTS`] and [`MAX_COUNTED_EVENTS`]). Callers must tell the user when a
 //! result may be incomplete.
+//!
+//! In `hare_delivery`, a range of sequences holds the rows of all subscriptions, and delivered rows
+//! have no other index on PostgreSQL and SQLite. A scan of one subscription therefore follows the
+//! outbox table: see [`rows_by_sequence`].
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
@@ -17,12 +22,14 @@ use super::operations::{OutboxName, belongs_to_outbox};
 use super::run::{Store, count, model, or_default};
 use super::sql::{Fragment, inline_number, number, sql, statement, table_sql};
 use super::status::read_recorded;
+use super::subscriptions::DISPATCHED_MARKER;
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_indexed};
 use super::waiting::{due_since, has_been_due, has_been_postponed};
 use crate::error::Error;
 use crate::event::RecordedChanges;
 use crate::event::listed::ListedEvent;
+use crate::event::subscription::SubscriptionSet;
 use crate::event::topics::TopicFilter;
 use crate::json::JsonText;
 
@@ -39,6 +46,13 @@ pub(crate) const MAX_LISTED_OPERATIONS: usize = 100;
 const MAX_LISTED_BODY_BYTES: usize = 16 * 1024;
 
 const DURING_LAST_HOUR: &str = "counting events of the last hour";
+
+const HOUR: Duration = Duration::from_secs(60 * 60);
+
+/// Returns whether an outbox row with this `leased_by` has been dispatched to subscriptions.
+pub(crate) fn is_dispatched(leased_by: Option<&str>) -> bool {
+    leased_by == Some(DISPATCHED_MARKER)
+}
 
 /// The delivery state to search for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,6 +115,8 @@ pub(crate) enum SearchScope {
 pub(crate) struct SearchHit {
     pub(crate) event: ListedEvent,
     pub(crate) headers: Option<JsonText>,
+    /// Whether the row was published by a dispatch instead of a delivery.
+    pub(crate) is_dispatched: bool,
 }
 
 impl Store {
@@ -113,7 +129,9 @@ impl Store {
     ) -> Result<Vec<SearchHit>, Error> {
         let statement = hits_statement(&self.names, filter, scope, limit);
         self.all("searching events", statement, |row| {
+            let leased_by: Option<String> = row.try_get("", "leased_by")?;
             Ok(SearchHit {
+                is_dispatched: is_dispatched(leased_by.as_deref()),
                 event: read_listed(row)?,
                 headers: row.try_get("", "headers").ok(),
             })
@@ -150,7 +168,7 @@ impl Store {
             .await
     }
 
-    /// Returns the lowest and the highest sequence, or `(0, 0)` if the table is empty.
+    /// Returns the outbox's lowest and highest sequence, or `(0, 0)` if its table is empty.
     pub(crate) async fn sequence_range(&self) -> Result<(i64, i64), Error> {
         let statement = sequence_range_statement(&self.names);
         self.one("looking for the newest event", statement, |row| {
@@ -193,7 +211,7 @@ impl Store {
         .await
     }
 
-    /// Counts the events with a sequence in `from..below`, grouped by the minute of `created_at`.
+    /// Counts the outbox's events with a sequence in `from..below`, by the minute of `created_at`.
     pub(crate) async fn count_written_by_minute(
         &self,
         from: i64,
@@ -206,6 +224,8 @@ impl Store {
 
     /// Counts the events that reached `final_state` in the last hour, grouped by minute. Counting
     /// starts with the latest event and stops at [`MAX_COUNTED_EVENTS`] plus one.
+    ///
+    /// For a subscription's delivered events, use [`count_activity`](Self::count_activity).
     pub(crate) async fn count_finished_by_minute(
         &self,
         final_state: FinalState,
@@ -221,19 +241,78 @@ impl Store {
         .await
     }
 
-    /// Returns the period for which the table still holds delivered events.
+    /// Counts the events that were written or delivered in the last hour, among those with a
+    /// sequence of at least `from`.
+    pub(crate) async fn count_activity(&self, from: i64) -> Result<Vec<ActivityCount>, Error> {
+        let statement = activity_statement(&self.names, from);
+        self.all(DURING_LAST_HOUR, statement, |row| {
+            Ok(ActivityCount {
+                written_minute: row.try_get("", "written_minute")?,
+                delivered_minute: row.try_get("", "delivered_minute")?,
+                events: count(row, "events")?,
+                due_since: row.try_get("", "due_since")?,
+            })
+        })
+        .await
+    }
+
+    /// Returns when the outbox's first event with a sequence of at least `from` was written.
+    pub(crate) async fn first_written_at(&self, from: i64) -> Result<Option<DateTimeUtc>, Error> {
+        let statement = first_written_statement(&self.names, from);
+        self.optional(DURING_LAST_HOUR, statement, |row| {
+            row.try_get("", "created_at")
+        })
+        .await
+    }
+
+    /// Returns the period for which the outbox table still holds published events.
     pub(crate) async fn retained_range(&self) -> Result<RetainedRange, Error> {
         let statement = retained_range_statement(&self.names);
         self.one(DURING_LAST_HOUR, statement, model).await
     }
 
-    /// Returns the last [`MAX_LISTED_OPERATIONS`] operator actions on this outbox, newest first.
+    /// Returns the last [`MAX_LISTED_OPERATIONS`] operator actions on this outbox and, if the store
+    /// has one, on its subscription, newest first.
     pub(crate) async fn recent_operations(
         &self,
         outbox: &OutboxName,
     ) -> Result<Vec<Operation>, Error> {
         let statement = operations_statement(&self.names, outbox);
         self.all("reading operations", statement, model).await
+    }
+
+    /// Returns the ids of the `subscriptions` that have a pause of their own.
+    pub(crate) async fn paused_subscriptions(
+        &self,
+        subscriptions: &SubscriptionSet,
+    ) -> Result<BTreeSet<i64>, Error> {
+        let mut paused = BTreeSet::new();
+        let Some(outbox) = self.name_in_operations().await? else {
+            return Ok(paused);
+        };
+        let statement = paused_queues_statement(&self.names);
+        let read = |row: &QueryResult| row.try_get("", "outbox");
+        let queues: Vec<String> = self
+            .all("looking for paused topics", statement, read)
+            .await?;
+        for queue in &queues {
+            let Some((name, id)) = queue.rsplit_once('#') else {
+                continue;
+            };
+            let Some(stored) = id.parse().ok().and_then(|id| subscriptions.get(id)) else {
+                continue;
+            };
+            // A pause under another name can be this outbox's, from before a restore.
+            let is_paused = name == outbox.qualified || {
+                let store = self.for_subscription(stored.reference());
+                let holds = store.active_holds(&outbox).await?;
+                holds.iter().any(|hold| hold.subscription.is_some())
+            };
+            if is_paused {
+                paused.insert(stored.id);
+            }
+        }
+        Ok(paused)
     }
 }
 
@@ -246,24 +325,28 @@ fn hits_statement(
     limit: usize,
 ) -> Statement {
     let length_template = match names.backend {
-        DbBackend::Postgres => "octet_length(o.{body}::text)",
-        DbBackend::MySql => "length(o.{body})",
+        DbBackend::Postgres => "octet_length({of}{body}::text)",
+        DbBackend::MySql => "length({of}{body})",
         // SQLite's `length` counts characters for text, and bytes for a blob.
-        _ => "length(CAST(o.{body} AS BLOB))",
+        _ => "length(CAST({of}{body} AS BLOB))",
     };
+    let of = Fragment::text(event_qualifier(names));
     let bodies = ["payload", "headers"].map(|column| {
         let body = Fragment::text(column);
         let fits = sql!(
             "{length} <= {longest}",
-            length = sql!(length_template, body),
+            length = sql!(length_template, of, body),
             longest = inline_number(MAX_LISTED_BODY_BYTES),
         );
-        sql!(", CASE WHEN {fits} THEN o.{body} END AS {body}", fits, body)
+        sql!(
+            ", CASE WHEN {fits} THEN {of}{body} END AS {body}",
+            fits,
+            of,
+            body
+        )
     });
-    let columns = Fragment::joined(
-        "",
-        [Fragment::text(LISTED_COLUMNS)].into_iter().chain(bodies),
-    );
+    let listed = Fragment::text(format!("{LISTED_COLUMNS}, o.leased_by"));
+    let columns = Fragment::joined("", [listed].into_iter().chain(bodies));
     search_statement(names, &columns, filter, scope, limit)
 }
 
@@ -285,20 +368,30 @@ fn search_statement(
     limit: usize,
 ) -> Statement {
     let backend = names.backend;
+    let of = event_qualifier(names);
     // For undelivered events, `{no_primary}` (a MySQL index hint) and `sequence + 0` keep the
     // planner off the primary key. Scanning that key would read the delivered events too.
-    let (hint, sequence, bounds, topics) = match scope {
+    let undelivered_rows = match filter.body {
+        Some(_) => "{table} AS o{no_primary}{event_join}",
+        None => "{table} AS o{no_primary}",
+    };
+    let (rows, order, bounds, topics) = match scope {
         SearchScope::Undelivered { below } => (
-            table_sql!(names, "{no_primary}"),
-            "o.sequence + 0",
-            sql!("o.sequence + 0 < {below}", below),
+            table_sql!(names, undelivered_rows),
+            "o.sequence + 0".to_owned(),
+            table_sql!(names, "{o_scope}o.sequence + 0 < {below}", below),
             and_topics(backend, "o.", &filter.topics),
         ),
         SearchScope::Sequences { from, below } => (
-            Fragment::default(),
-            "o.sequence",
-            sql!("o.sequence >= {from} AND o.sequence < {below}", from, below),
-            and_topics_indexed(backend, "o.", &filter.topics),
+            rows_by_sequence(names),
+            format!("{of}sequence"),
+            sql!(
+                "{of}sequence >= {from} AND {of}sequence < {below}",
+                of = Fragment::text(of),
+                from,
+                below
+            ),
+            and_topics_indexed(backend, of, &filter.topics),
         ),
     };
     // The subquery selects only sequences, so `columns` are read only for the rows in the result.
@@ -306,27 +399,62 @@ fn search_statement(
         names,
         "SELECT {columns}\
          \nFROM (\
-         \n  SELECT o.sequence FROM {table} AS o{hint}\
+         \n  SELECT o.sequence FROM {rows}\
          \n  WHERE {bounds}{more}{topics}\
-         \n  ORDER BY {sequence} DESC LIMIT {limit}\
-         \n) AS p JOIN {table} AS o ON o.sequence = p.sequence ORDER BY p.sequence DESC",
+         \n  ORDER BY {order} DESC LIMIT {limit}\
+         \n) AS p JOIN {table} AS o ON {o_scope}o.sequence = p.sequence{event_join} ORDER BY p.sequence DESC",
         columns,
-        hint,
+        rows,
         bounds,
-        more = and_filter(backend, filter),
+        more = and_filter(names, filter),
         topics,
-        sequence = Fragment::text(sequence),
+        order = Fragment::text(order),
         limit = number(limit),
     )
 }
 
-/// Returns ` AND ...` for each field of `filter` that is set, except for its topics.
-fn and_filter(backend: DbBackend, filter: &SearchFilter) -> Fragment {
-    let text_columns = ["o.topic", "o.ordering_key", "o.last_error"];
-    let body_columns = match backend {
-        DbBackend::Postgres => ["o.payload::text", "o.headers::text"],
-        _ => ["o.payload", "o.headers"],
+/// Returns the alias of the outbox table, followed by a dot.
+fn event_qualifier(names: &TableNames) -> &'static str {
+    match names.subscription {
+        Some(_) => "x.",
+        None => "o.",
+    }
+}
+
+/// Returns the `FROM` list for scanning the queue's rows `o` in the order of the
+/// [outbox's](event_qualifier) sequences.
+///
+/// For a subscription, it reads the outbox first and looks up one row per event. The cost is then
+/// independent of the number of subscriptions.
+fn rows_by_sequence(names: &TableNames) -> Fragment {
+    let template = match names.backend {
+        _ if names.subscription.is_none() => "{table} AS o",
+        // The limit keeps PostgreSQL from choosing another join order or a hash join.
+        DbBackend::Postgres => {
+            "{outbox_table} AS x JOIN LATERAL (SELECT * FROM {table} AS o WHERE {o_scope}o.sequence = x.sequence LIMIT 1) AS o ON o.id = x.id"
+        }
+        DbBackend::MySql => {
+            "{outbox_table} AS x STRAIGHT_JOIN {table} AS o{by_primary} ON {o_scope}o.sequence = x.sequence AND o.id = x.id"
+        }
+        // SQLite never reorders a `CROSS JOIN`:
+        // <https://www.sqlite.org/optoverview.html#crossjoin>.
+        _ => {
+            "{outbox_table} AS x CROSS JOIN {table} AS o ON {o_scope}o.sequence = x.sequence AND o.id = x.id"
+        }
     };
+    table_sql!(names, template)
+}
+
+/// Returns ` AND ...` for each field of `filter` that is set, except for its topics.
+fn and_filter(names: &TableNames, filter: &SearchFilter) -> Fragment {
+    let backend = names.backend;
+    let text_columns = ["o.topic", "o.ordering_key", "o.last_error"];
+    let of = event_qualifier(names);
+    let body_columns = ["payload", "headers"].map(|column| match backend {
+        DbBackend::Postgres => format!("{of}{column}::text"),
+        _ => format!("{of}{column}"),
+    });
+    let body_columns = body_columns.each_ref().map(String::as_str);
     let state = filter.state.map(State::condition);
     let key = filter.ordering_key.as_deref();
     let text = filter.text.as_deref();
@@ -361,7 +489,7 @@ fn and_any_contains(backend: DbBackend, columns: &[&str], text: &str) -> Fragmen
 fn pending_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT COUNT(*) AS pending FROM (SELECT 1 AS one FROM {table} AS o{no_primary} WHERE {pending} LIMIT {limit}) AS p",
+        "SELECT COUNT(*) AS pending FROM (SELECT 1 AS one FROM {table} AS o{no_primary} WHERE {o_scope}{pending} LIMIT {limit}) AS p",
         pending = State::Pending.condition(),
         limit = inline_number(MAX_COUNTED_EVENTS + 1),
     )
@@ -370,9 +498,9 @@ fn pending_statement(names: &TableNames) -> Statement {
 fn recorded_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT (SELECT COUNT(*) FROM (SELECT 1 AS one FROM {table} AS o LIMIT {limit}) AS p) AS events,\
-         \n  (SELECT o.created_at FROM {table} AS o ORDER BY o.sequence LIMIT 1) AS oldest_at,\
-         \n  (SELECT o.created_at FROM {table} AS o ORDER BY o.sequence DESC LIMIT 1) AS newest_at",
+        "SELECT (SELECT COUNT(*) FROM (SELECT 1 AS one FROM {outbox_table} AS o LIMIT {limit}) AS p) AS events,\
+         \n  (SELECT o.created_at FROM {outbox_table} AS o ORDER BY o.sequence LIMIT 1) AS oldest_at,\
+         \n  (SELECT o.created_at FROM {outbox_table} AS o ORDER BY o.sequence DESC LIMIT 1) AS newest_at",
         limit = inline_number(MAX_COUNTED_EVENTS + 1),
     )
 }
@@ -380,7 +508,7 @@ fn recorded_statement(names: &TableNames) -> Statement {
 fn sequence_range_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT (SELECT MIN(o.sequence) FROM {table} AS o) AS lowest, (SELECT MAX(o.sequence) FROM {table} AS o) AS highest",
+        "SELECT (SELECT MIN(o.sequence) FROM {outbox_table} AS o) AS lowest, (SELECT MAX(o.sequence) FROM {outbox_table} AS o) AS highest",
     )
 }
 
@@ -423,7 +551,7 @@ fn undelivered_sample(names: &TableNames, columns: &'static str) -> Fragment {
         table_sql!(
             names,
             "SELECT p.* FROM (\
-             \n    SELECT {columns} FROM {table} AS o{no_primary} WHERE {state} LIMIT {limit}\
+             \n    SELECT {columns} FROM {table} AS o{no_primary} WHERE {o_scope}{state} LIMIT {limit}\
              \n  ) AS p",
             columns = Fragment::text(columns),
             state = state.condition(),
@@ -487,7 +615,7 @@ fn epoch_minute(backend: DbBackend, column: &'static str) -> Fragment {
 fn written_statement(names: &TableNames, from: i64, below: i64) -> Statement {
     statement!(
         names,
-        "SELECT {minute} AS minute, COUNT(*) AS events FROM {table} AS o\
+        "SELECT {minute} AS minute, COUNT(*) AS events FROM {outbox_table} AS o\
          \nWHERE o.sequence >= {from} AND o.sequence < {below} GROUP BY 1",
         minute = epoch_minute(names.backend, "created_at"),
         from,
@@ -507,7 +635,6 @@ pub(crate) struct FinishedCount {
 
 /// Builds the query for the [`FinishedCount`]s of the last hour.
 fn finished_statement(names: &TableNames, final_state: FinalState) -> Statement {
-    const HOUR: Duration = Duration::from_secs(60 * 60);
     let column = final_state.column();
     let state = match final_state {
         FinalState::Published => State::Delivered,
@@ -516,7 +643,7 @@ fn finished_statement(names: &TableNames, final_state: FinalState) -> Statement 
     statement!(
         names,
         "SELECT {minute} AS minute, COUNT(*) AS events, MIN(o.due_since) AS due_since FROM (\
-         \n  SELECT o.{column}, {due_since} AS due_since FROM {table} AS o{no_primary} WHERE {state} AND o.{column} >= {since}\
+         \n  SELECT o.{column}, {due_since} AS due_since FROM {table} AS o{no_primary} WHERE {o_scope}{state} AND o.{column} >= {since}\
          \n  ORDER BY o.{column} DESC LIMIT {limit}\
          \n) AS o GROUP BY 1",
         minute = epoch_minute(names.backend, column),
@@ -528,7 +655,44 @@ fn finished_statement(names: &TableNames, final_state: FinalState) -> Statement 
     )
 }
 
-/// The period for which the table still holds delivered events.
+/// The events that were written in the same minute and delivered in the same minute. Minutes are
+/// numbered from the Unix epoch, and are `None` unless they are in the last hour.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ActivityCount {
+    pub(crate) written_minute: Option<i64>,
+    pub(crate) delivered_minute: Option<i64>,
+    pub(crate) events: u64,
+    /// The earliest time at which one of these events became due.
+    pub(crate) due_since: Option<DateTimeUtc>,
+}
+
+fn activity_statement(names: &TableNames, from: i64) -> Statement {
+    statement!(
+        names,
+        "SELECT CASE WHEN o.created_at >= {since} THEN {written} END AS written_minute,\
+         \n  CASE WHEN o.published_at >= {since} THEN {delivered} END AS delivered_minute,\
+         \n  COUNT(*) AS events, MIN({due_since}) AS due_since\
+         \nFROM {rows}\
+         \nWHERE {of}sequence >= {from} AND (o.created_at >= {since} OR o.published_at >= {since}) GROUP BY 1, 2",
+        since = names.before(HOUR),
+        written = epoch_minute(names.backend, "created_at"),
+        delivered = epoch_minute(names.backend, "published_at"),
+        due_since = due_since(names, "o"),
+        rows = rows_by_sequence(names),
+        of = Fragment::text(event_qualifier(names)),
+        from,
+    )
+}
+
+fn first_written_statement(names: &TableNames, from: i64) -> Statement {
+    statement!(
+        names,
+        "SELECT o.created_at FROM {outbox_table} AS o WHERE o.sequence >= {from} ORDER BY o.sequence LIMIT 1",
+        from,
+    )
+}
+
+/// The period for which the outbox table still holds published events.
 #[derive(Debug, Clone, Copy, FromQueryResult)]
 pub(crate) struct RetainedRange {
     /// The earliest `published_at` in the table. `None` if it holds no delivered event.
@@ -542,7 +706,7 @@ fn retained_range_statement(names: &TableNames) -> Statement {
     statement!(
         names,
         "SELECT (\
-         \n  SELECT o.published_at FROM {table} AS o{no_primary} WHERE o.published_at IS NOT NULL ORDER BY o.published_at LIMIT 1\
+         \n  SELECT o.published_at FROM {outbox_table} AS o{no_primary} WHERE o.published_at IS NOT NULL ORDER BY o.published_at LIMIT 1\
          \n) AS since, {now} AS hare_now",
     )
 }
@@ -550,6 +714,8 @@ fn retained_range_statement(names: &TableNames) -> Statement {
 /// An operator action, as recorded in `hare_operation`.
 #[derive(Debug, Clone, PartialEq, Eq, FromQueryResult)]
 pub(crate) struct Operation {
+    /// The name of the outbox, followed by `#` and an id for a subscription.
+    outbox: String,
     pub(crate) action: String,
     pub(crate) topic: Option<String>,
     pub(crate) operator: Option<String>,
@@ -561,10 +727,26 @@ pub(crate) struct Operation {
     pub(crate) ended_by: Option<String>,
 }
 
+impl Operation {
+    /// Returns whether the action applied only to the subscription `id`.
+    pub(crate) fn is_of_subscription(&self, id: i64) -> bool {
+        self.outbox.ends_with(&format!("#{id}"))
+    }
+}
+
+/// Builds the query for the names of the subscriptions with an active hold, in all outboxes.
+fn paused_queues_statement(names: &TableNames) -> Statement {
+    statement!(
+        names,
+        "SELECT DISTINCT outbox FROM hare_operation\
+         \nWHERE ended_at IS NULL AND (holds_until IS NULL OR holds_until > {now}) AND topic IS NOT NULL AND outbox LIKE '%#%'",
+    )
+}
+
 fn operations_statement(names: &TableNames, outbox: &OutboxName) -> Statement {
     statement!(
         names,
-        "SELECT action, topic, operator, reason, events, began_at, holds_until, ended_at, ended_by FROM hare_operation AS o\
+        "SELECT outbox, action, topic, operator, reason, events, began_at, holds_until, ended_at, ended_by FROM hare_operation AS o\
          \nWHERE {of_outbox} ORDER BY began_at DESC, id DESC LIMIT {limit}",
         of_outbox = belongs_to_outbox(names, outbox),
         limit = inline_number(MAX_LISTED_OPERATIONS),
@@ -605,8 +787,12 @@ mod tests {
             retained_range_statement(names),
             operations_statement(names, &outbox),
             recorded_statement(names),
+            hits_statement(names, &narrow, range, 50),
+            activity_statement(names, 7),
+            first_written_statement(names, 7),
+            paused_queues_statement(names),
         ]
     }
 
-    reviewed_sql!(every_statement);
+    reviewed_queue_sql!(every_statement);
 }

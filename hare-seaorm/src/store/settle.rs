@@ -213,7 +213,7 @@ fn fail_statement(
          \n  dead_lettered_at = {dead_lettered_at},\
          \n  releases_key = {releases_key},\
          \n  claims = 0, {clear_lease}\
-         \nWHERE {is_held}{returning}",
+         \nWHERE {scope}{is_held}{returning}",
         errors = case_by_sequence(failures, |failure| (
             failure.sequence,
             charset.text(&failure.error)
@@ -242,7 +242,7 @@ fn defer_statement(
         "UPDATE {table}{by_primary} SET last_error = {reasons},\
          \n  next_attempt_at = {next},\
          \n  {uncount_claim}{clear_lease}\
-         \nWHERE {is_held}",
+         \nWHERE {scope}{is_held}",
         reasons = case_by_sequence(deferrals, reason),
         next = names
             .clock
@@ -274,7 +274,7 @@ fn release_statement(
     statement!(
         names,
         "UPDATE {table}{by_primary} SET {claims}{clear_lease}\
-         \nWHERE {is_held}",
+         \nWHERE {scope}{is_held}",
         claims = Fragment::text(claims),
         clear_lease = Fragment::text(CLEAR_LEASE),
         is_held = is_held(names.backend, token, sequences),
@@ -290,7 +290,7 @@ fn renew_statement(
     statement!(
         names,
         "UPDATE {table}{by_primary} SET lease_until = {until}\
-         \nWHERE {is_held}{returning}",
+         \nWHERE {scope}{is_held}{returning}",
         until = names.after(Some(lease)),
         is_held = is_held(names.backend, token, sequences),
         returning = returning(names.backend),
@@ -314,7 +314,7 @@ fn held_statement(names: &TableNames, token: Uuid, sequences: &[i64], lock: RowL
     statement!(
         names,
         "SELECT sequence FROM {table} FORCE INDEX (PRIMARY)\
-         \nWHERE {is_held}{lock}",
+         \nWHERE {scope}{is_held}{lock}",
         is_held = is_held(names.backend, token, sequences),
         lock = Fragment::text(lock),
     )
@@ -390,5 +390,5 @@ mod tests {
         ]
     }
 
-    reviewed_sql!(every_statement);
+    reviewed_queue_sql!(every_statement);
 }

@@ -78,11 +78,11 @@ fn recorded_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
     statement!(
         names,
         "SELECT s.topic, s.events,\
-         \n  (SELECT f.created_at FROM {table} AS f WHERE f.sequence = s.lowest) AS oldest_at,\
-         \n  (SELECT f.created_at FROM {table} AS f WHERE f.sequence = s.highest) AS newest_at\
+         \n  (SELECT f.created_at FROM {table} AS f WHERE {f_scope}f.sequence = s.lowest) AS oldest_at,\
+         \n  (SELECT f.created_at FROM {table} AS f WHERE {f_scope}f.sequence = s.highest) AS newest_at\
          \nFROM (\
          \n  SELECT o.topic, COUNT(*) AS events, MIN(o.sequence) AS lowest, MAX(o.sequence) AS highest\
-         \n  FROM {table} AS o WHERE 1 = 1{topics} GROUP BY o.topic\
+         \n  FROM {table} AS o WHERE {o_scope}1 = 1{topics} GROUP BY o.topic\
          \n) AS s",
         topics = and_topics_indexed(names.backend, "o.", topics),
     )
@@ -118,26 +118,26 @@ fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
     statement!(
         names,
         "SELECT s.topic, s.pending, s.leased, s.waiting, s.retrying, s.held_back, s.dead_lettered, s.lowest,\
-         \n  (SELECT {since} FROM {table} AS f WHERE f.sequence = s.lowest) AS oldest, {now} AS hare_now\
+         \n  (SELECT {since} FROM {table} AS f WHERE {f_scope}f.sequence = s.lowest) AS oldest, {now} AS hare_now\
          \nFROM (\
          \n  SELECT {topic} AS topic, COUNT(*) AS pending,\
          \n    COUNT(CASE WHEN o.lease_until >= {now} THEN 1 END) AS leased,\
          \n    COUNT(CASE WHEN {waits} THEN 1 END) AS waiting,\
          \n    COUNT(CASE WHEN {postponed} AND {waits} THEN 1 END) AS retrying,\
          \n    0 AS held_back, 0 AS dead_lettered, MIN(CASE WHEN {is_due} THEN o.sequence END) AS lowest\
-         \n  FROM {table} AS o{no_primary} WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
+         \n  FROM {table} AS o{no_primary} WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
          \n  UNION ALL\
          \n  SELECT {topic}, 0, 0, 0, 0, COUNT(*), 0, NULL\
          \n  FROM (\
          \n    SELECT d.ordering_key, MIN(d.sequence) AS sequence FROM {table} AS d{no_primary}\
-         \n    WHERE d.published_at IS NULL AND d.ordering_key IS NOT NULL\
+         \n    WHERE {d_scope}d.published_at IS NULL AND d.ordering_key IS NOT NULL\
          \n      AND (d.dead_lettered_at IS NULL AND {blocker_postponed} OR d.dead_lettered_at IS NOT NULL AND NOT d.releases_key)\
          \n    GROUP BY d.ordering_key\
          \n  ) AS b JOIN {table} AS o{no_primary} ON o.ordering_key = b.ordering_key AND o.sequence > b.sequence\
-         \n  WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
+         \n  WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL{topics} GROUP BY 1\
          \n  UNION ALL\
          \n  SELECT {topic}, 0, 0, 0, 0, 0, COUNT(*), NULL\
-         \n  FROM {table} AS o{no_primary} WHERE o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL{topics} GROUP BY 1\
+         \n  FROM {table} AS o{no_primary} WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL{topics} GROUP BY 1\
          \n) AS s",
         since = due_since(names, "f"),
         is_due = has_been_due(names, "o"),
@@ -153,7 +153,7 @@ fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
 mod tests {
     use super::*;
 
-    reviewed_sql!(|names| vec![
+    reviewed_queue_sql!(|names| vec![
         backlog_statement(names, &TopicFilter::default()),
         recorded_statement(names, &TopicFilter::default()),
     ]);

@@ -1,6 +1,16 @@
 //! The quoted identifiers of an outbox table, and the SQL fragments that its statements share.
 //!
 //! Statements take their identifiers from this module and never quote any themselves.
+//!
+//! # Subscriptions
+//!
+//! A *queue* is a set of rows that relays claim and settle: either an outbox table, or the rows of
+//! one subscription in `hare_delivery`. The same statements serve both. `{table}` is the queue's
+//! table, and `{o_scope}` restricts the alias `o` to the subscription. `hare_delivery` has no
+//! payloads, so a statement that reads whole events adds `{event_join}`.
+//!
+//! Invariant: every reference to `{table}` in such a statement has a scope. Tested by
+//! `reviewed_queue_sql!`.
 
 use std::time::Duration;
 
@@ -12,6 +22,30 @@ use sea_orm::{ColumnTrait, DbBackend, IdenStatic, Iterable};
 use super::clock::{Clock, interval_value, parked};
 use super::sql::{Fragment, number, sql};
 use crate::event::OutboxEntity;
+use crate::event::subscription::SubscriptionRef;
+
+pub(super) const SUBSCRIPTION_TABLE: &str = "hare_subscription";
+pub(super) const DELIVERY_TABLE: &str = "hare_delivery";
+
+/// The columns of an outbox that `hare_delivery` has too.
+const DELIVERY_COLUMNS: [&str; 16] = [
+    "sequence",
+    "id",
+    "topic",
+    "ordering_key",
+    "created_at",
+    "attempts",
+    "max_attempts",
+    "last_error",
+    "next_attempt_at",
+    "lease_until",
+    "leased_by",
+    "lease_token",
+    "claims",
+    "releases_key",
+    "published_at",
+    "dead_lettered_at",
+];
 
 /// The name, column list and clock that statements on one outbox table use, for one backend.
 #[derive(Debug, Clone)]
@@ -20,13 +54,24 @@ pub(crate) struct TableNames {
     pub(super) clock: Clock,
     /// The quoted table name, qualified with the schema if there is one.
     table: String,
+    /// The subscription whose queue the statements use instead of the outbox table.
+    pub(super) subscription: Option<SubscriptionRef>,
     /// The unquoted schema, or `None` if the table name is unqualified.
     pub(super) schema: Option<String>,
     /// The unquoted table name, without the schema.
     pub(super) name: String,
     /// [`select_list`] for the entity. It is a function pointer so that this type need not be
     /// generic.
-    columns: fn(DbBackend, Option<&str>, &[&str]) -> String,
+    columns: fn(DbBackend, Aliases<'_>, &[&str]) -> String,
+}
+
+/// The table aliases that qualify the columns of a select list.
+#[derive(Clone, Copy)]
+struct Aliases<'a> {
+    /// For the [`DELIVERY_COLUMNS`].
+    queue: Option<&'a str>,
+    /// For all other columns.
+    event: Option<&'a str>,
 }
 
 impl TableNames {
@@ -41,6 +86,7 @@ impl TableNames {
             name,
             clock: Clock::default(),
             table: quoted(backend, table),
+            subscription: None,
             columns: select_list::<E>,
         }
     }
@@ -63,7 +109,18 @@ impl TableNames {
     /// arguments. Some parts expect the table to have the alias `o` or `e`.
     pub(super) fn common(&self, name: &str) -> Option<Fragment> {
         Some(match (name, self.backend) {
-            ("table", _) => Fragment::text(&self.table),
+            ("table", _) if self.subscription.is_some() => self.sibling(DELIVERY_TABLE),
+            ("table" | "outbox_table", _) => Fragment::text(&self.table),
+            ("subscription_table", _) => self.sibling(SUBSCRIPTION_TABLE),
+            ("delivery_table", _) => self.sibling(DELIVERY_TABLE),
+            // The outbox's value in the `outbox` column of `hare_subscription`. Table names are
+            // case-insensitive on SQLite, and can be on MySQL.
+            ("outbox_key", DbBackend::Postgres) => Fragment::value(self.name.as_str()),
+            ("outbox_key", _) => Fragment::value(self.name.to_lowercase()),
+            // A condition that ends with `AND`, to put directly after `WHERE`.
+            ("scope", _) => self.scope(""),
+            (name, _) if name.ends_with("_scope") => self.scope(&name.replace("_scope", ".")),
+            ("event_join", _) => self.event_join(),
             ("all_columns", _) => self.columns(Some("o")),
             ("now", backend) => self.clock.now_plus(backend, None),
             ("parked", backend) => parked(backend),
@@ -86,6 +143,8 @@ impl TableNames {
             // `FORCE INDEX`, this hint is ignored if the index has another name:
             // <https://dev.mysql.com/doc/refman/8.4/en/optimizer-hints.html>. The hint is left out
             // if the table name has a character that could close the backticks or the comment.
+            // A subscription has `in_lane` instead.
+            ("by_lane", _) if self.subscription.is_some() => Fragment::default(),
             ("by_lane", DbBackend::MySql) if !self.name.contains(['`', '*']) => {
                 Fragment::text(format!("/*+ INDEX(e `{}_lane`) */ ", self.name))
             }
@@ -96,6 +155,15 @@ impl TableNames {
             ("by_key_is_safe", DbBackend::MySql) => {
                 Fragment::text("/*M! SET STATEMENT sql_safe_updates = 0 FOR */ ")
             }
+            // A last condition for rows `o` that PostgreSQL selects by an array of sequences. A
+            // plan that is cached while the table is new would otherwise scan it until the next
+            // `ANALYZE`. The condition is always true and its subquery normally never runs, but the
+            // planner charges a scan for it on every row. Tested in
+            // `tests/it/subscriptions/cost.rs`.
+            ("without_scan", DbBackend::Postgres) => Fragment::text(
+                "\n  AND CASE WHEN o.sequence > 0 OR (SELECT COUNT(*) FROM generate_series(0, o.sequence)) >= 0 THEN true END",
+            ),
+            ("without_scan", _) => Fragment::default(),
             // Names as bound values, for queries on the system catalog.
             ("quoted_name", _) => Fragment::value(self.table.as_str()),
             ("schema_name", _) => Fragment::value(self.schema.clone()),
@@ -106,9 +174,15 @@ impl TableNames {
             // For rows selected by sequence. On a small table MySQL would otherwise scan all rows,
             // and wait for any that is locked.
             ("by_primary", DbBackend::MySql) => Fragment::text(" FORCE INDEX (PRIMARY)"),
+            // For a lookup of one key's events. With statistics from an empty table, MariaDB would
+            // otherwise scan the subscription's whole part of the lane index for each key. Tested
+            // in `tests/it/subscriptions/cost.rs`.
+            ("in_lane", DbBackend::MySql) if self.subscription.is_some() => {
+                Fragment::text(format!(" FORCE INDEX (`{DELIVERY_TABLE}_lane`)"))
+            }
             // For reading undelivered events. Without the hint, MySQL might scan the primary key,
             // and read all delivered events before it reaches the first pending one.
-            ("no_primary" | "in_queue_order", DbBackend::MySql) => {
+            ("no_primary" | "in_queue_order" | "in_lane", DbBackend::MySql) => {
                 Fragment::text(" IGNORE INDEX (PRIMARY)")
             }
             // For reading the start of the index of pending events. Statistics usually date from
@@ -120,8 +194,67 @@ impl TableNames {
             ("in_queue_order", DbBackend::Postgres) => {
                 Fragment::text(" CROSS JOIN generate_series(1, (SELECT 1)) AS once")
             }
-            ("by_primary" | "no_primary" | "in_queue_order", _) => Fragment::default(),
+            ("by_primary" | "no_primary" | "in_queue_order" | "in_lane", _) => Fragment::default(),
             _ => return None,
+        })
+    }
+
+    /// Returns the quoted name of `table` in the outbox's schema.
+    pub(super) fn sibling_name(&self, table: &str) -> String {
+        quoted(
+            self.backend,
+            table_ref(self.schema.clone(), table.to_owned()),
+        )
+    }
+
+    fn sibling(&self, table: &str) -> Fragment {
+        Fragment::text(self.sibling_name(table))
+    }
+
+    /// Returns the condition that a row belongs to the subscription, followed by `AND`. It is empty
+    /// for an outbox. `prefix` is a table alias with a dot, or empty.
+    pub(super) fn scope(&self, prefix: &str) -> Fragment {
+        let Some(subscription) = &self.subscription else {
+            return Fragment::default();
+        };
+        let template = match self.backend {
+            // The subquery hides the value from the planner, so that all subscriptions share a
+            // plan.
+            DbBackend::Postgres => "{of}subscription_id = (SELECT {id}) AND ",
+            _ => "{of}subscription_id = {id} AND ",
+        };
+        sql!(template, of = Fragment::text(prefix), id = subscription.id)
+    }
+
+    /// Joins the subscription's row `o` to its event `x`, whose columns are null if it has been
+    /// deleted. It is empty for an outbox.
+    fn event_join(&self) -> Fragment {
+        let template = match self.backend {
+            _ if self.subscription.is_none() => "",
+            // The limit keeps PostgreSQL from reading the whole outbox for a hash join.
+            DbBackend::Postgres => {
+                " LEFT JOIN LATERAL (SELECT * FROM {outbox} AS x WHERE x.sequence = o.sequence LIMIT 1) AS x ON x.id = o.id"
+            }
+            DbBackend::MySql => {
+                " LEFT JOIN {outbox} AS x FORCE INDEX (PRIMARY) ON x.sequence = o.sequence AND x.id = o.id"
+            }
+            _ => " LEFT JOIN {outbox} AS x ON x.sequence = o.sequence AND +x.id = o.id",
+        };
+        sql!(template, outbox = Fragment::text(&self.table))
+    }
+
+    fn aliases<'a>(&self, alias: Option<&'a str>) -> Aliases<'a> {
+        Aliases {
+            queue: alias,
+            event: self.subscription.as_ref().map_or(alias, |_| Some("x")),
+        }
+    }
+
+    /// Returns the payload column of the row `o`.
+    pub(super) fn payload(&self) -> Fragment {
+        Fragment::text(match self.subscription {
+            Some(_) => "x.payload",
+            None => "o.payload",
         })
     }
 
@@ -147,17 +280,32 @@ impl TableNames {
     /// Returns the entity's [select list](select_list), qualified with the table alias if there is
     /// one.
     pub(crate) fn columns(&self, alias: Option<&str>) -> Fragment {
-        Fragment::text((self.columns)(self.backend, alias, &[]))
+        Fragment::text((self.columns)(self.backend, self.aliases(alias), &[]))
+    }
+
+    /// Returns the select list of the row `o` without its payload.
+    pub(super) fn columns_except_payload(&self) -> Fragment {
+        Fragment::text((self.columns)(
+            self.backend,
+            self.aliases(Some("o")),
+            &["payload"],
+        ))
     }
 
     /// Returns an expression for the uncompressed size of the payload of the row `o`, in bytes.
+    /// It is 0 if a subscription's event has been deleted from the outbox.
     pub(super) fn payload_bytes(&self) -> Fragment {
-        Fragment::text(match self.backend {
+        let template = match self.backend {
             // `pg_column_size` would be cheaper, but returns the compressed size.
-            DbBackend::Postgres => "CAST(octet_length(CAST(o.payload AS text)) AS bigint)",
-            DbBackend::MySql => "CAST(LENGTH(o.payload) AS SIGNED)",
-            _ => "length(CAST(o.payload AS BLOB))",
-        })
+            DbBackend::Postgres => "CAST(octet_length(CAST({payload} AS text)) AS bigint)",
+            DbBackend::MySql => "CAST(LENGTH({payload}) AS SIGNED)",
+            _ => "length(CAST({payload} AS BLOB))",
+        };
+        let size = sql!(template, payload = self.payload());
+        match self.subscription {
+            Some(_) => sql!("COALESCE({size}, 0)", size),
+            None => size,
+        }
     }
 
     /// Returns the select list of the row `o`, with a null payload if that exceeds `max_bytes`.
@@ -165,8 +313,13 @@ impl TableNames {
     pub(super) fn columns_with_small_payload(&self, max_bytes: usize) -> Fragment {
         sql!(
             "{others},\
-             \n  CASE WHEN {size} <= {max} THEN o.payload END AS payload, {size} AS hare_payload_bytes",
-            others = Fragment::text((self.columns)(self.backend, Some("o"), &["payload"])),
+             \n  CASE WHEN {size} <= {max} THEN {payload} END AS payload, {size} AS hare_payload_bytes",
+            others = Fragment::text((self.columns)(
+                self.backend,
+                self.aliases(Some("o")),
+                &["payload"]
+            )),
+            payload = self.payload(),
             size = self.payload_bytes(),
             max = number(max_bytes),
         )
@@ -202,15 +355,19 @@ pub(crate) fn quoted(backend: DbBackend, table: TableRef) -> String {
 }
 
 /// Returns a select list of the columns of `E` other than `omitted`, each aliased to its name and
-/// cast as SeaORM reads it (enums as text on PostgreSQL). `alias` is the table alias that qualifies
-/// the columns.
+/// cast as SeaORM reads it (enums as text on PostgreSQL).
 fn select_list<E: OutboxEntity>(
     backend: DbBackend,
-    alias: Option<&str>,
+    aliases: Aliases<'_>,
     omitted: &[&str],
 ) -> String {
     let mut select = Query::select();
     for column in E::Column::iter().filter(|column| !omitted.contains(&column.as_str())) {
+        let alias = if DELIVERY_COLUMNS.contains(&column.as_str()) {
+            aliases.queue
+        } else {
+            aliases.event
+        };
         let expr = match alias {
             Some(alias) => Expr::col((Alias::new(alias), column)),
             None => Expr::col(column),
@@ -252,6 +409,27 @@ pub(crate) mod tests {
     ) -> String {
         let statements = statements(&TableNames::of::<outbox::Entity>(backend));
         Vec::from_iter(statements.into_iter().map(|statement| statement.sql)).join("\n\n")
+    }
+
+    /// Asserts that `statements` restrict every reference to `hare_delivery` to one subscription.
+    pub(crate) fn assert_scoped(statements: fn(&TableNames) -> Vec<Statement>) {
+        for backend in [DbBackend::Postgres, DbBackend::MySql, DbBackend::Sqlite] {
+            let mut names = TableNames::of::<outbox::Entity>(backend);
+            names.subscription = Some(SubscriptionRef {
+                id: 7,
+                name: "mail".into(),
+            });
+            let table = names.sibling_name(DELIVERY_TABLE);
+            for Statement { sql, .. } in statements(&names) {
+                let references = sql.matches(&table).count();
+                assert_eq!(
+                    references,
+                    sql.matches("subscription_id = ").count(),
+                    "{sql}"
+                );
+                assert!(!sql.contains("o.payload"), "{sql}");
+            }
+        }
     }
 
     struct Migrator;

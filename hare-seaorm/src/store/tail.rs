@@ -1,7 +1,9 @@
-//! Maps sequences to event ids, so that a *tail* (a reader that follows the outbox) can detect new
-//! events and reused sequences.
+//! Maps sequences to event ids, so that a reader that follows the outbox can detect reused
+//! sequences.
 //!
 //! Nothing here locks or writes.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbErr, QueryResult, Statement};
@@ -17,23 +19,13 @@ use crate::error::Error;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NumberedEvent {
     pub(crate) sequence: i64,
+    /// Nil if the value cannot be decoded.
     pub(crate) id: Uuid,
     /// `None` if the value cannot be decoded.
     pub(crate) created_at: Option<DateTimeUtc>,
 }
 
 impl Store {
-    /// Returns up to `limit` events of any topic whose sequence is above `after`, lowest first.
-    pub(crate) async fn refs_after(
-        &self,
-        after: i64,
-        limit: u64,
-    ) -> Result<Vec<NumberedEvent>, Error> {
-        let statement = after_statement(&self.names, after, limit);
-        self.all("looking for new events", statement, read_numbered_event)
-            .await
-    }
-
     /// Returns up to `limit` events of any topic whose sequence is at most `max_sequence`, highest
     /// first.
     pub(crate) async fn refs_down_from(
@@ -51,21 +43,15 @@ impl Store {
     }
 }
 
-fn read_numbered_event(row: &QueryResult) -> Result<NumberedEvent, DbErr> {
+/// Decodes a row. Only the sequence is required, so that a corrupt row cannot stop a reader.
+pub(super) fn read_numbered_event(row: &QueryResult) -> Result<NumberedEvent, DbErr> {
+    // sqlx panics on PostgreSQL's infinite timestamps.
+    let created_at = AssertUnwindSafe(|| row.try_get::<DateTimeUtc>("", "created_at").ok());
     Ok(NumberedEvent {
         sequence: sequence(row)?,
-        id: row.try_get("", "id")?,
-        created_at: row.try_get("", "created_at").ok(),
+        id: row.try_get::<Uuid>("", "id").unwrap_or_default(),
+        created_at: catch_unwind(created_at).ok().flatten(),
     })
-}
-
-fn after_statement(names: &TableNames, after: i64, limit: u64) -> Statement {
-    statement!(
-        names,
-        "SELECT o.sequence, o.id, o.created_at FROM {table} AS o WHERE o.sequence > {after} ORDER BY o.sequence LIMIT {limit}",
-        after,
-        limit = number(limit),
-    )
 }
 
 fn down_from_statement(names: &TableNames, max_sequence: i64, limit: u64) -> Statement {
@@ -82,10 +68,7 @@ mod tests {
     use super::*;
 
     fn every_statement(names: &TableNames) -> Vec<Statement> {
-        vec![
-            after_statement(names, 7, 100),
-            down_from_statement(names, 7, 1),
-        ]
+        vec![down_from_statement(names, 7, 1)]
     }
 
     reviewed_sql!(every_statement);

@@ -140,16 +140,24 @@ fn select_from_head(names: &TableNames, expression: &Fragment, key: &Fragment) -
     // `= ANY`, the order still includes `e.ordering_key`, so only the index on
     // `(ordering_key, sequence)` provides it.
     let template = match names.backend {
+        // After the subscription's column, PostgreSQL 15 does not use `= ANY` as an index
+        // condition.
+        DbBackend::Postgres if names.subscription.is_some() => {
+            "\
+         \n      SELECT {what} FROM {table} AS e\
+         \n      WHERE {e_scope}e.ordering_key >= {key} AND e.ordering_key <= {key} AND {e_holds_key}\
+         \n      ORDER BY e.ordering_key, e.sequence LIMIT 1"
+        }
         DbBackend::Postgres => {
             "\
          \n      SELECT {what} FROM {table} AS e\
-         \n      WHERE e.ordering_key = ANY (ARRAY[{key}]) AND {e_holds_key}\
+         \n      WHERE {e_scope}e.ordering_key = ANY (ARRAY[{key}]) AND {e_holds_key}\
          \n      ORDER BY e.ordering_key, e.sequence LIMIT 1"
         }
         _ => {
             "\
-         \n      SELECT {by_lane}{what} FROM {table} AS e{no_primary}\
-         \n      WHERE {is_of_key} AND {e_holds_key}\
+         \n      SELECT {by_lane}{what} FROM {table} AS e{in_lane}\
+         \n      WHERE {e_scope}{is_of_key} AND {e_holds_key}\
          \n      ORDER BY {lane_order} LIMIT 1"
         }
     };
@@ -397,7 +405,7 @@ fn queue_scan_statement(
          \n  SELECT p.*, ROW_NUMBER() OVER (PARTITION BY p.ordering_key ORDER BY p.sequence) AS place\
          \n  FROM (\
          \n    SELECT o.sequence, o.ordering_key, o.next_attempt_at FROM {table} AS o{in_queue_order}\
-         \n    WHERE {condition}\
+         \n    WHERE {o_scope}{condition}\
          \n    ORDER BY {order} LIMIT {limit}\
          \n  ) AS p\
          \n) AS o ORDER BY {order}",
@@ -426,7 +434,7 @@ fn park_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     statement!(
         names,
         "UPDATE {table} AS o{by_primary} SET next_attempt_at = {parked}\
-         \nWHERE {is_one} AND {is_due}",
+         \nWHERE {o_scope}{is_one} AND {is_due}",
         is_one = in_sequences(names.backend, "o.sequence", sequences),
         is_due = unindexed(names.backend, &is_unleased_and(names, &is_due)),
     )
@@ -464,7 +472,7 @@ fn heads_of_keys_statement(names: &TableNames, keys: &[String]) -> Statement {
     // query, which would look up each head several times.
     statement!(
         names,
-        "SELECT h.sequence, (SELECT o.topic FROM {table} AS o WHERE o.sequence = h.sequence) AS topic\
+        "SELECT h.sequence, (SELECT o.topic FROM {table} AS o WHERE {o_scope}o.sequence = h.sequence) AS topic\
          \nFROM (SELECT ({first}) AS sequence FROM ({keys}) AS k LIMIT {limit}) AS h\
          \nWHERE h.sequence IS NOT NULL",
         first = head_of_key(names, "k.ordering_key"),
@@ -478,7 +486,7 @@ fn has_work_statement(names: &TableNames, horizon: Duration) -> Statement {
         table_sql!(
             names,
             "SELECT 1 FROM {table} AS o{in_queue_order}\
-             \n  WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {condition}\
+             \n  WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {condition}\
              \n  ORDER BY {order} LIMIT 1",
             condition,
             order = range.order(names.backend),
@@ -501,7 +509,7 @@ fn has_work_statement(names: &TableNames, horizon: Duration) -> Statement {
 fn any_parked(names: &TableNames) -> Fragment {
     table_sql!(
         names,
-        "SELECT 1 FROM {table} AS o{in_queue_order} WHERE {is_parked} ORDER BY o.next_attempt_at LIMIT 1",
+        "SELECT 1 FROM {table} AS o{in_queue_order} WHERE {o_scope}{is_parked} ORDER BY o.next_attempt_at LIMIT 1",
         is_parked = is_parked(names),
     )
 }
@@ -543,7 +551,7 @@ fn parked_page_statement(names: &TableNames, after: i64, limit: usize) -> Statem
 fn unpark_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     statement!(
         names,
-        "UPDATE {table} AS o{by_primary} SET next_attempt_at = {now}\nWHERE {is_one} AND {is_parked}",
+        "UPDATE {table} AS o{by_primary} SET next_attempt_at = {now}\nWHERE {o_scope}{is_one} AND {is_parked}",
         is_one = in_sequences(names.backend, "o.sequence", sequences),
         is_parked = unindexed(names.backend, &is_parked(names)),
     )
@@ -575,7 +583,7 @@ fn next_due_statement(
         names,
         "SELECT {now} AS hare_now, (\
          \n  SELECT o.next_attempt_at FROM {table} AS o{in_queue_order}\
-         \n  WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL\
+         \n  WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL\
          \n    AND {is_later} AND o.next_attempt_at < {until}{topics}\
          \n  ORDER BY o.next_attempt_at, o.sequence LIMIT 1\
          \n) AS next_attempt_at",
@@ -612,7 +620,7 @@ mod tests {
         [read_statements(names), write_statements].concat()
     }
 
-    reviewed_sql!(every_statement);
+    reviewed_queue_sql!(every_statement);
 
     #[tokio::test]
     async fn scans_use_indexes_despite_statistics_of_a_long_queue() {

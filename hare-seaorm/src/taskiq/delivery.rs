@@ -11,11 +11,14 @@ use redis::aio::ConnectionLike;
 use redis::{Cmd, Value};
 
 use super::message::TaskMessage;
+use crate::delivery::header_filter::HeaderFilter;
 use crate::delivery::rabbitmq::amqp::{
     Broker, MAX_NAME_LEN, Message, PERSISTENT, Publisher, name_problem, short_string,
 };
 use crate::delivery::redis::server::{Redis, max_length_problem, xadd};
-use crate::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, deliver_one};
+use crate::delivery::{
+    BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one,
+};
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
 
@@ -66,6 +69,8 @@ pub struct TaskiqDelivery {
     exchange: Option<String>,
     delay_queue: Option<String>,
     routes_by_label: bool,
+    /// Selects the headers that become labels. `None` sends no headers.
+    headers: Option<HeaderNames>,
 }
 
 /// The kind of taskiq broker, with the client that connects to it.
@@ -147,6 +152,7 @@ impl TaskiqDelivery {
             exchange: None,
             delay_queue: None,
             routes_by_label: false,
+            headers: None,
         }
     }
 
@@ -204,9 +210,46 @@ impl TaskiqDelivery {
         self
     }
 
+    /// Sends the listed headers of each event, and the library's headers, as `str` labels.
+    ///
+    /// Unlike other deliveries, this one sends no headers by default, because labels control how
+    /// taskiq runs a task. A listed header such as `priority` has the
+    /// [effect of that label](Self#routing-priority-and-delay-labels). If the task has its own
+    /// label of the same name, that label takes precedence.
+    ///
+    /// See [`HeaderNames`](HeaderNames#allow-list) for how names are matched and validated.
+    ///
+    /// ```
+    /// use hare_seaorm::{OutboxDelivery, TaskiqDelivery};
+    ///
+    /// let delivery =
+    ///     TaskiqDelivery::redis_stream("redis://localhost").forward_headers(["traceparent"]);
+    /// # fn is_delivery(_: &impl OutboxDelivery) {} is_delivery(&delivery);
+    /// ```
+    #[doc(alias = "allow-list", alias = "filter headers")]
+    #[must_use]
+    pub fn forward_headers(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.headers = Some(HeaderNames {
+            filter: HeaderFilter::only(names),
+            ..HeaderNames::default()
+        });
+        self
+    }
+
+    /// Returns the task in `event`, with the forwarded headers as additional labels.
+    fn build_task<M: OutboxEvent>(&self, event: &M) -> Result<TaskMessage, DeliveryError> {
+        let mut task = TaskMessage::from_event(event)?;
+        if let Some(headers) = &self.headers {
+            for (name, value) in headers.headers_of(event)? {
+                task.add_default_label(name, value);
+            }
+        }
+        Ok(task)
+    }
+
     /// Returns the Redis command that adds the task in `event` to its list or stream.
     fn redis_command<M: OutboxEvent>(&self, event: &M) -> Result<Cmd, DeliveryError> {
-        let task = TaskMessage::from_event(event)?;
+        let task = self.build_task(event)?;
         let queue = task.label(QUEUE_LABEL).unwrap_or(&self.queue);
         if let Transport::RedisList(_) = self.transport {
             // Workers pop from the right, so pushing on the left keeps the tasks in order.
@@ -231,9 +274,7 @@ impl TaskiqDelivery {
         let mut delayed = Vec::new();
         let mut routes = Vec::with_capacity(events.len());
         for event in events {
-            let may_start = limits.check_may_start(event);
-            let routed = may_start.and_then(|()| self.rabbitmq_message(event));
-            let (route, message) = match routed {
+            let (route, message) = match self.rabbitmq_message(event) {
                 Ok((route, message)) => (route, Ok(message)),
                 // Add the error to the immediate batch, so that this event still gets a result.
                 // The publisher sends nothing for an `Err` entry and returns it unchanged, so
@@ -246,14 +287,12 @@ impl TaskiqDelivery {
                 Route::Delayed => delayed.push((event, message)),
             }
         }
-        let (immediate_events, immediate): (Vec<_>, _) = immediate.into_iter().unzip();
-        let (delayed_events, delayed): (Vec<_>, _) = delayed.into_iter().unzip();
         let exchange = self.exchange.as_deref().unwrap_or("taskiq");
         // Publish delayed tasks to the default exchange, whose name is empty and which routes by
         // queue name. The delay queue is not bound to any other exchange.
         let (immediate_results, delayed_results) = join(
-            publisher.publish_events(exchange, &immediate_events, immediate, limits.clone()),
-            publisher.publish_events("", &delayed_events, delayed, limits),
+            publisher.publish_events(exchange, immediate, limits.clone()),
+            publisher.publish_events("", delayed, limits),
         )
         .await;
         let mut immediate_results = immediate_results.into_iter();
@@ -275,7 +314,7 @@ impl TaskiqDelivery {
         &self,
         event: &M,
     ) -> Result<(Route, Message), DeliveryError> {
-        let task = TaskMessage::from_event(event)?;
+        let task = self.build_task(event)?;
         let id = task.task_id.to_string();
         let headers = rabbitmq_headers(&task, &id)?;
         let mut properties = BasicProperties::default()
@@ -430,6 +469,9 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TaskiqDelivery {
                 "the `max_length` of `TaskiqDelivery` is only for Redis streams; remove it"
                     .to_owned(),
             );
+        }
+        if let Some(headers) = &self.headers {
+            problems.extend(headers.filter.problems());
         }
         ConfigError::check(problems)
     }

@@ -83,6 +83,14 @@ impl TaskMessage {
         })
     }
 
+    /// Adds a `str` label, unless the task already has a label of that name.
+    pub(super) fn add_default_label(&mut self, name: String, value: String) {
+        self.labels_types
+            .entry(name.clone())
+            .or_insert(LabelType::Str as u8);
+        self.labels.entry(name).or_insert(value);
+    }
+
     pub(super) fn to_json(&self) -> Result<Vec<u8>, DeliveryError> {
         serde_json::to_vec(self).map_err(DeliveryError::failed)
     }

@@ -49,7 +49,8 @@
 //! | `{"base64": "AP8="}`, from [`Task::label_bytes`] | `bytes` |
 //! | Any other object, an array or `null` | `str` that contains the JSON |
 //!
-//! The event's headers are not sent. Pass anything that the worker needs as an argument or a label.
+//! By default, the event's headers are not sent. To send some of them as labels, use
+//! [`TaskiqDelivery::forward_headers`].
 //!
 //! # Guarantees
 //!

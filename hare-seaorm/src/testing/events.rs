@@ -14,6 +14,9 @@ use crate::outbox::{self, OutboxEntity, OutboxEvent};
 ///
 /// To include uncommitted events, pass the transaction that wrote them as `db`.
 ///
+/// If the outbox has subscriptions, `published_at` means only that an event has been dispatched to
+/// them. Use [`subscription`](super::subscription) to check its delivery.
+///
 /// ```
 /// # mod loan {
 /// #     use hare_seaorm::ChangeCapture;

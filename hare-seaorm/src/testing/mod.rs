@@ -2,7 +2,8 @@
 //!
 //! [`written`] returns the events that your code has written, with methods to assert on them. To
 //! test a relay, run it one poll at a time with [`poll_once`](crate::OutboxRelay::poll_once) and
-//! control its time with a [`TestClock`].
+//! control its time with a [`TestClock`]. [`subscription`] returns the events that a subscription
+//! has received and those that it still awaits.
 //!
 //! [`delivery_contract!`](crate::delivery_contract) and
 //! [`wakeup_contract!`](crate::wakeup_contract) generate a conformance test for each behaviour that
@@ -12,6 +13,7 @@
 mod contract;
 pub mod deliveries;
 mod events;
+mod subscriptions;
 mod timeout;
 pub mod wakeups;
 
@@ -26,6 +28,7 @@ use crate::outbox;
 pub use crate::store::clock::TestClock;
 pub use contract::assert_contract_kept;
 pub use events::{Events, written, written_to};
+pub use subscriptions::{SubscriptionEvents, subscription, subscription_to};
 
 /// Builds an event to pass to a delivery, without a database.
 ///

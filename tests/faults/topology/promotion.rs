@@ -23,7 +23,8 @@ impl Campaign<Replicated> {
         replica.stop_replicating().await;
         let replicated = self.last_sequence().await;
         let is_ahead = format!(
-            "hare_outbox WHERE sequence > {} AND (claims > 0 OR published_at IS NOT NULL)",
+            "{} WHERE sequence > {} AND (claims > 0 OR published_at IS NOT NULL)",
+            self.consumers.queue_table(),
             replicated + LAG
         );
         within(async {
@@ -52,9 +53,9 @@ impl Campaign<Replicated> {
         let old_db = Database::connect(on_server(&self.t.url, &old.url()))
             .await
             .unwrap();
-        let survivors = read_events(&self.t.db).await;
+        let survivors = read_events(&self.t.db, self.consumers).await;
         let survivors: HashSet<_> = survivors.iter().map(|event| event.id).collect();
-        let mut discarded = read_events(&old_db).await;
+        let mut discarded = read_events(&old_db, self.consumers).await;
         discarded.retain(|event| !survivors.contains(&event.id));
         assert!(!discarded.is_empty(), "the replica did not lag");
         self.discarded.extend(discarded);
@@ -72,13 +73,5 @@ impl Campaign<Replicated> {
             .until_relays_leave(&old, self.seed)
             .await;
         self.tally.switchovers += 1;
-    }
-
-    async fn last_sequence(&self) -> i64 {
-        let rows = self
-            .t
-            .rows("SELECT COALESCE(MAX(sequence), 0) FROM hare_outbox")
-            .await;
-        rows[0].try_get_by_index(0).unwrap()
     }
 }

@@ -1,5 +1,6 @@
 //! One primary, which is restarted or replaced by an asynchronous replica.
 
+use hare_seaorm_tests::admin::{admin, execute};
 use hare_seaorm_tests::replica::{make_read_only, start_primary};
 use hare_seaorm_tests::{Backend, Replica, Server};
 
@@ -45,6 +46,12 @@ impl Topology for Replicated {
 impl Replicated {
     pub(crate) async fn start(backend: Backend) -> Self {
         let primary = start_primary(backend).await;
+        if backend.is_mysql_family() {
+            // With a binary log, only a superuser could otherwise create the campaign's trigger:
+            // <https://dev.mysql.com/doc/refman/8.4/en/stored-programs-logging.html>.
+            let allow_triggers = "SET GLOBAL log_bin_trust_function_creators = ON";
+            execute(&admin(&primary).await, allow_triggers).await;
+        }
         Self {
             endpoint: Endpoint::new(&primary),
             primary,

@@ -20,7 +20,7 @@ pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
 
 /// Arguments for [`TestDb::count`].
-pub(super) const UNPUBLISHED: &str = "hare_outbox WHERE published_at IS NULL";
+pub(crate) const UNPUBLISHED: &str = "hare_outbox WHERE published_at IS NULL";
 pub(super) const LEASED: &str = "hare_outbox WHERE lease_token IS NOT NULL";
 
 /// How the routes of a router are assigned to pipelines.
@@ -89,12 +89,12 @@ pub(crate) async fn write_keys<const N: usize>(t: &TestDb, keys: [&str; N]) -> [
     sequences
 }
 
-pub(super) fn message(topic: &str) -> OutboxMessage {
+pub(crate) fn message(topic: &str) -> OutboxMessage {
     OutboxMessage::new(topic, &"body").unwrap()
 }
 
 /// Writes events in bulk without waking any relay, and returns their sequences.
-pub(super) async fn write_messages(
+pub(crate) async fn write_messages(
     t: &TestDb,
     messages: impl IntoIterator<Item = OutboxMessage>,
 ) -> Vec<i64> {
@@ -102,7 +102,7 @@ pub(super) async fn write_messages(
 }
 
 /// Writes events in one transaction, signals `wakeup` and returns their sequences.
-pub(super) async fn write_and_wake(
+pub(crate) async fn write_and_wake(
     t: &TestDb,
     messages: impl IntoIterator<Item = OutboxMessage>,
     wakeup: &Arc<InProcessWakeup>,
@@ -141,7 +141,7 @@ pub(crate) async fn set(t: &TestDb, sequence: i64, assignments: &str) {
     .await;
 }
 
-pub(super) async fn row(t: &TestDb, sequence: i64) -> Model {
+pub(crate) async fn row(t: &TestDb, sequence: i64) -> Model {
     let rows = t.outbox().await;
     rows.into_iter()
         .find(|row| row.sequence == sequence)
@@ -164,27 +164,27 @@ pub(crate) fn sequences(events: &[Model]) -> Vec<i64> {
 
 /// A send that waits for the test to answer it.
 #[derive(Debug)]
-pub(super) struct Send {
-    pub(super) event: Model,
-    pub(super) answer: oneshot::Sender<Result<(), DeliveryError>>,
+pub(crate) struct Send {
+    pub(crate) event: Model,
+    pub(crate) answer: oneshot::Sender<Result<(), DeliveryError>>,
 }
 
 /// Hands each send to the test, which answers.
 #[derive(Debug)]
-pub(super) struct Asking {
+pub(crate) struct Asking {
     sends: mpsc::UnboundedSender<Send>,
-    pub(super) closed: Arc<tokio::sync::Semaphore>,
+    pub(crate) closed: Arc<tokio::sync::Semaphore>,
 }
 
 /// The test's end of [`Asking`].
 #[derive(Debug)]
-pub(super) struct Sends {
+pub(crate) struct Sends {
     sends: mpsc::UnboundedReceiver<Send>,
     /// Has one permit more each time the delivery was closed.
-    pub(super) closed: Arc<tokio::sync::Semaphore>,
+    pub(crate) closed: Arc<tokio::sync::Semaphore>,
 }
 
-pub(super) fn asking() -> (Asking, Sends) {
+pub(crate) fn asking() -> (Asking, Sends) {
     let (sender, sends) = mpsc::unbounded_channel();
     let closed = Arc::new(tokio::sync::Semaphore::new(0));
     (
@@ -197,13 +197,13 @@ pub(super) fn asking() -> (Asking, Sends) {
 }
 
 impl Sends {
-    pub(super) async fn next(&mut self) -> Send {
+    pub(crate) async fn next(&mut self) -> Send {
         within(self.sends.recv())
             .await
             .expect("the delivery is there")
     }
 
-    pub(super) fn is_empty(&mut self) -> bool {
+    pub(crate) fn is_empty(&mut self) -> bool {
         self.sends.is_empty()
     }
 }
@@ -286,7 +286,7 @@ impl OutboxDelivery for Batches {
 }
 
 /// Whether the library has given a statement this name.
-pub(super) fn is_for(sql: &str, work: &str) -> bool {
+pub(crate) fn is_for(sql: &str, work: &str) -> bool {
     sql.ends_with(&format!("/* hare: {work} */"))
 }
 
@@ -303,17 +303,17 @@ pub(super) fn is_background(sql: &str) -> bool {
 
 /// The statements of a pool, as they end.
 #[derive(Debug)]
-pub(super) struct Seen(mpsc::UnboundedReceiver<String>);
+pub(crate) struct Seen(mpsc::UnboundedReceiver<String>);
 
 impl Seen {
-    pub(super) fn watch(db: &mut DatabaseConnection) -> Self {
+    pub(crate) fn watch(db: &mut DatabaseConnection) -> Self {
         let (sender, receiver) = mpsc::unbounded_channel();
         db.set_metric_callback(move |info| drop(sender.send(info.statement.sql.clone())));
         Self(receiver)
     }
 
     /// Waits for the next statement that [is for](is_for) this.
-    pub(super) async fn wait_for(&mut self, work: &str) {
+    pub(crate) async fn wait_for(&mut self, work: &str) {
         while !is_for(
             &within(self.0.recv()).await.expect("the pool is there"),
             work,

@@ -59,13 +59,14 @@ async fn write(t: &TestDb, count: usize, columns: &str, values: &str) {
     .await;
 }
 
-/// How many index entries and rows the server has read for this connection, of the outbox.
-async fn read_so_far(db: &DatabaseConnection, backend: Backend) -> i64 {
+/// How many index entries and rows the server has read for this connection, of the outbox and of
+/// `hare_delivery`.
+pub(crate) async fn read_so_far(db: &DatabaseConnection, backend: Backend) -> i64 {
     let sql = match backend {
         Backend::Postgres => {
             flush_statistics(db).await;
-            "SELECT CAST(seq_tup_read + (SELECT SUM(idx_tup_read) FROM pg_stat_user_indexes WHERE relname = 'hare_outbox') AS bigint)
-             FROM pg_stat_user_tables WHERE relname = 'hare_outbox'".to_owned()
+            "SELECT CAST(SUM(seq_tup_read + (SELECT SUM(idx_tup_read) FROM pg_stat_user_indexes AS i WHERE i.relid = t.relid)) AS bigint)
+             FROM pg_stat_user_tables AS t WHERE relname IN ('hare_outbox', 'hare_delivery')".to_owned()
         }
         _ => format!(
             "SELECT CAST(SUM(variable_value) AS SIGNED) FROM {}.session_status WHERE variable_name IN

@@ -240,6 +240,8 @@ async fn the_json_names_are_stable() {
         "rate_limited",
         "unavailable",
         "poll_failed",
+        "starting",
+        "unserved",
     ];
     assert_eq!(json!(ReceiverState::ALL), json!(names));
     let states = ReceiverState::ALL.iter();

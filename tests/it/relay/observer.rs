@@ -396,6 +396,8 @@ on_every_backend! {
             // And the documented fields are those, no more and no fewer.
             let documented = table.lines().find(|row| row.starts_with(&format!("| `{name}`"))).unwrap().split('|').nth(3).unwrap();
             let mut documented: Vec<_> = documented.split(',').map(|field| field.trim().trim_matches('`')).collect();
+            // A plain relay omits this one.
+            documented.retain(|field| *field != "subscription");
             documented.sort_unstable();
             let logged: Vec<_> = line.fields.keys().copied().filter(|field| *field != "message").collect();
             assert_eq!(logged, documented, "{name}");

@@ -20,7 +20,7 @@ use super::bench::{Batches, relay, set, write, write_keys};
 use super::logs;
 
 /// Runs `test` on one thread, with a metrics recorder that only this thread uses.
-fn with_recorder(test: impl AsyncFnOnce(&Snapshotter)) {
+pub(crate) fn with_recorder(test: impl AsyncFnOnce(&Snapshotter)) {
     let recorder = DebuggingRecorder::new();
     let snapshotter = recorder.snapshotter();
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -33,7 +33,7 @@ fn with_recorder(test: impl AsyncFnOnce(&Snapshotter)) {
 /// Returns the value of each series by name and labels. For a histogram, it is the sample count.
 ///
 /// Panics if a metric has no description, or a unit that its name does not state.
-fn measured(snapshotter: &Snapshotter) -> BTreeMap<String, f64> {
+pub(crate) fn measured(snapshotter: &Snapshotter) -> BTreeMap<String, f64> {
     let mut series = BTreeMap::new();
     for (key, unit, description, value) in snapshotter.snapshot().into_vec() {
         let name = key.key().name();

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use hare_seaorm::MemoryDelivery;
-use hare_seaorm::delivery::DeliveryError;
+use hare_seaorm::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use hare_seaorm::outbox::Model;
-use hare_seaorm::relay::DeadLetterFilter;
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm::relay::{DeadLetterFilter, ReceiverState};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 
 use super::bench::{
     Batches, MINUTE, SECOND, at, relay_with_clock, row, sequences, set, write_keys,
@@ -15,6 +15,51 @@ use super::logs;
 
 fn away(_: &Model) -> Option<DeliveryError> {
     Some(DeliveryError::unavailable("connection refused"))
+}
+
+/// Panics or hangs after a send of its batch has failed.
+struct Aborting {
+    inner: MemoryDelivery,
+    panics: bool,
+}
+
+#[async_trait::async_trait]
+impl OutboxDelivery for Aborting {
+    async fn deliver(&self, _: &Model) -> Result<Receipt, DeliveryError> {
+        unreachable!("relays call `deliver_batch`")
+    }
+
+    async fn deliver_batch(
+        &self,
+        events: &[Model],
+        limits: BatchLimits,
+    ) -> Vec<Result<Receipt, DeliveryError>> {
+        let results = self.inner.deliver_batch(events, limits).await;
+        if results.iter().any(Result::is_err) {
+            assert!(!self.panics, "the delivery panics after the outage");
+            std::future::pending::<()>().await;
+        }
+        results
+    }
+}
+
+on_backends! { [sqlite]
+    async fn the_circuit_stays_open_if_a_batch_is_aborted_after_an_outage(t: TestDb) {
+        for panics in [true, false] {
+            write_keys(&t, ["a"]).await;
+            let inner = MemoryDelivery::new();
+            inner.fail_next_with(DeliveryError::unavailable("refused").retry_after(MINUTE));
+            let (relay, clock) = relay_with_clock(&t.db, Aborting { inner, panics });
+            let relay = relay.delivery_timeout(Duration::from_millis(50));
+            assert_eq!(within(relay.poll_once()).await.unwrap().failed, 1, "panics: {panics}");
+            assert_eq!(relay.health().receivers[0].state, ReceiverState::Unavailable, "panics: {panics}");
+
+            write_keys(&t, ["b"]).await;
+            assert_eq!(relay.poll_once().await.unwrap().claimed, 0, "panics: {panics}");
+            clock.advance(2 * MINUTE);
+            assert_eq!(relay.flush(10).await.unwrap().delivered, 2, "panics: {panics}");
+        }
+    }
 }
 
 on_every_backend! {

@@ -25,6 +25,7 @@ enum Mode {
     Keys,
     After,
     Both,
+    /// With `skip_unchanged`.
     CloudEvents,
 }
 
@@ -304,7 +305,16 @@ impl Random {
 
     fn steps(&mut self, count: std::ops::RangeInclusive<usize>, depth: usize) -> Vec<Step> {
         let count = self.0.random_range(count);
-        (0..count).map(|_| self.step(depth)).collect()
+        let mut steps = Vec::new();
+        for _ in 0..count {
+            let step = self.step(depth);
+            // A repeated update or upsert leaves its rows unchanged.
+            if matches!(step, Step::Write(_)) && self.chance(0.25) {
+                steps.push(step.clone());
+            }
+            steps.push(step);
+        }
+        steps
     }
 
     fn step(&mut self, depth: usize) -> Step {

@@ -91,7 +91,8 @@ every!(both, payload = "before_and_after");
 every!(
     cloud,
     payload = "before_and_after",
-    envelope = "cloudevents"
+    envelope = "cloudevents",
+    skip_unchanged(ignore(number))
 );
 every!(portable_keys, payload = "keys", strategy = "portable");
 every!(portable_after, payload = "after", strategy = "portable");
@@ -105,6 +106,7 @@ every!(
     portable_cloud,
     payload = "before_and_after",
     envelope = "cloudevents",
+    skip_unchanged(ignore(number)),
     strategy = "portable"
 );
 

@@ -19,6 +19,7 @@ use sea_orm::{EntityTrait, QueryOrder};
 use serde_json::{Value, json};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
+use crate::headers::{FORWARDED, assert_rejects_pattern, with_mixed_headers};
 use crate::rabbitmq;
 use crate::redis::url as redis_url;
 use crate::redis_server::connect;
@@ -130,6 +131,19 @@ on_every_broker! {
         relay.stop().await;
         assert_eq!(t.count("hare_outbox WHERE topic = 'taskiq' AND published_at IS NOT NULL").await, 3);
         assert_eq!(t.count("hare_outbox WHERE topic <> 'taskiq' AND attempts = 0 AND published_at IS NULL").await, 1);
+
+        // Headers become labels only with `forward_headers`, and never replace the task's own.
+        let task = with_mixed_headers(event(TOPIC, &json!({"name": "tell", "labels": {"user": 7}})));
+        broker.delivery().deliver(&task).await.unwrap();
+        assert_eq!(worker.told().await["labels"], json!({"user": ["int", 7]}));
+        let forwarding = broker.delivery().forward_headers(FORWARDED.into_iter().chain(["user"]));
+        forwarding.deliver(&task).await.unwrap();
+        let labels = json!({
+            "user": ["int", 7], "traceparent": ["str", "00-1"], "hare-outbox-replay": ["str", "true"],
+            "hare-outbox-event-id": ["str", task.id], "hare-outbox-topic": ["str", TOPIC],
+        });
+        assert_eq!(worker.told().await["labels"], labels);
+        assert_rejects_pattern(&forwarding.forward_headers(["trace*"]));
     }
 
     async fn tasks_wait_for_a_broker_that_is_away_and_keep_their_order(broker: Broker, t: TestDb) {

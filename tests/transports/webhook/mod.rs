@@ -19,6 +19,7 @@ use serde_json::json;
 use sha2::{Digest, Sha256};
 
 use crate::cloud_events::{assert_node_reads, assert_python_reads, written};
+use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
 use receiver::Receiver;
 
 struct Tested {
@@ -129,6 +130,69 @@ async fn the_librarys_headers_can_be_named() {
             .iter()
             .any(|(name, _)| name.starts_with("hare-"))
     );
+}
+
+#[tokio::test]
+async fn the_allow_list_affects_only_the_headers_of_the_event() {
+    let receiver = Receiver::new().await;
+    let target = Target::new(receiver.url("/"))
+        .header("x-shop", "7")
+        .secret("secret")
+        .standard_secret("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw");
+    let delivery = WebhookDelivery::new(target)
+        .header("user", "relay")
+        .binary_cloud_events()
+        .forward_headers(FORWARDED)
+        .header_prefix("x-");
+    send(&delivery, &with_mixed_headers(written("a"))).await;
+    let arrived = receiver.next().await.event;
+    assert_filtered(&arrived);
+    for (name, value) in [
+        ("user", "relay"),
+        ("x-shop", "7"),
+        ("x-topic", "a"),
+        ("ce-specversion", "1.0"),
+        ("content-type", "application/json"),
+    ] {
+        assert_eq!(arrived.header(name), Some(value), "{name}");
+    }
+    for name in ["x-signature", "webhook-signature"] {
+        assert!(arrived.header(name).is_some(), "{name}");
+    }
+    assert_rejects_pattern(&delivery.forward_headers(["trace*"]));
+}
+
+#[tokio::test]
+async fn the_target_lookup_sees_the_headers_that_an_enclosing_receiver_allows() {
+    let receiver = Receiver::new().await;
+    let url = receiver.url("/");
+    let webhook = WebhookDelivery::with_target(move |event: outbox::Model| {
+        let headers: serde_json::Value = event.headers.parse().unwrap();
+        let tenant = headers["tenant"].as_str().unwrap_or("unknown");
+        std::future::ready(Ok::<_, std::io::Error>(Target::new(format!(
+            "{url}{tenant}"
+        ))))
+    })
+    .forward_headers(["traceparent", "user"]);
+    let event = with_headers(json!({"tenant": "acme", "user": "ada", "traceparent": "00-1"}));
+
+    send(&webhook, &event).await;
+    let request = receiver.next().await;
+    assert_eq!(request.path, "/acme");
+    assert_eq!(request.event.header("tenant"), None);
+    assert_eq!(request.event.header("user"), Some("ada"));
+
+    for (names, path) in [
+        (vec!["traceparent", "tenant"], "/acme"),
+        (vec!["traceparent"], "/unknown"),
+    ] {
+        let outer = hare_seaorm::Receiver::new("partner", webhook.clone()).forward_headers(names);
+        within(outer.deliver(&event)).await.unwrap();
+        let request = receiver.next().await;
+        assert_eq!(request.path, path);
+        let sent = ["tenant", "user", "traceparent"].map(|name| request.event.header(name));
+        assert_eq!(sent, [None, None, Some("00-1")]);
+    }
 }
 
 #[tokio::test]

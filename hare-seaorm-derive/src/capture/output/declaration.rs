@@ -55,6 +55,8 @@ impl CheckedEntity<'_> {
         let types = self.stored_columns.iter().map(|column| &column.ty);
         let selected = column_slice(&self.selected_columns);
         let json_with = self.json_with();
+        let compared = self.compared();
+        let outbox_columns = self.outbox_columns();
         let sensitive = column_slice(
             self.stored_columns
                 .iter()
@@ -108,6 +110,8 @@ impl CheckedEntity<'_> {
                         kinds: &[#(#private::value_kind::<#types>),*],
                         held: #selected,
                         json_with: #json_with,
+                        compared: #compared,
+                        outbox_columns: #outbox_columns,
                         refusal: #private::sensitive_key::<Entity>(#sensitive),
                         topic: #topic,
                         topic_with: #topic_with,
@@ -188,6 +192,44 @@ impl CheckedEntity<'_> {
             Some(profile) if !history => quote!(<#profile as #private::CaptureProfile>::HISTORY),
             _ => quote!(#history),
         }
+    }
+
+    /// Generates an `Option` of the columns that `skip_unchanged` compares. It evaluates to `None`
+    /// unless the attribute or the profile enables that option.
+    fn compared(&self) -> TokenStream {
+        let private = &self.private;
+        let columns = column_slice(&self.compared_columns);
+        let some = quote!(::core::option::Option::Some(#columns));
+        let none = quote!(::core::option::Option::None);
+        match &self.attributes.profile {
+            _ if self.attributes.skip_unchanged => some,
+            Some(profile) => quote! {
+                if <#profile as #private::CaptureProfile>::SKIP_UNCHANGED { #some } else { #none }
+            },
+            None => none,
+        }
+    }
+
+    /// Generates a `Vec` with an `OutboxColumn` for each entry of `outbox_columns(...)`.
+    fn outbox_columns(&self) -> TokenStream {
+        let private = &self.private;
+        let outbox = quote!(<Entity as #private::CapturedEntity>::Outbox);
+        let target_columns = quote!(<#outbox as #private::sea_orm::EntityTrait>::Column);
+        let event = hygienic_ident("event");
+        let entries = self.copied_columns.iter().map(|column| {
+            let target = &column.target;
+            let target_variant = &column.target_variant;
+            let source_type = &column.source.ty;
+            let source_variant = &column.source.variant;
+            quote! {
+                #private::outbox_column::<#outbox, #source_type, _>(
+                    Column::#source_variant,
+                    <#target_columns>::#target_variant,
+                    |#event| &#event.#target,
+                )
+            }
+        });
+        quote!(::std::vec![#(#entries),*])
     }
 
     /// Generates the `Operations` value that selects which operations produce events.

@@ -6,7 +6,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Parser, Subcommand, ValueEnum};
 use uuid::Uuid;
 
 const EXIT_STATUS: &str = "\
@@ -29,6 +29,12 @@ const CLEANUP_EXAMPLES: &str = "\
 Examples:
   hare-outbox cleanup --published 7d --dry-run
   hare-outbox cleanup --published 7d --dead-lettered 4w --yes";
+
+const SUBSCRIPTION_EXAMPLES: &str = "\
+Examples:
+  hare-outbox subscriptions create customer-7 --topic 'order.*' --start-at retained
+  hare-outbox subscriptions set-topics customer-7 --topic order.paid --topic order.sent
+  hare-outbox subscriptions remove customer-7";
 
 const GLOBAL_HEADING: &str = "Global options";
 
@@ -57,6 +63,12 @@ pub(crate) struct Arguments {
         value_name = "NAME"
     )]
     pub(crate) table: String,
+    /// Restrict the command to one subscription
+    ///
+    /// It applies to status, show, retry, replay, pause, resume, paused, dead and
+    /// cleanup --dead-lettered.
+    #[arg(long, global = true, help_heading = GLOBAL_HEADING, value_name = "NAME")]
+    pub(crate) subscription: Option<String>,
     /// Print one JSON object per line, with stable field names
     #[arg(long, global = true, help_heading = GLOBAL_HEADING)]
     pub(crate) json: bool,
@@ -77,6 +89,8 @@ pub(crate) struct Arguments {
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Count pending events and dead letters
+    ///
+    /// If the outbox has subscriptions, also count the events of each.
     ///
     /// For the audit log (--table hare_history), count the recorded changes.
     Status {
@@ -148,6 +162,9 @@ pub(crate) enum Command {
     /// Manage dead letters (events that failed their last attempt)
     #[command(subcommand)]
     Dead(DeadLetterCommand),
+    /// List, create, change or remove subscriptions
+    #[command(subcommand, after_help = SUBSCRIPTION_EXAMPLES)]
+    Subscriptions(SubscriptionCommand),
     /// Permanently delete old delivered events or dead letters
     #[command(after_help = CLEANUP_EXAMPLES)]
     Cleanup {
@@ -173,6 +190,82 @@ pub(crate) enum Command {
     },
     /// Check the outbox table's columns, indexes and sequence
     Check,
+}
+
+impl Command {
+    /// Returns why `--subscription` cannot be used with this command, and a hint.
+    pub(crate) fn subscription_problem(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::Tail { .. } => {
+                "`tail` lists the events of the whole outbox\n\
+                 hint: pass the subscription's topics to --topic instead"
+            }
+            Self::Cleanup { ages, .. } if ages.published.is_some() => {
+                "all subscriptions share the events that `cleanup --published` deletes\n\
+                 hint: omit --subscription; events that a subscription still needs are kept"
+            }
+            Self::Subscriptions(_) => {
+                "`subscriptions` takes the name as an argument\n\
+                 hint: see `hare-outbox subscriptions --help`"
+            }
+            Self::Serve { .. } | Self::Check => {
+                "this command covers the whole outbox\nhint: omit --subscription"
+            }
+            _ => return None,
+        })
+    }
+}
+
+#[derive(Subcommand)]
+pub(crate) enum SubscriptionCommand {
+    /// List subscriptions with their state, backlog and topics
+    List,
+    /// Create a subscription
+    ///
+    /// Its events accumulate until a relay serves it. While an outbox has a subscription, relays
+    /// without subscriptions deliver none of its events.
+    Create {
+        /// Subscription name
+        name: String,
+        /// First events that the subscription receives
+        #[arg(long, value_enum, value_name = "START", default_value = "now")]
+        start_at: StartAt,
+        #[command(flatten)]
+        filter: TopicOptions,
+    },
+    /// Replace a subscription's topics, discarding its undelivered events of other topics
+    ///
+    /// A relay that declares other topics adds them again when it restarts.
+    SetTopics {
+        /// Subscription name
+        name: String,
+        /// New topic, or a prefix pattern such as 'library.*' (repeatable)
+        #[arg(short, long = "topic", value_name = "TOPIC", required = true)]
+        topics: Vec<String>,
+        /// Skip the confirmation prompt
+        #[arg(short, long)]
+        yes: bool,
+    },
+    /// Permanently remove a subscription, discarding its undelivered events
+    ///
+    /// A relay that still declares the subscription creates it again when it restarts.
+    Remove {
+        /// Subscription name
+        name: String,
+        /// Skip the confirmation prompt
+        #[arg(short, long)]
+        yes: bool,
+    },
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum StartAt {
+    /// New events
+    Now,
+    /// The matching events that the outbox still holds
+    Retained,
+    /// A snapshot of each existing row
+    Backfill,
 }
 
 #[derive(Subcommand)]
@@ -225,6 +318,11 @@ pub(crate) struct ReplayOptions {
     /// RabbitMQ exchange, Kafka topic, NATS subject prefix or Redis stream to send to
     #[arg(long, alias = "place", value_name = "NAME")]
     pub(crate) destination: Option<String>,
+    /// Send only these event headers, separated by commas [default: all]
+    ///
+    /// The hare-outbox-* headers are always sent. Without a value, no other header is sent.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', num_args = 0..=1)]
+    pub(crate) forward_headers: Option<Vec<String>>,
     /// Replay only events with this ordering key
     #[arg(long)]
     pub(crate) key: Option<String>,

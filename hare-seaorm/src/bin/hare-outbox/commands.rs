@@ -10,7 +10,7 @@ use std::time::Duration;
 use hare_seaorm::__private::require_table;
 use hare_seaorm::admin::{OutboxAdmin, TopicPause};
 use hare_seaorm::outbox;
-use hare_seaorm::relay::{Cleanup, DeadLetterFilter};
+use hare_seaorm::relay::Cleanup;
 use hare_seaorm::{Error, ListenNotifyWakeup, OutboxWakeup};
 use indicatif::{ProgressBar, ProgressStyle};
 use sea_orm::{ConnectOptions, Database, DatabaseConnection, DbBackend};
@@ -18,12 +18,18 @@ use uuid::Uuid;
 
 use crate::arguments::{
     Arguments, CleanupAges, Command, DeadLetterCommand, DeadLetterSelection, ReplayOptions,
+    SubscriptionCommand,
 };
+use crate::backlog::Backlog;
 use crate::errors::{BoxError, error_chain};
+use crate::event_report::EventReport;
+use crate::outcome::Outcome;
 use crate::output::{CleanupCounts, Output};
 use crate::progress::{spinner, with_progress};
+use crate::queues::{Queues, dead_letter_filter, has_subscriptions};
 use crate::replay::replay;
 use crate::serve::serve;
+use crate::subscriptions;
 use crate::terminal::{confirm_deletion, write_stderr};
 use crate::text::{
     describe_pause, format_duration, format_time, pluralize, resume_command, sanitize,
@@ -34,14 +40,6 @@ use crate::urls::explain_failure;
 
 /// How long `tail` sleeps after a query that found no new events.
 const TAIL_POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-/// The result of a command that ran without an error. It determines the exit status.
-pub(crate) enum Outcome {
-    Success,
-    /// A check found problems, an event or pause was not found, or the user declined a prompt. The
-    /// command has already printed the reason.
-    Unsuccessful,
-}
 
 /// The result of prompting the user before dead letters are deleted.
 enum Confirmation {
@@ -56,6 +54,8 @@ struct Session {
     db: DatabaseConnection,
     /// The name that is recorded with pauses, retries and deletions.
     operator: String,
+    /// The value of `--subscription`.
+    subscription: Option<String>,
     output: Output,
 }
 
@@ -64,6 +64,11 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Outcome, BoxError> {
     let url = arguments
         .database_url
         .ok_or("no database URL: set DATABASE_URL or pass --database-url")?;
+    if arguments.subscription.is_some()
+        && let Some(problem) = arguments.command.subscription_problem()
+    {
+        return Err(format!("cannot use --subscription: {problem}").into());
+    }
     if needs_confirmation(&arguments.command) && !io::stdin().is_terminal() {
         return Err(
             "cannot ask for confirmation without a terminal: add --yes to delete permanently"
@@ -77,6 +82,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Outcome, BoxError> {
     let session = Session {
         db,
         operator: arguments.operator.unwrap_or_else(|| "somebody".to_owned()),
+        subscription: arguments.subscription,
         output: Output {
             json: arguments.json,
             table: arguments.table,
@@ -103,6 +109,9 @@ fn needs_confirmation(command: &Command) -> bool {
         Command::Dead(DeadLetterCommand::Delete { yes, selection }) => {
             !yes && selection.ids.is_empty()
         }
+        Command::Subscriptions(
+            SubscriptionCommand::SetTopics { yes, .. } | SubscriptionCommand::Remove { yes, .. },
+        ) => !yes,
         _ => false,
     }
 }
@@ -145,17 +154,49 @@ impl Session {
         }
     }
 
-    /// Runs `work` with an admin handle for `topics`. On PostgreSQL, the handle notifies relays
-    /// when `work` makes events due.
+    /// Like [`admin_for_topics`](Self::admin_for_topics), but restricted to the subscription if the
+    /// user has selected one.
+    async fn selected(&self, topics: &[String]) -> Result<OutboxAdmin, Error> {
+        let admin = self.admin_for_topics(topics);
+        match &self.subscription {
+            Some(name) => admin.subscription(name).await,
+            None => Ok(admin),
+        }
+    }
+
+    /// Returns the selected subscription, or else the outbox table and all its subscriptions.
+    async fn queues(&self, topics: &[String]) -> Result<Queues, Error> {
+        Queues::of(self.selected(topics).await?).await
+    }
+
+    /// Returns true if the outbox has subscriptions and the user has selected none.
+    async fn covers_subscriptions(&self) -> Result<bool, Error> {
+        Ok(self.subscription.is_none() && has_subscriptions(&self.admin()).await?)
+    }
+
+    /// Fails if the outbox has subscriptions and the user has selected none for `command`.
+    async fn require_selection(&self, command: &str) -> Result<(), BoxError> {
+        if self.covers_subscriptions().await? {
+            return Err(format!(
+                "`{command}` applies to one subscription at a time: add --subscription\n\
+                 hint: `hare-outbox subscriptions list` lists them"
+            )
+            .into());
+        }
+        Ok(())
+    }
+
+    /// Runs `work` with the [selected](Self::selected) handle for `topics`. On PostgreSQL, the
+    /// handle notifies relays when `work` makes events due.
     ///
     /// The notification uses `LISTEN`/`NOTIFY` on the default channel. Relays that are not notified
     /// find the events at their next poll.
-    async fn with_wakeup<T>(
+    async fn with_wakeup<T, E: From<Error>>(
         &self,
         topics: &[String],
-        work: impl AsyncFnOnce(OutboxAdmin) -> Result<T, Error>,
-    ) -> Result<T, Error> {
-        let admin = self.admin_for_topics(topics);
+        work: impl AsyncFnOnce(OutboxAdmin) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let admin = self.selected(topics).await?;
         if self.db.get_database_backend() != DbBackend::Postgres {
             return work(admin).await;
         }
@@ -169,7 +210,9 @@ impl Session {
     /// Dispatches `command` to the method that implements it.
     async fn run(&self, command: Command) -> Result<Outcome, BoxError> {
         match command {
-            Command::Status { by_topic, filter } if self.output.is_audit_log => {
+            Command::Status { by_topic, filter }
+                if self.output.is_audit_log && self.subscription.is_none() =>
+            {
                 self.audit_log_status(&filter.topics, by_topic).await
             }
             Command::Status { by_topic, filter } => self.status(&filter.topics, by_topic).await,
@@ -201,6 +244,12 @@ impl Session {
             Command::Dead(DeadLetterCommand::Delete { selection, yes }) => {
                 self.delete_dead_letters(&selection, yes).await
             }
+            Command::Subscriptions(command) => {
+                let run = async |admin: OutboxAdmin| {
+                    subscriptions::run(&admin, &self.output, &command).await
+                };
+                self.with_wakeup(&[], run).await
+            }
             Command::Cleanup {
                 ages,
                 dry_run,
@@ -218,15 +267,15 @@ impl Session {
     /// Prints the backlog. The text output also lists the active pauses.
     async fn status(&self, topics: &[String], by_topic: bool) -> Result<Outcome, BoxError> {
         let admin = self.admin_for_topics(topics);
-        let status = admin.status().await?;
-        self.output.print_status(&status, by_topic)?;
+        let backlog = Backlog::load(&admin, self.subscription.as_deref()).await?;
+        self.output.print_status(&backlog, by_topic)?;
         if !self.output.json {
-            for pause in admin.pauses().await? {
+            for pause in self.pauses().await? {
                 self.output
                     .print_line(&format!("Paused: {}", describe_pause(&pause)))?;
             }
         }
-        if status.topics.is_empty() {
+        if backlog.status.topics.is_empty() {
             self.warn_about_unknown_topics(topics).await;
         }
         Ok(Outcome::Success)
@@ -248,14 +297,18 @@ impl Session {
 
     /// Prints an event and the reason why it has not been delivered.
     async fn show(&self, id: Uuid) -> Result<Outcome, BoxError> {
-        let Some(shown) = self.admin().show(id).await? else {
-            write_stderr(&format!(
-                "error: event {id} not found in `{}`\n",
-                self.output.table
-            ));
+        let Some(report) = EventReport::load(&self.selected(&[]).await?, id).await? else {
+            write_stderr(&match &self.subscription {
+                Some(name) => format!(
+                    "error: event {id} not found in the subscription `{}`\n\
+                     hint: `hare-outbox show {id}` lists the event's subscriptions\n",
+                    sanitize(name)
+                ),
+                None => format!("error: event {id} not found in `{}`\n", self.output.table),
+            });
             return Ok(Outcome::Unsuccessful);
         };
-        self.output.print_shown_event(&shown)?;
+        self.output.print_shown_event(&report)?;
         Ok(Outcome::Success)
     }
 
@@ -277,9 +330,15 @@ impl Session {
         if events.is_empty() {
             self.warn_about_unknown_topics(topics).await;
         }
+        let mut is_dispatching = false;
         loop {
+            // The outbox can get its first subscription while this command runs.
+            if !is_dispatching && !events.is_empty() {
+                is_dispatching = has_subscriptions(&admin).await?;
+            }
             for event in &events {
-                self.output.print_event(event, with_payload)?;
+                self.output
+                    .print_event(event, with_payload, is_dispatching)?;
             }
             if no_follow || self.output.is_stdout_closed.get() {
                 return Ok(Outcome::Success);
@@ -293,7 +352,10 @@ impl Session {
 
     /// Skips the backoff of the events that are waiting for a retry.
     async fn retry(&self, topics: &[String]) -> Result<Outcome, BoxError> {
-        let retry = async |admin: OutboxAdmin| admin.retry_waiting().await;
+        let retry = async |admin: OutboxAdmin| {
+            let queues = Queues::of(admin).await?;
+            queues.retry_waiting().await
+        };
         let bar = spinner("Queueing failed events for retry");
         let retried = with_progress(&bar, self.with_wakeup(topics, retry)).await?;
         let events = pluralize(retried, "failed event", "failed events");
@@ -308,7 +370,16 @@ impl Session {
     /// Sends delivered events to a broker again, and prints how many were sent and skipped.
     async fn replay(&self, options: &ReplayOptions) -> Result<Outcome, BoxError> {
         let topics = &options.filter.topics;
-        let counts = replay(&self.admin_for_topics(topics), options).await?;
+        if options.hold_new {
+            // A replay of the outbox table would not wait for the subscriptions' in-flight events.
+            self.require_selection("replay --hold-new").await?;
+        } else if self.covers_subscriptions().await? {
+            write_stderr(
+                "note: replaying all dispatched events, whether or not a subscription has received \
+                 them; to replay those of one subscription, add --subscription\n",
+            );
+        }
+        let counts = replay(&self.selected(topics).await?, options).await?;
         self.output.print_replay_counts(&counts)?;
         if counts.replayed + counts.skipped == 0 {
             self.warn_about_unknown_topics(topics).await;
@@ -324,7 +395,7 @@ impl Session {
         reason: Option<String>,
         duration: Option<Duration>,
     ) -> Result<Outcome, BoxError> {
-        let admin = self.admin();
+        let admin = self.selected(&[]).await?;
         let mut pause = admin.pause(&topic);
         if let Some(reason) = reason {
             pause = pause.reason(reason);
@@ -338,15 +409,16 @@ impl Session {
         // may have older pauses too. `pauses` is sorted oldest first, so the last match is the new
         // one.
         let pauses = self.pauses_for_hints().await;
-        let stored = pauses
-            .iter()
-            .rfind(|pause| !pause.is_replay && pause.topic == topic);
+        let stored = pauses.iter().rfind(|pause| {
+            !pause.is_replay && pause.topic == topic && pause.subscription == self.subscription
+        });
         let until = stored.and_then(|pause| pause.until);
-        let name = sanitize(&topic);
+        let name = self.describe_topic(&topic);
+        let resume = resume_command(&topic, self.subscription.as_deref());
         let message = match (duration, until) {
-            (None, _) => format!("Paused `{name}` until you run `{}`", resume_command(&topic)),
-            (Some(_), Some(until)) => format!("Paused `{name}` until {}", format_time(until)),
-            (Some(duration), None) => format!("Paused `{name}` for {}", format_duration(duration)),
+            (None, _) => format!("Paused {name} until you run `{resume}`"),
+            (Some(_), Some(until)) => format!("Paused {name} until {}", format_time(until)),
+            (Some(duration), None) => format!("Paused {name} for {}", format_duration(duration)),
         };
         self.output.print_result("paused", &topic, &message)?;
         if let Some(end) = until {
@@ -364,28 +436,48 @@ impl Session {
             .with_wakeup(&[], async |admin| admin.resume(topic).await)
             .await?;
         let pauses = self.pauses_for_hints().await;
-        let name = sanitize(topic);
+        let name = self.describe_topic(topic);
         if was_paused {
             self.output
-                .print_result("resumed", topic, &format!("Resumed `{name}`"))?;
+                .print_result("resumed", topic, &format!("Resumed {name}"))?;
             warn_if_still_paused(topic, pauses.iter());
             return Ok(Outcome::Success);
         }
         let resumable = pauses.iter().filter(|pause| !pause.is_replay);
         let similar = closest(topic, resumable.clone().map(|pause| pause.topic.as_str()));
         let covering = resumable.clone().find(|pause| pause.includes(topic));
-        let hint = match covering.map(|pause| pause.topic.as_str()).or(similar) {
-            Some(pattern) => format!("did you mean `{}`?", sanitize(pattern)),
+        let similar = resumable
+            .clone()
+            .find(|pause| Some(pause.topic.as_str()) == similar);
+        let hint = match covering.or(similar) {
+            Some(pause) if pause.subscription == self.subscription => {
+                format!("did you mean `{}`?", sanitize(&pause.topic))
+            }
+            Some(pause) => {
+                let command = resume_command(&pause.topic, pause.subscription.as_deref());
+                format!("did you mean `{command}`?")
+            }
             None => "`hare-outbox paused` lists the paused topics".to_owned(),
         };
-        write_stderr(&format!(
-            "error: no pause found for `{name}`\nhint: {hint}\n"
-        ));
+        write_stderr(&format!("error: no pause found for {name}\nhint: {hint}\n"));
         Ok(Outcome::Unsuccessful)
     }
 
+    /// Returns `topic` in backticks, followed by the selected subscription.
+    fn describe_topic(&self, topic: &str) -> String {
+        let topic = sanitize(topic);
+        match &self.subscription {
+            Some(name) => format!("`{topic}` in the subscription `{}`", sanitize(name)),
+            None => format!("`{topic}`"),
+        }
+    }
+
+    async fn pauses(&self) -> Result<Vec<TopicPause>, Error> {
+        self.queues(&[]).await?.pauses().await
+    }
+
     async fn list_pauses(&self) -> Result<Outcome, BoxError> {
-        let pauses = self.admin().pauses().await?;
+        let pauses = self.pauses().await?;
         if pauses.is_empty() && !self.output.json {
             write_stderr("No topics are paused\n");
         } else {
@@ -402,16 +494,15 @@ impl Session {
         limit: u64,
         after: Option<i64>,
     ) -> Result<Outcome, BoxError> {
-        let admin = self.admin_for_topics(topics);
-        let all = DeadLetterFilter::all();
-        let dead_letters = admin.dead_letters().list(&all, limit, after).await?;
+        let queues = self.queues(topics).await?;
+        let dead_letters = queues.list_dead_letters(limit, after).await?;
         if dead_letters.is_empty() && !self.output.json {
             write_stderr("No dead letters found\n");
         } else {
             self.output.print_dead_letters(&dead_letters)?;
         }
-        if let Some(last) = dead_letters.last()
-            && dead_letters.len() as u64 == limit
+        if let Some((_, last)) = dead_letters.last()
+            && dead_letters.len() as u64 >= limit
         {
             write_stderr(&format!(
                 "note: there may be more dead letters; to list them, add `--after {}`\n",
@@ -425,11 +516,18 @@ impl Session {
     }
 
     async fn show_dead_letter(&self, id: Uuid) -> Result<Outcome, BoxError> {
-        let Some(dead_letter) = self.admin().dead_letters().show(id).await? else {
+        let found = self.queues(&[]).await?.show_dead_letter(id).await?;
+        if found.is_empty() {
             print_not_a_dead_letter(&id.to_string());
             return Ok(Outcome::Unsuccessful);
-        };
-        self.output.print_dead_letter(&dead_letter)?;
+        }
+        for (index, (subscription, dead_letter)) in found.iter().enumerate() {
+            if index > 0 && !self.output.json {
+                self.output.print_line("")?;
+            }
+            self.output
+                .print_dead_letter(dead_letter, subscription.as_deref())?;
+        }
         Ok(Outcome::Success)
     }
 
@@ -438,10 +536,13 @@ impl Session {
         &self,
         selection: &DeadLetterSelection,
     ) -> Result<Outcome, BoxError> {
-        let filter = dead_letter_filter(&selection.ids);
-        let retry = async |admin: OutboxAdmin| admin.dead_letters().retry(&filter).await;
+        let retry = async |admin: OutboxAdmin| {
+            let queues = Queues::of(admin).await?;
+            queues.retry_dead_letters(&selection.ids).await
+        };
         let bar = spinner("Queueing dead letters for retry");
-        let retried = with_progress(&bar, self.with_wakeup(&selection.topics, retry)).await?;
+        let result = with_progress(&bar, self.with_wakeup(&selection.topics, retry)).await?;
+        let retried = result.dead_letters;
         let dead_letters = pluralize(retried, "dead letter", "dead letters");
         self.output.print_result(
             "retried",
@@ -451,7 +552,7 @@ impl Session {
         if retried == 0 {
             self.warn_about_unknown_topics(&selection.topics).await;
         }
-        Ok(check_all_ids_affected(&selection.ids, retried))
+        Ok(check_all_ids_affected(&selection.ids, result.ids))
     }
 
     /// Deletes the selected dead letters. Prompts for confirmation first. The prompt is skipped if
@@ -461,7 +562,9 @@ impl Session {
         selection: &DeadLetterSelection,
         skip_prompt: bool,
     ) -> Result<Outcome, BoxError> {
-        let admin = self.admin_for_topics(&selection.topics);
+        // The subscriptions fail for different reasons, so one deletion must not affect them all.
+        self.require_selection("dead delete").await?;
+        let admin = self.selected(&selection.topics).await?;
         let confirmation = if skip_prompt || !selection.ids.is_empty() {
             Confirmation::Confirmed
         } else {
@@ -499,7 +602,7 @@ impl Session {
         dry_run: bool,
         skip_prompt: bool,
     ) -> Result<Outcome, BoxError> {
-        let admin = self.admin_for_topics(topics);
+        let admin = self.selected(topics).await?;
         let published = ages.published.map(|age| admin.cleanup_published(age));
         let dead_lettered = ages
             .dead_lettered
@@ -580,7 +683,7 @@ impl Session {
     /// `pause` and `resume` call this after their main work and use the list only for messages, so
     /// a failed query must not fail the command.
     async fn pauses_for_hints(&self) -> Vec<TopicPause> {
-        self.admin().pauses().await.unwrap_or_else(|error| {
+        self.pauses().await.unwrap_or_else(|error| {
             write_stderr(&format!(
                 "warning: cannot list the pauses: {}\n",
                 sanitize_error(&error_chain(&error))
@@ -621,15 +724,6 @@ fn print_not_a_dead_letter(subject: &str) {
     write_stderr(&format!(
         "error: {subject} is not a dead letter\nhint: `hare-outbox show <ID>` shows an event's status\n"
     ));
-}
-
-/// Returns a filter for these `ids`, or for all dead letters if `ids` is empty.
-fn dead_letter_filter(ids: &[Uuid]) -> DeadLetterFilter {
-    if ids.is_empty() {
-        DeadLetterFilter::all()
-    } else {
-        DeadLetterFilter::all().ids(ids.iter().copied())
-    }
 }
 
 /// Runs a cleanup with a progress bar of length `expected`, and returns the number of deleted

@@ -4,14 +4,17 @@
 
 use hare_seaorm::__private::without_logins;
 use hare_seaorm::admin::{
-    Counts, FailedAttempt, ListedEvent, RecordedChanges, ShownEvent, TopicPause, WaitsFor,
+    Counts, EventInSubscription, FailedAttempt, ListedEvent, RecordedChanges, SubscriptionStatus,
+    TopicPause, WaitsFor,
 };
 use hare_seaorm::json::JsonText;
 use hare_seaorm::outbox::{self, DeadLetter};
 use serde::Serialize;
 use uuid::Uuid;
 
-use crate::text::format_time;
+use crate::backlog::Breakdown;
+use crate::event_report::{EventReport, Stage};
+use crate::text::{format_time, subscription_state};
 
 /// A line of `status` for an outbox.
 #[derive(Default, Serialize)]
@@ -20,6 +23,33 @@ pub(crate) struct StatusLine<'a> {
     outbox: &'a str,
     /// `None` for the total of all topics.
     topic: Option<&'a str>,
+    #[serde(flatten)]
+    counts: CountFields,
+    audit_log: bool,
+    /// Only the total of an outbox with subscriptions has these fields.
+    #[serde(flatten, skip_serializing_if = "Option::is_none")]
+    breakdown: Option<BreakdownFields<'a>>,
+}
+
+impl<'a> StatusLine<'a> {
+    pub(crate) fn new(
+        table: &'a str,
+        topic: Option<&'a str>,
+        counts: &Counts,
+        breakdown: Option<&'a Breakdown>,
+    ) -> Self {
+        Self {
+            outbox: table,
+            topic,
+            counts: CountFields::new(counts),
+            audit_log: false,
+            breakdown: breakdown.map(BreakdownFields::new),
+        }
+    }
+}
+
+#[derive(Default, Serialize)]
+struct CountFields {
     pending: u64,
     leased: u64,
     waiting: u64,
@@ -27,14 +57,11 @@ pub(crate) struct StatusLine<'a> {
     held_back: u64,
     oldest_pending_age_seconds: Option<f64>,
     dead_lettered: u64,
-    audit_log: bool,
 }
 
-impl<'a> StatusLine<'a> {
-    pub(crate) fn new(table: &'a str, topic: Option<&'a str>, counts: &Counts) -> Self {
+impl CountFields {
+    fn new(counts: &Counts) -> Self {
         Self {
-            outbox: table,
-            topic,
             pending: counts.pending,
             leased: counts.leased,
             waiting: counts.waiting,
@@ -42,7 +69,66 @@ impl<'a> StatusLine<'a> {
             held_back: counts.held_back,
             oldest_pending_age_seconds: counts.oldest_pending_age.map(|age| age.as_secs_f64()),
             dead_lettered: counts.dead_lettered,
-            audit_log: false,
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct BreakdownFields<'a> {
+    undispatched: CountFields,
+    subscriptions: Vec<SubscriptionCounts<'a>>,
+}
+
+impl<'a> BreakdownFields<'a> {
+    fn new(breakdown: &'a Breakdown) -> Self {
+        let subscriptions = breakdown.subscriptions.iter();
+        Self {
+            undispatched: CountFields::new(&breakdown.undispatched),
+            subscriptions: subscriptions
+                .map(|(subscription, counts)| SubscriptionCounts {
+                    name: &subscription.name,
+                    state: subscription_state(subscription),
+                    counts: CountFields::new(counts),
+                })
+                .collect(),
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct SubscriptionCounts<'a> {
+    name: &'a str,
+    state: &'static str,
+    #[serde(flatten)]
+    counts: CountFields,
+}
+
+/// A line of `subscriptions list`.
+#[derive(Serialize)]
+pub(crate) struct SubscriptionLine<'a> {
+    name: &'a str,
+    state: &'static str,
+    topics: &'a [String],
+    start_at: &'static str,
+    created_at: String,
+    served_at: Option<String>,
+    pending: u64,
+    lag_seconds: Option<f64>,
+    dead_lettered: u64,
+}
+
+impl<'a> SubscriptionLine<'a> {
+    pub(crate) fn new(subscription: &'a SubscriptionStatus) -> Self {
+        Self {
+            name: &subscription.name,
+            state: subscription_state(subscription),
+            topics: &subscription.topics,
+            start_at: subscription.start.as_str(),
+            created_at: format_time(subscription.created_at),
+            served_at: subscription.served_at.map(format_time),
+            pending: subscription.pending,
+            lag_seconds: subscription.lag.map(|lag| lag.as_secs_f64()),
+            dead_lettered: subscription.dead_lettered,
         }
     }
 }
@@ -112,6 +198,8 @@ impl<'a> EventLine<'a> {
 /// A line of `dead list` or `dead show`.
 #[derive(Serialize)]
 pub(crate) struct DeadLetterLine<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subscription: Option<&'a str>,
     sequence: i64,
     id: Uuid,
     topic: &'a str,
@@ -126,8 +214,9 @@ pub(crate) struct DeadLetterLine<'a> {
 }
 
 impl<'a> DeadLetterLine<'a> {
-    pub(crate) fn without_body(dead_letter: &'a DeadLetter) -> Self {
+    pub(crate) fn without_body(dead_letter: &'a DeadLetter, subscription: Option<&'a str>) -> Self {
         Self {
+            subscription,
             sequence: dead_letter.sequence,
             id: dead_letter.id,
             topic: &dead_letter.topic,
@@ -141,8 +230,9 @@ impl<'a> DeadLetterLine<'a> {
         }
     }
 
-    pub(crate) fn with_body(dead_letter: &'a outbox::Model) -> Self {
+    pub(crate) fn with_body(dead_letter: &'a outbox::Model, subscription: Option<&'a str>) -> Self {
         Self {
+            subscription,
             sequence: dead_letter.sequence,
             id: dead_letter.id,
             topic: &dead_letter.topic,
@@ -185,6 +275,12 @@ pub(crate) struct ShownEventLine<'a> {
     /// `None` if the event has been delivered or is in an audit log.
     waits_for: Option<WaitReason<'a>>,
     failed_attempts: Vec<FailedAttemptEntry<'a>>,
+    /// The selected subscription, to which the other fields refer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subscription: Option<&'a str>,
+    /// Only a dispatched event has this field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subscriptions: Option<Vec<SubscriptionEntry<'a>>>,
     #[serde(flatten)]
     body: EventBody<'a>,
 }
@@ -192,7 +288,12 @@ pub(crate) struct ShownEventLine<'a> {
 impl<'a> ShownEventLine<'a> {
     /// `status` is the text of the `status` field. The caller supplies it because an audit log's
     /// events are printed as `recorded`, although they are stored as pending.
-    pub(crate) fn new(shown: &'a ShownEvent, status: String) -> Self {
+    pub(crate) fn new(report: &'a EventReport, status: String) -> Self {
+        let subscriptions = match &report.stage {
+            Stage::Dispatched(states) => Some(states.iter().map(SubscriptionEntry::new).collect()),
+            _ => None,
+        };
+        let shown = &report.shown;
         let event = &shown.event;
         Self {
             event: EventLine {
@@ -216,7 +317,35 @@ impl<'a> ShownEventLine<'a> {
                 .iter()
                 .map(FailedAttemptEntry::new)
                 .collect(),
+            subscription: report.subscription(),
+            subscriptions,
             body: EventBody::new(event),
+        }
+    }
+}
+
+/// The state of an event in one subscription.
+#[derive(Serialize)]
+struct SubscriptionEntry<'a> {
+    name: &'a str,
+    status: String,
+    attempts: i32,
+    last_error: Option<String>,
+    published_at: Option<String>,
+    dead_lettered_at: Option<String>,
+    waits_for: Option<WaitReason<'a>>,
+}
+
+impl<'a> SubscriptionEntry<'a> {
+    fn new((state, waits_for): &'a (EventInSubscription, Option<WaitsFor>)) -> Self {
+        Self {
+            name: &state.subscription,
+            status: state.status.to_string(),
+            attempts: state.attempts,
+            last_error: state.last_error.as_deref().map(without_logins),
+            published_at: state.published_at.map(format_time),
+            dead_lettered_at: state.dead_lettered_at.map(format_time),
+            waits_for: waits_for.as_ref().map(WaitReason::new),
         }
     }
 }
@@ -253,6 +382,8 @@ enum WaitReason<'a> {
         topic: &'a str,
         #[serde(skip_serializing_if = "Option::is_none")]
         until: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        subscription: Option<&'a str>,
     },
     /// The event is a dead letter, which an operator must retry or delete.
     Decision,
@@ -278,6 +409,7 @@ impl<'a> WaitReason<'a> {
             WaitsFor::Paused(pause) => Self::Pause {
                 topic: &pause.topic,
                 until: pause.until.map(format_time),
+                subscription: pause.subscription.as_deref(),
             },
             WaitsFor::Decision => Self::Decision,
             WaitsFor::Earlier { event, waits_for } => Self::EarlierEvent {
@@ -301,6 +433,9 @@ pub(crate) struct PauseLine<'a> {
     reason: Option<&'a str>,
     /// Whether the pause belongs to a replay, and ends with that replay.
     is_replay: bool,
+    /// Omitted for a pause of the whole outbox.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subscription: Option<&'a str>,
 }
 
 impl<'a> PauseLine<'a> {
@@ -312,6 +447,7 @@ impl<'a> PauseLine<'a> {
             operator: pause.operator.as_deref(),
             reason: pause.reason.as_deref(),
             is_replay: pause.is_replay,
+            subscription: pause.subscription.as_deref(),
         }
     }
 }

@@ -1,13 +1,18 @@
 //! `hare-outbox`, the command-line interface to [`hare_seaorm::admin`].
 
 mod arguments;
+mod backlog;
 mod commands;
 mod errors;
+mod event_report;
 mod json;
+mod outcome;
 mod output;
 mod progress;
+mod queues;
 mod replay;
 mod serve;
+mod subscriptions;
 mod terminal;
 mod text;
 mod topics;
@@ -19,8 +24,8 @@ use std::process::ExitCode;
 use clap::Parser;
 
 use arguments::Arguments;
-use commands::Outcome;
 use errors::{error_chain, redact_passwords};
+use outcome::Outcome;
 use terminal::write_stderr;
 
 /// The exit status for [`Outcome::Unsuccessful`].

@@ -5,22 +5,47 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use hare_seaorm::admin::{
-    AuditLogStatus, Counts, ListedEvent, OutboxStatus, RecordedChanges, ShownEvent, TopicPause,
-    WaitsFor,
+    AuditLogStatus, Counts, EventInSubscription, ListedEvent, RecordedChanges, SubscriptionStatus,
+    TopicPause, WaitsFor,
 };
 use hare_seaorm::capture::Report;
 use hare_seaorm::outbox::{self, DeadLetter, Status};
 use serde::Serialize;
+use uuid::Uuid;
 
-use crate::json::{AuditLogLine, DeadLetterLine, EventLine, PauseLine, ShownEventLine, StatusLine};
+use crate::backlog::{Backlog, Breakdown};
+use crate::event_report::{EventReport, Stage};
+use crate::json::{
+    AuditLogLine, DeadLetterLine, EventLine, PauseLine, ShownEventLine, StatusLine,
+    SubscriptionLine,
+};
+use crate::queues::InQueue;
 use crate::terminal::write_stderr;
 use crate::text::{
-    format_duration, format_time, pluralize, sanitize, sanitize_error, sanitize_or_dash, truncate,
+    format_duration, format_time, pluralize, sanitize, sanitize_error, sanitize_or_dash,
+    subscription_state, truncate,
 };
 use crate::waits::explain_wait;
 
 /// The status of every event in an audit log.
 const AUDIT_LOG_EVENT_STATUS: &str = "recorded";
+
+/// The status of an event that has been passed on to the subscriptions. It is stored as published.
+const DISPATCHED_STATUS: &str = "dispatched";
+
+/// Stands for the outbox table in a column of subscription names.
+const UNDISPATCHED: &str = "(undispatched)";
+
+/// The columns of `status` that [`count_cells`] fills.
+const COUNT_COLUMNS: [&str; 7] = [
+    "PENDING",
+    "OLDEST",
+    "IN-FLIGHT",
+    "SCHEDULED",
+    "RETRYING",
+    "BLOCKED",
+    "DEAD-LETTERS",
+];
 
 /// How many events a replay delivered, and how many it skipped because their data had been erased.
 ///
@@ -80,42 +105,83 @@ pub(crate) struct Output {
 
 impl Output {
     /// Prints an outbox's backlog: a row for each topic if `by_topic` is set, and then the total.
-    pub(crate) fn print_status(&self, status: &OutboxStatus, by_topic: bool) -> io::Result<()> {
-        let rows = status_rows(&status.topics, &status.total, by_topic);
+    /// If the outbox has subscriptions, a second table breaks the total down.
+    pub(crate) fn print_status(&self, backlog: &Backlog, by_topic: bool) -> io::Result<()> {
+        let rows = status_rows(&backlog.status.topics, &backlog.status.total, by_topic);
+        let breakdown = backlog.breakdown.as_ref();
         if self.json {
             for (topic, counts) in rows {
-                self.print_json(&StatusLine::new(&self.table, topic, counts))?;
+                let breakdown = breakdown.filter(|_| topic.is_none());
+                self.print_json(&StatusLine::new(&self.table, topic, counts, breakdown))?;
             }
-            return Ok(());
+        } else {
+            let mut table = vec![join_cells(["TOPIC"], COUNT_COLUMNS)];
+            for (topic, counts) in rows {
+                let topic = topic.map_or_else(|| "(all)".to_owned(), sanitize);
+                table.push(join_cells([topic], count_cells(counts)));
+            }
+            self.print_rows(&table)?;
+            if let Some(breakdown) = breakdown {
+                self.print_breakdown(breakdown)?;
+            }
         }
-        let header = [
-            "TOPIC",
-            "PENDING",
-            "OLDEST",
-            "IN-FLIGHT",
-            "SCHEDULED",
-            "RETRYING",
-            "BLOCKED",
-            "DEAD-LETTERS",
+        if let Some(breakdown) = breakdown {
+            warn_about_unserved(breakdown.subscriptions.iter().map(|(status, _)| status));
+        }
+        Ok(())
+    }
+
+    fn print_breakdown(&self, breakdown: &Breakdown) -> io::Result<()> {
+        let mut table = vec![
+            join_cells(["SUBSCRIPTION", "STATE"], COUNT_COLUMNS),
+            join_cells([UNDISPATCHED, "-"], count_cells(&breakdown.undispatched)),
         ];
-        let to_cells = |(topic, counts): (Option<&str>, &Counts)| {
-            // `waiting` counts both scheduled and retrying events. Subtract the retrying ones,
-            // which have a separate column.
-            let scheduled = counts.waiting.saturating_sub(counts.retrying);
-            [
-                topic.map_or_else(|| "(all)".to_owned(), sanitize),
-                counts.pending.to_string(),
-                counts
-                    .oldest_pending_age
-                    .map_or_else(|| "-".to_owned(), format_duration),
-                counts.leased.to_string(),
-                scheduled.to_string(),
-                counts.retrying.to_string(),
-                counts.held_back.to_string(),
-                counts.dead_lettered.to_string(),
-            ]
-        };
-        self.print_table(header, rows.into_iter().map(to_cells))
+        for (subscription, counts) in &breakdown.subscriptions {
+            let name = sanitize(&subscription.name);
+            let labels = [name.as_str(), subscription_state(subscription)];
+            table.push(join_cells(labels, count_cells(counts)));
+        }
+        self.print_line("")?;
+        self.print_rows(&table)
+    }
+
+    pub(crate) fn print_subscriptions(
+        &self,
+        subscriptions: &[SubscriptionStatus],
+    ) -> io::Result<()> {
+        if self.json {
+            for subscription in subscriptions {
+                self.print_json(&SubscriptionLine::new(subscription))?;
+            }
+        } else {
+            let header = [
+                "NAME",
+                "STATE",
+                "PENDING",
+                "LAG",
+                "DEAD-LETTERS",
+                "LAST-SERVED",
+                "TOPICS",
+            ];
+            let to_cells = |subscription: &SubscriptionStatus| {
+                [
+                    sanitize(&subscription.name),
+                    subscription_state(subscription).to_owned(),
+                    subscription.pending.to_string(),
+                    subscription
+                        .lag
+                        .map_or_else(|| "-".to_owned(), format_duration),
+                    subscription.dead_lettered.to_string(),
+                    subscription
+                        .served_at
+                        .map_or_else(|| "-".to_owned(), format_time),
+                    sanitize(&subscription.topics.join(", ")),
+                ]
+            };
+            self.print_table(header, subscriptions.iter().map(to_cells))?;
+        }
+        warn_about_unserved(subscriptions.iter());
+        Ok(())
     }
 
     /// Prints an audit log's counts: a row for each topic if `by_topic` is set, and then the total.
@@ -154,18 +220,19 @@ impl Output {
     }
 
     /// Returns the status as it is printed with `--json`.
-    fn json_status(&self, status: Status) -> String {
-        if self.is_audit_log {
-            AUDIT_LOG_EVENT_STATUS.to_owned()
+    fn json_status(&self, status: Status, is_dispatched: bool) -> String {
+        if self.is_audit_log || is_dispatched {
+            self.text_status(status, is_dispatched).to_owned()
         } else {
             status.to_string()
         }
     }
 
     /// Returns the status as it is printed without `--json`.
-    fn text_status(&self, status: Status) -> &'static str {
+    fn text_status(&self, status: Status, is_dispatched: bool) -> &'static str {
         match status {
             _ if self.is_audit_log => AUDIT_LOG_EVENT_STATUS,
+            _ if is_dispatched => DISPATCHED_STATUS,
             Status::Published => "delivered",
             Status::DeadLettered => "dead letter",
             Status::Pending => "pending",
@@ -174,9 +241,15 @@ impl Output {
 
     /// Prints one line of `tail`. `with_payload` affects only the JSON form. The text form includes
     /// the payload whenever `event` has one.
-    pub(crate) fn print_event(&self, event: &ListedEvent, with_payload: bool) -> io::Result<()> {
+    pub(crate) fn print_event(
+        &self,
+        event: &ListedEvent,
+        with_payload: bool,
+        has_subscriptions: bool,
+    ) -> io::Result<()> {
+        let is_dispatched = has_subscriptions && event.status == Status::Published;
         if self.json {
-            let status = self.json_status(event.status);
+            let status = self.json_status(event.status, is_dispatched);
             return self.print_json(&EventLine::new(event, status, with_payload));
         }
         let mut text = format!(
@@ -184,7 +257,7 @@ impl Output {
             format_time(event.created_at),
             event.sequence,
             event.id,
-            self.text_status(event.status),
+            self.text_status(event.status, is_dispatched),
             sanitize(&event.topic)
         );
         if let Some(key) = &event.ordering_key {
@@ -197,10 +270,16 @@ impl Output {
     }
 
     /// Prints a list of dead letters, without their payloads.
-    pub(crate) fn print_dead_letters(&self, dead_letters: &[DeadLetter]) -> io::Result<()> {
+    pub(crate) fn print_dead_letters(
+        &self,
+        dead_letters: &[InQueue<DeadLetter>],
+    ) -> io::Result<()> {
         if self.json {
-            for dead_letter in dead_letters {
-                self.print_json(&DeadLetterLine::without_body(dead_letter))?;
+            for (subscription, dead_letter) in dead_letters {
+                self.print_json(&DeadLetterLine::without_body(
+                    dead_letter,
+                    subscription.as_deref(),
+                ))?;
             }
             return Ok(());
         }
@@ -223,42 +302,79 @@ impl Output {
                 truncate(&sanitize_error(last_error)),
             ]
         };
-        self.print_table(header, dead_letters.iter().map(to_cells))
+        let rows = dead_letters
+            .iter()
+            .map(|(subscription, dead_letter)| (subscription.as_deref(), to_cells(dead_letter)));
+        self.print_table_with_subscriptions(header, rows.collect(), UNDISPATCHED)
     }
 
     /// Prints one dead letter in full, including its payload.
-    pub(crate) fn print_dead_letter(&self, dead_letter: &outbox::Model) -> io::Result<()> {
+    pub(crate) fn print_dead_letter(
+        &self,
+        dead_letter: &outbox::Model,
+        subscription: Option<&str>,
+    ) -> io::Result<()> {
         if self.json {
-            return self.print_json(&DeadLetterLine::with_body(dead_letter));
+            return self.print_json(&DeadLetterLine::with_body(dead_letter, subscription));
         }
         let failed_at = dead_letter
             .dead_lettered_at
             .map_or_else(|| "-".to_owned(), format_time);
-        let extra_fields = [
-            ("Failed at", failed_at),
-            ("Blocks key", describe_key_blocking(dead_letter)),
-        ];
-        self.print_event_fields(dead_letter, &extra_fields)
+        let mut extra_fields = Vec::from_iter(subscription.map(subscription_field));
+        extra_fields.push(("Failed at", failed_at));
+        extra_fields.push(("Blocks key", describe_key_blocking(dead_letter)));
+        self.print_event_fields(dead_letter, &extra_fields, true)
     }
 
     /// Prints one event in full, with its failed attempts and the reason why it is undelivered.
-    pub(crate) fn print_shown_event(&self, shown: &ShownEvent) -> io::Result<()> {
+    pub(crate) fn print_shown_event(&self, report: &EventReport) -> io::Result<()> {
+        let shown = &report.shown;
+        let is_dispatched = matches!(report.stage, Stage::Dispatched(_));
         if self.json {
-            let status = self.json_status(shown.status);
-            return self.print_json(&ShownEventLine::new(shown, status));
+            let status = self.json_status(shown.status, is_dispatched);
+            return self.print_json(&ShownEventLine::new(report, status));
         }
         let event = &shown.event;
-        let mut extra_fields = vec![("Status", self.text_status(shown.status).to_owned())];
+        let subscription = report.subscription();
+        let mut extra_fields = Vec::from_iter(subscription.map(subscription_field));
+        extra_fields.push((
+            "Status",
+            self.text_status(shown.status, is_dispatched).to_owned(),
+        ));
         if let Some(published_at) = event.published_at {
-            extra_fields.push(("Delivered at", format_time(published_at)));
+            let label = if is_dispatched {
+                "Dispatched at"
+            } else {
+                "Delivered at"
+            };
+            extra_fields.push((label, format_time(published_at)));
+        }
+        if let Stage::Dispatched(states) = &report.stage {
+            for (state, waits_for) in states {
+                let description = self.describe_state(event.id, state, waits_for.as_ref());
+                extra_fields.push(("Subscription", description));
+            }
+            if states.is_empty() {
+                extra_fields.push(("Subscriptions", "none".to_owned()));
+            }
         }
         if let Some(failed_at) = event.dead_lettered_at {
             extra_fields.push(("Failed at", format_time(failed_at)));
             extra_fields.push(("Blocks key", describe_key_blocking(event)));
         }
-        if let Some(waits_for) = &shown.waits_for {
+        if matches!(report.stage, Stage::Undispatched) {
+            let reason = "waiting for a relay to dispatch it; if this lasts, check that a relay \
+                          with subscriptions is running";
+            extra_fields.push(("Reason", reason.to_owned()));
+        } else if let Some(waits_for) = &shown.waits_for {
             let last_error = event.last_error.as_deref();
-            let reason = explain_wait(waits_for, event.id, event.attempts, last_error);
+            let reason = explain_wait(
+                waits_for,
+                event.id,
+                event.attempts,
+                last_error,
+                subscription,
+            );
             extra_fields.push(("Reason", reason));
         }
         if let Some(WaitsFor::Earlier {
@@ -268,7 +384,13 @@ impl Output {
         }) = &shown.waits_for
         {
             let last_error = blocker.last_error.as_deref();
-            let reason = explain_wait(waits_for, blocker.id, blocker.attempts, last_error);
+            let reason = explain_wait(
+                waits_for,
+                blocker.id,
+                blocker.attempts,
+                last_error,
+                subscription,
+            );
             extra_fields.push(("Blocking event", reason));
         }
         for attempt in &shown.failed_attempts {
@@ -281,7 +403,36 @@ impl Output {
             );
             extra_fields.push(("Failed attempt", description));
         }
-        self.print_event_fields(event, &extra_fields)
+        // An audit log's events are never delivered, and each subscription has its own attempts.
+        self.print_event_fields(event, &extra_fields, !self.is_audit_log && !is_dispatched)
+    }
+
+    /// Describes the state of the event `id` in one subscription, on one line.
+    fn describe_state(
+        &self,
+        id: Uuid,
+        state: &EventInSubscription,
+        waits_for: Option<&WaitsFor>,
+    ) -> String {
+        let name = sanitize(&state.subscription);
+        if let Some(published_at) = state.published_at {
+            return format!("{name}: delivered at {}", format_time(published_at));
+        }
+        let last_error = state.last_error.as_deref();
+        let subscription = Some(state.subscription.as_str());
+        let reason = match waits_for {
+            Some(waits_for) => {
+                explain_wait(waits_for, id, state.attempts, last_error, subscription)
+            }
+            None => self.text_status(state.status, false).to_owned(),
+        };
+        match last_error {
+            Some(error) => format!(
+                "{name}: {reason} (last error: {})",
+                truncate(&sanitize_error(error))
+            ),
+            None => format!("{name}: {reason}"),
+        }
     }
 
     pub(crate) fn print_pauses(&self, pauses: &[TopicPause]) -> io::Result<()> {
@@ -305,10 +456,11 @@ impl Output {
                 truncate(&sanitize_or_dash(pause.reason.as_deref())),
             ]
         };
-        self.print_table(
-            ["TOPIC", "SINCE", "UNTIL", "OPERATOR", "REASON"],
-            pauses.iter().map(to_cells),
-        )
+        let header = ["TOPIC", "SINCE", "UNTIL", "OPERATOR", "REASON"];
+        let rows = pauses
+            .iter()
+            .map(|pause| (pause.subscription.as_deref(), to_cells(pause)));
+        self.print_table_with_subscriptions(header, rows.collect(), "(all)")
     }
 
     /// Prints an event as `Label: value` lines. `extra_fields` are printed after `Created at`.
@@ -316,6 +468,7 @@ impl Output {
         &self,
         event: &outbox::Model,
         extra_fields: &[(&str, String)],
+        with_attempts: bool,
     ) -> io::Result<()> {
         let mut fields = vec![
             ("ID", event.id.to_string()),
@@ -332,8 +485,7 @@ impl Output {
             ("Created at", format_time(event.created_at)),
         ];
         fields.extend_from_slice(extra_fields);
-        // Omit the attempts and the last error for an audit log, whose events are never delivered.
-        if !self.is_audit_log {
+        if with_attempts {
             let last_error = event.last_error.as_deref().unwrap_or("-");
             fields.push(("Attempts", event.attempts.to_string()));
             fields.push(("Last error", sanitize_error(last_error)));
@@ -354,8 +506,13 @@ impl Output {
         value: impl Serialize,
         message: &str,
     ) -> io::Result<()> {
+        self.print_either(&BTreeMap::from([(name, value)]), message)
+    }
+
+    /// Prints `object` with `--json`, and `message` otherwise.
+    pub(crate) fn print_either(&self, object: &impl Serialize, message: &str) -> io::Result<()> {
         if self.json {
-            return self.print_json(&BTreeMap::from([(name, value)]));
+            return self.print_json(object);
         }
         self.print_line(message)
     }
@@ -441,22 +598,88 @@ impl Output {
         header: [&str; N],
         rows: impl Iterator<Item = [String; N]>,
     ) -> io::Result<()> {
-        let rows: Vec<_> = std::iter::once(header.map(str::to_owned))
-            .chain(rows)
-            .collect();
-        let widths: [usize; N] = std::array::from_fn(|column| {
+        let rows = std::iter::once(header.map(str::to_owned)).chain(rows);
+        self.print_rows(&Vec::from_iter(rows.map(Vec::from)))
+    }
+
+    /// Like [`print_table`](Self::print_table), but starts with a column of subscription names if
+    /// any row has one. The other rows show `placeholder` there.
+    fn print_table_with_subscriptions<const N: usize>(
+        &self,
+        header: [&str; N],
+        rows: Vec<(Option<&str>, [String; N])>,
+        placeholder: &str,
+    ) -> io::Result<()> {
+        if rows.iter().all(|(name, _)| name.is_none()) {
+            return self.print_table(header, rows.into_iter().map(|(_, cells)| cells));
+        }
+        let mut table = vec![join_cells(["SUBSCRIPTION"], header)];
+        for (name, cells) in rows {
+            table.push(join_cells([sanitize(name.unwrap_or(placeholder))], cells));
+        }
+        self.print_rows(&table)
+    }
+
+    /// Prints rows of equal length in aligned columns.
+    fn print_rows(&self, rows: &[Vec<String>]) -> io::Result<()> {
+        let width_of = |column: usize| {
             let cell_widths = rows.iter().map(|row| row[column].chars().count());
             cell_widths.max().unwrap_or(0)
-        });
-        for row in &rows {
+        };
+        let columns = rows.first().map_or(0, Vec::len);
+        let widths: Vec<usize> = (0..columns).map(width_of).collect();
+        for row in rows {
             let cells: Vec<_> = row
                 .iter()
-                .zip(widths)
-                .map(|(cell, width)| format!("{cell:width$}"))
+                .zip(&widths)
+                .map(|(cell, &width)| format!("{cell:width$}"))
                 .collect();
             self.print_line(cells.join("  ").trim_end())?;
         }
         Ok(())
+    }
+}
+
+/// Returns a row with the cells of `first`, followed by those of `rest`.
+fn join_cells(
+    first: impl IntoIterator<Item = impl Into<String>>,
+    rest: impl IntoIterator<Item = impl Into<String>>,
+) -> Vec<String> {
+    let mut cells: Vec<String> = first.into_iter().map(Into::into).collect();
+    cells.extend(rest.into_iter().map(Into::<String>::into));
+    cells
+}
+
+/// Returns the cells under [`COUNT_COLUMNS`].
+fn count_cells(counts: &Counts) -> [String; 7] {
+    // `waiting` counts both scheduled and retrying events. Subtract the retrying ones, which have a
+    // separate column.
+    let scheduled = counts.waiting.saturating_sub(counts.retrying);
+    [
+        counts.pending.to_string(),
+        counts
+            .oldest_pending_age
+            .map_or_else(|| "-".to_owned(), format_duration),
+        counts.leased.to_string(),
+        scheduled.to_string(),
+        counts.retrying.to_string(),
+        counts.held_back.to_string(),
+        counts.dead_lettered.to_string(),
+    ]
+}
+
+fn subscription_field(name: &str) -> (&'static str, String) {
+    ("Subscription", sanitize(name))
+}
+
+/// Prints a warning for each of the `subscriptions` that no relay serves.
+fn warn_about_unserved<'a>(subscriptions: impl Iterator<Item = &'a SubscriptionStatus>) {
+    for subscription in subscriptions.filter(|subscription| subscription.is_unserved) {
+        write_stderr(&format!(
+            "warning: no relay serves the subscription `{}`, so its events accumulate; start a \
+             relay for it, or run `hare-outbox subscriptions remove`\n",
+            sanitize(&subscription.name)
+        ));
     }
 }
 

@@ -1,11 +1,12 @@
 //! The `replay` command, which reports its progress and its failed attempts on standard error.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use hare_seaorm::Error;
 use hare_seaorm::admin::{OutboxAdmin, receiver};
+use hare_seaorm::{Error, Receiver};
 use indicatif::ProgressBar;
 use tracing::field::Field;
 use tracing::{Event, Metadata, Subscriber, span};
@@ -25,7 +26,11 @@ pub(crate) async fn replay(
 ) -> Result<ReplayCounts, BoxError> {
     let url = options.to.as_str();
     let since = options.since.map(time_ago).transpose()?;
-    let delivery = receiver(url, options.destination.as_deref())?;
+    let mut delivery = receiver(url, options.destination.as_deref())?;
+    if let Some(names) = &options.forward_headers {
+        let filtered: Receiver = Receiver::new("default", delivery).forward_headers(names);
+        delivery = Arc::new(filtered);
+    }
     if let Err(problem) = delivery.check() {
         return Err(format!(
             "cannot replay: {}",

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use chrono::SecondsFormat;
 use hare_seaorm::__private::without_logins;
-use hare_seaorm::admin::TopicPause;
+use hare_seaorm::admin::{SubscriptionStatus, TopicPause};
 use sea_orm::prelude::DateTimeUtc;
 
 /// The number of characters that [`truncate`] keeps.
@@ -62,14 +62,14 @@ pub(crate) fn truncate(text: &str) -> String {
     }
 }
 
-/// Describes a pause on one line: `<topic> since <time> until <time>, by <operator> (<reason>)`.
-/// The parts that the pause does not have are omitted.
+/// Describes a pause on one line: `<topic> in subscription <name> since <time> until <time>, by
+/// <operator> (<reason>)`. The parts that the pause does not have are omitted.
 pub(crate) fn describe_pause(pause: &TopicPause) -> String {
-    let mut text = format!(
-        "{} since {}",
-        sanitize(&pause.topic),
-        format_time(pause.since)
-    );
+    let mut text = sanitize(&pause.topic);
+    if let Some(name) = &pause.subscription {
+        text += &format!(" in subscription {}", sanitize(name));
+    }
+    text += &format!(" since {}", format_time(pause.since));
     if pause.is_replay {
         text += " until a replay ends";
     } else if let Some(until) = pause.until {
@@ -84,11 +84,37 @@ pub(crate) fn describe_pause(pause: &TopicPause) -> String {
     text
 }
 
-/// Returns the shell command that resumes `topic`.
-pub(crate) fn resume_command(topic: &str) -> String {
+/// Returns whether relays serve a subscription, as one word. The `--json` output has it too.
+pub(crate) fn subscription_state(subscription: &SubscriptionStatus) -> &'static str {
+    if subscription.is_unserved {
+        "unserved"
+    } else if subscription.served_at.is_none() {
+        "new"
+    } else if !subscription.is_started {
+        "starting"
+    } else {
+        "served"
+    }
+}
+
+/// Returns the shell command that resumes `topic`, in `subscription` or in the whole outbox.
+pub(crate) fn resume_command(topic: &str, subscription: Option<&str>) -> String {
+    let flag = subscription_flag(subscription);
     let end_of_flags = if topic.starts_with('-') { "-- " } else { "" };
-    let quoted = sanitize(topic).replace('\'', r"'\''");
-    format!("hare-outbox resume {end_of_flags}'{quoted}'")
+    format!("hare-outbox resume{flag} {end_of_flags}{}", quote(topic))
+}
+
+/// Returns the option that selects `subscription`, with a leading space. It is empty for `None`.
+pub(crate) fn subscription_flag(subscription: Option<&str>) -> String {
+    subscription.map_or_else(String::new, |name| {
+        let separator = if name.starts_with('-') { '=' } else { ' ' };
+        format!(" --subscription{separator}{}", quote(name))
+    })
+}
+
+/// Quotes `text` as one argument for a POSIX shell.
+fn quote(text: &str) -> String {
+    format!("'{}'", sanitize(text).replace('\'', r"'\''"))
 }
 
 #[cfg(test)]
@@ -100,6 +126,14 @@ mod tests {
         let text = |seconds| format_duration(Duration::from_secs(seconds));
         assert_eq!([text(0), text(59), text(61)], ["0s", "59s", "1m 1s"]);
         assert_eq!([text(3 * 3600 + 120), text(90_000)], ["3h 2m", "1d 1h"]);
+    }
+
+    #[test]
+    fn a_suggested_command_quotes_its_subscription() {
+        assert_eq!(
+            resume_command("-a", Some("-it's")),
+            r"hare-outbox resume --subscription='-it'\''s' -- '-a'"
+        );
     }
 
     #[test]

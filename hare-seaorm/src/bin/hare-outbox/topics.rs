@@ -1,4 +1,4 @@
-//! Warnings and suggestions for mistyped topics.
+//! Matches topic patterns, and suggests corrections for mistyped ones.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -11,13 +11,21 @@ const MAX_LISTED_TOPICS: usize = 20;
 /// The maximum number of typos in a topic for which a correction is suggested.
 const MAX_TYPOS: usize = 2;
 
-/// Returns a warning with a hint if `pattern` matches none of the `known` topics.
-pub(crate) fn unknown_topic_warning(pattern: &str, known: &BTreeSet<String>) -> Option<String> {
-    let is_match = |topic: &String| match pattern.strip_suffix('*') {
+/// Returns whether `topic` matches one of the `patterns`.
+pub(crate) fn matches_any(patterns: &[String], topic: &str) -> bool {
+    patterns.iter().any(|pattern| is_match(pattern, topic))
+}
+
+fn is_match(pattern: &str, topic: &str) -> bool {
+    match pattern.strip_suffix('*') {
         Some(prefix) => topic.starts_with(prefix),
         None => topic == pattern,
-    };
-    if known.iter().any(is_match) {
+    }
+}
+
+/// Returns a warning with a hint if `pattern` matches none of the `known` topics.
+pub(crate) fn unknown_topic_warning(pattern: &str, known: &BTreeSet<String>) -> Option<String> {
+    if known.iter().any(|topic| is_match(pattern, topic)) {
         return None;
     }
     let mut warning = format!(

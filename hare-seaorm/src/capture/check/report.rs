@@ -45,14 +45,14 @@ impl Report {
 
     /// Adds a problem unless it is already listed. Two entities with the same label and table
     /// produce identical messages.
-    pub(super) fn add_problem(&mut self, problem: String) {
+    pub(crate) fn add_problem(&mut self, problem: String) {
         if !self.problems.contains(&problem) {
             self.problems.push(problem);
         }
     }
 
     /// Adds a warning unless it is already listed.
-    pub(super) fn add_warning(&mut self, warning: String) {
+    pub(crate) fn add_warning(&mut self, warning: String) {
         if !self.warnings.contains(&warning) {
             self.warnings.push(warning);
         }

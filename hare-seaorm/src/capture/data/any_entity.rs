@@ -16,6 +16,7 @@ use super::key::{Key, stored_form};
 use super::operation::Operations;
 use super::operation_format::OperationFormat;
 use super::options::{Code, EnvelopeForm, OnPool, Payload, Piece, Strategy};
+use super::outbox_column::OutboxColumn;
 use super::table_name::TableName;
 use super::typed_entity::{ChangeCallback, TypedEntity};
 use crate::error::ConfigError;
@@ -40,6 +41,12 @@ pub struct AnyEntity {
     pub(crate) model_indexes: Vec<usize>,
     /// The indexes in `columns` of the [image columns](Self::image_columns).
     pub(crate) image_indexes: Vec<usize>,
+    /// The indexes in `columns` of the [compared columns](Self::compared_columns). `None` unless
+    /// the entity sets `skip_unchanged`.
+    pub(crate) compared_indexes: Option<Vec<usize>>,
+    /// The outbox's custom columns that are copied from the row, sorted by name. Each has the index
+    /// of its source in `columns`.
+    pub(crate) copied_columns: Vec<(OutboxColumn, usize)>,
     /// Whether the primary key is declared as auto-increment.
     pub(crate) generates_keys: bool,
 
@@ -96,6 +103,65 @@ impl AnyEntity {
     /// The columns are in output order.
     pub(crate) fn image_columns(&self) -> impl Iterator<Item = &Column> + Clone {
         self.image_indexes.iter().map(|index| &self.columns[*index])
+    }
+
+    /// Returns true if events contain rows, and not only their primary keys.
+    pub(crate) fn has_images(&self) -> bool {
+        self.payload != Payload::Keys
+    }
+
+    /// Returns true if the entity sets `skip_unchanged`.
+    pub(crate) fn skips_unchanged(&self) -> bool {
+        self.compared_indexes.is_some()
+    }
+
+    /// Returns the columns of which an update must change one to get an event in the outbox. They
+    /// include the primary key. Empty unless the entity sets `skip_unchanged`.
+    pub(crate) fn compared_columns(&self) -> impl Iterator<Item = &Column> + Clone {
+        let indexes = self.compared_indexes.as_deref().unwrap_or_default();
+        indexes.iter().map(|index| &self.columns[*index])
+    }
+
+    /// Returns the columns of which an update must change one to get an event in any table. Empty
+    /// unless the entity sets `skip_unchanged`.
+    ///
+    /// `hare_history` records a change of any model column, even one that events omit. An undo
+    /// relies on that to detect a later write.
+    pub(crate) fn tracked_columns(&self) -> impl Iterator<Item = &Column> + Clone {
+        let indexes: &[usize] = match &self.compared_indexes {
+            None => &[],
+            Some(_) if self.history.is_some() => &self.model_indexes,
+            Some(compared) => compared,
+        };
+        indexes.iter().map(|index| &self.columns[*index])
+    }
+
+    /// Returns true if `column` is one of the [tracked columns](Self::tracked_columns).
+    pub(crate) fn is_tracked(&self, column: &Column) -> bool {
+        self.tracked_columns()
+            .any(|tracked| tracked.name == column.name)
+    }
+
+    /// Returns true if `skip_unchanged` lets `column` change without an event in any table.
+    pub(crate) fn may_change_unrecorded(&self, column: &Column) -> bool {
+        self.skips_unchanged() && !self.is_tracked(column)
+    }
+
+    /// Returns each outbox column that is copied from the row, together with its source.
+    pub(crate) fn outbox_columns(&self) -> impl Iterator<Item = (&OutboxColumn, &Column)> {
+        self.copied_columns
+            .iter()
+            .map(|(column, source)| (column, &self.columns[*source]))
+    }
+
+    /// Returns true if building events needs more of a row than its primary key.
+    pub(crate) fn needs_row_values(&self) -> bool {
+        self.payload != Payload::Keys || self.skips_unchanged() || !self.copied_columns.is_empty()
+    }
+
+    /// Returns true if an update needs each row's old values, for its event or for a comparison.
+    pub(crate) fn needs_old_rows(&self) -> bool {
+        self.payload == Payload::BeforeAndAfter || self.skips_unchanged()
     }
 
     /// Returns the field names of the model columns that satisfy `predicate`.

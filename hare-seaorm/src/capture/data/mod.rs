@@ -11,6 +11,7 @@ pub(crate) mod key;
 pub(crate) mod operation;
 pub(crate) mod operation_format;
 pub(crate) mod options;
+pub(crate) mod outbox_column;
 pub(crate) mod row;
 pub(crate) mod row_change;
 pub(crate) mod table_name;

@@ -8,6 +8,7 @@ use super::operation::Operation;
 use super::options::Payload;
 use super::row::Row;
 use super::typed_entity::{AnyChange, ChangeParts};
+use crate::event::topics::TopicFilter;
 
 /// The insert, update or delete of one row.
 ///
@@ -23,6 +24,9 @@ pub(crate) struct RowChange<'a> {
     pub(crate) before: Option<&'a Row>,
     /// The after image. `None` for a delete, or if only the key was read.
     pub(crate) after: Option<&'a Row>,
+    /// The row before an update, which `skip_unchanged` compares with `after`. Unlike `before`, it
+    /// never appears in an event. `None` if it was not read.
+    pub(crate) old_row: Option<&'a Row>,
     /// The backfill's options, if a backfill emits this event for an existing row. `None` if the
     /// row was actually written.
     pub(crate) snapshot: Option<&'a Snapshot>,
@@ -33,6 +37,17 @@ pub(crate) struct RowChange<'a> {
 pub(crate) struct Snapshot {
     /// Overrides the entity's topic.
     pub(crate) topic: Option<String>,
+    /// The only subscription that receives the events, if the backfill is for one. Such events are
+    /// not copied to `hare_history`.
+    pub(crate) recipient: Option<Recipient>,
+}
+
+/// The subscription that a backfill is for.
+#[derive(Debug)]
+pub(crate) struct Recipient {
+    pub(crate) subscription_id: i64,
+    /// A row whose snapshot has another topic gets no event.
+    pub(crate) topics: TopicFilter,
 }
 
 impl<'a> RowChange<'a> {
@@ -53,6 +68,7 @@ impl<'a> RowChange<'a> {
             changed: None,
             before: None,
             after: None,
+            old_row: None,
             snapshot: None,
         }
     }
@@ -85,6 +101,13 @@ impl<'a> RowChange<'a> {
             after: (operation != Operation::Delete).then_some(row),
             ..Self::inserted(row)
         }
+    }
+
+    /// Sets the row as it was before this update. It also becomes the before image, if the entity's
+    /// events have one.
+    pub(crate) fn set_old_row(&mut self, row: Option<&'a Row>) {
+        self.old_row = row;
+        self.before = row.filter(|_| self.entity.payload == Payload::BeforeAndAfter);
     }
 
     /// Returns the `CapturedChange` that the entity's callbacks receive.

@@ -62,7 +62,11 @@ impl<E: CapturedEntity> CapturedChange<E> {
             changed: self.changed.clone(),
             before,
             after,
-            snapshot: self.is_snapshot.then_some(&Snapshot { topic: None }),
+            old_row: None,
+            snapshot: self.is_snapshot.then_some(&Snapshot {
+                topic: None,
+                recipient: None,
+            }),
         }
     }
 

@@ -1,8 +1,9 @@
 //! Functions that the derive's generated code calls to build and run an entity's declaration.
 
-use sea_orm::{EntityTrait, PrimaryKeyToColumn};
+use sea_orm::{ColumnTrait, EntityTrait, IdenStatic, PrimaryKeyToColumn};
 use serde::Serialize;
 
+use crate::capture::data::outbox_column::OutboxColumn;
 use crate::error::{ConfigError, Error};
 use crate::json::{JsonText, to_document};
 
@@ -37,6 +38,35 @@ pub fn sensitive_key<E: EntityTrait>(
         E::default().table_name()
     )))
 }
+
+/// Describes an entry of `outbox_columns`, which copies `source` to the column `target` of the
+/// outbox `O`.
+///
+/// `S` is the type of the source's field. `_target_field` is never called. It gives the compiler
+/// the type `T` of the target's field, so that a mismatch is a compile error.
+pub fn outbox_column<O: EntityTrait, S: FitsOutboxColumn<T>, T>(
+    source: impl IdenStatic,
+    target: O::Column,
+    _target_field: fn(&O::Model) -> &T,
+) -> OutboxColumn {
+    OutboxColumn {
+        name: target.as_str(),
+        source: source.as_str(),
+        save_as: Box::new(move |value| target.save_as(value)),
+    }
+}
+
+/// A field type whose values can be copied to an outbox field of the type `T`.
+#[diagnostic::on_unimplemented(
+    message = "a field of type `{Self}` cannot be copied to an outbox column of type `{T}`",
+    label = "the types of the two fields differ",
+    note = "give the outbox's field the same type as the entity's field, or an `Option` of it"
+)]
+pub trait FitsOutboxColumn<T> {}
+
+impl<T> FitsOutboxColumn<T> for T {}
+
+impl<T> FitsOutboxColumn<Option<T>> for T {}
 
 /// Serialises the value that the `json_with` function of `field` returned.
 ///

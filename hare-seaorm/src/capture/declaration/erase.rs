@@ -2,6 +2,7 @@
 
 use std::any::TypeId;
 use std::marker::PhantomData;
+use std::mem::take;
 
 use itertools::Itertools;
 use sea_orm::sea_query::{Expr, IntoValueTuple};
@@ -35,27 +36,38 @@ impl AnyEntity {
     /// here would create a cycle: `H` is defined in the `history` module, which depends on
     /// `capture`.
     pub fn of<E: CapturedEntity, H: OutboxEntity>() -> Self {
-        let declaration = E::declaration();
+        let mut declaration = E::declaration();
         let outbox = AnyOutbox::of::<E::Outbox>();
-        let has_history_copies = declaration.history
-            && declaration.code != Code::Sink
-            && outbox.table != TableName::of::<H>();
+        let has_sink = declaration.code == Code::Sink;
+        let is_history_only = !has_sink && outbox.table == TableName::of::<H>();
+        let has_history_copies = declaration.history && !has_sink && !is_history_only;
         let columns: Vec<Column> = E::Column::iter()
             .map(|column| Column::of(column, &declaration))
             .collect();
-        let index_of = |column: E::Column| {
-            columns
-                .iter()
-                .position(|candidate| candidate.name == column.as_str())
-        };
-        let indexes_of = |fields: &[(&str, E::Column)]| {
+        let index_of = |name: &str| columns.iter().position(|column| column.name == name);
+        let indexes_of = |fields: &[(&str, E::Column)]| -> Vec<usize> {
             fields
                 .iter()
-                .filter_map(|(_, column)| index_of(*column))
+                .filter_map(|(_, column)| index_of(column.as_str()))
                 .collect()
         };
-        let key_indexes = E::PrimaryKey::iter()
-            .filter_map(|key| index_of(key.into_column()))
+        let key_indexes: Vec<usize> = E::PrimaryKey::iter()
+            .filter_map(|key| index_of(key.into_column().as_str()))
+            .collect();
+        let compared_indexes: Option<Vec<usize>> = declaration.compared.map(|compared| {
+            // `hare_history` records a change of any column, even if it is the entity's outbox.
+            let fields = if is_history_only {
+                declaration.stored
+            } else {
+                compared
+            };
+            let key = key_indexes.iter().copied();
+            key.chain(indexes_of(fields)).unique().collect()
+        });
+        let copied_columns = take(&mut declaration.outbox_columns)
+            .into_iter()
+            .filter_map(|column| index_of(column.source).map(|source| (column, source)))
+            .sorted_by_key(|(column, _)| column.name)
             .collect();
         let module = std::any::type_name::<E>();
         Self {
@@ -68,6 +80,8 @@ impl AnyEntity {
             key_indexes,
             model_indexes: indexes_of(declaration.stored),
             image_indexes: indexes_of(declaration.held),
+            compared_indexes,
+            copied_columns,
             generates_keys: E::PrimaryKey::auto_increment(),
             label: declaration.label(),
             former_labels: declaration.former_labels(),

@@ -150,7 +150,8 @@ impl<O: OutboxEntity> Extension<O> {
     ///
     /// The value must have the type of the column's field, except that an integer may have a
     /// different width. Setting the same column again replaces the value. A column that you do not
-    /// set gets its default, or `NULL`.
+    /// set gets its value from `outbox_columns` if that option lists it. Otherwise it gets its
+    /// default, or `NULL`.
     ///
     /// The write fails with [`Error::Validation`] if `column` is a built-in column or `value` has
     /// the wrong type.

@@ -21,13 +21,14 @@ use sea_orm::{ConnectionTrait, DbErr, EntityTrait};
 
 use self::captured_change::CapturedChange;
 pub use self::derive_support::{
-    json_form, name_of_module, ordering_key_of, sensitive_key, topic_of,
+    json_form, name_of_module, ordering_key_of, outbox_column, sensitive_key, topic_of,
 };
 use self::extension::Extension;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::{Operation, Operations};
 use crate::capture::data::operation_format::OperationFormat;
 use crate::capture::data::options::{Code, EnvelopeForm, OnPool, Payload, Piece, Strategy};
+use crate::capture::data::outbox_column::OutboxColumn;
 use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::value_kind::ValueKind;
@@ -167,6 +168,11 @@ pub struct Declaration<E: EntityTrait> {
     pub held: &'static [(&'static str, E::Column)],
     /// The functions that replace the default JSON encoding of fields in `held`, by field name.
     pub json_with: &'static [(&'static str, JsonForm<E>)],
+    /// The field name and column of each field that `skip_unchanged` compares in addition to the
+    /// primary key, or `None` if every update produces an event.
+    pub compared: Option<&'static [(&'static str, E::Column)]>,
+    /// The outbox's custom columns that are copied from the row.
+    pub outbox_columns: Vec<OutboxColumn>,
     /// An error in the options that the derive could not detect at compile time. If present,
     /// captured writes fail with this error.
     pub refusal: Option<ConfigError>,

@@ -15,7 +15,7 @@ use crate::outbox::OutboxEntity;
 ///
 /// Select a profile with `#[hare(capture(profile = Shop))]`. An option that is set on the entity
 /// overrides the profile. `fields`, `exclude`, `sensitive`, `name`, `renamed_from`,
-/// `removed_fields` and `sink` can only be set on the entity.
+/// `removed_fields`, `outbox_columns` and `sink` can only be set on the entity.
 ///
 /// The profile type must be at least as visible as the entities that use it. Otherwise, compilation
 /// fails with E0446.
@@ -120,6 +120,12 @@ pub trait CaptureProfile {
     ///
     /// It has no effect on an entity that has a `sink`, or whose outbox is `hare_history`.
     const HISTORY: bool = false;
+
+    /// Whether an update that changes no captured column produces no event. The default is `false`.
+    ///
+    /// To ignore columns such as `updated_at`, set `skip_unchanged(ignore(updated_at))` on the
+    /// entity.
+    const SKIP_UNCHANGED: bool = false;
 }
 
 /// Functions that customise the events of every entity that uses a [`CaptureProfile`].

@@ -12,10 +12,12 @@
 //! the callback rolls the write back. This holds because [`write_events`] is called inside the
 //! write's transaction or savepoint. Tested in `tests/it/capture/extension.rs`.
 
+use std::collections::BTreeMap;
 use std::mem::take;
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
+use serde_json::value::{RawValue, to_raw_value};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_outbox::AnyOutbox;
@@ -24,8 +26,10 @@ use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::typed_entity::AnyChange;
 use crate::capture::event::draft::Draft;
+use crate::capture::event::unchanged::Recording;
 use crate::connection::{CallbackConn, Conn, Kind, RollbackReason};
 use crate::error::Error;
+use crate::event::subscription::{BACKFILL_HEADER, backfill_address};
 use crate::logs::Chain;
 use crate::outbox::{Headers, check_key, reject_nul_in};
 use crate::store::insert::NewEvent;
@@ -52,6 +56,10 @@ pub(crate) struct EventBatch {
     events: Vec<NewEvent>,
     /// The ordering key of each event's copy in `hare_history`. Empty if there are no copies.
     history_keys: Vec<String>,
+    /// The positions of the events that go only to `hare_history`, in ascending order.
+    history_only: Vec<usize>,
+    /// The only subscription that receives the events, if they belong to its backfill.
+    recipient_id: Option<i64>,
 }
 
 impl EventBatch {
@@ -63,6 +71,8 @@ impl EventBatch {
             headers: Headers::default(),
             events: Vec::new(),
             history_keys: Vec::new(),
+            history_only: Vec::new(),
+            recipient_id: None,
         }
     }
 
@@ -117,7 +127,8 @@ impl EventBatch {
     }
 }
 
-/// Builds the events for `changes`, in order and all with the same `occurred_at`.
+/// Builds the events for `changes`, in order and all with the same `occurred_at`. An update that
+/// `skip_unchanged` drops gets no event, and is not passed to the entity's functions.
 ///
 /// If the entity has an `extend` function, the events remain drafts until
 /// [`EventBatch::run_callback`] runs it. If the entity has a sink, the batch holds only the
@@ -146,16 +157,30 @@ pub(crate) fn build_events(
     batch.headers = context::headers();
     let headers = batch.headers.to_json();
     for change in changes {
+        match change.recording() {
+            Recording::Everywhere => {}
+            Recording::HistoryOnly => batch.history_only.push(batch.history_keys.len()),
+            Recording::Nowhere => continue,
+        }
         let captured_change = entity
             .has_callbacks()
             .then(|| change.to_captured_change(occurred_at));
-        let draft = || change.draft(occurred_at, &headers, captured_change.as_ref());
-        match entity.code {
-            Code::None => batch.events.push(draft()?.finish()?),
-            Code::Extend => batch.drafts.push(draft()?),
-            Code::Sink => {}
+        let recipient = change
+            .snapshot
+            .and_then(|snapshot| snapshot.recipient.as_ref());
+        batch.recipient_id = recipient.map(|recipient| recipient.subscription_id);
+        if entity.code != Code::Sink {
+            let draft = change.draft(occurred_at, &headers, captured_change.as_ref())?;
+            if recipient.is_some_and(|recipient| !recipient.topics.includes(&draft.event.topic)) {
+                continue;
+            }
+            if entity.code == Code::Extend {
+                batch.drafts.push(draft);
+            } else {
+                batch.events.push(draft.finish()?);
+            }
         }
-        if entity.history.is_some() {
+        if entity.history.is_some() && recipient.is_none() {
             batch.history_keys.push(change.history_ordering_key()?);
         }
         if entity.code != Code::None {
@@ -191,17 +216,32 @@ pub(crate) async fn write_events(
         entity,
         mut events,
         history_keys,
+        history_only,
+        recipient_id,
         ..
     } = batch;
     let mut signals = SignalBatch::default();
     if events.is_empty() {
         return Ok(signals);
     }
+    // This comes after `extend`, which can change an event's id and headers.
+    if let Some(subscription_id) = recipient_id {
+        for event in &mut events {
+            address_to(subscription_id, event).map_err(|error| DbErr::Json(error.to_string()))?;
+        }
+    }
     if conn.backend() == DbBackend::Postgres {
         reject_nul_characters(entity, &events)?;
     }
-    insert_events(conn, &entity.outbox, &events).await?;
-    if let Some(history) = &entity.history {
+    if history_only.is_empty() {
+        insert_events(conn, &entity.outbox, &events).await?;
+    } else {
+        let delivered: Vec<NewEvent> = without(events.iter(), &history_only).cloned().collect();
+        insert_events(conn, &entity.outbox, &delivered).await?;
+    }
+    if let Some(history) = &entity.history
+        && recipient_id.is_none()
+    {
         for (event, key) in events.iter_mut().zip(history_keys) {
             event.ordering_key = Some(key);
             // The history table does not have the extra columns of a custom outbox.
@@ -209,10 +249,30 @@ pub(crate) async fn write_events(
         }
         insert_events(conn, history, &events).await?;
     }
-    if let Some(wakeup) = (entity.outbox.wakeup)() {
-        signals.add(&wakeup, events.into_iter().map(|event| event.topic));
+    if history_only.len() < events.len()
+        && let Some(wakeup) = (entity.outbox.wakeup)()
+    {
+        let delivered = without(events.into_iter(), &history_only);
+        signals.add(&wakeup, delivered.map(|event| event.topic));
     }
     Ok(signals)
+}
+
+/// Sets the header that keeps `event` from every subscription except one.
+fn address_to(subscription_id: i64, event: &mut NewEvent) -> serde_json::Result<()> {
+    let mut headers: BTreeMap<String, Box<RawValue>> = serde_json::from_str(&event.headers)?;
+    let address = to_raw_value(&backfill_address(subscription_id, event.id))?;
+    headers.insert(BACKFILL_HEADER.to_owned(), address);
+    event.headers = serde_json::to_string(&headers)?;
+    Ok(())
+}
+
+/// Returns `items` without those at `positions`, which must be in ascending order.
+fn without<T>(items: impl Iterator<Item = T>, positions: &[usize]) -> impl Iterator<Item = T> {
+    items
+        .enumerate()
+        .filter(move |(position, _)| positions.binary_search(position).is_err())
+        .map(|(_, item)| item)
 }
 
 /// Inserts `events` in order, grouping consecutive events that can share a statement.

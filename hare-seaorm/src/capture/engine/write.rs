@@ -6,7 +6,6 @@ use sea_orm::sea_query::{
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, Value};
 
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Payload;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::sql::SqlFragment;
 use crate::connection::{Conn, DataStatement};
@@ -130,7 +129,7 @@ pub(crate) enum ResultMode {
 impl ResultMode {
     /// Returns true if the caller or the events of `entity` need whole rows, not just primary keys.
     pub(super) fn needs_whole_rows(self, entity: &AnyEntity) -> bool {
-        self == Self::Rows || entity.payload != Payload::Keys
+        self == Self::Rows || entity.needs_row_values()
     }
 }
 

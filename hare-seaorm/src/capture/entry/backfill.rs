@@ -117,12 +117,7 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 pub fn backfill<E: CapturedEntity>(db: &impl ConnectionTrait) -> Backfill<'_, E> {
     Backfill {
         conn: Conn::new(db),
-        condition: Condition::all(),
-        topic: None,
-        after: None,
-        batch_size: 1_000,
-        memory_budget: DEFAULT_MEMORY_BUDGET,
-        rows_per_second: None,
+        scan: TableScan::new(E::captured()),
         on_progress: Box::new(|_| {}),
     }
 }
@@ -133,21 +128,14 @@ type ProgressCallback<'c, E> = Box<dyn FnMut(&Progress<E>) + Send + 'c>;
 #[must_use = "a backfill does nothing unless you `.await` it"]
 pub struct Backfill<'c, E: CapturedEntity> {
     conn: Conn<'c>,
-    condition: Condition,
-    topic: Option<String>,
-    /// The key to resume after. `None` starts at the first row.
-    after: Option<Key>,
-    batch_size: usize,
-    memory_budget: usize,
-    /// `None` means no limit.
-    rows_per_second: Option<NonZeroU32>,
+    scan: TableScan,
     on_progress: ProgressCallback<'c, E>,
 }
 
 impl<'c, E: CapturedEntity> Backfill<'c, E> {
     /// Emits only the rows that match `condition`. Multiple filters are combined with `AND`.
     pub fn filter(mut self, condition: impl IntoCondition) -> Self {
-        self.condition = self.condition.add(condition.into_condition());
+        self.scan.condition = self.scan.condition.add(condition.into_condition());
         self
     }
 
@@ -155,7 +143,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     ///
     /// Use a separate topic to initialise one consumer without sending the events to the others.
     pub fn topic(mut self, topic: impl Into<String>) -> Self {
-        self.topic = Some(topic.into());
+        self.scan.snapshot.topic = Some(topic.into());
         self
     }
 
@@ -169,7 +157,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     /// - On MySQL and MariaDB, no row has the key's `ENUM` or `SET` value any more.
     #[doc(alias = "resume")]
     pub fn after(mut self, key: PrimaryKeyOf<E>) -> Self {
-        self.after = Some(key.into_value_tuple().into_iter().collect());
+        self.scan.after = Some(key.into_value_tuple().into_iter().collect());
         self
     }
 
@@ -179,7 +167,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     /// locked until it commits. It has fewer rows if it would exceed the
     /// [`memory_budget`](Self::memory_budget).
     pub fn batch_size(mut self, rows: usize) -> Self {
-        self.batch_size = rows.clamp(1, MAX_CHUNK_ROWS);
+        self.scan.batch_size = rows.clamp(1, MAX_CHUNK_ROWS);
         self
     }
 
@@ -202,7 +190,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     /// after it was measured.
     #[doc(alias = "max_bytes", alias = "memory limit")]
     pub fn memory_budget(mut self, bytes: usize) -> Self {
-        self.memory_budget = bytes;
+        self.scan.memory_budget = bytes;
         self
     }
 
@@ -212,7 +200,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     /// reduces the batch size to that limit.
     #[doc(alias = "throttle", alias = "rate limit")]
     pub fn rows_per_second(mut self, rows: u32) -> Self {
-        self.rows_per_second = NonZeroU32::new(rows);
+        self.scan.rows_per_second = NonZeroU32::new(rows);
         self
     }
 
@@ -223,21 +211,112 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
         self
     }
 
+    async fn run(self) -> Result<u64, DbErr> {
+        let mut on_progress = self.on_progress;
+        let mut on_batch = |rows: u64, last: Key| {
+            on_progress(&Progress {
+                rows,
+                last,
+                entity: PhantomData,
+            });
+        };
+        self.scan.run(self.conn, &mut on_batch).await
+    }
+}
+
+impl<'c, E: CapturedEntity> IntoFuture for Backfill<'c, E> {
+    type Output = Result<u64, DbErr>;
+    type IntoFuture = BoxFuture<'c, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(self.run())
+    }
+}
+
+impl<E: CapturedEntity> fmt::Debug for Backfill<'_, E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Backfill")
+            .field("entity", &E::captured().label)
+            .field("topic", &self.scan.snapshot.topic)
+            .finish_non_exhaustive()
+    }
+}
+
+/// The progress of a [`backfill`], passed to [`Backfill::on_progress`].
+#[derive_where(Debug)]
+pub struct Progress<E: EntityTrait> {
+    rows: u64,
+    #[derive_where(skip)]
+    last: Key,
+    #[derive_where(skip)]
+    entity: PhantomData<fn() -> E>,
+}
+
+impl<E: EntityTrait> Progress<E> {
+    /// Returns the number of rows that this run has emitted so far.
+    pub fn rows(&self) -> u64 {
+        self.rows
+    }
+
+    /// Returns the last primary key of the committed batch, in the database's sort order.
+    ///
+    /// Store it to resume the backfill with [`Backfill::after`].
+    pub fn last(&self) -> PrimaryKeyOf<E> {
+        FromValueTuple::from_value_tuple(value_tuple(self.last.to_vec()))
+    }
+}
+
+/// The backfill of one table, without the entity's Rust type.
+pub(super) struct TableScan {
+    entity: &'static AnyEntity,
+    condition: Condition,
+    pub(super) snapshot: Snapshot,
+    /// The key to resume after. `None` starts at the first row.
+    pub(super) after: Option<Key>,
+    batch_size: usize,
+    memory_budget: usize,
+    /// `None` means no limit.
+    rows_per_second: Option<NonZeroU32>,
+}
+
+impl TableScan {
+    /// Creates a scan of all rows, with the default options.
+    pub(super) fn new(entity: &'static AnyEntity) -> Self {
+        Self {
+            entity,
+            condition: Condition::all(),
+            snapshot: Snapshot::default(),
+            after: None,
+            batch_size: 1_000,
+            memory_budget: DEFAULT_MEMORY_BUDGET,
+            rows_per_second: None,
+        }
+    }
+
     /// Emits the rows, and returns their number. Reads one page of keys at a time, and splits each
     /// page into batches that fit in the memory budget.
     ///
+    /// After each committed batch, calls `on_batch` with the row count so far and the last key.
     /// On a mock connection, emits nothing and returns 0.
-    async fn run(mut self) -> Result<u64, DbErr> {
-        let conn = self.conn;
-        let entity = E::captured();
+    pub(super) async fn run(
+        self,
+        conn: Conn<'_>,
+        on_batch: &mut (dyn FnMut(u64, Key) + Send),
+    ) -> Result<u64, DbErr> {
+        let entity = self.entity;
         if conn.is_mock() {
             return Ok(0);
         }
-        check_preconditions(conn, entity, self.topic.as_deref(), self.memory_budget)?;
+        check_preconditions(
+            conn,
+            entity,
+            self.snapshot.topic.as_deref(),
+            self.memory_budget,
+        )?;
         let spec = Arc::new(BackfillSpec {
             entity,
             condition: self.condition,
-            snapshot: Snapshot { topic: self.topic },
+            snapshot: self.snapshot,
         });
         let rate_limit = self.rows_per_second.map(NonZeroU32::get);
         let page_size = match rate_limit {
@@ -269,11 +348,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
                 let rows =
                     emit_batch(conn, &spec, &pager, cursor.as_ref(), key_count, batch).await?;
                 total_rows += rows as u64;
-                (self.on_progress)(&Progress {
-                    rows: total_rows,
-                    last: last_key,
-                    entity: PhantomData,
-                });
+                on_batch(total_rows, last_key);
                 throttled_until = rate_limit.map(|rows_per_second| {
                     started_at + Duration::from_secs_f64(rows as f64 / f64::from(rows_per_second))
                 });
@@ -285,48 +360,6 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
             }
             cursor = page.end;
         }
-    }
-}
-
-impl<'c, E: CapturedEntity> IntoFuture for Backfill<'c, E> {
-    type Output = Result<u64, DbErr>;
-    type IntoFuture = BoxFuture<'c, Self::Output>;
-
-    fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.run())
-    }
-}
-
-impl<E: CapturedEntity> fmt::Debug for Backfill<'_, E> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Backfill")
-            .field("entity", &E::captured().label)
-            .field("topic", &self.topic)
-            .finish_non_exhaustive()
-    }
-}
-
-/// The progress of a [`backfill`], passed to [`Backfill::on_progress`].
-#[derive_where(Debug)]
-pub struct Progress<E: EntityTrait> {
-    rows: u64,
-    #[derive_where(skip)]
-    last: Key,
-    #[derive_where(skip)]
-    entity: PhantomData<fn() -> E>,
-}
-
-impl<E: EntityTrait> Progress<E> {
-    /// Returns the number of rows that this run has emitted so far.
-    pub fn rows(&self) -> u64 {
-        self.rows
-    }
-
-    /// Returns the last primary key of the committed batch, in the database's sort order.
-    ///
-    /// Store it to resume the backfill with [`Backfill::after`].
-    pub fn last(&self) -> PrimaryKeyOf<E> {
-        FromValueTuple::from_value_tuple(value_tuple(self.last.to_vec()))
     }
 }
 

@@ -9,6 +9,7 @@
 //! | `update_each` or `insert_select` | [`many`] |
 //! | Any sea-query statement on a `Connection` or `Transaction` | [`any_statement`] |
 //! | `backfill` | [`backfill`] |
+//! | `Start::Backfill` | [`subscription_backfill`] |
 
 mod any_statement;
 pub(super) mod backfill;
@@ -19,3 +20,4 @@ pub mod hooks;
 pub mod links;
 pub(super) mod many;
 pub mod methods;
+pub(crate) mod subscription_backfill;

@@ -13,7 +13,8 @@ impl Additions {
     /// not yet wrapped in a CloudEvent.
     ///
     /// The event's headers are replaced with `context_headers` plus the added headers. An added
-    /// header overrides a context header of the same name.
+    /// header overrides a context header of the same name. Likewise, a custom column overrides the
+    /// value that `outbox_columns` has copied from the row.
     ///
     /// # Errors
     /// Returns [`Error::Validation`] if the id or a custom column is invalid. If `reject_nul` is
@@ -33,7 +34,12 @@ impl Additions {
         let mut headers = context_headers.clone();
         headers.extend(&self.headers);
         event.headers = headers.to_json();
-        event.extra_values = self.custom_columns.into_values();
+        let added = self.custom_columns.into_values();
+        let values = &mut event.extra_values;
+        values.retain(|copied| added.iter().all(|value| value.column != copied.column));
+        values.extend(added);
+        // Events can share an INSERT only if they list their columns in the same order.
+        values.sort_unstable_by_key(|value| value.column);
         if self.envelope.is_empty() {
             return Ok(());
         }

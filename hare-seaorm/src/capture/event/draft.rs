@@ -59,6 +59,7 @@ impl RowChange<'_> {
             payload: self.envelope(occurred_at)?,
             headers: headers.to_owned(),
             ordering_key: self.ordering_key(captured_change)?,
+            extra_values: self.outbox_values()?,
             ..NewEvent::default()
         };
         let cloud_event = match self.entity.envelope {

@@ -7,4 +7,6 @@ pub(crate) mod cloud_events;
 pub(crate) mod draft;
 pub(crate) mod envelope;
 pub(crate) mod exact;
+mod outbox_columns;
 pub(crate) mod routing;
+pub(crate) mod unchanged;

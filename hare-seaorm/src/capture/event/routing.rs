@@ -78,7 +78,10 @@ impl RowChange<'_> {
     }
 
     /// Renders the entity's ordering key template, if any, as if the entity's label were `label`.
-    fn templated_ordering_key_for_label(&self, label: &str) -> Result<Option<String>, Error> {
+    pub(crate) fn templated_ordering_key_for_label(
+        &self,
+        label: &str,
+    ) -> Result<Option<String>, Error> {
         self.entity
             .ordering_key
             .as_deref()

@@ -7,7 +7,8 @@ use crate::admin::{TopicPause, WaitsFor};
 use crate::dashboard::format::{error_preview, pluralize, relative_time, truncated};
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::params::quote_if_needed;
-use crate::dashboard::view::View;
+use crate::dashboard::view::{Scope, View};
+use crate::dashboard::widgets::link_button;
 use crate::event::deferral::is_deferral;
 
 /// The facts about an undelivered event that [`explain_status`] needs.
@@ -70,8 +71,9 @@ pub(super) fn explain_status(
             relative_time(*lease_until, now)
         ),
         WaitsFor::Paused(pause) => html!(
-            "<p>This event's topic is paused. {}</p><div class=\"acts\">{}</div>",
+            "<p>This event's topic is paused. {}{}</p><div class=\"acts\">{}</div>",
             describe_pause(pause, now),
+            pause_scope_note(view, pause),
             resume_button(view, pause)
         ),
         WaitsFor::Earlier {
@@ -96,11 +98,49 @@ pub(super) fn explain_status(
                 explain_status(view, &blocking_event, now)
             )
         }
-        WaitsFor::Relay => html!(
-            "<p>This event is due and waiting for a relay to claim it. If it stays pending, check that a \
-             relay is running and that its <code>topics</code> include this topic.</p>"
-        ),
+        WaitsFor::Relay => match view.scope {
+            Scope::PlainOutbox => html!(
+                "<p>This event is due and waiting for a relay to claim it. If it stays pending, check that a \
+                 relay is running and that its <code>topics</code> include this topic.</p>"
+            ),
+            Scope::AllSubscriptions => html!(
+                "<p>This event is waiting to be dispatched to its subscriptions. If it stays pending, \
+                 check that a relay with subscriptions is running.</p>"
+            ),
+            Scope::Subscription(_) => html!(
+                "<p>This event is due and waiting for a relay to claim it. If it stays pending, check \
+                 on the <a href=\"{}\">subscription's overview</a> that a relay serves it and that it \
+                 has started.</p>",
+                view.link([])
+            ),
+        },
     }
+}
+
+/// Renders a note that the outbox's own lists end at the dispatch. Returns `None` for a
+/// subscription, and for an outbox that has none.
+pub(super) fn dispatch_note(view: &View<'_>) -> Option<Html> {
+    view.dispatches().then(|| {
+        html!(
+            "<p class=\"soft note\">This list covers events until they are dispatched. For deliveries, \
+             retries and dead letters, <a href=\"{}\">select a subscription</a>.</p>",
+            view.link([("show", "subscriptions")])
+        )
+    })
+}
+
+/// Returns true if a subscription is selected and `pause` is that of the whole outbox.
+pub(super) fn is_inherited(view: &View<'_>, pause: &TopicPause) -> bool {
+    view.subscription().is_some() && pause.subscription.is_none()
+}
+
+/// Returns a sentence to follow [`describe_pause`] if the pause applies to all subscriptions.
+pub(super) fn pause_scope_note(view: &View<'_>, pause: &TopicPause) -> Option<&'static str> {
+    if is_inherited(view, pause) {
+        return Some(" The pause applies to the whole outbox, so it cannot be resumed here.");
+    }
+    view.dispatches()
+        .then_some(" The pause applies to all subscriptions.")
 }
 
 /// Renders a sentence that says when the topic was paused, by whom, until when and why.
@@ -131,10 +171,15 @@ pub(super) fn describe_pause(pause: &TopicPause, now: DateTimeUtc) -> Html {
 }
 
 /// Renders the button that opens the confirmation page for resuming a topic. Returns `None` for a
-/// read-only user, or if the pause belongs to a replay.
+/// read-only user, or if the pause belongs to a replay. An [inherited](is_inherited) pause gets a
+/// link to the outbox's pauses instead.
 pub(super) fn resume_button(view: &View<'_>, pause: &TopicPause) -> Option<Html> {
     if pause.is_replay {
         return None;
+    }
+    if is_inherited(view, pause) {
+        let link = view.outbox_link([("show", "pauses")]);
+        return Some(link_button("View outbox pauses", &link));
     }
     view.action_button(
         "Resume\u{2026}",

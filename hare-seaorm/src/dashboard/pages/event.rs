@@ -1,5 +1,5 @@
-//! The detail page of one event: its delivery status, payload, timeline and headers, and the other
-//! events with its ordering key.
+//! The detail page of one event: its delivery status, subscriptions, payload, timeline and headers,
+//! and the other events with its ordering key.
 
 use axum::http::StatusCode;
 use chrono::Utc;
@@ -7,7 +7,8 @@ use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use super::delivery_status::{UndeliveredEvent, explain_status};
-use super::events::{event_row, status_chip};
+use super::event_subscriptions;
+use super::events::{dispatched_chip, event_row, status_chip};
 use crate::admin::logins::without_logins;
 use crate::admin::{ShownEvent, WaitsFor};
 use crate::dashboard::format::{
@@ -20,7 +21,7 @@ use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
 use crate::event::deferral::{has_been_postponed, is_deferral};
 use crate::outbox::{self, Status};
-use crate::store::search::SearchFilter;
+use crate::store::search::{SearchFilter, is_dispatched};
 
 /// The maximum number of events listed for the event's ordering key.
 const MAX_SAME_KEY_EVENTS: usize = 25;
@@ -38,23 +39,37 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         None => None,
     };
     let Some(shown) = shown else {
-        return Ok(view.error_page(
-            StatusCode::NOT_FOUND,
-            "Event not found",
-            "No event has this id. It may have been deleted by an operator or by cleanup.",
-        ));
+        let text = match view.subscription() {
+            Some(_) => {
+                "This subscription has no event with this id. The event may not have been dispatched \
+                 to it, or may have been deleted by an operator or by cleanup."
+            }
+            None => "No event has this id. It may have been deleted by an operator or by cleanup.",
+        };
+        return Ok(view.error_page(StatusCode::NOT_FOUND, "Event not found", text));
     };
     let event = &shown.event;
     let now = Utc::now();
     let same_key_events = same_key_section(view, event, now).await?;
+    let chip = if is_dispatched(event.leased_by.as_deref()) {
+        dispatched_chip()
+    } else {
+        status_chip(view, shown.status, is_retrying(&shown))
+    };
+    let is_undelivered = shown.waits_for.is_some()
+        || shown
+            .subscriptions
+            .iter()
+            .any(|state| state.status != Status::Published);
     let body = html!(
-        "<div id=\"event\"{}><div class=\"title\"><h1>{}</h1>{}</div>{}<div class=\"sides\"><div>{}</div><div>{}{}</div></div>{}</div>",
+        "<div id=\"event\"{}><div class=\"title\"><h1>{}</h1>{}</div>{}{}<div class=\"sides\"><div>{}</div><div>{}{}</div></div>{}</div>",
         // `data-live` makes the page refresh itself. Set it only for an undelivered event, whose
         // status can still change.
-        shown.waits_for.is_some().then(|| html!(" data-live")),
+        is_undelivered.then(|| html!(" data-live")),
         event.topic,
-        status_chip(view, shown.status, is_retrying(&shown)),
+        chip,
         status_section(view, &shown, now),
+        event_subscriptions::section(view, &shown, now),
         payload_section(event),
         timeline_section(&shown, now),
         metadata_sections(event),
@@ -198,7 +213,12 @@ fn timeline_section(shown: &ShownEvent, now: DateTimeUtc) -> Html {
             "{} after it was written",
             format_latency(event.created_at, published_at)
         );
-        steps.push(TimelineStep::new("good", "Delivered", Some(published_at)).with_note(&note));
+        let step = if is_dispatched(event.leased_by.as_deref()) {
+            TimelineStep::new("", "Dispatched", Some(published_at))
+        } else {
+            TimelineStep::new("good", "Delivered", Some(published_at))
+        };
+        steps.push(step.with_note(&note));
     }
     if let Some(dead_lettered_at) = event.dead_lettered_at {
         let note = match &event.ordering_key {

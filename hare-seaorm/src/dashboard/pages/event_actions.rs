@@ -221,7 +221,7 @@ fn confirmation_page(view: &View<'_>, selection: &EventSelection, note: Option<&
     ];
     let fields: Vec<_> = selection_params(view).chain(confirmed).collect();
     let body = html!(
-        "<section class=\"message\"><h1>{}?</h1>{}{}{}{}<p>{}</p><form method=\"post\">{}<button class=\"{}\">{}</button>\
+        "<section class=\"message\"><h1>{}?</h1>{}{}{}{}<p>{}</p>{}<form method=\"post\">{}<button class=\"{}\">{}</button>\
          <a class=\"button\" href=\"{}\">Cancel</a></form></section>",
         title,
         note.map(|note| html!("<p class=\"done\">{}</p>", note)),
@@ -229,6 +229,7 @@ fn confirmation_page(view: &View<'_>, selection: &EventSelection, note: Option<&
         truncation_note,
         blocked_events_warning(view, selection),
         consequences,
+        view.scope_note(),
         view.hidden_fields(&fields),
         button_class,
         title,

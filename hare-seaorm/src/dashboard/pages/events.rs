@@ -4,6 +4,7 @@ use chrono::Utc;
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
+use super::delivery_status::dispatch_note;
 use super::filters::{
     EXACT_TOPIC, STATE_CHOICES, filter_params, filter_params_except, parse_filter,
 };
@@ -56,8 +57,9 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         )
     };
     let body = html!(
-        "<h1 class=\"hidden\">Events</h1>{}{}<div id=\"events\"{}>{}</div>{}",
+        "<h1 class=\"hidden\">Events</h1>{}{}{}<div id=\"events\"{}>{}</div>{}",
         search_form(view),
+        dispatch_note(view),
         bulk_action_buttons(view, &filter).filter(|_| !results.events.is_empty()),
         // `data-live` makes the page refresh itself. Set it only on the first page, because the
         // rows of a later page would shift while the user reads them.
@@ -94,7 +96,11 @@ fn state_links(view: &View<'_>) -> Option<Html> {
     let links = STATE_CHOICES.iter().map(|choice| {
         let params = filter_params_except(view, "state").chain([("state", choice.value)]);
         let aria_current = (choice.value == current).then_some("true");
-        nav_link(choice.label, &view.events_link(params), aria_current)
+        let label = match choice.value {
+            "delivered" if view.dispatches() => "Dispatched",
+            _ => choice.label,
+        };
+        nav_link(label, &view.events_link(params), aria_current)
     });
     Some(html!(
         "<nav class=\"states\" aria-label=\"Filter by status\">{}</nav>",
@@ -204,6 +210,12 @@ pub(super) fn status_chip(view: &View<'_>, status: Status, is_retrying: bool) ->
     html!("<span class=\"chip {}\">{}</span>", class, label)
 }
 
+/// Renders the label of a dispatched event. It is not green, because the event may still fail in a
+/// subscription.
+pub(super) fn dispatched_chip() -> Html {
+    html!("<span class=\"chip\">dispatched</span>")
+}
+
 /// Renders an event as a row of a list: its topic, payload summary, last error, headers, ordering
 /// key, time and status. The last error is omitted for a delivered event.
 pub(super) fn event_row(view: &View<'_>, hit: &SearchHit, now: DateTimeUtc) -> Html {
@@ -215,6 +227,11 @@ pub(super) fn event_row(view: &View<'_>, hit: &SearchHit, now: DateTimeUtc) -> H
         .as_deref()
         .filter(|_| event.status != Status::Published)
         .map(|error| html!("<span class=\"error\">{}</span>", error_preview(error)));
+    let chip = if hit.is_dispatched {
+        dispatched_chip()
+    } else {
+        status_chip(view, event.status, is_retrying)
+    };
     html!(
         "<article><a href=\"{}\" class=\"topic\">{}</a><span class=\"what\">{}{}</span><span class=\"by\">{}</span>\
          <span class=\"key\">{}</span><span class=\"when\">{}</span>{}</article>",
@@ -227,7 +244,7 @@ pub(super) fn event_row(view: &View<'_>, hit: &SearchHit, now: DateTimeUtc) -> H
             .map(|headers| header_summary(headers.as_str())),
         event.ordering_key,
         compact_time(event.created_at, now),
-        status_chip(view, event.status, is_retrying)
+        chip
     )
 }
 

@@ -7,10 +7,14 @@ mod audit_log;
 mod delivery_status;
 mod event;
 mod event_actions;
+mod event_subscriptions;
 mod events;
 mod filters;
 mod operations;
 mod overview;
+mod pagination;
+mod subscription_alerts;
+mod subscriptions;
 mod topic_actions;
 mod topics;
 
@@ -20,8 +24,11 @@ use super::view::{Reply, View};
 use crate::error::Error;
 
 /// Handles a GET. Returns the page that the query string selects, or an error page.
-pub(super) async fn render(view: &View<'_>) -> Reply {
-    match route(view).await {
+pub(super) async fn render(mut view: View<'_>) -> Reply {
+    if let Some(error_page) = view.select_scope().await {
+        return error_page;
+    }
+    match route(&view).await {
         Ok(reply) => reply,
         Err(error) => view.failure_page(&error).await,
     }
@@ -44,6 +51,7 @@ async fn route(view: &View<'_>) -> Result<Reply, Error> {
         Some("topics") => topics::page(view).await,
         Some("pauses") => topics::pauses_page(view).await,
         Some("operations") => operations::page(view).await,
+        Some("subscriptions") => subscriptions::page(view).await,
         _ => overview::page(view).await,
     }
 }
@@ -65,14 +73,16 @@ async fn confirm_action(view: &View<'_>, action: &str) -> Result<Reply, Error> {
 
 /// Handles a POST. The caller must have checked the request's origin, and that the user may make
 /// changes.
-pub(super) async fn submit(view: &View<'_>) -> Reply {
+pub(super) async fn submit(mut view: View<'_>) -> Reply {
     if view.admin.is_audit_log() {
-        return audit_log::reject_action(view);
+        return audit_log::reject_action(&view);
     }
-    match perform_action(view).await {
+    if let Some(error_page) = view.select_scope().await {
+        return error_page;
+    }
+    match perform_action(&view).await {
         Ok(reply) => {
-            // Discard the cached statistics, so that the next page shows the action's effect.
-            view.outbox.stats_cache.invalidate().await;
+            view.outbox.invalidate().await;
             reply
         }
         Err(error) => view.failure_page(&error).await,

@@ -7,7 +7,7 @@ use uuid::Uuid;
 use super::event_actions::SINGLE_EVENT_PREFIX;
 use crate::dashboard::format::{absolute_time, format_number, pluralize, relative_time, truncated};
 use crate::dashboard::html::{Html, html};
-use crate::dashboard::view::{Reply, Tab, View};
+use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::error::Error;
 use crate::store::search::MAX_LISTED_OPERATIONS;
 use crate::store::search::Operation;
@@ -41,9 +41,15 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
             format_number(count as u64)
         )
     });
+    let subject = match view.scope {
+        Scope::PlainOutbox => "this outbox",
+        Scope::AllSubscriptions => "the whole outbox. Each subscription has its own audit log",
+        Scope::Subscription(_) => "this subscription and on the whole outbox",
+    };
     let body = html!(
-        "<section><h1>Audit log</h1><p class=\"soft\">Operator actions on this outbox. To see who \
+        "<section><h1>Audit log</h1><p class=\"soft\">Operator actions on {}. To see who \
          changed a row, search its events.</p>{}{}</section>",
+        subject,
         list,
         limit_note
     );
@@ -52,12 +58,16 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
 
 /// Renders one operator action as a table row: its time, operator, description and details.
 fn operation_row(view: &View<'_>, operation: &Operation, now: DateTimeUtc) -> Html {
+    let is_inherited = view
+        .subscription()
+        .is_some_and(|selected| !operation.is_of_subscription(selected.id));
     html!(
-        "<tr><td>{}</td><td>{}</td><td class=\"wide\">{}{}</td><td>{}</td></tr>",
+        "<tr><td>{}</td><td>{}</td><td class=\"wide\">{}{}{}</td><td>{}</td></tr>",
         relative_time(operation.began_at, now),
         operation.operator.as_deref().unwrap_or("unknown"),
         describe_action(operation),
         describe_end(operation, now),
+        is_inherited.then(|| html!(" <span class=\"chip\">whole outbox</span>")),
         details(view, operation)
     )
 }

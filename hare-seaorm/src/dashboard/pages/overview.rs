@@ -1,25 +1,27 @@
 //! The overview page: alerts, summary tiles, charts, top errors and the most urgent topics.
+//!
+//! The same page serves an outbox and each of its subscriptions.
 
 use sea_orm::prelude::DateTimeUtc;
 
 use super::filters::topic_param;
 use super::topics::{self, count_cell};
+use super::{subscription_alerts, subscriptions};
 use crate::admin::TopicPause;
 use crate::admin::logins::without_logins;
+use crate::admin::search::MAX_ACTIVITY_SEQUENCES;
 use crate::dashboard::chart;
 use crate::dashboard::format::{
     error_preview, format_capped_count, format_duration, format_number, pluralize, relative_time,
 };
 use crate::dashboard::html::{Html, html};
-use crate::dashboard::stats::OutboxStats;
-use crate::dashboard::view::{Reply, Tab, View};
+use crate::dashboard::stats::{OVERDUE_AFTER, OutboxStats};
+use crate::dashboard::subscription_stats::SubscriptionStats;
+use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
 use crate::outbox::Status;
 use crate::store::search::{ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS};
-
-/// A topic is *overdue* once its oldest pending event has been due for this long.
-const OVERDUE_AFTER_SECS: i64 = 60;
 
 /// The maximum number of alerts of one kind. Retrying events and overdue topics each have this
 /// limit.
@@ -28,16 +30,36 @@ const MAX_ALERTS_PER_KIND: usize = 3;
 /// The maximum length of the error text in a search link, in characters.
 const MAX_SEARCH_TEXT_CHARS: usize = 200;
 
-/// Renders the overview. The statistics may come from the cache, but the pauses are always current.
+/// Renders the overview. The statistics may come from the cache, but the selected queue's pauses
+/// are always current.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let stats = view.outbox.stats(&view.admin).await?;
     let pauses = view.admin.stored_pauses().await?;
-    let alerts = alerts_section(view, &stats, &pauses).await?;
+    let all = match view.scope {
+        Scope::PlainOutbox => None,
+        _ => Some(view.outbox.subscriptions(&view.admin).await?),
+    };
+    let all = all.as_deref();
+    let alerts = alerts_section(view, &stats, all, &pauses).await?;
+    let summary = match (all, view.subscription()) {
+        (None, _) => tiles(view, &stats),
+        (Some(all), None) => html!(
+            "{}{}",
+            total_tiles(view, &stats, all),
+            subscriptions::overview_section(view, all)
+        ),
+        (Some(all), Some(selected)) => html!(
+            "{}{}",
+            tiles(view, &stats),
+            all.get(selected.id)
+                .map(|state| subscriptions::details_section(view, state))
+        ),
+    };
     let body = html!(
         "<h1 class=\"hidden\">Overview</h1><div id=\"overview\" data-live>{}{}{}{}{}</div>",
         alerts,
-        tiles(view, &stats),
-        charts(&stats),
+        summary,
+        charts(view, &stats),
         top_errors_section(view, &stats.top_errors),
         topics::overview_section(view, &stats, &pauses)
     );
@@ -68,14 +90,16 @@ fn error_search_text(error: &str) -> String {
     prefix.trim().to_owned()
 }
 
-/// Renders the alerts for dead letters, retrying events, overdue topics and pauses, or a note that
-/// there are none.
+/// Renders the alerts for subscriptions, dead letters, retrying events, overdue topics and pauses,
+/// or a note that there are none.
 async fn alerts_section(
     view: &View<'_>,
     stats: &OutboxStats,
+    subscriptions: Option<&SubscriptionStats>,
     pauses: &[TopicPause],
 ) -> Result<Html, Error> {
     let mut alerts = Html::default();
+    alerts.push(subscriptions.map(|all| subscription_alerts::overview_alerts(view, all)));
     alerts.push(dead_letter_alert(view, stats.dead_letter_count()));
     let retrying: Vec<_> = stats
         .top_errors
@@ -137,7 +161,7 @@ fn retrying_alert(view: &View<'_>, group: &ErrorGroup) -> Html {
     )
 }
 
-/// A topic that has had a pending event due for at least [`OVERDUE_AFTER_SECS`]. The field order
+/// A topic that has had a pending event due for at least [`OVERDUE_AFTER`]. The field order
 /// makes the longest overdue sort first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct OverdueTopic<'a> {
@@ -160,7 +184,7 @@ fn most_overdue_topics<'a>(stats: &'a OutboxStats, pauses: &[TopicPause]) -> Vec
                 name: &counts.topic,
             })
         })
-        .filter(|topic| (stats.now - topic.due_since).num_seconds() >= OVERDUE_AFTER_SECS)
+        .filter(|topic| topic.due_since + OVERDUE_AFTER <= stats.now)
         .collect();
     overdue.sort_unstable();
     overdue.truncate(MAX_ALERTS_PER_KIND);
@@ -221,50 +245,112 @@ fn tiles(view: &View<'_>, stats: &OutboxStats) -> Html {
         Some(oldest) => format_duration(oldest),
         None => "\u{2013}".to_owned(),
     };
-    let rate = match stats.delivery_rate() {
-        Some(rate) if rate > 0.0 && rate < 10.0 => format!("{rate:.1}"),
-        Some(rate) => format_number(rate.round() as u64),
-        None => "\u{2013}".to_owned(),
-    };
-    // A tile with a `state` links to the events in that state.
-    let tile = |label: &str, value: String, note: &str, state: Option<&str>| {
-        let is_bad = state == Some("dead") && stats.dead_letter_count() > 0;
-        let class = if is_bad { "tile bad" } else { "tile" };
-        let content = html!(
-            "<span>{}</span><strong>{}</strong><small>{}</small>",
-            label,
-            value,
-            note
-        );
-        match state.map(|state| view.events_link([("state", state)])) {
-            Some(link) => html!("<a class=\"{}\" href=\"{}\">{}</a>", class, link, content),
-            None => html!("<div class=\"{}\">{}</div>", class, content),
-        }
-    };
+    let events = |state: &str| Some(view.events_link([("state", state)]));
     let pending = format_capped_count(stats.pending, MAX_COUNTED_EVENTS);
     let retrying_note = format!("{at_least}{} retrying", format_number(retrying));
-    let dead = format_capped_count(stats.dead_letter_count(), MAX_SCANNED_EVENTS);
+    let dead = stats.dead_letter_count();
     html!(
         "<section class=\"tiles\" aria-label=\"Summary\">{}{}{}{}</section>",
-        tile("Pending", pending, &retrying_note, Some("pending")),
-        tile("Oldest pending", oldest, "time since it was due", None),
         tile(
-            "Delivered per minute",
-            rate,
-            "5-minute average",
-            Some("delivered")
+            "tile",
+            "Pending",
+            &pending,
+            &retrying_note,
+            events("pending")
         ),
         tile(
-            "Dead letters",
+            "tile",
+            "Oldest pending",
+            &oldest,
+            "time since it was due",
+            None
+        ),
+        rate_tile(view, stats, "Delivered per minute"),
+        dead_letter_tile(
             dead,
+            &format_capped_count(dead, MAX_SCANNED_EVENTS),
             "not retried automatically",
-            Some("dead")
+            events("dead")
         )
     )
 }
 
+/// Renders the summary tiles of an outbox with subscriptions. They include the subscriptions'
+/// backlogs, because a dispatched event is not yet delivered.
+fn total_tiles(view: &View<'_>, stats: &OutboxStats, subscriptions: &SubscriptionStats) -> Html {
+    let total = subscriptions.total();
+    let list = |state: &str| Some(view.link([("show", "subscriptions"), ("state", state)]));
+    let undispatched = &subscriptions.undispatched;
+    let pending_note = format!(
+        "in all subscriptions; {} undispatched",
+        format_number(undispatched.pending)
+    );
+    let oldest = total
+        .oldest_pending_age
+        .map_or_else(|| "\u{2013}".to_owned(), format_duration);
+    let dead = total.dead_lettered;
+    html!(
+        "<section class=\"tiles\" aria-label=\"Summary\">{}{}{}{}</section>",
+        tile(
+            "tile",
+            "Pending",
+            &format_number(total.pending),
+            &pending_note,
+            list("")
+        ),
+        tile(
+            "tile",
+            "Oldest pending",
+            &oldest,
+            "in any subscription",
+            None
+        ),
+        rate_tile(view, stats, "Dispatched per minute"),
+        dead_letter_tile(
+            dead,
+            &format_number(dead),
+            "in all subscriptions",
+            list("dead")
+        )
+    )
+}
+
+fn rate_tile(view: &View<'_>, stats: &OutboxStats, label: &str) -> Html {
+    let at_least = if stats.omits_old_events {
+        "\u{2265} "
+    } else {
+        ""
+    };
+    let rate = match stats.delivery_rate() {
+        Some(rate) if rate > 0.0 && rate < 10.0 => format!("{at_least}{rate:.1}"),
+        Some(rate) => format!("{at_least}{}", format_number(rate.round() as u64)),
+        None => "\u{2013}".to_owned(),
+    };
+    let link = view.events_link([("state", "delivered")]);
+    tile("tile", label, &rate, "5-minute average", Some(link))
+}
+
+/// Renders the tile for `count` dead letters, shown as `value`.
+fn dead_letter_tile(count: u64, value: &str, note: &str, link: Option<String>) -> Html {
+    let class = if count > 0 { "tile bad" } else { "tile" };
+    tile(class, "Dead letters", value, note, link)
+}
+
+fn tile(class: &str, label: &str, value: &str, note: &str, link: Option<String>) -> Html {
+    let content = html!(
+        "<span>{}</span><strong>{}</strong><small>{}</small>",
+        label,
+        value,
+        note
+    );
+    match link {
+        Some(link) => html!("<a class=\"{}\" href=\"{}\">{}</a>", class, link, content),
+        None => html!("<div class=\"{}\">{}</div>", class, content),
+    }
+}
+
 /// Renders the charts of the last hour, or a note if fewer than two minutes are known.
-fn charts(stats: &OutboxStats) -> Html {
+fn charts(view: &View<'_>, stats: &OutboxStats) -> Html {
     let minutes = &stats.last_hour.minutes;
     if minutes.len() < 2 {
         return html!(
@@ -275,12 +361,23 @@ fn charts(stats: &OutboxStats) -> Html {
         let minutes = minutes.len();
         format!("Limited to the last {minutes} minutes because of the event volume. ")
     });
+    let (published, scope_note) = if view.dispatches() {
+        let note = "The charts cover events until they are dispatched. ";
+        ("dispatched", Some(note.to_owned()))
+    } else {
+        let note = stats.omits_old_events.then(|| {
+            let limit = format_number(MAX_ACTIVITY_SEQUENCES);
+            format!("Only deliveries of the outbox's newest {limit} events are counted. ")
+        });
+        ("delivered", note)
+    };
     html!(
         "<section class=\"charts\" aria-label=\"The last hour\">{}{}{}\
-         <p class=\"soft\">{}Based on retained events. Times are in UTC.</p></section>",
-        chart::throughput(minutes),
+         <p class=\"soft\">{}{}Based on retained events. Times are in UTC.</p></section>",
+        chart::throughput(minutes, published),
         chart::backlog(minutes),
         chart::oldest_pending_age(minutes),
+        scope_note,
         truncation_note
     )
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use chrono::Utc;
 
-use super::delivery_status::describe_pause;
+use super::delivery_status::{describe_pause, is_inherited};
 use super::filters::EXACT_TOPIC;
 use crate::admin::TopicPause;
 use crate::dashboard::html::{Html, html};
@@ -65,11 +65,12 @@ pub(super) fn confirm_pause(view: &View<'_>) -> Reply {
     let body = html!(
         "<section class=\"message\"><h1>Pause a topic</h1><p>All relays stop claiming the topic's events \
          within a second. New events are still written and stay pending. They block later events with the \
-         same ordering key.</p>{}<form method=\"post\" class=\"stacked\">{}\
+         same ordering key.</p>{}{}<form method=\"post\" class=\"stacked\">{}\
          <label><span>Topic, or a prefix followed by <code>*</code></span>{}</label>\
          <label>Reason (optional) <input name=\"reason\" maxlength=\"1000\" autofocus></label>\
          <label>Duration <select name=\"minutes\">{}</select></label>\
          <div><button>Pause</button><a class=\"button\" href=\"{}\">Cancel</a></div></form></section>",
+        view.scope_note(),
         warning,
         view.hidden_fields(&[("act", "pause")]),
         text_input("topic", Some(pattern.as_str()), html!("required")),
@@ -80,28 +81,50 @@ pub(super) fn confirm_pause(view: &View<'_>) -> Reply {
 }
 
 /// Returns the confirmation page for resuming the requested topic, or a `404 Not Found` page if no
-/// operator has paused it.
+/// operator has paused it. A pause of the whole outbox cannot be resumed for one subscription.
 pub(super) async fn confirm_resume(view: &View<'_>) -> Result<Reply, Error> {
     let pauses = view.admin.pauses().await?;
     let topic = view.params.get("topic").unwrap_or_default();
-    let is_requested = |pause: &&TopicPause| pause.topic == topic && !pause.is_replay;
+    let is_requested = |pause: &&TopicPause| {
+        pause.topic == topic && !pause.is_replay && !is_inherited(view, pause)
+    };
     let Some(pause) = pauses.iter().find(is_requested) else {
-        return Ok(view.error_page(
-            StatusCode::NOT_FOUND,
-            "Topic not paused",
-            "The topic has already been resumed, or the pause has expired.",
-        ));
+        return Ok(
+            inherited_pause_page(view, &pauses, topic).unwrap_or_else(|| {
+                view.error_page(
+                    StatusCode::NOT_FOUND,
+                    "Topic not paused",
+                    "The topic has already been resumed, or the pause has expired.",
+                )
+            }),
+        );
     };
     let body = html!(
-        "<section class=\"message\"><h1>Resume {}?</h1><p>{}</p>\
+        "<section class=\"message\"><h1>Resume {}?</h1><p>{}</p>{}\
          <p>Relays start delivering its pending events immediately. Deliveries cannot be undone.</p>\
          <form method=\"post\">{}<button>Resume</button><a class=\"button\" href=\"{}\">Cancel</a></form></section>",
         quote_if_needed(topic),
         describe_pause(pause, Utc::now()),
+        view.scope_note(),
         view.hidden_fields(&[("act", "resume"), ("topic", topic)]),
         view.link([])
     );
     Ok(view.page(Tab::None, "Resume a topic", body))
+}
+
+/// Returns an error page if the selected subscription inherits a pause of `topic`.
+fn inherited_pause_page(view: &View<'_>, pauses: &[TopicPause], topic: &str) -> Option<Reply> {
+    let is_paused = pauses
+        .iter()
+        .any(|pause| pause.topic == topic && !pause.is_replay && is_inherited(view, pause));
+    is_paused.then(|| {
+        view.error_page(
+            StatusCode::CONFLICT,
+            "Paused for the whole outbox",
+            "No changes were made, because this pause cannot be resumed for one subscription. To \
+             resume it for all subscriptions, open the overview of the outbox.",
+        )
+    })
 }
 
 /// Pauses the topic or pattern in the form, and redirects to the overview.
@@ -122,6 +145,12 @@ pub(super) async fn pause_topic(view: &View<'_>) -> Result<Reply, Error> {
 pub(super) async fn resume_topic(view: &View<'_>) -> Result<Reply, Error> {
     let topic = view.params.get("topic").unwrap_or_default();
     let was_paused = view.admin.resume(topic).await?;
+    if !was_paused && view.subscription().is_some() {
+        let pauses = view.admin.stored_pauses().await?;
+        if let Some(error_page) = inherited_pause_page(view, &pauses, topic) {
+            return Ok(error_page);
+        }
+    }
     let done = if was_paused { "resume-1" } else { "resume-0" };
     Ok(Reply::Redirect(view.link([("done", done)])))
 }

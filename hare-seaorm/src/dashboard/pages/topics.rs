@@ -3,8 +3,9 @@
 use chrono::Utc;
 use sea_orm::prelude::DateTimeUtc;
 
-use super::delivery_status::{describe_pause, resume_button};
+use super::delivery_status::{describe_pause, dispatch_note, pause_scope_note, resume_button};
 use super::filters::topic_param;
+use super::pagination::paginate;
 use crate::admin::TopicPause;
 use crate::dashboard::format::{format_number, pluralize, relative_time};
 use crate::dashboard::html::{Html, html};
@@ -15,9 +16,6 @@ use crate::dashboard::widgets::link_button;
 use crate::error::Error;
 use crate::store::search::{MAX_SCANNED_EVENTS, UndeliveredCounts};
 
-/// The number of topics or pauses on a page.
-const PAGE_SIZE: usize = 100;
-
 const MAX_TOPICS_ON_OVERVIEW: usize = 25;
 const MAX_PAUSES_ON_OVERVIEW: usize = 5;
 
@@ -25,9 +23,11 @@ const MAX_PAUSES_ON_OVERVIEW: usize = 5;
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let stats = view.outbox.stats(&view.admin).await?;
     let pauses = view.admin.stored_pauses().await?;
-    let (topics, navigation) = paginate(view, "topics", &stats.topics);
+    let (topics, navigation) = paginate(view, &[("show", "topics")], "topics", &stats.topics);
     let body = html!(
-        "<section><h1>Topics with undelivered events</h1>{}</section>{}",
+        "<section><h1>Topics with {} events</h1>{}{}</section>{}",
+        unpublished(view),
+        dispatch_note(view),
         topics_table(view, &stats, topics, &pauses),
         navigation
     );
@@ -37,9 +37,12 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
 /// Renders a page of the active pauses, oldest first.
 pub(super) async fn pauses_page(view: &View<'_>) -> Result<Reply, Error> {
     let pauses = view.admin.pauses().await?;
-    let (pauses, navigation) = paginate(view, "pauses", &pauses);
+    let (pauses, navigation) = paginate(view, &[("show", "pauses")], "pauses", &pauses);
     let list = if pauses.is_empty() {
-        html!("<p class=\"none\">No topics are paused.</p>")
+        html!(
+            "<p class=\"none\">No topics are paused{}.</p>",
+            view.dispatches().then_some(" for the whole outbox")
+        )
     } else {
         html!(
             "<ul class=\"needs\">{}</ul>",
@@ -71,7 +74,8 @@ pub(super) fn overview_section(
         )
     });
     html!(
-        "<section><h2>Topics with undelivered events</h2>{}{}</section>",
+        "<section><h2>Topics with {} events</h2>{}{}</section>",
+        unpublished(view),
         topics_table(view, stats, shown, pauses),
         more
     )
@@ -96,55 +100,22 @@ fn pause_items(view: &View<'_>, pauses: &[TopicPause], now: DateTimeUtc) -> Html
         .iter()
         .map(|pause| {
             html!(
-                "<li><p>{}</p>{}</li>",
+                "<li><p>{}{}</p>{}</li>",
                 describe_pause(pause, now),
+                pause_scope_note(view, pause),
                 resume_button(view, pause)
             )
         })
         .collect()
 }
 
-/// Returns the page of `items` that the `page` parameter selects, and the pagination links if there
-/// is more than one page.
-///
-/// `show` is `topics` or `pauses`. The links pass it as their `show` parameter, and the label uses
-/// it as the noun for the items.
-fn paginate<'a, T>(view: &View<'_>, show: &str, items: &'a [T]) -> (&'a [T], Option<Html>) {
-    let last_page = items.len().div_ceil(PAGE_SIZE).max(1);
-    let current_page = view
-        .params
-        .get_parsed::<usize>("page")
-        .unwrap_or(1)
-        .clamp(1, last_page);
-    let button = |label: &str, rel: &str, page: usize| {
-        let page = page.to_string();
-        let link = view.link([("show", show), ("page", page.as_str())]);
-        html!(
-            "<a class=\"button\" href=\"{}\" rel=\"{}\">{}</a>",
-            link,
-            rel,
-            label
-        )
-    };
-    let navigation = (last_page > 1).then(|| {
-        html!(
-            "<nav class=\"pages\" aria-label=\"Pagination\">\
-             <span class=\"soft\">Page {} of {} ({} {})</span>{}{}</nav>",
-            current_page,
-            last_page,
-            format_number(items.len() as u64),
-            show,
-            (current_page > 1).then(|| button("Previous", "prev", current_page - 1)),
-            (current_page < last_page).then(|| button("Next", "next", current_page + 1))
-        )
-    });
-    (
-        items
-            .chunks(PAGE_SIZE)
-            .nth(current_page - 1)
-            .unwrap_or_default(),
-        navigation,
-    )
+/// Returns the adjective for the queue's events that have not been published.
+fn unpublished(view: &View<'_>) -> &'static str {
+    if view.dispatches() {
+        "undispatched"
+    } else {
+        "undelivered"
+    }
 }
 
 /// Renders a table cell with the count `events`. A nonzero count links to the list of events,
@@ -175,7 +146,7 @@ fn topics_table(
     pauses: &[TopicPause],
 ) -> Html {
     if topics.is_empty() {
-        return html!("<p class=\"soft\">No undelivered events.</p>");
+        return html!("<p class=\"soft\">No {} events.</p>", unpublished(view));
     }
     let rows = topics.iter().map(|topic| {
         let name = topic.topic.as_str();

@@ -8,14 +8,13 @@ use super::error::SendError;
 use super::message::Message;
 use super::sender::BatchSender;
 use super::service::{SendResult, Service, build_entries, ordered_results};
-use crate::delivery::{
-    BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one,
-};
+use crate::delivery::header_filter::HeaderFilter;
+use crate::delivery::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, deliver_one};
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
 
 /// Publishes each event to an Amazon SNS topic, with the payload as the message body and the
-/// [event's headers](HeaderNames) as message attributes.
+/// [event's headers](crate::delivery::HeaderNames) as message attributes.
 ///
 /// ```no_run
 /// # async fn start(db: sea_orm::DatabaseConnection, client: aws_sdk_sns::Client) -> Result<(), Box<dyn std::error::Error>> {
@@ -52,10 +51,26 @@ impl SnsDelivery {
         }
     }
 
-    /// Sets the name prefix of the [library's headers](HeaderNames). The default is `hare-outbox-`.
+    /// Sets the name prefix of the [library's headers](crate::delivery::HeaderNames). The default
+    /// is `hare-outbox-`.
     #[must_use]
     pub fn header_prefix(mut self, prefix: impl Into<String>) -> Self {
-        self.sender.names = HeaderNames::with_prefix(prefix);
+        self.sender.names.prefix = prefix.into();
+        self
+    }
+
+    /// Sends only the listed headers of each event. By default, all of them are sent.
+    ///
+    /// The library's headers are always sent. See
+    /// [`HeaderNames`](crate::delivery::HeaderNames#allow-list) for how names are matched and
+    /// validated.
+    ///
+    /// Excluded headers do not count towards the limit of ten attributes. A subscription's filter
+    /// policy can match only the attributes that are sent.
+    #[doc(alias = "allow-list", alias = "filter headers")]
+    #[must_use]
+    pub fn forward_headers(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.sender.names.filter = HeaderFilter::only(names);
         self
     }
 }
@@ -89,7 +104,8 @@ impl<M: OutboxEvent> OutboxDelivery<M> for SnsDelivery {
                 topic_arn.escape_debug()
             )
         });
-        ConfigError::check(problem)
+        let header_problems = self.sender.names.filter.problems();
+        ConfigError::check(problem.into_iter().chain(header_problems))
     }
 }
 

@@ -20,7 +20,8 @@ use self::batch::{Batch, PRODUCER_DEFAULTS};
 use self::client::{Options, ProducerCache, topic_problem};
 use self::record::RecordEncoder;
 use super::batch::fail_all;
-use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one};
+use super::header_filter::HeaderFilter;
+use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, deliver_one};
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
 
@@ -44,7 +45,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 ///
 /// The message value is the unmodified payload. The message key is the ordering key, if the event
 /// has one, so all events of a key go to the same partition. The partitioner is compatible with the
-/// Java client's. The [event's headers](HeaderNames) are sent in UTF-8.
+/// Java client's. The [event's headers](super::HeaderNames) are sent in UTF-8.
 ///
 /// The delivery does not create topics, but the brokers may create them automatically.
 ///
@@ -146,10 +147,24 @@ impl KafkaDelivery {
         self
     }
 
-    /// Sets the name prefix of the [library's headers](HeaderNames). The default is `hare-outbox-`.
+    /// Sets the name prefix of the [library's headers](super::HeaderNames). The default is
+    /// `hare-outbox-`.
     #[must_use]
     pub fn header_prefix(mut self, prefix: impl Into<String>) -> Self {
-        self.encoder.names = HeaderNames::with_prefix(prefix);
+        self.encoder.names.prefix = prefix.into();
+        self
+    }
+
+    /// Sends only the listed headers of each event. By default, all of them are sent.
+    ///
+    /// The library's headers are always sent. See [`HeaderNames`](super::HeaderNames#allow-list)
+    /// for how names are matched and validated.
+    ///
+    /// The list does not affect the content type or the attributes of a CloudEvent.
+    #[doc(alias = "allow-list", alias = "filter headers")]
+    #[must_use]
+    pub fn forward_headers(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.encoder.names.filter = HeaderFilter::only(names);
         self
     }
 
@@ -230,6 +245,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
                  when you create the producer"
             ));
         }
+        problems.extend(self.encoder.names.filter.problems());
         ConfigError::check(problems)
     }
 

@@ -11,6 +11,7 @@ use self::amqp::{
     Broker, MAX_NAME_LEN, Message, PERSISTENT, Publisher, name_problem, short_string,
 };
 use super::cloud_events::Content;
+use super::header_filter::HeaderFilter;
 use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one};
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
@@ -124,7 +125,21 @@ impl RabbitMqDelivery {
     /// The prefix can have at most 200 bytes. The default is `hare-outbox-`.
     #[must_use]
     pub fn header_prefix(mut self, prefix: impl Into<String>) -> Self {
-        self.headers = HeaderNames::with_prefix(prefix);
+        self.headers.prefix = prefix.into();
+        self
+    }
+
+    /// Sends only the listed headers of each event. By default, all of them are sent.
+    ///
+    /// The library's headers are always sent. See [`HeaderNames`](HeaderNames#allow-list) for how
+    /// names are matched and validated.
+    ///
+    /// The list does not affect the message properties or the attributes of a CloudEvent. A headers
+    /// exchange can route only by the headers that are sent.
+    #[doc(alias = "allow-list", alias = "filter headers")]
+    #[must_use]
+    pub fn forward_headers(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.headers.filter = HeaderFilter::only(names);
         self
     }
 
@@ -183,15 +198,12 @@ impl<M: OutboxEvent> OutboxDelivery<M> for RabbitMqDelivery {
         events: &[M],
         limits: BatchLimits,
     ) -> Vec<Result<Receipt, DeliveryError>> {
-        let prepare_message = |event| {
-            limits
-                .check_may_start(event)
-                .and_then(|()| self.build_message(event))
-        };
-        let messages = events.iter().map(prepare_message).collect();
-        let events = Vec::from_iter(events);
+        let messages = events
+            .iter()
+            .map(|event| (event, self.build_message(event)))
+            .collect();
         self.publisher
-            .publish_events(&self.exchange, &events, messages, limits)
+            .publish_events(&self.exchange, messages, limits)
             .await
     }
 
@@ -210,6 +222,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for RabbitMqDelivery {
         ] {
             problems.extend(name_problem(OWNER, option, value, max_len));
         }
+        problems.extend(self.headers.filter.problems());
         ConfigError::check(problems)
     }
 

@@ -10,6 +10,7 @@ use serde::Serialize;
 use uuid::Uuid;
 
 use self::server::{Redis, max_length_problem, xadd};
+use super::header_filter::HeaderFilter;
 use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one};
 use crate::error::ConfigError;
 use crate::json::JsonText;
@@ -33,7 +34,7 @@ use crate::outbox::OutboxEvent;
 /// | Field | Value |
 /// |---|---|
 /// | `hare-outbox-event-id` | The event id, which consumers use to deduplicate events |
-/// | `event` | A JSON object with `id`, `topic`, `ordering_key`, and the unmodified `headers` and `payload` |
+/// | `event` | A JSON object with `id`, `topic`, `ordering_key`, the [forwarded](Self::forward_headers) `headers` and the unmodified `payload` |
 /// | `hare-outbox-idempotency-key` | The idempotency key, if the event has one |
 ///
 /// # Delivery guarantees
@@ -156,17 +157,31 @@ impl RedisStreamsDelivery {
     /// `hare-outbox-`.
     #[must_use]
     pub fn header_prefix(mut self, prefix: impl Into<String>) -> Self {
-        self.names = HeaderNames::with_prefix(prefix);
+        self.names.prefix = prefix.into();
+        self
+    }
+
+    /// Sends only the listed headers of each event. By default, all of them are sent.
+    ///
+    /// The library's headers are always sent. See [`HeaderNames`](HeaderNames#allow-list) for how
+    /// names are matched and validated.
+    ///
+    /// The list applies to the `headers` object in the `event` field.
+    #[doc(alias = "allow-list", alias = "filter headers")]
+    #[must_use]
+    pub fn forward_headers(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.names.filter = HeaderFilter::only(names);
         self
     }
 
     /// Builds the `XADD` command that appends `event` to its stream.
     fn build_command<M: OutboxEvent>(&self, event: &M) -> Result<Cmd, DeliveryError> {
+        let headers = self.names.filter.apply(event.headers())?;
         let field = EventField {
             id: event.id(),
             topic: event.topic(),
             ordering_key: event.ordering_key(),
-            headers: event.headers(),
+            headers: &headers,
             payload: event.payload(),
         };
         let json = serde_json::to_vec(&field).map_err(DeliveryError::failed)?;
@@ -233,6 +248,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for RedisStreamsDelivery {
             );
         }
         problems.extend(max_length_problem("RedisStreamsDelivery", self.max_length));
+        problems.extend(self.names.filter.problems());
         ConfigError::check(problems)
     }
 

@@ -25,8 +25,9 @@ use futures_util::{FutureExt, TryFutureExt};
 #[doc(no_inline)]
 pub use reqwest::{ClientBuilder, Url};
 
+use super::header_filter::HeaderFilter;
 use super::one_by_one::deliver_one_by_one;
-use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt};
+use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use crate::error::ConfigError;
 use crate::outbox::{self, OutboxEvent};
 use client::{ClientCustomizer, Clients};
@@ -94,8 +95,9 @@ const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
 ///
 /// # Headers
 ///
-/// Each request has the [event's headers](HeaderNames) and `content-type: application/json`. If the
-/// payload is a CloudEvent, the content type is `application/cloudevents+json`.
+/// Each request has the [event's headers](super::HeaderNames) and `content-type: application/json`.
+/// If the payload is a CloudEvent, the content type is `application/cloudevents+json`. Use
+/// [`forward_headers`](Self::forward_headers) to keep internal headers from the receiver.
 ///
 /// If several headers have the same name, ignoring case, only one is sent. The event's header takes
 /// precedence over the target's, and the target's over the delivery's. None of them can override
@@ -174,6 +176,9 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// only that event fails. If the error is [`permanent`](DeliveryError::permanent), the event
     /// becomes a dead letter immediately. If it is [`throttled`](DeliveryError::throttled), the
     /// event is deferred without using up an attempt.
+    ///
+    /// `target` sees the headers that [`forward_headers`](Self::forward_headers) excludes, but not
+    /// those that an enclosing [`Receiver`](super::Receiver::forward_headers) has removed.
     #[doc(alias = "multi-tenant")]
     pub fn with_target<F, Found, E>(target: F) -> Self
     where
@@ -219,13 +224,34 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         self.update_options(|options| options.request.headers.push((name.into(), value.into())))
     }
 
-    /// Sets the name prefix of the [library's headers](HeaderNames) and of the
+    /// Sets the name prefix of the [library's headers](super::HeaderNames) and of the
     /// [plain signature](Target::secret) header. The default is `hare-outbox-`.
     #[must_use]
     pub fn header_prefix(self, prefix: impl Into<String>) -> Self {
-        self.update_options(|options| {
-            options.request.header_names = HeaderNames::with_prefix(prefix)
-        })
+        self.update_options(|options| options.request.header_names.prefix = prefix.into())
+    }
+
+    /// Sends only the listed headers of each event. By default, all of them are sent.
+    ///
+    /// The library's headers are always sent. See [`HeaderNames`](super::HeaderNames#allow-list)
+    /// for how names are matched and validated.
+    ///
+    /// The list does not affect the content type, the signatures, the attributes of a CloudEvent,
+    /// or the headers that you set on the [delivery](Self::header) or the [target](Target::header).
+    /// The [target lookup](Self::with_target) still sees all headers of the event.
+    ///
+    /// ```
+    /// use hare_seaorm::{OutboxDelivery, WebhookDelivery};
+    ///
+    /// let delivery = WebhookDelivery::new("https://partner.example/events")
+    ///     .forward_headers(["traceparent", "tracestate"]);
+    /// # fn is_delivery(_: &impl OutboxDelivery) {} is_delivery(&delivery);
+    /// ```
+    #[doc(alias = "allow-list", alias = "filter headers")]
+    #[must_use]
+    pub fn forward_headers(self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        let filter = HeaderFilter::only(names);
+        self.update_options(|options| options.request.header_names.filter = filter)
     }
 
     /// Sets the name of the header for the [plain signature](Target::secret).
@@ -429,6 +455,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
         if options.endpoint_concurrency == Some(0) {
             problems.push("`endpoint_concurrency` is 0: it must be at least 1".to_owned());
         }
+        problems.extend(options.request.header_names.filter.problems());
         ConfigError::check(problems)
     }
 

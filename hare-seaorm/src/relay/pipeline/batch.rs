@@ -162,6 +162,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         if context.needs_reports() && !lost.is_empty() {
             settled.reports.push(Report::LeasesLost(LeasesLost {
                 outbox: store.outbox(),
+                subscription: store.subscription_name().map(str::to_owned),
                 sequences: lost,
             }));
         }

@@ -1,6 +1,7 @@
 //! The claim step of a pipeline: due probes first, then one batch.
 
 use std::ops::ControlFlow::{self, Break, Continue};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -10,7 +11,7 @@ use super::batch::{Batch, ProbeGuard};
 use super::in_flight::{BatchKind, InFlightBatches};
 use super::{Mode, Pipeline};
 use crate::capture::check_format;
-use crate::error::{Error, is_read_only};
+use crate::error::{ConfigError, Error, is_read_only};
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::TopicFilter;
 use crate::relay::breaker::Probe;
@@ -58,6 +59,16 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let check = || check_format::<E>(&self.context.store);
         let format_checked = self.context.state.format_checked.get_or_try_init(check);
         batches.drive_during(format_checked).await?;
+        if self
+            .context
+            .state
+            .has_found_subscriptions
+            .load(Ordering::Relaxed)
+        {
+            batches
+                .drive_during(self.require_no_subscriptions())
+                .await?;
+        }
         let topics = batches.drive_during(self.unpaused_topics()).await?;
         let mut step = ClaimStep::IDLE;
         if topics.matches_nothing() {
@@ -237,6 +248,26 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         }
     }
 
+    /// Fails if the outbox has subscriptions, from which this relay would take events away.
+    async fn require_no_subscriptions(&self) -> Result<(), Error> {
+        let store = &self.context.store;
+        let has_found = &self.context.state.has_found_subscriptions;
+        // A claim has just seen the tables, unless this is a recheck.
+        let has_tables =
+            !has_found.load(Ordering::Relaxed) || store.has_subscription_tables().await?;
+        let has_subscriptions = has_tables && store.has_subscriptions().await?;
+        has_found.store(has_subscriptions, Ordering::Relaxed);
+        if !has_subscriptions {
+            return Ok(());
+        }
+        Err(ConfigError::new(format!(
+            "the outbox `{}` has subscriptions, so a relay without subscriptions delivers nothing: \
+             make its delivery a `Subscription`, or remove the subscriptions",
+            store.outbox()
+        ))
+        .into())
+    }
+
     async fn unpaused_topics(&self) -> Result<TopicFilter, Error> {
         let paused = self
             .context
@@ -285,6 +316,16 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
                 .drive_during(self.execute_with_retries(request))
                 .await?;
             let events = claim.claimed.rows.len();
+            if claim.claimed.may_have_subscriptions
+                && let Err(error) = batches.drive_during(self.require_no_subscriptions()).await
+            {
+                let token = claim.request.lease.token;
+                let sequences = claim.claimed.sequences();
+                batches
+                    .drive_during(store.release(token, &sequences))
+                    .await?;
+                return Err(error);
+            }
             if events > 0 {
                 // A topic may have been paused while the claim ran.
                 let topics = batches.drive_during(self.unpaused_topics()).await;
@@ -315,14 +356,14 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
     async fn execute_with_retries(&self, request: ClaimRequest) -> Result<Claim, Error> {
         let mut delays = RETRY_DELAYS.into_iter();
         loop {
-            let claim_lock = self.context.lock_claims().await;
+            let permit = self.context.claim_permit().await;
             let started_at = self.now();
             let result = if request.filter.topics.matches_nothing() {
                 Ok(Claimed::default())
             } else {
                 self.context.store.claim(&request).await
             };
-            drop(claim_lock);
+            drop(permit);
             let error = match result {
                 Ok(claimed) => {
                     return Ok(Claim {

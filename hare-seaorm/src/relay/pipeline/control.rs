@@ -152,11 +152,15 @@ impl SendControl for BatchControl {
                 .lock()
                 .is_open(self.destination(sequence));
         let mut sends = self.sends.lock();
-        // A refusal is final, even if a late renewal succeeds or the circuit closes.
+        // A refusal holds for the round, even if a late renewal succeeds or the circuit closes.
         if !is_available || !self.leases.holds(sequence) {
             sends.refused.insert(sequence);
         }
         !sends.refused.contains(&sequence)
+    }
+
+    fn call_aborted(&self) {
+        self.sends.lock().early_outages.clear();
     }
 
     fn send_failed(&self, sequence: i64, topic: &str, error: &DeliveryError) {

@@ -75,7 +75,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
                 self.pipeline.gate.acquire().await
             };
             let pipeline = self.pipeline;
-            let _send_lock = if self.holds_send_lock || !pipeline.has_siblings() {
+            let _send_lock = if self.holds_send_lock || !pipeline.shares_relay() {
                 None
             } else {
                 Some(pipeline.context.state.send_lock.read().await)

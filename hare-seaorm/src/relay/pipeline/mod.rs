@@ -188,9 +188,11 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
                 outbox, receiver = self.state.receiver.name, error,
                 "a poll failed"
             );
-            settled
-                .reports
-                .push(Report::PollFailed(PollFailed { outbox, error }));
+            settled.reports.push(Report::PollFailed(PollFailed {
+                outbox,
+                subscription: self.context.store.subscription_name().map(str::to_owned),
+                error,
+            }));
         }
         batches
             .drive_during(self.context.publish_reports(&settled.reports))
@@ -206,8 +208,12 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
         {
             return None;
         }
-        self.planner()
-            .capacity(&self.limits, batches.load(&self.gate))
+        // The share changes when subscriptions are created or removed.
+        let limits = Limits {
+            max_bytes: self.context.memory_share(),
+            ..self.limits
+        };
+        self.planner().capacity(&limits, batches.load(&self.gate))
     }
 
     /// Returns the time until which the rate limit or the circuit breaker forbids any claim.
@@ -222,11 +228,17 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
     /// Returns whether the relay never holds more than one event, so that every event is isolated.
     fn isolates_events(&self) -> bool {
         match self.mode {
-            Mode::Run => self.context.options.batch_size == 1 && !self.has_siblings(),
-            Mode::Poll { limit } => limit == 1,
+            Mode::Run => self.context.options.batch_size == 1 && !self.shares_relay(),
+            Mode::Poll { limit } => limit == 1 && self.context.store.subscription().is_none(),
         }
     }
 
+    /// Returns whether the relay may have other pipelines.
+    fn shares_relay(&self) -> bool {
+        self.has_siblings() || self.context.store.subscription().is_some()
+    }
+
+    /// Returns whether other pipelines of the relay claim from the same queue.
     fn has_siblings(&self) -> bool {
         self.context.state.pipelines.len() > 1
     }
@@ -253,6 +265,6 @@ fn limits_of<E: OutboxEntity>(context: &RunContext<E>, state: &PipelineState) ->
         lane_length: options.lane_length(),
         lanes_may_grow: options.lanes_may_grow() && context.delivery.keeps_key_order(),
         max_in_flight: receiver.max_in_flight.unwrap_or(usize::MAX),
-        max_bytes: (options.memory_budget / context.state.pipelines.len()).max(1),
+        max_bytes: context.memory_share(),
     }
 }

@@ -23,6 +23,8 @@ pub(crate) struct Claimed {
     /// The last sequence that the claim searched among the events without a due time. `None` if it
     /// searched them all, or if the position is unknown.
     pub(crate) scanned_to: Option<i64>,
+    /// Whether events were claimed from an outbox that has a `hare_subscription` table.
+    pub(crate) may_have_subscriptions: bool,
 }
 
 impl Claimed {
@@ -33,6 +35,8 @@ impl Claimed {
     ) -> Result<Self, DbErr> {
         let claimed_at = rows.first().map(|row| row.try_get("", "hare_claimed_at"));
         let claimed_at = claimed_at.transpose()?.unwrap_or_default();
+        let has_table = |row: &QueryResult| row.try_get::<i32>("", "hare_has_subscription_table");
+        let may_have_subscriptions = rows.first().map(has_table).transpose()? == Some(1);
         let rows = rows.into_iter().map(ClaimedRow::new);
         let mut rows = rows.collect::<Result<Vec<_>, DbErr>>()?;
         rows.sort_unstable_by_key(|row| row.sequence);
@@ -41,6 +45,7 @@ impl Claimed {
             claimed_at,
             found_heads,
             scanned_to,
+            may_have_subscriptions,
         })
     }
 
@@ -106,7 +111,16 @@ impl ClaimedRow {
         let event = catch_panic(|| M::from_query_result(&self.columns, ""));
         let event = event.map_err(|error| {
             let summary = self.summary();
-            Box::new(UnreadableEvent { summary, error })
+            let is_missing = self.payload_bytes == 0
+                && matches!(
+                    self.columns.try_get::<Option<String>>("", "headers"),
+                    Ok(None)
+                );
+            Box::new(UnreadableEvent {
+                summary,
+                error,
+                is_missing,
+            })
         });
         DecodedRow {
             sequence: self.sequence,
@@ -142,6 +156,8 @@ pub(crate) struct DecodedRow<M> {
 pub(crate) struct UnreadableEvent {
     pub(crate) summary: EventSummary,
     pub(crate) error: DbErr,
+    /// Whether the row belongs to a subscription, and its event is no longer in the outbox.
+    pub(crate) is_missing: bool,
 }
 
 /// The columns that are needed to record and report a failure, as far as they can be decoded.

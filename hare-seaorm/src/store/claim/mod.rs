@@ -159,8 +159,8 @@ impl Store {
 fn held_rows_statement(names: &TableNames, token: Uuid, sequences: &[i64]) -> Statement {
     statement!(
         names,
-        "SELECT {all_columns} FROM {table} AS o{by_primary}\
-         \nWHERE {is_listed} AND o.lease_token = {token}",
+        "SELECT {all_columns} FROM {table} AS o{by_primary}{event_join}\
+         \nWHERE {o_scope}{is_listed} AND o.lease_token = {token}",
         is_listed = in_sequences(names.backend, "o.sequence", sequences),
         token,
     )
@@ -170,5 +170,5 @@ fn held_rows_statement(names: &TableNames, token: Uuid, sequences: &[i64]) -> St
 mod tests {
     use super::*;
 
-    reviewed_sql!(|names| vec![held_rows_statement(names, Uuid::nil(), &[1, 3])]);
+    reviewed_queue_sql!(|names| vec![held_rows_statement(names, Uuid::nil(), &[1, 3])]);
 }

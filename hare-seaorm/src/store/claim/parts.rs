@@ -4,6 +4,7 @@ use sea_orm::DbBackend;
 
 use super::request::{ClaimRequest, Narrowing};
 use crate::store::sql::{Fragment, inline_number, padded, sql, table_sql, unindexed};
+use crate::store::subscriptions::subscription_table_marker;
 use crate::store::table::TableNames;
 use crate::store::topics::{and_topics, unindexed_topic};
 use crate::store::waiting::{DueRange, head_of_key};
@@ -48,7 +49,7 @@ impl<'a> Parts<'a> {
             "SELECT f.sequence FROM (\
              \n    SELECT MIN(b.sequence) AS sequence, b.ordering_key FROM (\
              \n      SELECT o.sequence, o.ordering_key FROM {table} AS o{hint}\
-             \n      WHERE {eligible} AND {due}{from}\
+             \n      WHERE {o_scope}{eligible} AND {due}{from}\
              \n      ORDER BY {order} LIMIT {window}\
              \n    ) AS b GROUP BY b.ordering_key, CASE WHEN b.ordering_key IS NULL THEN b.sequence END\
              \n  ) AS f\
@@ -124,7 +125,7 @@ impl<'a> Parts<'a> {
                 self.names,
                 "(\
                  \n      SELECT e.sequence FROM {table} AS e\
-                 \n      WHERE (e.ordering_key, e.sequence) < (o.ordering_key, o.sequence) AND e.ordering_key >= o.ordering_key AND {e_holds_key}\
+                 \n      WHERE {e_scope}(e.ordering_key, e.sequence) < (o.ordering_key, o.sequence) AND e.ordering_key >= o.ordering_key AND {e_holds_key}\
                  \n      ORDER BY e.ordering_key DESC, e.sequence DESC LIMIT 1) IS NULL",
             ),
             _ => sql!(
@@ -145,7 +146,7 @@ impl<'a> Parts<'a> {
         table_sql!(
             self.names,
             "FROM {table} AS o{hint}\
-             \n  WHERE {eligible}\
+             \n  WHERE {o_scope}{eligible}\
              \n    AND {due}{from}\
              \n    AND {is_head}\
              \n  ORDER BY {order} LIMIT {limit}",
@@ -170,9 +171,27 @@ impl<'a> Parts<'a> {
         );
         table_sql!(
             self.names,
-            "FROM {table} AS o{by_primary}\n  WHERE {is_listed} AND {is_eligible}",
+            "FROM {table} AS o{by_primary}\n  WHERE {o_scope}{is_listed} AND {is_eligible}",
             is_listed,
             is_eligible = unindexed(self.names.backend, &is_eligible),
+        )
+    }
+
+    /// Returns the select list from which [`Claimed`](super::Claimed) is decoded.
+    ///
+    /// A claim on an outbox also reports whether `hare_subscription` exists. A relay thus needs no
+    /// further query to rule out subscriptions, and never relies on an outdated answer.
+    pub(super) fn claimed_columns(&self) -> Fragment {
+        let names = self.names;
+        let has_table = match names.subscription {
+            None => subscription_table_marker(names),
+            Some(_) => inline_number(0),
+        };
+        table_sql!(
+            names,
+            "{columns}, {now} AS hare_claimed_at,\n  {has_table} AS hare_has_subscription_table",
+            columns = names.columns_with_small_payload(self.request.max_payload_bytes),
+            has_table,
         )
     }
 

@@ -30,8 +30,9 @@ pub(super) fn statement(parts: &Parts<'_>) -> Statement {
     let names = parts.names;
     let request = parts.request;
     let ready = match request.scan.window {
-        Some(window) => parts.listed_heads(&sql!(
-            "o.sequence = ANY (ARRAY({heads}))",
+        Some(window) => parts.listed_heads(&table_sql!(
+            names,
+            "o.sequence = ANY (ARRAY({heads})){without_scan}",
             heads = parts.heads_in_window(window),
         )),
         None if request.scan.is_obstructed && request.scan.from == 0 => {
@@ -49,20 +50,40 @@ pub(super) fn statement(parts: &Parts<'_>) -> Statement {
          \n  FOR NO KEY UPDATE OF o SKIP LOCKED\
          \n), heads AS MATERIALIZED (\
          \n  SELECT * FROM ready UNION ALL SELECT * FROM due ORDER BY sequence LIMIT {heads}\
-         \n)\
-         \nUPDATE {table} AS o SET {lease}\
-         \nWHERE o.sequence = ANY (ARRAY({taken}))\
-         \n  AND (SELECT set_config('synchronous_commit', 'off', true)) = 'off'\
-         \nRETURNING {columns}, {now} AS hare_claimed_at,\
-         \n  (SELECT COUNT(*) FROM heads AS h) AS hare_heads,\
-         \n  (SELECT CASE WHEN COUNT(*) = {heads} THEN MAX(r.sequence) END FROM ready AS r) AS hare_reached",
+         \n){leasing}",
         ready,
         due = parts.heads(DueRange::Scheduled, &parts.is_head()),
         heads = inline_number(request.scan.heads),
-        taken = sequences_to_lease(parts),
-        lease = parts.lease(true),
-        columns = names.columns_with_small_payload(request.max_payload_bytes),
+        leasing = leasing(parts),
     )
+}
+
+/// Returns the part of the claim that follows the CTE `heads`. It leases the events, and returns
+/// them.
+fn leasing(parts: &Parts<'_>) -> Fragment {
+    let names = parts.names;
+    let update = table_sql!(
+        names,
+        "UPDATE {table} AS o SET {lease}\
+         \nWHERE {o_scope}o.sequence = ANY (ARRAY({taken})){without_scan}\
+         \n  AND (SELECT set_config('synchronous_commit', 'off', true)) = 'off'",
+        lease = parts.lease(true),
+        taken = sequences_to_lease(parts),
+    );
+    let output = sql!(
+        "{columns},\
+         \n  (SELECT COUNT(*) FROM heads AS h) AS hare_heads,\
+         \n  (SELECT CASE WHEN COUNT(*) = {heads} THEN MAX(r.sequence) END FROM ready AS r) AS hare_reached",
+        columns = parts.claimed_columns(),
+        heads = inline_number(parts.request.scan.heads),
+    );
+    let template = match names.subscription {
+        None => "\n{update}\nRETURNING {output}",
+        Some(_) => {
+            ", leased AS (\n{update}\nRETURNING o.*\n)\nSELECT {output}\nFROM leased AS o{event_join}"
+        }
+    };
+    table_sql!(names, template, update, output)
 }
 
 /// A variant of [`Parts::is_head`] for a claim that scans past many blocked events.
@@ -73,7 +94,7 @@ fn is_head_when_obstructed(parts: &Parts<'_>) -> Fragment {
     let front = table_sql!(
         parts.names,
         "(SELECT o.sequence, o.ordering_key FROM {table} AS o{in_queue_order}\
-         \n      WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.next_attempt_at IS NULL\
+         \n      WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.next_attempt_at IS NULL\
          \n      ORDER BY o.next_attempt_at, o.sequence LIMIT 1000) AS f",
     );
     sql!(
@@ -98,7 +119,7 @@ fn sequences_to_lease(parts: &Parts<'_>) -> Fragment {
          \n  SELECT * FROM lanes AS l ORDER BY l.place, l.sequence LIMIT {limit}\
          \n), locked AS MATERIALIZED (\
          \n  SELECT o.sequence FROM {table} AS o\
-         \n  WHERE o.sequence = ANY (ARRAY(SELECT c.sequence FROM chosen AS c WHERE NOT c.is_head)) AND {claimable}\
+         \n  WHERE {o_scope}o.sequence = ANY (ARRAY(SELECT c.sequence FROM chosen AS c WHERE NOT c.is_head)) AND {claimable}{without_scan}\
          \n  FOR NO KEY UPDATE OF o SKIP LOCKED\
          \n), left_out AS MATERIALIZED (\
          \n  SELECT * FROM chosen AS c WHERE NOT c.is_head AND c.sequence NOT IN (SELECT l.sequence FROM locked AS l)\
@@ -131,7 +152,7 @@ fn lanes(parts: &Parts<'_>) -> Fragment {
          \n    SELECT s.sequence, row_number() OVER lane AS position, bool_and(s.claimable) OVER lane AS unbroken\
          \n    FROM (\
          \n      SELECT e.ordering_key, e.sequence, ({claimable}) AS claimable FROM {table} AS e\
-         \n      WHERE (e.ordering_key, e.sequence) > (h.ordering_key, h.sequence) AND e.ordering_key <= h.ordering_key AND {e_holds_key}\
+         \n      WHERE {e_scope}(e.ordering_key, e.sequence) > (h.ordering_key, h.sequence) AND e.ordering_key <= h.ordering_key AND {e_holds_key}\
          \n      ORDER BY e.ordering_key, e.sequence LIMIT {followers}\
          \n    ) AS s\
          \n    WINDOW lane AS (ORDER BY s.ordering_key, s.sequence ROWS UNBOUNDED PRECEDING)\
@@ -153,13 +174,24 @@ mod tests {
 
     #[test]
     fn reviewed_sql_postgres() {
-        let names = TableNames::of::<outbox::Entity>(DbBackend::Postgres);
+        let claims = every_form(&TableNames::of::<outbox::Entity>(DbBackend::Postgres));
+        let claims = Vec::from_iter(claims.into_iter().map(|claim| claim.sql));
+        insta::assert_snapshot!(claims.join("\n\n-- next form\n"));
+    }
+
+    #[test]
+    fn every_statement_is_restricted_to_its_subscription() {
+        crate::store::table::tests::assert_scoped(every_form);
+    }
+
+    fn every_form(names: &TableNames) -> Vec<Statement> {
         let mut requests = [(); 4].map(|()| request());
         requests[1].scan.window = Some(200);
         requests[2].scan.is_obstructed = true;
         requests[3].scan.from = 7;
         requests[3].scan.lane_length = 1;
-        let claims = requests.map(|request| statement(&Parts::new(&names, &request)).sql);
-        insta::assert_snapshot!(claims.join("\n\n-- next form\n"));
+        requests
+            .map(|request| statement(&Parts::new(names, &request)))
+            .into()
     }
 }

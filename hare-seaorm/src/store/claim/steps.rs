@@ -25,7 +25,7 @@ use crate::store::sql::{
     Fragment, in_sequences, inline_number, max_list_len, number, padded, selective, sql, statement,
     table_sql, unindexed,
 };
-use crate::store::table::TableNames;
+use crate::store::table::{DELIVERY_TABLE, TableNames};
 use crate::store::waiting::DueRange;
 
 /// The maximum number of tries for a claim on SQLite. A try fails if another relay has claimed one
@@ -108,6 +108,9 @@ async fn pending_index(
     db: &impl ConnectionTrait,
     names: &TableNames,
 ) -> Result<Option<String>, DbErr> {
+    if names.subscription.is_some() {
+        return Ok(Some(format!("{DELIVERY_TABLE}_pending")));
+    }
     let statement = statement!(names, "SHOW INDEX FROM {table}");
     let mut indexes: BTreeMap<String, Vec<Option<String>>> = BTreeMap::new();
     for row in db.query_all_raw(statement).await? {
@@ -341,7 +344,7 @@ fn lock_heads(parts: &Parts<'_>, listed: Option<&[i64]>) -> Statement {
 fn followers(parts: &Parts<'_>, key: &Fragment, head: &Fragment) -> Fragment {
     table_sql!(
         parts.names,
-        "FROM {table} AS e{no_primary}\n  WHERE {has_key} AND {is_after_head} AND {e_holds_key}",
+        "FROM {table} AS e{in_lane}\n  WHERE {e_scope}{has_key} AND {is_after_head} AND {e_holds_key}",
         has_key = selective(parts.names.backend, &sql!("e.ordering_key = {key}", key)),
         // The unary `+` keeps SQLite from scanning the primary key from `head` onwards.
         is_after_head = sql!("+e.sequence > {head}", head),
@@ -374,7 +377,7 @@ fn lock_followers(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
     statement!(
         parts.names,
         "SELECT o.sequence FROM {table} AS o FORCE INDEX (PRIMARY)\
-         \nWHERE o.sequence IN ({sequences}) AND {claimable}\
+         \nWHERE {o_scope}o.sequence IN ({sequences}) AND {claimable}\
          \nFOR UPDATE SKIP LOCKED",
         sequences = padded(sequences),
         claimable = parts.claimable("o"),
@@ -397,7 +400,7 @@ fn lease(parts: &Parts<'_>, sequences: &[i64], may_be_parked: bool) -> Statement
         DbBackend::MySql => Fragment::default(),
         _ => table_sql!(
             names,
-            "\n  AND (SELECT COUNT(*) FROM {table} AS o WHERE {is_listed} AND {is_unchanged}) = {all}",
+            "\n  AND (SELECT COUNT(*) FROM {table} AS o WHERE {o_scope}{is_listed} AND {is_unchanged}) = {all}",
             is_listed,
             is_unchanged = unindexed(backend, &is_unchanged),
             all = number(sequences.len()),
@@ -405,7 +408,7 @@ fn lease(parts: &Parts<'_>, sequences: &[i64], may_be_parked: bool) -> Statement
     };
     statement!(
         names,
-        "UPDATE {table}{by_primary} SET {lease}\nWHERE {is_listed}{guard}",
+        "UPDATE {table}{by_primary} SET {lease}\nWHERE {scope}{is_listed}{guard}",
         lease = parts.lease(may_be_parked),
         is_listed,
         guard,
@@ -415,11 +418,9 @@ fn lease(parts: &Parts<'_>, sequences: &[i64], may_be_parked: bool) -> Statement
 fn read_leased(parts: &Parts<'_>, sequences: &[i64]) -> Statement {
     statement!(
         parts.names,
-        "SELECT {columns}, {now} AS hare_claimed_at FROM {table} AS o{by_primary}\nWHERE {is_listed}",
-        columns = parts
-            .names
-            .columns_with_small_payload(parts.request.max_payload_bytes),
-        is_listed = in_sequences(parts.names.backend, "sequence", sequences),
+        "SELECT {columns}\nFROM {table} AS o{by_primary}{event_join}\nWHERE {o_scope}{is_listed}",
+        columns = parts.claimed_columns(),
+        is_listed = in_sequences(parts.names.backend, "o.sequence", sequences),
     )
 }
 
@@ -458,6 +459,21 @@ mod tests {
     #[test]
     fn reviewed_sql_sqlite() {
         insta::assert_snapshot!(every_step(DbBackend::Sqlite));
+    }
+
+    #[test]
+    fn every_statement_is_restricted_to_its_subscription() {
+        crate::store::table::tests::assert_scoped(|names| {
+            let request = request();
+            let parts = Parts::new(names, &request);
+            let mut statements = searches(&parts);
+            statements.extend([
+                lock_followers(&parts, &[1, 3]),
+                lease(&parts, &[1, 3], false),
+                read_leased(&parts, &[1, 3]),
+            ]);
+            statements
+        });
     }
 
     #[tokio::test]

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use sea_orm::Value;
 use serde_json::value::RawValue;
 
-use super::{Row, json_columns};
+use super::{Row, compared_json_columns, json_columns};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
@@ -48,12 +48,17 @@ impl Row {
                 return Err(decode_error(entity, column));
             }
         }
-        let documents = json_columns(entity).filter_map(|column| {
+        let stored_text = |column: &Column| {
             let text = field_text(&fields, column)?;
             let text = unwrap_document(column, text).unwrap_or(text);
             (text != "null").then(|| (column.field, JsonText::from_trusted(text.to_owned())))
-        });
-        Ok(Self::new(entity, model, documents.collect()))
+        };
+        let documents = json_columns(entity).filter_map(stored_text);
+        let compared_documents = compared_json_columns(entity).filter_map(stored_text);
+        Ok(Self {
+            compared_documents: compared_documents.collect(),
+            ..Self::new(entity, model, documents.collect())
+        })
     }
 }
 
@@ -85,6 +90,10 @@ pub(crate) fn value_from_json(
     null_is_sql_null: bool,
 ) -> Option<Value> {
     let kind = column.kind.as_ref()?;
+    #[cfg(feature = "postgres-vector")]
+    if matches!(kind.column, sea_orm::ColumnType::Vector(_)) {
+        return crate::json::vector_value(text);
+    }
     column_value(text, &kind.element, kind.is_list, null_is_sql_null)
 }
 

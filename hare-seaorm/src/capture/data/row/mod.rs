@@ -9,7 +9,7 @@ mod from_json;
 mod zero_dates;
 
 use derive_where::derive_where;
-use sea_orm::sea_query::{ArrayType, Query, SelectStatement};
+use sea_orm::sea_query::{ArrayType, ColumnType, Query, SelectStatement};
 use sea_orm::{DbBackend, DbErr, EntityTrait, QueryResult, Value};
 
 pub(crate) use self::from_json::{key_from_json, value_from_json};
@@ -31,6 +31,9 @@ pub(crate) struct Row {
     /// is a pair for the stored text of each non-NULL column in [`json_columns`], and for each zero
     /// date.
     documents: Vec<(&'static str, JsonText)>,
+    /// Pairs of a field name and its stored text, for the [`compared_json_columns`]. Events do not
+    /// contain this text.
+    compared_documents: Vec<(&'static str, JsonText)>,
     /// The first field for which the database has a zero date and the model has a placeholder.
     zero_date_field: Option<&'static str>,
     /// The [stored forms](stored_form), by column name. A stored form is the value that a `WHERE`
@@ -49,6 +52,7 @@ impl Row {
             entity,
             model,
             documents,
+            compared_documents: Vec::new(),
             zero_date_field: None,
             stored_forms: Vec::new(),
         }
@@ -70,6 +74,7 @@ impl Row {
             entity,
             model,
             documents,
+            compared_documents: read_compared_documents(entity, row),
             zero_date_field,
             stored_forms,
         })
@@ -113,6 +118,15 @@ impl Row {
     /// Returns `None` if events should use the model's value for `field`.
     pub(crate) fn document(&self, field: &str) -> Option<&JsonText> {
         self.documents
+            .iter()
+            .find(|(name, _)| *name == field)
+            .map(|(_, text)| text)
+    }
+
+    /// Returns the stored text of one of the [`compared_json_columns`]. Returns `None` for SQL
+    /// NULL, and can return it for the document `null`.
+    pub(crate) fn compared_document(&self, field: &str) -> Option<&JsonText> {
+        self.compared_documents
             .iter()
             .find(|(name, _)| *name == field)
             .map(|(_, text)| text)
@@ -179,17 +193,47 @@ pub(crate) fn select_rows(
     select
 }
 
-/// Returns the columns whose stored JSON text is copied into events.
+/// Returns the columns whose stored JSON text is copied into events or compared.
 ///
 /// These are the `Json` and `Option<Json>` fields that appear in an event's `before` and `after`
-/// and have no `json_with` function.
+/// and have no `json_with` function, and those that `skip_unchanged` compares.
 pub(crate) fn json_columns(entity: &AnyEntity) -> impl Iterator<Item = &Column> {
-    entity.image_columns().filter(|column| {
+    let is_copied = move |column: &Column| {
+        let mut image = entity.image_columns();
+        column.json_with.is_none() && image.any(|other| other.name == column.name)
+    };
+    entity.model_columns().filter(move |column| {
         let is_single_document = column.kind.as_ref().is_some_and(|kind| {
             kind.is_document && !kind.is_list && kind.element == ArrayType::Json
         });
-        is_single_document && column.json_with.is_none()
+        is_single_document && (is_copied(column) || entity.is_tracked(column))
     })
+}
+
+/// Returns the columns whose stored JSON text is only compared, by `skip_unchanged`.
+///
+/// Their fields have a custom type, such as a `FromJsonQueryResult` struct or a `Vec` of them. Such
+/// a type can drop unknown keys, and can serialise one value in several ways, as a `HashSet` does.
+fn compared_json_columns(entity: &AnyEntity) -> impl Iterator<Item = &Column> {
+    entity.tracked_columns().filter(|column| {
+        column.kind.as_ref().is_some_and(|kind| {
+            let is_vector = matches!(kind.column, ColumnType::Vector(_));
+            kind.element == ArrayType::Json && !kind.is_document && !is_vector
+        })
+    })
+}
+
+/// Returns the field name and stored text of each of the [`compared_json_columns`] that has one.
+///
+/// A custom type decodes its own column, which need not be readable as one JSON document. Such a
+/// column is omitted, so it is compared by the model's value.
+fn read_compared_documents(entity: &AnyEntity, row: &QueryResult) -> Vec<(&'static str, JsonText)> {
+    compared_json_columns(entity)
+        .filter_map(|column| {
+            let text: Option<JsonText> = row.try_get("", column.name).ok()?;
+            Some((column.field, text?))
+        })
+        .collect()
 }
 
 /// Returns the field name and stored text of each of the [`json_columns`] that is not NULL.

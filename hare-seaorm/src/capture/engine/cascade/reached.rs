@@ -11,7 +11,6 @@ use super::visited::{Visit, VisitedRows};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
-use crate::capture::data::options::Payload;
 use crate::capture::data::row::{Row, value_from_json};
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::table_name::same_name;
@@ -203,7 +202,7 @@ impl ReachedBatch {
             return None;
         }
         update.changed = Some(changed);
-        update.before = (self.entity.payload == Payload::BeforeAndAfter).then_some(before);
+        update.set_old_row(Some(before));
         Some(update)
     }
 }

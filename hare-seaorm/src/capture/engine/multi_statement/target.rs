@@ -7,7 +7,6 @@ use sea_orm::{DbBackend, DbErr};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
-use crate::capture::data::options::Payload;
 use crate::capture::engine::assignments::{lock_for, without_condition};
 use crate::capture::engine::find::keys::keys_per_chunk;
 use crate::capture::engine::find::{LockFor, LockedRows, Reader, RowOrKey, find};
@@ -32,7 +31,7 @@ impl<'c> Target<'c> {
         statement: &UpdateStatement,
     ) -> Option<Self> {
         let unconditional = without_condition(entity.table_ref.clone(), statement);
-        let whole_rows = entity.payload == Payload::BeforeAndAfter;
+        let whole_rows = entity.needs_old_rows();
         Some(Self {
             reader: Reader {
                 conn,

@@ -4,9 +4,9 @@
 //! clause added. Otherwise the rows are usually locked and read first, and then updated in batches.
 //!
 //! Invariant: exactly the rows that were written get an update event, including rows that were set
-//! to their current values. A row that a trigger skipped gets none: PostgreSQL and SQLite return
-//! only the rows that they wrote, and a MySQL trigger cannot skip a row. Tested in
-//! `tests/it/capture/kept.rs`.
+//! to their current values, unless the entity sets `skip_unchanged`. A row that a trigger skipped
+//! gets none: PostgreSQL and SQLite return only the rows that they wrote, and a MySQL trigger
+//! cannot skip a row. Tested in `tests/it/capture/kept.rs`.
 
 use std::collections::{HashMap, HashSet};
 
@@ -20,7 +20,6 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
 use crate::capture::data::operation::Operation;
-use crate::capture::data::options::Payload;
 use crate::capture::engine::assignments::{
     assigned_expr, lock_for, updated_fields, without_condition,
 };
@@ -58,8 +57,8 @@ struct Update<'s> {
     writer: &'s Writer<'s>,
     statement: &'s UpdateStatement,
     /// Whether whole rows must be read before the update. This is true if the events contain before
-    /// images. It is also true if the update cascades, because a foreign key may reference any
-    /// column.
+    /// images, or if `skip_unchanged` compares the rows. It is also true if the update cascades,
+    /// because a foreign key may reference any column.
     needs_before_images: bool,
     /// The field names of the assigned columns.
     assigned_fields: Vec<&'static str>,
@@ -84,8 +83,7 @@ impl<'s> Update<'s> {
         Self {
             writer,
             statement,
-            needs_before_images: entity.payload == Payload::BeforeAndAfter
-                || writer.cascades.is_some(),
+            needs_before_images: entity.needs_old_rows() || writer.cascades.is_some(),
             assigned_fields: updated_fields(entity, statement),
             key_assignments: key_assignments.collect(),
         }
@@ -391,8 +389,8 @@ impl<'s> Update<'s> {
             let before = before_images
                 .get(&self.unassigned_key_parts(&change.key))
                 .and_then(RowOrKey::row);
-            if entity.payload == Payload::BeforeAndAfter {
-                change.before = Some(before.ok_or_else(|| updated_row_not_found(entity))?);
+            if entity.needs_old_rows() {
+                change.set_old_row(Some(before.ok_or_else(|| updated_row_not_found(entity))?));
             }
             change.changed = Some(match (self.writer.cascades, before, change.after) {
                 // A foreign key from the table to itself may have changed columns that the

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicBool;
 use itertools::Itertools;
 
 use super::event::{EventSpec, insert_prefix, select_events};
+use super::outbox_columns;
 use super::returned::ReturnedColumns;
 use super::rewrite::RewrittenWrite;
 use super::template::Template;
@@ -58,8 +59,12 @@ impl CachedStatement {
         sql.append(write.sql);
         sql.push(")");
 
-        let insert = insert_events(entity, event_rows, &mut sql);
-        let has_one_event_per_row = captured.len() == write.events.len();
+        let may_skip_rows = captured.iter().any(|event| event.changes.is_some());
+        let mut insert = insert_events(entity, event_rows, &mut sql);
+        if may_skip_rows && entity.history.is_some() {
+            insert.push(" WHERE \"is_delivered\"");
+        }
+        let has_one_event_per_row = captured.len() == write.events.len() && !may_skip_rows;
         if mode != ResultMode::Rows && has_one_event_per_row {
             // The caller needs only the number of written rows. The INSERT adds one event per
             // written row and so reports the same number, which lets it be the main query.
@@ -114,26 +119,34 @@ fn select_all_events(
 /// If the entity also copies its events to `hare_history`, appends two CTEs to `ctes`. `hare_built`
 /// builds the rows once for both tables, and `hare_copies` inserts them into the history table.
 /// Taking the rows from the outbox INSERT with `RETURNING` instead would need the SELECT privilege
-/// on the outbox.
+/// on the outbox. With `skip_unchanged`, `hare_built` has the column `is_delivered`, by which the
+/// caller can filter the returned INSERT.
 fn insert_events(entity: &AnyEntity, rows: Template, ctes: &mut Template) -> Template {
     const SHARED: &str = "\"id\", \"topic\", \"payload\", \"headers\"";
-    let mut insert = Template::from_text(insert_prefix(&entity.outbox));
+    let custom_columns = outbox_columns::names(entity);
+    let mut insert = Template::from_text(insert_prefix(&entity.outbox, &custom_columns));
     let Some(history) = &entity.history else {
         insert.push("SELECT * FROM (");
         insert.append(rows);
         insert.push(") AS \"event\"");
         return insert;
     };
+    let copied = outbox_columns::aliases(entity);
+    let flag = if entity.skips_unchanged() {
+        ", \"is_delivered\""
+    } else {
+        ""
+    };
     ctes.push(&format!(
-        ", \"hare_built\" ({SHARED}, \"ordering_key\", \"history_key\") AS ("
+        ", \"hare_built\" ({SHARED}, \"ordering_key\"{copied}, \"history_key\"{flag}) AS ("
     ));
     ctes.append(rows);
     ctes.push(&format!(
         "), \"hare_copies\" AS ({}SELECT {SHARED}, \"history_key\" FROM \"hare_built\")",
-        insert_prefix(history)
+        insert_prefix(history, "")
     ));
     insert.push(&format!(
-        "SELECT {SHARED}, \"ordering_key\" FROM \"hare_built\""
+        "SELECT {SHARED}, \"ordering_key\"{copied} FROM \"hare_built\""
     ));
     insert
 }

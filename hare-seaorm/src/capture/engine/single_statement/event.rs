@@ -14,10 +14,11 @@
 
 use sea_orm::DbBackend;
 
-use super::exact;
 use super::key_text::{ordering_key, primary_key_text};
 use super::returned::{ReturnedColumns, RowVersion};
 use super::template::Template;
+use super::unchanged::ChangeConditions;
+use super::{exact, outbox_columns};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::data::column::Column;
@@ -39,6 +40,8 @@ pub(super) struct EventSpec {
     pub(super) row_filter: Option<&'static str>,
     /// The before image, if the write returns it as JSON. Only an upsert does.
     pub(super) before: Option<JsonImage>,
+    /// The conditions of `skip_unchanged`. `None` if every row with this operation gets an event.
+    pub(super) changes: Option<ChangeConditions>,
 }
 
 impl EventSpec {
@@ -49,6 +52,7 @@ impl EventSpec {
             changed,
             row_filter: None,
             before: None,
+            changes: None,
         }
     }
 }
@@ -61,16 +65,23 @@ pub(super) struct JsonImage {
     pub(super) exact: &'static str,
 }
 
-/// Returns the start of an INSERT of events into `outbox`. The query for the rows must follow.
-pub(super) fn insert_prefix(outbox: &AnyOutbox) -> String {
+/// Returns the start of an INSERT of events into `outbox`, up to the last built-in column.
+pub(super) fn insert_start(outbox: &AnyOutbox) -> String {
     let table = table::quoted(DbBackend::Postgres, outbox.table_ref.clone());
-    format!("INSERT INTO {table} (\"id\", \"topic\", \"payload\", \"headers\", \"ordering_key\") ")
+    format!("INSERT INTO {table} (\"id\", \"topic\", \"payload\", \"headers\", \"ordering_key\"")
+}
+
+/// Returns an INSERT of events into `outbox`, without the query for its rows. `custom_columns`
+/// lists further columns, each preceded by a comma.
+pub(super) fn insert_prefix(outbox: &AnyOutbox, custom_columns: &str) -> String {
+    format!("{}{custom_columns}) ", insert_start(outbox))
 }
 
 /// Returns a SELECT that produces one outbox row for each written row that `event` applies to.
 ///
-/// Its columns are those of [`insert_prefix`]. If the entity also copies its events to the history
-/// table, the copy's ordering key is an additional last column.
+/// Its columns are those of [`insert_start`], followed by the entity's `outbox_columns`. If the
+/// entity also copies its events to the history table, the copy's ordering key comes next. If such
+/// an entity sets `skip_unchanged`, a last column is true for the events that go to the outbox.
 ///
 /// Returns `None` if a value can only be encoded in Rust.
 pub(super) fn select_events(
@@ -147,6 +158,7 @@ impl SelectBuilder<'_> {
             Some(pieces) => sql.append(ordering_key(entity, pieces, self.returned, operation)?),
             None => sql.push("NULL"),
         }
+        sql.push(&outbox_columns::values(entity, self.returned)?);
         if entity.history.is_some() {
             sql.push(", ");
             sql.append(ordering_key(
@@ -155,6 +167,13 @@ impl SelectBuilder<'_> {
                 self.returned,
                 operation,
             )?);
+            if entity.skips_unchanged() {
+                sql.push(", ");
+                sql.push(match &self.event.changes {
+                    Some(changes) => changes.is_delivered.as_str(),
+                    None => "true",
+                });
+            }
         }
         Some(())
     }
@@ -166,8 +185,14 @@ impl SelectBuilder<'_> {
         sql.push(" FROM (SELECT *, ");
         sql.push_event_id();
         sql.push(" AS \"event_id\" FROM \"hare_written\"");
-        if let Some(row_filter) = self.event.row_filter {
-            sql.push(&format!(" WHERE {row_filter}"));
+        let changes = self.event.changes.as_ref();
+        let is_recorded = changes.map(|changes| changes.is_recorded.as_str());
+        let conditions: Vec<&str> = [self.event.row_filter, is_recorded]
+            .into_iter()
+            .flatten()
+            .collect();
+        if !conditions.is_empty() {
+            sql.push(&format!(" WHERE {}", conditions.join(" AND ")));
         }
         sql.push(") AS \"hare_written\"");
     }

@@ -4,7 +4,7 @@
 use sea_orm::DbErr;
 
 use super::cache::StatementCache;
-use super::event::insert_prefix;
+use super::event::insert_start;
 use super::request::Attempt;
 use super::rewrite::KEY_CHANGED;
 use super::table::TableKind;
@@ -86,7 +86,7 @@ fn is_caused_by(outbox: &AnyOutbox, error: &DbErr, sql: &str) -> bool {
         Some(ErrorLocation::Table(table)) => table == outbox.table.table,
         // PostgreSQL's position is 1-based and counts characters, not bytes.
         Some(ErrorLocation::Position(position)) => sql
-            .find(&insert_prefix(outbox))
+            .find(&insert_start(outbox))
             .is_some_and(|start| sql[..start].chars().count() < position),
     }
 }

@@ -28,12 +28,14 @@ mod failure;
 mod guard;
 mod json_depth;
 mod key_text;
+mod outbox_columns;
 mod request;
 mod returned;
 mod rewrite;
 mod shape;
 mod table;
 mod template;
+mod unchanged;
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
@@ -131,7 +133,8 @@ fn is_cascading_delete(request: &Request<'_>, cache: &StatementCache) -> bool {
 
 /// Executes the statement, and returns its outcome with the wakeup signals to send.
 ///
-/// The signals are discarded if the statement wrote no row.
+/// The signals are discarded if the statement wrote no row. They are kept if `skip_unchanged` has
+/// dropped every event, because the statement does not report that. A signal is only a hint.
 async fn execute(
     conn: Conn<'_>,
     assembled: AssembledStatement,

@@ -16,7 +16,7 @@ pub(super) struct ReturnedColumns<'e> {
     /// The columns that are returned for [`RowVersion::Written`].
     written: Vec<&'e Column>,
     /// The columns that are returned for [`RowVersion::Old`]. Empty unless the write is an UPDATE
-    /// whose events have a before image.
+    /// whose events have a before image, or whose rows `skip_unchanged` compares.
     pub(super) old: Vec<&'e Column>,
 }
 
@@ -33,9 +33,10 @@ impl<'e> ReturnedColumns<'e> {
     /// Returns the columns of the written row that the caller and the events need.
     ///
     /// These are all columns if the caller wants rows. Otherwise they are the primary key and the
-    /// columns of the before and after images, if events contain images.
+    /// columns of the before and after images, if events contain images. The sources of the
+    /// entity's `outbox_columns` are always included.
     pub(super) fn new(entity: &'e AnyEntity, mode: ResultMode) -> Self {
-        let written = if mode == ResultMode::Rows {
+        let mut written: Vec<&Column> = if mode == ResultMode::Rows {
             entity.columns.iter().collect()
         } else {
             let mut columns: Vec<&Column> = entity.key().collect();
@@ -44,9 +45,19 @@ impl<'e> ReturnedColumns<'e> {
             }
             columns
         };
+        let sources = entity.outbox_columns().map(|(_, source)| source);
+        add_missing(&mut written, sources);
         Self {
             written,
             old: Vec::new(),
+        }
+    }
+
+    /// Adds each of `columns` that is not yet returned in this `version`.
+    pub(super) fn add(&mut self, version: RowVersion, columns: impl Iterator<Item = &'e Column>) {
+        match version {
+            RowVersion::Written => add_missing(&mut self.written, columns),
+            RowVersion::Old => add_missing(&mut self.old, columns),
         }
     }
 
@@ -92,6 +103,15 @@ impl<'e> ReturnedColumns<'e> {
     pub(super) fn json(&self, version: RowVersion, column: &Column) -> Option<String> {
         let value = self.value(version, column)?;
         json_of(column.kind.as_ref()?, &value)
+    }
+}
+
+/// Appends each of `columns` that `list` does not contain.
+fn add_missing<'e>(list: &mut Vec<&'e Column>, columns: impl Iterator<Item = &'e Column>) {
+    for column in columns {
+        if list.iter().all(|other| other.name != column.name) {
+            list.push(column);
+        }
     }
 }
 

@@ -10,9 +10,10 @@ use sea_orm::{Condition, DbBackend};
 
 use super::event::{EventSpec, JsonImage};
 use super::request::Request;
-use super::returned::ReturnedColumns;
+use super::returned::{ReturnedColumns, RowVersion};
 use super::shape::StatementShape;
 use super::template::Template;
+use super::unchanged::{ChangeConditions, Fingerprints};
 use super::{exact, guard};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
@@ -122,14 +123,17 @@ fn rewrite_insert<'e>(
 /// Rewrites an upsert so that it returns the extra column `was`.
 ///
 /// `was` is empty for an inserted row. For an updated row, it holds the before image, or a
-/// placeholder if events have no before image. Returns `None` if the before image cannot be built
-/// in SQL.
+/// placeholder if events have no before image. Returns `None` if a value of the old row cannot be
+/// encoded in SQL.
+///
+/// `was` can have up to four parts: the image, its `hare_exact` entries, and the two
+/// [`Fingerprints`] of `skip_unchanged`. They are separated by `chr(1)`, which JSON cannot contain.
 fn rewrite_upsert<'e>(
     request: &Request<'_>,
     shape: &StatementShape,
     statement: &InsertStatement,
     assignments: &[Assignment],
-    returned: ReturnedColumns<'e>,
+    mut returned: ReturnedColumns<'e>,
 ) -> Option<RewrittenWrite<'e>> {
     let entity = request.entity;
     let table = upsert_table(entity, statement);
@@ -138,10 +142,19 @@ fn rewrite_upsert<'e>(
     } else {
         None
     };
-    let saved = before_image
-        .as_ref()
-        .map_or(PLACEHOLDER_IMAGE, |image| image.save.as_str());
-    let old_row = OldRowSql::of(entity, &table, assignments, saved);
+    let mut saved = match &before_image {
+        Some(image) => image.save.clone(),
+        None if entity.skips_unchanged() => format!("{PLACEHOLDER_IMAGE} || chr(1)"),
+        None => PLACEHOLDER_IMAGE.to_owned(),
+    };
+    let mut changes = None;
+    if entity.skips_unchanged() {
+        let (save, read) = pass_fingerprints(entity, &table)?;
+        saved = format!("concat({saved}, chr(1), {save})");
+        returned.add(RowVersion::Written, entity.tracked_columns());
+        changes = Some(ChangeConditions::new(entity, &returned, &read)?);
+    }
+    let old_row = OldRowSql::of(entity, &table, assignments, &saved);
 
     let mut upsert = statement.clone();
     let was = Expr::cust(old_row.returning);
@@ -159,12 +172,14 @@ fn rewrite_upsert<'e>(
         changed: None,
         row_filter: Some("\"hare_written\".\"was\" = ''"),
         before: None,
+        changes: None,
     };
     let updated = EventSpec {
         operation: Operation::Update,
         changed: Some(upserted_fields(entity, assignments)),
         row_filter: Some("\"hare_written\".\"was\" <> ''"),
         before: before_image.map(|image| image.read),
+        changes,
     };
     Some(RewrittenWrite {
         leading_ctes: Template::default(),
@@ -176,6 +191,27 @@ fn rewrite_upsert<'e>(
         upserted_columns: columns,
         is_guarded_upsert: guard.is_some(),
     })
+}
+
+/// Returns SQL that passes the fingerprints of an upsert's conflicting row through `was`: the
+/// arguments of `concat` that save them, and the expressions that read them back.
+///
+/// Returns `None` if a column can only be encoded in Rust.
+fn pass_fingerprints(entity: &AnyEntity, table: &str) -> Option<(String, Fingerprints)> {
+    let Fingerprints { compared, tracked } =
+        Fingerprints::of(entity, |column| old_row::old_value(table, column))?;
+    // Without history copies, both fingerprints cover the same columns.
+    let (save, tracked_part) = if entity.history.is_some() {
+        (format!("{compared}, chr(1), {tracked}"), 4)
+    } else {
+        (compared, 3)
+    };
+    let part = |number: u8| format!("split_part(\"hare_written\".\"was\", chr(1), {number})");
+    let read = Fingerprints {
+        compared: part(3),
+        tracked: part(tracked_part),
+    };
+    Some((save, read))
 }
 
 /// SQL that passes the before image of an upserted row through the text column `was`.
@@ -191,7 +227,8 @@ impl UpsertBeforeImage {
     /// Rust.
     fn new(entity: &AnyEntity, table: &str) -> Option<Self> {
         let image = old_row::image(table, entity.image_columns(), json_of)?;
-        if !exact::is_possible(entity) {
+        let has_entries = exact::is_possible(entity);
+        if !has_entries && !entity.skips_unchanged() {
             return Some(Self {
                 save: image,
                 read: JsonImage {
@@ -202,8 +239,13 @@ impl UpsertBeforeImage {
         }
         // The text also has to carry the image's `hare_exact` entries, which list the columns that
         // hold JSON `null` rather than SQL NULL. JSON text cannot contain `chr(1)`, so that
-        // character can separate the two parts.
-        let entries = exact::entries(entity, |column| old_row::old_value(table, column))?;
+        // character can separate the two parts. The second part may be empty, but must exist if
+        // fingerprints follow it.
+        let entries = if has_entries {
+            exact::entries(entity, |column| old_row::old_value(table, column))?
+        } else {
+            "''".to_owned()
+        };
         Some(Self {
             save: format!("concat({image}, chr(1), {entries})"),
             read: JsonImage {
@@ -218,7 +260,8 @@ impl UpsertBeforeImage {
 ///
 /// The old rows come from the CTE `hare_locked`, which selects and locks them before the update. A
 /// statement with a `FROM`, a join or a `WITH` cannot use that CTE, and uses `RETURNING old.*`
-/// instead. Returns `None` if `RETURNING old.*` is needed but not available.
+/// instead. Returns `None` if `RETURNING old.*` is needed but not available, or if
+/// `skip_unchanged` compares a column that can only be encoded in Rust.
 fn rewrite_update<'e>(
     request: &Request<'_>,
     shape: &StatementShape,
@@ -226,12 +269,19 @@ fn rewrite_update<'e>(
 ) -> Option<RewrittenWrite<'e>> {
     let entity = request.entity;
     let guard = guard::for_update_or_delete(request, shape);
-    let needs_before = entity.payload == Payload::BeforeAndAfter;
+    let needs_before = entity.needs_old_rows();
     let mut returned = ReturnedColumns::new(entity, shape.mode);
-    if needs_before {
+    if entity.payload == Payload::BeforeAndAfter {
         returned.old = entity.image_columns().collect();
     }
-    let event = EventSpec::for_all_rows(Operation::Update, Some(updated_fields(entity, statement)));
+    let changed = Some(updated_fields(entity, statement));
+    let mut event = EventSpec::for_all_rows(Operation::Update, changed);
+    if entity.skips_unchanged() {
+        returned.add(RowVersion::Written, entity.tracked_columns());
+        returned.add(RowVersion::Old, entity.tracked_columns());
+        let old = Fingerprints::of(entity, |column| returned.value(RowVersion::Old, column))?;
+        event.changes = Some(ChangeConditions::new(entity, &returned, &old)?);
+    }
     let unfiltered = without_condition(entity.table_ref.clone(), statement);
     let filter = RowFilter::of_update(statement, &unfiltered, POSTGRES);
 

@@ -60,7 +60,7 @@ struct ChannelPool {
     runtime_alive: oneshot::Sender<()>,
 }
 
-/// The settings that all messages of one [`Publisher::publish_events`] call share.
+/// The settings that all messages of one [`Publisher::publish_batch`] call share.
 struct BatchSettings<'a, M> {
     exchange: ShortString,
     timeout: Duration,
@@ -115,16 +115,34 @@ impl Publisher {
         messages: Vec<Result<Message, DeliveryError>>,
         limits: BatchLimits,
     ) -> Vec<DeliveryResult> {
-        self.publish_events::<outbox::Model>(exchange, &[], messages, limits)
+        self.publish_batch::<outbox::Model>(exchange, &[], messages, limits)
             .await
     }
 
-    /// Like [`publish`](Self::publish), for `messages` that were built from `events`, in the same
-    /// order.
+    /// Like [`publish`](Self::publish), for messages that are paired with their events.
     ///
     /// Reports an outage to `limits` without waiting for the rest of the batch. A message is not
     /// sent or resent if [`BatchLimits::may_start`] returns `false` for its event.
     pub(crate) async fn publish_events<M: OutboxEvent>(
+        &self,
+        exchange: &str,
+        batch: Vec<(&M, Result<Message, DeliveryError>)>,
+        limits: BatchLimits,
+    ) -> Vec<DeliveryResult> {
+        let mut events = Vec::with_capacity(batch.len());
+        let mut messages = Vec::with_capacity(batch.len());
+        for (event, message) in batch {
+            events.push(event);
+            // `publish_group` checks again once it has a channel. This check keeps a batch that may
+            // not start from waiting for a connection, and from failing if there is none.
+            messages.push(limits.check_may_start(event).and(message));
+        }
+        self.publish_batch(exchange, &events, messages, limits)
+            .await
+    }
+
+    /// Publishes `messages`. `events` is either empty or has the event of each message.
+    async fn publish_batch<M: OutboxEvent>(
         &self,
         exchange: &str,
         events: &[&M],

@@ -4,7 +4,6 @@ use std::collections::HashMap;
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
-use crate::capture::data::options::Payload;
 use crate::capture::engine::assignments::upserted_fields;
 use crate::capture::engine::emit::{EventBatch, build_events};
 use crate::capture::engine::find::RowOrKey;
@@ -49,7 +48,7 @@ pub(super) fn upsert_events(
             let before = latest_images
                 .insert(update.key.clone(), row)
                 .and_then(RowOrKey::row);
-            update.before = before.filter(|_| entity.payload == Payload::BeforeAndAfter);
+            update.set_old_row(before);
             updates.push(update);
         }
     }

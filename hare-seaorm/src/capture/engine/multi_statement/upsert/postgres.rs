@@ -3,12 +3,11 @@
 //! The statement saves each conflicting row before it updates the row, and returns the saved value
 //! in an extra `RETURNING` column. `engine/postgres/old_row.rs` explains the technique.
 
-use sea_orm::sea_query::{Expr, InsertStatement, Query};
+use sea_orm::sea_query::{ColumnType, Expr, InsertStatement, Query};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use super::events::{BeforeImages, UpsertedRow, upsert_events};
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::options::Payload;
 use crate::capture::data::row::Row;
 use crate::capture::data::value_kind::ValueKind;
 use crate::capture::engine::emit::emit;
@@ -33,7 +32,7 @@ pub(crate) async fn run(
         entity,
         whole_rows,
     } = writer.reader();
-    let needs_before_images = entity.payload == Payload::BeforeAndAfter;
+    let needs_before_images = entity.needs_old_rows();
     let old_row = old_row_sql(entity, statement, assignments, needs_before_images);
 
     let mut columns: Vec<Expr> = entity
@@ -93,10 +92,30 @@ fn old_row_sql(
 /// A nullable JSON column is wrapped in an array, which distinguishes the document `null` from SQL
 /// NULL.
 fn column_json(kind: &ValueKind, value: &str) -> String {
+    // `row_to_json` would write a vector as a string. Its text, such as `[1,2.5]`, is valid JSON:
+    // <https://github.com/pgvector/pgvector#getting-started>.
+    if matches!(kind.column, ColumnType::Vector(_)) {
+        return format!("CAST(CAST({value} AS text) AS json)");
+    }
     let json = decodable_json_of(kind, value);
     if kind.is_nullable_json() {
         format!("CASE WHEN {value} IS NOT NULL THEN json_build_array({json}) END")
     } else {
         json
+    }
+}
+
+#[cfg(all(test, feature = "postgres-vector"))]
+mod tests {
+    use sea_orm::prelude::PgVector;
+
+    use super::*;
+    use crate::capture::data::value_kind::value_kind;
+
+    #[test]
+    fn a_vector_is_saved_as_a_json_array() {
+        for kind in [value_kind::<PgVector>(), value_kind::<Option<PgVector>>()] {
+            assert_eq!(column_json(&kind, "v"), "CAST(CAST(v AS text) AS json)");
+        }
     }
 }

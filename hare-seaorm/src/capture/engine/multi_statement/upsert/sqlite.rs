@@ -13,7 +13,6 @@ use sea_orm::{ConnectionTrait, DbErr};
 use super::events::{BeforeImages, UpsertedRow, upsert_events};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
-use crate::capture::data::options::Payload;
 use crate::capture::engine::emit::emit;
 use crate::capture::engine::find::{LockFor, Reader, read_by_keys};
 use crate::capture::engine::multi_statement::errors::inserted_row_not_found;
@@ -115,10 +114,10 @@ async fn dry_run(writer: &Writer<'_>, statement: &InsertStatement) -> Result<Vec
     Ok(keys)
 }
 
-/// Reads the rows that exist under `keys`. Reads only their keys if events have no before image.
+/// Reads the rows that exist under `keys`. Reads only their keys unless the old values are needed.
 async fn read_before_images(writer: &Writer<'_>, keys: &[Key]) -> Result<BeforeImages, DbErr> {
     let Writer { conn, entity, .. } = *writer;
-    let whole_rows = entity.payload == Payload::BeforeAndAfter;
+    let whole_rows = entity.needs_old_rows();
     read_by_keys(conn, entity, keys, whole_rows, Some(LockFor::Update)).await
 }
 

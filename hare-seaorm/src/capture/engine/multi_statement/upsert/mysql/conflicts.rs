@@ -16,7 +16,6 @@ use serde_json::value::RawValue;
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
-use crate::capture::data::options::Payload;
 use crate::capture::data::table_name::backticked;
 use crate::capture::engine::multi_statement::errors::unsupported_statement;
 use crate::capture::sql::{InsertParts, SqlFragment};
@@ -31,7 +30,7 @@ const MAX_BUFFER_BYTES: usize = 16_000;
 #[derive(serde::Deserialize)]
 pub(super) struct ConflictingRow {
     /// The existing row at the time of the conflict. It has only the key columns if the events
-    /// contain only keys.
+    /// need only keys.
     pub(super) row: Box<RawValue>,
     /// The primary key that the statement tried to insert. It is only recorded if the statement
     /// specifies the key of every row, and is an empty object otherwise.
@@ -94,7 +93,7 @@ fn add_recording(
 ) -> Option<SqlFragment> {
     let row_columns = entity
         .model_columns()
-        .filter(|column| column.is_key || entity.payload != Payload::Keys);
+        .filter(|column| column.is_key || entity.needs_row_values());
     let row = json_object(row_columns, |column| existing_value(entity, column))?;
     let key_columns = entity
         .model_columns()

@@ -17,9 +17,7 @@ use self::conflicts::{ConflictingRow, execute_recording_conflicts, read_conflict
 use self::unique_key::UniqueKey;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
-use crate::capture::data::options::Payload;
 use crate::capture::data::row::{Row, key_from_json};
-use crate::capture::data::row_change::RowChange;
 use crate::capture::engine::assignments::upserted_fields;
 use crate::capture::engine::emit::{EventBatch, build_events, emit};
 use crate::capture::engine::find::keys::keys_per_chunk;
@@ -309,12 +307,12 @@ impl WrittenRows {
         assignments: &[Assignment],
     ) -> Result<EventBatch, Error> {
         let assigned_fields = upserted_fields(entity, assignments);
-        let needs_before_images = entity.payload == Payload::BeforeAndAfter;
         let inserts = self.inserted.rows.iter().map(|row| row.inserted(entity));
-        let updates = self.updated.iter().map(|row| RowChange {
-            changed: Some(assigned_fields.clone()),
-            before: row.before.row().filter(|_| needs_before_images),
-            ..row.after.updated(entity)
+        let updates = self.updated.iter().map(|row| {
+            let mut update = row.after.updated(entity);
+            update.changed = Some(assigned_fields.clone());
+            update.set_old_row(row.before.row());
+            update
         });
         let changes: Vec<_> = inserts
             .chain(updates)

@@ -1,7 +1,6 @@
-//! Controllers and models as Loco's generators write them, and one controller for any entity.
+//! Capture in axum controllers: one for a single entity, and one that is generic over entities.
 //!
-//! Loco itself is not among the dependencies: it brings `colored`, whose licence is the MPL-2.0.
-//! Its controllers are axum's, and its context has the same `db`.
+//! These tests do not use Loco. `scripts/loco` tests a real Loco application.
 #![deny(warnings)]
 
 use std::marker::PhantomData;
@@ -17,11 +16,11 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use tower::ServiceExt;
 
-use loco::*;
 use models::_entities::{notes, tags};
+use prelude::*;
 
-/// What of `loco_rs::prelude` is used here.
-mod loco {
+/// The imports, state and error type that the controllers share.
+mod prelude {
     pub use axum::extract::{Path, State};
     use axum::http::StatusCode;
     pub use axum::response::{IntoResponse, Response};
@@ -142,8 +141,8 @@ mod controllers {
         use axum::{Json, Router};
         use serde::Deserialize;
 
-        use crate::loco::*;
         use crate::models::_entities::notes::{ActiveModel, Entity};
+        use crate::prelude::*;
 
         #[derive(Deserialize)]
         pub struct Params {
@@ -273,7 +272,7 @@ async fn cycle(
 }
 
 #[tokio::test]
-async fn a_generated_controller_is_captured_as_it_is() {
+async fn a_controller_for_one_entity_is_captured_on_a_pool() {
     let (db, detector) = database().await;
     create_table(&db, notes::Entity).await;
     let app = controllers::notes::routes().with_state(AppContext { db: db.clone() });

@@ -1,0 +1,81 @@
+//! The HTTP API. Its handlers know nothing about the subscriptions or the live page.
+
+use std::error::Error;
+
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::routing::{get, put};
+use axum::{Json, Router};
+use chrono::Utc;
+use sea_orm::{DatabaseConnection, EntityTrait, QueryOrder};
+use serde::Deserialize;
+
+use crate::{audit, search, ticket};
+
+/// The example has no login. An application takes the user from its session.
+const USER: &str = "ada";
+
+type ApiResult<T> = Result<T, (StatusCode, &'static str)>;
+
+pub fn routes(db: DatabaseConnection) -> Router {
+    Router::new()
+        .route("/tickets", get(list))
+        .route("/tickets/{id}", put(save))
+        .route("/tickets/{id}/history", get(history))
+        .route("/search/{word}", get(find))
+        .with_state(db)
+}
+
+async fn list(State(db): State<DatabaseConnection>) -> ApiResult<Json<Vec<ticket::Model>>> {
+    let tickets = ticket::Entity::find().order_by_asc(ticket::Column::Id);
+    tickets.all(&db).await.map(Json).map_err(internal_error)
+}
+
+#[derive(Deserialize)]
+struct TicketForm {
+    subject: String,
+    is_closed: bool,
+}
+
+async fn save(
+    State(db): State<DatabaseConnection>,
+    Path(id): Path<i32>,
+    Json(form): Json<TicketForm>,
+) -> ApiResult<StatusCode> {
+    let length = form.subject.chars().count();
+    if !(1..=200).contains(&length) || form.subject.contains(char::is_control) {
+        let problem = "the subject must have 1 to 200 characters, and no control characters";
+        return Err((StatusCode::UNPROCESSABLE_ENTITY, problem));
+    }
+    let ticket = ticket::new(id, &form.subject, form.is_closed, Utc::now());
+    ticket::save(&db, USER, vec![ticket])
+        .await
+        .map_err(internal_error)?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn history(
+    State(db): State<DatabaseConnection>,
+    Path(id): Path<i32>,
+) -> ApiResult<Json<Vec<audit::Entry>>> {
+    audit::of_ticket(&db, id)
+        .await
+        .map(Json)
+        .map_err(internal_error)
+}
+
+async fn find(
+    State(db): State<DatabaseConnection>,
+    Path(word): Path<String>,
+) -> ApiResult<Json<Vec<i32>>> {
+    search::find(&db, &word)
+        .await
+        .map(Json)
+        .map_err(internal_error)
+}
+
+/// Logs an unexpected error, and returns the response for it.
+fn internal_error(error: impl Error + 'static) -> (StatusCode, &'static str) {
+    tracing::error!(error = &error as &dyn Error, "request failed");
+    (StatusCode::INTERNAL_SERVER_ERROR, "the request failed")
+}

@@ -1,0 +1,29 @@
+//! The audit log, which `capture(history)` writes in the transaction of each change.
+
+use hare_seaorm::Error;
+use hare_seaorm::history::{self, Difference};
+use sea_orm::DatabaseConnection;
+use serde::Serialize;
+
+use crate::ticket;
+
+#[derive(Serialize)]
+pub struct Entry {
+    pub operation: &'static str,
+    pub user: Option<String>,
+    pub differences: Vec<Difference>,
+}
+
+/// Returns the changes of a ticket, oldest first.
+pub async fn of_ticket(db: &DatabaseConnection, id: i32) -> Result<Vec<Entry>, Error> {
+    let history = history::of_id::<ticket::Entity>(id, db).await?;
+    let mut entries = Vec::new();
+    for change in history.changes.iter().filter(|change| !change.is_snapshot) {
+        entries.push(Entry {
+            operation: change.operation.past_tense(),
+            user: change.header("user")?,
+            differences: change.differences(),
+        });
+    }
+    Ok(entries)
+}

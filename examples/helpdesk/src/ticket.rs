@@ -1,0 +1,50 @@
+//! The captured entity: a ticket.
+
+use hare_seaorm::ChangeCapture;
+use hare_seaorm::capture::{ContextHeaders, with_context};
+use sea_orm::Set;
+use sea_orm::entity::prelude::*;
+use sea_orm::sea_query::OnConflict;
+use serde::Serialize;
+
+#[sea_orm::model]
+#[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture, Serialize)]
+#[sea_orm(table_name = "ticket")]
+#[hare(capture(
+    app = "desk",
+    payload = "before_and_after",
+    history,
+    skip_unchanged(ignore(updated_at))
+))]
+pub struct Model {
+    #[sea_orm(primary_key, auto_increment = false)]
+    pub id: i32,
+    pub subject: String,
+    pub is_closed: bool,
+    pub updated_at: DateTimeUtc,
+}
+
+/// Builds a ticket with all columns set.
+pub fn new(id: i32, subject: &str, is_closed: bool, updated_at: DateTimeUtc) -> ActiveModel {
+    ActiveModel {
+        id: Set(id),
+        subject: Set(subject.to_owned()),
+        is_closed: Set(is_closed),
+        updated_at: Set(updated_at),
+    }
+}
+
+/// Inserts or overwrites tickets, and adds the header `user` to their events.
+pub async fn save(
+    db: &DatabaseConnection,
+    user: &str,
+    tickets: Vec<ActiveModel>,
+) -> Result<(), DbErr> {
+    let overwrite = OnConflict::column(Column::Id)
+        .update_columns([Column::Subject, Column::IsClosed, Column::UpdatedAt])
+        .to_owned();
+    let upsert = Entity::insert_many(tickets).on_conflict(overwrite);
+    let headers = ContextHeaders::new().header("user", user)?;
+    with_context(headers, upsert.exec_without_returning(db)).await?;
+    Ok(())
+}

@@ -1,0 +1,103 @@
+//! Drives Chromium through the [DevTools protocol][protocol].
+//!
+//! With `--remote-debugging-pipe`, Chromium reads commands from file descriptor 3 and writes
+//! responses to 4. Each message is JSON followed by a NUL byte.
+//!
+//! [protocol]: https://chromedevtools.github.io/devtools-protocol/
+
+use std::process::Stdio;
+
+use hare_seaorm_tests::waiting::eventually;
+use hare_seaorm_tests::within;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::process::{Child, ChildStdout, Command};
+
+/// A browser with one page, killed on drop.
+pub struct Browser {
+    process: Child,
+    responses: BufReader<ChildStdout>,
+    /// The page's session, once it is open.
+    session: Option<Value>,
+    _profile: TempDir,
+}
+
+impl Browser {
+    pub async fn open(url: &str) -> Self {
+        let profile = tempfile::tempdir().unwrap();
+        let mut process = Command::new("sh")
+            .args([
+                "-c",
+                r#"exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null"#,
+                "sh",
+            ])
+            .args([
+                "--headless=new",
+                "--no-sandbox",
+                "--disable-gpu",
+                "--no-first-run",
+            ])
+            .args(["--remote-debugging-pipe", "--no-proxy-server"])
+            // Keep the browser's own requests, such as update checks, off the network.
+            .arg("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
+            .arg(format!("--user-data-dir={}", profile.path().display()))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
+        let mut browser = Self {
+            responses: BufReader::new(process.stdout.take().unwrap()),
+            process,
+            session: None,
+            _profile: profile,
+        };
+        let page = browser
+            .call("Target.createTarget", json!({"url": url}))
+            .await;
+        let target = json!({"targetId": page["result"]["targetId"], "flatten": true});
+        let attached = browser.call("Target.attachToTarget", target).await;
+        assert!(attached["result"]["sessionId"].is_string(), "{attached}");
+        browser.session = Some(attached["result"]["sessionId"].clone());
+        browser
+    }
+
+    /// Sends a command, and returns its response.
+    async fn call(&mut self, method: &str, params: Value) -> Value {
+        const EXITED: &str = "chromium is missing or has exited: run `scripts/services up` first";
+        let mut command = json!({"id": 1, "method": method, "params": params});
+        if let Some(session) = &self.session {
+            command["sessionId"] = session.clone();
+        }
+        let commands = self.process.stdin.as_mut().unwrap();
+        let sent = commands.write_all(format!("{command}\0").as_bytes()).await;
+        assert!(sent.is_ok(), "{EXITED}");
+        loop {
+            let mut bytes = Vec::new();
+            within(self.responses.read_until(0, &mut bytes))
+                .await
+                .unwrap();
+            assert_eq!(bytes.pop(), Some(0), "{EXITED}");
+            let message: Value = serde_json::from_slice(&bytes).unwrap();
+            // A notification has no id.
+            if message["id"] == 1 {
+                return message;
+            }
+        }
+    }
+
+    /// Runs JavaScript in the page, and returns its value. An exception returns null.
+    pub async fn evaluate(&mut self, script: &str) -> Value {
+        let params = json!({"expression": script, "returnByValue": true});
+        self.call("Runtime.evaluate", params).await["result"]["result"]["value"].take()
+    }
+
+    /// Waits until the first element that matches `selector` has exactly this text.
+    pub async fn wait_for_text(&mut self, selector: &str, text: &str) {
+        println!("waiting for {text:?} in {selector}");
+        let script = format!("document.querySelector({}).textContent", json!(selector));
+        eventually(async || self.evaluate(&script).await == text).await;
+    }
+}

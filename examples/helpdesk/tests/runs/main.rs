@@ -1,0 +1,214 @@
+//! Runs the example, and checks its output, its endpoints and its live page.
+#![cfg(unix)]
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a test may panic, and its output explains a failure"
+)]
+
+use hare_seaorm::outbox;
+use hare_seaorm_tests::waiting::eventually;
+use hare_seaorm_tests::{Backend, Empty, TestDb, free_port, on_backends, within};
+use sea_orm::{ColumnTrait, EntityTrait, QueryFilter};
+use serde_json::{Value, json};
+
+mod browser;
+mod program;
+
+use browser::Browser;
+use program::Helpdesk;
+
+/// The example imports twelve tickets and closes one. The test opens and closes another.
+const CHANGES: usize = 15;
+
+on_backends! { [postgres, mysql, sqlite]
+    async fn each_consumer_gets_every_change_independently(t: Empty) {
+        // The outage outlasts this run, so none of the checks can depend on the partner.
+        let settings = [("DATABASE_URL", t.url.as_str()), ("PARTNER_OUTAGE_SECS", "600")];
+        let mut desk = Helpdesk::start(&settings).await;
+        change_a_ticket_and_resume_the_feed(&desk).await;
+        check_audit_log(&desk).await;
+        check_search(&mut desk).await;
+        check_health_and_dashboard(&desk, &t).await;
+        desk.wait_for("mail: ", CHANGES).await;
+        desk.stop().await;
+        check_mail(&desk, &t).await;
+        assert_eq!(desk.messages("partner: "), ["down for 600s"]);
+
+        let settings = [("DATABASE_URL", t.url.as_str()), ("PARTNER_OUTAGE_SECS", "1")];
+        check_partner(Helpdesk::start(&settings).await).await;
+    }
+}
+
+async fn change_a_ticket_and_resume_the_feed(desk: &Helpdesk) {
+    let position = desk.events("").await.next_field("id").await;
+    for is_closed in [false, true] {
+        assert_eq!(desk.save(4, "The lift is stuck", is_closed).await, 204);
+    }
+    let mut events = desk.events(&position).await;
+    for operation in ["insert", "update"] {
+        let change: Value = serde_json::from_str(&events.next_field("data").await).unwrap();
+        assert_eq!(change["pk"], 4, "{change}");
+        assert_eq!(change["operation"], operation, "{change}");
+    }
+
+    let mut events = desk.events("not a position").await;
+    assert_eq!(events.next_field("event").await, "reload");
+}
+
+async fn check_audit_log(desk: &Helpdesk) {
+    assert_eq!(
+        desk.messages("audit: ticket "),
+        [
+            "101 inserted by import: id, is_closed, subject, updated_at",
+            "101 updated by import: updated_at",
+            "1 updated by ada: is_closed, updated_at",
+        ]
+    );
+    let history = desk.get_json("/tickets/4/history").await;
+    assert_eq!(history[1]["user"], "ada", "{history}");
+    let closed = json!({"column": "is_closed", "before": false, "after": true});
+    assert_eq!(history[1]["differences"][0], closed, "{history}");
+}
+
+async fn check_search(desk: &mut Helpdesk) {
+    for id in [2, 3] {
+        let indexed = format!("search: ticket {id} indexed from the backfill");
+        desk.wait_for(&indexed, 1).await;
+    }
+    let imported = Vec::from_iter(101..=112);
+    for id in [1].iter().chain(&imported) {
+        desk.wait_for(&format!("search: ticket {id} indexed"), 1)
+            .await;
+    }
+    let calls = desk.messages("search: ");
+    assert!(calls.iter().any(|call| call.ends_with("failed")));
+    assert_eq!(desk.get_json("/search/Printer").await, json!([1, 3]));
+    assert_eq!(desk.get_json("/search/imported").await, json!(imported));
+}
+
+async fn check_health_and_dashboard(desk: &Helpdesk, t: &TestDb) {
+    let is_partner_down = |it: &Value| it["name"] == "partner" && it["state"] == "unavailable";
+    eventually(async || {
+        let health = desk.get_json("/healthz").await;
+        let receivers = health["receivers"].as_array().unwrap();
+        receivers.len() == 3 && receivers.iter().any(is_partner_down)
+    })
+    .await;
+
+    let inserts = outbox::Entity::find().filter(outbox::Column::Topic.eq("desk.ticket.inserted"));
+    let event = inserts.one(&t.db).await.unwrap().unwrap();
+    assert!(desk.get("/outbox").await.contains("partner"));
+    let page = desk.get(&format!("/outbox?event={}", event.id)).await;
+    for wanted in ["desk.ticket.inserted", "search", "mail", "partner"] {
+        assert!(page.contains(wanted), "{wanted}: {page}");
+    }
+}
+
+async fn check_mail(desk: &Helpdesk, t: &TestDb) {
+    // Neither the backfill nor the second import sends a mail, or has left one pending.
+    let mut expected = Vec::from_iter((101..=112).map(|id| format!("{id} inserted by import")));
+    expected
+        .extend(["4 inserted by ada", "4 updated by ada", "1 updated by ada"].map(String::from));
+    assert_eq!(sorted(desk.messages("mail: ticket ")), sorted(expected));
+    assert_eq!(
+        t.count("hare_outbox WHERE topic = 'desk.ticket.updated'")
+            .await,
+        2
+    );
+
+    // Times count from before the relay's start, so a slow machine cannot fail this check.
+    for (earlier, time) in (0..).zip(desk.times("mail: ")) {
+        let earliest = f64::from(earlier) / 5.0 - 0.05;
+        assert!(time >= earliest, "mail {earlier} was sent at {time} s");
+    }
+}
+
+/// Checks a second run on the same database, in which the partner recovers.
+async fn check_partner(mut desk: Helpdesk) {
+    desk.wait_for("partner: ticket ", CHANGES).await;
+    desk.stop().await;
+    let received =
+        |id: i32, operation: &str| format!("{id} {operation} received without the user header");
+    let mut expected = Vec::from_iter((101..=112).map(|id| received(id, "insert")));
+    expected.extend([
+        received(4, "insert"),
+        received(4, "update"),
+        received(1, "update"),
+    ]);
+    assert_eq!(sorted(desk.messages("partner: ticket ")), sorted(expected));
+    assert!(desk.messages("partner: ticket 4 ")[0].starts_with("insert"));
+    let times = desk.times("partner: ");
+    assert!(times[1] - times[0] > 0.95, "{times:?}");
+    assert_eq!(desk.messages("mail: "), Vec::<String>::new());
+}
+
+fn sorted(mut lines: Vec<String>) -> Vec<String> {
+    lines.sort();
+    lines
+}
+
+#[tokio::test]
+async fn the_page_shows_changes_as_text_and_resumes_after_a_restart() {
+    let t = TestDb::empty(Backend::Sqlite).await;
+    let port = free_port().to_string();
+    let settings = [("DATABASE_URL", t.url.as_str()), ("PORT", port.as_str())];
+    let mut desk = Helpdesk::start(&settings).await;
+    let mut browser = Browser::open(&desk.url).await;
+    browser
+        .wait_for_text("#ticket-2 .subject", "I cannot log in")
+        .await;
+
+    browser
+        .evaluate("document.querySelector('#ticket-2 button').click()")
+        .await;
+    browser.wait_for_text("#ticket-2 button", "Reopen").await;
+
+    let subject = "<b>Zoë</b> &amp; \"Bob\"";
+    let submit = format!(
+        "document.forms[0].elements.subject.value = {}; document.forms[0].requestSubmit()",
+        json!(subject)
+    );
+    browser.evaluate(&submit).await;
+    browser.wait_for_text("#ticket-4 .subject", subject).await;
+    browser
+        .wait_for_text("li", &format!("insert of ticket 4: {subject}"))
+        .await;
+
+    // The open stream does not block the shutdown.
+    desk.stop().await;
+    browser.wait_for_text("#status", "Reconnecting").await;
+
+    // The page cannot reach this process, so it can get the change only through `Last-Event-ID`.
+    let mut other = Helpdesk::start(&settings[..1]).await;
+    assert_eq!(other.save(5, "While you were away", false).await, 204);
+    other.stop().await;
+    let mut desk = Helpdesk::start(&settings).await;
+    browser
+        .wait_for_text("li", "insert of ticket 5: While you were away")
+        .await;
+    let changes = browser
+        .evaluate("document.querySelectorAll('li').length")
+        .await;
+    assert_eq!(changes, 3);
+    desk.stop().await;
+}
+
+#[tokio::test]
+async fn it_needs_no_setup_and_rejects_bad_input() {
+    let mut desk = Helpdesk::start(&[]).await;
+    assert!(desk.url.starts_with("http://127.0.0.1:"), "{}", desk.url);
+    desk.wait_for("partner: down for 20s", 1).await;
+    for subject in ["", "two\nlines", &"x".repeat(201)] {
+        assert_eq!(desk.save(4, subject, false).await, 422, "{subject:?}");
+    }
+    assert_eq!(desk.get_json("/tickets/4/history").await, json!([]));
+    desk.stop().await;
+
+    let mut command = program::command();
+    let output = command.env("PARTNER_OUTAGE_SECS", "soon").output();
+    let output = within(output).await.unwrap();
+    let error = String::from_utf8(output.stderr).unwrap();
+    assert!(!output.status.success());
+    assert!(error.contains("PARTNER_OUTAGE_SECS is `soon`"), "{error}");
+}

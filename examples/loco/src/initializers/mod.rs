@@ -1,0 +1,3 @@
+//! Code that Loco runs at startup.
+
+pub mod outbox;

@@ -1,0 +1,3 @@
+//! `cargo loco db entities` overwrites this directory.
+
+pub mod notes;

@@ -1,0 +1,17 @@
+use hare_seaorm::ChangeCapture;
+use sea_orm::entity::prelude::*;
+
+#[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+#[sea_orm(table_name = "loan")]
+#[hare(capture(skip_unchanged(status, ignore(updated_on, id))))]
+pub struct Model {
+    #[sea_orm(primary_key)]
+    pub id: i32,
+    pub status: String,
+    pub updated_at: i64,
+}
+
+#[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+pub enum Relation {}
+
+fn main() {}

@@ -1,0 +1,32 @@
+//! Creates the tables `hare_subscription` and `hare_delivery`.
+
+use sea_orm_migration::prelude::*;
+
+use crate::outbox_table::OutboxTable;
+
+#[derive(DeriveMigrationName)]
+pub(crate) struct Migration;
+
+#[expect(
+    elided_lifetimes_in_paths,
+    reason = "the trait's signature elides the lifetime of `SchemaManager`"
+)]
+#[async_trait::async_trait]
+impl MigrationTrait for Migration {
+    async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
+        OutboxTable::new("hare_outbox")
+            .create_subscription_tables(manager)
+            .await
+    }
+
+    async fn down(&self, manager: &SchemaManager) -> Result<(), DbErr> {
+        OutboxTable::new("hare_outbox")
+            .drop_subscription_tables(manager)
+            .await
+    }
+
+    /// Makes the migration atomic on SQLite as well as PostgreSQL.
+    fn use_transaction(&self) -> Option<bool> {
+        Some(true)
+    }
+}

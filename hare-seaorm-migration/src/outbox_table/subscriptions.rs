@@ -1,0 +1,190 @@
+//! The tables of subscriptions in format 1: `hare_subscription` and `hare_delivery`.
+//!
+//! Released migrations create this schema, so it must never change.
+//!
+//! A row of `hare_delivery` holds only the delivery state of one event in one subscription. It
+//! refers to the event by its sequence and id. Nothing else depends on such a row, so a later
+//! format can omit the rows of events that are delivered at the first attempt, and keep a cursor in
+//! `hare_subscription` instead.
+
+use sea_orm_migration::prelude::*;
+use sea_orm_migration::sea_orm::DbBackend;
+
+use super::OutboxTable;
+use crate::ddl::TableDdl;
+use crate::dialect::Dialect;
+
+const SUBSCRIPTIONS: &str = "hare_subscription";
+const DELIVERIES: &str = "hare_delivery";
+
+impl OutboxTable {
+    /// Creates `hare_subscription` and `hare_delivery` in this outbox's schema, if they are
+    /// missing.
+    ///
+    /// All outboxes of a schema share these tables. Use this method for an outbox that has a
+    /// [`schema`](Self::schema), and [`subscription_migrations`](crate::subscription_migrations)
+    /// otherwise.
+    ///
+    /// # Errors
+    /// Returns the database's error if a statement fails.
+    pub async fn create_subscription_tables(
+        &self,
+        manager: &SchemaManager<'_>,
+    ) -> Result<(), DbErr> {
+        let dialect = Dialect::detect(manager).await?;
+        let deliveries = self.sibling(manager, DELIVERIES);
+        deliveries
+            .create(delivery_table(&dialect), delivery_indexes(&dialect))
+            .await?;
+        if dialect.backend == DbBackend::Postgres {
+            // Free space lets a claim update a row without writing index entries.
+            let table = deliveries.quoted_name();
+            let sql = format!("ALTER TABLE {table} SET (fillfactor = 50)");
+            manager.get_connection().execute_unprepared(&sql).await?;
+        }
+        // This table comes last, because the library takes it as a sign that both exist.
+        let name = index(SUBSCRIPTIONS, "name", &["outbox", "name"])
+            .unique()
+            .take();
+        self.sibling(manager, SUBSCRIPTIONS)
+            .create(subscription_table(&dialect), vec![name])
+            .await
+    }
+
+    /// Drops the tables of [`create_subscription_tables`](Self::create_subscription_tables), with
+    /// the subscriptions of all outboxes in the schema and their undelivered events.
+    ///
+    /// # Errors
+    /// Returns the database's error if a statement fails.
+    pub async fn drop_subscription_tables(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        self.sibling(manager, SUBSCRIPTIONS).drop().await?;
+        self.sibling(manager, DELIVERIES).drop().await
+    }
+
+    /// Adds the index that gap detection (`previous_events`) needs to `hare_delivery` in this
+    /// outbox's schema. Call it in your own migration, after the tables have been created.
+    ///
+    /// # Errors
+    /// Returns the database's error if a statement fails.
+    pub async fn index_previous_deliveries(
+        &self,
+        manager: &SchemaManager<'_>,
+    ) -> Result<(), DbErr> {
+        let columns = ["ordering_key", "topic", "subscription_id", "sequence"];
+        self.sibling(manager, DELIVERIES)
+            .create_index(index(DELIVERIES, "previous", &columns))
+            .await
+    }
+
+    /// Drops the index of [`index_previous_deliveries`](Self::index_previous_deliveries).
+    ///
+    /// # Errors
+    /// Returns the database's error if a statement fails.
+    pub async fn drop_previous_deliveries_index(
+        &self,
+        manager: &SchemaManager<'_>,
+    ) -> Result<(), DbErr> {
+        self.sibling(manager, DELIVERIES)
+            .drop_index(&format!("{DELIVERIES}_previous"), false)
+            .await
+    }
+
+    fn sibling<'a>(&'a self, manager: &'a SchemaManager<'_>, name: &'a str) -> TableDdl<'a> {
+        TableDdl::new(manager, self.schema.as_deref(), name)
+    }
+}
+
+fn subscription_table(dialect: &Dialect) -> TableCreateStatement {
+    Table::create()
+        .col(
+            ColumnDef::new("id")
+                .big_integer()
+                .not_null()
+                .auto_increment()
+                .primary_key(),
+        )
+        .col(dialect.key_column("outbox").not_null())
+        .col(dialect.key_column("name").not_null())
+        // A JSON array of patterns.
+        .col(dialect.text_column("topics").not_null())
+        .col(ColumnDef::new("revision").big_integer().not_null())
+        .col(dialect.timestamp_column("created_at").not_null())
+        .col(dialect.timestamp_column("served_at"))
+        .col(dialect.key_column("start_mode").not_null())
+        .col(ColumnDef::new("is_started").boolean().not_null())
+        .col(dialect.text_column("start_position"))
+        .col(ColumnDef::new("lease_token").uuid())
+        .col(dialect.timestamp_column("lease_until"))
+        .take()
+}
+
+fn delivery_table(dialect: &Dialect) -> TableCreateStatement {
+    Table::create()
+        .col(ColumnDef::new("sequence").big_integer().not_null())
+        .col(ColumnDef::new("subscription_id").big_integer().not_null())
+        .col(ColumnDef::new("id").uuid().not_null())
+        .col(dialect.key_column("topic").not_null())
+        .col(dialect.key_column("ordering_key"))
+        .col(dialect.timestamp_column("created_at").not_null())
+        .col(ColumnDef::new("attempts").integer().not_null().default(0))
+        .col(ColumnDef::new("max_attempts").integer())
+        .col(ColumnDef::new("last_error").text())
+        .col(dialect.timestamp_column("next_attempt_at"))
+        .col(dialect.timestamp_column("lease_until"))
+        .col(ColumnDef::new("leased_by").string_len(255))
+        .col(ColumnDef::new("lease_token").uuid())
+        .col(ColumnDef::new("claims").integer().not_null().default(0))
+        .col(
+            ColumnDef::new("releases_key")
+                .boolean()
+                .not_null()
+                .default(false),
+        )
+        .col(dialect.timestamp_column("published_at"))
+        .col(dialect.timestamp_column("dead_lettered_at"))
+        // The sequence comes first, so that a cleanup finds all rows of an event.
+        .primary_key(Index::create().col("sequence").col("subscription_id"))
+        .take()
+}
+
+/// Returns the indexes through which an outbox is claimed, each with the subscription in front.
+fn delivery_indexes(dialect: &Dialect) -> Vec<IndexCreateStatement> {
+    let index = |suffix, columns: &[&str]| {
+        index(
+            DELIVERIES,
+            suffix,
+            &[&["subscription_id"], columns].concat(),
+        )
+    };
+    if !dialect.has_partial_indexes() {
+        return vec![
+            index(
+                "pending",
+                &[
+                    "published_at",
+                    "dead_lettered_at",
+                    "next_attempt_at",
+                    "sequence",
+                ],
+            ),
+            index("lane", &["ordering_key", "published_at", "sequence"]),
+        ];
+    }
+    let unpublished = || Expr::col("published_at").is_null();
+    vec![
+        index("pending", &["next_attempt_at", "sequence"])
+            .and_where(unpublished())
+            .and_where(Expr::col("dead_lettered_at").is_null())
+            .take(),
+        index("lane", &["ordering_key", "sequence"])
+            .and_where(unpublished())
+            .take(),
+        index("dead", &["dead_lettered_at"])
+            .and_where(Expr::col("dead_lettered_at").is_not_null())
+            .take(),
+    ]
+}
+
+fn index(table: &str, suffix: &str, columns: &[&str]) -> IndexCreateStatement {
+    OutboxTable::new(table).index(suffix, columns)
+}

@@ -1,0 +1,193 @@
+//! The `subscriptions` command, which lists, creates, changes and removes subscriptions.
+
+use hare_seaorm::__private::require_table;
+use hare_seaorm::admin::{OutboxAdmin, OutboxStatus};
+use hare_seaorm::{Error, Start};
+use serde::Serialize;
+
+use crate::arguments::{StartAt, SubscriptionCommand};
+use crate::errors::BoxError;
+use crate::outcome::Outcome;
+use crate::output::Output;
+use crate::progress::{spinner, with_progress};
+use crate::terminal::{confirm_deletion, write_stderr};
+use crate::text::{pluralize, sanitize};
+use crate::topics::matches_any;
+
+/// The result of `create`, `set-topics` or `remove`.
+///
+/// The field names appear in the `--json` output and must not change.
+#[derive(Serialize)]
+#[serde(untagged)]
+enum ChangeLine<'a> {
+    Created { name: &'a str, created: bool },
+    Discarded { name: &'a str, discarded: u64 },
+}
+
+pub(crate) async fn run(
+    admin: &OutboxAdmin,
+    output: &Output,
+    command: &SubscriptionCommand,
+) -> Result<Outcome, BoxError> {
+    match command {
+        SubscriptionCommand::List => list(admin, output).await,
+        SubscriptionCommand::Create {
+            name,
+            start_at,
+            filter,
+        } => create(admin, output, name, &filter.topics, *start_at).await,
+        SubscriptionCommand::SetTopics { name, topics, yes } => {
+            set_topics(admin, output, name, topics, *yes).await
+        }
+        SubscriptionCommand::Remove { name, yes } => remove(admin, output, name, *yes).await,
+    }
+}
+
+async fn list(admin: &OutboxAdmin, output: &Output) -> Result<Outcome, BoxError> {
+    // A mistyped table name would otherwise look like an outbox without subscriptions.
+    require_table(admin).await?;
+    let subscriptions = admin.subscriptions().await?;
+    if subscriptions.is_empty() && !output.json {
+        write_stderr("No subscriptions found\n");
+    } else {
+        output.print_subscriptions(&subscriptions)?;
+    }
+    Ok(Outcome::Success)
+}
+
+async fn create(
+    admin: &OutboxAdmin,
+    output: &Output,
+    name: &str,
+    topics: &[String],
+    start_at: StartAt,
+) -> Result<Outcome, BoxError> {
+    if admin.is_audit_log() {
+        return Err(format!(
+            "cannot subscribe to `{}`: it is an audit log, whose events are never delivered\n\
+             hint: pass an outbox to --table",
+            sanitize(&output.table)
+        )
+        .into());
+    }
+    let every_topic = ["*".to_owned()];
+    let topics = if topics.is_empty() {
+        &every_topic[..]
+    } else {
+        topics
+    };
+    let shown_name = sanitize(name);
+    let existing = admin.subscriptions().await?;
+    if let Some(other) = existing.iter().find(|other| other.name == name)
+        && other.topics != topics
+    {
+        return Err(format!(
+            "the subscription `{shown_name}` already exists with the topics `{}`\n\
+             hint: to change them, run `hare-outbox subscriptions set-topics`",
+            sanitize(&other.topics.join("`, `"))
+        )
+        .into());
+    }
+    let start = match start_at {
+        StartAt::Now => Start::Now,
+        StartAt::Retained => Start::Retained,
+        StartAt::Backfill => Start::Backfill,
+    };
+    let create = admin
+        .create_subscription(name)
+        .topics(topics)
+        .start_at(start);
+    let created = with_progress(&spinner("Creating the subscription"), create).await?;
+    let message = if created {
+        format!("Created the subscription `{shown_name}`")
+    } else {
+        format!("The subscription `{shown_name}` already exists, and was not changed")
+    };
+    output.print_either(&ChangeLine::Created { name, created }, &message)?;
+    if created && existing.is_empty() {
+        write_stderr(
+            "warning: this is the outbox's first subscription, so relays without subscriptions no \
+             longer deliver its events\n",
+        );
+    }
+    Ok(Outcome::Success)
+}
+
+async fn set_topics(
+    admin: &OutboxAdmin,
+    output: &Output,
+    name: &str,
+    topics: &[String],
+    skip_prompt: bool,
+) -> Result<Outcome, BoxError> {
+    let shown_name = sanitize(name);
+    if !skip_prompt {
+        let events = describe_discarded(&status_of(admin, name).await?, topics);
+        let description = format!(
+            "the undelivered events of all other topics from the subscription \
+             `{shown_name}` ({events})"
+        );
+        if !confirm_deletion(&description)? {
+            return Ok(Outcome::Unsuccessful);
+        }
+    }
+    let change = admin.set_subscription_topics(name, topics);
+    let discarded = with_progress(&spinner("Changing the subscription"), change).await?;
+    let action = format!("Set the topics of the subscription `{shown_name}`");
+    print_discarded(output, name, &action, discarded)
+}
+
+async fn remove(
+    admin: &OutboxAdmin,
+    output: &Output,
+    name: &str,
+    skip_prompt: bool,
+) -> Result<Outcome, BoxError> {
+    let shown_name = sanitize(name);
+    if !skip_prompt {
+        let events = describe_discarded(&status_of(admin, name).await?, &[]);
+        let description =
+            format!("the subscription `{shown_name}` and its undelivered events ({events})");
+        if !confirm_deletion(&description)? {
+            return Ok(Outcome::Unsuccessful);
+        }
+    }
+    let removal = admin.remove_subscription(name);
+    let discarded = with_progress(&spinner("Removing the subscription"), removal).await?;
+    let action = format!("Removed the subscription `{shown_name}`");
+    print_discarded(output, name, &action, discarded)
+}
+
+async fn status_of(admin: &OutboxAdmin, name: &str) -> Result<OutboxStatus, Error> {
+    let queue = admin.subscription(name).await?;
+    queue.status().await
+}
+
+/// Describes the events in `status` whose topics match none of the `kept` patterns.
+fn describe_discarded(status: &OutboxStatus, kept: &[String]) -> String {
+    let mut pending = 0;
+    let mut dead_letters = 0;
+    for (topic, counts) in &status.topics {
+        if !matches_any(kept, topic) {
+            pending += counts.pending;
+            dead_letters += counts.dead_lettered;
+        }
+    }
+    format!(
+        "currently {} and {}",
+        pluralize(pending, "pending event", "pending events"),
+        pluralize(dead_letters, "dead letter", "dead letters")
+    )
+}
+
+fn print_discarded(
+    output: &Output,
+    name: &str,
+    action: &str,
+    discarded: u64,
+) -> Result<Outcome, BoxError> {
+    let events = pluralize(discarded, "undelivered event", "undelivered events");
+    let message = format!("{action} and discarded {events}");
+    output.print_either(&ChangeLine::Discarded { name, discarded }, &message)?;
+    Ok(Outcome::Success)
+}

@@ -1,0 +1,54 @@
+//! SQL that copies values from the written row to the custom columns of its outbox. This module is
+//! the counterpart of `capture/event/outbox_columns.rs`.
+
+use sea_orm::sea_query::{ArrayType, Expr, PostgresQueryBuilder, Query};
+
+use super::returned::{ReturnedColumns, RowVersion};
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::sql::quoted;
+
+/// Returns the quoted names of the entity's `outbox_columns`, each preceded by a comma.
+pub(super) fn names(entity: &AnyEntity) -> String {
+    join(
+        entity
+            .outbox_columns()
+            .map(|(target, _)| quoted(target.name)),
+    )
+}
+
+/// Returns aliases for the [`values`], each preceded by a comma. Unlike the [`names`], they cannot
+/// collide with the other columns of a CTE.
+pub(super) fn aliases(entity: &AnyEntity) -> String {
+    let count = entity.outbox_columns().count();
+    join((0..count).map(|index| format!("\"copied_{index}\"")))
+}
+
+/// Returns SQL for the value of each column in [`names`], each preceded by a comma.
+///
+/// Returns `None` if a value can only be converted in Rust.
+pub(super) fn values(entity: &AnyEntity, returned: &ReturnedColumns<'_>) -> Option<String> {
+    let mut values = Vec::new();
+    for (target, source) in entity.outbox_columns() {
+        let kind = source.kind.as_ref()?;
+        let value = match kind.element {
+            // The multi-statement strategy stores the document as the model has parsed it.
+            ArrayType::Json => return None,
+            // This yields the text that the model reads, with the padding of a `char(n)`.
+            ArrayType::String | ArrayType::Char if !kind.is_list => {
+                returned.json(RowVersion::Written, source)?
+            }
+            _ => returned.value(RowVersion::Written, source)?,
+        };
+        // To get the expression as text, render it as a SELECT and remove the keyword.
+        let select = Query::select()
+            .expr((target.save_as)(Expr::cust(value)))
+            .to_string(PostgresQueryBuilder);
+        values.push(select.strip_prefix("SELECT ")?.to_owned());
+    }
+    Some(join(values.into_iter()))
+}
+
+/// Concatenates `items`, with a comma before each.
+fn join(items: impl Iterator<Item = String>) -> String {
+    items.fold(String::new(), |list, item| list + ", " + item.as_str())
+}

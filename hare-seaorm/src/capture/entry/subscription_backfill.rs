@@ -1,0 +1,254 @@
+//! The backfill of a new subscription: a [backfill](super::backfill) of each matching entity, whose
+//! events only that subscription receives.
+//!
+//! Invariant: a saved position never makes the backfill skip a row, even in a process with other
+//! entities. It names each finished entity, and a key counts only for the entity that it was read
+//! from. Tested in `tests/it/subscriptions/backfill.rs`.
+
+use std::cmp::Reverse;
+
+use itertools::Itertools;
+use parking_lot::Mutex;
+use sea_orm::{Condition, DatabaseConnection, DbErr};
+use serde::{Deserialize, Serialize};
+
+use super::backfill::TableScan;
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::key::Key;
+use crate::capture::data::options::Code;
+use crate::capture::data::row::value_from_json;
+use crate::capture::data::row_change::Recipient;
+use crate::capture::data::table_name::TableName;
+use crate::capture::engine::find::paging::Pager;
+use crate::capture::engine::snapshot::snapshot_topic;
+use crate::capture::schema::registry;
+use crate::connection::Conn;
+use crate::error::{ConfigError, Error, is_unknown_table};
+use crate::event::topics::TopicFilter;
+use crate::json::write_value;
+
+/// The maximum number of snapshot topics that an error message lists.
+const MAX_LISTED_TOPICS: usize = 10;
+
+/// Returns a message if no entity of this process writes snapshots of `topics` to `outbox`.
+pub(crate) fn problem(outbox: &TableName, topics: &TopicFilter) -> Option<String> {
+    matching_entities(outbox, topics)
+        .is_empty()
+        .then(|| no_match_message(outbox))
+}
+
+/// Emits a snapshot of each row of the matching entities, addressed to one subscription.
+///
+/// It resumes from `position`, and updates it after each committed batch. An entity whose table
+/// does not exist is skipped, because a program can have entities for several databases.
+///
+/// # Errors
+/// Returns [`Error::Config`] if no entity matches, or if none of their tables exists. Otherwise
+/// fails as a [backfill](super::backfill::backfill) does.
+///
+/// # Cancel safety
+/// If cancelled, the last batch may commit without being part of `position`. It is then repeated.
+pub(crate) async fn run(
+    db: &DatabaseConnection,
+    outbox: &TableName,
+    topics: &TopicFilter,
+    subscription_id: i64,
+    position: &Mutex<Option<String>>,
+) -> Result<(), Error> {
+    let conn = Conn::new(db);
+    let backfill_error = |source| Error::database("backfilling a subscription", source);
+    let entities = matching_entities(outbox, topics);
+    if entities.is_empty() {
+        return Err(ConfigError::new(no_match_message(outbox)).into());
+    }
+    let mut progress = Position::parse(position.lock().as_deref());
+    let mut missing = Vec::new();
+    for &entity in &entities {
+        let id = entity_id(entity);
+        if progress.finished.contains(&id) {
+            continue;
+        }
+        if !table_exists(conn, entity).await.map_err(backfill_error)? {
+            missing.push(entity);
+            continue;
+        }
+        let mut scan = TableScan::new(entity);
+        scan.after = progress.resume_key(entity);
+        scan.snapshot.recipient = Some(Recipient {
+            subscription_id,
+            topics: topics.clone(),
+        });
+        let mut save = |_rows: u64, last: Key| {
+            progress.current = Some((id.clone(), key_texts(entity, &last)));
+            *position.lock() = progress.to_text();
+        };
+        scan.run(conn, &mut save).await.map_err(backfill_error)?;
+        progress.current = None;
+        progress.finished.push(id);
+        *position.lock() = progress.to_text();
+    }
+    report_missing_tables(&missing, entities.len())
+}
+
+/// Returns the entities that write events to `outbox`.
+fn writers_of(outbox: &TableName) -> impl Iterator<Item = &'static AnyEntity> {
+    registry::all().filter(move |entity| {
+        let operations = entity.operations;
+        let is_captured = operations.insert || operations.update || operations.delete;
+        is_captured && entity.code != Code::Sink && entity.outbox.table == *outbox
+    })
+}
+
+/// Returns the entities whose snapshots may match `topics`, in an order that does not depend on the
+/// linker.
+///
+/// A consumer cannot distinguish entities with the same table, label and topic. Only the one with
+/// the most fields in its events is returned, so that each row gets one complete snapshot.
+fn matching_entities(outbox: &TableName, topics: &TopicFilter) -> Vec<&'static AnyEntity> {
+    let mut entities: Vec<_> = writers_of(outbox)
+        .filter(|entity| snapshot_topic(entity).is_none_or(|topic| topics.includes(&topic)))
+        .collect();
+    entities.sort_by_key(|&entity| {
+        let fields = if entity.has_images() {
+            entity.image_columns().count()
+        } else {
+            0
+        };
+        let is_unordered = entity.ordering_key.is_none() && entity.ordering_key_with.is_none();
+        let preference = (Reverse(fields), is_unordered, entity.has_callbacks());
+        (&entity.table, preference, entity.module)
+    });
+    entities
+        .into_iter()
+        .unique_by(|&entity| {
+            // The topics that a function computes are unknown, so they count as distinct.
+            let topic = snapshot_topic(entity).ok_or(entity.id);
+            (&entity.table, &entity.label, topic)
+        })
+        .collect()
+}
+
+fn no_match_message(outbox: &TableName) -> String {
+    let topics = writers_of(outbox)
+        .filter_map(snapshot_topic)
+        .sorted()
+        .dedup()
+        .take(MAX_LISTED_TOPICS)
+        .join("`, `");
+    if topics.is_empty() {
+        return format!(
+            "`Start::Backfill` found no captured entity that writes to `{outbox}`: serve the \
+             subscription from a program that has the entities, or use another start"
+        );
+    }
+    format!(
+        "`Start::Backfill` found no captured entity with a matching topic: the topics must also \
+         match the `snapshot` operation, so add a topic such as `{topics}`, or use another start"
+    )
+}
+
+/// Returns whether the entity's table exists. It reads the table instead of the catalog, in which
+/// MySQL [omits](https://dev.mysql.com/doc/refman/8.4/en/information-schema-introduction.html) the
+/// tables that the user has no privileges on.
+async fn table_exists(conn: Conn<'_>, entity: &AnyEntity) -> Result<bool, DbErr> {
+    let pager = Pager::new(conn, entity).await?;
+    match pager.page(&Condition::all(), None, 1).await {
+        Ok(_) => Ok(true),
+        Err(error) if is_unknown_table(&error) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+/// Logs the entities whose tables are missing. Fails if these are all `matching` entities, which
+/// suggests a missing migration or the wrong schema.
+fn report_missing_tables(missing: &[&AnyEntity], matching: usize) -> Result<(), Error> {
+    if missing.len() == matching {
+        let tables = missing
+            .iter()
+            .map(|entity| &entity.table)
+            .dedup()
+            .join("`, `");
+        return Err(ConfigError::new(format!(
+            "`Start::Backfill` found none of its tables (`{tables}`): run the application's \
+             migrations, and connect the relay to their database and schema"
+        ))
+        .into());
+    }
+    for entity in missing {
+        tracing::warn!(
+            name: "hare.backfill_table_missing",
+            table = %entity.table,
+            "a subscription's backfill skipped a table that does not exist in this database"
+        );
+    }
+    Ok(())
+}
+
+/// The progress of a backfill, which is stored as JSON.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Position {
+    /// The [ids](entity_id) of the entities whose rows have all been emitted.
+    finished: Vec<String>,
+    /// The id of the entity in progress, and its last emitted key as [`key_texts`] returns it.
+    current: Option<(String, Vec<String>)>,
+}
+
+impl Position {
+    /// Returns the start if `text` is absent or invalid.
+    fn parse(text: Option<&str>) -> Self {
+        text.and_then(|text| serde_json::from_str(text).ok())
+            .unwrap_or_default()
+    }
+
+    fn to_text(&self) -> Option<String> {
+        serde_json::to_string(self).ok()
+    }
+
+    /// Returns the key after which `entity` continues, or `None` to start at its first row.
+    fn resume_key(&self, entity: &AnyEntity) -> Option<Key> {
+        let (id, texts) = self.current.as_ref()?;
+        if *id != entity_id(entity) {
+            return None;
+        }
+        parse_key(entity, texts)
+    }
+}
+
+/// Identifies an entity across processes. The id includes the names and types of the key's columns,
+/// which determine the order of the rows.
+fn entity_id(entity: &AnyEntity) -> String {
+    let key = entity.key().map(|column| {
+        let value_type = column.kind.as_ref().map(|kind| &kind.element);
+        format!("{} {value_type:?}", column.name)
+    });
+    let key = key.format(", ");
+    format!("{} {} ({key})", entity.module, entity.table)
+}
+
+/// Returns the JSON of each value of `key`. The list is empty if that would not restore the key
+/// exactly, because resuming from a rounded key could skip rows.
+fn key_texts(entity: &AnyEntity, key: &Key) -> Vec<String> {
+    let texts = key.iter().map(|value| {
+        let mut text = String::new();
+        write_value(&mut text, value).ok().map(|()| text)
+    });
+    texts
+        .collect::<Option<Vec<String>>>()
+        .filter(|texts| parse_key(entity, texts).as_ref() == Some(key))
+        .unwrap_or_default()
+}
+
+/// Parses the result of [`key_texts`]. Returns `None` unless it is a whole key of the entity.
+fn parse_key(entity: &AnyEntity, texts: &[String]) -> Option<Key> {
+    if texts.len() != entity.key().len() {
+        return None;
+    }
+    entity
+        .key()
+        .zip(texts)
+        .map(|(column, text)| {
+            // No row sorts after NULL.
+            value_from_json(column, text, false).filter(|_| text.trim() != "null")
+        })
+        .collect()
+}

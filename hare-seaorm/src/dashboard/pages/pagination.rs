@@ -1,0 +1,54 @@
+//! Splits a list that is held in memory into pages.
+
+use crate::dashboard::format::format_number;
+use crate::dashboard::html::{Html, html};
+use crate::dashboard::view::View;
+
+const PAGE_SIZE: usize = 100;
+
+/// Returns the page of `items` that the `page` parameter selects, and the pagination links if there
+/// is more than one page.
+///
+/// `params` are the other parameters of those links. `noun` is the plural name of the items.
+pub(super) fn paginate<'a, T>(
+    view: &View<'_>,
+    params: &[(&str, &str)],
+    noun: &str,
+    items: &'a [T],
+) -> (&'a [T], Option<Html>) {
+    let last_page = items.len().div_ceil(PAGE_SIZE).max(1);
+    let current_page = view
+        .params
+        .get_parsed::<usize>("page")
+        .unwrap_or(1)
+        .clamp(1, last_page);
+    let button = |label: &str, rel: &str, page: usize| {
+        let page = page.to_string();
+        let link = view.link(params.iter().copied().chain([("page", page.as_str())]));
+        html!(
+            "<a class=\"button\" href=\"{}\" rel=\"{}\">{}</a>",
+            link,
+            rel,
+            label
+        )
+    };
+    let navigation = (last_page > 1).then(|| {
+        html!(
+            "<nav class=\"pages\" aria-label=\"Pagination\">\
+             <span class=\"soft\">Page {} of {} ({} {})</span>{}{}</nav>",
+            current_page,
+            last_page,
+            format_number(items.len() as u64),
+            noun,
+            (current_page > 1).then(|| button("Previous", "prev", current_page - 1)),
+            (current_page < last_page).then(|| button("Next", "next", current_page + 1))
+        )
+    });
+    (
+        items
+            .chunks(PAGE_SIZE)
+            .nth(current_page - 1)
+            .unwrap_or_default(),
+        navigation,
+    )
+}

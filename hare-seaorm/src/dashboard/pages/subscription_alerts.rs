@@ -1,0 +1,159 @@
+//! The alerts about subscriptions, for the overview of an outbox and that of a subscription.
+
+use crate::dashboard::format::{format_duration, format_number, pluralize};
+use crate::dashboard::html::{Html, html};
+use crate::dashboard::stats::OVERDUE_AFTER;
+use crate::dashboard::subscription_stats::{BYPASS_WINDOW, Condition, SubscriptionStats};
+use crate::dashboard::view::View;
+use crate::dashboard::widgets::link_button;
+use crate::event::subscription::Start;
+
+const MAX_NAMES_PER_ALERT: usize = 3;
+
+/// How the pages present a [`Condition`].
+pub(super) struct Wording {
+    /// The value of the `state` parameter that lists the subscriptions in this condition.
+    pub(super) value: &'static str,
+    pub(super) label: &'static str,
+    /// The CSS class: `bad` or `warn`.
+    pub(super) class: &'static str,
+    /// The text after the number of subscriptions, in the singular and the plural.
+    alert: [&'static str; 2],
+}
+
+pub(super) fn wording(condition: Condition) -> Wording {
+    match condition {
+        Condition::Unserved => Wording {
+            value: "unserved",
+            label: "Unserved",
+            class: "bad",
+            alert: ["subscription has no relay", "subscriptions have no relay"],
+        },
+        Condition::DeadLetters => Wording {
+            value: "dead",
+            label: "Dead letters",
+            class: "bad",
+            alert: [
+                "subscription has dead letters",
+                "subscriptions have dead letters",
+            ],
+        },
+        Condition::Lagging => Wording {
+            value: "lagging",
+            label: "Lagging",
+            class: "warn",
+            alert: ["subscription is lagging", "subscriptions are lagging"],
+        },
+        Condition::Paused => Wording {
+            value: "paused",
+            label: "Paused",
+            class: "warn",
+            alert: [
+                "subscription has paused topics",
+                "subscriptions have paused topics",
+            ],
+        },
+        Condition::Starting => Wording {
+            value: "starting",
+            label: "Starting",
+            class: "warn",
+            alert: ["subscription is starting", "subscriptions are starting"],
+        },
+    }
+}
+
+/// Renders the `<li>` elements for the overview of the outbox or of the selected subscription.
+pub(super) fn overview_alerts(view: &View<'_>, stats: &SubscriptionStats) -> Html {
+    let Some(selected) = view.subscription() else {
+        // That page has its own alerts for undispatched events.
+        let mut alerts = bypass_alert(stats).unwrap_or_default();
+        for condition in Condition::ALL {
+            alerts.push(condition_alert(view, stats, condition));
+        }
+        return alerts;
+    };
+    let mut alerts = dispatch_alerts(view, stats);
+    let Some(state) = stats.get(selected.id) else {
+        return alerts;
+    };
+    // The page derives the alerts for the other conditions from the subscription's events.
+    if state.has(Condition::Unserved) {
+        alerts.push(html!(
+            "<li class=\"bad\"><p><b>No relay serves this subscription.</b> Its events accumulate and \
+             are never deleted. Start a relay for it, or run \
+             <code>hare-outbox subscriptions remove</code>.</p></li>"
+        ));
+    }
+    if state.has(Condition::Starting) {
+        let reason = match state.stored.start {
+            Start::Retained => "Delivery begins once a relay has copied the retained events",
+            Start::Now | Start::Backfill => "Its backfill has not finished",
+        };
+        alerts.push(html!(
+            "<li><p><b>This subscription is starting.</b> {}.</p></li>",
+            reason
+        ));
+    }
+    alerts
+}
+
+/// Renders the `<li>` elements for events that do not reach any subscription.
+pub(super) fn dispatch_alerts(view: &View<'_>, stats: &SubscriptionStats) -> Html {
+    let mut alerts = bypass_alert(stats).unwrap_or_default();
+    let backlog = &stats.undispatched;
+    if let Some(age) = backlog
+        .oldest_pending_age
+        .filter(|age| *age >= OVERDUE_AFTER)
+    {
+        let link = view.outbox_link([("show", "events"), ("state", "pending")]);
+        alerts.push(html!(
+            "<li><p><b>{} to be dispatched</b>, the oldest for {}. Check that a relay with \
+             subscriptions is running.</p>{}</li>",
+            pluralize(backlog.pending, "event is waiting", "events are waiting"),
+            format_duration(age),
+            link_button("View", &link)
+        ));
+    }
+    alerts
+}
+
+fn bypass_alert(stats: &SubscriptionStats) -> Option<Html> {
+    (stats.bypassed > 0).then(|| {
+        html!(
+            "<li class=\"bad\"><p><b>{} bypassed the subscriptions</b> in the last {}. Stop the relay \
+             that predates subscriptions, then run <code>hare-outbox check</code>.</p></li>",
+            pluralize(stats.bypassed, "event", "events"),
+            format_duration(BYPASS_WINDOW)
+        )
+    })
+}
+
+/// Renders the alert for all subscriptions in `condition`, or returns `None` if there are none.
+fn condition_alert(
+    view: &View<'_>,
+    stats: &SubscriptionStats,
+    condition: Condition,
+) -> Option<Html> {
+    let affected = stats.with(condition);
+    if affected.is_empty() {
+        return None;
+    }
+    let mut names = Html::default();
+    for (index, state) in affected.iter().take(MAX_NAMES_PER_ALERT).enumerate() {
+        names.push((index > 0).then_some(", "));
+        let link = view.subscription_link(state.name(), []);
+        names.push(html!("<a href=\"{}\">{}</a>", link, state.name()));
+    }
+    let omitted = affected.len().saturating_sub(MAX_NAMES_PER_ALERT) as u64;
+    let words = wording(condition);
+    let [singular, plural] = words.alert;
+    let list = view.link([("show", "subscriptions"), ("state", words.value)]);
+    Some(html!(
+        "<li class=\"{}\"><p><b>{}</b>: {}{}</p>{}</li>",
+        words.class,
+        pluralize(affected.len() as u64, singular, plural),
+        names,
+        (omitted > 0).then(|| format!(" and {} more", format_number(omitted))),
+        link_button("View", &list)
+    ))
+}

@@ -1,0 +1,133 @@
+//! The state of all subscriptions of an outbox.
+//!
+//! The number of queries does not depend on the number of subscriptions. Their cost grows with the
+//! backlogs, which are counted in full.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use super::stats::OVERDUE_AFTER;
+use crate::admin::OutboxAdmin;
+use crate::error::Error;
+use crate::event::Backlog;
+use crate::event::subscription::StoredSubscription;
+use crate::event::topics::TopicFilter;
+use crate::store::subscriptions::SubscriptionBacklog;
+
+/// How far back the search for bypassed events reaches.
+pub(super) const BYPASS_WINDOW: Duration = Duration::from_secs(10 * 60);
+
+/// A state of a subscription that an operator should know about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Condition {
+    /// No relay has served it for a minute.
+    Unserved,
+    DeadLetters,
+    /// It has an event that has been due for [`OVERDUE_AFTER`].
+    Lagging,
+    /// It has a pause of its own, for some or all of its topics.
+    Paused,
+    /// It is still to get its retained events or its backfill.
+    Starting,
+}
+
+impl Condition {
+    /// All conditions, most urgent first.
+    pub(super) const ALL: [Self; 5] = [
+        Self::Unserved,
+        Self::DeadLetters,
+        Self::Lagging,
+        Self::Paused,
+        Self::Starting,
+    ];
+}
+
+/// One subscription and its backlog.
+#[derive(Debug)]
+pub(super) struct SubscriptionState {
+    pub(super) stored: StoredSubscription,
+    pub(super) backlog: SubscriptionBacklog,
+    is_paused: bool,
+}
+
+impl SubscriptionState {
+    pub(super) fn name(&self) -> &str {
+        &self.stored.name
+    }
+
+    pub(super) fn has(&self, condition: Condition) -> bool {
+        match condition {
+            Condition::Unserved => self.backlog.is_unserved,
+            Condition::DeadLetters => self.backlog.dead_lettered > 0,
+            Condition::Lagging => self.backlog.lag.is_some_and(|lag| lag >= OVERDUE_AFTER),
+            Condition::Paused => self.is_paused,
+            Condition::Starting => !self.stored.is_started,
+        }
+    }
+
+    /// Returns the sort key: its conditions, then the most dead letters. The lag is left out,
+    /// because it would reorder the rows at each refresh.
+    fn urgency(&self) -> Reverse<([bool; 5], u64)> {
+        let conditions = Condition::ALL.map(|condition| self.has(condition));
+        Reverse((conditions, self.backlog.dead_lettered))
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct SubscriptionStats {
+    /// The most urgent first, and otherwise ordered by name.
+    pub(super) subscriptions: Vec<SubscriptionState>,
+    /// The outbox's events that have not been dispatched.
+    pub(super) undispatched: Backlog,
+    /// The number of events that a relay delivered within [`BYPASS_WINDOW`] without dispatching
+    /// them.
+    pub(super) bypassed: u64,
+}
+
+impl SubscriptionStats {
+    /// Queries the subscriptions of the outbox of `admin`. Their tables must exist.
+    pub(super) async fn load(admin: &OutboxAdmin) -> Result<Self, Error> {
+        let store = admin.store()?.for_outbox();
+        let set = store.subscriptions().await?;
+        let backlogs = store.subscription_backlogs().await?;
+        let paused = store.paused_subscriptions(&set).await?;
+        let undispatched = store.backlog(&TopicFilter::default()).await?;
+        let bypassed = store.bypassed_events(Some(BYPASS_WINDOW)).await?;
+        let mut subscriptions = Vec::from_iter(set.0.into_iter().filter_map(|stored| {
+            Some(SubscriptionState {
+                // A subscription that was removed between the queries has no backlog.
+                backlog: *backlogs.get(&stored.id)?,
+                is_paused: paused.contains(&stored.id),
+                stored,
+            })
+        }));
+        subscriptions.sort_by(|a, b| (a.urgency(), a.name()).cmp(&(b.urgency(), b.name())));
+        Ok(Self {
+            subscriptions,
+            undispatched,
+            bypassed: bypassed.map_or(0, |bypassed| bypassed.events),
+        })
+    }
+
+    pub(super) fn get(&self, id: i64) -> Option<&SubscriptionState> {
+        let mut subscriptions = self.subscriptions.iter();
+        subscriptions.find(|state| state.stored.id == id)
+    }
+
+    /// Returns the subscriptions that are in `condition`, most urgent first.
+    pub(super) fn with(&self, condition: Condition) -> Vec<&SubscriptionState> {
+        let subscriptions = self.subscriptions.iter();
+        subscriptions.filter(|state| state.has(condition)).collect()
+    }
+
+    /// Adds up the backlogs of the outbox and all subscriptions. The age is the highest one.
+    pub(super) fn total(&self) -> Backlog {
+        let mut total = self.undispatched;
+        for SubscriptionState { backlog, .. } in &self.subscriptions {
+            total.pending += backlog.pending;
+            total.dead_lettered += backlog.dead_lettered;
+            total.oldest_pending_age = total.oldest_pending_age.max(backlog.lag);
+        }
+        total
+    }
+}

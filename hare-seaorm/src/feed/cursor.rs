@@ -1,0 +1,223 @@
+//! Reads each committed event of an outbox once. The live feed and `admin::Tail` both use it.
+//!
+//! Invariant: every event that commits after the cursor has started is returned, unless it is
+//! deleted first or a page reports a miss. Tested in `tests/it/feed.rs` and `tests/it/admin.rs`.
+//!
+//! Invariant: an event is never returned before one that has a lower sequence and committed
+//! earlier. One statement reads the [gaps](super::gaps) and the new events, in sequence order.
+//!
+//! That statement also reads the event at the head again. If the event is missing or different, a
+//! failover or restore may have reused sequences, and the cursor checks whether it must rewind.
+//! An open transaction can reuse them invisibly, so the cursor also reopens the missing sequences
+//! before it moves past a missing head. It reports reuse only if an event appears there, because
+//! retention can delete the head too.
+
+use std::time::Duration;
+
+use super::gaps::Gaps;
+use super::missed::MissedReason;
+use super::position::{Anchor, Position, Progress};
+use super::seen::Seen;
+use super::sequences::Sequences;
+use crate::error::Error;
+use crate::store::Store;
+use crate::store::feed::{Columns, Scan, ScannedRow, Visibility};
+
+/// The maximum number of events whose keys one query reads.
+const KEY_BATCH_SIZE: usize = 512;
+
+/// How far a reader has followed an outbox, across all topics.
+#[derive(Debug, Clone)]
+pub(crate) struct Cursor {
+    gaps: Gaps,
+    seen: Seen,
+    /// The sequences that are unread again because the events at the head have disappeared.
+    reopened: Sequences,
+}
+
+/// The result of [`Cursor::find_survivor`].
+struct Survivor {
+    /// The sequence of the highest seen event that still exists, or 0.
+    sequence: i64,
+    /// Whether an event above it has reused a sequence.
+    is_reused: bool,
+}
+
+/// The result of one read.
+pub(crate) struct Page {
+    /// In sequence order.
+    pub(crate) rows: Vec<ScannedRow>,
+    /// Whether more events may be available immediately.
+    pub(crate) is_full: bool,
+    pub(crate) missed: Option<MissedReason>,
+    /// The progress before these rows, after any rewind.
+    pub(super) before: Progress,
+}
+
+impl Cursor {
+    /// Returns a cursor that has passed all committed events.
+    ///
+    /// A missing sequence stays open for at least `grace` on MariaDB and MySQL, and on a PostgreSQL
+    /// standby.
+    pub(crate) async fn start(store: &Store, grace: Duration) -> Result<Self, Error> {
+        let gaps = Gaps::start(store, grace).await?;
+        let head = gaps.unread().head();
+        let mut seen = Seen::new(head);
+        // `find_survivor` would take this event for a new one.
+        if let Some(event) = store.refs_down_from(head, 1).await?.pop() {
+            seen.insert(event);
+        }
+        let mut cursor = Self {
+            gaps,
+            seen,
+            reopened: Sequences::default(),
+        };
+        loop {
+            let (next, page) = cursor.read(store, Columns::Keys, KEY_BATCH_SIZE).await?;
+            if !page.is_full {
+                return Ok(next);
+            }
+            cursor = next;
+        }
+    }
+
+    /// Reads up to `limit` events, and returns them with the cursor that follows them.
+    ///
+    /// `self` is unchanged, so an error or a cancellation skips no events.
+    pub(crate) async fn read(
+        &self,
+        store: &Store,
+        columns: Columns,
+        limit: usize,
+    ) -> Result<(Self, Page), Error> {
+        let mut next = self.clone();
+        let mut missed = None;
+        loop {
+            let review = next.gaps.review(store).await?;
+            if review.has_missed {
+                missed = Some(MissedReason::LateCommit);
+            }
+            let head = next.gaps.unread().head();
+            let at_head = Sequences::range(head.max(1), head);
+            let wanted = next.gaps.unread().union(&at_head);
+            let scan = Scan {
+                omit_payload_of: head,
+                ..Scan::new(wanted.ranges(), columns, limit + 1)
+            };
+            let mut rows = store.scan(&scan, Visibility::Committed).await?;
+
+            // Check for reuse after the read. In the opposite order, a failover between the two
+            // statements would go unnoticed.
+            let is_head_intact = rows
+                .iter()
+                .any(|row| row.key.sequence == head && next.seen.contains(&row.key));
+            if !is_head_intact {
+                let survivor = next.find_survivor(store).await?;
+                // A new cursor's head can be a sequence that never had an event.
+                let is_head_lost = survivor.sequence < head
+                    && next.seen.last().is_some_and(|(last, _)| last == head);
+                let would_advance = rows.last().is_some_and(|row| row.key.sequence > head);
+                if survivor.is_reused {
+                    next.rewind(survivor.sequence);
+                    next.gaps.forget_unwatched();
+                    next.reopened = Sequences::default();
+                    missed = Some(MissedReason::SequencesReused);
+                    continue;
+                }
+                if is_head_lost && would_advance {
+                    let lost = Sequences::above(survivor.sequence).without(next.gaps.unread());
+                    next.reopened = next.reopened.union(&lost);
+                    next.rewind(survivor.sequence);
+                    continue;
+                }
+            }
+
+            let before = next.progress();
+            let is_full = rows.len() > limit;
+            rows.retain(|row| row.key.sequence != head);
+            rows.truncate(limit);
+            let read_through = match rows.last() {
+                Some(last) if is_full => last.key.sequence,
+                _ => i64::MAX,
+            };
+            let found = rows.iter().map(|row| (row.key.sequence, row.key.sequence));
+            next.gaps
+                .advance(&review, &Sequences::from_iter(found), read_through);
+            for row in &rows {
+                next.seen.insert(row.key);
+                if next.reopened.contains(row.key.sequence) {
+                    next.reopened = Sequences::default();
+                    missed = Some(MissedReason::SequencesReused);
+                }
+            }
+            let closed = next.reopened.without(next.gaps.unread());
+            next.reopened = next.reopened.without(&closed);
+            let page = Page {
+                rows,
+                is_full,
+                missed,
+                before,
+            };
+            return Ok((next, page));
+        }
+    }
+
+    /// Returns true if a later read would return an event with this sequence.
+    pub(crate) fn is_unread(&self, sequence: i64) -> bool {
+        self.gaps.unread().contains(sequence)
+    }
+
+    pub(super) fn progress(&self) -> Progress {
+        Progress {
+            unread: self.gaps.unread().clone(),
+            is_complete: self.gaps.is_complete(),
+        }
+    }
+
+    pub(super) fn position(&self) -> Position {
+        let last = self.seen.last();
+        Position {
+            anchor: last.map_or(Anchor::NONE, |(sequence, id)| Anchor::new(sequence, id)),
+            progress: self.progress(),
+        }
+    }
+
+    fn rewind(&mut self, head: i64) {
+        self.gaps.rewind(head);
+        self.seen.rewind(head);
+    }
+
+    /// Finds the event to rewind to if the event at the head is missing or different.
+    ///
+    /// Scans backwards from the head until it reaches a seen event. An unseen event on the way is a
+    /// sign of reuse, unless it is a late commit.
+    async fn find_survivor(&self, store: &Store) -> Result<Survivor, Error> {
+        let mut from = self.gaps.unread().head();
+        // The first query reads only one event, because that event has usually been seen.
+        let mut limit = 1;
+        let mut is_reused = false;
+        while from > 0 {
+            let events = store.refs_down_from(from, limit).await?;
+            for event in &events {
+                if self.is_unread(event.sequence) {
+                    continue;
+                }
+                if self.seen.contains(event) {
+                    return Ok(Survivor {
+                        sequence: event.sequence,
+                        is_reused,
+                    });
+                }
+                is_reused |= !self.gaps.is_open(event.sequence);
+            }
+            from = events
+                .last()
+                .map_or(0, |lowest| lowest.sequence.saturating_sub(1));
+            limit = KEY_BATCH_SIZE as u64;
+        }
+        Ok(Survivor {
+            sequence: 0,
+            is_reused,
+        })
+    }
+}

@@ -1,0 +1,99 @@
+//! Selects the events of one listener.
+
+use std::sync::Arc;
+
+use super::item::{FeedEvent, FeedItem};
+use super::missed::MissedReason;
+use super::position::Step;
+use crate::capture::{AnyEntity, topics_for_label};
+use crate::event::subscription::backfill_recipient;
+use crate::outbox::OutboxEvent;
+use crate::outbox::topics::{TopicFilter, TopicPattern};
+use crate::store::feed::ScannedRow;
+
+/// A row that was read for listeners.
+pub(super) enum Candidate<M: OutboxEvent> {
+    Event(FeedEvent<M>),
+    /// The event belongs to the backfill of one subscription, so no listener receives it.
+    Addressed,
+    /// The row could not be decoded. This is its topic, if known.
+    Undecodable(Option<String>),
+}
+
+impl<M: OutboxEvent> Candidate<M> {
+    pub(super) fn decode(row: &ScannedRow, step: &Arc<Step>, outbox: &'static str) -> Self {
+        if let Some(event) = row.decode::<M>() {
+            if backfill_recipient(event.headers().as_str(), event.id()).is_some() {
+                return Self::Addressed;
+            }
+            return Self::Event(FeedEvent::new(event, step));
+        }
+        tracing::warn!(
+            name: "hare.feed_event_skipped",
+            outbox,
+            sequence = row.key.sequence,
+            "the live feed skipped an event with a value that does not fit the outbox's model"
+        );
+        Self::Undecodable(row.topic())
+    }
+}
+
+/// Selects the events that match any of some topic patterns or entities.
+#[derive(Debug)]
+pub(super) struct Filter {
+    /// Includes every topic that a selected event can have.
+    pub(super) topics: TopicFilter,
+    /// The patterns that select all events of their topics.
+    patterns: Vec<TopicPattern>,
+    /// The current and former labels of the entities. Several entities can share a topic.
+    labels: Vec<String>,
+}
+
+impl Filter {
+    /// Creates a filter. Without any patterns or entities, it selects all events.
+    pub(super) fn new(patterns: Vec<TopicPattern>, entities: &[&'static AnyEntity]) -> Self {
+        let mut included = patterns.clone();
+        let mut labels = Vec::new();
+        for entity in entities {
+            for label in entity.former_labels.iter().chain([&entity.label]) {
+                match topics_for_label(entity, label) {
+                    Some(topics) => included.extend(topics.into_iter().map(TopicPattern::Name)),
+                    // A function computes the topics, so they can be anything.
+                    None => included.push(TopicPattern::Prefix(String::new())),
+                }
+                labels.push(label.clone());
+            }
+        }
+        let is_unrestricted =
+            included.is_empty() || included.iter().any(TopicPattern::is_every_topic);
+        Self {
+            topics: TopicFilter {
+                included: (!is_unrestricted).then_some(included),
+                ..TopicFilter::default()
+            },
+            patterns,
+            labels,
+        }
+    }
+
+    /// Returns the item that the listener receives for `candidate`, if any.
+    pub(super) fn select<M: OutboxEvent>(&self, candidate: &Candidate<M>) -> Option<FeedItem<M>> {
+        match candidate {
+            Candidate::Event(event) => self.matches(event).then(|| FeedItem::Event(event.clone())),
+            Candidate::Addressed => None,
+            Candidate::Undecodable(topic) => topic
+                .as_deref()
+                .is_none_or(|topic| self.topics.includes(topic))
+                .then_some(FeedItem::Missed(MissedReason::Undecodable)),
+        }
+    }
+
+    fn matches<M: OutboxEvent>(&self, event: &FeedEvent<M>) -> bool {
+        let topic = event.event().topic();
+        let is_selected = |label: &str| self.labels.iter().any(|selected| selected == label);
+        self.topics.includes(topic)
+            && (self.labels.is_empty()
+                || self.patterns.iter().any(|pattern| pattern.matches(topic))
+                || event.label().is_some_and(is_selected))
+    }
+}

@@ -1,0 +1,324 @@
+//! The options of a feed and of its listeners.
+
+use std::fmt;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use sea_orm::DatabaseConnection;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+
+use super::filter::Filter;
+use super::listener::Listener;
+use super::queue::Queue;
+use super::task::{Settings, TaskHandle};
+use crate::capture::{AnyEntity, CapturedEntity, Code, TableName};
+use crate::connection::check_driver;
+use crate::error::{ConfigError, Error};
+use crate::outbox::topics::parse_patterns;
+use crate::outbox::{self, OutboxEntity};
+use crate::store::Store;
+use crate::store::clock::Clock;
+use crate::store::deadline::Deadline;
+use crate::wakeup::OutboxWakeup;
+
+const MAX_DURATION: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_BUFFER: usize = 1_000_000;
+
+/// Streams the committed events of one outbox to any number of listeners.
+///
+/// Create one feed per process, set its options, and then clone it. Clones share one background
+/// task, which reads each event once for all listeners. The task runs only while there is a
+/// listener. A clone on which you set an option becomes a separate feed.
+///
+/// See the [module documentation](crate::feed) for an example and the guarantees.
+#[doc(alias = "SSE", alias = "broadcast", alias = "change stream")]
+#[must_use = "a feed does nothing until a listener is started"]
+pub struct LiveFeed<E: OutboxEntity = outbox::Entity> {
+    db: DatabaseConnection,
+    options: Options,
+    /// `None` selects the outbox's wakeup, which is looked up on demand. `Some(None)` disables the
+    /// wakeup.
+    wakeup: Option<Option<Arc<dyn OutboxWakeup>>>,
+    task: Arc<Mutex<Weak<TaskHandle<E::Model>>>>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Options {
+    poll_interval: Duration,
+    statement_timeout: Duration,
+    buffer: usize,
+}
+
+impl LiveFeed {
+    /// Creates a feed of the built-in outbox.
+    pub fn new(db: DatabaseConnection) -> Self {
+        Self::for_outbox(db)
+    }
+
+    /// Creates a feed of a custom outbox: `LiveFeed::for_outbox::<my_outbox::Entity>(db)`.
+    pub fn for_outbox<E: OutboxEntity>(db: DatabaseConnection) -> LiveFeed<E> {
+        LiveFeed {
+            db,
+            options: Options {
+                poll_interval: Duration::from_secs(1),
+                statement_timeout: Duration::from_secs(30),
+                buffer: 1024,
+            },
+            wakeup: None,
+            task: Arc::default(),
+        }
+    }
+}
+
+impl<E: OutboxEntity> LiveFeed<E> {
+    /// Sets the wakeup that this feed listens to, instead of the outbox's wakeup.
+    pub fn wakeup(mut self, wakeup: Arc<dyn OutboxWakeup>) -> Self {
+        self.wakeup = Some(Some(wakeup));
+        self.detached()
+    }
+
+    /// Disables the wakeup, so that the feed finds new events only by polling.
+    pub fn without_wakeup(mut self) -> Self {
+        self.wakeup = Some(None);
+        self.detached()
+    }
+
+    /// Sets how long an idle feed waits between polls. A wakeup ends the wait early.
+    ///
+    /// Polling finds the events of other processes if the wakeup does not cross processes. The
+    /// default is 1 s. The interval must be greater than zero and at most one day.
+    pub fn poll_interval(mut self, interval: Duration) -> Self {
+        self.options.poll_interval = interval;
+        self.detached()
+    }
+
+    /// Sets how long the feed waits for a statement before it retries on another connection.
+    ///
+    /// The default is 30 s. The timeout must be greater than zero and at most one day.
+    pub fn statement_timeout(mut self, timeout: Duration) -> Self {
+        self.options.statement_timeout = timeout;
+        self.detached()
+    }
+
+    /// Sets how many events can wait for each listener.
+    ///
+    /// If a listener falls further behind, its waiting events are replaced by
+    /// [`MissedReason::Lagged`](super::MissedReason::Lagged). Listeners share the memory of an
+    /// event. The default is 1,024. The range is 1 to 1,000,000.
+    #[doc(alias = "capacity")]
+    pub fn buffer(mut self, events: usize) -> Self {
+        self.options.buffer = events;
+        self.detached()
+    }
+
+    /// Returns a builder for a listener. By default, the listener receives all new events.
+    #[doc(alias = "subscribe")]
+    pub fn listen(&self) -> ListenerBuilder<E> {
+        ListenerBuilder {
+            feed: self.clone(),
+            topics: None,
+            entities: Vec::new(),
+            last_event_id: String::new(),
+        }
+    }
+
+    /// Stops sharing a task with clones, whose options now differ.
+    fn detached(mut self) -> Self {
+        self.task = Arc::default();
+        self
+    }
+
+    /// Returns the settings for a task, and adds any invalid options to `problems`.
+    fn settings(&self, problems: &mut Vec<String>) -> Settings {
+        let Options {
+            poll_interval,
+            statement_timeout,
+            buffer,
+        } = self.options;
+        for (name, value) in [
+            ("poll_interval", poll_interval),
+            ("statement_timeout", statement_timeout),
+        ] {
+            if value.is_zero() || value > MAX_DURATION {
+                problems.push(format!(
+                    "`{name}` is {value:?}: it must be greater than zero and at most one day"
+                ));
+            }
+        }
+        if !(1..=MAX_BUFFER).contains(&buffer) {
+            problems.push(format!(
+                "`buffer` is {buffer}: it must be between 1 and {MAX_BUFFER}"
+            ));
+        }
+        let backend = self.db.get_database_backend();
+        let wakeup = self.wakeup.clone().unwrap_or_else(E::wakeup);
+        let wakeup_error = wakeup.as_ref().and_then(|it| it.check(backend).err());
+        for error in check_driver(backend).err().into_iter().chain(wakeup_error) {
+            problems.extend(error.problems);
+        }
+        let deadline = Deadline {
+            timeout: statement_timeout,
+            // A feed has no graceful shutdown, so only the timeout applies.
+            stopping: watch::channel(false).1,
+            timed_out: Arc::default(),
+            last_round_trip: Arc::default(),
+        };
+        Settings {
+            store: Store::new::<E>(self.db.clone(), None, Clock::default()).with_deadline(deadline),
+            wakeup,
+            poll_interval,
+            buffer,
+        }
+    }
+
+    /// Returns the running task, or spawns one.
+    fn task(&self, settings: Settings) -> Result<Arc<TaskHandle<E::Model>>, ConfigError> {
+        let mut current = self.task.lock();
+        if let Some(task) = current.upgrade()
+            && task.is_running()
+        {
+            return Ok(task);
+        }
+        let runtime = Handle::try_current().map_err(|_| {
+            ConfigError::new(
+                "cannot start a listener outside a tokio runtime: call `start` from within one",
+            )
+        })?;
+        let task = Arc::new(TaskHandle::spawn(&runtime, settings));
+        *current = Arc::downgrade(&task);
+        Ok(task)
+    }
+}
+
+impl<E: OutboxEntity> Clone for LiveFeed<E> {
+    fn clone(&self) -> Self {
+        Self {
+            db: self.db.clone(),
+            options: self.options,
+            wakeup: self.wakeup.clone(),
+            task: Arc::clone(&self.task),
+        }
+    }
+}
+
+impl<E: OutboxEntity> fmt::Debug for LiveFeed<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LiveFeed")
+            .field("options", &self.options)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Configures a [`Listener`]. Created by [`LiveFeed::listen`].
+///
+/// Each call of [`topics`](Self::topics) or [`entity`](Self::entity) adds to the selection. The
+/// listener receives the events that match any of them.
+#[must_use = "a listener does nothing until it is started"]
+pub struct ListenerBuilder<E: OutboxEntity = outbox::Entity> {
+    feed: LiveFeed<E>,
+    topics: Option<Vec<String>>,
+    entities: Vec<&'static AnyEntity>,
+    last_event_id: String,
+}
+
+impl<E: OutboxEntity> ListenerBuilder<E> {
+    /// Selects the events whose topic matches one of the patterns.
+    ///
+    /// A pattern is an exact topic name, or a prefix followed by `*`, such as `library.*`. Matching
+    /// is case-sensitive. The list must not be empty.
+    #[doc(alias = "filter")]
+    pub fn topics<T: Into<String>>(mut self, patterns: impl IntoIterator<Item = T>) -> Self {
+        let topics = self.topics.get_or_insert_default();
+        topics.extend(patterns.into_iter().map(Into::into));
+        self
+    }
+
+    /// Selects the captured changes of the entity `C`, which must write to this feed's outbox.
+    ///
+    /// The snapshots of a backfill are included, unless the backfill overrides their topic.
+    pub fn entity<C: CapturedEntity>(mut self) -> Self {
+        self.entities.push(C::captured());
+        self
+    }
+
+    /// Starts with the events that follow a [position](super::FeedEvent::position), such as the
+    /// value of a `Last-Event-ID` header. An empty string is ignored.
+    ///
+    /// The position can come from any process, and includes events that commit late. If the
+    /// listener cannot resume, it yields a [notice](super::FeedItem::Missed) and continues with new
+    /// events. Malformed text is therefore not an error.
+    ///
+    /// Events can repeat if more than 32 gaps in the sequences were open at that position.
+    /// Positions are not signed, so a client can ask for all retained events that match the filter.
+    #[doc(alias = "Last-Event-ID")]
+    pub fn resume_after(mut self, last_event_id: &str) -> Self {
+        last_event_id.clone_into(&mut self.last_event_id);
+        self
+    }
+
+    /// Starts the listener.
+    ///
+    /// Every matching event that commits after this method has returned reaches the listener, or
+    /// the listener gets a notice. To keep a copy of some data up to date, start the listener first
+    /// and then load the data.
+    ///
+    /// # Errors
+    ///
+    /// - [`Error::Config`] if an option, a topic pattern or the wakeup is invalid, if an entity
+    ///   does not write to this outbox, or if the outbox table is missing.
+    /// - [`Error::Unsupported`] if the database is a read-only replica.
+    /// - [`Error::Database`] or [`Error::Retryable`] if the database is unavailable.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn start(self) -> Result<Listener<E::Model>, Error> {
+        let mut problems = Vec::new();
+        let settings = self.feed.settings(&mut problems);
+        let filter = self.filter(&mut problems);
+        ConfigError::check(problems)?;
+        let queue = Queue::new(filter, settings.buffer);
+        let store = settings.store.clone();
+        let task = self.feed.task(settings)?;
+        Listener::start(task, store, queue, self.last_event_id).await
+    }
+
+    /// Returns the listener's filter, and adds any invalid selections to `problems`.
+    fn filter(&self, problems: &mut Vec<String>) -> Filter {
+        let mut patterns = Vec::new();
+        if let Some(topics) = &self.topics {
+            match parse_patterns("topics", topics) {
+                Ok(parsed) => patterns = parsed,
+                Err(invalid) => problems.extend(invalid),
+            }
+        }
+        let table = TableName::of::<E>();
+        for entity in &self.entities {
+            let label = &entity.label;
+            if entity.code == Code::Sink {
+                problems.push(format!(
+                    "`{label}` passes its changes to a sink, so it has no events: remove it from \
+                     the listener"
+                ));
+            } else if !entity.outboxes().any(|outbox| outbox.table == table) {
+                problems.push(format!(
+                    "`{label}` writes its events to `{}`, but this feed reads `{table}`: create the \
+                     feed with `LiveFeed::for_outbox`",
+                    entity.outbox.table
+                ));
+            }
+        }
+        Filter::new(patterns, &self.entities)
+    }
+}
+
+impl<E: OutboxEntity> fmt::Debug for ListenerBuilder<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ListenerBuilder")
+            .field("feed", &self.feed)
+            .field("topics", &self.topics)
+            .finish_non_exhaustive()
+    }
+}

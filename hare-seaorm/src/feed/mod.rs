@@ -1,0 +1,94 @@
+//! A stream of committed events in every process, for server-sent events and cache invalidation.
+//!
+//! A relay delivers each event from one process. A [`LiveFeed`] shows each event to all of its
+//! listeners, in every process that has a feed. It claims, locks and writes nothing.
+//!
+//! ```no_run
+//! use futures_util::StreamExt;
+//! use hare_seaorm::LiveFeed;
+//! use hare_seaorm::feed::FeedItem;
+//!
+//! # async fn follow(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
+//! let feed = LiveFeed::new(db);
+//! let mut listener = feed.listen().topics(["library.*"]).start().await?;
+//! while let Some(item) = listener.next().await {
+//!     match item {
+//!         FeedItem::Event(event) => println!("{}", event.event().topic),
+//!         FeedItem::Missed(reason) => println!("reload everything: {reason}"),
+//!         _ => {}
+//!     }
+//! }
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! # Guarantees
+//!
+//! - A listener receives every matching event that commits after it has started, or a
+//!   [`FeedItem::Missed`] notice. Rollbacks alone cause no notice, except for some
+//!   [untracked transactions](#late-commits).
+//! - Events with the same ordering key arrive in order, unless their transactions overlap. Then
+//!   the event that commits first can arrive first. Changes of one row never overlap.
+//! - An event arrives when it commits, whatever its delivery state. Pauses, retries and
+//!   [`not_before`](crate::OutboxMessage::not_before) apply only to relays.
+//! - Listeners do not receive the snapshots of a subscription's
+//!   [backfill](crate::Start::Backfill), and get no notice for them.
+//!
+//! # Late commits
+//!
+//! Sequences are allocated before the commit, so a transaction can commit after events with higher
+//! sequences. The feed keeps checking each gap in the sequences until the database shows that no
+//! transaction can fill it. There is no time limit.
+//!
+//! The feed tracks about 1,000 open gaps. If a long transaction keeps more gaps open, a commit in
+//! one of the others causes [`MissedReason::LateCommit`]. On PostgreSQL this also applies to a
+//! transaction that was already more than 4,096 sequences old when the first listener started.
+//! There, the notice can be delayed until older transactions that write events have ended.
+//!
+//! The notice can be a false alarm if a listener resumes from a position at which such a
+//! transaction was open, or if retention deletes an event while there are more than 1,000 gaps.
+//!
+//! # Requirements
+//!
+//! The feed reads the outbox table, so it needs [retention](crate::relay::Retention). **If relays
+//! delete events on delivery, the feed misses them without a notice.** Keep events for at least a
+//! minute.
+//!
+//! Connect the feed to the server that the writers use. Other servers cannot see their open
+//! transactions.
+
+// Each module uses only the modules listed above it.
+mod missed;
+
+mod sequences;
+
+mod position;
+
+mod writers;
+
+mod gaps;
+
+mod seen;
+
+pub(crate) mod cursor;
+
+mod deleted;
+
+mod item;
+
+mod filter;
+
+mod queue;
+
+mod resume;
+
+mod task;
+
+mod listener;
+
+mod live_feed;
+
+pub use item::{FeedEvent, FeedItem};
+pub use listener::Listener;
+pub use live_feed::{ListenerBuilder, LiveFeed};
+pub use missed::MissedReason;

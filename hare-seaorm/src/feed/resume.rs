@@ -1,0 +1,207 @@
+//! Reads the events that a resuming listener has missed.
+//!
+//! These are the events that are unread at the listener's position, and that the feed had already
+//! read when the listener joined. They are all committed, so no gaps need to be tracked. The feed
+//! queues all other events, including late commits.
+//!
+//! Invariant: a notice precedes every event whose position lies beyond the loss. A client that
+//! disconnects before the notice therefore gets it again. Tested in `tests/it/feed.rs`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream::{self, BoxStream, StreamExt};
+use sea_orm::prelude::DateTimeUtc;
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+
+use super::deleted::may_be_deleted;
+use super::filter::Candidate;
+use super::item::FeedItem;
+use super::missed::MissedReason;
+use super::position::{Anchor, Position, Progress, Step};
+use super::queue::Queue;
+use super::sequences::Sequences;
+use crate::error::Error;
+use crate::logs::Chain;
+use crate::outbox::OutboxEvent;
+use crate::store::Store;
+use crate::store::feed::{Columns, Scan, ScannedRow, Visibility};
+
+/// The maximum number of events that one query reads.
+const PAGE_SIZE: usize = 256;
+
+/// The maximum number of sequences that one query covers. It limits the cost of a rare topic.
+const MAX_SPAN: i64 = 10_000;
+
+/// How often a page is tried before the listener gets a notice instead, and the delay in between.
+const MAX_ATTEMPTS: usize = 3;
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Returns the items that take a listener from `position` to the feed's progress `joined`.
+pub(super) fn resume<M: OutboxEvent>(
+    store: Store,
+    permits: Arc<Semaphore>,
+    queue: Arc<Queue<M>>,
+    position: Position,
+    joined: Progress,
+) -> BoxStream<'static, FeedItem<M>> {
+    let resume = Resume {
+        store,
+        permits,
+        queue,
+        unverified: Some(position.anchor),
+        since: None,
+        remaining: position.progress.unread.through(joined.unread.head()),
+        is_done: false,
+        step: Arc::new(Step {
+            before: position.progress,
+            after: joined,
+        }),
+    };
+    let pages = stream::unfold(resume, |mut resume| async move {
+        if resume.is_done {
+            return None;
+        }
+        let items = resume.next_page().await;
+        Some((stream::iter(items), resume))
+    });
+    pages.flatten().boxed()
+}
+
+struct Resume<M: OutboxEvent> {
+    store: Store,
+    /// Limits the concurrent scans of all resuming listeners of the feed.
+    permits: Arc<Semaphore>,
+    /// Only its filter is used.
+    queue: Arc<Queue<M>>,
+    /// The position's anchor, until it has been found in the outbox.
+    unverified: Option<Anchor>,
+    /// When the last event before the unread ones was created.
+    since: Option<DateTimeUtc>,
+    remaining: Sequences,
+    is_done: bool,
+    step: Arc<Step>,
+}
+
+impl<M: OutboxEvent> Resume<M> {
+    async fn next_page(&mut self) -> Vec<FeedItem<M>> {
+        for attempt in 1..=MAX_ATTEMPTS {
+            match self.read_page().await {
+                Ok(items) => return items,
+                Err(error) => tracing::warn!(
+                    name: "hare.feed_resume_failed",
+                    outbox = self.store.outbox(),
+                    error = %Chain(&error),
+                    "failed to read the events for a resuming listener"
+                ),
+            }
+            if attempt < MAX_ATTEMPTS {
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+        }
+        self.give_up(MissedReason::Interrupted)
+    }
+
+    /// Ends with a notice. The remaining events are skipped, because the listener reloads anyway.
+    fn give_up(&mut self, reason: MissedReason) -> Vec<FeedItem<M>> {
+        self.is_done = true;
+        vec![FeedItem::Missed(reason)]
+    }
+
+    async fn read_page(&mut self) -> Result<Vec<FeedItem<M>>, Error> {
+        if let Some(anchor) = self.unverified {
+            if let Some(reason) = self.verify(anchor).await? {
+                return Ok(self.give_up(reason));
+            }
+            let ranges = self.step.before.unread.ranges();
+            let last_read = ranges.first().map_or(0, |range| range.0 - 1);
+            let previous = self.store.refs_down_from(last_read, 1).await?.pop();
+            self.since = previous.and_then(|event| event.created_at);
+            // This check only avoids a useless scan. The one after each scan detects the loss.
+            if may_be_deleted(&self.store, &self.queue.filter.topics, self.since).await? {
+                return Ok(self.give_up(MissedReason::Deleted));
+            }
+            self.unverified = None;
+        }
+        let end = self.window_end().await?;
+        let rows = self.scan(self.remaining.through(end)).await?;
+        if may_be_deleted(&self.store, &self.queue.filter.topics, self.since).await? {
+            return Ok(self.give_up(MissedReason::Deleted));
+        }
+        let read_through = match rows.last() {
+            Some(last) if rows.len() == PAGE_SIZE => last.key.sequence,
+            _ => end,
+        };
+        self.remaining = self.remaining.after(read_through);
+        self.is_done = self.remaining.ranges().is_empty();
+        let mut items = Vec::new();
+        for row in &rows {
+            if !self.step.after.unread.contains(row.key.sequence) {
+                let candidate = Candidate::<M>::decode(row, &self.step, self.store.outbox());
+                items.extend(self.queue.filter.select(&candidate));
+            }
+        }
+        Ok(items)
+    }
+
+    /// Returns the last sequence of the next scan, whose span starts at the oldest remaining event.
+    async fn window_end(&self) -> Result<i64, Error> {
+        let scan = Scan::new(self.remaining.ranges(), Columns::Keys, 1);
+        let oldest = self.store.scan(&scan, Visibility::Committed).await?.pop();
+        Ok(oldest.map_or(i64::MAX, |row| {
+            row.key.sequence.saturating_add(MAX_SPAN - 1)
+        }))
+    }
+
+    /// Reads the first events in `window` that have one of the listener's topics.
+    async fn scan(&self, window: Sequences) -> Result<Vec<ScannedRow>, Error> {
+        let store = self.store.clone();
+        let permits = Arc::clone(&self.permits);
+        let topics = self.queue.filter.topics.clone();
+        // A separate task releases the permit even if the listener is no longer polled. Dropping
+        // the set aborts the task.
+        let mut task = JoinSet::new();
+        task.spawn(async move {
+            // The semaphore is never closed.
+            let _permit = permits.acquire_owned().await;
+            let scan = Scan {
+                topics,
+                ..Scan::new(window.ranges(), Columns::All, PAGE_SIZE)
+            };
+            store.scan(&scan, Visibility::Committed).await
+        });
+        let Some(Ok(outcome)) = task.join_next().await else {
+            return Err(Error::Retryable {
+                what: "resuming a listener",
+                reason: "its task has panicked, or its runtime has shut down".to_owned(),
+                source: None,
+            });
+        };
+        outcome
+    }
+
+    /// Returns the reason why the listener cannot resume from its position, if there is one.
+    async fn verify(&self, anchor: Anchor) -> Result<Option<MissedReason>, Error> {
+        if !self.step.before.is_complete {
+            return Ok(Some(MissedReason::LateCommit));
+        }
+        if anchor == Anchor::NONE {
+            return Ok(None);
+        }
+        let nearest = self.store.refs_down_from(anchor.sequence, 1).await?.pop();
+        if let Some(event) = nearest
+            && event.sequence == anchor.sequence
+        {
+            let is_same = Anchor::new(event.sequence, event.id) == anchor;
+            return Ok((!is_same).then_some(MissedReason::UnknownPosition));
+        }
+        // Without the anchor, a restore cannot be ruled out. The horizon only selects the reason.
+        let is_deleted = may_be_deleted(&self.store, &self.queue.filter.topics, None).await?;
+        Ok(Some(if is_deleted {
+            MissedReason::Deleted
+        } else {
+            MissedReason::UnknownPosition
+        }))
+    }
+}

@@ -1,0 +1,68 @@
+//! Recognises the events that a reader has passed, to detect that a failover or restore has reused
+//! their sequences.
+
+use std::collections::BTreeMap;
+
+use sea_orm::prelude::DateTimeUtc;
+use uuid::Uuid;
+
+use crate::store::tail::NumberedEvent;
+
+/// The number of recent events that are recognised by id. Older events are recognised by their
+/// `created_at`.
+const MAX_SEEN: usize = 1024;
+
+/// The events that a reader has passed.
+#[derive(Debug, Clone)]
+pub(super) struct Seen {
+    /// The ids of all seen events with a sequence above `ids_after`, by sequence.
+    ids: BTreeMap<i64, Uuid>,
+    ids_after: i64,
+    /// The latest `created_at` among the seen events.
+    newest_created_at: Option<DateTimeUtc>,
+}
+
+impl Seen {
+    /// Creates the state of a reader that starts after the sequence `head`.
+    pub(super) fn new(head: i64) -> Self {
+        Self {
+            ids: BTreeMap::new(),
+            ids_after: head,
+            newest_created_at: None,
+        }
+    }
+
+    pub(super) fn insert(&mut self, event: NumberedEvent) {
+        self.newest_created_at = self.newest_created_at.max(event.created_at);
+        if event.sequence > self.ids_after {
+            self.ids.insert(event.sequence, event.id);
+        }
+        if self.ids.len() > MAX_SEEN
+            && let Some((oldest, _)) = self.ids.pop_first()
+        {
+            self.ids_after = oldest;
+        }
+    }
+
+    /// Returns whether `event` was seen. An event that is too old to be recognised by id counts as
+    /// seen if it is no newer than the newest seen event.
+    pub(super) fn contains(&self, event: &NumberedEvent) -> bool {
+        if event.sequence > self.ids_after {
+            self.ids.get(&event.sequence) == Some(&event.id)
+        } else {
+            event.created_at <= self.newest_created_at
+        }
+    }
+
+    /// Returns the sequence and the id of the seen event with the highest sequence.
+    pub(super) fn last(&self) -> Option<(i64, Uuid)> {
+        let (sequence, id) = self.ids.last_key_value()?;
+        Some((*sequence, *id))
+    }
+
+    /// Forgets the events above the sequence `head`.
+    pub(super) fn rewind(&mut self, head: i64) {
+        self.ids_after = self.ids_after.min(head);
+        self.ids.retain(|sequence, _| *sequence <= head);
+    }
+}

@@ -1,0 +1,336 @@
+//! The background task that reads an outbox for all listeners of a feed.
+//!
+//! Invariant: a listener joins between two rounds, after a round that began later than its request
+//! and read all events committed before it. It then receives exactly the events that the cursor
+//! reads from there on. Tested in `tests/it/feed.rs`.
+
+use std::convert::Infallible;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::task::AbortHandle;
+use tokio::time::Instant;
+
+use super::cursor::{Cursor, Page};
+use super::deleted::may_be_deleted;
+use super::filter::Candidate;
+use super::item::FeedItem;
+use super::missed::MissedReason;
+use super::position::{Position, Step};
+use super::queue::Queue;
+use crate::connection::close_idle_connections;
+use crate::error::Error;
+use crate::logs::Chain;
+use crate::outbox::OutboxEvent;
+use crate::outbox::topics::TopicFilter;
+use crate::relay::listen::listen;
+use crate::store::Store;
+use crate::store::feed::Columns;
+use crate::wakeup::{OutboxWakeup, Signals};
+
+/// The maximum number of events that one query reads.
+const MAX_PAGE_SIZE: usize = 256;
+
+/// How long a missing sequence stays open on MariaDB and MySQL without an uncommitted row.
+const GRACE: Duration = Duration::from_secs(5);
+
+/// The minimum time between the starts of two rounds. It limits the query rate under many signals.
+const MIN_ROUND_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The delay after a failed round.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// If the feed last caught up this long ago, it checks for deleted events.
+const MAX_DELAY: Duration = Duration::from_secs(10);
+
+/// How often the feed checks that its server has not become a replica. Shorter than [`GRACE`].
+const REPLICA_CHECK_INTERVAL: Duration = Duration::from_secs(3);
+
+/// The maximum number of scans that resuming listeners run at once.
+const MAX_RESUME_SCANS: usize = 2;
+
+/// The settings of a task.
+pub(super) struct Settings {
+    pub(super) store: Store,
+    pub(super) wakeup: Option<Arc<dyn OutboxWakeup>>,
+    pub(super) poll_interval: Duration,
+    pub(super) buffer: usize,
+}
+
+/// A running task. Its listeners share this handle, and the task ends when the last one drops it.
+pub(super) struct TaskHandle<M: OutboxEvent> {
+    joins: mpsc::UnboundedSender<Join<M>>,
+    task: AbortHandle,
+    resume_permits: Arc<Semaphore>,
+}
+
+/// A listener's request to join.
+struct Join<M: OutboxEvent> {
+    queue: Weak<Queue<M>>,
+    reply: oneshot::Sender<Result<Position, Error>>,
+}
+
+impl<M: OutboxEvent> TaskHandle<M> {
+    pub(super) fn spawn(runtime: &Handle, settings: Settings) -> Self {
+        let (joins, receiver) = mpsc::unbounded_channel();
+        let task = runtime.spawn(run::<M>(settings, receiver)).abort_handle();
+        Self {
+            joins,
+            task,
+            resume_permits: Arc::new(Semaphore::new(MAX_RESUME_SCANS)),
+        }
+    }
+
+    /// Returns the semaphore that all resuming listeners share.
+    pub(super) fn resume_permits(&self) -> Arc<Semaphore> {
+        Arc::clone(&self.resume_permits)
+    }
+
+    /// Returns false if the task has panicked or its runtime has shut down.
+    pub(super) fn is_running(&self) -> bool {
+        !self.joins.is_closed()
+    }
+
+    /// Adds a listener, and returns the position from which the task fills its queue.
+    pub(super) async fn join(&self, queue: &Arc<Queue<M>>) -> Result<Position, Error> {
+        let (reply, replied) = oneshot::channel();
+        let queue = Arc::downgrade(queue);
+        // If the task has ended, `reply` is dropped, which the next statement reports.
+        drop(self.joins.send(Join { queue, reply }));
+        replied.await.unwrap_or_else(|_| {
+            Err(Error::Retryable {
+                what: "starting a listener",
+                reason: "the feed's task has panicked, or its runtime has shut down".to_owned(),
+                source: None,
+            })
+        })
+    }
+}
+
+impl<M: OutboxEvent> Drop for TaskHandle<M> {
+    /// Aborts the task. A statement in flight still completes, because it has a task of its own.
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+async fn run<M: OutboxEvent>(settings: Settings, joins: mpsc::UnboundedReceiver<Join<M>>) {
+    let signals = Signals::default();
+    let mut reader = Reader {
+        settings: &settings,
+        cursor: None,
+        queues: Queues(Vec::new()),
+        caught_up_at: Instant::now(),
+        is_behind: false,
+        is_failing: false,
+        primary_checked_at: Instant::now(),
+        was_on_replica: false,
+    };
+    tokio::select! {
+        // The wakeup starts before the first round, so that one of the two sees each event.
+        biased;
+        never = receive_signals(&settings, &signals) => match never {},
+        never = reader.serve(joins, &signals) => match never {},
+    }
+}
+
+async fn receive_signals(settings: &Settings, signals: &Signals) -> Infallible {
+    let store = &settings.store;
+    match &settings.wakeup {
+        Some(wakeup) => listen(&**wakeup, store.outbox(), store.db(), signals).await,
+        None => std::future::pending().await,
+    }
+}
+
+struct Reader<'a, M: OutboxEvent> {
+    settings: &'a Settings,
+    /// `None` until the first round has found the end of the outbox.
+    cursor: Option<Cursor>,
+    queues: Queues<M>,
+    /// When the feed last reached the end of the outbox.
+    caught_up_at: Instant,
+    /// Whether the last page was full.
+    is_behind: bool,
+    is_failing: bool,
+    /// When the server was last found to be the primary.
+    primary_checked_at: Instant,
+    /// Whether the feed has found a replica and has not notified its listeners yet.
+    was_on_replica: bool,
+}
+
+impl<M: OutboxEvent> Reader<'_, M> {
+    async fn serve(
+        &mut self,
+        mut joins: mpsc::UnboundedReceiver<Join<M>>,
+        signals: &Signals,
+    ) -> Infallible {
+        let mut waiting = Vec::new();
+        loop {
+            let started_at = Instant::now();
+            while let Ok(join) = joins.try_recv() {
+                waiting.push(join);
+            }
+            let outcome = self.round().await;
+            for join in waiting.drain(..) {
+                if outcome.is_ok() {
+                    self.queues.0.push(join.queue);
+                }
+                // Sending fails only if the listener's start was cancelled.
+                drop(join.reply.send(outcome.clone()));
+            }
+            if let Err(error) = &outcome {
+                self.report_failure(error);
+                tokio::time::sleep(RETRY_DELAY).await;
+                continue;
+            }
+            self.is_failing = false;
+            if self.is_behind {
+                continue;
+            }
+            self.caught_up_at = Instant::now();
+            tokio::select! {
+                Some(join) = joins.recv() => waiting.push(join),
+                _ = signals.take() => {}
+                () = tokio::time::sleep(self.settings.poll_interval) => {}
+            }
+            tokio::time::sleep_until(started_at + MIN_ROUND_INTERVAL).await;
+        }
+    }
+
+    /// Passes the events committed so far to the listeners, and returns the position after them.
+    ///
+    /// Later events can be left to the next round, so that sustained writes cannot block a join.
+    async fn round(&mut self) -> Result<Position, Error> {
+        let settings = self.settings;
+        // A larger page would overflow the queue of even the fastest listener.
+        let limit = settings.buffer.min(MAX_PAGE_SIZE);
+        let mut end: Option<i64> = None;
+        loop {
+            let Some(cursor) = &self.cursor else {
+                let cursor = start(&settings.store).await?;
+                let position = cursor.position();
+                self.cursor = Some(cursor);
+                return Ok(position);
+            };
+            let (next, mut page) = cursor.read(&settings.store, Columns::All, limit).await?;
+            self.check_primary().await?;
+            if self.was_overtaken().await? {
+                page.missed = page.missed.or(Some(MissedReason::Deleted));
+            }
+            if std::mem::take(&mut self.was_on_replica) {
+                page.missed = page.missed.or(Some(MissedReason::Interrupted));
+            }
+            let step = Arc::new(Step {
+                before: page.before.clone(),
+                after: next.progress(),
+            });
+            let position = next.position();
+            self.cursor = Some(next);
+            self.queues.publish(&page, &step, settings.store.outbox());
+            self.is_behind = page.is_full;
+            if !page.is_full {
+                return Ok(position);
+            }
+            if end.is_none() {
+                end = Some(settings.store.newest_sequence().await?);
+            }
+            if page.rows.last().map(|row| row.key.sequence) >= end {
+                return Ok(position);
+            }
+        }
+    }
+
+    /// Fails if a check is due and a switchover has made the server a replica.
+    async fn check_primary(&mut self) -> Result<(), Error> {
+        if self.primary_checked_at.elapsed() < REPLICA_CHECK_INTERVAL {
+            return Ok(());
+        }
+        let settings = self.settings;
+        if settings.store.is_replica().await? {
+            self.was_on_replica = true;
+            // New connections may reach the new primary. Wait for the connection that ran the check
+            // to return to the pool, so that it is closed too.
+            close_idle_connections(settings.store.db(), Duration::from_secs(1)).await;
+            return Err(replica_error());
+        }
+        self.primary_checked_at = Instant::now();
+        Ok(())
+    }
+
+    /// Returns true if the feed was delayed, and events from that time may have been deleted.
+    async fn was_overtaken(&self) -> Result<bool, Error> {
+        let elapsed = self.caught_up_at.elapsed();
+        if !self.is_failing && elapsed < MAX_DELAY {
+            return Ok(false);
+        }
+        let since = chrono::Utc::now() - elapsed;
+        may_be_deleted(&self.settings.store, &TopicFilter::default(), Some(since)).await
+    }
+
+    /// Logs the first failure of an outage.
+    fn report_failure(&mut self, error: &Error) {
+        if !self.is_failing {
+            tracing::warn!(
+                name: "hare.feed_failed",
+                outbox = self.settings.store.outbox(),
+                error = %Chain(error),
+                "the live feed failed to read events; retrying until it succeeds"
+            );
+        }
+        self.is_failing = true;
+    }
+}
+
+/// Returns a cursor at the end of the outbox.
+async fn start(store: &Store) -> Result<Cursor, Error> {
+    if store.is_replica().await? {
+        return Err(replica_error());
+    }
+    match Cursor::start(store, GRACE).await {
+        // Name the migrations if the table is missing.
+        Err(Error::Database { during, source }) => {
+            Err(Error::writing_to(store.outbox(), during, source))
+        }
+        started => started,
+    }
+}
+
+fn replica_error() -> Error {
+    Error::unsupported(
+        "a live feed on a read-only server",
+        "a replica cannot see the open transactions of its primary, so the feed would miss late \
+         commits; connect the feed to the primary",
+    )
+}
+
+/// The queues of the listeners that have joined.
+struct Queues<M: OutboxEvent>(Vec<Weak<Queue<M>>>);
+
+impl<M: OutboxEvent> Queues<M> {
+    fn publish(&mut self, page: &Page, step: &Arc<Step>, outbox: &'static str) {
+        self.0.retain(|queue| queue.strong_count() > 0);
+        let decode = |row| Candidate::<M>::decode(row, step, outbox);
+        let candidates = Vec::from_iter(page.rows.iter().map(decode));
+        for queue in self.0.iter().filter_map(Weak::upgrade) {
+            if let Some(reason) = page.missed {
+                queue.push(FeedItem::Missed(reason));
+            }
+            for candidate in &candidates {
+                if let Some(item) = queue.filter.select(candidate) {
+                    queue.push(item);
+                }
+            }
+        }
+    }
+}
+
+impl<M: OutboxEvent> Drop for Queues<M> {
+    /// Ends the remaining listeners if the task panics or its runtime shuts down.
+    fn drop(&mut self) {
+        for queue in self.0.iter().filter_map(Weak::upgrade) {
+            queue.close();
+        }
+    }
+}

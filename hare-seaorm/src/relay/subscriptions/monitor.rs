@@ -1,0 +1,125 @@
+//! Measures the subscriptions in the background, records which of them this relay serves, and
+//! reports those that no relay serves and events that bypassed them.
+
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::error::Error;
+use crate::outbox::OutboxEntity;
+use crate::outbox::topics::TopicFilter;
+use crate::relay::context::RunContext;
+use crate::relay::monitor::{HEALTH_INTERVAL, log_failure, measurement_interval};
+use crate::relay::state::SubscriptionStates;
+use crate::relay::telemetry;
+use crate::store::Store;
+use crate::store::subscriptions::{SERVED_INTERVAL, SubscriptionBacklog};
+
+/// The interval between searches for bypassed events.
+const BYPASS_INTERVAL: Duration = Duration::from_secs(60);
+
+/// How far back each of those searches reaches.
+const BYPASS_WINDOW: Duration = Duration::from_secs(2 * BYPASS_INTERVAL.as_secs());
+
+/// Runs forever. Its statements also keep the relay's last round trip current.
+pub(in crate::relay) async fn monitor<E: OutboxEntity>(
+    context: &RunContext<E>,
+    states: &SubscriptionStates,
+) -> Infallible {
+    let background = context.store.for_background();
+    tokio::select! {
+        never = record_serving(&context.store, states) => never,
+        never = measure(&background, states) => never,
+    }
+}
+
+async fn record_serving(store: &Store, states: &SubscriptionStates) -> Infallible {
+    let clock = store.clock();
+    loop {
+        clock.wait_until(clock.monotonic() + SERVED_INTERVAL).await;
+        let ids = states.served_ids();
+        let result = if ids.is_empty() {
+            store.has_work_within(Duration::ZERO).await.map(drop)
+        } else {
+            store.mark_served(&ids).await
+        };
+        if let Err(error) = result {
+            log_failure(store.outbox(), &error);
+        }
+    }
+}
+
+async fn measure(store: &Store, states: &SubscriptionStates) -> Infallible {
+    let clock = store.clock();
+    let mut next_search_at = clock.monotonic();
+    let mut next_measurement_at = next_search_at + HEALTH_INTERVAL;
+    let mut last_bypassed = None;
+    loop {
+        clock.wait_until(next_measurement_at).await;
+        let now = clock.monotonic();
+        let started_at = std::time::Instant::now();
+        let mut result = update_backlogs(store, states).await;
+        next_measurement_at = now + HEALTH_INTERVAL.max(measurement_interval(started_at.elapsed()));
+        if result.is_ok() && now >= next_search_at {
+            next_search_at = now + BYPASS_INTERVAL;
+            result = report_bypassed(store, &mut last_bypassed).await;
+        }
+        if let Err(error) = result {
+            log_failure(store.outbox(), &error);
+        }
+    }
+}
+
+/// Measures the subscriptions. Each lags at least as much as dispatching does.
+async fn backlogs(store: &Store) -> Result<HashMap<i64, SubscriptionBacklog>, Error> {
+    let undispatched = store.backlog(&TopicFilter::default()).await?;
+    let mut backlogs = store.subscription_backlogs().await?;
+    for backlog in backlogs.values_mut() {
+        backlog.lag = backlog.lag.max(undispatched.oldest_pending_age);
+    }
+    Ok(backlogs)
+}
+
+async fn update_backlogs(store: &Store, states: &SubscriptionStates) -> Result<(), Error> {
+    let backlogs = backlogs(store).await;
+    let set = Arc::clone(&states.set.lock());
+    for (id, entry) in states.entries.lock().iter_mut() {
+        let was_unserved = entry.is_unserved();
+        // After a failure the lag is unknown. An old value would look like a current one.
+        entry.backlog = backlogs
+            .as_ref()
+            .ok()
+            .and_then(|backlogs| backlogs.get(id))
+            .copied();
+        let Some(stored) = set.get(*id) else { continue };
+        if entry.is_unserved() && !was_unserved {
+            tracing::warn!(
+                name: "hare.subscription_unserved",
+                outbox = store.outbox(), subscription = &*stored.name,
+                "no relay serves the subscription, so its events accumulate and are never deleted; \
+                 start a relay for it, or run `hare-outbox subscriptions remove`"
+            );
+        } else if was_unserved && !entry.is_unserved() && entry.backlog.is_some() {
+            // Another relay reports it from now on.
+            telemetry::clear_subscription(store.outbox(), &stored.name);
+        }
+    }
+    backlogs.map(drop)
+}
+
+/// Logs the recently bypassed events, unless their last sequence is `reported`.
+async fn report_bypassed(store: &Store, reported: &mut Option<i64>) -> Result<(), Error> {
+    let Some(bypassed) = store.bypassed_events(Some(BYPASS_WINDOW)).await? else {
+        return Ok(());
+    };
+    if reported.replace(bypassed.last_sequence) != Some(bypassed.last_sequence) {
+        tracing::error!(
+            name: "hare.subscriptions_bypassed",
+            outbox = store.outbox(), events = bypassed.events, sequence = bypassed.first_sequence,
+            "a relay that predates subscriptions has delivered events, which no subscription \
+             received; stop that relay"
+        );
+    }
+    Ok(())
+}

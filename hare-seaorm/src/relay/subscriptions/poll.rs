@@ -1,0 +1,80 @@
+//! One poll of a relay with subscriptions, for `poll_once` and `flush`.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::join_all;
+
+use super::declarations::Declarations;
+use super::served::Served;
+use super::start::start;
+use crate::delivery::StopSignal;
+use crate::error::Error;
+use crate::outbox::OutboxEntity;
+use crate::relay::PollOutcome;
+use crate::relay::context::RunContext;
+use crate::relay::poll::poll as poll_queue;
+use crate::relay::settle::Settled;
+
+/// Starts new subscriptions, dispatches the outbox's events and delivers up to `limit` in total.
+///
+/// The subscriptions that have events share the limit equally, and take turns if it is too low.
+pub(in crate::relay) async fn poll<E: OutboxEntity>(
+    root: &RunContext<E>,
+    declarations: &Declarations<E::Model>,
+    limit: usize,
+) -> Result<PollOutcome, Error> {
+    let Some(states) = &root.state.subscriptions else {
+        return Ok(PollOutcome::default());
+    };
+    let served = Served {
+        root,
+        declarations,
+        states,
+    };
+    dispatch_existing(&served).await?;
+    // A subscription that cannot be started must not hold up the others.
+    let mut total = Settled::default();
+    for stored in served.unstarted() {
+        if total.keep_error(start(root, &stored, &StopSignal::default()).await) == Some(true) {
+            dispatch_existing(&served).await?;
+        }
+    }
+    root.store.mark_served(&states.served_ids()).await?;
+
+    let mut ids = root.store.subscriptions_with_work(Duration::ZERO).await?;
+    ids.sort_unstable();
+    let mut queues = Vec::from_iter(ids.into_iter().filter_map(|id| served.queue(id)));
+    let first = root.state.first_to_poll.fetch_add(limit, Ordering::Relaxed) % queues.len().max(1);
+    queues.rotate_left(first);
+    for group in queues.chunks(limit) {
+        let mut polls = Vec::new();
+        for (index, queue) in group.iter().enumerate() {
+            let share = limit / group.len() + usize::from(index < limit % group.len());
+            polls.push(poll_queue(queue, share).boxed());
+        }
+        for outcome in join_all(polls).await {
+            let outcome = total.keep_error(outcome).unwrap_or_default();
+            total.outcome += outcome;
+        }
+        if total.outcome.claimed > 0 || total.error.is_some() {
+            break;
+        }
+    }
+    total.error.map_or(Ok(total.outcome), Err)
+}
+
+/// Dispatches the events that are in the outbox now, and possibly some later ones.
+async fn dispatch_existing<E: OutboxEntity>(served: &Served<'_, E>) -> Result<(), Error> {
+    if served.dispatch().await?.continues_after.is_some() {
+        let newest = served.root.store.newest_sequence().await?;
+        while served
+            .dispatch()
+            .await?
+            .continues_after
+            .is_some_and(|last| last < newest)
+        {}
+    }
+    Ok(())
+}

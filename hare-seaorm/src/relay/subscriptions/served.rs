@@ -1,0 +1,207 @@
+//! Follows the stored subscriptions during a run, and creates the contexts of their pipelines.
+
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use itertools::Itertools;
+
+use super::declarations::Declarations;
+use crate::capture::check_format;
+use crate::error::Error;
+use crate::event::subscription::{StoredSubscription, SubscriptionSet};
+use crate::logs::Chain;
+use crate::outbox::OutboxEntity;
+use crate::outbox::topics::parse_patterns;
+use crate::relay::context::RunContext;
+use crate::relay::options::RelayOptions;
+use crate::relay::state::{SubscriptionState, SubscriptionStates};
+use crate::relay::telemetry;
+use crate::store::subscriptions::{DispatchOptions, Dispatched};
+
+/// A short lease must not make the database end the sessions of a relay that is merely slow.
+const MIN_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The subscriptions of one run.
+pub(super) struct Served<'r, E: OutboxEntity> {
+    /// The context of the outbox.
+    pub(super) root: &'r RunContext<E>,
+    pub(super) declarations: &'r Declarations<E::Model>,
+    pub(super) states: &'r SubscriptionStates,
+}
+
+impl<E: OutboxEntity> Served<'_, E> {
+    /// Returns the subscriptions as of the last dispatch.
+    pub(super) fn set(&self) -> Arc<SubscriptionSet> {
+        Arc::clone(&self.states.set.lock())
+    }
+
+    /// Dispatches the next batch of events, and updates the [`set`](Self::set). Before the relay's
+    /// first dispatch, stores its subscriptions.
+    pub(super) async fn dispatch(&self) -> Result<Dispatched, Error> {
+        let store = &self.root.store;
+        let check = || check_format::<E>(store);
+        self.root
+            .state
+            .format_checked
+            .get_or_try_init(check)
+            .await?;
+        let register = || self.declarations.register(store);
+        self.states.registered.get_or_try_init(register).await?;
+
+        let options = DispatchOptions {
+            // If an operator has removed all declared subscriptions, the events are left to a relay
+            // without subscriptions. But a first customer must not get the events of the past.
+            without_subscriptions: !self.declarations.factories.is_empty(),
+            idle_timeout: idle_timeout(&self.root.options),
+        };
+        let known = self.set();
+        let mut set = Arc::clone(&known);
+        let dispatched = store.dispatch(&mut set, options).await;
+        if set.0.is_empty()
+            && dispatched
+                .as_ref()
+                .is_ok_and(|dispatched| dispatched.events > 0)
+            && !self.states.has_warned_of_none.swap(true, Ordering::Relaxed)
+        {
+            tracing::warn!(
+                name: "hare.no_subscriptions",
+                outbox = store.outbox(),
+                "the outbox has no subscription yet, so its events are published without being \
+                 delivered; a relay without subscriptions does not get them either"
+            );
+        }
+        if !Arc::ptr_eq(&set, &known) {
+            let added = self.follow(&known, set);
+            // If this fails, the monitor records them later.
+            drop(store.mark_served(&added).await);
+        }
+        dispatched
+    }
+
+    /// Replaces the known subscriptions, and returns the ids of the new ones that this relay
+    /// serves.
+    fn follow(&self, known: &SubscriptionSet, set: Arc<SubscriptionSet>) -> Vec<i64> {
+        let outbox = self.root.store.outbox();
+        let mut entries = self.states.entries.lock();
+        for removed in known.0.iter().filter(|stored| set.get(stored.id).is_none()) {
+            entries.remove(&removed.id);
+            telemetry::clear_subscription(outbox, &removed.name);
+            tracing::info!(
+                name: "hare.subscription_removed",
+                outbox, subscription = &*removed.name,
+                "the subscription has been removed"
+            );
+        }
+        let mut added = Vec::new();
+        for stored in &set.0 {
+            if let Entry::Vacant(entry) = entries.entry(stored.id) {
+                let is_local = self.declarations.serves(&stored.name);
+                added.extend(is_local.then_some(stored.id));
+                entry.insert(SubscriptionState {
+                    is_local,
+                    ..SubscriptionState::default()
+                });
+            }
+            if known
+                .get(stored.id)
+                .is_none_or(|old| old.topics != stored.topics)
+            {
+                self.warn_of_undeclared_topics(stored);
+            }
+        }
+        drop(entries);
+        *self.states.set.lock() = set;
+        added
+    }
+
+    fn warn_of_undeclared_topics(&self, stored: &StoredSubscription) {
+        let Some(definition) = self.declarations.fixed(&stored.name) else {
+            return;
+        };
+        let declared = parse_patterns("topics", &definition.to_new().topics).unwrap_or_default();
+        let is_declared = |pattern| declared.iter().any(|known| known.covers(pattern));
+        let topics = stored
+            .topics
+            .iter()
+            .filter(|pattern| !is_declared(pattern))
+            .join(", ");
+        if !topics.is_empty() {
+            tracing::warn!(
+                name: "hare.subscription_topics_undeclared",
+                outbox = self.root.store.outbox(), subscription = definition.name, topics,
+                "the stored subscription has topics that this relay does not deliver, and their \
+                 events block their keys; deploy the version that declares them, or run \
+                 `hare-outbox subscriptions set-topics`"
+            );
+        }
+    }
+
+    pub(super) fn is_local(&self, id: i64) -> bool {
+        self.states
+            .entries
+            .lock()
+            .get(&id)
+            .is_some_and(|entry| entry.is_local)
+    }
+
+    /// Returns the subscriptions of this relay that still need their retained events or backfill.
+    pub(super) fn unstarted(&self) -> Vec<StoredSubscription> {
+        let set = self.set();
+        let unstarted = set
+            .0
+            .iter()
+            .filter(|stored| !stored.is_started && self.is_local(stored.id));
+        unstarted.cloned().collect()
+    }
+
+    /// Creates the context of a subscription's pipeline. Returns `None` if this relay must not
+    /// claim the subscription's events.
+    pub(super) fn queue(&self, id: i64) -> Option<RunContext<E>> {
+        let set = self.set();
+        let stored = set
+            .get(id)
+            .filter(|stored| stored.is_claimable() && self.is_local(id))?;
+        let root = self.root;
+        // This can call the application, so no lock is held.
+        let definition = self.declarations.define(&stored.name, &root.options);
+        let mut entries = self.states.entries.lock();
+        let entry = entries.get_mut(&id)?;
+        let was_invalid = std::mem::replace(&mut entry.is_invalid, definition.is_err());
+        let definition = match definition {
+            Ok(definition) => definition,
+            Err(_) if was_invalid => return None,
+            Err(error) => {
+                tracing::error!(
+                    name: "hare.subscription_invalid",
+                    outbox = root.store.outbox(), subscription = &*stored.name, error = %Chain(&error),
+                    "the subscription's definition is invalid; its events stay pending"
+                );
+                return None;
+            }
+        };
+        let new_state = || Arc::new(root.state.for_subscription(definition.delivery.receivers()));
+        let state = Arc::clone(entry.queue.get_or_insert_with(new_state));
+        // A run-time subscription that has never had an event takes no share of the memory budget.
+        let pipelines = entries
+            .values()
+            .filter(|entry| entry.queue.is_some())
+            .count();
+        root.memory_shares.store(
+            pipelines.max(self.declarations.fixed.len()),
+            Ordering::Relaxed,
+        );
+        Some(root.for_subscription(
+            stored.reference(),
+            Arc::clone(&definition.delivery),
+            definition.options(&root.options),
+            state,
+        ))
+    }
+}
+
+/// Returns how long a transaction that copies events may be idle. It is also the lease on a start.
+pub(super) fn idle_timeout(options: &RelayOptions) -> Duration {
+    options.lease.max(MIN_IDLE_TIMEOUT)
+}

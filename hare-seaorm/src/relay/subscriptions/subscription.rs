@@ -1,0 +1,238 @@
+//! The definition of one subscription.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use derive_where::derive_where;
+
+use crate::delivery::{OutboxDelivery, Receiver};
+use crate::event::subscription::{NewSubscription, Start, about_subscription, definition_problems};
+use crate::outbox::{self, OutboxEvent};
+use crate::relay::options::RelayOptions;
+use crate::relay::policy::DeadLetterPolicy;
+
+/// Replaces one of the relay's options for a subscription.
+type Override = Box<dyn Fn(&mut RelayOptions) + Send + Sync>;
+
+/// A named consumer that gets its own copy of every matching event.
+///
+/// Each subscription receives its events at least once and in order per key, with their own ids and
+/// sequences. It has its own retries, dead letters, pauses, replays, rate limit and lag, so a
+/// failure in one subscription neither repeats nor delays an event in another. Writers still insert
+/// one row per event.
+///
+/// ```no_run
+/// use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
+/// use std::time::Duration;
+///
+/// # async fn start(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
+/// # let index = MemoryDelivery::new();
+/// # let mailer = MemoryDelivery::new();
+/// # let webhook = MemoryDelivery::new();
+/// let relay = OutboxRelay::with_subscriptions(db)
+///     .subscribe(Subscription::new("search", index).topics(["desk.*"]).start_at(Start::Retained))
+///     .subscribe(Subscription::new("mail", mailer).rate_limit(5, Duration::from_secs(1)))
+///     .subscribe(Subscription::new("partner", webhook).forward_headers(["traceparent"]))
+///     .start()?;
+/// # relay.stop().await;
+/// # Ok(())
+/// # }
+/// ```
+///
+/// A subscription is stored in the database, in the tables of
+/// `hare_seaorm_migration::subscription_migrations()`. It keeps collecting events while no relay
+/// serves it, until it is [removed](crate::admin::OutboxAdmin::remove_subscription).
+///
+/// The setters do not validate their arguments. All options are checked when the relay starts.
+#[doc(alias = "fan-out", alias = "consumer group", alias = "subscriber")]
+#[derive_where(Debug)]
+#[must_use = "pass the subscription to `OutboxRelay::subscribe`"]
+pub struct Subscription<M = outbox::Model> {
+    name: String,
+    receiver: Receiver<M>,
+    topics: Option<Vec<String>>,
+    start: Option<Start>,
+    #[derive_where(skip)]
+    overrides: Vec<Override>,
+}
+
+impl<M: OutboxEvent> Subscription<M> {
+    /// Creates a subscription to all topics that sends its events through `delivery`.
+    ///
+    /// The name identifies the subscription in the database, and is case-sensitive. It must have 1
+    /// to 200 characters, without `*`, control characters or surrounding whitespace.
+    pub fn new(name: impl Into<String>, delivery: impl OutboxDelivery<M>) -> Self {
+        let name = name.into();
+        Self {
+            receiver: Receiver::new(name.clone(), delivery),
+            name,
+            topics: None,
+            start: None,
+            overrides: Vec::new(),
+        }
+    }
+
+    /// Restricts the subscription to the topics that match one of the patterns, which have the same
+    /// syntax as for [`OutboxRelay::topics`](crate::OutboxRelay::topics).
+    ///
+    /// A starting relay adds its patterns to the stored subscription, and never removes one. An old
+    /// process therefore cannot make the subscription miss a new topic. To remove a pattern, also
+    /// call [`set_subscription_topics`](crate::admin::OutboxAdmin::set_subscription_topics). Until
+    /// then its events stay pending, and block the later events of their keys.
+    #[doc(alias = "filter")]
+    pub fn topics<T: Into<String>>(mut self, patterns: impl IntoIterator<Item = T>) -> Self {
+        self.topics = Some(patterns.into_iter().map(Into::into).collect());
+        self
+    }
+
+    /// Selects the first events of the subscription. The default is [`Start::Now`].
+    ///
+    /// It has no effect if the subscription is already stored.
+    pub fn start_at(mut self, start: Start) -> Self {
+        self.start = Some(start);
+        self
+    }
+
+    /// Sets the maximum number of sends in flight, like [`Receiver::concurrency`].
+    pub fn concurrency(mut self, sends: usize) -> Self {
+        self.receiver = self.receiver.concurrency(sends);
+        self
+    }
+
+    /// Sets the maximum number of claimed events, like [`Receiver::max_in_flight`].
+    pub fn max_in_flight(mut self, events: usize) -> Self {
+        self.receiver = self.receiver.max_in_flight(events);
+        self
+    }
+
+    /// Limits the subscription to `events` sends per `period` across all relays, like
+    /// [`Receiver::rate_limit`]. It needs `hare_seaorm_migration::rate_limit_migrations()`.
+    #[doc(alias = "throttle")]
+    pub fn rate_limit(mut self, events: u32, period: Duration) -> Self {
+        self.receiver = self.receiver.rate_limit(events, period);
+        self
+    }
+
+    /// Sets how many sends the rate limit allows at once, like [`Receiver::burst`].
+    pub fn burst(mut self, events: u32) -> Self {
+        self.receiver = self.receiver.burst(events);
+        self
+    }
+
+    /// Passes only the listed headers and `hare-outbox-*` to the delivery, like
+    /// [`Receiver::forward_headers`]. By default, it gets all headers.
+    #[doc(alias = "allow-list")]
+    pub fn forward_headers(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.receiver = self.receiver.forward_headers(names);
+        self
+    }
+
+    /// Overrides the relay's [`max_delivery_attempts`](crate::OutboxRelay::max_delivery_attempts).
+    pub fn max_delivery_attempts(self, attempts: u32) -> Self {
+        self.with(move |options| options.max_delivery_attempts = attempts)
+    }
+
+    /// Overrides the relay's [`retry_base`](crate::OutboxRelay::retry_base).
+    pub fn retry_base(self, wait: Duration) -> Self {
+        self.with(move |options| options.retry_base = wait)
+    }
+
+    /// Overrides the relay's [`retry_max`](crate::OutboxRelay::retry_max).
+    pub fn retry_max(self, wait: Duration) -> Self {
+        self.with(move |options| options.retry_max = wait)
+    }
+
+    /// Overrides the relay's [`max_unavailable`](crate::OutboxRelay::max_unavailable).
+    pub fn max_unavailable(self, duration: impl Into<Option<Duration>>) -> Self {
+        let duration = duration.into();
+        self.with(move |options| options.max_unavailable = duration)
+    }
+
+    /// Sets whether dead letters block their ordering keys in this subscription, for all topics. It
+    /// replaces the relay's [policies](crate::OutboxRelay::dead_letter_policy).
+    pub fn dead_letter_policy(self, policy: DeadLetterPolicy) -> Self {
+        self.with(move |options| {
+            options.dead_letter_policies = Default::default();
+            options.dead_letter_policies.add("*", policy);
+        })
+    }
+
+    fn with(mut self, change: impl Fn(&mut RelayOptions) + Send + Sync + 'static) -> Self {
+        self.overrides.push(Box::new(change));
+        self
+    }
+}
+
+/// A finished [`Subscription`].
+pub(super) struct Definition<M> {
+    pub(super) name: String,
+    pub(super) delivery: Arc<dyn OutboxDelivery<M>>,
+    pub(super) topics: Option<Vec<String>>,
+    pub(super) start: Option<Start>,
+    overrides: Vec<Override>,
+}
+
+impl<M: OutboxEvent> From<Subscription<M>> for Definition<M> {
+    fn from(subscription: Subscription<M>) -> Self {
+        Self {
+            name: subscription.name,
+            delivery: Arc::new(subscription.receiver),
+            topics: subscription.topics,
+            start: subscription.start,
+            overrides: subscription.overrides,
+        }
+    }
+}
+
+impl<M: OutboxEvent> Definition<M> {
+    /// Returns the row to store for this subscription.
+    pub(super) fn to_new(&self) -> NewSubscription {
+        NewSubscription {
+            name: self.name.clone(),
+            topics: self.topics.clone().unwrap_or_else(|| vec!["*".to_owned()]),
+            start: self.start.unwrap_or_default(),
+        }
+    }
+
+    /// Returns the options of this subscription's pipeline, given those of the relay.
+    ///
+    /// The pipeline claims only the declared topics. The stored subscription can have more, which a
+    /// newer version of the application has added and this one cannot handle.
+    pub(super) fn options(&self, relay: &RelayOptions) -> RelayOptions {
+        let mut options = self.overridden(relay);
+        options.topics.included.clone_from(&self.topics);
+        options
+    }
+
+    fn overridden(&self, relay: &RelayOptions) -> RelayOptions {
+        let mut options = relay.clone();
+        self.overrides
+            .iter()
+            .for_each(|change| change(&mut options));
+        options
+    }
+
+    /// Returns a message for each invalid option, except for those that come from the relay.
+    pub(super) fn problems(&self, relay: &RelayOptions) -> Vec<String> {
+        let inherited = relay.problems();
+        let mut own = self.overridden(relay).problems();
+        own.retain(|problem| !inherited.contains(problem));
+        own.extend(self.delivery.report_column().map(|column| {
+            format!(
+                "its delivery reports to the column `{column}`, which all subscriptions would \
+                 overwrite: remove `reports_to`"
+            )
+        }));
+        let mut problems = definition_problems(&self.name, &self.to_new().topics);
+        if problems.is_empty()
+            && let Err(error) = self.delivery.check()
+        {
+            problems.extend(error.problems);
+        }
+        problems.extend(
+            own.iter()
+                .map(|problem| about_subscription(&self.name, problem)),
+        );
+        problems
+    }
+}

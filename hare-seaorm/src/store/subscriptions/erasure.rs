@@ -1,0 +1,179 @@
+//! The statements with which `history::erase` takes subscriptions into account.
+//!
+//! They run on the caller's connection. Call [`has_tables`] first, because on PostgreSQL a
+//! statement on a missing table would abort the caller's transaction.
+
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
+use uuid::Uuid;
+
+use super::subscription_table_marker;
+use crate::connection::{CatalogScope, Conn};
+use crate::event::subscription::BACKFILL_HEADER;
+use crate::store::history::{STORED_EVENT_COLUMNS, StoredEvent};
+use crate::store::publish::{EventRef, RowFilter};
+use crate::store::run::{all, model};
+use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, number, padded, sql, statement, table_sql};
+use crate::store::table::TableNames;
+
+/// The maximum number of events that [`backfill_events`] returns.
+pub(crate) const BACKFILL_PAGE_SIZE: usize = 256;
+
+/// The maximum number of ordering keys that [`backfill_events`] accepts.
+pub(crate) const MAX_SEARCHED_KEYS: usize = MAX_CHUNK_ROWS;
+
+/// An event that is pending or a dead letter in a subscription.
+#[derive(Debug, FromQueryResult)]
+pub(crate) struct Undelivered {
+    pub(crate) id: Uuid,
+    pub(crate) subscription: String,
+}
+
+/// Returns whether the tables of subscriptions exist in the outbox's schema.
+pub(crate) async fn has_tables(conn: Conn<'_>, names: &TableNames) -> Result<bool, DbErr> {
+    if conn.is_mock() {
+        return Ok(false);
+    }
+    let rows = conn
+        .query_catalog(marker_statement(names), CatalogScope::OneTable)
+        .await?;
+    match rows.first() {
+        Some(row) => Ok(row.try_get::<i32>("", "found")? == 1),
+        None => Ok(false),
+    }
+}
+
+fn marker_statement(names: &TableNames) -> Statement {
+    statement!(
+        names,
+        "SELECT {marker} AS found",
+        marker = subscription_table_marker(names),
+    )
+}
+
+/// Returns the name of a subscription that is still to copy the retained events, if there is one.
+pub(crate) async fn copying_subscription(
+    conn: Conn<'_>,
+    names: &TableNames,
+) -> Result<Option<String>, DbErr> {
+    let row = conn.query_one_raw(copying_statement(names)).await?;
+    row.map(|row| row.try_get("", "name")).transpose()
+}
+
+fn copying_statement(names: &TableNames) -> Statement {
+    statement!(
+        names,
+        "SELECT s.name FROM {subscription_table} AS s\
+         \nWHERE s.outbox = {outbox_key} AND s.start_mode = 'retained' AND NOT s.is_started LIMIT 1",
+    )
+}
+
+/// Returns one of `events` that a subscription has not received, if there is one. The rows that a
+/// removed subscription has left behind do not count.
+pub(crate) async fn find_undelivered(
+    conn: Conn<'_>,
+    names: &TableNames,
+    events: &[EventRef],
+) -> Result<Option<Undelivered>, DbErr> {
+    for chunk in events.chunks(MAX_CHUNK_ROWS) {
+        let statement = undelivered_statement(names, chunk);
+        if let Some(undelivered) = all(&conn, statement, model::<Undelivered>).await?.pop() {
+            return Ok(Some(undelivered));
+        }
+    }
+    Ok(None)
+}
+
+fn undelivered_statement(names: &TableNames, events: &[EventRef]) -> Statement {
+    statement!(
+        names,
+        "SELECT d.id, s.name AS subscription FROM {delivery_table} AS d{by_primary}\
+         \nJOIN {subscription_table} AS s ON s.id = d.subscription_id\
+         \nWHERE {is_listed} AND d.published_at IS NULL AND s.outbox = {outbox_key} LIMIT 1",
+        is_listed = RowFilter::ById(events).condition(names.backend, "d."),
+    )
+}
+
+/// Clears the `last_error` of `events` in every subscription, because it may quote the payload.
+pub(crate) async fn clear_errors(
+    conn: Conn<'_>,
+    names: &TableNames,
+    events: &[EventRef],
+) -> Result<(), DbErr> {
+    for chunk in events.chunks(MAX_CHUNK_ROWS) {
+        conn.execute_raw(clear_errors_statement(names, chunk))
+            .await?;
+    }
+    Ok(())
+}
+
+fn clear_errors_statement(names: &TableNames, events: &[EventRef]) -> Statement {
+    statement!(
+        names,
+        "UPDATE {delivery_table}{by_primary} SET last_error = NULL\
+         \nWHERE {is_listed} AND last_error IS NOT NULL",
+        is_listed = RowFilter::ById(events).condition(names.backend, ""),
+    )
+}
+
+/// Returns the next events after the sequence `after` that may belong to a subscription's backfill,
+/// in sequence order.
+///
+/// `keys` restricts the search to 1 to [`MAX_SEARCHED_KEYS`] ordering keys. Without it, the query
+/// scans the outbox.
+pub(crate) async fn backfill_events(
+    conn: Conn<'_>,
+    names: &TableNames,
+    keys: Option<&[String]>,
+    after: i64,
+) -> Result<Vec<StoredEvent>, DbErr> {
+    let statement = backfill_events_statement(names, keys, after);
+    all(&conn, statement, model::<StoredEvent>).await
+}
+
+fn backfill_events_statement(names: &TableNames, keys: Option<&[String]>, after: i64) -> Statement {
+    let has_header = match names.backend {
+        DbBackend::Postgres => "strpos(CAST(o.headers AS text), '{header}') > 0",
+        _ => "INSTR(o.headers, '{header}') > 0",
+    };
+    let source = match keys {
+        Some(keys) => table_sql!(
+            names,
+            "{outbox_table} AS o{no_primary} WHERE o.ordering_key IN ({keys}) AND",
+            keys = padded(keys),
+        ),
+        None => table_sql!(names, "{outbox_table} AS o WHERE"),
+    };
+    statement!(
+        names,
+        "SELECT {columns} FROM {source} o.sequence > {after}\
+         \n  AND {has_header} ORDER BY o.sequence LIMIT {limit}",
+        columns = Fragment::text(STORED_EVENT_COLUMNS),
+        source,
+        after,
+        has_header = sql!(has_header, header = Fragment::text(BACKFILL_HEADER)),
+        limit = number(BACKFILL_PAGE_SIZE),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn every_statement(names: &TableNames) -> Vec<Statement> {
+        let events = [1, 3].map(|sequence| EventRef {
+            sequence,
+            id: Uuid::nil(),
+        });
+        let keys = ["library.Loan:7".to_owned()];
+        vec![
+            marker_statement(names),
+            copying_statement(names),
+            undelivered_statement(names, &events),
+            clear_errors_statement(names, &events),
+            backfill_events_statement(names, Some(&keys), 0),
+            backfill_events_statement(names, None, 0),
+        ]
+    }
+
+    reviewed_sql!(every_statement);
+}

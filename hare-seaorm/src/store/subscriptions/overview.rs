@@ -1,0 +1,256 @@
+//! Reads the state of all subscriptions of an outbox. Each method runs one statement, however many
+//! subscriptions there are, and takes no locks. The exception is [`Store::mark_served`].
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use sea_orm::prelude::DateTimeUtc;
+use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
+use uuid::Uuid;
+
+use super::dispatch::DISPATCHED_MARKER;
+use crate::error::Error;
+use crate::event::Status;
+use crate::event::subscription::{EventInSubscription, SubscriptionRef};
+use crate::store::backlog::oldest_pending_age;
+use crate::store::run::{Store, count};
+use crate::store::sql::{Fragment, in_sequences, sql, statement, table_sql};
+use crate::store::table::TableNames;
+use crate::store::waiting::{due_since, has_been_due};
+
+/// How often a running relay records that it serves its subscriptions.
+pub(crate) const SERVED_INTERVAL: Duration = Duration::from_secs(20);
+
+/// A subscription is unserved if no relay has recorded it for this long.
+const UNSERVED_AFTER: Duration = Duration::from_secs(60);
+
+/// The undelivered events of one subscription, and whether a relay serves it.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct SubscriptionBacklog {
+    pub(crate) pending: u64,
+    /// The longest time that a pending event has been due. `None` if none is pending.
+    pub(crate) lag: Option<Duration>,
+    pub(crate) dead_lettered: u64,
+    pub(crate) served_at: Option<DateTimeUtc>,
+    /// Whether it is older than [`UNSERVED_AFTER`], and no relay has served it for that long.
+    pub(crate) is_unserved: bool,
+}
+
+/// Events that a relay without subscriptions delivered although the outbox had subscriptions.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct BypassedEvents {
+    pub(crate) events: u64,
+    pub(crate) first_sequence: i64,
+    pub(crate) last_sequence: i64,
+}
+
+impl Store {
+    /// Returns the ids of the subscriptions that have an event that is due, parked, or becomes due
+    /// within `horizon`.
+    pub(crate) async fn subscriptions_with_work(
+        &self,
+        horizon: Duration,
+    ) -> Result<Vec<i64>, Error> {
+        let statement = work_statement(&self.names, horizon);
+        self.all("checking for pending events", statement, |row| {
+            row.try_get("", "id")
+        })
+        .await
+    }
+
+    /// Returns the subscriptions that have a dead letter that is older than `age`.
+    pub(in crate::store) async fn subscriptions_with_dead_letters(
+        &self,
+        age: Duration,
+    ) -> Result<Vec<SubscriptionRef>, Error> {
+        let statement = dead_letters_statement(&self.names, age);
+        self.all("cleaning up", statement, decode_reference).await
+    }
+
+    /// Returns the state of the event `id` in each of its subscriptions, ordered by name.
+    pub(crate) async fn subscriptions_of_event(
+        &self,
+        id: Uuid,
+    ) -> Result<Vec<EventInSubscription>, Error> {
+        let statement = of_event_statement(&self.names, id);
+        self.all("reading an event", statement, decode_state).await
+    }
+
+    /// Measures every subscription, and returns the results by id. It reads their whole backlogs.
+    pub(crate) async fn subscription_backlogs(
+        &self,
+    ) -> Result<HashMap<i64, SubscriptionBacklog>, Error> {
+        let read = |row: &QueryResult| {
+            let served_at: Option<DateTimeUtc> = row.try_get("", "served_at")?;
+            let since = served_at.unwrap_or(row.try_get("", "created_at")?);
+            let now: DateTimeUtc = row.try_get("", "hare_now")?;
+            let backlog = SubscriptionBacklog {
+                pending: count(row, "pending")?,
+                lag: oldest_pending_age(row)?,
+                dead_lettered: count(row, "dead_lettered")?,
+                served_at,
+                is_unserved: since + UNSERVED_AFTER < now,
+            };
+            Ok((row.try_get("", "id")?, backlog))
+        };
+        let rows = self.all("measuring the lag", backlogs_statement(&self.names), read);
+        Ok(rows.await?.into_iter().collect())
+    }
+
+    /// Records that a relay serves these subscriptions. `ids` must be sorted.
+    pub(crate) async fn mark_served(&self, ids: &[i64]) -> Result<(), Error> {
+        let statement = |chunk: &[i64]| served_statement(&self.names, chunk);
+        self.in_chunks("recording served subscriptions", ids, statement)
+            .await
+    }
+
+    /// Finds the events that were written after the oldest subscription was created, and published
+    /// without being dispatched. With `within`, only those that were published so recently count.
+    pub(crate) async fn bypassed_events(
+        &self,
+        within: Option<Duration>,
+    ) -> Result<Option<BypassedEvents>, Error> {
+        let read = |row: &QueryResult| {
+            let Some(first_sequence) = row.try_get("", "first_sequence")? else {
+                return Ok(None);
+            };
+            Ok(Some(BypassedEvents {
+                events: count(row, "events")?,
+                first_sequence,
+                last_sequence: row.try_get("", "last_sequence")?,
+            }))
+        };
+        let statement = bypassed_statement(&self.names, within);
+        self.one("looking for bypassed events", statement, read)
+            .await
+    }
+}
+
+fn decode_reference(row: &QueryResult) -> Result<SubscriptionRef, DbErr> {
+    Ok(SubscriptionRef {
+        id: row.try_get("", "id")?,
+        name: row.try_get::<String>("", "name")?.into(),
+    })
+}
+
+fn decode_state(row: &QueryResult) -> Result<EventInSubscription, DbErr> {
+    let published_at = row.try_get("", "published_at")?;
+    let dead_lettered_at = row.try_get("", "dead_lettered_at")?;
+    Ok(EventInSubscription {
+        subscription: row.try_get("", "name")?,
+        status: match (published_at, dead_lettered_at) {
+            (Some(_), _) => Status::Published,
+            (None, Some(_)) => Status::DeadLettered,
+            (None, None) => Status::Pending,
+        },
+        attempts: row.try_get("", "attempts")?,
+        last_error: row.try_get("", "last_error")?,
+        published_at,
+        dead_lettered_at,
+    })
+}
+
+fn work_statement(names: &TableNames, horizon: Duration) -> Statement {
+    // The order makes PostgreSQL use the index of pending rows. MySQL would sort the rows for it.
+    let order = match names.backend {
+        DbBackend::Postgres => "ORDER BY o.next_attempt_at, o.sequence ",
+        _ => "",
+    };
+    statement!(
+        names,
+        "SELECT s.id FROM {subscription_table} AS s WHERE s.outbox = {outbox_key} AND (\
+         \n  SELECT 1 FROM {delivery_table} AS o{in_queue_order}\
+         \n  WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at IS NULL\
+         \n    AND (o.next_attempt_at IS NULL OR o.next_attempt_at <= {until} OR o.next_attempt_at = {parked})\
+         \n  {order}LIMIT 1\
+         \n) IS NOT NULL",
+        until = names.after(Some(horizon)),
+        order = Fragment::text(order),
+    )
+}
+
+fn dead_letters_statement(names: &TableNames, age: Duration) -> Statement {
+    statement!(
+        names,
+        "SELECT s.id, s.name FROM {subscription_table} AS s WHERE s.outbox = {outbox_key} AND (\
+         \n  SELECT MIN(o.dead_lettered_at) FROM {delivery_table} AS o{no_primary}\
+         \n  WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL\
+         \n) < {before}",
+        before = names.before(age),
+    )
+}
+
+fn of_event_statement(names: &TableNames, id: Uuid) -> Statement {
+    statement!(
+        names,
+        "SELECT s.name, d.attempts, d.last_error, d.published_at, d.dead_lettered_at FROM {outbox_table} AS o\
+         \nJOIN {delivery_table} AS d ON d.sequence = o.sequence AND d.id = o.id\
+         \nJOIN {subscription_table} AS s ON s.id = d.subscription_id\
+         \nWHERE o.id = {id} AND s.outbox = {outbox_key} ORDER BY s.name",
+        id,
+    )
+}
+
+fn backlogs_statement(names: &TableNames) -> Statement {
+    let rows = |null_test| {
+        let template = "FROM {delivery_table} AS o{no_primary}\
+             \n    WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at {null_test}";
+        table_sql!(names, template, null_test = Fragment::text(null_test))
+    };
+    statement!(
+        names,
+        "SELECT s.id, s.created_at, s.served_at, {now} AS hare_now,\
+         \n  (SELECT COUNT(*) {pending}) AS pending,\
+         \n  (SELECT MIN(CASE WHEN {is_due} THEN {since} END) {pending}) AS oldest,\
+         \n  (SELECT COUNT(*) {dead}) AS dead_lettered\
+         \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}",
+        pending = rows("IS NULL"),
+        dead = rows("IS NOT NULL"),
+        is_due = has_been_due(names, "o"),
+        since = due_since(names, "o"),
+    )
+}
+
+fn served_statement(names: &TableNames, ids: &[i64]) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table}{by_primary} SET served_at = {now} WHERE {is_listed}",
+        is_listed = in_sequences(names.backend, "id", ids),
+    )
+}
+
+fn bypassed_statement(names: &TableNames, within: Option<Duration>) -> Statement {
+    let first_created_at = table_sql!(
+        names,
+        "(SELECT MIN(s.created_at) FROM {subscription_table} AS s WHERE s.outbox = {outbox_key})",
+    );
+    statement!(
+        names,
+        "SELECT COUNT(*) AS events, MIN(o.sequence) AS first_sequence, MAX(o.sequence) AS last_sequence\
+         \nFROM {outbox_table} AS o{no_primary} WHERE o.published_at IS NOT NULL AND o.published_at >= {since}\
+         \n  AND o.created_at > {first_created_at} AND {is_undispatched}",
+        since = within.map_or_else(|| first_created_at.clone(), |age| names.before(age)),
+        first_created_at,
+        is_undispatched = sql!(
+            "COALESCE(o.leased_by, '') <> {marker}",
+            marker = DISPATCHED_MARKER
+        ),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    reviewed_sql!(|names| {
+        let minute = Duration::from_secs(60);
+        vec![
+            work_statement(names, minute),
+            dead_letters_statement(names, minute),
+            of_event_statement(names, Uuid::nil()),
+            backlogs_statement(names),
+            served_statement(names, &[1, 3]),
+            bypassed_statement(names, Some(minute)),
+        ]
+    });
+}

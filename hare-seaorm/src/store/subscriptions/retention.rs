@@ -1,0 +1,82 @@
+//! Makes a cleanup keep the events that subscriptions need, and delete the rows of the others.
+//!
+//! Invariant: an event stays in the outbox while it is pending or a dead letter in any
+//! subscription, and while a new subscription is still to copy the retained events. Tested in
+//! `tests/it/subscriptions/`.
+
+use sea_orm::{ConnectionTrait, DbBackend, Statement};
+
+use crate::error::Error;
+use crate::store::run::{Store, with_label};
+use crate::store::sql::{Fragment, in_sequences, statement, table_sql, unindexed};
+use crate::store::table::TableNames;
+
+impl Store {
+    /// Runs `delete`, which deletes some of the events `sequences`, and returns their number. In
+    /// the same transaction, deletes those events' rows in `hare_delivery`.
+    pub(in crate::store) async fn delete_with_deliveries(
+        &self,
+        during: &'static str,
+        delete: Statement,
+        sequences: &[i64],
+    ) -> Result<u64, Error> {
+        let delete = with_label(during, delete);
+        let orphans = with_label(during, orphans_statement(&self.names, sequences));
+        self.in_transaction(during, move |transaction| {
+            Box::pin(async move {
+                let deleted = transaction.execute_raw(delete).await?.rows_affected();
+                transaction.execute_raw(orphans).await?;
+                Ok(deleted)
+            })
+        })
+        .await
+    }
+}
+
+/// Returns the condition that no subscription needs the event `o`.
+///
+/// A removed subscription can leave rows behind, which do not count. The scalar subquery costs
+/// one lookup per event, whereas `NOT EXISTS` could become a scan of all of `hare_delivery`.
+pub(in crate::store) fn is_unneeded(names: &TableNames) -> Fragment {
+    table_sql!(
+        names,
+        "(SELECT 1 FROM {delivery_table} AS d{by_primary} WHERE d.sequence = o.sequence AND {is_needed} LIMIT 1) IS NULL\
+         \n  AND NOT EXISTS (SELECT 1 FROM {subscription_table} AS s\
+         \n    WHERE s.outbox = {outbox_key} AND s.start_mode = 'retained' AND NOT s.is_started)",
+        is_needed = unindexed(
+            names.backend,
+            &table_sql!(
+                names,
+                "d.id = o.id AND d.published_at IS NULL\
+                 \n    AND (SELECT s.id FROM {subscription_table} AS s WHERE s.id = d.subscription_id) IS NOT NULL",
+            )
+        ),
+    )
+}
+
+/// Builds the `DELETE` of the rows with these sequences whose events no longer exist. It keeps the
+/// rows of other outboxes, which have the same sequences.
+fn orphans_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+    let delete = match names.backend {
+        DbBackend::MySql => "{by_key_is_safe}DELETE d FROM {delivery_table} AS d{by_primary}",
+        _ => "DELETE FROM {delivery_table} AS d",
+    };
+    statement!(
+        names,
+        "{delete} WHERE {is_listed}\
+         \n  AND (SELECT x.sequence FROM {outbox_table} AS x WHERE x.sequence = d.sequence AND x.id = d.id) IS NULL\
+         \n  AND (SELECT s.id FROM {subscription_table} AS s WHERE s.id = d.subscription_id AND s.outbox <> {outbox_key}) IS NULL",
+        delete = table_sql!(names, delete),
+        is_listed = in_sequences(names.backend, "d.sequence", sequences),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    reviewed_sql!(|names| vec![
+        is_unneeded(names).into_statement(names.backend),
+        orphans_statement(names, &[1, 3]),
+    ]);
+}

@@ -1,0 +1,270 @@
+//! Adds rows to `hare_delivery`, for a dispatch or for a subscription's retained events.
+
+use std::time::Duration;
+
+use itertools::Itertools;
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+use uuid::Uuid;
+
+use crate::event::subscription::{BACKFILL_HEADER, backfill_recipient};
+use crate::store::run::sequence;
+use crate::store::sql::{Fragment, in_sequences, max_list_len, sql, statement, table_sql};
+use crate::store::table::TableNames;
+
+/// The maximum number of events in one transaction.
+const MAX_EVENTS: usize = 1_000;
+
+/// The columns of `hare_delivery` that a dispatch sets, apart from its key, and their values for
+/// the event `o`. A dead letter stays one, and a delayed event keeps its due time.
+const COPIED_COLUMNS: [(&str, &str); 10] = [
+    ("topic", "o.topic"),
+    ("ordering_key", "o.ordering_key"),
+    ("created_at", "o.created_at"),
+    ("max_attempts", "o.max_attempts"),
+    ("next_attempt_at", "NULLIF(o.next_attempt_at, {parked})"),
+    ("dead_lettered_at", "o.dead_lettered_at"),
+    ("releases_key", "o.releases_key"),
+    (
+        "attempts",
+        "CASE WHEN o.dead_lettered_at IS NULL THEN 0 ELSE o.attempts END",
+    ),
+    (
+        "last_error",
+        "CASE WHEN o.dead_lettered_at IS NOT NULL THEN o.last_error END",
+    ),
+    ("id", "o.id"),
+];
+
+/// Why rows are added.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Dispatch,
+    /// A new subscription gets events that may already have been dispatched.
+    Retained,
+}
+
+/// An event, with the columns that determine its subscriptions.
+pub(super) struct Candidate {
+    pub(super) sequence: i64,
+    pub(super) topic: String,
+    /// The only subscription that receives the event, if it belongs to a backfill.
+    recipient: Option<i64>,
+}
+
+impl Candidate {
+    pub(super) fn decode(row: &QueryResult) -> Result<Self, DbErr> {
+        let recipient = match row.try_get::<Option<String>>("", "headers")? {
+            Some(headers) => backfill_recipient(&headers, row.try_get::<Uuid>("", "id")?),
+            None => None,
+        };
+        Ok(Self {
+            sequence: sequence(row)?,
+            topic: row.try_get("", "topic")?,
+            recipient,
+        })
+    }
+
+    pub(super) fn is_addressed_to(&self, subscription_id: i64) -> bool {
+        self.recipient.is_none_or(|id| id == subscription_id)
+    }
+}
+
+/// The key of a row in `hare_delivery`: the id of its subscription and the sequence of its event.
+pub(super) type DeliveryKey = (i64, i64);
+
+/// Runs `work`, the last part of a transaction, with a limit on idle time on MariaDB and MySQL.
+///
+/// Their only portable limit is
+/// [`wait_timeout`](https://dev.mysql.com/doc/refman/8.4/en/server-system-variables.html#sysvar_wait_timeout),
+/// which applies to the whole session. This function therefore ends the transaction itself, and
+/// then restores the setting. On PostgreSQL, [`lock_statement`] sets the limit.
+pub(super) async fn with_idle_timeout<T>(
+    db: &impl ConnectionTrait,
+    timeout: Duration,
+    work: impl Future<Output = Result<T, DbErr>>,
+) -> Result<T, DbErr> {
+    if db.get_database_backend() != DbBackend::MySql {
+        return work.await;
+    }
+    let set = format!(
+        "SET @hare_wait_timeout = @@wait_timeout, SESSION wait_timeout = {}",
+        timeout.as_secs()
+    );
+    db.execute_unprepared(&set).await?;
+    let result = work.await;
+    let end = if result.is_ok() { "COMMIT" } else { "ROLLBACK" };
+    let ended = db.execute_unprepared(end).await;
+    let restore = "SET SESSION wait_timeout = @hare_wait_timeout";
+    let restored = db.execute_unprepared(restore).await;
+    let value = result?;
+    ended.and(restored).map(|_| value)
+}
+
+pub(super) fn batch_size(names: &TableNames) -> usize {
+    MAX_EVENTS.min(max_list_len(names.backend))
+}
+
+/// Returns the columns of a [`Candidate`] for the event `o`. The headers are null unless they may
+/// address the event to a subscription.
+pub(super) fn candidate_columns(backend: DbBackend) -> Fragment {
+    let template = match backend {
+        DbBackend::Postgres => {
+            "o.sequence, o.id, o.topic,\
+             \n    CASE WHEN strpos(CAST(o.headers AS text), '{header}') > 0 THEN CAST(o.headers AS text) END AS headers"
+        }
+        _ => {
+            "o.sequence, o.id, o.topic,\
+             \n    CASE WHEN INSTR(o.headers, '{header}') > 0 THEN o.headers END AS headers"
+        }
+    };
+    sql!(template, header = Fragment::text(BACKFILL_HEADER))
+}
+
+/// Builds the query that locks events in sequence order. Not for SQLite.
+///
+/// On PostgreSQL it also changes settings for the rest of the transaction. A dispatch
+/// [commits asynchronously](https://www.postgresql.org/docs/current/wal-async-commit.html), because
+/// it is simply repeated if a crash undoes it. Sequential scans are disabled, because a plan that
+/// was made for an empty outbox would read the whole table for each row.
+pub(super) fn lock_statement(
+    names: &TableNames,
+    sequences: &[i64],
+    purpose: Purpose,
+    idle_timeout: Duration,
+) -> Statement {
+    let clauses = match names.backend {
+        DbBackend::Postgres => {
+            "\n  AND (SELECT set_config('idle_in_transaction_session_timeout', {timeout}, true)\
+             \n    || set_config('enable_seqscan', 'off', true){commit}) <> ''\
+             \nORDER BY o.sequence FOR NO KEY UPDATE"
+        }
+        _ => "\nORDER BY o.sequence FOR UPDATE",
+    };
+    statement!(
+        names,
+        "SELECT o.sequence, o.published_at IS NULL AS is_pending FROM {outbox_table} AS o{by_primary}\
+         \nWHERE {is_listed}{clauses}",
+        is_listed = in_sequences(names.backend, "o.sequence", sequences),
+        clauses = sql!(
+            clauses,
+            timeout = idle_timeout.as_millis().to_string(),
+            commit = Fragment::text(match purpose {
+                Purpose::Dispatch => " || set_config('synchronous_commit', 'off', true)",
+                Purpose::Retained => "",
+            }),
+        ),
+    )
+}
+
+/// Builds the `INSERT` of these rows. It leaves an existing row of the same event unchanged.
+///
+/// An existing row belongs to another event if the outbox has reused a sequence, for example after
+/// a `TRUNCATE`. That row is replaced, or the new event would be lost.
+pub(super) fn insert_statement(
+    names: &TableNames,
+    rows: &[DeliveryKey],
+    purpose: Purpose,
+) -> Statement {
+    insert(names, rows, purpose).into_statement(names.backend)
+}
+
+/// Like [`insert_statement`], for use inside another statement.
+pub(super) fn insert(names: &TableNames, rows: &[DeliveryKey], purpose: Purpose) -> Fragment {
+    // SQLite has no row locks, so another relay may have dispatched the events since they were
+    // read.
+    let recheck = match (names.backend, purpose) {
+        (DbBackend::Sqlite, Purpose::Dispatch) => " AND +o.published_at IS NULL",
+        _ => "",
+    };
+    let values = COPIED_COLUMNS.map(|(_, value)| table_sql!(names, value));
+    table_sql!(
+        names,
+        "INSERT INTO {delivery_table} (subscription_id, sequence, {columns})\
+         \nSELECT t.subscription_id, o.sequence, {values}\n{source}{recheck}\n{on_conflict}",
+        recheck = Fragment::text(recheck),
+        columns = Fragment::text(COPIED_COLUMNS.iter().map(|(name, _)| name).join(", ")),
+        values = Fragment::joined(", ", values),
+        source = row_source(names, rows),
+        on_conflict = replace_other_event(names.backend),
+    )
+}
+
+/// Returns the `FROM` clause that has the subscription `t` and the event `o` of each of `rows`. The
+/// rows are bound as text, so that the statement is the same for any number of them.
+fn row_source(names: &TableNames, rows: &[DeliveryKey]) -> Fragment {
+    if names.backend == DbBackend::Postgres {
+        return table_sql!(
+            names,
+            "FROM unnest(CAST(CAST({ids} AS text) AS bigint[]), CAST(CAST({sequences} AS text) AS bigint[])) AS t (subscription_id, sequence)\
+             \nCROSS JOIN LATERAL (SELECT * FROM {outbox_table} AS o WHERE o.sequence = t.sequence LIMIT 1) AS o",
+            ids = format!("{{{}}}", rows.iter().map(|row| row.0).join(",")),
+            sequences = format!("{{{}}}", rows.iter().map(|row| row.1).join(",")),
+        );
+    }
+    let template = match names.backend {
+        DbBackend::MySql => {
+            "FROM JSON_TABLE({rows}, '$[*]' COLUMNS (subscription_id BIGINT PATH '$[0]', sequence BIGINT PATH '$[1]')) AS t\
+             \nSTRAIGHT_JOIN {outbox_table} AS o{by_primary} ON o.sequence = t.sequence"
+        }
+        _ => {
+            "FROM (SELECT json_extract(value, '$[0]') AS subscription_id, json_extract(value, '$[1]') AS sequence FROM json_each({rows})) AS t\
+             \nCROSS JOIN {outbox_table} AS o WHERE o.sequence = t.sequence"
+        }
+    };
+    table_sql!(names, template, rows = serde_json::json!(rows).to_string())
+}
+
+/// Returns the conflict clause of [`insert_statement`].
+fn replace_other_event(backend: DbBackend) -> Fragment {
+    let reset = [
+        "published_at",
+        "lease_until",
+        "leased_by",
+        "lease_token",
+        "claims",
+    ];
+    // `id` comes last, because MySQL's assignments see the results of the earlier ones.
+    let columns = reset
+        .into_iter()
+        .chain(COPIED_COLUMNS.map(|(name, _)| name));
+    Fragment::text(if backend == DbBackend::MySql {
+        let assign = |name| {
+            format!(
+                "hare_delivery.{name} = IF(hare_delivery.id = VALUES(id), hare_delivery.{name}, VALUES({name}))"
+            )
+        };
+        format!(
+            "ON DUPLICATE KEY UPDATE {}",
+            columns.map(assign).join(",\n  ")
+        )
+    } else {
+        format!(
+            "ON CONFLICT (sequence, subscription_id) DO UPDATE SET {}\nWHERE hare_delivery.id <> excluded.id",
+            columns
+                .map(|name| format!("{name} = excluded.{name}"))
+                .join(",\n  ")
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    reviewed_sql!(|names| {
+        let mut statements = vec![insert_statement(
+            names,
+            &[(1, 1), (2, 1)],
+            Purpose::Dispatch,
+        )];
+        if names.backend != DbBackend::Sqlite {
+            statements.push(lock_statement(
+                names,
+                &[1, 3],
+                Purpose::Dispatch,
+                Duration::from_secs(10),
+            ));
+        }
+        statements
+    });
+}

@@ -1,0 +1,122 @@
+//! Tracks the start of a subscription that begins with retained events or a backfill.
+//!
+//! One relay at a time does that work, under a lease, and saves its position with each renewal. If
+//! the relay stops, another continues from there. Repeating a part of the work is harmless.
+
+use std::time::Duration;
+
+use sea_orm::Statement;
+use uuid::Uuid;
+
+use super::registry::new_revision;
+use crate::error::Error;
+use crate::store::run::Store;
+use crate::store::sql::statement;
+use crate::store::table::TableNames;
+
+const DURING: &str = "starting a subscription";
+
+impl Store {
+    /// Takes the lease on the start of the subscription `id`. Returns false if another relay holds
+    /// it, or if the subscription has been started or removed.
+    pub(crate) async fn lease_start(
+        &self,
+        id: i64,
+        token: Uuid,
+        lease: Duration,
+    ) -> Result<bool, Error> {
+        let statement = lease_statement(&self.names, id, token, lease);
+        Ok(self.execute(DURING, statement).await? > 0)
+    }
+
+    /// Returns the saved position, if there is one.
+    pub(crate) async fn start_position(&self, id: i64) -> Result<Option<String>, Error> {
+        let position = self.optional(DURING, position_statement(&self.names, id), |row| {
+            row.try_get::<Option<String>>("", "start_position")
+        });
+        Ok(position.await?.flatten())
+    }
+
+    /// Saves `position`, and sets the lease to end after `lease`. `None` releases the lease.
+    /// Returns false if `token` no longer holds it.
+    pub(crate) async fn save_start(
+        &self,
+        id: i64,
+        token: Uuid,
+        position: Option<String>,
+        lease: Option<Duration>,
+    ) -> Result<bool, Error> {
+        let statement = save_statement(&self.names, id, token, position, lease);
+        Ok(self.execute(DURING, statement).await? > 0)
+    }
+
+    /// Marks the subscription as started. Returns false if `token` no longer holds the lease.
+    pub(crate) async fn finish_start(&self, id: i64, token: Uuid) -> Result<bool, Error> {
+        Ok(self
+            .execute(DURING, finish_statement(&self.names, id, token))
+            .await?
+            > 0)
+    }
+}
+
+fn lease_statement(names: &TableNames, id: i64, token: Uuid, lease: Duration) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET lease_token = {token}, lease_until = {until}\
+         \nWHERE id = {id} AND NOT is_started AND (lease_until IS NULL OR lease_until < {now})",
+        token,
+        until = names.after(Some(lease)),
+        id,
+    )
+}
+
+fn position_statement(names: &TableNames, id: i64) -> Statement {
+    statement!(
+        names,
+        "SELECT start_position FROM {subscription_table} WHERE id = {id}",
+        id
+    )
+}
+
+fn save_statement(
+    names: &TableNames,
+    id: i64,
+    token: Uuid,
+    position: Option<String>,
+    lease: Option<Duration>,
+) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET start_position = COALESCE({position}, start_position), lease_until = {until}\
+         \nWHERE id = {id} AND lease_token = {token}",
+        position,
+        until = names.after(lease),
+        id,
+        token,
+    )
+}
+
+fn finish_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET is_started = {yes}, revision = {revision},\
+         \n  start_position = NULL, lease_token = NULL, lease_until = NULL\
+         \nWHERE id = {id} AND lease_token = {token}",
+        yes = true,
+        revision = new_revision(),
+        id,
+        token,
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    reviewed_sql!(|names| vec![
+        lease_statement(names, 1, Uuid::nil(), Duration::from_secs(10)),
+        position_statement(names, 1),
+        save_statement(names, 1, Uuid::nil(), None, None),
+        finish_statement(names, 1, Uuid::nil()),
+    ]);
+}

@@ -1,0 +1,78 @@
+//! The campaign's subscriptions: their topics, their receivers and the relays that declare them.
+
+use hare_seaorm::admin::OutboxAdmin;
+use sea_orm::DatabaseConnection;
+use serde::{Deserialize, Serialize};
+
+use crate::routes::{HANGING_TOPIC, Route, THROTTLING_TOPIC};
+
+/// A subscription. Their topics overlap, so an event can fail in one and succeed in another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Subscriber {
+    /// Fails at random.
+    Search,
+    /// Also hangs on [`HANGING_TOPIC`].
+    Partner,
+    /// Also throttles [`THROTTLING_TOPIC`], and has a rate limit.
+    Sms,
+    /// Fails at random. It is added halfway, and starts with the retained events.
+    Archive,
+}
+
+impl Subscriber {
+    /// The subscriptions that exist before the first event.
+    pub(crate) const INITIAL: [Self; 3] = [Self::Search, Self::Partner, Self::Sms];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Search => "search",
+            Self::Partner => "partner",
+            Self::Sms => "sms",
+            Self::Archive => "archive",
+        }
+    }
+
+    pub(crate) fn topics(self) -> Vec<&'static str> {
+        match self {
+            Self::Search => vec!["shop.account.*", "shop.mail"],
+            Self::Partner => vec!["shop.order", HANGING_TOPIC],
+            Self::Sms => vec!["shop.account.updated", THROTTLING_TOPIC],
+            Self::Archive => vec!["*"],
+        }
+    }
+
+    /// Returns whether it must receive `topic`. This does not use the library's filter, which is
+    /// under test.
+    pub(crate) fn matches(self, topic: &str) -> bool {
+        let is_match = |pattern: &str| match pattern.strip_suffix('*') {
+            Some(prefix) => topic.starts_with(prefix),
+            None => topic == pattern,
+        };
+        self.topics().into_iter().any(is_match)
+    }
+
+    /// Returns the route whose misbehaviour its receiver shows for `topic`.
+    pub(crate) fn route(self, topic: &str) -> Route {
+        match self {
+            Self::Partner | Self::Sms => Route::of(topic),
+            Self::Search | Self::Archive => Route::Default,
+        }
+    }
+
+    /// Returns the indexes of the relay processes that declare it. No process declares all four.
+    pub(crate) fn places(self) -> &'static [usize] {
+        match self {
+            Self::Search => &[0, 2, 3],
+            Self::Partner => &[0, 1, 3],
+            Self::Sms => &[0, 1, 2],
+            Self::Archive => &[2, 3],
+        }
+    }
+
+    /// Stores the subscription in the database.
+    pub(crate) async fn create(self, db: &DatabaseConnection) {
+        let admin = OutboxAdmin::new(db.clone());
+        let create = admin.create_subscription(self.name()).topics(self.topics());
+        assert!(create.await.unwrap(), "{self:?} already exists");
+    }
+}

@@ -1,0 +1,138 @@
+//! The databases, relays and assertions that the tests of subscriptions share.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use hare_seaorm::admin::{OutboxAdmin, SubscriptionStatus};
+use hare_seaorm::outbox::{DeadLetter, Model};
+use hare_seaorm::relay::{DeadLetterFilter, ReceiverHealth, RelayHealth};
+use hare_seaorm::testing::TestClock;
+use hare_seaorm::{MemoryDelivery, OutboxRelay, PollOutcome, Subscription};
+use hare_seaorm_migration::{rate_limit_migrations, subscription_migrations};
+use hare_seaorm_tests::{Backend, TestDb, numbers, within};
+use sea_orm::DatabaseConnection;
+use sea_orm_migration::SchemaManager;
+
+use crate::relay::bench::{MINUTE, SECOND, sequences};
+
+pub(super) const HOUR: Duration = Duration::from_secs(60 * 60);
+
+/// A fixture for the test macros: a database with the tables of subscriptions and rate limits.
+pub(super) struct Migrated;
+
+impl Migrated {
+    pub(super) async fn make(backend: Backend) -> TestDb {
+        let t = TestDb::new(backend).await;
+        migrate(&t).await;
+        t
+    }
+}
+
+pub(super) async fn migrate(t: &TestDb) {
+    let migrations = [subscription_migrations(), rate_limit_migrations()];
+    for migration in migrations.iter().flatten() {
+        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
+    }
+}
+
+/// Returns a relay that has no subscription yet. It has no wakeup, polls once a day and retries
+/// after exactly a minute.
+pub(super) fn empty_relay(db: &DatabaseConnection) -> OutboxRelay {
+    OutboxRelay::with_subscriptions(db.clone())
+        .without_wakeup()
+        .poll_interval(24 * HOUR)
+        .retry_base(MINUTE)
+        .retry_jitter(0.0)
+}
+
+/// Returns an [`empty_relay`] with subscriptions to all topics, and their deliveries.
+pub(super) fn relay_for<const N: usize>(
+    db: &DatabaseConnection,
+    names: [&str; N],
+) -> (OutboxRelay, [MemoryDelivery; N]) {
+    let deliveries = names.map(|_| MemoryDelivery::new());
+    let mut relay = empty_relay(db);
+    for (name, delivery) in names.into_iter().zip(&deliveries) {
+        relay = relay.subscribe(Subscription::new(name, delivery.clone()));
+    }
+    (relay, deliveries)
+}
+
+pub(super) fn admin(t: &TestDb) -> OutboxAdmin {
+    OutboxAdmin::new(t.db.clone())
+}
+
+/// Delivers all events that are due.
+pub(super) async fn flush(relay: &OutboxRelay) -> PollOutcome {
+    within(Box::pin(relay.flush(10_000))).await.unwrap()
+}
+
+/// Deletes the published events that no subscription needs, and returns their number. `clock` must
+/// be that of the relay.
+pub(super) async fn clean_up(relay: &OutboxRelay, clock: &TestClock) -> u64 {
+    clock.advance(SECOND);
+    relay.cleanup_published(Duration::ZERO).await.unwrap()
+}
+
+/// Removes the events of `delivery`, and returns their sequences in the order of delivery.
+pub(super) fn taken(delivery: &MemoryDelivery) -> Vec<i64> {
+    sequences(&delivery.take())
+}
+
+/// Asserts that `events` are in order per key, and returns them sorted by sequence.
+#[track_caller]
+pub(super) fn in_key_order(mut events: Vec<Model>) -> Vec<Model> {
+    let mut latest = HashMap::new();
+    for event in &events {
+        if let Some(key) = event.ordering_key.clone() {
+            let previous = latest.insert(key, event.sequence);
+            assert!(
+                previous < Some(event.sequence),
+                "{} arrived after {previous:?}",
+                event.sequence
+            );
+        }
+    }
+    events.sort_by_key(|event| event.sequence);
+    events
+}
+
+/// Like [`taken`], but sorted. Asserts that the events were in order per key.
+#[track_caller]
+pub(super) fn taken_by_key(delivery: &MemoryDelivery) -> Vec<i64> {
+    sequences(&in_key_order(delivery.take()))
+}
+
+pub(super) async fn status_of(t: &TestDb, name: &str) -> SubscriptionStatus {
+    let all = admin(t).subscriptions().await.unwrap();
+    all.into_iter()
+        .find(|status| status.name == name)
+        .expect("the subscription exists")
+}
+
+pub(super) fn health_of(health: RelayHealth, name: &str) -> Option<ReceiverHealth> {
+    let mut receivers = health.receivers.into_iter();
+    receivers.find(|receiver| receiver.name == name)
+}
+
+pub(super) async fn dead_letters_of(t: &TestDb, name: &str) -> Vec<DeadLetter> {
+    let subscription = admin(t).subscription(name).await.unwrap();
+    let dead_letters = subscription.dead_letters();
+    let filter = DeadLetterFilter::all();
+    dead_letters.list(&filter, 100, None).await.unwrap()
+}
+
+/// Writes `count` events of the topic `bulk` with one statement. They have `keys` ordering keys.
+pub(super) async fn write_bulk(t: &TestDb, count: usize, keys: usize) {
+    let id = match t.backend {
+        Backend::Postgres => "gen_random_uuid()",
+        Backend::MariaDb | Backend::MySql => "UNHEX(REPLACE(UUID(), '-', ''))",
+        Backend::Sqlite => "randomblob(16)",
+    };
+    t.execute(&format!(
+        "INSERT INTO hare_outbox (id, topic, payload, headers, ordering_key) \
+         SELECT {id}, 'bulk', '{{}}', '{{}}', n % {keys} FROM {}",
+        numbers(count)
+    ))
+    .await;
+}
