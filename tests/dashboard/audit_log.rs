@@ -28,7 +28,7 @@ async fn serve(t: &TestDb, table: &str) -> Site {
     Site::of(Dashboard::new(t.db.clone()).tables([table]).operator(named)).await
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn recorded_changes_are_not_shown_as_a_backlog(t: TestDb) {
         create_history(&t).await;
         let empty = serve(&t, "hare_history").await.page("").await;
@@ -57,6 +57,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn an_audit_log_has_no_actions(t: TestDb) {
         create_history(&t).await;
         let site = serve(&t, "hare_history").await;
@@ -69,4 +70,3 @@ on_every_backend! {
         }
         assert_eq!(t.count("hare_operation WHERE action = 'pause'").await, 0);
     }
-}

@@ -15,7 +15,7 @@ async fn statuses(t: &TestDb) -> Vec<Status> {
     t.outbox().await.iter().map(Status::of).collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn nobody_changes_anything_until_it_is_said_who_may(t: TestDb) {
         let event = write(&t, "mail", "", "gone").await;
         deliver(&t).await;
@@ -32,6 +32,7 @@ on_every_backend! {
         assert_eq!(statuses(&t).await, [Status::DeadLettered]);
     }
 
+    #[on_every_backend]
     async fn another_site_cannot_send_anything(t: TestDb) {
         let event = write(&t, "mail", "", "gone").await;
         deliver(&t).await;
@@ -49,6 +50,7 @@ on_every_backend! {
         assert_eq!(statuses(&t).await, []);
     }
 
+    #[on_every_backend]
     async fn all_that_match_are_retried_once_their_number_was_agreed_to(t: TestDb) {
         let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
         for topic in ["mail.a", "mail.b", "other"] {
@@ -73,6 +75,7 @@ on_every_backend! {
         assert!(told.contains("<td>ada</td>") && told.contains("Retried 3 events") && told.contains("Topic: mail.*"), "{told}");
     }
 
+    #[on_every_backend]
     async fn only_those_are_deleted_that_were_agreed_to(t: TestDb) {
         let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
         write(&t, "mail", "", "gone").await;
@@ -91,6 +94,7 @@ on_every_backend! {
         assert_eq!(elsewhere.status(), StatusCode::NOT_FOUND);
     }
 
+    #[on_every_backend]
     async fn who_deletes_an_event_is_told_what_waits_behind_it(t: TestDb) {
         let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
         let letter = write(&t, "mail", "Customer:7", "gone").await;
@@ -109,6 +113,7 @@ on_every_backend! {
         assert!(site.page("?show=operations").await.contains(&told));
     }
 
+    #[on_every_backend]
     async fn a_failed_event_is_tried_at_once(t: TestDb) {
         let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
         let event = write(&t, "payment", "", "busy").await;
@@ -123,6 +128,7 @@ on_every_backend! {
         assert_eq!(site.post(&format!("act=delete&state=retrying&event={}", event.id), &[ADA]).await.status(), StatusCode::BAD_REQUEST);
     }
 
+    #[on_every_backend]
     async fn a_topic_is_paused_for_a_reason_and_resumed(t: TestDb) {
         let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
         let event = write(&t, "mail.sent", "", "fine").await;
@@ -141,4 +147,3 @@ on_every_backend! {
         let refused = site.post("act=pause&topic=a*b", &[ADA]).await;
         assert_eq!(refused.status(), StatusCode::BAD_REQUEST);
     }
-}

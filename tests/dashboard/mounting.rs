@@ -7,7 +7,7 @@ use hare_seaorm_tests::{TestDb, on_backends};
 
 use crate::site::{Site, named};
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn nest_service_serves_the_path_with_and_without_a_trailing_slash(t: TestDb) {
         let dashboard = Dashboard::new(t.db.clone()).operator(named);
         let site = Site::serve(Router::new().nest_service("/ops/outbox", dashboard.into_router())).await;
@@ -23,6 +23,7 @@ on_backends! { [sqlite]
         assert_eq!(site.get("/other").await.status(), StatusCode::NOT_FOUND);
     }
 
+    #[on_backends(sqlite)]
     async fn the_refusal_of_a_host_explains_how_to_allow_it(t: TestDb) {
         let site = Site::of(Dashboard::new(t.db.clone()).allowed_hosts(["admin.example.com"])).await;
         for response in [site.get("").await, site.post("act=pause&topic=mail", &[]).await] {
@@ -32,4 +33,3 @@ on_backends! { [sqlite]
             assert!(!text.contains("admin.example.com") && !text.contains("hare_outbox"), "{text}");
         }
     }
-}

@@ -18,7 +18,7 @@ fn topics(page: &str) -> Vec<String> {
         .collect()
 }
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn the_overview_lists_the_most_urgent_topics_and_links_to_the_rest(t: TestDb) {
         write(&t, "y.retrying", "", "busy").await;
         write(&t, "z.dead", "", "gone").await;
@@ -47,6 +47,7 @@ on_backends! { [sqlite]
         }
     }
 
+    #[on_backends(sqlite)]
     async fn pauses_are_paginated_and_their_reasons_truncated(t: TestDb) {
         let admin = OutboxAdmin::new(t.db.clone());
         admin.pause("first").reason("x".repeat(500_000)).await.unwrap();
@@ -62,6 +63,7 @@ on_backends! { [sqlite]
         }
     }
 
+    #[on_backends(sqlite)]
     async fn long_fields_and_headers_are_truncated(t: TestDb) {
         let long = "x".repeat(500_000);
         let change = json!({"model": "shop.Page", "operation": "insert", "pk": 1, "after": {"text": long}});
@@ -72,6 +74,7 @@ on_backends! { [sqlite]
         assert!(page.len() < 250_000, "{} bytes", page.len());
     }
 
+    #[on_backends(sqlite)]
     async fn only_the_latest_attempts_are_listed(t: TestDb) {
         let event = write(&t, "order", "", "busy").await;
         let admin = OutboxAdmin::new(t.db.clone());
@@ -85,4 +88,3 @@ on_backends! { [sqlite]
         assert_eq!(page.matches("<b>Attempt ").count(), 50, "{page}");
         assert!(page.contains("2 earlier attempts not shown") && page.contains("Attempt 52 failed"), "{page}");
     }
-}

@@ -31,7 +31,7 @@ async fn set_times(t: &TestDb, columns: &[outbox::Column], ago: TimeDelta) {
     update.exec(&t.db).await.unwrap();
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_first_page_says_what_needs_somebody(t: TestDb) {
         let site = Site::of(Dashboard::new(t.db.clone())).await;
         assert_says(&site.page("").await, &["No alerts", "No undelivered events"]);
@@ -53,6 +53,7 @@ on_every_backend! {
         assert_eq!(listed.matches("<article>").count(), 2, "{listed}");
     }
 
+    #[on_every_backend]
     async fn the_last_hour_is_drawn_as_far_as_events_are_kept(t: TestDb) {
         write(&t, "order", "", "fine").await;
         deliver(&t).await;
@@ -73,6 +74,7 @@ on_every_backend! {
         assert!(page.contains("aria-label=\"Pending in the last hour; now 4 pending\""), "{page}");
     }
 
+    #[on_every_backend]
     async fn an_event_that_is_late_has_a_link_to_why(t: TestDb) {
         let event = write(&t, "order", "", "fine").await;
         let site = Site::of(Dashboard::new(t.db.clone())).await;
@@ -84,6 +86,7 @@ on_every_backend! {
         assert_eq!(link.replace("%2D", "-"), format!("?event={}", event.id));
     }
 
+    #[on_every_backend]
     async fn an_event_that_fails_is_named_with_its_error(t: TestDb) {
         write(&t, "order", "", "busy").await;
         deliver(&t).await;
@@ -91,6 +94,7 @@ on_every_backend! {
         assert_says(&page, &["<b>1 event is retrying</b> in order: <q>the bank answered 503</q>"]);
     }
 
+    #[on_every_backend]
     async fn a_deferred_event_is_shown_as_retrying(t: TestDb) {
         let event = write(&t, "order", "", "fine").await;
         let delivery = MemoryDelivery::new();
@@ -106,6 +110,7 @@ on_every_backend! {
         assert_says(&page, &["cannot take this event yet", "Retry now", "<b>Deferred</b>", "Next retry"]);
     }
 
+    #[on_every_backend]
     async fn events_of_several_topics_that_fail_alike_are_told_and_listed_together(t: TestDb) {
         for (topic, payload) in [("order", "busy"), ("payment", "busy"), ("order", "gone"), ("order", "fine")] {
             write(&t, topic, "", payload).await;
@@ -119,6 +124,7 @@ on_every_backend! {
         assert_eq!(listed.matches("<article>").count(), 2, "{listed}");
     }
 
+    #[on_every_backend]
     async fn each_attempt_that_failed_is_told(t: TestDb) {
         let event = write(&t, "order", "", "busy").await;
         for _ in 0..2 {
@@ -133,6 +139,7 @@ on_every_backend! {
         assert_says(&page, &["<b>Failed 2 times</b>"]);
     }
 
+    #[on_every_backend]
     async fn events_are_found_by_what_people_know_of_them(t: TestDb) {
         let site = Site::of(Dashboard::new(t.db.clone())).await;
         let dead = write(&t, "mail.sent", "Customer:7", "gone").await;
@@ -165,6 +172,7 @@ on_every_backend! {
         assert_eq!(site.get("?show=events&topic=a*b").await.status(), StatusCode::BAD_REQUEST);
     }
 
+    #[on_every_backend]
     async fn a_change_says_what_was_different_who_and_why(t: Shop) {
         let site = Site::of(Dashboard::new(t.db.clone())).await;
         let new = widget::both::ActiveModel { name: Set("Teapot".to_owned()), ..Default::default() };
@@ -180,6 +188,7 @@ on_every_backend! {
         assert_says(&page, &["<th>Before</th>", "<td class=\"before\">Teapot</td><td class=\"after\">Samovar</td>", "<dt>user</dt><dd>barbara</dd>", "name <b>Teapot</b>"]);
     }
 
+    #[on_every_backend]
     async fn a_change_whose_old_row_is_unknown_has_no_column_for_it(t: Shop) {
         let new = widget::after::ActiveModel { name: Set("Teapot".to_owned()), ..Default::default() };
         let made = new.insert(&t.db).await.unwrap();
@@ -192,6 +201,7 @@ on_every_backend! {
         assert!(!page.contains("<th>Before</th>") && !page.contains("<td class=\"before\">"), "{page}");
     }
 
+    #[on_every_backend]
     async fn texts_of_others_stay_text(t: TestDb) {
         let hostile = "\"><script>alert(1)</script><img src=x onerror='alert(2)'>{}";
         let event = write(&t, hostile, hostile, &format!("gone {hostile}")).await;
@@ -210,6 +220,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_page_says_whose_it_is_and_nobody_keeps_it(t: TestDb) {
         let site = Site::of(Dashboard::new(t.db.clone())).await;
         let page = site.get("").await;
@@ -225,6 +236,7 @@ on_every_backend! {
         assert_eq!(site.get("?file=../mod.rs").await.status(), StatusCode::NOT_FOUND);
     }
 
+    #[on_every_backend]
     async fn several_outboxes_have_a_page_each(t: Shop) {
         t.create_outboxes().await;
         t.insert_event("audit_outbox", &[("topic", "'of.the.other'".to_owned())]).await.unwrap();
@@ -239,9 +251,8 @@ on_every_backend! {
         assert_eq!(missing.status(), StatusCode::INTERNAL_SERVER_ERROR);
         assert_says(&missing.text().await.unwrap(), &["Cannot read the outbox", "`none`"]);
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_search_is_exact_in_a_database_of_another_charset(t: TestDb) {
         t.execute("ALTER TABLE hare_outbox MODIFY last_error text CHARACTER SET latin1").await;
         write(&t, "mail", "🚫", "a").await;
@@ -249,9 +260,8 @@ on_backends! { [mariadb, mysql]
         let site = Site::of(Dashboard::new(t.db.clone())).await;
         assert_eq!(site.page("?show=events&q=%F0%9F%9A%AB").await.matches("<article>").count(), 1);
     }
-}
 
-on_backends! { [postgres, mariadb, mysql, sqlite]
+    #[on_every_backend]
     async fn a_search_goes_on_through_a_large_table(t: TestDb) {
         const EVENTS: usize = 120_000;
         let wanted = write(&t, "the.oldest", "Needle:1", "fine").await;
@@ -280,9 +290,8 @@ on_backends! { [postgres, mariadb, mysql, sqlite]
         assert_says(&site.page("").await, &["<strong>120,000</strong>", "counts cover only 20,000 of the pending events"]);
         assert_eq!(site.page("?show=events&state=pending").await.matches("<article>").count(), 50);
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn cached_figures_do_not_link_to_another_event_with_the_same_sequence(t: TestDb) {
         let late = write(&t, "mail", "", "a").await;
         t.execute("UPDATE hare_outbox SET created_at = '2020-01-01 00:00:00'").await;
@@ -294,4 +303,3 @@ on_every_backend! {
         t.execute(&format!("UPDATE hare_outbox SET sequence = {}", late.sequence)).await;
         assert!(!site.page("").await.contains(&link(&new)));
     }
-}

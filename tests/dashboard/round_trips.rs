@@ -120,7 +120,7 @@ async fn dead_letters(t: &TestDb) -> Vec<outbox::Model> {
     events
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn errors_with_line_breaks_are_retried(t: TestDb) {
         let errors = ["refused\nby host", "refused\rby host", "refused\r\nby host", "refused\u{1b}by host"];
         for _ in errors {
@@ -139,6 +139,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn every_topic_is_listed_and_deleted_on_its_own(t: TestDb) {
         for topic in names(&t) {
             write(&t, topic, "", "gone").await;
@@ -160,6 +161,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn every_ordering_key_survives_the_forms(t: TestDb) {
         for key in names(&t) {
             write(&t, "mail", key, "gone").await;
@@ -174,6 +176,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn every_topic_is_paused_exactly_or_with_a_warning(t: TestDb) {
         let admin = OutboxAdmin::new(t.db.clone());
         for topic in names(&t) {
@@ -194,6 +197,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn every_subscription_is_paused_on_its_own(t: TestDb) {
         create_subscription_tables(&t).await;
         let admin = OutboxAdmin::new(t.db.clone());
@@ -221,6 +225,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn values_without_the_quoted_marker_are_trimmed_and_otherwise_literal(t: TestDb) {
         for topic in ["a", "\"a\"", "a\nb", "a?"] {
             write(&t, topic, "", "gone").await;
@@ -232,4 +237,3 @@ on_every_backend! {
             assert!(dead_letters(&t).await.iter().all(|event| event.topic != topic), "{sent}");
         }
     }
-}

@@ -58,7 +58,7 @@ fn names(page: &str) -> Vec<&str> {
     cells.map(|cell| between(cell, "\">", "</a>")).collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_outbox_without_subscriptions_does_not_mention_them(t: TestDb) {
         let event = write(&t, "order", "", "fine").await;
         deliver(&t).await;
@@ -76,6 +76,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
         create_subscription_tables(&t).await;
         deliver_to_subscriptions(&t).await;
@@ -112,6 +113,7 @@ on_every_backend! {
         assert_says(&site.page("?subscription=archive").await, &["This subscription is starting"]);
     }
 
+    #[on_every_backend]
     async fn events_that_reach_no_subscription_are_reported(t: TestDb) {
         create_subscription_tables(&t).await;
         deliver_to_subscriptions(&t).await;
@@ -132,6 +134,7 @@ on_every_backend! {
         assert_says(&bypassed.page(&link).await, &["<b>Delivered</b>"]);
     }
 
+    #[on_every_backend]
     async fn each_subscription_has_its_own_pages(t: TestDb) {
         fill(&t).await;
         let site = site(&t).await;
@@ -163,6 +166,7 @@ on_every_backend! {
         assert_says(&site.page("?subscription=partner").await, &["No alerts", "<code>invoice</code>"]);
     }
 
+    #[on_every_backend]
     async fn the_charts_count_only_the_selected_subscription(t: TestDb) {
         let [dead, _] = fill(&t).await;
         // The charts reach back as far as the oldest published event.
@@ -184,6 +188,7 @@ on_every_backend! {
         assert_says(&page, &["newest 100,000 events are counted", "<strong>\u{2265} 0</strong>"]);
     }
 
+    #[on_every_backend]
     async fn an_event_shows_its_state_in_each_subscription(t: TestDb) {
         let [dead, blocked] = fill(&t).await;
         let site = site(&t).await;
@@ -205,6 +210,7 @@ on_every_backend! {
         assert_eq!(site.get(&format!("?subscription=partner&event={user}")).await.status(), StatusCode::NOT_FOUND);
     }
 
+    #[on_every_backend]
     async fn retries_and_deletions_affect_only_the_selected_subscription(t: TestDb) {
         let [dead, _] = fill(&t).await;
         let site = site(&t).await;
@@ -232,6 +238,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_subscription_resumes_only_its_own_pauses(t: TestDb) {
         create_subscription_tables(&t).await;
         let site = site(&t).await;
@@ -261,6 +268,7 @@ on_every_backend! {
         assert_eq!(statuses(&t, &event).await, [Status::Published; 2]);
     }
 
+    #[on_every_backend]
     async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
         create_subscription_tables(&t).await;
         OutboxAdmin::new(t.db.clone()).create_subscription("customer").await.unwrap();
@@ -290,4 +298,3 @@ on_every_backend! {
             assert!(queries.len() < 40, "{link}: {queries:#?}");
         }
     }
-}

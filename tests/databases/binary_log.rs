@@ -6,7 +6,7 @@ use hare_seaorm_tests::shop::{customer, widget};
 use hare_seaorm_tests::{Private, Server, TestDb, on_backends};
 use sea_orm::Set;
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_log_of_statements_takes_captured_writes_and_no_claims(backend: Private) {
         let server = Server::start_with(
             backend,
@@ -50,4 +50,3 @@ on_backends! { [mariadb, mysql]
             2
         );
     }
-}

@@ -174,7 +174,7 @@ macro_rules! upsert_twice {
     }};
 }
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn every_write_path_emits_the_same_images(t: TestDb) {
         use sample::{Column, Entity};
         t.execute(SAMPLE).await;
@@ -213,6 +213,7 @@ on_backends! { [mariadb, mysql]
         }
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn an_upsert_keeps_every_digit_of_a_document_in_a_text_column(t: TestDb) {
         const DOCUMENT: &str = r#"{"wei":1234567890123456789012,"a":0.10}"#;
         t.execute(SAMPLE).await;
@@ -225,10 +226,10 @@ on_backends! { [mariadb, mysql]
         assert_eq!(text.matches(DOCUMENT).count(), 2, "{text}");
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn an_upsert_finds_an_existing_row_by_a_key_of_any_type(t: TestDb) {
         t.execute(KEYED).await;
         upsert_twice!(t, keys);
         upsert_twice!(t, after);
         upsert_twice!(t, both);
     }
-}

@@ -205,7 +205,7 @@ fn keys(images: &Json) -> Vec<&String> {
     images.as_object().unwrap().keys().collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn names_and_payloads_are_what_their_keys_say(t: TestDb) {
         t.create_table(nothing::Entity).await;
         assert_eq!(inserted!(t, nothing).payload["model"], "hare-seaorm-tests.Nothing");
@@ -225,6 +225,7 @@ on_every_backend! {
         assert_eq!(inserted!(t, cloudevents).payload["data"]["operation"], "insert");
     }
 
+    #[on_every_backend]
     async fn what_makes_events_and_where_they_go_is_what_the_keys_say(t: TestDb) {
         t.create_table(nothing::Entity).await;
         OutboxTable::new("declared_outbox").create(&SchemaManager::new(&t.db)).await.unwrap();
@@ -238,6 +239,7 @@ on_every_backend! {
         assert_eq!(t.events().await, []);
     }
 
+    #[on_every_backend]
     async fn topics_and_ordering_keys_are_what_the_keys_say(t: TestDb) {
         t.create_table(nothing::Entity).await;
         assert_eq!(inserted!(t, topic).topic, "shop/topic/declared/inserted");
@@ -253,6 +255,7 @@ on_every_backend! {
         assert_eq!(of(inserted!(t, opaque_functions)), expected("opaque", Some("opaque")));
     }
 
+    #[on_every_backend]
     async fn a_function_of_the_topic_or_key_can_refuse_the_write(t: TestDb) {
         t.create_table(nothing::Entity).await;
         new!(functions, "loose").insert(&t.db).await.unwrap();
@@ -264,6 +267,7 @@ on_every_backend! {
         assert_eq!(t.events().await, []);
     }
 
+    #[on_every_backend]
     async fn code_and_ways_to_write_are_what_the_keys_say(t: TestDb) {
         t.create_table(nothing::Entity).await;
         let event = inserted!(t, extend).payload;
@@ -282,4 +286,3 @@ on_every_backend! {
         let (auto, portable) = (inserted!(t, auto).payload, inserted!(t, portable).payload);
         assert_eq!(keys(&auto), keys(&portable));
     }
-}

@@ -173,7 +173,7 @@ async fn check_history_of(t: &TestDb, stored: impl ExactSizeIterator<Item = (Str
     }
 }
 
-on_backends! { [postgres, postgres18, mariadb, mysql]
+    #[on_backends(postgres, postgres18, mariadb, mysql)]
     async fn imports_of_the_same_rows_never_deadlock(t: TestDb) {
         make(&t).await;
         let failed = together(|_, round| plain(&t.db, round)).await;
@@ -188,6 +188,7 @@ on_backends! { [postgres, postgres18, mariadb, mysql]
         check_history(&t).await;
     }
 
+    #[on_backends(postgres, postgres18, mariadb, mysql)]
     async fn rows_that_are_new_to_some_are_upserted_without_a_deadlock(t: TestDb) {
         make(&t).await;
         let failed = together(|task, round| auto::one(&t.db, task, round)).await;
@@ -199,6 +200,7 @@ on_backends! { [postgres, postgres18, mariadb, mysql]
         check_history(&t).await;
     }
 
+    #[on_backends(postgres, postgres18, mariadb, mysql)]
     async fn imports_beside_updates_of_the_same_rows_do_not_deadlock(t: TestDb) {
         make(&t).await;
         auto::captured(&t.db, 0).await.unwrap();
@@ -214,11 +216,10 @@ on_backends! { [postgres, postgres18, mariadb, mysql]
         assert_eq!(failed.len(), 0, "{:?}", failed.first());
         check_history(&t).await;
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
     // MariaDB numbers the rows after one whose generated key is assigned as if they came after that
     // one.
+    #[on_backends(postgres, mariadb, mysql)]
     async fn an_import_does_not_take_new_rows_for_those_of_others(t: TestDb) {
         use numbered::auto::{ActiveModel, Column, Entity};
         let row = |sku: &str, title: &str| ActiveModel {
@@ -253,9 +254,8 @@ on_backends! { [postgres, mariadb, mysql]
             t.execute("TRUNCATE TABLE numbered").await;
         }
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_row_may_get_the_key_that_a_later_one_of_the_same_import_names(t: TestDb) {
         use numbered::auto::{ActiveModel, Column, Entity};
         let row = |sku: &str| ActiveModel { sku: Set(sku.to_owned()), title: Set(sku.to_owned()), ..Default::default() };
@@ -270,4 +270,3 @@ on_backends! { [mariadb, mysql]
         assert_eq!(told, [(known, "known"), (known + 1, "new")]);
         check_history_of(&t, stored.into_iter().map(|row| (row.id.to_string(), row.title))).await;
     }
-}

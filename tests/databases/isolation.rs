@@ -29,7 +29,7 @@ async fn strict_pool(t: &TestDb) -> DatabaseConnection {
     Database::connect(options).await.unwrap()
 }
 
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn a_relay_disturbs_no_writer_where_transactions_are_serializable_by_default(t: Shop) {
         let db = strict_pool(&t).await;
         let deliver = || CallableDelivery::new(|_: outbox::Model| async { Ok::<_, std::io::Error>(()) });
@@ -50,7 +50,6 @@ on_backends! { [postgres, postgres18]
         assert_eq!(t.count("hare_outbox").await, (WRITERS * WRITES) as i64);
         assert_eq!(t.backend, Backend::Postgres);
     }
-}
 
 /// Runs each write in its own transaction, and returns the names of those that start its snapshot.
 macro_rules! starting_the_snapshot {
@@ -75,7 +74,7 @@ async fn has_name(db: &impl ConnectionTrait, name: &str) -> bool {
     row.await.unwrap().is_some()
 }
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn only_a_foreign_key_lookup_on_mysql_starts_the_snapshot_of_a_transaction(t: Shop) {
         t.execute("INSERT INTO plain (name) VALUES ('hot')").await;
         let row = |name: &str| ActiveModel { name: Set(name.to_owned()), ..Default::default() };
@@ -102,6 +101,7 @@ on_backends! { [mariadb, mysql]
         assert_eq!(starting, expected);
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn a_delete_that_waited_for_a_lock_sees_what_its_holder_committed(t: Shop) {
         t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'a', 1)").await;
         let (holder, txn) = (t.db.begin().await.unwrap(), t.db.begin().await.unwrap());
@@ -114,4 +114,3 @@ on_backends! { [mariadb, mysql]
         assert!(has_name(&txn, "theirs").await);
         txn.commit().await.unwrap();
     }
-}

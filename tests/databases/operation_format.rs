@@ -81,7 +81,7 @@ async fn lend_and_return(t: &TestDb) {
     returned.update(&t.db).await.unwrap();
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_envelope_is_the_specified_one(t: TestDb) {
         lend_and_return(&t).await;
         let event = t.events().await.pop().unwrap();
@@ -94,6 +94,7 @@ on_every_backend! {
         assert_eq!(event.payload, expected);
     }
 
+    #[on_every_backend]
     async fn every_kind_of_write_follows_the_option_and_the_contract(t: TestDb) {
         lend_and_return(&t).await;
         let conflict = OnConflict::column(loan::Column::Id).update_column(loan::Column::Status).to_owned();
@@ -115,12 +116,14 @@ on_every_backend! {
         assert_fit(&t, Contract::new("tests", "1").snapshots().entity::<loan::Entity>(), 6).await;
     }
 
+    #[on_every_backend]
     async fn a_profile_sets_the_option_also_inside_a_cloud_event(t: TestDb) {
         t.create_table(reader::Entity).await;
         reader::ActiveModel { id: Set(1) }.insert(&t.db).await.unwrap();
         assert_eq!(t.event().await.payload["data"]["operation"], "inserted");
     }
 
+    #[on_every_backend]
     async fn history_reads_and_undoes_events_of_both_formats(t: TestDb) {
         lend_and_return(&t).await;
         // The insert was written before the entity had the option.
@@ -134,7 +137,6 @@ on_every_backend! {
         history::undo(&changes[1..], &t.db).await.unwrap();
         assert_eq!(loan::Entity::find().one(&t.db).await.unwrap().unwrap().status, "lent");
     }
-}
 
 #[test]
 fn a_change_of_format_breaks_the_contract() {

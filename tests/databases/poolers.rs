@@ -80,19 +80,19 @@ async fn works_for_several_at_once(db: &DatabaseConnection, count: usize) {
     assert_eq!(receiver.events().len(), count * EVENTS_OF_ALL);
 }
 
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn with_prepared_statements_a_pooler_of_transactions_is_as_good_as_the_server(t: Shop) {
         let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, FEW).await;
         works_for_several_at_once(&pooler.pool(10).await, 8).await;
     }
 
+    #[on_backends(postgres, postgres18)]
     async fn a_pooler_of_sessions_is_as_good_as_the_server(t: Shop) {
         let pooler = PgBouncer::before(&t, Pooling::Sessions, IGNORED).await;
         works_for_several_at_once(&pooler.pool(10).await, 8).await;
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_pooler_of_transactions_without_prepared_statements_fails_seaorm_itself(t: Shop) {
         let one = "ignore_startup_parameters = extra_float_digits\ndefault_pool_size = 1";
         let pooler = PgBouncer::before(&t, Pooling::Transactions, one).await;
@@ -105,6 +105,7 @@ on_backends! { [postgres]
         assert_eq!((t.count("widget").await, t.events().await.len()), (0, 0));
     }
 
+    #[on_backends(postgres)]
     async fn without_prepared_statements_and_a_cache_of_them_transactions_work(t: Shop) {
         let pooler = PgBouncer::before(&t, Pooling::Transactions, &format!("{FEW}\nserver_reset_query_always = 1")).await;
         let db = pooler.pool_with(10, |options| options.statement_cache_capacity(0)).await;
@@ -132,6 +133,7 @@ on_backends! { [postgres]
         assert!(error.to_string().contains("does not exist"), "{error}");
     }
 
+    #[on_backends(postgres)]
     async fn a_pooler_refuses_a_setting_that_sqlx_sends_unless_it_is_ignored(t: Shop) {
         let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, "").await;
         let error = sea_orm::Database::connect(&pooler.url).await.unwrap_err();
@@ -140,6 +142,7 @@ on_backends! { [postgres]
         write_all(&db).await.unwrap();
     }
 
+    #[on_backends(postgres)]
     async fn a_relay_that_cannot_listen_through_a_pooler_says_why(t: Shop) {
         let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, FEW).await;
         let db = pooler.pool(3).await;
@@ -149,6 +152,7 @@ on_backends! { [postgres]
         assert!(text.contains("pool_mode") && text.contains("directly to the server"), "{text}");
     }
 
+    #[on_backends(postgres)]
     async fn a_relay_beside_the_pooler_hears_of_what_is_written_through_it(t: Shop) {
         let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, FEW).await;
         let db = pooler.pool(3).await;
@@ -163,4 +167,3 @@ on_backends! { [postgres]
         }
         within(relay.stop()).await;
     }
-}

@@ -6,7 +6,7 @@ use hare_seaorm::outbox::enqueue;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::shop::{customer, widget};
-use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, unique_name};
+use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend, unique_name};
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, ConnectOptions, Database, DatabaseConnection, DbErr, QueryFilter, Set};
 
@@ -370,7 +370,7 @@ fn expected(t: &TestDb, act: Act) -> Vec<&'static str> {
     }
 }
 
-on_backends! { [postgres, postgres18, mariadb, mysql]
+    #[on_backends(postgres, postgres18, mariadb, mysql)]
     async fn each_role_needs_these_rights_and_no_others(t: Shop) {
         let role = Role::new(&t).await;
         let mut acts = vec![
@@ -398,9 +398,8 @@ on_backends! { [postgres, postgres18, mariadb, mysql]
         role.drop().await;
         assert_eq!(others, [] as [String; 0]);
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_cleanup_works_with_any_privileges_on_the_horizon(t: Shop) {
         let role = Role::new(&t).await;
         for (privileges, recorded) in [("INSERT, UPDATE", 0), ("SELECT, UPDATE", 0), ("SELECT, INSERT", 0), ("SELECT, INSERT, UPDATE", 1)] {
@@ -412,6 +411,7 @@ on_backends! { [postgres, mariadb, mysql]
         role.drop().await;
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn what_foreign_keys_delete_is_told_of_with_these_rights(t: Shop) {
         let (order, status, on_customer, on_order) = match t.backend {
             Backend::MariaDb => ("`order`", "varchar(10)", "SELECT, DELETE", "SELECT"),
@@ -450,9 +450,8 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(topics, ["shop.customer.deleted", "shop.order.deleted"]);
         role.drop().await;
     }
-}
 
-on_backends! { [postgres, mariadb, mysql, sqlite]
+    #[on_every_backend]
     async fn an_outbox_that_is_not_found_is_named_with_the_way_out(t: Shop) {
         t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere").await;
         let insert = || widget::after::ActiveModel { name: Set("a".to_owned()), size: Set(1), ..Default::default() }.insert(&t.db);
@@ -468,9 +467,8 @@ on_backends! { [postgres, mariadb, mysql, sqlite]
             assert!(error.contains("cannot find the outbox table `hare_outbox`") && error.contains("hare_seaorm_migration::migrations()"), "{error}");
         }
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn the_sequence_is_checked_as_far_as_the_role_can_read_it(t: Shop) {
         const TABLE: &str = "SELECT ON hare_outbox";
         t.insert_event("hare_outbox", &[("sequence", "5000".to_owned())]).await.unwrap();
@@ -496,4 +494,3 @@ on_backends! { [postgres]
         assert_eq!(admin.check().await.unwrap().problems().len(), 1);
         role.drop().await;
     }
-}

@@ -131,7 +131,7 @@ async fn exercise(db: &DatabaseConnection) -> Result<(), Box<dyn std::error::Err
     Ok(())
 }
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn everything_works_under_common_session_settings(t: Empty) {
         t.execute(MEMO).await;
         let mut settings = vec![
@@ -151,6 +151,7 @@ on_backends! { [mariadb, mysql]
         }
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn text_that_the_database_charset_lacks_is_stored_escaped(t: Empty) {
         const TEXT: &str = "é 注文 🚫";
         let cases = [
@@ -189,6 +190,7 @@ on_backends! { [mariadb, mysql]
         }
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn a_group_replication_conflict_is_retryable(t: TestDb) {
         let conflict = "SIGNAL SQLSTATE '40000' SET MYSQL_ERRNO = 3101";
         t.execute(&format!("CREATE TRIGGER conflict BEFORE INSERT ON hare_outbox FOR EACH ROW {conflict}")).await;
@@ -197,6 +199,7 @@ on_backends! { [mariadb, mysql]
     }
 
     // One test, because both settings need a private server.
+    #[on_backends(mariadb, mysql)]
     async fn a_compact_row_format_and_a_small_packet_limit(backend: Private) {
         const MB: usize = 1_000_000;
         // With `utf8mb4`, SeaORM could not create its own `seaql_migrations`.
@@ -234,4 +237,3 @@ on_backends! { [mariadb, mysql]
         txn.commit().await.unwrap();
         assert_eq!((t.count("memo WHERE body LIKE 'a%' OR id = 2").await, t.count("hare_outbox").await), (2, 2));
     }
-}

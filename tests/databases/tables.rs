@@ -77,7 +77,7 @@ mod post {
     });
 }
 
-on_backends! { [postgres, postgres18, mariadb, mysql]
+    #[on_backends(postgres, postgres18, mariadb, mysql)]
     async fn rows_in_partitions_are_captured_as_others(t: TestDb) {
         make_partitions(&t).await;
         in_every_way!(t, reading, |db| {
@@ -104,6 +104,7 @@ on_backends! { [postgres, postgres18, mariadb, mysql]
         assert_eq!(told(&t.take_events().await), of_every_way(&expected));
     }
 
+    #[on_backends(postgres, postgres18, mariadb, mysql)]
     async fn a_view_is_written_as_a_table(t: TestDb) {
         t.execute("CREATE TABLE widget_data (id int PRIMARY KEY, name varchar(20) NOT NULL, deleted_at timestamp NULL)").await;
         t.execute("CREATE VIEW widget AS SELECT id, name, deleted_at FROM widget_data WHERE deleted_at IS NULL").await;
@@ -137,9 +138,8 @@ on_backends! { [postgres, postgres18, mariadb, mysql]
         ];
         assert_eq!(told(&t.take_events().await), of_every_way(&expected));
     }
-}
 
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn a_table_with_rules_that_also_do_something_is_captured(t: TestDb) {
         t.execute("CREATE TABLE symbol (id serial PRIMARY KEY, name text NOT NULL); CREATE TABLE log (name text)").await;
         for (event, row) in [("INSERT", "NEW"), ("UPDATE", "NEW"), ("DELETE", "OLD")] {
@@ -160,6 +160,7 @@ on_backends! { [postgres, postgres18]
         assert_eq!(t.count("log").await, 4 * WAYS as i64);
     }
 
+    #[on_backends(postgres, postgres18)]
     async fn a_foreign_key_that_sets_one_column_null_changes_no_other(t: TestDb) {
         t.execute("CREATE TABLE author (tenant_id int, id int, PRIMARY KEY (tenant_id, id))").await;
         t.execute("CREATE TABLE post (tenant_id int, id int, author_id int, title text NOT NULL, PRIMARY KEY (tenant_id, id), \
@@ -182,10 +183,9 @@ on_backends! { [postgres, postgres18]
         ];
         assert_eq!(told(&t.take_events().await), of_every_way(&expected));
     }
-}
 
 // What is known of a table is kept for the process: one database.
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_table_that_gets_its_rule_later_is_captured_all_the_same(t: TestDb) {
         use sign::{ActiveModel, Column, Entity};
         t.execute("CREATE TABLE sign (id serial PRIMARY KEY, name text NOT NULL); CREATE TABLE log (name text)").await;
@@ -202,4 +202,3 @@ on_backends! { [postgres]
         txn.commit().await.unwrap();
         assert_eq!(t.take_events().await.len(), 2);
     }
-}

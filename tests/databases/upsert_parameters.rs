@@ -41,7 +41,7 @@ async fn upsert(db: &impl ConnectionTrait, t: &TestDb, id: i32, value: Expr) -> 
     admin::row(&t.db, &sql).await.try_get_by_index(0).unwrap()
 }
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_parameter_is_converted_to_the_type_of_its_column(t: TestDb) {
         for (column_type, value) in cases() {
             let bare = Expr::val(value.clone());
@@ -61,4 +61,3 @@ on_backends! { [mariadb, mysql]
             }
         }
     }
-}

@@ -23,7 +23,7 @@ mod payment {
 /// How a database gives the document out: `jsonb` puts blanks between its parts.
 const DIGITS: [&str; 3] = ["1234567890123456789012", "0.10", "1.5e+300"];
 
-on_every_backend! {
+    #[on_every_backend]
     async fn numbers_in_documents_keep_every_digit(t: TestDb) {
         t.create_table(payment::auto::Entity).await;
         if t.backend == Backend::MySql {
@@ -55,7 +55,6 @@ on_every_backend! {
             }
         }
     }
-}
 
 mod visit {
     use crate::entities::both_strategies;
@@ -69,7 +68,7 @@ mod visit {
     });
 }
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn rows_with_dates_that_are_none_are_updated_and_deleted(t: TestDb) {
         t.execute("CREATE TABLE visit (id int PRIMARY KEY, state varchar(20) NOT NULL, at datetime NOT NULL, day date NOT NULL)").await;
         in_every_way!(t, visit, |db| {
@@ -97,7 +96,6 @@ on_backends! { [mariadb, mysql]
         let error = change.update(&t.db).await.unwrap_err().to_string();
         assert!(error.contains("`at`") && error.contains("0000-00-00"), "{error}");
     }
-}
 
 /// Fields with names that a statement could have for parts of its own.
 mod entry {
@@ -158,7 +156,7 @@ mod price {
     });
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn fields_may_have_any_name(t: TestDb) {
         t.create_table(entry::auto::Entity).await;
         in_every_way!(t, entry, |db| {
@@ -202,6 +200,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn fields_may_have_any_name_in_a_cloud_event(t: TestDb) {
         t.create_table(note::auto::Entity).await;
         in_every_way!(t, note, |db| {
@@ -216,6 +215,7 @@ on_every_backend! {
         assert_eq!(told.collect::<Vec<_>>(), of_every_way(&[json!(["1", image]), json!(["1", null])]));
     }
 
+    #[on_every_backend]
     async fn a_table_may_have_any_name(t: TestDb) {
         t.create_table(setting::auto::Entity).await;
         in_every_way!(t, setting, |db| {
@@ -234,6 +234,7 @@ on_every_backend! {
         assert_eq!(told(&t.take_events().await), of_every_way(&expected));
     }
 
+    #[on_every_backend]
     async fn a_flag_in_a_key_has_one_text(t: TestDb) {
         t.create_table(price::auto::Entity).await;
         in_every_way!(t, price, |db| {
@@ -249,7 +250,6 @@ on_every_backend! {
         let keys = events.iter().map(|event| event.ordering_key.as_deref());
         assert_eq!(keys.collect::<Vec<_>>(), of_every_way(&[Some("shop.Price:1:true"); 4]));
     }
-}
 
 /// A key with a part of many a type.
 mod mark {
@@ -302,7 +302,7 @@ mod clipping {
     });
 }
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn every_part_of_a_key_has_one_text(t: TestDb) {
         t.execute("CREATE TABLE mark (rate double precision, day date, time time, at timestamptz, uuid uuid, price numeric(10, 2), bytes bytea, \
                    padded char(4), PRIMARY KEY (rate, day, time, at, uuid, price, bytes, padded))").await;
@@ -327,6 +327,7 @@ on_backends! { [postgres]
         assert_eq!(events.into_iter().map(|event| event.ordering_key).collect::<Vec<_>>(), keys);
     }
 
+    #[on_backends(postgres)]
     async fn columns_are_told_as_the_model_reads_them(t: TestDb) {
         t.execute("CREATE TABLE invoice (id int PRIMARY KEY, state text NOT NULL, total numeric(10, 2) NOT NULL, lines json NOT NULL)").await;
         in_every_way!(t, invoice, |db| {
@@ -348,13 +349,13 @@ on_backends! { [postgres]
         assert_eq!(told(&t.take_events().await), of_every_way(&expected));
     }
 
+    #[on_backends(postgres)]
     async fn a_text_that_is_saved_as_a_document_is_told_as_a_text(t: TestDb) {
         t.execute("CREATE TABLE clipping (id int PRIMARY KEY, body json NOT NULL)").await;
         let row = clipping::captured::ActiveModel { id: Set(1), body: Set("{\"a\": 1}".to_owned()) };
         clipping::captured::Entity::insert(row).exec_without_returning(&t.db).await.unwrap();
         assert_eq!(t.event().await.payload["after"], json!({"id": 1, "body": "{\"a\": 1}"}));
     }
-}
 
 mod remark {
     use crate::entities::both_strategies;
@@ -367,7 +368,7 @@ mod remark {
     });
 }
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_text_in_a_column_for_documents_is_told_as_a_text(t: TestDb) {
         t.execute("CREATE TABLE remark (id int PRIMARY KEY, state varchar(20) NOT NULL, body json NOT NULL)").await;
         if t.backend == Backend::MySql {
@@ -393,4 +394,3 @@ on_backends! { [mariadb, mysql]
         ];
         assert_eq!(told(&t.take_events().await), of_every_way(&expected));
     }
-}

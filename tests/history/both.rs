@@ -236,7 +236,7 @@ fn assert_history_is_missing(error: DbErr) {
     );
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn every_event_has_a_copy_under_the_default_key(t: Documents) {
         in_request("one", cloud::new(1, None).insert(&t.db)).await.unwrap();
         in_request("two", memo::new(1, None).insert(&t.db)).await.unwrap();
@@ -254,6 +254,7 @@ on_every_backend! {
         assert_eq!(history::of_id::<note::Entity>(2, &t.db).await.unwrap().changes.len(), 3);
     }
 
+    #[on_every_backend]
     async fn the_row_and_both_events_are_written_atomically(t: Documents) {
         let txn = t.db.begin().await.unwrap();
         note::new(1, None).insert(&txn).await.unwrap();
@@ -280,6 +281,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_history").await, 0);
     }
 
+    #[on_every_backend]
     async fn history_outlives_the_delivered_events(t: Documents) {
         let first = in_request("one", note::new(1, None).insert(&t.db)).await.unwrap();
         let renamed = note::ActiveModel { title: Set("renamed".to_owned()), ..note::new(1, None) };
@@ -300,6 +302,7 @@ on_every_backend! {
         assert_eq!(history::with_header("request", "one", &t.db).await.unwrap().len(), 2);
     }
 
+    #[on_every_backend]
     async fn erasing_removes_the_values_from_both_copies(t: Documents) {
         let row = note::new(1, Some(Json::Null)).insert(&t.db).await.unwrap();
         let changes = history::of(&row, &t.db).await.unwrap().changes;
@@ -317,12 +320,14 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn json_null_is_marked_on_every_write_path(t: Documents) {
         assert_json_nulls!(t, note, "}");
         assert_json_nulls!(t, cloud, "}}");
         assert_json_nulls!(t, memo, r#","more":1}"#);
     }
 
+    #[on_every_backend]
     async fn nanoseconds_are_marked_if_the_database_stores_them(t: Documents) {
         let at: DateTimeUtc = "2026-12-01T12:00:00.123456789Z".parse().unwrap();
         note::ActiveModel { seen_at: Set(Some(at)), ..note::new(1, None) }.insert(&t.db).await.unwrap();
@@ -340,9 +345,8 @@ on_every_backend! {
         };
         assert_eq!(take_endings(&t).await, expected);
     }
-}
 
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn a_write_and_both_events_are_one_statement(t: Documents) {
         t.execute("ALTER TABLE both_note ALTER doc TYPE jsonb").await;
         let mut db = t.another_pool(1).await;
@@ -362,4 +366,3 @@ on_backends! { [postgres, postgres18]
         assert_eq!(endings.len(), 4);
         assert!(endings.iter().all(|ending| ending.contains(r#"{"doc":null}"#)), "{endings:#?}");
     }
-}

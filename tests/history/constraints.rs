@@ -138,7 +138,7 @@ async fn assert_reversible(t: &TestDb, request: &str, work: impl Future<Output =
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_post_is_restored_with_its_comments_and_their_replies(t: Outboxes) {
         // Replies have both lower and higher ids than the comments they answer.
         let comments = [(3, None), (4, Some(3)), (1, Some(4)), (2, Some(3)), (5, None)];
@@ -147,6 +147,7 @@ on_every_backend! {
         assert_reversible(&t, "comment", delete_comment(&t, 3)).await;
     }
 
+    #[on_every_backend]
     async fn a_reply_chain_longer_than_one_statement_is_restored(t: Outboxes) {
         // Ids fall along the chain and are shuffled in blocks of eight. The delete then starts near
         // the leaf and stays within the cascade depth of InnoDB (15) and SQLite (1,000).
@@ -156,18 +157,21 @@ on_every_backend! {
         assert_reversible(&t, "one", delete_post(&t)).await;
     }
 
+    #[on_every_backend]
     async fn rows_with_a_not_null_self_reference_are_restored(t: Outboxes) {
         let comments = [(5, Some(5)), (2, Some(5)), (9, Some(2)), (1, Some(9))];
         create_thread(&t, Schema::RequiredReply, &comments).await;
         assert_reversible(&t, "one", delete_post(&t)).await;
     }
 
+    #[on_every_backend]
     async fn rows_that_refer_to_each_other_are_restored(t: Outboxes) {
         create_thread(&t, Schema::Plain, &[(1, None), (2, Some(1))]).await;
         set_reply_to(&t, 1, 2).await;
         assert_reversible(&t, "one", delete_post(&t)).await;
     }
 
+    #[on_every_backend]
     async fn a_not_null_cycle_is_restored_or_left_deleted(t: Outboxes) {
         create_thread(&t, Schema::RequiredReply, &[(1, Some(1)), (2, Some(1))]).await;
         set_reply_to(&t, 1, 2).await;
@@ -184,6 +188,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_post_is_restored_with_the_cover_that_belongs_to_it(t: Outboxes) {
         create_tables(&t, Schema::Cover).await;
         let create = async || {
@@ -197,6 +202,7 @@ on_every_backend! {
         assert_reversible(&t, "cover", delete_comment(&t, 1)).await;
     }
 
+    #[on_every_backend]
     async fn a_cycle_is_restored_inside_the_callers_transaction(t: Outboxes) {
         create_thread(&t, Schema::Cover, &[(2, None), (1, Some(2))]).await;
         set_cover(&t, 1).await;
@@ -220,6 +226,7 @@ on_every_backend! {
         assert_eq!(rows(&t).await, before);
     }
 
+    #[on_every_backend]
     async fn an_undo_that_no_order_allows_changes_nothing(t: Outboxes) {
         create_thread(&t, Schema::Plain, &[(1, None), (2, Some(1)), (3, None)]).await;
         in_request("one", async {
@@ -244,6 +251,7 @@ on_every_backend! {
         assert_eq!((t.count("cases_comment").await, count_events(&t).await), (0, before.1 + 1));
     }
 
+    #[on_every_backend]
     async fn requests_are_undone_one_after_another(t: Outboxes) {
         create_tables(&t, Schema::Plain).await;
         in_request("insert", add_post(&t.db, 1, 1)).await;
@@ -261,6 +269,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn later_changes_block_an_undo_unless_they_cancel_out(t: Outboxes) {
         create_tables(&t, Schema::Plain).await;
         add_post(&t.db, 1, 1).await;
@@ -280,6 +289,7 @@ on_every_backend! {
         refused_undo(&t, &changes_of(&t.db, "a").await).await;
     }
 
+    #[on_every_backend]
     async fn a_shift_of_a_unique_column_is_undone(t: Outboxes) {
         create_tables(&t, Schema::UniquePos).await;
         // The database checks each row as it writes it, so the first row must move to a free value.
@@ -294,6 +304,7 @@ on_every_backend! {
         assert_eq!(positions(&t).await, [6, 5, 4, 3, 2]);
     }
 
+    #[on_every_backend]
     async fn unique_values_that_moved_between_rows_are_restored(t: Outboxes) {
         create_tables(&t, Schema::UniquePos).await;
         add_post(&t.db, 1, 1).await;
@@ -309,10 +320,9 @@ on_every_backend! {
             add_post(&t.db, 3, 2).await;
         }).await;
     }
-}
 
 // Only PostgreSQL has deferrable unique constraints.
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn updates_of_a_deferrable_unique_column_are_undone(t: Outboxes) {
         create_tables(&t, Schema::Plain).await;
         for id in 1..=5 {
@@ -330,6 +340,7 @@ on_backends! { [postgres]
         }
     }
 
+    #[on_backends(postgres)]
     async fn undo_leaves_a_deferrable_constraint_immediate_in_the_callers_transaction(t: Outboxes) {
         create_tables(&t, Schema::Plain).await;
         t.execute("ALTER TABLE cases_post ADD UNIQUE (pos) DEFERRABLE").await;
@@ -347,7 +358,6 @@ on_backends! { [postgres]
         assert!(matches!(error.sql_err(), Some(SqlErr::UniqueConstraintViolation(_))), "{error:?}");
         txn.rollback().await.unwrap();
     }
-}
 
 /// Creates `cases_post`, and `cases_comment` with a nullable reference in `reply_to`.
 async fn create_with(t: &TestDb, post_constraints: &str, comment_constraints: &str) {
@@ -362,7 +372,7 @@ async fn create_with(t: &TestDb, post_constraints: &str, comment_constraints: &s
     .await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_temporary_value_that_is_now_taken_is_skipped(t: Outboxes) {
         create_tables(&t, Schema::UniquePos).await;
         add_post(&t.db, 1, 1).await;
@@ -375,6 +385,7 @@ on_every_backend! {
         assert_eq!(positions(&t).await, [1, 99]);
     }
 
+    #[on_every_backend]
     async fn an_undo_does_not_clear_the_references_of_other_rows(t: Outboxes) {
         create_with(&t, "UNIQUE (pos)", "FOREIGN KEY (reply_to) REFERENCES cases_post (pos) ON UPDATE SET NULL").await;
         add_post(&t.db, 1, 1).await;
@@ -385,9 +396,9 @@ on_every_backend! {
         assert_eq!(rows(&t).await.1[0].reply_to, Some(2));
     }
 
+    #[on_every_backend]
     async fn a_cycle_of_restricting_references_is_undone(t: Outboxes) {
         create_with(&t, "CHECK (pos > 0)", "FOREIGN KEY (reply_to) REFERENCES cases_comment (id)").await;
         // MySQL cannot delete a row that refers to itself until the reference is cleared.
         assert_reversible(&t, "one", add_comments(&t, &[(1, Some(1)), (2, Some(1))])).await;
     }
-}

@@ -11,7 +11,7 @@ use sea_orm::{ConnectionTrait, Database, DatabaseConnection, IntoActiveModel, Se
 
 use crate::library::*;
 
-on_every_backend! {
+    #[on_every_backend]
     async fn of_an_erased_person_is_known_that_something_happened(t: Library) {
         let ada = in_request("one", add_author(&t, "Ada")).await;
         let bob = add_author(&t, "Bob").await;
@@ -36,6 +36,7 @@ on_every_backend! {
         history::erase(&[], &t.db).await.unwrap();
     }
 
+    #[on_every_backend]
     async fn an_event_is_delivered_before_it_is_erased(t: Library) {
         let loans = [("a", "Ada"), ("b", "Bob")].map(|(status, reader)| loan::ActiveModel {
             status: Set(status.to_owned()),
@@ -61,6 +62,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_attempt").await + t.count("hare_outbox WHERE last_error IS NOT NULL").await, 0);
     }
 
+    #[on_every_backend]
     async fn what_is_older_than_the_retention_goes(t: Library) {
         const DAY: Duration = Duration::from_secs(24 * 60 * 60);
         let shelf = add_shelf(&t.db, "cellar").await;
@@ -84,9 +86,8 @@ on_every_backend! {
         assert_eq!(history::cleanup(2 * DAY, &t.db).await.unwrap(), 0);
         assert_eq!((t.count("hare_history").await, history::of(&shelf, &t.db).await.unwrap().changes.len()), (2, 0));
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn erasing_spares_another_event_that_reuses_the_sequence(t: Library) {
         let ada = add_author(&t, "Ada").await;
         let lost = history::of(&ada, &t.db).await.unwrap().changes;
@@ -97,6 +98,7 @@ on_every_backend! {
         assert!(history::of(&bob, &t.db).await.unwrap().changes[0].after.is_some());
     }
 
+    #[on_every_backend]
     async fn a_failover_in_the_middle_of_erasing_or_cleaning_up_spares_new_events(t: Library) {
         let ada = add_author(&t, "Ada").await;
         let changes = history::of(&ada, &t.db).await.unwrap().changes;
@@ -109,7 +111,6 @@ on_every_backend! {
         let db = pool_with_failover(&t, "UPDATE hare_history SET created_at = '2999-01-01 00:00:00'".to_owned()).await;
         assert_eq!(history::cleanup(Duration::from_secs(60), &db).await.unwrap(), 0);
     }
-}
 
 /// Returns a pool after whose first statement another session runs `sql`.
 async fn pool_with_failover(t: &TestDb, sql: String) -> DatabaseConnection {

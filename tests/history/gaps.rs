@@ -55,7 +55,7 @@ fn versions(history: &History<item::Entity>) -> Vec<Option<i32>> {
         .collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_complete_history_is_known_for_all_times(t: Items) {
         // The cleanup deletes only an event of another topic.
         outbox::enqueue(&t.db, OutboxMessage::new("cases.mail", &1).unwrap()).await.unwrap();
@@ -69,6 +69,7 @@ on_every_backend! {
         assert_eq!(pos_at(&history, Utc::now()), Some(2));
     }
 
+    #[on_every_backend]
     async fn at_fails_when_a_cleanup_deleted_all_events(t: Items) {
         let written = count_up_to(&t, 2).await;
         deliver_and_clean_up(&t).await;
@@ -85,6 +86,7 @@ on_every_backend! {
         assert_eq!(history.differences(since, since).unwrap(), []);
     }
 
+    #[on_every_backend]
     async fn a_history_is_known_from_the_cleanup_on(t: Items) {
         let written = count_up_to(&t, 2).await;
         deliver_and_clean_up(&t).await;
@@ -100,6 +102,7 @@ on_every_backend! {
         assert_eq!(pos_at(&history, updated), Some(3));
     }
 
+    #[on_every_backend]
     async fn a_deleted_row_whose_events_are_gone_is_not_reported_as_absent(t: Items) {
         let written = count_up_to(&t, 1).await;
         item::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
@@ -115,6 +118,7 @@ on_every_backend! {
         assert_eq!(versions(&history), [Some(7)]);
     }
 
+    #[on_every_backend]
     async fn at_fails_after_a_cleanup_of_hare_history(t: Outboxes) {
         t.create_table(post::Entity).await;
         add_post(&t.db, 1, 1).await;
@@ -133,6 +137,7 @@ on_every_backend! {
         assert_eq!(history.at(history.changes[0].occurred_at).unwrap().unwrap().pos, Set(7));
     }
 
+    #[on_every_backend]
     async fn events_that_an_older_release_deleted_are_detected(t: Items) {
         let written = count_up_to(&t, 5).await;
         // Plain SQL records no horizon, like the cleanup of older releases.
@@ -149,6 +154,7 @@ on_every_backend! {
         assert_eq!(pos_at(&history, written[4]), Some(5));
     }
 
+    #[on_every_backend]
     async fn a_row_without_events_is_known_from_when_its_history_was_loaded(t: Items) {
         let earlier = Utc::now() - TimeDelta::hours(1);
         t.execute("INSERT INTO cases_item (id, pos) VALUES (1, 1)").await;
@@ -157,6 +163,7 @@ on_every_backend! {
         assert_eq!(pos_at(&history, history.known_since().unwrap()), Some(1));
     }
 
+    #[on_every_backend]
     async fn an_uncaptured_write_between_two_events_is_a_gap(t: Items) {
         count_up_to(&t, 2).await;
         t.execute("UPDATE cases_item SET pos = 7").await;
@@ -172,6 +179,7 @@ on_every_backend! {
         assert_eq!(pos_at(&history, written[2]), Some(3));
     }
 
+    #[on_every_backend]
     async fn an_uncaptured_write_after_the_last_event_is_a_gap(t: Items) {
         let written = count_up_to(&t, 2).await;
         t.execute("UPDATE cases_item SET pos = 7").await;
@@ -185,6 +193,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn every_version_is_found_with_four_concurrent_writers(t: Items) {
         add_item(&t.db, 1, 0).await;
         let db = &t.db;
@@ -199,6 +208,7 @@ on_every_backend! {
         assert_eq!(versions(&history), Vec::from_iter((0..=60).map(Some)));
     }
 
+    #[on_every_backend]
     async fn times_never_decrease_when_writers_clocks_are_wrong(t: Items) {
         let written = count_up_to(&t, 4).await;
         let day = TimeDelta::days(1);
@@ -219,7 +229,6 @@ on_every_backend! {
         history::undo(&history.changes[1..], &t.db).await.unwrap();
         assert_eq!(item::Entity::find().one(&t.db).await.unwrap().unwrap().pos, 1);
     }
-}
 
 /// Runs `write` on a new item while another transaction holds the row's lock. That transaction
 /// changes the row again while `write` waits. Asserts that `write` is dated last and leaves `pos`.
@@ -247,7 +256,7 @@ async fn assert_dated_after_the_wait(
 }
 
 // SQLite has no row locks.
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_change_is_dated_after_its_lock_wait(t: Items) {
         assert_dated_after_the_wait(&t, 1, Some(4), move_item(&t.db, 1, 4)).await;
         assert_dated_after_the_wait(&t, 2, Some(13), async {
@@ -263,4 +272,3 @@ on_backends! { [postgres, mariadb, mysql]
             txn.commit().await.unwrap();
         }).await;
     }
-}

@@ -147,9 +147,9 @@ async fn has_horizon_table(manager: &SchemaManager<'_>) -> bool {
         .is_ok()
 }
 
-on_every_backend! {
     // The remaining events agree with each other and with the row, so only the horizon shows the
     // gap.
+    #[on_every_backend]
     async fn deleting_two_changes_that_cancel_out_is_detected(t: Library) {
         for deletion in Deletion::ALL {
             clear(&t).await;
@@ -166,6 +166,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn deleting_other_topics_leaves_the_history_complete(t: Library) {
         for deletion in Deletion::ALL {
             clear(&t).await;
@@ -183,6 +184,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn deleting_an_older_event_does_not_move_the_horizon_back(t: Library) {
         let row = write_loan(&t, &["open", "lost", "open"]).await;
         let insert = t.outbox().await[0].sequence;
@@ -197,6 +199,7 @@ on_every_backend! {
         assert_eq!(history::of(&row, &t.db).await.unwrap().known_since(), known_since);
     }
 
+    #[on_every_backend]
     async fn events_are_deleted_without_the_table(t: TestDb) {
         t.execute("DROP TABLE hare_horizon").await;
         for deletion in Deletion::ALL {
@@ -205,6 +208,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn nothing_is_deleted_if_the_horizon_cannot_be_written(t: TestDb) {
         t.execute("ALTER TABLE hare_horizon RENAME COLUMN deleted_until TO broken").await;
         write_event(&t, "mail.sent").await;
@@ -217,6 +221,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 1);
     }
 
+    #[on_every_backend]
     async fn deletion_on_delivery_records_the_horizon_once_for_many_batches(t: TestDb) {
         for _ in 0..3 {
             write_event(&t, "mail.sent").await;
@@ -230,6 +235,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn the_table_exists_while_either_list_of_migrations_is_applied(t: Empty) {
         let db = t.another_pool(1).await;
         let manager = SchemaManager::new(&db);
@@ -250,4 +256,3 @@ on_every_backend! {
             }
         }
     }
-}

@@ -206,7 +206,7 @@ fn assert_invalid(error: &Error, text: &str) {
     assert!(is_invalid && error.to_string().contains(text), "{error:?}");
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_pages_of_a_row_concatenate_to_its_history(t: Tables) {
         let row = write_item(&t, 1, 18).await;
         write_item(&t, 2, 2).await;
@@ -224,6 +224,7 @@ on_every_backend! {
         assert_invalid(&first.at(Utc::now()).unwrap_err(), "outside this page");
     }
 
+    #[on_every_backend]
     async fn pages_follow_changes_of_the_primary_key(t: Tables) {
         // Key 1 has an earlier and a later owner, and the row returns to key 2.
         add_item(&t.db, 1, 9).await;
@@ -241,6 +242,7 @@ on_every_backend! {
         assert_same_history(&t, 3, &[2]).await;
     }
 
+    #[on_every_backend]
     async fn pages_report_gaps_and_deleted_events(t: Tables) {
         write_item(&t, 1, 4).await;
         t.execute("UPDATE cases_item SET pos = 7").await;
@@ -258,6 +260,7 @@ on_every_backend! {
         assert_same_history(&t, 1, &[1, 3]).await;
     }
 
+    #[on_every_backend]
     async fn a_cleanup_between_two_pages_is_reported(t: Tables) {
         write_item(&t, 1, 4).await;
         let written = times(&item_history(&t.db, 1).await.changes);
@@ -272,6 +275,7 @@ on_every_backend! {
         assert_eq!(second.known_since(), item_history(&t.db, 1).await.known_since());
     }
 
+    #[on_every_backend]
     async fn a_page_reads_the_horizon_after_its_own_events(t: Tables) {
         write_item(&t, 1, 3).await;
         let first = item_page(&t, 1, PageOptions::new(1)).await;
@@ -286,6 +290,7 @@ on_every_backend! {
         assert!(last_events < horizon, "{statements:#?}");
     }
 
+    #[on_every_backend]
     async fn an_event_that_is_deleted_during_a_read_does_not_end_it(t: Tables) {
         for id in 1..=3 {
             in_request("one", add_post(&t.db, id, 1)).await;
@@ -299,6 +304,7 @@ on_every_backend! {
         assert_eq!(describe(&page.unwrap().changes), describe(&remaining));
     }
 
+    #[on_every_backend]
     async fn a_history_can_be_erased_page_by_page(t: Tables) {
         write_item(&t, 1, 2).await;
         change_key(&t, 1, 2).await;
@@ -322,6 +328,7 @@ on_every_backend! {
         assert_unsupported(&stale.unwrap_err(), "start again");
     }
 
+    #[on_every_backend]
     async fn the_pages_of_a_header_concatenate_across_tables(t: Tables) {
         for id in 1..=3 {
             in_request("one", async {
@@ -349,6 +356,7 @@ on_every_backend! {
         assert!(pages.len() == 1 && pages[0].is_empty());
     }
 
+    #[on_every_backend]
     async fn a_page_ends_at_the_memory_budget_and_an_oversized_change_is_alone(t: Tables) {
         let options = PageOptions::new(100).memory_budget(25_000);
         for (id, bytes) in (1..).zip([1, 1, 10_000, 10_000, 10_000, 30_000, 1]) {
@@ -365,6 +373,7 @@ on_every_backend! {
         assert_eq!(pages.iter().map(|page| page.changes.len()).collect::<Vec<_>>(), [2, 1]);
     }
 
+    #[on_every_backend]
     async fn invalid_limits_and_cursors_are_rejected(t: Tables) {
         in_request("one", write_item(&t, 1, 2)).await;
         in_request("two", write_item(&t, 2, 2)).await;
@@ -394,7 +403,6 @@ on_every_backend! {
             assert_invalid(&text.parse::<Cursor>().unwrap_err(), "malformed");
         }
     }
-}
 
 #[expect(dead_code, reason = "only compiled: the futures must be `Send`")]
 fn is_send(t: &TestDb, row: &item::Model) -> impl Send {

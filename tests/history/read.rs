@@ -27,7 +27,7 @@ fn difference(column: &str, before: impl Into<Json>, after: impl Into<Json>) -> 
     json!({"column": column, "before": before.into(), "after": after.into()})
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_row_tells_who_changed_it_and_from_what_to_what(t: Library) {
         let ada = add_author(&t, "Ada").await;
         let other = add_author(&t, "Bob").await;
@@ -62,6 +62,7 @@ on_every_backend! {
         assert!(wrong.contains("the header `user`") && !wrong.contains("17"), "{wrong}");
     }
 
+    #[on_every_backend]
     async fn the_table_is_as_captured_writes_need_it(t: Library) {
         let report = capture::check_only(&t.db, |label| label.starts_with("archive.")).await.unwrap();
         assert!(report.problems().is_empty(), "{report}");
@@ -70,6 +71,7 @@ on_every_backend! {
         assert!(report.problems().concat().contains("hare_history"), "{report}");
     }
 
+    #[on_every_backend]
     async fn a_row_is_there_again_as_it_was_at_a_time(t: Library) {
         let shelf = add_shelf(&t.db, "cellar").await;
         let first = add_book(&t.db, shelf.id, "Notes").await;
@@ -106,6 +108,7 @@ on_every_backend! {
         assert_eq!(history::of(&first, &t.db).await.unwrap().changes.len(), 4);
     }
 
+    #[on_every_backend]
     async fn what_events_do_not_hold_is_not_set(t: Library) {
         let ada = add_author(&t, "Ada").await;
         let history = history::of(&ada, &t.db).await.unwrap();
@@ -116,6 +119,7 @@ on_every_backend! {
         assert_eq!(row.update(&t.db).await.unwrap(), ada);
     }
 
+    #[on_every_backend]
     async fn a_row_that_predates_its_events_is_known_only_since_them(t: Library) {
         let new = author::ActiveModel { name: Set("Old".to_owned()), email: Set(None), ..Default::default() };
         sea_orm::Insert::one(new).exec_without_returning(&t.db).await.unwrap();
@@ -145,6 +149,7 @@ on_every_backend! {
         assert_eq!((nobody.changes.len(), nobody.at(now).unwrap()), (0, None));
     }
 
+    #[on_every_backend]
     async fn a_row_with_a_key_of_several_columns_has_a_history(t: Library) {
         let (ada, shelf) = (add_author(&t, "Ada").await, add_shelf(&t.db, "cellar").await);
         let (one, two) = (add_book(&t.db, shelf.id, "One").await, add_book(&t.db, shelf.id, "Two").await);
@@ -159,6 +164,7 @@ on_every_backend! {
         assert_eq!(operations(&history.changes), [Operation::Insert]);
     }
 
+    #[on_every_backend]
     async fn a_row_has_its_whole_history_under_another_key(t: Library) {
         let cellar = add_shelf(&t.db, "cellar").await;
         let attic = shelf::ActiveModel { id: Unchanged(cellar.id), room: Set("attic".to_owned()) };
@@ -188,6 +194,7 @@ on_every_backend! {
         assert_eq!(at(&history, chrono::Utc::now()), None);
     }
 
+    #[on_every_backend]
     async fn a_key_that_several_rows_had_tells_of_the_last_one(t: Library) {
         let cellar = add_shelf(&t.db, "cellar").await;
         let rooms = async |id: i32| {
@@ -217,6 +224,7 @@ on_every_backend! {
         assert_eq!(history.at(chrono::Utc::now()).unwrap(), None);
     }
 
+    #[on_every_backend]
     async fn a_transaction_sees_what_was_written_in_it(t: Library) {
         let txn = t.db.begin().await.unwrap();
         let shelf = add_shelf(&txn, "cellar").await;
@@ -229,6 +237,7 @@ on_every_backend! {
         txn.commit().await.unwrap();
     }
 
+    #[on_every_backend]
     async fn all_that_a_request_did_is_found_in_its_order(t: Library) {
         let shelf = add_shelf(&t.db, "cellar").await;
         in_request("a'b\\", async {
@@ -246,6 +255,7 @@ on_every_backend! {
         assert!(history::with_header("nobody's", "a'b\\", &t.db).await.unwrap().is_empty());
     }
 
+    #[on_every_backend]
     async fn any_event_that_is_found_is_a_change(t: Library) {
         let (cellar, attic) = (add_shelf(&t.db, "cellar").await, add_shelf(&t.db, "attic").await);
         add_author(&t, "Ada").await;
@@ -262,6 +272,7 @@ on_every_backend! {
         assert!(Change::from_event(&own.event).is_none());
     }
 
+    #[on_every_backend]
     async fn a_headers_value_is_compared_as_it_is(t: Library) {
         let values = [json!(17), json!(171), json!("17"), json!({"id": 17}), json!({"id": 171}), json!(true), json!("Zoë"), json!("zoë")];
         for value in &values {
@@ -275,6 +286,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn the_default_payload_tells_new_values(t: Library) {
         let new = loan::ActiveModel { status: Set("open".to_owned()), ..Default::default() };
         let loan = new.insert(&t.db).await.unwrap();
@@ -291,6 +303,7 @@ on_every_backend! {
         assert!(matches!(refused, Error::Unsupported { .. }) && refused.to_string().contains("before_and_after"), "{refused}");
     }
 
+    #[on_every_backend]
     async fn cloud_events_are_read(t: Library) {
         let new = cloud::ActiveModel { status: Set("open".to_owned()), ..Default::default() };
         let loan = new.insert(&t.db).await.unwrap();
@@ -298,6 +311,7 @@ on_every_backend! {
         assert_eq!(history.at(chrono::Utc::now()).unwrap().unwrap().try_into_model().unwrap(), loan);
     }
 
+    #[on_every_backend]
     async fn rows_that_cannot_be_found_by_their_events_are_refused(t: Library) {
         let refusals = [
             history::of_id::<unordered::Entity>(1, &t.db).await.err(),
@@ -319,6 +333,7 @@ on_every_backend! {
     }
 
     // Each of the others has as many events.
+    #[on_every_backend]
     async fn a_row_is_found_by_an_index(t: Library) {
         let shelf = add_shelf(&t.db, "cellar").await;
         let (id, key) = match t.backend {
@@ -357,7 +372,6 @@ on_every_backend! {
             Backend::MySql => assert!(text(0).contains("using hare_history_lane"), "{}", text(0)),
         }
     }
-}
 
 #[expect(
     dead_code,

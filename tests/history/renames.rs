@@ -105,7 +105,7 @@ async fn write_under_each_label(t: &TestDb) -> loan::Model {
     row
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn history_spans_the_declared_names_of_an_entity(t: Loans) {
         let row = write_under_each_label(&t).await;
         let history = history::of(&row, &t.db).await.unwrap();
@@ -116,6 +116,7 @@ on_every_backend! {
         crate::paging::compare_with_unbounded::<loan::Entity>(&t.db, 1, 2).await.unwrap();
     }
 
+    #[on_every_backend]
     async fn erase_reaches_events_under_former_names(t: Loans) {
         write_under_each_label(&t).await;
         history::erase(&loan_history(&t).await.changes, &t.db).await.unwrap();
@@ -125,6 +126,7 @@ on_every_backend! {
         assert_eq!(loan_history(&t).await.changes.len(), 3);
     }
 
+    #[on_every_backend]
     async fn undo_reverts_changes_under_former_names(t: Loans) {
         let row = write_under_each_label(&t).await;
         let later = changes_of(&t.db, "two").await[0].event_id;
@@ -136,6 +138,7 @@ on_every_backend! {
         assert_eq!(loans(&t).await, [row]);
     }
 
+    #[on_every_backend]
     async fn history_spans_the_declared_names_of_a_field(t: Loans) {
         let row = add_loan(&t).await;
         rename_field(&t, "hare_history", "status", "stage").await;
@@ -159,6 +162,7 @@ on_every_backend! {
         assert_eq!(restored.status, "overdue");
     }
 
+    #[on_every_backend]
     async fn a_delete_is_undone_after_the_entity_and_a_field_were_renamed(t: Loans) {
         let row = add_loan(&t).await;
         in_request("one", row.clone().delete(&t.db)).await.unwrap();
@@ -168,6 +172,7 @@ on_every_backend! {
         assert_eq!(loans(&t).await, [row]);
     }
 
+    #[on_every_backend]
     async fn a_removed_field_is_not_mistaken_for_a_renamed_one(t: Loans) {
         let row = add_loan(&t).await;
         in_request("one", row.clone().delete(&t.db)).await.unwrap();
@@ -181,6 +186,7 @@ on_every_backend! {
         assert_eq!(loans(&t).await, [loan::Model { reader: None, ..row }]);
     }
 
+    #[on_every_backend]
     async fn an_undeclared_entity_rename_is_reported(t: Items) {
         let row = add_item(&t.db, 1, 1).await;
         move_item(&t.db, 1, 2).await;
@@ -199,6 +205,7 @@ on_every_backend! {
         assert_eq!((history.changes.len(), pos_at(&history, Utc::now())), (1, Some(7)));
     }
 
+    #[on_every_backend]
     async fn an_undeclared_field_rename_is_reported(t: Items) {
         let row = add_item(&t.db, 1, 1).await;
         in_request("one", row.delete(&t.db)).await.unwrap();
@@ -215,4 +222,3 @@ on_every_backend! {
         add_item(&t.db, 1, 7).await;
         assert_eq!(pos_at(&item_history(&t.db, 1).await, Utc::now()), Some(7));
     }
-}

@@ -113,7 +113,7 @@ async fn assert_kept_apart(a: &DatabaseConnection, b: &DatabaseConnection) {
     }
 }
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn history_refuses_when_tenant_schemas_share_an_outbox(t: Outboxes) {
         let (a, b) = (add_tenant(&t, "a").await, add_tenant(&t, "b").await);
         let row = in_request("one", add_item(&a, 1, 10)).await;
@@ -141,6 +141,7 @@ on_backends! { [postgres]
         assert_eq!((t.count("a.cases_item WHERE pos = 11").await, deliver(&b).await), (1, 1));
     }
 
+    #[on_backends(postgres)]
     async fn history_refuses_when_tenant_schemas_share_hare_history(t: Outboxes) {
         // One of the two tenants lives in `public`, next to the outbox.
         t.create_table(post::Entity).await;
@@ -159,6 +160,7 @@ on_backends! { [postgres]
         assert_eq!(payloads(&t, "hare_history").await, stored);
     }
 
+    #[on_backends(postgres)]
     async fn tables_without_a_namesake_keep_their_history(t: Outboxes) {
         let a = add_tenant(&t, "a").await;
         add_item(&a, 1, 10).await;
@@ -172,6 +174,7 @@ on_backends! { [postgres]
         assert_eq!(history::of_id::<post::Entity>(1, &a).await.unwrap().changes.len(), 1);
     }
 
+    #[on_backends(postgres)]
     async fn an_outbox_in_each_schema_keeps_tenants_apart(t: Outboxes) {
         let (a, b) = (add_tenant(&t, "a").await, add_tenant(&t, "b").await);
         for schema in ["a", "b"] {
@@ -180,18 +183,16 @@ on_backends! { [postgres]
         assert_kept_apart(&a, &b).await;
         assert_eq!(t.count("public.hare_outbox").await, 0);
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_outbox_in_each_database_keeps_tenants_apart(a: TestDb) {
         let b = a.twin().await;
         a.execute(CREATE_ITEM).await;
         b.execute(CREATE_ITEM).await;
         assert_kept_apart(&a.db, &b.db).await;
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn history_refuses_when_tenant_databases_share_an_outbox(backend: Private) {
         // The outbox has a fixed name. On a shared server, other tests would read it.
         let server = Server::start(backend).await;
@@ -218,4 +219,3 @@ on_backends! { [mariadb, mysql]
         }
         assert_eq!(payloads(&a, "hare_test_tenants.outbox").await, stored);
     }
-}

@@ -91,7 +91,7 @@ async fn counts(t: &TestDb) -> (i64, i64) {
     (delivered, t.count("hare_history").await)
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn history_records_the_changes_that_are_not_delivered(t: Pages) {
         use kept_page::{Column, Entity, row};
         let upsert = |title: &str, touched: i32| {
@@ -123,6 +123,7 @@ on_every_backend! {
         assert_eq!((restored.title.as_str(), restored.touched), ("draft", 1));
     }
 
+    #[on_every_backend]
     async fn undoing_a_change_from_the_outbox_checks_the_history(t: Pages) {
         use kept_page::{Column, Entity, row};
         let from_outbox = async || -> Vec<Change> {
@@ -149,6 +150,7 @@ on_every_backend! {
         assert_eq!(t.count("unchanged_kept_page WHERE title = 'draft' AND notes = 'keep'").await, 1);
     }
 
+    #[on_every_backend]
     async fn without_history_an_ignored_column_is_unknown(t: Pages) {
         page::row("draft", 0).insert(&t.db).await.unwrap();
         page::row("final", 1).update(&t.db).await.unwrap();
@@ -170,4 +172,3 @@ on_every_backend! {
         let error = history::undo(&history.changes[1..], &t.db).await.unwrap_err().to_string();
         assert!(error.contains("between this event") && error.contains("`skip_unchanged`"), "{error}");
     }
-}

@@ -59,7 +59,7 @@ async fn fill(t: &TestDb) -> (shelf::Model, shelf::Model) {
     shelves
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn all_that_a_request_did_is_undone_with_links_and_what_went_along(t: Library) {
         let (cellar, attic) = fill(&t).await;
         let before = rows(&t).await.unwrap();
@@ -93,6 +93,7 @@ on_every_backend! {
         assert_eq!(rows(&t).await.unwrap(), before);
     }
 
+    #[on_every_backend]
     async fn what_went_along_comes_back_after_its_parent_from_whatever_outbox(t: Library) {
         let shelf = add_shelf(&t.db, "cellar").await;
         for title in ["One", "Two"] {
@@ -113,6 +114,7 @@ on_every_backend! {
         txn.rollback().await.unwrap();
     }
 
+    #[on_every_backend]
     async fn the_last_changes_of_a_row_are_undone(t: Library) {
         let shelf = add_shelf(&t.db, "cellar").await;
         for room in ["attic", "hall"] {
@@ -133,6 +135,7 @@ on_every_backend! {
         assert_eq!(t.count("archive_shelf").await, 0);
     }
 
+    #[on_every_backend]
     async fn a_refusal_names_the_event_to_include(t: Library) {
         let shelf = add_shelf(&t.db, "cellar").await;
         for room in ["attic", "hall"] {
@@ -156,6 +159,7 @@ on_every_backend! {
         assert_eq!(shelf::Entity::find().all(&t.db).await.unwrap(), [shelf]);
     }
 
+    #[on_every_backend]
     async fn many_rows_take_few_statements(t: Library) {
         add_shelf(&t.db, "cellar").await;
         let before = rows(&t).await.unwrap();
@@ -189,6 +193,7 @@ on_every_backend! {
         assert_eq!(rows(&t).await.unwrap(), before);
     }
 
+    #[on_every_backend]
     async fn a_tree_is_undone_from_its_leaves(t: Library) {
         let section = |id: i32, parent_id: Option<i32>| section::ActiveModel { id: Set(id), parent_id: Set(parent_id) };
         let empty = rows(&t).await.unwrap();
@@ -204,6 +209,7 @@ on_every_backend! {
         assert_eq!(rows(&t).await.unwrap(), whole);
     }
 
+    #[on_every_backend]
     async fn a_document_comes_back_with_every_digit(t: Library) {
         let shelf = add_shelf(&t.db, "cellar").await;
         let book = add_book(&t.db, shelf.id, "Sums").await;
@@ -222,6 +228,7 @@ on_every_backend! {
         assert_eq!(text, "{\"sum\":123456789012345678901234567890.10}");
     }
 
+    #[on_every_backend]
     async fn a_key_that_was_passed_on_is_undone(t: Library) {
         let (cellar, _) = fill(&t).await;
         let before = rows(&t).await.unwrap();
@@ -236,6 +243,7 @@ on_every_backend! {
         assert_eq!(rows(&t).await.unwrap(), before);
     }
 
+    #[on_every_backend]
     async fn a_row_goes_back_to_the_key_that_it_had(t: Library) {
         let cellar = add_shelf(&t.db, "cellar").await;
         let before = rows(&t).await.unwrap();
@@ -261,6 +269,7 @@ on_every_backend! {
         assert!(reason.ends_with(&format!("{event}; include that event in the undo")), "{reason}");
     }
 
+    #[on_every_backend]
     async fn generated_columns_are_left_to_the_database(t: Library) {
         let new = bale::ActiveModel { id: Set(1), weight: Set(3), ..Default::default() };
         let bale = new.insert(&t.db).await.unwrap();
@@ -274,6 +283,7 @@ on_every_backend! {
         assert_eq!(bale::Entity::find().all(&t.db).await.unwrap(), std::slice::from_ref(&bale));
     }
 
+    #[on_every_backend]
     async fn a_row_that_somebody_else_has_changed_is_left_alone(t: Library) {
         let (cellar, attic) = fill(&t).await;
         in_request("one", async {
@@ -310,6 +320,7 @@ on_every_backend! {
         assert!(reason.contains("between this event and the next one in the list"), "{reason}");
     }
 
+    #[on_every_backend]
     async fn what_events_do_not_tell_is_not_made_up(t: Library) {
         let ada = in_request("new", add_author(&t, "Ada")).await;
         in_request("email", async {
@@ -333,6 +344,7 @@ on_every_backend! {
         assert!(reason.contains("before_and_after") && !reason.contains("open"), "{reason}");
     }
 
+    #[on_every_backend]
     async fn what_others_have_added_does_not_go_with_a_row(t: Library) {
         let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
         let changes = of_request(&t, "one").await;
@@ -348,6 +360,7 @@ on_every_backend! {
         assert_eq!(t.count("archive_shelf").await, 0);
     }
 
+    #[on_every_backend]
     async fn in_a_transaction_it_shares_its_fate_and_a_refusal_costs_nothing_else(t: Library) {
         let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
         let changes = of_request(&t, "one").await;
@@ -368,6 +381,7 @@ on_every_backend! {
         assert_eq!(rooms, ["hall"]);
     }
 
+    #[on_every_backend]
     async fn what_the_database_refuses_leaves_nothing(t: Library) {
         t.execute("CREATE UNIQUE INDEX one_room ON archive_shelf (room)").await;
         let (one, two) = (add_shelf(&t.db, "one").await, add_shelf(&t.db, "two").await);
@@ -383,6 +397,7 @@ on_every_backend! {
         assert_eq!(outbox::Entity::find().all(&t.db).await.unwrap(), []);
     }
 
+    #[on_every_backend]
     async fn a_row_that_somebody_is_changing_is_waited_for(t: Library) {
         if t.backend == Backend::Sqlite {
             return; // It has one writer at a time anyway.
@@ -400,9 +415,8 @@ on_every_backend! {
         let room = shelf::Entity::find().one(&t.db).await.unwrap().unwrap().room;
         assert_eq!(room, "attic");
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_change_lost_in_a_restore_is_not_undone_on_a_later_row(t: Library) {
         let ada = in_request("lost", add_author(&t, "Ada")).await;
         let lost = of_request(&t, "lost").await;
@@ -415,4 +429,3 @@ on_every_backend! {
         let reason = refused(&t, &lost).await;
         assert!(reason.contains("the row was changed again by event"), "{reason}");
     }
-}

@@ -128,7 +128,7 @@ async fn remove_field(t: &TestDb, table: &str, field: &str) {
     .await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn undoing_a_delete_keeps_json_null_and_sql_null_apart(t: Samples) {
         let docs = [Some(Json::Null), None, Some(json!("null")), Some(json!({"a": null}))];
         for (id, doc) in (1..).zip(docs.clone()) {
@@ -141,6 +141,7 @@ on_every_backend! {
         assert_eq!(t.count("cases_sample WHERE doc IS NULL").await, 1);
     }
 
+    #[on_every_backend]
     async fn undoing_an_update_keeps_json_null_and_sql_null_apart(t: Samples) {
         // The images of the first two updates show no difference.
         let docs = [Some(Json::Null), None, Some(Json::Null), Some(json!([1]))];
@@ -156,6 +157,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn nanoseconds_are_restored(t: Samples) {
         let seen = |nanos| sample::ActiveModel { seen_at: Set(Some(time_with(nanos))), ..row(1) };
         let first = seen(789).insert(&t.db).await.unwrap();
@@ -172,6 +174,7 @@ on_every_backend! {
         assert_eq!(samples(&t).await, [first]);
     }
 
+    #[on_every_backend]
     async fn events_without_exact_values_stay_usable(t: Samples) {
         let new = |id| sample::ActiveModel {
             seen_at: Set(Some(time_with(789))),
@@ -196,6 +199,7 @@ on_every_backend! {
         assert_eq!(samples(&t).await, [sample::Model { doc: None, seen_at, ..deleted }]);
     }
 
+    #[on_every_backend]
     async fn undo_refuses_an_enum_variant_that_the_entity_no_longer_has(t: Samples) {
         // The database still accepts the variant.
         match t.backend {
@@ -225,6 +229,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn undo_refuses_null_for_a_field_that_is_no_longer_optional(t: Outboxes) {
         t.execute("CREATE TABLE cases_item (id INT PRIMARY KEY, pos INT, note TEXT)").await;
         let deleted = add_item(&t.db, 1, 7).await;
@@ -234,6 +239,7 @@ on_every_backend! {
         assert_eq!(t.count("cases_item").await, 0);
     }
 
+    #[on_every_backend]
     async fn floats_are_compared_by_value(t: Samples) {
         for (id, ratio) in (1..).zip([3e10_f32, 1e-7, 0.1, 1e6, 1e21, -2.5e-20]) {
             let new = sample::ActiveModel { ratio: Set(Some(ratio)), ..row(id) };
@@ -252,6 +258,7 @@ on_every_backend! {
         assert_eq!(samples(&t).await, []);
     }
 
+    #[on_every_backend]
     async fn decimals_are_compared_by_value_after_the_column_was_widened(t: Samples) {
         let mut t = t;
         let priced = |price: &str| sample::ActiveModel { price: Set(Some(price.parse().unwrap())), ..row(1) };
@@ -279,6 +286,7 @@ on_every_backend! {
         assert_eq!(samples(&t).await, []);
     }
 
+    #[on_every_backend]
     async fn undo_omits_a_nullable_column_that_was_added_later(t: Samples) {
         let deleted = with_doc(1, Some(json!([1]))).insert(&t.db).await.unwrap();
         let updated = with_doc(2, Some(json!([2]))).insert(&t.db).await.unwrap();
@@ -294,6 +302,7 @@ on_every_backend! {
         assert_eq!(samples(&t).await, [deleted, sample::Model { body, ..updated }]);
     }
 
+    #[on_every_backend]
     async fn undo_restores_rows_deleted_before_and_after_a_column_was_added(t: Samples) {
         let old = row(1).insert(&t.db).await.unwrap();
         delete_all(&t, "one").await;
@@ -304,6 +313,7 @@ on_every_backend! {
         assert_eq!(samples(&t).await, [old, new]);
     }
 
+    #[on_every_backend]
     async fn undo_refuses_a_required_column_that_was_added_later(t: Items) {
         let deleted = add_item(&t.db, 1, 7).await;
         in_request("one", deleted.delete(&t.db)).await.unwrap();
@@ -313,6 +323,7 @@ on_every_backend! {
         assert_eq!(t.count("cases_item").await, 0);
     }
 
+    #[on_every_backend]
     async fn undo_restores_more_data_than_fits_in_one_packet(t: Samples) {
         // 20 MB in total. MariaDB's default `max_allowed_packet` is 16 MiB.
         let body = if t.backend == Backend::Sqlite { "hex(zeroblob(20000))" } else { "REPEAT('0', 40000)" };
@@ -322,9 +333,8 @@ on_every_backend! {
         undo_request(&t.db, "one").await;
         assert_eq!(t.count(&format!("cases_sample WHERE body = {body}")).await, 500);
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_later_change_of_an_added_column_blocks_an_undo(t: Items) {
         in_request("one", add_item(&t.db, 1, 1)).await;
         replace_in_payloads(&t, "hare_outbox", r#","note":"private""#, "").await;
@@ -333,4 +343,3 @@ on_every_backend! {
         let reason = refused_undo(&t, &changes_of(&t.db, "one").await).await;
         assert!(reason.contains("changed again by event"), "{reason}");
     }
-}

@@ -34,7 +34,7 @@ fn numbers(counts: &Counts) -> [u64; 4] {
     ]
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_status_counts_each_state_by_topic(t: TestDb) {
         let admin = OutboxAdmin::new(t.db.clone());
         assert_eq!(admin.status().await.unwrap(), Default::default());
@@ -63,6 +63,7 @@ on_every_backend! {
         assert_eq!(numbers(&own.total), [1, 0, 0, 1]);
     }
 
+    #[on_every_backend]
     async fn an_event_is_shown_with_what_it_waits_for(t: TestDb) {
         let keys = ["dead", "dead", "later", "later", "", "", "", "skipped", "skipped"];
         let all @ [dead, behind, later, after, held, free, done, skipped, on] = write_keys(&t, keys).await;
@@ -94,6 +95,7 @@ on_every_backend! {
         assert_eq!(admin.show(sea_orm::prelude::Uuid::now_v7()).await.unwrap(), None);
     }
 
+    #[on_every_backend]
     async fn a_tail_tells_the_last_events_and_then_each_new_one_once(t: TestDb) {
         let admin = OutboxAdmin::new(t.db.clone());
         let mut from_nothing = admin.tail(10);
@@ -119,6 +121,7 @@ on_every_backend! {
         assert!(matches!(admin.tail(10_001).next().await, Err(Error::Config(_))));
     }
 
+    #[on_every_backend]
     async fn a_tail_may_be_of_some_topics(t: TestDb) {
         let mut of_some = Vec::new();
         let admin = OutboxAdmin::new(t.db.clone()).topics(["exact", "begins.*"]);
@@ -136,6 +139,7 @@ on_every_backend! {
         assert_eq!(told(&tail.next().await.unwrap()), [new]);
     }
 
+    #[on_every_backend]
     async fn an_outbox_of_ones_own_is_named_by_its_table(t: TestDb) {
         t.create_outboxes().await;
         let admin = || OutboxAdmin::new(t.db.clone()).table("tenants_outbox");
@@ -164,6 +168,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_check_names_what_the_table_lacks(t: TestDb) {
         let missing = checked(&t, "no_such_outbox").await;
         assert!(missing.problems()[0].starts_with("the outbox table `no_such_outbox` is missing: run"), "{missing}");
@@ -180,9 +185,8 @@ on_every_backend! {
         assert_eq!((report.problems().len(), report.warnings().len()), (1, 2), "{report}");
         assert!(report.warnings()[1].contains("no unique key that includes `idempotency_key`"), "{report}");
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_tail_misses_no_event_whose_commit_was_overtaken(t: TestDb) {
         let admin = OutboxAdmin::new(t.db.clone());
         let (mut early, mut late) = (admin.tail(0), admin.tail(10));
@@ -201,9 +205,8 @@ on_backends! { [postgres, mariadb, mysql]
             assert!(tail.next().await.unwrap().is_empty());
         }
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_table_may_be_in_a_schema_of_its_own(t: TestDb) {
         t.execute("CREATE SCHEMA accounts").await;
         t.execute("ALTER TABLE hare_outbox SET SCHEMA accounts").await;
@@ -213,7 +216,6 @@ on_backends! { [postgres]
         assert!(report.problems().is_empty() && report.warnings().is_empty(), "{report}");
         assert!(OutboxAdmin::new(t.db.clone()).status().await.is_err());
     }
-}
 
 /// Inserts `events` new events with consecutive sequences from `first`, and returns the sequences.
 async fn insert_from(t: &TestDb, first: i64, events: i64) -> Vec<i64> {
@@ -247,7 +249,7 @@ async fn drain(tail: &mut hare_seaorm::admin::Tail<'_>) -> Vec<i64> {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_tail_returns_new_events_that_reuse_sequences(t: TestDb) {
         insert_from(&t, 1, 2000).await;
         t.execute(&format!("UPDATE hare_outbox SET created_at = {}", at(&t, -60.0))).await;
@@ -263,6 +265,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_tail_repeats_nothing_after_events_are_deleted_or_reloaded(t: TestDb) {
         insert_from(&t, 1, 300).await;
         let admin = OutboxAdmin::new(t.db.clone());
@@ -281,4 +284,3 @@ on_every_backend! {
         let new = insert_from(&t, 301, 1).await;
         assert_eq!(drain(&mut tail).await, new);
     }
-}

@@ -62,7 +62,7 @@ fn register_wrappers() {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_type_that_nobody_registered_is_refused(t: Shop) {
         let error = new().insert(&Stranger(t.db.clone())).await.unwrap_err();
         let found = Error::find(&error);
@@ -82,6 +82,7 @@ on_every_backend! {
         assert_eq!(statements.take(), Vec::<String>::new());
     }
 
+    #[on_every_backend]
     async fn a_capturing_pool_is_asked_watched_and_closed_as_seaorms(t: Shop) {
         let mut db = Connection::new(t.another_pool(1).await);
         db.ping().await.unwrap();
@@ -96,6 +97,7 @@ on_every_backend! {
         db.ping().await.unwrap_err();
     }
 
+    #[on_every_backend]
     async fn a_registered_type_is_what_it_was_said_to_be(t: Shop) {
         register_wrappers();
         new().insert(&KnownPool(t.db.clone())).await.unwrap();
@@ -105,6 +107,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await.len(), 2);
     }
 
+    #[on_every_backend]
     async fn executors_are_looked_into(t: Shop) {
         new().insert(&DatabaseExecutor::from(&t.db)).await.unwrap();
         let txn = t.db.begin().await.unwrap();
@@ -115,6 +118,7 @@ on_every_backend! {
         assert!(matches!(Error::find(&error), Some(Error::Unsupported { .. })), "a pool behind an executor is a pool");
     }
 
+    #[on_every_backend]
     async fn closures_of_transactions_take_captured_writes(t: Shop) {
         let done = t.db.transaction::<_, _, DbErr>(|txn| Box::pin(async move { new().insert(txn).await }));
         done.await.unwrap();
@@ -130,7 +134,6 @@ on_every_backend! {
         ours.commit().await.unwrap();
         assert_eq!(t.take_events().await.len(), 2);
     }
-}
 
 // SeaORM's mock keeps exactly the statements it would have without capture.
 #[tokio::test]

@@ -7,7 +7,7 @@ use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DbErr, EntityTrait, Set, SqlErr, TransactionTrait, Unchanged,
 };
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_conflict_in_the_outbox_is_not_taken_for_one_of_the_users(t: Shop) {
         // The next event meets an existing sequence.
         t.execute("CREATE UNIQUE INDEX one_topic ON hare_outbox (topic)").await;
@@ -30,6 +30,7 @@ on_every_backend! {
         assert!(matches!(error, Error::Integrity { source: Some(_), .. }) && !error.is_retryable(), "{error:?}");
     }
 
+    #[on_every_backend]
     async fn a_conflict_of_the_users_is_not_taken_for_one_in_the_outbox(t: Shop) {
         t.execute(if t.is(sea_orm::DbBackend::MySql) { "CREATE UNIQUE INDEX one_name ON widget (name(50))" } else { "CREATE UNIQUE INDEX one_name ON widget (name)" }).await;
         let new = || widget::after::ActiveModel { name: Set("nut".to_owned()), ..Default::default() };
@@ -46,9 +47,8 @@ on_every_backend! {
         txn.commit().await.unwrap();
         assert_eq!(t.events().await.len(), 2);
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_deadlock_says_that_the_transaction_is_gone_and_forbids_the_commit(t: Shop) {
         let new = |name: &str| widget::both::ActiveModel { name: Set(name.to_owned()), ..Default::default() };
         let (a, b) = (new("a").insert(&t.db).await.unwrap(), new("b").insert(&t.db).await.unwrap());
@@ -83,4 +83,3 @@ on_backends! { [mariadb, mysql]
         assert_eq!(t.count("plain").await, 5);
         assert_eq!(widget::both::Entity::find_by_id(a.id).one(&t.db).await.unwrap().unwrap().size, 2);
     }
-}

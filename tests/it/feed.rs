@@ -102,7 +102,7 @@ fn with_many_gaps() -> Vec<i64> {
     (3..=3001).step_by(2).collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_signal_brings_new_events_to_each_matching_listener(t: Shop) {
         write(&t, "mail.before", None).await;
         let wakeup = Arc::new(InProcessWakeup::new());
@@ -129,6 +129,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox WHERE published_at IS NULL AND lease_token IS NULL").await, 4);
     }
 
+    #[on_every_backend]
     async fn rollbacks_cause_no_notice(t: TestDb) {
         let mut listener = listen(&polling(&t)).await;
         let start = listener.start_position().to_owned();
@@ -143,6 +144,7 @@ on_every_backend! {
         expect(&mut resumed, &[1_000_000]).await;
     }
 
+    #[on_every_backend]
     async fn a_listener_resumes_after_any_event(t: TestDb) {
         let mut listener = listen(&polling(&t)).await;
         let first = write(&t, "a", None).await;
@@ -158,6 +160,7 @@ on_every_backend! {
         expect(&mut resume(&t, &position).await, &[second, third]).await;
     }
 
+    #[on_every_backend]
     async fn an_unusable_position_causes_a_notice(t: TestDb) {
         let mut listener = listen(&polling(&t)).await;
         let first = write(&t, "a", None).await;
@@ -173,6 +176,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn only_the_deletion_of_needed_events_causes_a_notice(t: TestDb) {
         let admin = OutboxAdmin::new(t.db.clone());
         let published = format!("published_at = {}", at(&t, -60.0));
@@ -193,6 +197,7 @@ on_every_backend! {
         expect(&mut builder.start().await.unwrap(), &[second]).await;
     }
 
+    #[on_every_backend]
     async fn a_resume_covers_sequences_that_are_far_apart(t: TestDb) {
         let mut listener = listen(&polling(&t)).await;
         let start = listener.start_position().to_owned();
@@ -202,6 +207,7 @@ on_every_backend! {
         expect(&mut resume(&t, &start).await, &sequences).await;
     }
 
+    #[on_every_backend]
     async fn deleting_the_newest_event_causes_no_notice(t: TestDb) {
         let mut listener = listen(&polling(&t)).await;
         for sequence in 1..=3 {
@@ -211,6 +217,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn reused_sequences_are_delivered_after_a_notice(t: TestDb) {
         let feed = on_demand(&t);
         let mut listener = listen(&feed).await;
@@ -225,9 +232,8 @@ on_every_backend! {
         expect(&mut listener, &[3]).await;
         expect(&mut resume(&t, &position).await, &[3]).await;
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_late_commit_reaches_live_and_resuming_listeners(t: TestDb) {
         let mut live = listen(&polling(&t)).await;
         let (slow, late) = write_uncommitted(&t).await;
@@ -244,6 +250,7 @@ on_backends! { [postgres, mariadb, mysql]
         }
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_late_commit_that_reuses_a_sequence_is_delivered_after_a_notice(t: TestDb) {
         let feed = on_demand(&t);
         let mut listener = listen(&feed).await;
@@ -262,6 +269,7 @@ on_backends! { [postgres, mariadb, mysql]
         expect(&mut listener, &[2]).await;
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_late_commit_outlasts_the_closing_of_other_gaps(t: TestDb) {
         let admin = OutboxAdmin::new(t.db.clone());
         let mut tail = admin.tail(0);
@@ -277,6 +285,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(tail.next().await.unwrap()[0].sequence, late);
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_transaction_that_is_older_than_the_feed_is_not_missed(t: TestDb) {
         let (slow, late) = write_uncommitted(&t).await;
         insert(&t, &t.db, &[2, 10_000]).await;
@@ -289,6 +298,7 @@ on_backends! { [postgres, mariadb, mysql]
         }
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn the_rollback_of_a_transaction_that_is_older_than_the_feed_causes_no_notice(t: TestDb) {
         let (slow, _) = write_uncommitted(&t).await;
         // Too many sequences for a checksum.
@@ -303,6 +313,7 @@ on_backends! { [postgres, mariadb, mysql]
         expect(&mut listener, &[2_000_001]).await;
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn an_untracked_gap_causes_a_notice_only_if_it_is_committed(t: TestDb) {
         let sequences = with_many_gaps();
         let gaps = Vec::from_iter(sequences.iter().map(|sequence| sequence - 1));
@@ -327,9 +338,8 @@ on_backends! { [postgres, mariadb, mysql]
             }
         }
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn an_undecodable_event_is_skipped_with_a_notice(t: TestDb) {
         let mut listener = listen(&polling(&t)).await;
         t.insert_event("hare_outbox", &[("created_at", "'infinity'".to_owned())]).await.unwrap();
@@ -337,9 +347,8 @@ on_backends! { [postgres]
         assert_eq!(next_notice(&mut listener).await, MissedReason::Undecodable);
         expect(&mut listener, &[next]).await;
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn a_slow_listener_gets_a_notice_and_continues(t: TestDb) {
         let feed = on_demand(&t).buffer(4);
         let mut slow = listen(&feed).await;
@@ -349,6 +358,7 @@ on_backends! { [sqlite]
         expect(&mut slow, &[5, 6]).await;
     }
 
+    #[on_backends(sqlite)]
     async fn one_query_serves_all_listeners_and_the_last_one_stops_the_task(t: TestDb) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -369,6 +379,7 @@ on_backends! { [sqlite]
         eventually(async || Arc::strong_count(&wakeup) == owners_without_task).await;
     }
 
+    #[on_backends(sqlite)]
     async fn a_listener_survives_database_errors(t: TestDb) {
         let feed = on_demand(&t);
         let mut listener = listen(&feed).await;
@@ -380,6 +391,7 @@ on_backends! { [sqlite]
         expect(&mut listener, &[missed]).await;
     }
 
+    #[on_backends(sqlite)]
     async fn a_custom_outbox_has_its_own_feed(t: Shop) {
         t.create_outboxes().await;
         let feed = LiveFeed::for_outbox::<billing::Entity>(t.db.clone()).poll_interval(Duration::from_millis(10));
@@ -390,6 +402,7 @@ on_backends! { [sqlite]
         assert_eq!(event.event().origin, "till");
     }
 
+    #[on_backends(sqlite)]
     async fn start_reports_all_invalid_options(t: TestDb) {
         let feed = LiveFeed::new(t.db.clone()).poll_interval(Duration::ZERO).buffer(0);
         let started = feed.listen().topics(["a*b"]).entity::<widget::billed::Entity>().start().await;
@@ -400,4 +413,3 @@ on_backends! { [sqlite]
             assert!(problem.contains(text), "{problem}");
         }
     }
-}

@@ -23,7 +23,7 @@ fn text(value: &str) -> String {
     format!("'{value}'")
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_cleaned_up_sequence_is_never_used_again(t: TestDb) {
         insert(&t, &[]).await.unwrap();
         insert(&t, &[]).await.unwrap();
@@ -33,6 +33,7 @@ on_every_backend! {
         assert!(t.outbox().await[0].sequence > last);
     }
 
+    #[on_every_backend]
     async fn an_id_is_unique(t: TestDb) {
         let id = if t.backend == Backend::Postgres {
             text("0190163d-8694-739b-aea5-966c26f8ad91")
@@ -43,6 +44,7 @@ on_every_backend! {
         insert(&t, &[("id", id)]).await.unwrap_err();
     }
 
+    #[on_every_backend]
     async fn topic_and_keys_hold_255_characters(t: TestDb) {
         let long = text(&"ä".repeat(255));
         insert(&t, &[("topic", long.clone()), ("ordering_key", long.clone()), ("idempotency_key", long.clone()), ("leased_by", long)])
@@ -51,6 +53,7 @@ on_every_backend! {
         assert_eq!(t.outbox().await[0].topic.chars().count(), 255);
     }
 
+    #[on_every_backend]
     async fn an_idempotency_key_is_unique_and_nulls_are_not(t: TestDb) {
         for _ in 0..3 {
             insert(&t, &[]).await.unwrap();
@@ -64,6 +67,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 7);
     }
 
+    #[on_every_backend]
     async fn relays_find_room_for_what_they_write(t: TestDb) {
         if t.backend == Backend::Postgres {
             let options = t.rows("SELECT reloptions FROM pg_class WHERE oid = 'hare_outbox'::regclass").await;
@@ -77,6 +81,7 @@ on_every_backend! {
         table.drop(&SchemaManager::new(&db)).await.unwrap();
     }
 
+    #[on_every_backend]
     async fn the_index_on_topics_can_go_and_come_back(t: Empty) {
         let db = one_connection(&t).await;
         let (table, manager) = (OutboxTable::new("own"), SchemaManager::new(&db));
@@ -94,6 +99,7 @@ on_every_backend! {
         assert!(!has_index().await);
     }
 
+    #[on_every_backend]
     async fn a_fresh_row_is_untouched(t: TestDb) {
         let before = chrono::Utc::now();
         insert(&t, &[]).await.unwrap();
@@ -105,6 +111,7 @@ on_every_backend! {
         assert_eq!((row.next_attempt_at, row.lease_until, row.published_at, row.dead_lettered_at), (None, None, None, None));
     }
 
+    #[on_every_backend]
     async fn the_indexes_are_there(t: TestDb) {
         let sql = match t.backend {
             Backend::Postgres => "SELECT indexname || ' ' || indexdef FROM pg_indexes WHERE tablename = 'hare_outbox'",
@@ -145,6 +152,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn times_compare_at_whole_seconds_and_between(t: TestDb) {
         let due = |seconds: &str| match t.backend {
             Backend::Postgres => format!("timestamptz '2026-12-01 00:00:00+00' + interval '{seconds} seconds'"),
@@ -161,6 +169,7 @@ on_every_backend! {
         assert_eq!(rows[1].next_attempt_at.unwrap().timestamp_subsec_millis(), 500);
     }
 
+    #[on_every_backend]
     async fn down_takes_the_table_away_and_up_brings_it_back(t: Empty) {
         Migrator::up(&t.db, None).await.unwrap();
         insert(&t, &[]).await.unwrap();
@@ -170,6 +179,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 0);
     }
 
+    #[on_every_backend]
     async fn a_table_with_events_gets_an_idempotency_key(t: Empty) {
         const LEGACY: &str = "legacy_outbox";
         let db = one_connection(&t).await;
@@ -225,6 +235,7 @@ on_every_backend! {
         table.add_idempotency_key(&manager).await.unwrap();
     }
 
+    #[on_every_backend]
     async fn a_table_with_events_gets_a_key_per_tenant(t: Empty) {
         let db = one_connection(&t).await;
         let manager = SchemaManager::new(&db);
@@ -244,6 +255,7 @@ on_every_backend! {
         t.insert_event("legacy_outbox", &event("acme")).await.unwrap_err();
     }
 
+    #[on_every_backend]
     async fn an_outbox_without_keys_has_the_column_and_no_unique_key(t: Empty) {
         let db = one_connection(&t).await;
         let manager = SchemaManager::new(&db);
@@ -253,6 +265,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn what_is_wrong_with_a_table_is_told_before_anything_is_done(t: Empty) {
         let db = one_connection(&t).await;
         let manager = SchemaManager::new(&db);
@@ -290,6 +303,7 @@ on_every_backend! {
         assert!(without.unwrap_err().to_string().contains("`conflict` must include `idempotency_key`"));
     }
 
+    #[on_every_backend]
     async fn tables_with_long_names_have_indexes_of_their_own(t: Empty) {
         let db = one_connection(&t).await;
         let manager = SchemaManager::new(&db);
@@ -310,6 +324,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_table_in_a_schema(t: Empty) {
         let db = one_connection(&t).await;
         let manager = SchemaManager::new(&db);
@@ -347,7 +362,6 @@ on_every_backend! {
         table.drop(&manager).await.unwrap();
         t.insert_event(&name, &[]).await.unwrap_err();
     }
-}
 
 #[test]
 fn every_migration_says_hare_in_its_name() {
@@ -356,7 +370,7 @@ fn every_migration_says_hare_in_its_name() {
     }
 }
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn nobody_waits_until_the_index_on_topics_is_gone(t: TestDb) {
         let name = "m20261222_000005_hare_drop_topic_index";
         let migration = migrations().into_iter().find(|migration| migration.name() == name).unwrap();
@@ -370,4 +384,3 @@ on_backends! { [postgres]
         early.commit().await.unwrap();
         within(going).await.unwrap().unwrap();
     }
-}

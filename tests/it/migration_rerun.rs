@@ -60,7 +60,7 @@ fn own() -> OutboxTable {
         .conflict(["tenant", "idempotency_key"])
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn every_migration_can_run_twice_in_both_directions(t: Empty) {
         let db = t.another_pool(1).await;
         let manager = SchemaManager::new(&db);
@@ -81,6 +81,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn unrecorded_migrations_are_rerun_and_keep_the_events(t: TestDb) {
         t.insert_event("hare_outbox", &[]).await.unwrap();
         let expected = schema(&t).await;
@@ -90,6 +91,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 1);
     }
 
+    #[on_every_backend]
     async fn create_adds_the_missing_indexes(t: Empty) {
         let db = t.another_pool(1).await;
         let manager = SchemaManager::new(&db);
@@ -106,6 +108,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn the_tables_of_subscriptions_are_completed_from_any_point(t: Empty) {
         let db = t.another_pool(1).await;
         let manager = SchemaManager::new(&db);
@@ -123,6 +126,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_migration_of_several_steps_can_be_rerun_from_the_start(t: Empty) {
         let db = t.another_pool(1).await;
         let manager = SchemaManager::new(&db);
@@ -153,6 +157,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn the_idempotency_key_is_added_and_dropped_from_any_point(t: Empty) {
         let db = t.another_pool(1).await;
         let manager = SchemaManager::new(&db);
@@ -176,6 +181,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn another_table_or_key_of_the_same_name_is_refused(t: Empty) {
         let db = t.another_pool(1).await;
         let manager = SchemaManager::new(&db);
@@ -190,10 +196,9 @@ on_every_backend! {
         }
         OutboxTable::new("missing").index_previous(&manager).await.unwrap_err();
     }
-}
 
-on_backends! { [postgres, sqlite]
     // Index names are unique per schema, so `IF NOT EXISTS` would leave the new table without any.
+    #[on_backends(postgres, sqlite)]
     async fn the_indexes_of_a_renamed_table_do_not_count(t: Empty) {
         let db = t.another_pool(1).await;
         let manager = SchemaManager::new(&db);
@@ -202,9 +207,8 @@ on_backends! { [postgres, sqlite]
         let error = own().create(&manager).await.unwrap_err().to_string();
         assert!(error.contains("own_id"), "{error}");
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn an_invalid_index_does_not_count_as_existing(t: Empty) {
         let manager = SchemaManager::new(&t.db);
         own().create(&manager).await.unwrap();
@@ -230,6 +234,7 @@ on_backends! { [postgres]
         assert!(!manager.has_index("own", "own_topic").await.unwrap());
     }
 
+    #[on_backends(postgres)]
     async fn a_rerun_leaves_a_table_later_in_the_search_path_alone(t: Empty) {
         own().create(&SchemaManager::new(&t.db)).await.unwrap();
         let public = schema(&t).await;
@@ -245,4 +250,3 @@ on_backends! { [postgres]
         }
         assert_eq!(schema(&t).await, public);
     }
-}

@@ -99,7 +99,7 @@ async fn dead(t: &TestDb, topic: &str) -> i64 {
     sequence
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn status_counts_for_people_and_for_programs(t: TestDb) {
         write(&t, "a", None).await;
         write(&t, "b", None).await;
@@ -120,6 +120,7 @@ on_every_backend! {
         assert_eq!(objects, [line(json!("b")), line(Json::Null)]);
     }
 
+    #[on_every_backend]
     async fn the_history_table_is_shown_as_an_audit_log(t: TestDb) {
         for migration in hare_seaorm_migration::history_migrations() {
             migration.up(&SchemaManager::new(&t.db)).await.unwrap();
@@ -152,6 +153,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn status_counts_scheduled_and_retrying_events_separately(t: TestDb) {
         for (sequence, attempts) in write_keys(&t, [""; 3]).await.into_iter().zip([0, 1, 1]) {
             set(&t, sequence, &format!("attempts = {attempts}, next_attempt_at = {}", at(&t, 3600.0))).await;
@@ -163,6 +165,7 @@ on_every_backend! {
         assert_eq!(objects(&t.url, &["status"]).await[0]["waiting"], 3);
     }
 
+    #[on_every_backend]
     async fn every_command_warns_about_an_unknown_topic(t: TestDb) {
         let delivered = write(&t, "mail.sent", None).await;
         set(&t, delivered, &format!("published_at = {}", at(&t, 0.0))).await;
@@ -187,6 +190,7 @@ on_every_backend! {
         assert_eq!(objects(&t.url, &["paused"]).await[0]["topic"], "Mail.*", "it is paused all the same");
     }
 
+    #[on_every_backend]
     async fn a_pause_says_when_it_ends(t: TestDb) {
         write(&t, "mail.sent", None).await;
         let (_, output, errors) = run(&t.url, &["pause", "mail.sent", "--for", "2h"]).await;
@@ -209,6 +213,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn the_dashboard_is_served_to_this_machine(t: TestDb) {
         write(&t, "mail.sent", None).await;
         let mut served = program(&t.url, &["serve", "--listen", "127.0.0.1:0"]).stderr(Stdio::piped()).spawn().unwrap();
@@ -224,6 +229,7 @@ on_every_backend! {
         served.kill().await.unwrap();
     }
 
+    #[on_every_backend]
     async fn tail_follows_until_it_is_stopped(t: TestDb) {
         let [_, last] = write_keys(&t, ["", "key"]).await;
         let mut program = program(&t.url, &["tail", "--lines", "1", "--json"]).stdout(Stdio::piped()).spawn().unwrap();
@@ -241,6 +247,7 @@ on_every_backend! {
         assert!(output.lines().count() == 2 && output.contains("[key]") && !output.contains("body"), "{output}");
     }
 
+    #[on_every_backend]
     async fn show_says_why_an_event_does_not_go_out(t: TestDb) {
         let [first, _] = write_keys(&t, ["key", "key"]).await;
         set(&t, first, &format!("dead_lettered_at = {}, last_error = 'refused'", at(&t, 0.0))).await;
@@ -267,6 +274,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn show_has_each_attempt_that_failed(t: TestDb) {
         write(&t, "mail.sent", None).await;
         let receiver = MemoryDelivery::new();
@@ -281,6 +289,7 @@ on_every_backend! {
         assert!(output.contains("Failed attempt:   #1 at 2") && output.contains(&format!(" on relay mailer: {error}\n")), "{output}");
     }
 
+    #[on_every_backend]
     async fn a_topic_is_paused_and_resumed(t: TestDb) {
         write(&t, "mail.sent", None).await;
         let pause = ["pause", "mail.*", "--reason", "no\nreceiver", "--for", "2h", "--operator", "ada"];
@@ -301,6 +310,7 @@ on_every_backend! {
         assert!(code == 1 && errors.contains("no pause found for `mail.*`"), "{errors}");
     }
 
+    #[on_every_backend]
     async fn a_replay_delivers_to_a_broker_by_its_url(t: TestDb) {
         let keys = write_keys(&t, ["a", "b", "a"]).await;
         write(&t, "shop.mail", None).await;
@@ -338,6 +348,7 @@ on_every_backend! {
         assert!(code == 2 && error.contains("must start with amqp://") && !error.contains("s3cret"), "{error}");
     }
 
+    #[on_every_backend]
     async fn dead_letters_are_listed_shown_retried_and_deleted(t: TestDb) {
         let mut letters = Vec::new();
         for topic in ["a", "a", "b", "c", "c"] {
@@ -369,6 +380,7 @@ on_every_backend! {
         assert_eq!(sequences(&t.outbox().await), [letters[0], letters[2]]);
     }
 
+    #[on_every_backend]
     async fn a_dead_letter_that_is_named_twice_counts_once(t: TestDb) {
         for (command, done) in [("retry", json!({"retried": 1})), ("delete", json!({"deleted": 1}))] {
             dead(&t, "a").await;
@@ -380,6 +392,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn cleanup_deletes_only_when_someone_agrees(t: TestDb) {
         let [old, recent] = write_keys(&t, [""; 2]).await;
         set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
@@ -397,6 +410,7 @@ on_every_backend! {
         assert_eq!(sequences(&t.outbox().await), [recent]);
     }
 
+    #[on_every_backend]
     async fn at_a_terminal_a_cleanup_asks_first_and_shows_how_far_it_is(t: TestDb) {
         let [old] = write_keys(&t, [""]).await;
         set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
@@ -413,6 +427,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 0);
     }
 
+    #[on_every_backend]
     async fn a_delete_asks_again_if_dead_letters_appear_while_it_waits(t: TestDb) {
         dead(&t, "a").await;
         let mut terminal = start_at_a_terminal(&t.url, &["dead", "delete", "--all"]);
@@ -430,11 +445,13 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 3);
     }
 
+    #[on_every_backend]
     async fn a_suggested_command_quotes_its_topic_for_the_shell(t: TestDb) {
         let (_, output, _) = run(&t.url, &["pause", "--", "-it's"]).await;
         assert!(output.contains(r"`hare-outbox resume -- '-it'\''s'`"), "{output}");
     }
 
+    #[on_every_backend]
     async fn check_ends_with_1_if_something_is_missing(t: TestDb) {
         t.create_outboxes().await;
         for table in ["hare_outbox", "audit_outbox"] {
@@ -450,9 +467,8 @@ on_every_backend! {
         assert_eq!((code, output.as_str()), (2, ""));
         assert!(errors.contains("the outbox table `nowhere` is missing") && errors.contains("--table"), "{errors}");
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_retry_wakes_relays_that_listen(t: TestDb) {
         dead(&t, "a").await;
         let delivery = MemoryDelivery::new();
@@ -467,7 +483,6 @@ on_backends! { [postgres]
         within(delivery.wait_for(2)).await;
         within(handle.stop()).await;
     }
-}
 
 #[tokio::test]
 async fn no_password_is_ever_shown() {
@@ -522,7 +537,7 @@ async fn what_is_missing_is_said() {
     }
 }
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn no_command_shows_a_password_in_the_error_of_a_delivery(t: TestDb) {
         write_keys(&t, ["a", "a"]).await;
         let receiver = MemoryDelivery::new();
@@ -538,7 +553,6 @@ on_backends! { [sqlite]
             assert!(output.contains("@broker") && !output.contains("s3cret"), "{command:?}: {output}{errors}");
         }
     }
-}
 
 #[tokio::test]
 async fn a_password_with_a_space_is_not_shown() {
@@ -569,7 +583,7 @@ async fn the_last_character_of_a_password_is_hidden_too() {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn every_command_fails_for_a_table_that_does_not_exist(t: TestDb) {
         const ID: &str = "0190163d-8694-739b-aea5-966c26f8ad91";
         for command in [
@@ -593,9 +607,8 @@ on_every_backend! {
         }
         assert_eq!(t.count("hare_operation").await, 0);
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_cached_sequence_fails_the_check_and_hides_no_other_error(t: TestDb) {
         t.execute("ALTER TABLE hare_outbox ALTER sequence SET CACHE 100").await;
         let (code, output, _) = run(&t.url, &["check"]).await;
@@ -604,7 +617,6 @@ on_backends! { [postgres]
         let (code, _, errors) = run(&t.url, &["pause", "a"]).await;
         assert!(code == 2 && errors.contains("refused") && !errors.contains("CACHE"), "{errors}");
     }
-}
 
 #[tokio::test]
 async fn a_database_password_that_needs_encoding_gets_a_hint() {
@@ -632,7 +644,7 @@ async fn a_database_password_that_needs_encoding_gets_a_hint() {
     }
 }
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn a_broker_password_that_needs_encoding_gets_a_hint(t: TestDb) {
         for scheme in ["amqp", "nats", "redis"] {
             for character in ['#', '/', '?'] {
@@ -644,6 +656,7 @@ on_backends! { [sqlite]
         }
     }
 
+    #[on_backends(sqlite)]
     async fn a_replay_reports_its_first_failure_while_it_retries(t: TestDb) {
         let sequence = write(&t, "mail.sent", None).await;
         set(&t, sequence, &format!("published_at = {}", at(&t, 0.0))).await;
@@ -672,6 +685,7 @@ on_backends! { [sqlite]
         assert!(within(replay.wait_with_output()).await.unwrap().stdout.is_empty());
     }
 
+    #[on_backends(sqlite)]
     async fn a_closed_output_pipe_does_not_change_the_exit_status(t: TestDb) {
         const UNKNOWN: &str = "0190163d-8694-739b-aea5-966c26f8ad91";
         dead(&t, "a").await;
@@ -690,4 +704,3 @@ on_backends! { [sqlite]
         }
         assert_eq!(t.count("hare_outbox").await, 0);
     }
-}

@@ -99,7 +99,7 @@ async fn unchanged<C: ConnectionTrait>(
 
 work!(careful, name = "Careful", extend = super::unchanged);
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_extension_leaves_the_savepoint_of_the_inbox_in_place(t: OneConnection) {
         for migration in hare_seaorm_migration::inbox_migrations() {
             migration.up(&sea_orm_migration::SchemaManager::new(&t.db)).await.unwrap();
@@ -115,6 +115,7 @@ on_every_backend! {
         assert_eq!((t.count("hare_inbox").await, t.count("work").await), (0, 0));
     }
 
+    #[on_every_backend]
     async fn commit_fails_and_later_statements_are_not_kept(t: OneConnection) {
         let txn = begin(&t.db).await.unwrap();
         write(&txn, 1).await.unwrap();
@@ -128,6 +129,7 @@ on_every_backend! {
         assert_nothing_is_left(&t).await;
     }
 
+    #[on_every_backend]
     async fn a_closure_that_ignores_the_error_does_not_succeed(t: OneConnection) {
         let db = Connection::new(t.db.clone());
         let outcome = db.transaction::<_, (), DbErr>(|txn| Box::pin(async move {
@@ -140,6 +142,7 @@ on_every_backend! {
         assert_nothing_is_left(&t).await;
     }
 
+    #[on_every_backend]
     async fn a_failure_on_the_seaorm_transaction_inside_is_noticed(t: OneConnection) {
         let txn = begin(&t.db).await.unwrap();
         let inside: &DatabaseTransaction = &txn;
@@ -149,6 +152,7 @@ on_every_backend! {
         assert_nothing_is_left(&t).await;
     }
 
+    #[on_every_backend]
     async fn a_nested_commit_fails_too(t: OneConnection) {
         let outer = begin(&t.db).await.unwrap();
         let nested = outer.begin().await.unwrap();
@@ -160,6 +164,7 @@ on_every_backend! {
         assert_nothing_is_left(&t).await;
     }
 
+    #[on_every_backend]
     async fn a_failure_that_leaves_the_transaction_open_does_not_prevent_the_commit(t: OneConnection) {
         let txn = begin(&t.db).await.unwrap();
         let inside: &DatabaseTransaction = &txn;
@@ -173,18 +178,19 @@ on_every_backend! {
         assert_eq!(t.count("work").await, 2);
     }
 
+    #[on_every_backend]
     async fn a_sink_that_ignores_the_error_fails_the_write(t: OneConnection) {
         sunk::ActiveModel { id: Set(1) }.insert(&t.db).await.unwrap_err();
         assert_nothing_is_left(&t).await;
     }
 
+    #[on_every_backend]
     async fn an_extension_that_ignores_the_error_leaves_no_event(t: OneConnection) {
         extended::ActiveModel { id: Set(1) }.insert(&t.db).await.unwrap_err();
         assert_nothing_is_left(&t).await;
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn an_ignored_deadlock_fails_the_commit(t: TestDb) {
         t.execute("CREATE TABLE work (id INT PRIMARY KEY)").await;
         for bypasses in [false, true] {
@@ -208,9 +214,8 @@ on_backends! { [mariadb, mysql]
             assert_eq!(t.count("work").await, 0);
         }
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn a_trigger_that_rolls_a_captured_write_back_leaves_the_connection_usable(t: Shop) {
         t.execute("CREATE TRIGGER refuse BEFORE INSERT ON widget WHEN NEW.name = 'bad' BEGIN SELECT RAISE(ROLLBACK, 'no'); END").await;
         let db = t.another_pool(1).await;
@@ -223,4 +228,3 @@ on_backends! { [sqlite]
         new("good").insert(&db).await.unwrap();
         assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (1, 1));
     }
-}

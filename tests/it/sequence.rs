@@ -45,7 +45,7 @@ async fn insert(db: &DatabaseConnection) -> i64 {
         .sequence
 }
 
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn a_cached_sequence_is_a_problem_and_the_suggested_sql_restores_the_order(t: Shop) {
         t.execute("ALTER TABLE hare_outbox ALTER sequence SET CACHE 100").await;
         let (a, b) = (t.another_pool(1).await, t.another_pool(1).await);
@@ -62,6 +62,7 @@ on_backends! { [postgres, postgres18]
         assert!(after.is_sorted(), "open connections discard their cached values: {after:?}");
     }
 
+    #[on_backends(postgres, postgres18)]
     async fn a_sequence_behind_its_table_is_a_problem(t: TestDb) {
         let mut last = 5000;
         set(&t, write(&t, "a", None).await, "sequence = 5000").await;
@@ -84,9 +85,8 @@ on_backends! { [postgres, postgres18]
         t.execute(&format!("ALTER TABLE hare_outbox ALTER sequence RESTART WITH {}", last + 1)).await;
         assert_clean(&check(&t.db, "hare_outbox").await);
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_cycling_sequence_is_a_warning(t: TestDb) {
         t.execute("ALTER TABLE hare_outbox ALTER sequence SET MAXVALUE 2 SET CYCLE").await;
         let report = check(&t.db, "hare_outbox").await;
@@ -96,6 +96,7 @@ on_backends! { [postgres]
         assert_eq!([insert(&t.db).await, insert(&t.db).await, insert(&t.db).await], [1, 2, 3]);
     }
 
+    #[on_backends(postgres)]
     async fn custom_outboxes_and_the_history_are_checked_whatever_feeds_the_column(t: TestDb) {
         let manager = SchemaManager::new(&t.db);
         for migration in hare_seaorm_migration::history_migrations() {
@@ -119,6 +120,7 @@ on_backends! { [postgres]
         }
     }
 
+    #[on_backends(postgres)]
     async fn concurrent_inserts_raise_no_false_alarm(t: TestDb) {
         let uncommitted = t.db.begin().await.unwrap();
         hare_seaorm::outbox::enqueue(&uncommitted, hare_seaorm::OutboxMessage::new("a", &1).unwrap()).await.unwrap();
@@ -139,6 +141,7 @@ on_backends! { [postgres]
         uncommitted.rollback().await.unwrap();
     }
 
+    #[on_backends(postgres)]
     async fn a_starting_relay_logs_the_fix_and_delivers(t: TestDb) {
         logs::listen();
         let name = unique_name();
@@ -155,9 +158,8 @@ on_backends! { [postgres]
         assert_eq!(logged.len(), 2);
         assert_eq!(logged, check(&t.db, "hare_outbox").await.problems());
     }
-}
 
-on_backends! { [mariadb, mysql, sqlite]
+    #[on_backends(mariadb, mysql, sqlite)]
     async fn an_auto_increment_counter_cannot_fall_behind_its_table(t: TestDb) {
         t.insert_event("hare_outbox", &[("sequence", "5000".to_owned())]).await.unwrap();
         t.execute(match t.backend {
@@ -168,9 +170,8 @@ on_backends! { [mariadb, mysql, sqlite]
         assert_clean(&check(&t.db, "hare_outbox").await);
         assert!(insert(&t.db).await > 5000);
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn interleaved_allocation_as_in_a_galera_cluster_is_a_warning(t: TestDb) {
         let node = t.another_pool(1).await;
         node.execute_unprepared("SET SESSION auto_increment_increment = 3").await.unwrap();
@@ -178,4 +179,3 @@ on_backends! { [mariadb, mysql]
         assert!(matches!(report.warnings(), [warning] if warning.contains("`auto_increment_increment` is 3")), "{report}");
         report.into_result().unwrap();
     }
-}

@@ -72,11 +72,12 @@ fn told(topic: &str, wakeup: &RecordingWakeup) -> OutboxMessage {
         .wakeup(Arc::new(wakeup.clone()))
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_signal_by_hand_is_sent_at_once_or_with_the_transaction(t: TestDb) {
         in_another_process(&t, "transaction::signalling_by_hand").await;
     }
 
+    #[on_every_backend]
     async fn signals_are_joined_per_topic_and_kept_per_savepoint(t: TestDb) {
         let recorded = RecordingWakeup::default();
         let shared: Arc<dyn hare_seaorm::OutboxWakeup> = Arc::new(recorded.clone());
@@ -96,6 +97,7 @@ on_every_backend! {
         assert_eq!(recorded.take(), [["a", "c"]]);
     }
 
+    #[on_every_backend]
     async fn dropped_or_rolled_back_it_signals_nothing(t: TestDb) {
         let wakeup = RecordingWakeup::default();
         let txn = hare_seaorm::begin(&t.db).await.unwrap();
@@ -115,6 +117,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await.len(), 1);
     }
 
+    #[on_every_backend]
     async fn it_is_a_transaction_like_seaorms(t: TestDb) {
         use futures_util::TryStreamExt;
         use sea_orm::{EntityTrait, TransactionSession};
@@ -130,9 +133,8 @@ on_every_backend! {
         end(txn).await;
         assert_eq!(t.event().await.topic, "a");
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn it_does_not_go_on_without_one_after_a_nested_one_did_not_begin(t: TestDb) {
         t.execute("CREATE TABLE thing (id INT)").await;
         let outer = hare_seaorm::begin(&t.db).await.unwrap();
@@ -147,4 +149,3 @@ on_backends! { [postgres]
         outer.commit().await.unwrap_err();
         assert_eq!(t.count("thing").await, 0);
     }
-}

@@ -38,7 +38,7 @@ fn refuses<T: std::fmt::Debug>(outcome: Result<T, DbErr>) {
     );
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_failing_signal_changes_nothing(t: TestDb) {
         logs::listen();
         let fails = RecordingWakeup { fails: true, ..Default::default() };
@@ -58,6 +58,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_wakeup_may_refuse_the_database_before_anything_is_written(t: TestDb) {
         let wakeup = RecordingWakeup { refuses: true, ..Default::default() };
         let message = OutboxMessage::new("a", &1).unwrap().wakeup(Arc::new(wakeup.clone()));
@@ -67,6 +68,7 @@ on_every_backend! {
         assert_eq!(wakeup.take(), SILENT);
     }
 
+    #[on_every_backend]
     async fn a_captured_write_on_the_pool_signals_once_after_its_commit(t: Shop) {
         let heard = Heard::from_now_on().await;
         let row = new().insert(&t.db).await.unwrap();
@@ -90,6 +92,7 @@ on_every_backend! {
         assert_eq!(heard.take(), SILENT);
     }
 
+    #[on_every_backend]
     async fn captured_writes_in_a_transaction_signal_together_after_its_commit(t: Shop) {
         let heard = Heard::from_now_on().await;
         let txn = hare_seaorm::begin(&t.db).await.unwrap();
@@ -104,6 +107,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await.len(), 3);
     }
 
+    #[on_every_backend]
     async fn captured_writes_that_are_rolled_back_signal_nothing(t: Shop) {
         let heard = Heard::from_now_on().await;
         let txn = hare_seaorm::begin(&t.db).await.unwrap();
@@ -123,6 +127,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await.len(), 1);
     }
 
+    #[on_every_backend]
     async fn captured_writes_in_a_plain_transaction_signal_nothing(t: Shop) {
         let heard = Heard::from_now_on().await;
         let txn = t.db.begin().await.unwrap();
@@ -137,6 +142,7 @@ on_every_backend! {
     }
 
     // Its interval is a day.
+    #[on_every_backend]
     async fn a_relay_of_this_process_finds_what_was_committed_in_a_plain_transaction(t: Shop) {
         let wakeup = Arc::new(InProcessWakeup::new());
         let _notifying = Notifying::through(wakeup.clone()).await;
@@ -155,6 +161,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn a_wakeup_may_refuse_the_database_before_a_captured_write(t: Shop) {
         let kept = after::ActiveModel { name: Set("nut".to_owned()), ..Default::default() }.insert(&t.db).await.unwrap();
         t.take_events().await;
@@ -191,4 +198,3 @@ on_every_backend! {
         assert_eq!(after::Entity::find().all(&t.db).await.unwrap(), [kept]);
         assert_eq!(t.events().await, []);
     }
-}

@@ -172,7 +172,7 @@ async fn notifying_by_hand() {
     outbox::Entity::wakeup().unwrap().close().await;
 }
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn in_a_plain_transaction_each_topic_is_heard_once_when_it_commits(t: Shop) {
         let wakeup = wakeup(&t.db);
         let _notifying = Notifying::through(wakeup.clone()).await;
@@ -203,12 +203,14 @@ on_backends! { [postgres]
         assert_eq!(ears.heard().await, ["kept"]);
     }
 
+    #[on_backends(postgres)]
     async fn a_signal_by_hand_is_heard_after_the_commit_of_any_transaction(t: TestDb) {
         let mut ears = Ears::on(&t, "hare_outbox").await;
         in_another_process(&t, "wakeup_postgres::notifying_by_hand").await;
         assert_eq!(ears.heard().await, ["ours", "plain", "pool"]);
     }
 
+    #[on_backends(postgres)]
     async fn a_transaction_of_ours_notifies_after_its_commit_with_one_statement(t: Shop) {
         let mut db = t.another_pool(3).await;
         let statements = Statements::watch(&mut db);
@@ -242,6 +244,7 @@ on_backends! { [postgres]
         assert_eq!((notifying(), ears.heard().await), (0, vec![]));
     }
 
+    #[on_backends(postgres)]
     async fn on_a_pool_it_notifies_after_the_commit(t: Shop) {
         let wakeup = wakeup(&t.db);
         let _notifying = Notifying::through(wakeup.clone()).await;
@@ -263,6 +266,7 @@ on_backends! { [postgres]
         assert_eq!(notification.payload(), "soon");
     }
 
+    #[on_backends(postgres)]
     async fn a_notification_that_fails_harms_no_writer(t: TestDb) {
         let closed = t.another_pool(1).await;
         let wakeup = wakeup(&closed);
@@ -275,6 +279,7 @@ on_backends! { [postgres]
         assert_eq!(t.events().await.len(), 2);
     }
 
+    #[on_backends(postgres)]
     async fn relays_of_two_processes_are_woken_by_their_topics_or_by_none(t: TestDb) {
         let receivers = [MemoryDelivery::new(), MemoryDelivery::new()];
         let mut handles = Vec::new();
@@ -311,6 +316,7 @@ on_backends! { [postgres]
         }
     }
 
+    #[on_backends(postgres)]
     async fn a_channel_of_its_own_is_heard_by_its_relays_only(t: TestDb) {
         let name = r#"My "own" channel"#;
         let wakeup: Arc<dyn OutboxWakeup> = Arc::new(ListenNotifyWakeup::new(&t.db).channel(name));
@@ -326,6 +332,7 @@ on_backends! { [postgres]
         within(handle.stop()).await;
     }
 
+    #[on_backends(postgres)]
     async fn a_terminated_listener_listens_again_and_misses_nothing(t: TestDb) {
         let wakeup = wakeup(&t.db);
         let receiver = MemoryDelivery::new();
@@ -345,6 +352,7 @@ on_backends! { [postgres]
         within(handle.stop()).await;
     }
 
+    #[on_backends(postgres)]
     async fn what_is_written_before_it_listens_is_found_once_it_does(t: TestDb) {
         let (gated, gate) = t.gated_pool(1).await;
         gate.close();
@@ -363,6 +371,7 @@ on_backends! { [postgres]
         within(handle.stop()).await;
     }
 
+    #[on_backends(postgres)]
     async fn no_signal_is_lost_between_many_writers(t: TestDb) {
         let wakeup = wakeup(&t.db);
         let mut ears = Ears::on(&t, "hare_outbox").await;
@@ -390,6 +399,7 @@ on_backends! { [postgres]
         }
     }
 
+    #[on_backends(postgres)]
     async fn a_listener_that_gives_no_sign_of_life_is_replaced(t: TestDb) {
         let (gated, gate) = t.gated_pool(2).await;
         let listening_through: Arc<dyn OutboxWakeup> =
@@ -412,6 +422,7 @@ on_backends! { [postgres]
         within(handle.stop()).await;
     }
 
+    #[on_backends(postgres)]
     async fn a_listener_on_a_demoted_primary_is_replaced(t: TestDb) {
         let admin = t.another_pool(1).await;
         let (_, database) = t.url.rsplit_once('/').unwrap();
@@ -430,6 +441,7 @@ on_backends! { [postgres]
         within(handle.stop()).await;
     }
 
+    #[on_backends(postgres)]
     async fn a_relay_that_ends_leaves_no_connection_behind(t: TestDb) {
         let wakeup = wakeup(&t.db);
         let receiver = MemoryDelivery::new();
@@ -450,9 +462,8 @@ on_backends! { [postgres]
         within(second.stop()).await;
         until_listening(&t, BTreeSet::is_empty).await;
     }
-}
 
-on_backends! { [mariadb, mysql, sqlite]
+    #[on_backends(mariadb, mysql, sqlite)]
     async fn on_another_database_nothing_is_written_and_no_relay_starts(t: Shop) {
         let wakeup = wakeup(&t.db);
         let _notifying = Notifying::through(wakeup.clone()).await;
@@ -475,7 +486,6 @@ on_backends! { [mariadb, mysql, sqlite]
         let error = relay(&t.db, &wakeup, &MemoryDelivery::new()).start().unwrap_err();
         assert!(error.to_string().contains("needs PostgreSQL"), "{error}");
     }
-}
 
 #[tokio::test]
 async fn options_that_cannot_work_are_named_before_an_event_is_written() {

@@ -27,6 +27,7 @@ pub mod wakeup;
 pub use database::{Backend, Empty, Migrator, Private, TestDb, numbers, unique_name};
 pub use events::Event;
 pub use freeze::{freeze, thaw};
+pub use hare_seaorm_test_macros::{on_backends, on_every_backend, on_every_broker};
 pub use port::free_port;
 pub use proxy::Proxy;
 pub use replica::Replica;

@@ -82,7 +82,7 @@ impl From<DbErr> for AppError {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_repetition_runs_nothing(t: Receiver) {
         assert_eq!(process(&t.db, EVENT).await.unwrap(), now(EVENT));
         for _ in 0..2 {
@@ -98,6 +98,7 @@ on_every_backend! {
         assert_eq!((t.count("plain").await, t.count("hare_inbox").await), (6, 6));
     }
 
+    #[on_every_backend]
     async fn each_consumer_processes_an_event_once(t: Receiver) {
         for consumer in ["billing", "Billing", "mail"] {
             for is_first in [true, false] {
@@ -109,6 +110,7 @@ on_every_backend! {
         assert_eq!(t.count("plain").await, 3);
     }
 
+    #[on_every_backend]
     async fn work_that_fails_leaves_nothing_and_is_done_again(t: Receiver) {
         let failed = billing().process_once(&t.db, EVENT, async |txn| {
             insert(txn, "half").await?;
@@ -126,6 +128,7 @@ on_every_backend! {
         assert_eq!(process(&t.db, EVENT).await.unwrap(), now(EVENT));
     }
 
+    #[on_every_backend]
     async fn work_that_panics_leaves_nothing(t: Receiver) {
         let db = t.db.clone();
         let panicked = tokio::spawn(async move {
@@ -140,6 +143,7 @@ on_every_backend! {
         assert_eq!((t.count("plain").await, t.count("hare_inbox").await), (1, 1));
     }
 
+    #[on_every_backend]
     async fn work_that_is_dropped_is_done_whole_or_not_at_all(t: Receiver) {
         slow_down(&t, &[("plain", "INSERT"), ("hare_inbox", "INSERT")]).await;
         let (one, gate) = t.gated_pool(1).await;
@@ -160,6 +164,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn dropped_in_a_transaction_of_ours_it_is_lost_alone(t: Receiver) {
         slow_down(&t, &[("plain", "INSERT"), ("hare_inbox", "INSERT")]).await;
         let (db, gate) = t.gated_pool(5).await;
@@ -182,6 +187,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn in_a_callers_transaction_it_shares_its_fate(t: Receiver) {
         for commits in [false, true] {
             within(t.db.begin().await.unwrap(), commits).await;
@@ -197,6 +203,7 @@ on_every_backend! {
         assert_eq!(t.events().await.len(), 2);
     }
 
+    #[on_every_backend]
     async fn of_several_at_once_one_works_and_the_others_wait(t: Receiver) {
         for round in 0..6 {
             let first_commits = round % 2 == 0;
@@ -223,6 +230,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_consumer_forgets_what_is_older_than_its_retention(t: Receiver) {
         const DAY: Duration = Duration::from_secs(24 * 60 * 60);
         let days_ago = |days: u32| match t.backend {
@@ -250,6 +258,7 @@ on_every_backend! {
         assert_eq!(Inbox::new("mail").cleanup(&t.db, 2 * DAY).await.unwrap(), 1);
     }
 
+    #[on_every_backend]
     async fn an_id_that_does_not_fit_is_refused_before_anything(t: Receiver) {
         for wrong in ["", &"x".repeat(256)] {
             let error = process(&t.db, wrong).await.unwrap_err();
@@ -266,6 +275,7 @@ on_every_backend! {
         assert!(error.to_string().starts_with("Error converting `event` into `inbox entry`"), "{error}");
     }
 
+    #[on_every_backend]
     async fn a_captured_write_that_is_delivered_twice_has_its_effect_once(t: Receiver) {
         #[derive(serde::Deserialize)]
         struct Widget {
@@ -296,6 +306,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn the_inbox_comes_and_goes_by_its_own_migrations(t: Receiver) {
         let add = "INSERT INTO hare_inbox (consumer, event_id) VALUES ('a', 'b')";
         t.execute(add).await;
@@ -307,7 +318,6 @@ on_every_backend! {
             assert!(migration.name().contains("hare"), "{}", migration.name());
         }
     }
-}
 
 /// Processes an event, waits inside its work, and succeeds if it is told to.
 async fn first(
@@ -359,7 +369,7 @@ fn new_widget(name: &str) -> widget::both::ActiveModel {
     }
 }
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn an_event_that_was_processed_after_the_snapshot_was_processed_before(t: Receiver) {
         for level in [IsolationLevel::RepeatableRead, IsolationLevel::Serializable] {
             let id = format!("{level:?}");
@@ -372,7 +382,6 @@ on_backends! { [postgres]
         }
         assert_eq!(t.count("plain").await, 4);
     }
-}
 
 /// Processes an event whose work ignores the error of a statement that ends the transaction.
 async fn process_ignoring_a_rollback<C: InboxConnection>(db: &C) -> Result<Processed<()>, DbErr> {
@@ -384,7 +393,7 @@ async fn process_ignoring_a_rollback<C: InboxConnection>(db: &C) -> Result<Proce
     billing().process_once(db, EVENT, work).await
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn work_that_the_database_rolled_back_is_not_acknowledged(t: Receiver) {
         rollback::prepare(&t).await;
         let db = t.another_pool(1).await;
@@ -394,6 +403,7 @@ on_every_backend! {
         assert_eq!(process(&db, EVENT).await.unwrap(), now(EVENT));
     }
 
+    #[on_every_backend]
     async fn in_a_callers_transaction_work_that_was_rolled_back_is_not_acknowledged(t: Receiver) {
         rollback::prepare(&t).await;
         // Only PostgreSQL can return to a savepoint afterwards.
@@ -412,7 +422,6 @@ on_every_backend! {
         }
         assert_eq!((t.count("plain").await, t.count("hare_inbox").await), (2 * i64::from(continues), 0));
     }
-}
 
 mod signed {
     //! Signatures made by other code than the library's.
@@ -612,7 +621,7 @@ async fn received<T: serde::de::DeserializeOwned>(t: &TestDb) -> T {
     change.after.expect("the row")
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn columns_of_every_common_type_come_back(t: TestDb) {
         use sea_orm::prelude::{Decimal, TimeDate, TimeDateTime, TimeTime, Uuid};
 
@@ -648,9 +657,8 @@ on_every_backend! {
         let row = new.insert(&t.db).await.unwrap();
         common::compare(&received(&t).await, &row);
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn columns_of_postgres_come_back(t: TestDb) {
         use sea_orm::prelude::{Decimal, Uuid};
 
@@ -670,4 +678,3 @@ on_backends! { [postgres]
         let row = new.insert(&t.db).await.unwrap();
         postgres_only::compare(&received(&t).await, &row);
     }
-}

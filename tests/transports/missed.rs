@@ -69,7 +69,7 @@ async fn process(t: &TestDb, inbox: &Inbox, id: Uuid) {
     tokio::time::sleep(Duration::from_millis(2)).await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn each_event_names_the_one_before_it_on_its_topic_and_of_its_key(t: Naming) {
         let mut written = Vec::new();
         for (topic, key) in [("a", "1"), ("a", "2"), ("b", "1"), ("a", ""), ("a", "1"), ("a", ""), ("b", "1"), ("a", "1")] {
@@ -89,6 +89,7 @@ on_every_backend! {
         Migrator::down(&t.db, None).await.unwrap();
     }
 
+    #[on_every_backend]
     async fn a_header_that_was_copied_from_a_received_event_does_not_go_on(t: Naming) {
         let copied = message("a", "1").header(PREVIOUS_HEADER, &Uuid::now_v7()).unwrap();
         outbox::enqueue(&t.db, copied).await.unwrap();
@@ -97,6 +98,7 @@ on_every_backend! {
         assert_eq!(receiver.take()[0].headers.as_str(), "{}");
     }
 
+    #[on_every_backend]
     async fn a_receiver_knows_what_it_missed_and_takes_nothing_else_for_missed(t: Naming) {
         let (billing, new) = (Inbox::new("billing"), Inbox::new("new"));
         let first = write(&t, "a", "1").await;
@@ -116,6 +118,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn an_event_that_was_given_up_is_missed(t: Naming) {
         let receiver = MemoryDelivery::new();
         receiver.fail_when(|event: &Model| (event.sequence == 2).then(|| DeliveryError::failed("refused").permanent()));
@@ -136,6 +139,7 @@ on_every_backend! {
     }
 
     // Also where a transaction commits after later ones of its key.
+    #[on_every_backend]
     async fn no_event_names_one_that_comes_after_it(t: Naming) {
         let receiver = MemoryDelivery::new();
         let relays = [1, 2].map(|_| relay(&t, &receiver).batch_size(7).poll_interval(Duration::from_millis(20)).start().unwrap());
@@ -171,4 +175,3 @@ on_every_backend! {
         // Not the first of each key, nor those that were overtaken by it.
         assert!(named > count / 2, "{named} of {count}");
     }
-}

@@ -65,7 +65,7 @@ async fn events(t: &TestDb) -> Vec<reported::Model> {
     reported::Entity::find().all(&t.db).await.unwrap()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn each_attempt_leaves_its_report(t: TestDb) {
         create(&t, true).await;
         let relay = relay(&t, "result");
@@ -79,6 +79,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_report_that_cannot_be_written_changes_nothing_else(t: TestDb) {
         create(&t, false).await;
         let relay = relay(&t, "result");
@@ -88,6 +89,7 @@ on_every_backend! {
         assert_eq!(t.count("reported_outbox WHERE published_at IS NOT NULL AND attempts = 1").await, 2);
     }
 
+    #[on_every_backend]
     async fn an_outbox_must_have_the_column(t: TestDb) {
         for column in ["nothing", "payload"] {
             let error = relay(&t, column).start().unwrap_err().to_string();
@@ -97,4 +99,3 @@ on_every_backend! {
         assert!(built_in.poll_once().await.is_err());
         assert!(OutboxRelay::new(t.db.clone(), MemoryDelivery::new()).poll_once().await.is_ok());
     }
-}

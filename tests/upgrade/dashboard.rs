@@ -29,7 +29,7 @@ const LINKS: [(&str, &str, Option<&str>); 9] = [
     ),
 ];
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn released_links_and_forms_still_work(dumps: DumpsSince31edf3e) {
         for t in dumps {
             let dashboard = Dashboard::new(t.db.clone())
@@ -62,4 +62,3 @@ on_backends! { [sqlite]
             assert_eq!(admin.show(dead.id).await.unwrap().unwrap().event.dead_lettered_at, None);
         }
     }
-}

@@ -31,7 +31,7 @@ async fn write(t: &TestDb) {
         .unwrap();
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_next_format_is_worked_on_with_a_warning(t: TestDb) {
         write(&t).await;
         mark(&t, 1).await;
@@ -44,6 +44,7 @@ on_every_backend! {
         assert_eq!(outcome.delivered, 2);
     }
 
+    #[on_every_backend]
     async fn a_relay_leaves_alone_what_it_does_not_know(t: TestDb) {
         write(&t).await;
         mark(&t, 2).await;
@@ -55,6 +56,7 @@ on_every_backend! {
         assert_eq!(t.outbox().await[0].claims, 0);
     }
 
+    #[on_every_backend]
     async fn a_relay_names_the_migration_that_is_missing(t: Empty) {
         let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
         let refused = relay.flush(10).await.unwrap_err().to_string();
@@ -63,4 +65,3 @@ on_every_backend! {
         Migrator::up(&t.db, None).await.unwrap();
         relay.flush(10).await.unwrap();
     }
-}

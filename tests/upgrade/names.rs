@@ -153,7 +153,7 @@ async fn assert_prints(t: &TestDb, words: &str, names: &str) {
     }
 }
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn the_program_takes_the_same_words_and_prints_the_same_names(dumps: EveryDump) {
         for t in dumps {
             for (words, names) in COMMANDS {
@@ -162,6 +162,7 @@ on_backends! { [sqlite]
         }
     }
 
+    #[on_backends(sqlite)]
     async fn pauses_and_attempts_are_printed_under_the_same_names(dumps: DumpsSince31edf3e) {
         for t in dumps {
             let is_dead = |event: &outbox::Model| event.dead_lettered_at.is_some();
@@ -171,4 +172,3 @@ on_backends! { [sqlite]
             }
         }
     }
-}

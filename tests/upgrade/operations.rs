@@ -27,7 +27,7 @@ async fn history_events(t: &TestDb) -> Vec<(String, Option<String>, Json)> {
     events.map(timeless).collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn stored_history_is_read_and_undone(dumps: DumpsSince31edf3e) {
         for t in dumps {
             let [snapshot, update] = changes(&t, 1).await.try_into().unwrap();
@@ -47,6 +47,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_backfill_writes_the_released_event(dumps: DumpsSince31edf3e) {
         for t in dumps {
             t.execute("UPDATE reader SET name = 'Zoe'").await;
@@ -56,6 +57,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn stored_events_are_replayed(dumps: EveryDump) {
         for t in dumps {
             let delivery = MemoryDelivery::new();
@@ -69,6 +71,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn stored_pauses_are_listed_obeyed_and_resumed(dumps: DumpsSince31edf3e) {
         for t in dumps {
             let admin = OutboxAdmin::new(t.db.clone());
@@ -88,6 +91,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn stored_attempts_are_shown(dumps: DumpsSince31edf3e) {
         for t in dumps {
             let dead = t.outbox().await.into_iter().find(|event| event.topic == "blocking").unwrap();
@@ -98,7 +102,6 @@ on_every_backend! {
             assert_eq!((attempt.number, &*attempt.error), (1, "the receiver's answer: 422"));
         }
     }
-}
 
 #[test]
 fn a_released_contract_is_kept() {

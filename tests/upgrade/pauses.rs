@@ -23,7 +23,7 @@ async fn flush(t: &TestDb) -> Vec<String> {
         .collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_running_released_relay_obeys_a_current_pause(t: TestDb) {
         for baseline in Baseline::since("31edf3e") {
             let admin = OutboxAdmin::new(t.db.clone());
@@ -45,6 +45,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn the_current_relay_obeys_a_released_pause(t: TestDb) {
         for baseline in Baseline::since("31edf3e") {
             baseline.start("pause", &t).end().await;
@@ -56,6 +57,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_released_resume_ends_a_current_pause(t: TestDb) {
         for baseline in Baseline::since("31edf3e") {
             OutboxAdmin::new(t.db.clone()).pause("mail.*").await.unwrap();
@@ -65,6 +67,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_current_resume_ends_a_released_pause(t: TestDb) {
         for baseline in Baseline::since("31edf3e") {
             baseline.start("pause", &t).end().await;
@@ -77,4 +80,3 @@ on_every_backend! {
             relay.end().await;
         }
     }
-}

@@ -36,7 +36,7 @@ pub(crate) async fn row_counts(t: &TestDb) -> Vec<i64> {
     counts
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_migration_keeps_the_stored_data_and_the_limit_applies_to_it(dumps: EveryDump) {
         for t in dumps {
             let events = t.outbox().await;
@@ -56,4 +56,3 @@ on_every_backend! {
             assert_eq!(unlimited.flush(1_000).await.unwrap().delivered, 4);
         }
     }
-}

@@ -54,7 +54,7 @@ async fn outbox_is_whole(t: &TestDb, table: &str) {
     );
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn every_event_is_delivered_retried_and_cleaned_up(dumps: EveryDump) {
         for t in dumps {
             outbox_is_whole(&t, "hare_outbox").await;
@@ -89,6 +89,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn an_idempotency_key_is_known_again(dumps: EveryDump) {
         for t in dumps {
             for (key, number) in [("invoice:1", 1), ("invoice:2", 2)] {
@@ -102,6 +103,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn an_outbox_of_ones_own_goes_on(dumps: EveryDump) {
         for t in dumps {
             outbox_is_whole(&t, "billing_outbox").await;
@@ -123,6 +125,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn what_was_received_is_known_again(dumps: EveryDump) {
         for t in dumps {
             let event = "0190163d-8694-739b-aea5-966c26f8ad91";
@@ -134,6 +137,7 @@ on_every_backend! {
     }
 
     // The program that filled them, built with this version.
+    #[on_every_backend]
     async fn what_was_written_against_it_does_the_same(dumps: EveryDump) {
         for t in dumps {
             let today = TestDb::empty(t.backend).await;
@@ -142,4 +146,3 @@ on_every_backend! {
             assert_eq!(states(&today.outbox().await), states(&t.outbox().await));
         }
     }
-}

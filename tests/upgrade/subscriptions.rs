@@ -67,7 +67,7 @@ async fn enqueue(t: &TestDb, topic: &str) -> i64 {
     enqueued.event.sequence
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_first_subscription_takes_over_pending_events_and_dead_letters(dumps: EveryDump) {
         for t in dumps {
             let events = t.outbox().await;
@@ -97,6 +97,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn the_retained_events_include_those_that_the_baseline_delivered(dumps: EveryDump) {
         for t in dumps {
             let delivery = MemoryDelivery::new();
@@ -112,6 +113,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn the_check_reports_a_released_relay_that_bypasses_subscriptions(t: TestDb) {
         for baseline in Baseline::all() {
             let t = t.twin().await;
@@ -138,4 +140,3 @@ on_every_backend! {
             );
         }
     }
-}

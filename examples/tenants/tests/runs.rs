@@ -40,7 +40,7 @@ fn payloads(events: &[outbox::Model]) -> Vec<&str> {
     events.iter().map(|event| event.payload.as_str()).collect()
 }
 
-on_backends! { [postgres, sqlite]
+    #[on_backends(postgres, sqlite)]
     async fn the_example_runs(t: Empty) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tenants"));
         // A tenant takes 3 of the 8 connections, plus a spare one on PostgreSQL.
@@ -67,6 +67,7 @@ on_backends! { [postgres, sqlite]
         assert_eq!(String::from_utf8(output.stdout).unwrap(), expected);
     }
 
+    #[on_backends(postgres, sqlite)]
     async fn each_tenant_stores_and_receives_only_its_own_events(t: Empty) {
         let (mut tenants, _directory) = no_tenants(&t, 6);
         let mut added = Vec::new();
@@ -90,6 +91,7 @@ on_backends! { [postgres, sqlite]
         }
     }
 
+    #[on_backends(postgres, sqlite)]
     async fn a_tenant_fits_the_budget_only_after_another_is_removed(t: Empty) {
         let connections = if t.backend == Backend::Postgres { 3 } else { 2 };
         // One connection short of two tenants. On PostgreSQL, only the spare one does not fit.
@@ -120,6 +122,7 @@ on_backends! { [postgres, sqlite]
         tenants.shutdown().await.unwrap();
     }
 
+    #[on_backends(postgres, sqlite)]
     async fn removing_a_tenant_records_its_delivery_in_flight(t: Empty) {
         let (mut tenants, _directory) = no_tenants(&t, 3);
         let started = Arc::new(Notify::new());
@@ -149,6 +152,7 @@ on_backends! { [postgres, sqlite]
         assert!(second_delivery.take().is_empty());
     }
 
+    #[on_backends(postgres, sqlite)]
     async fn invalid_requests_reserve_nothing(t: Empty) {
         let (mut tenants, _directory) = no_tenants(&t, 6);
         tenants.add("acme", 2, MemoryDelivery::new()).await.unwrap();
@@ -169,4 +173,3 @@ on_backends! { [postgres, sqlite]
         assert_eq!(tenants.free_connections(), free);
         tenants.shutdown().await.unwrap();
     }
-}

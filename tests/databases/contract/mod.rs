@@ -151,7 +151,7 @@ fn contract() -> Contract {
     Contract::new("tests", "1").snapshots()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn events_of_every_common_type_fit(t: TestDb) {
         t.create_table(typed::Entity).await;
         let day = chrono::NaiveDate::from_ymd_opt(2026, 12, 1).unwrap();
@@ -182,6 +182,7 @@ on_every_backend! {
         assert_fit(&t, contract().entity::<typed::Entity>(), 3).await;
     }
 
+    #[on_every_backend]
     async fn events_of_every_way_to_write_fit(t: Shop) {
         let ada = customer::ActiveModel { name: Set("Ada".to_owned()), password: Set("?".to_owned()), ..Default::default() };
         let ada = ada.insert(&t.db).await.unwrap();
@@ -222,6 +223,7 @@ on_every_backend! {
         assert_fit(&t, contract, 15).await;
     }
 
+    #[on_every_backend]
     async fn events_of_keys_and_cloud_events_fit(t: TestDb) {
         t.create_table(keys::Entity).await;
         t.create_table(cloudy::Entity).await;
@@ -235,9 +237,8 @@ on_every_backend! {
         assert_eq!(messages["contract.Keys.inserted"]["contentType"], "application/json");
         assert_fit(&t, contract, 3).await;
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn events_of_lists_networks_and_what_is_no_number_fit(t: TestDb) {
         t.create_table(lists::Entity).await;
         let noon = chrono::NaiveTime::from_hms_opt(12, 0, 0).unwrap();
@@ -259,4 +260,3 @@ on_backends! { [postgres]
         change.update(&t.db).await.unwrap();
         assert_fit(&t, contract().entity::<lists::Entity>(), 2).await;
     }
-}

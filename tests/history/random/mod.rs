@@ -178,7 +178,7 @@ async fn run_programs(t: &TestDb, schema: &Schema, seeds: &[u64], totals: &mut T
     unchecked.close().await.unwrap();
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn history_and_undo_match_snapshots(t: Empty) {
         prepare(&t).await;
         let seeds = seeds();
@@ -190,4 +190,3 @@ on_every_backend! {
         println!("{:?}: {totals:?}", t.backend);
         totals.assert_coverage();
     }
-}

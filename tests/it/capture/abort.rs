@@ -145,7 +145,7 @@ where
     assert!(awaits >= 4, "{write:?} was dropped at only {awaits} points");
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn on_the_pool_it_is_whole_and_the_connection_clean(t: Shop) {
         slow_down(&t, &SLOW).await;
         let mut one = t.another_pool(1).await;
@@ -173,6 +173,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn on_the_pool_it_is_whole_at_every_await_of_the_caller(t: Shop) {
         let (one, gate) = t.gated_pool(1).await;
         for write in WRITES {
@@ -189,6 +190,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_transaction_of_ours_does_not_commit_after_it(t: Shop) {
         let (db, gate) = t.gated_pool(5).await;
         for write in ALL_WRITES {
@@ -217,6 +219,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn neither_does_one_whose_inner_transaction_was_passed_on(t: Shop) {
         async fn service(write: Write, txn: &DatabaseTransaction) -> Result<(), DbErr> {
             write.run(txn, 1).await
@@ -242,6 +245,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_nested_transaction_of_ours_is_lost_alone(t: Shop) {
         let (db, gate) = t.gated_pool(5).await;
         for write in ALL_WRITES {
@@ -263,6 +267,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_rolled_back_transaction_keeps_nothing(t: Shop) {
         let (db, gate) = t.gated_pool(5).await;
         for write in ALL_WRITES {
@@ -289,6 +294,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_nested_begin_that_is_dropped_leaves_the_outer_transaction_whole(t: Shop) {
         let (db, gate) = t.gated_pool(5).await;
         for polls in 0.. {
@@ -306,6 +312,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn what_was_dropped_before_it_had_a_connection_does_not_begin(t: Shop) {
         let mut one = t.another_pool(1).await;
         let statements = Statements::watch(&mut one);
@@ -318,6 +325,7 @@ on_every_backend! {
         assert!(statements.iter().all(|statement| statement.contains("plain")), "{statements:?}");
     }
 
+    #[on_every_backend]
     async fn a_begin_that_is_dropped_leaves_the_pool_clean(t: Shop) {
         let (one, gate) = t.gated_pool(1).await;
         for polls in 0..10 {
@@ -328,12 +336,11 @@ on_every_backend! {
             assert_eq!(t.count("plain").await, 1, "dropped after {polls} polls");
         }
     }
-}
 
 // Not on MariaDB: sqlx's MySQL connection takes one statement's answer for another's once a
 // statement on it was dropped, whoever wrote it. A transaction of ours ends such a connection; a
 // plain one cannot be watched.
-on_backends! { [postgres, sqlite]
+    #[on_backends(postgres, sqlite)]
     async fn a_plain_transaction_that_commits_keeps_the_callers_other_writes(t: Shop) {
         let (db, gate) = t.gated_pool(5).await;
         // Named exception: here the row itself may be left without its event, which nothing can
@@ -353,4 +360,3 @@ on_backends! { [postgres, sqlite]
             .await;
         }
     }
-}

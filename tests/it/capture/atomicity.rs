@@ -43,7 +43,7 @@ async fn rows(t: &TestDb) -> Vec<widget::portable::Model> {
     widget::portable::Entity::find().all(&t.db).await.unwrap()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn on_the_pool_a_failing_event_undoes_the_row(t: Shop) {
         let row = new().insert(&t.db).await.unwrap();
         break_the_outbox(&t).await;
@@ -57,6 +57,7 @@ on_every_backend! {
         assert_eq!(rows(&t).await, [row]);
     }
 
+    #[on_every_backend]
     async fn in_a_transaction_a_failing_event_undoes_the_row_and_no_more(t: Shop) {
         let row = new().insert(&t.db).await.unwrap();
         break_the_outbox(&t).await;
@@ -71,6 +72,7 @@ on_every_backend! {
         assert_eq!(t.count("plain").await, 2);
     }
 
+    #[on_every_backend]
     async fn in_a_transaction_of_ours_too(t: Shop) {
         break_the_outbox(&t).await;
         let txn = hare_seaorm::begin(&t.db).await.unwrap();
@@ -85,6 +87,7 @@ on_every_backend! {
         assert_eq!(t.count("plain").await, 2);
     }
 
+    #[on_every_backend]
     async fn in_generic_code_too(t: Shop) {
         let row = new().insert(&t.db).await.unwrap();
         break_the_outbox(&t).await;
@@ -100,6 +103,7 @@ on_every_backend! {
         assert_eq!(t.count("plain").await, 2);
     }
 
+    #[on_every_backend]
     async fn a_topic_too_long_for_the_table_leaves_no_row(t: Shop) {
         match t.backend {
             Backend::Postgres => t.execute("ALTER TABLE hare_outbox ALTER topic TYPE varchar(30)").await,
@@ -127,6 +131,7 @@ on_every_backend! {
         assert_eq!(t.events().await, []);
     }
 
+    #[on_every_backend]
     async fn a_dropped_outbox_table_leaves_no_row(t: Shop) {
         t.execute("DROP TABLE hare_outbox").await;
         new().insert(&t.db).await.unwrap_err();
@@ -139,6 +144,7 @@ on_every_backend! {
         assert_eq!(t.count("plain").await, 1);
     }
 
+    #[on_every_backend]
     async fn a_rollback_leaves_neither(t: Shop) {
         let txn = t.db.begin().await.unwrap();
         new().insert(&txn).await.unwrap();
@@ -155,6 +161,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await.len(), 1);
     }
 
+    #[on_every_backend]
     async fn a_failing_write_between_good_ones_leaves_the_good_ones(t: Shop) {
         let txn = t.db.begin().await.unwrap();
         let row = new().insert(&txn).await.unwrap();
@@ -171,6 +178,7 @@ on_every_backend! {
         assert_eq!(operations, ["insert", "update"]);
     }
 
+    #[on_every_backend]
     async fn a_pool_of_one_connection_is_enough(t: Shop) {
         let one = t.another_pool(1).await;
         let row = new().insert(&one).await.unwrap();
@@ -178,4 +186,3 @@ on_every_backend! {
         one.execute_unprepared("SELECT 1").await.unwrap();
         assert_eq!(t.take_events().await.len(), 2);
     }
-}

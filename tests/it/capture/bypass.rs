@@ -211,7 +211,7 @@ async fn generic(db: &impl ConnectionTrait) {
     delete(db, row).await.unwrap();
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn no_captured_write_is_reported(t: Shop) {
         let (db, detector) = watched(&t).await;
         methods(&db).await;
@@ -238,6 +238,7 @@ on_every_backend! {
         detector.assert_none();
     }
 
+    #[on_every_backend]
     async fn no_captured_write_that_fails_or_is_refused_is_reported(t: Shop) {
         let (db, detector) = watched(&t).await;
         let row = new("nut").insert(&db).await.unwrap();
@@ -252,6 +253,7 @@ on_every_backend! {
         detector.assert_none();
     }
 
+    #[on_every_backend]
     async fn no_captured_write_beside_others_is_reported(t: Shop) {
         let (db, detector) = watched(&t).await;
         let write = |name: &'static str| {
@@ -274,6 +276,7 @@ on_every_backend! {
         assert_eq!(t.count("widget").await, 6);
     }
 
+    #[on_every_backend]
     async fn every_other_write_is_reported(t: Shop) {
         use BypassKind::{Delete, Insert as Inserted, Update as Updated};
         let (db, detector) = watched(&t).await;
@@ -305,6 +308,7 @@ on_every_backend! {
         assert_eq!(detector.found(), []);
     }
 
+    #[on_every_backend]
     async fn what_touches_no_captured_table_is_not_reported(t: Shop) {
         t.create_table(parcel::Entity).await;
         let (db, detector) = watched(&t).await;
@@ -320,6 +324,7 @@ on_every_backend! {
         assert_eq!(told(detector.take()), [(BypassKind::Delete, "parcel".to_owned(), 1)]);
     }
 
+    #[on_every_backend]
     async fn an_upsert_or_a_replacement_is_reported_for_what_it_may_do(t: Shop) {
         t.create_table(parcel::Entity).await;
         let (db, detector) = watched(&t).await;
@@ -337,6 +342,7 @@ on_every_backend! {
     }
 
     // Between SeaORM's hooks exactly its own statement is expected.
+    #[on_every_backend]
     async fn a_write_beside_a_generic_one_is_reported(t: Shop) {
         let (db, detector) = watched(&t).await;
         let txn = db.begin().await.unwrap();
@@ -357,6 +363,7 @@ on_every_backend! {
     }
 
     // What was not seen to come is not waited for any longer.
+    #[on_every_backend]
     async fn a_generic_write_elsewhere_leaves_nothing_expected(t: Shop) {
         let (db, detector) = watched(&t).await;
         let txn = t.db.begin().await.unwrap();
@@ -371,6 +378,7 @@ on_every_backend! {
 
     // A write that is dropped between the hook and its statement leaves that one statement
     // expected, of its own task.
+    #[on_every_backend]
     async fn a_generic_write_that_was_dropped_hides_no_other(t: Shop) {
         let (db, detector) = watched(&t).await;
         let txn = db.begin().await.unwrap();
@@ -387,6 +395,7 @@ on_every_backend! {
         assert_eq!(told(detector.take()), [(BypassKind::Insert, "widget".to_owned(), 1)]);
     }
 
+    #[on_every_backend]
     async fn what_a_users_hook_writes_is_reported(t: Shop) {
         t.create_table(sneaky::Entity).await;
         let (db, detector) = watched(&t).await;
@@ -398,6 +407,7 @@ on_every_backend! {
         assert_eq!(told(found), [(BypassKind::Update, "sneaky".to_owned(), 2)]);
     }
 
+    #[on_every_backend]
     async fn a_callback_of_the_users_own_is_called_too(t: Shop) {
         t.create_table(parcel::Entity).await;
         let mut db = t.another_pool(1).await;
@@ -419,6 +429,7 @@ on_every_backend! {
         assert!(found.contains("DELETE on `parcel` (shop.Parcel), 1 times: DELETE FROM parcel"), "{found}");
     }
 
+    #[on_every_backend]
     async fn what_was_found_is_logged_once(t: Shop) {
         logs::listen();
         let (db, _detector) = watched(&t).await;
@@ -431,9 +442,8 @@ on_every_backend! {
         assert_eq!((lines[0].name, lines[0].level), ("hare.bypass_found", tracing::Level::WARN));
         assert!(!lines[0].text.contains("secret"), "{lines:#?}");
     }
-}
 
-on_backends! { [postgres, sqlite]
+    #[on_backends(postgres, sqlite)]
     async fn a_statement_that_gives_rows_back_is_reported(t: Shop) {
         use sea_orm::StreamTrait;
         let (db, detector) = watched(&t).await;
@@ -445,7 +455,6 @@ on_backends! { [postgres, sqlite]
         let kinds: Vec<_> = detector.take().iter().map(|bypass| bypass.kind).collect();
         assert_eq!(kinds, [BypassKind::Insert, BypassKind::Update, BypassKind::Delete]);
     }
-}
 
 /// A table with an entity of its own in each of two schemas, and a third that nobody declared.
 mod depot {
@@ -472,7 +481,7 @@ mod depot {
     depot!(south, schema_name = "south", table_name = "Depot");
 }
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_table_is_told_by_its_schema_and_its_case(t: Shop) {
         for schema in ["north", "south", "west"] {
             t.execute(&format!("CREATE SCHEMA {schema}")).await;
@@ -493,10 +502,10 @@ on_backends! { [postgres]
         assert_eq!(tables, ["south.Depot", "widget", "hooked"]);
     }
 
+    #[on_backends(postgres)]
     async fn a_merge_is_a_bypass(t: Shop) {
         let (db, detector) = watched(&t).await;
         raw(&db, "MERGE INTO public.widget USING plain ON widget.id = plain.id WHEN MATCHED THEN DELETE").await;
         let tables: Vec<_> = detector.take().into_iter().map(|bypass| bypass.table).collect();
         assert_eq!(tables, ["widget"]);
     }
-}

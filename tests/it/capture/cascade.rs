@@ -282,7 +282,7 @@ async fn folders(db: &impl ConnectionTrait) -> u64 {
     folder::Entity::find().count(db).await.unwrap()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn what_goes_with_a_row_is_told_before_it_at_every_depth(t: Market) {
         let one = buyer::Entity::find_by_id(1).one(&t.db).await.unwrap().unwrap();
         assert_eq!(one.into_active_model().delete(&t.db).await.unwrap().rows_affected, 1);
@@ -296,6 +296,7 @@ on_every_backend! {
         assert_eq!(t.count("item").await, 1);
     }
 
+    #[on_every_backend]
     async fn it_is_the_same_through_every_captured_way(t: Market) {
         let txn = t.db.begin().await.unwrap();
         buyer::Entity::delete_many().filter(buyer::Column::Code.eq(10)).exec(&txn).await.unwrap();
@@ -311,6 +312,7 @@ on_every_backend! {
         assert_eq!(sorted(told(&t.take_events().await)), ["delete Buyer 2", "delete Item 211", "delete Purchase 21", "delete Seal 2", "update Remark 2"]);
     }
 
+    #[on_every_backend]
     async fn a_changed_key_is_told_of_the_rows_that_follow_it(t: Market) {
         let moved = buyer::Entity::update_many().col_expr(buyer::Column::Id, Expr::val(3)).filter(buyer::Column::Id.eq(2));
         // It has no ON UPDATE, and would refuse.
@@ -332,6 +334,7 @@ on_every_backend! {
         assert_eq!(told(&t.take_events().await), ["update Buyer 3"]);
     }
 
+    #[on_every_backend]
     async fn a_tree_in_one_table_goes_whole_and_each_row_once(t: Market) {
         folder::Entity::delete_many().filter(folder::Column::Id.lte(2)).exec(&t.db).await.unwrap();
         assert_eq!(sorted(told(&t.take_events().await)), ["delete Folder 1", "delete Folder 2", "delete Folder 3", "delete Folder 4"]);
@@ -342,6 +345,7 @@ on_every_backend! {
         assert_eq!(folders(&t.db).await, 0);
     }
 
+    #[on_every_backend]
     async fn a_row_that_refers_to_itself_follows_its_own_key(t: Market) {
         if t.backend.is_mysql_family() {
             return; // InnoDB refuses it (https://dev.mysql.com/doc/refman/8.4/en/create-table-foreign-keys.html).
@@ -366,6 +370,7 @@ on_every_backend! {
         assert_eq!(child["after"]["parent_id"], 1);
     }
 
+    #[on_every_backend]
     async fn a_parent_without_events_of_its_own_takes_part(t: Market) {
         shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
         assert_eq!(told(&t.take_events().await), ["delete Volume 1", "delete Volume 2"]);
@@ -374,6 +379,7 @@ on_every_backend! {
         assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
     }
 
+    #[on_every_backend]
     async fn a_capturing_connection_also_takes_writes_of_tables_that_nobody_captures(t: Market) {
         let db = Connection::new(t.db.clone());
         let delete = sea_orm::sea_query::Query::delete().from_table("wagon").and_where(Expr::cust("id = 1")).take();
@@ -385,6 +391,7 @@ on_every_backend! {
         assert_eq!(told(&t.take_events().await), ["delete Seal 2"]);
     }
 
+    #[on_every_backend]
     async fn a_generic_delete_that_takes_others_along_is_refused_where_it_cannot_tell_them(t: Market) {
         async fn remove<A: ActiveModelTrait + sea_orm::ActiveModelBehavior + Send>(db: &impl ConnectionTrait, row: A) -> Result<u64, DbErr> {
             Ok(row.delete(db).await?.rows_affected)
@@ -406,6 +413,7 @@ on_every_backend! {
         assert_eq!(told(&t.take_events().await), ["delete Buyer 4"]);
     }
 
+    #[on_every_backend]
     async fn an_event_that_cannot_be_written_brings_everything_back(t: Market) {
         t.execute("ALTER TABLE hare_outbox RENAME TO gone").await;
         let txn = t.db.begin().await.unwrap();
@@ -414,6 +422,7 @@ on_every_backend! {
         assert_eq!((t.count("buyer").await, t.count("item").await), (2, 4));
     }
 
+    #[on_every_backend]
     async fn a_foreign_key_of_two_columns_is_followed_whole(t: Market) {
         let quote = if t.backend.is_mysql_family() { "`" } else { "\"" };
         let row = format!("{quote}row{quote}");
@@ -435,6 +444,7 @@ on_every_backend! {
         assert_eq!(events[0].payload["after"], json!({"id": 1, "row": null, "number": null}));
     }
 
+    #[on_every_backend]
     async fn a_primary_key_that_follows_another_is_told_as_it_becomes(t: TestDb) {
         // MariaDB wants both columns to be of one type.
         let wide = if t.backend.is_mysql_family() { "INT" } else { "BIGINT" };
@@ -469,6 +479,7 @@ on_every_backend! {
         assert_eq!(cabin.payload["changed"], json!(["voyage_id", "voyage_code"]));
     }
 
+    #[on_every_backend]
     async fn a_tree_that_nobody_captures_takes_captured_rows_along(t: TestDb) {
         for sql in [
             "CREATE TABLE category (id INT PRIMARY KEY, parent_id INT, FOREIGN KEY (parent_id) REFERENCES category (id) ON DELETE CASCADE)",
@@ -486,6 +497,7 @@ on_every_backend! {
         assert_eq!((t.count("category").await, t.count("product").await), (1, 1));
     }
 
+    #[on_every_backend]
     async fn a_tree_of_more_rows_than_are_held_at_once_goes_by_any_statement(t: Market) {
         let leaves: Vec<String> = (101..=5_100).map(|id| format!("({id}, 1)")).collect();
         t.execute(&format!("INSERT INTO folder VALUES {}", leaves.join(", "))).await;
@@ -498,6 +510,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn foreign_keys_are_asked_for_where_one_may_be_set_off(t: Market) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -528,6 +541,7 @@ on_every_backend! {
         assert!(expected.contains(&asked), "{asked}");
     }
 
+    #[on_every_backend]
     async fn a_foreign_key_that_comes_later_is_known_at_once(t: Market) {
         shelf::Entity::delete_by_id(2).exec(&t.db).await.unwrap();
         assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
@@ -539,9 +553,8 @@ on_every_backend! {
         nullable.unwrap_err();
         assert_eq!((t.count("shelf").await, t.count("hare_outbox").await), (1, 0));
     }
-}
 
-on_backends! { [postgres, postgres18, mariadb, mysql, sqlite]
+    #[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
     async fn what_refers_to_a_column_is_found_in_each_database_and_at_once(t: TestDb) {
         let twin = t.twin().await;
         build_station(&t, false).await;
@@ -555,6 +568,7 @@ on_backends! { [postgres, postgres18, mariadb, mysql, sqlite]
         assert_eq!(recode(&t, 40).await, ["update Station 1"]);
     }
 
+    #[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
     async fn a_column_that_others_refer_to_is_known_to_every_update(t: TestDb) {
         build_station(&t, true).await;
         let both = ["update Halt 1", "update Station 1"];
@@ -579,9 +593,8 @@ on_backends! { [postgres, postgres18, mariadb, mysql, sqlite]
         assert_eq!(missing, Err(DbErr::RecordNotUpdated));
         assert_eq!((t.events().await, t.count("station").await), (vec![], 1));
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_declarations_code_is_called_once_for_a_statement_and_entity(t: TestDb) {
         for sql in [
             "CREATE TABLE team (id INT PRIMARY KEY, size INT NOT NULL)",
@@ -607,6 +620,7 @@ on_every_backend! {
         assert_eq!(calls(&t.take_events().await), 2);
     }
 
+    #[on_every_backend]
     async fn for_a_tree_in_one_table_too(t: TestDb) {
         for table in ["branch", "leaf"] {
             let key = format!("FOREIGN KEY (parent_id) REFERENCES {table} (id) ON DELETE CASCADE");
@@ -622,9 +636,8 @@ on_every_backend! {
         leaf::Entity::delete_many().filter(leaf::Column::Id.eq(1)).exec(&t.db).await.unwrap();
         assert_eq!(t.event().await.payload, json!(4));
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_child_cannot_come_unseen_while_its_parent_goes(t: Market) {
         let txn = hare_seaorm::begin(&t.db).await.unwrap();
         buyer::Entity::delete_by_id(1).exec(&txn).await.unwrap();
@@ -648,6 +661,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert!(told.contains(&"delete Purchase 22".to_owned()), "{told:?}");
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn what_is_not_enforced_is_not_invented(t: Market) {
         let txn = t.db.begin().await.unwrap();
         txn.execute_unprepared(match t.backend {
@@ -661,10 +675,9 @@ on_backends! { [postgres, mariadb, mysql]
         txn.commit().await.unwrap();
         assert_eq!((t.events().await, t.count("volume").await), (vec![], 3));
     }
-}
 
-on_backends! { [postgres, sqlite]
     // InnoDB refuses such a table.
+    #[on_backends(postgres, sqlite)]
     async fn a_row_that_gets_its_default_is_told(t: Market) {
         t.execute("INSERT INTO shelf VALUES (0, 0)").await;
         t.execute("DROP TABLE volume").await;
@@ -675,9 +688,8 @@ on_backends! { [postgres, sqlite]
         assert_eq!(told(&events), ["update Volume 1"]);
         assert_eq!(events[0].payload["after"]["shelf_id"], json!(0));
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_foreign_key_reaches_from_schema_to_schema(t: Market) {
         t.execute("CREATE SCHEMA venues").await;
         t.execute("CREATE TABLE venues.hall (id INT PRIMARY KEY)").await;
@@ -689,9 +701,8 @@ on_backends! { [postgres]
         hall::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
         assert_eq!(told(&t.take_events().await), ["delete Show 5", "delete Hall 1"]);
     }
-}
 
-on_backends! { [postgres18]
+    #[on_backends(postgres18)]
     async fn a_foreign_key_that_is_not_enforced_reaches_nothing(t: Market) {
         t.execute("DROP TABLE volume").await;
         t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL REFERENCES shelf (id) ON DELETE CASCADE NOT ENFORCED)").await;
@@ -700,4 +711,3 @@ on_backends! { [postgres18]
         shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
         assert_eq!((told(&t.take_events().await), t.count("volume").await), (vec![], 1));
     }
-}

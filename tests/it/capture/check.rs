@@ -76,7 +76,7 @@ async fn drop_index(t: &TestDb, index: &str) {
     t.execute(&format!("DROP INDEX {index}{on}")).await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn nothing_is_wrong_with_a_database_that_was_migrated(t: Shop) {
         t.create_outboxes().await;
         t.create_table(tenant::Entity).await;
@@ -96,6 +96,7 @@ on_every_backend! {
         report.into_result().unwrap();
     }
 
+    #[on_every_backend]
     async fn missing_tables_are_problems_and_all_are_told(t: Empty) {
         let report = of(&t, "shop.Customer").await;
         assert_eq!(report.problems().len(), 2, "{report}");
@@ -115,6 +116,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn missing_columns_are_problems(t: Shop) {
         t.execute("ALTER TABLE hare_outbox DROP COLUMN claims").await;
         t.execute("ALTER TABLE hare_outbox DROP COLUMN last_error").await;
@@ -126,6 +128,7 @@ on_every_backend! {
         assert!(report.problems()[1].contains("the table `customer` has no column `name`, which `shop.Customer` declares"), "{report}");
     }
 
+    #[on_every_backend]
     async fn a_missing_unique_key_is_a_problem_and_a_missing_index_a_warning(t: Shop) {
         let mut report = of(&t, "shop.Customer").await;
         let unique = [("id", "`id`"), ("idempotency_key", "`idempotency_key`")];
@@ -173,6 +176,7 @@ on_every_backend! {
         assert_eq!((better.problems().len(), better.warnings().len()), (1, report.warnings().len() - 1), "{better}");
     }
 
+    #[on_every_backend]
     async fn an_outbox_of_ones_own_has_its_own_unique_key(t: Shop) {
         t.create_table(tenant::Entity).await;
         let table = OutboxTable::new("tenants_outbox").column(sea_orm_migration::prelude::ColumnDef::new("tenant").string().not_null());
@@ -182,6 +186,7 @@ on_every_backend! {
         assert!(report.problems()[0].contains("`tenants_outbox` has no unique key on `tenant`, `idempotency_key`"), "{report}");
     }
 
+    #[on_every_backend]
     async fn a_wakeup_that_does_not_fit_is_a_problem(t: Shop) {
         t.create_table(refused::Entity).await;
         let report = of(&t, "checked.Refused").await;
@@ -191,6 +196,7 @@ on_every_backend! {
         );
     }
 
+    #[on_every_backend]
     async fn a_declaration_that_cannot_be_followed_is_a_problem(t: Shop) {
         t.execute("CREATE TABLE account (iban varchar(40) PRIMARY KEY, owner varchar(40) NOT NULL)").await;
         let report = of(&t, "shop.Expanded").await;
@@ -199,6 +205,7 @@ on_every_backend! {
         assert!(problem.starts_with("cannot capture `shop.Expanded`: cannot mark `iban` of the table `account` as `sensitive`"), "{report}");
     }
 
+    #[on_every_backend]
     async fn two_entities_of_one_table_are_a_warning(t: Shop) {
         t.create_table(one::Entity).await;
         assert_eq!(of(&t, "checked.One").await.warnings(), [] as [String; 0]);
@@ -208,6 +215,7 @@ on_every_backend! {
         both.into_result().unwrap();
     }
 
+    #[on_every_backend]
     async fn foreign_keys_to_tables_that_nobody_captures_are_warnings(t: Shop) {
         t.execute("CREATE TABLE checked_parent (id INT PRIMARY KEY, code INT UNIQUE)").await;
         t.execute(
@@ -229,9 +237,8 @@ on_every_backend! {
         // What is not captured is not missed.
         assert_eq!(of(&t, "checked.Inserted").await.warnings(), [] as [String; 0]);
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_table_is_looked_for_in_its_schema(t: Empty) {
         // On MariaDB a schema is a database, which would be every test's.
         if t.backend.is_mysql_family() {
@@ -247,9 +254,8 @@ on_backends! { [postgres, mariadb, mysql]
         OutboxTable::new("outbox").schema("accounts").create(&SchemaManager::new(&t.db)).await.unwrap();
         of(&t, "checked.Accounted").await.into_result().unwrap();
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn foreign_keys_that_are_not_enforced_are_a_warning(t: Shop) {
         let db = t.another_pool(1).await;
         sea_orm::ConnectionTrait::execute_unprepared(&db, "PRAGMA foreign_keys = OFF").await.unwrap();
@@ -257,9 +263,8 @@ on_backends! { [sqlite]
         assert_eq!((report.problems().len(), report.warnings().len()), (0, 1), "{report}");
         assert!(report.to_string().starts_with("warning: `PRAGMA foreign_keys` is off"), "{report}");
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_partial_unique_key_is_none(t: Shop) {
         drop_index(&t, "hare_outbox_id").await;
         t.execute("CREATE UNIQUE INDEX a ON hare_outbox (id) WHERE published_at IS NULL").await;
@@ -269,7 +274,6 @@ on_backends! { [postgres]
         t.execute("CREATE UNIQUE INDEX d ON hare_outbox (id) INCLUDE (topic)").await;
         of(&t, "shop.Customer").await.into_result().unwrap();
     }
-}
 
 #[tokio::test]
 async fn a_catalogue_that_cannot_be_read_is_an_error() {

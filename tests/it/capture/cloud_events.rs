@@ -60,7 +60,7 @@ fn parsed(body: &str) -> Json {
     (0..body.len()).fold(json!(1), |inner, _| json!([inner]))
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_envelope_is_the_data_of_a_cloud_event(t: Shop) {
         let row = new_widget!(by_attribute).insert(&t.db).await.unwrap();
         let event = t.event().await;
@@ -78,6 +78,7 @@ on_every_backend! {
         assert_eq!(event.payload["data"]["after"]["name"], json!("nut"));
     }
 
+    #[on_every_backend]
     async fn a_composite_key_is_its_subject_and_one_that_nests_too_deep_is_refused(t: Shop) {
         t.create_table(document::Entity).await;
         let new = |depth| document::ActiveModel { name: Set("a".to_owned()), number: Set(2), body: Set("x".repeat(depth)) };
@@ -87,4 +88,3 @@ on_every_backend! {
         let event = t.event().await;
         assert_eq!((&event.payload["subject"], &event.payload["data"]["pk"]), (&json!("a:2"), &json!({"name": "a", "number": 2})));
     }
-}

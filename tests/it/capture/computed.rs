@@ -93,7 +93,7 @@ async fn images(t: &TestDb) -> Vec<(Json, Json)> {
         .collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn writes_of_one_row_tell_what_is_stored(t: Shop) {
         create(&t).await;
         let row = new(1, "a", 3).insert(&t.db).await.unwrap();
@@ -116,6 +116,7 @@ on_every_backend! {
         ]);
     }
 
+    #[on_every_backend]
     async fn statements_over_many_rows_tell_what_is_stored(t: Shop) {
         create(&t).await;
         let null = Json::Null;
@@ -137,4 +138,3 @@ on_every_backend! {
         Entity::delete_many().filter(Column::Id.eq(3)).exec(&t.db).await.unwrap();
         assert_eq!(images(&t).await, [(stored(&t, 3, "c", 3), null)]);
     }
-}

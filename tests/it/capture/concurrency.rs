@@ -4,7 +4,7 @@ use std::pin::Pin;
 
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::shop::{customer, line, order, widget};
-use hare_seaorm_tests::{Shop, TestDb, on_backends};
+use hare_seaorm_tests::{Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::Decimal;
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DatabaseConnection, DbErr, EntityTrait, Set,
@@ -104,7 +104,7 @@ async fn update_at_once(t: &TestDb, ways: &[Way]) {
     );
 }
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn an_update_tells_what_another_committed_while_it_waited(t: Shop) {
         for way in [
             ON_THE_POOL,
@@ -125,7 +125,6 @@ on_backends! { [postgres, mariadb, mysql]
             assert_eq!((&event.payload["before"]["size"], &event.payload["after"]["size"]), (&json!(500), &json!(501)));
         }
     }
-}
 
 /// Inserts a row the first time that the pool has read one.
 fn insert_after_the_read(db: &mut DatabaseConnection, t: &TestDb, id: i32) {
@@ -156,7 +155,7 @@ fn insert_after_the_read(db: &mut DatabaseConnection, t: &TestDb, id: i32) {
     });
 }
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_row_that_is_inserted_after_it_was_looked_for_is_not_updated(t: Shop) {
         // By the strategy that reads first.
         let change = |id| widget::portable::ActiveModel { id: Unchanged(id), size: Set(2), ..Default::default() };
@@ -180,6 +179,7 @@ on_backends! { [postgres]
         assert_eq!(t.take_events().await, []);
     }
 
+    #[on_backends(postgres)]
     async fn a_row_that_refers_to_an_updated_one_need_not_wait(t: Shop) {
         t.execute("ALTER TABLE order_line ADD FOREIGN KEY (order_id) REFERENCES \"order\" (id)").await;
         let customer = customer::ActiveModel {
@@ -211,25 +211,23 @@ on_backends! { [postgres]
         let models: Vec<_> = t.take_events().await.iter().map(|event| event.payload["model"].clone()).collect();
         assert_eq!(models.len(), 4);
     }
-}
 
-on_backends! { [sqlite]
     // A transaction that begins deferred and reads before it writes cannot write once another has.
+    #[on_backends(sqlite)]
     async fn plain_transactions_that_update_at_once_all_succeed(t: Shop) {
         update_at_once(&t, &[IN_A_PLAIN_TRANSACTION]).await;
         update_at_once(&t, &[BY_GENERIC_CODE]).await;
     }
 
+    #[on_backends(sqlite)]
     async fn transactions_of_ours_that_update_at_once_all_succeed(t: Shop) {
         update_at_once(&t, &[ON_THE_POOL]).await;
         update_at_once(&t, &[ON_THE_POOL_WITHOUT_RETURNING]).await;
         update_at_once(&t, &[IN_A_TRANSACTION_OF_OURS]).await;
     }
-}
 
-on_backends! { [postgres, mariadb, mysql, sqlite]
+    #[on_every_backend]
     async fn updates_at_once_tell_each_what_the_one_before_left(t: Shop) {
         let ways = [ON_THE_POOL, IN_A_PLAIN_TRANSACTION, IN_A_TRANSACTION_OF_OURS, BY_GENERIC_CODE];
         update_at_once(&t, &ways).await;
     }
-}

@@ -62,7 +62,7 @@ async fn headers(t: &TestDb) -> Vec<String> {
     headers
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn every_event_inside_has_its_headers(t: Shop) {
         let work = async {
             let row = new().insert(&t.db).await.unwrap();
@@ -90,6 +90,7 @@ on_every_backend! {
         assert_eq!(headers(&t).await, ["{}", "{}"], "nothing is left of it outside");
     }
 
+    #[on_every_backend]
     async fn an_inner_context_adds_to_the_outer_one_and_wins(t: Shop) {
         let both = ContextHeaders::new().header("actor", &1).unwrap().header("tenant", "a").unwrap();
         with_context(both, async {
@@ -100,6 +101,7 @@ on_every_backend! {
         assert_eq!(headers(&t).await, [r#"{"tenant":"a","actor":2,"job":[1]}"#, r#"{"actor":1,"tenant":"a"}"#]);
     }
 
+    #[on_every_backend]
     async fn a_header_of_the_event_itself_wins(t: Shop) {
         with_context(actor(17).header("tenant", "a").unwrap(), async {
             outbox::enqueue(&t.db, message().header("actor", "message").unwrap()).await.unwrap();
@@ -108,6 +110,7 @@ on_every_backend! {
         assert_eq!(headers(&t).await, [r#"{"tenant":"a","actor":"message"}"#, r#"{"tenant":"a","actor":"extension","own":true}"#]);
     }
 
+    #[on_every_backend]
     async fn the_spans_trace_is_in_the_headers_and_counts_least(t: Shop) {
         logs::listen();
         let state = TraceState::from_key_value([("vendor", "1")]).unwrap();
@@ -128,9 +131,8 @@ on_every_backend! {
         new().insert(&t.db).instrument(tracing::info_span!("of no trace")).await.unwrap();
         assert_eq!(headers(&t).await, ["{}"]);
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_nul_is_refused_before_it_is_written(t: Shop) {
         let nul = ContextHeaders::new().header("actor", "a\0b").unwrap();
         with_context(nul, async {
@@ -143,7 +145,6 @@ on_backends! { [postgres]
         }).await;
         assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (0, 0));
     }
-}
 
 #[test]
 fn names_and_values_are_checked_as_those_of_a_message() {

@@ -20,7 +20,7 @@ macro_rules! new_widget {
     };
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_default_is_every_operation_with_the_row_after(t: Shop) {
         let row = new_widget!(after).insert(&t.db).await.unwrap();
         let mut changed = row.clone().into_active_model();
@@ -40,6 +40,7 @@ on_every_backend! {
         assert_eq!(events[2].payload["before"], whole);
     }
 
+    #[on_every_backend]
     async fn operations_that_are_not_captured_keep_their_sql(t: Shop) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -66,12 +67,14 @@ on_every_backend! {
         assert_eq!(t.take_events().await, []);
     }
 
+    #[on_every_backend]
     async fn fields_are_held_in_their_order_and_once(t: Shop) {
         let row = new_widget!(fields).insert(&t.db).await.unwrap();
         let event = t.event().await;
         assert!(event.text.contains(&format!(r#""after":{{"note":null,"id":{}}}"#, row.id)), "{}", event.text);
     }
 
+    #[on_every_backend]
     async fn sensitive_columns_are_held_only_when_named(t: Shop) {
         let new = customer::ActiveModel {
             name: Set("Ada".to_owned()),
@@ -93,11 +96,13 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn excluded_columns_are_left_out(t: Shop) {
         let row = new_widget!(exclude).insert(&t.db).await.unwrap();
         assert_eq!(t.event().await.payload["after"], json!({"id": row.id, "name": "nut"}));
     }
 
+    #[on_every_backend]
     async fn templates_know_their_names(t: Shop) {
         let row = new_widget!(templates).insert(&t.db).await.unwrap();
         let event = t.event().await;
@@ -108,6 +113,7 @@ on_every_backend! {
         assert_eq!(t.event().await.ordering_key, None);
     }
 
+    #[on_every_backend]
     async fn a_long_key_from_a_template_is_shortened(t: Shop) {
         t.create_table(text_key::Entity).await;
         let mut keys = Vec::new();
@@ -124,6 +130,7 @@ on_every_backend! {
         assert_ne!(keys[0], keys[1]);
     }
 
+    #[on_every_backend]
     async fn before_and_after_needs_nothing_of_the_entity(t: Shop) {
         let row = new_widget!(both).insert(&t.db).await.unwrap();
         let mut change = row.into_active_model();
@@ -133,6 +140,7 @@ on_every_backend! {
         assert_eq!((&event.payload["before"]["name"], &event.payload["after"]["name"]), (&json!("nut"), &json!("bolt")));
     }
 
+    #[on_every_backend]
     async fn an_entity_without_the_derive_runs_seaorms_statements(t: Shop) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -145,6 +153,7 @@ on_every_backend! {
         assert_eq!(t.events().await, []);
     }
 
+    #[on_every_backend]
     async fn every_format_is_captured_under_its_own_name(t: Shop) {
         let customer = customer::ActiveModel {
             name: Set("Ada".to_owned()),
@@ -171,6 +180,7 @@ on_every_backend! {
         assert_eq!(topics, ["shop.customer.inserted", "shop.order.inserted", "shop.line.inserted"]);
     }
 
+    #[on_every_backend]
     async fn a_topic_that_does_not_fit_is_shortened_and_one_that_fits_is_not(t: Shop) {
         new_widget!(long_topic).insert(&t.db).await.unwrap();
         assert_eq!(t.event().await.topic, "widget.very.long.topic.for.a.write.that.fails.inserted");
@@ -189,6 +199,7 @@ on_every_backend! {
         assert!(topics.iter().all(|topic| topic.len() == 255));
     }
 
+    #[on_every_backend]
     async fn a_value_without_a_json_form_is_an_error_that_names_its_column(t: Shop) {
         t.create_table(document::Entity).await;
         if t.backend.is_mysql_family() {
@@ -219,7 +230,6 @@ on_every_backend! {
         assert_eq!(document::Entity::find().all(&t.db).await.unwrap(), [row]);
         assert_eq!(t.event().await.operation(), "insert");
     }
-}
 
 mod document {
     use hare_seaorm::ChangeCapture;
@@ -339,7 +349,7 @@ mod expanded {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_sensitive_primary_key_that_the_derive_cannot_see_is_refused(t: Shop) {
         t.create_table(expanded::Entity).await;
         let new = || expanded::ActiveModel { iban: Set("DE00".to_owned()), owner: Set("Ada".to_owned()) };
@@ -355,4 +365,3 @@ on_every_backend! {
         }
         assert_eq!((t.count("account").await, t.count("hare_outbox").await), (0, 0));
     }
-}

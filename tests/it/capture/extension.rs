@@ -333,7 +333,7 @@ async fn double<C: ConnectionTrait>(
     Ok(Some(extension))
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn it_sees_the_uncommitted_row_and_typed_images(t: Shop) {
         let row = new_widget!(seen).insert(&t.db).await.unwrap();
         let txn = t.db.begin().await.unwrap();
@@ -350,6 +350,7 @@ on_every_backend! {
         ]);
     }
 
+    #[on_every_backend]
     async fn a_model_need_not_be_sync_and_keeps_its_types(t: Shop) {
         t.create_table(unshared::Entity).await;
         let new = unshared::ActiveModel { size: Set(Unshared::new(4)), price: Set(Decimal::new(12_3450, 4)), ..Default::default() };
@@ -359,6 +360,7 @@ on_every_backend! {
         assert_eq!(event.payload["rows"], json!(1));
     }
 
+    #[on_every_backend]
     async fn it_adds_keys_headers_and_columns(t: Shop) {
         t.create_outboxes().await;
         let ada = customer::ActiveModel { name: Set("Ada".into()), email: Set(None), password: Set("x".into()), ..Default::default() };
@@ -374,6 +376,7 @@ on_every_backend! {
         assert!(!events[1].payload.as_str().contains("customer"));
     }
 
+    #[on_every_backend]
     async fn it_takes_the_tenant_from_the_row(t: Shop) {
         t.create_outboxes().await;
         new_widget!(of_tenant).insert(&t.db).await.unwrap();
@@ -381,6 +384,7 @@ on_every_backend! {
         assert_eq!(events.iter().map(|event| event.tenant.as_str()).collect::<Vec<_>>(), ["nut"]);
     }
 
+    #[on_every_backend]
     async fn what_it_may_not_add_is_refused_and_the_write_is_undone(t: Shop) {
         let mut wishes: Vec<_> = ["model", "operation", "pk", "changed", "before", "after", "occurred_at"].map(|key| format!("key {key}")).into();
         wishes.extend(["column topic", "column id", "column attempts", "id 4", "nan x", "header x"].map(str::to_owned));
@@ -400,6 +404,7 @@ on_every_backend! {
         assert_eq!(t.outbox().await.iter().map(|event| event.id).collect::<Vec<_>>(), [GIVEN]);
     }
 
+    #[on_every_backend]
     async fn its_error_undoes_the_write_and_reaches_the_caller(t: Shop) {
         let error = wish("own x").insert(&t.db).await.unwrap_err();
         let Some(ours @ Error::Validation { source: Some(source), .. }) = Error::find(&error) else { panic!("{error:?}") };
@@ -435,6 +440,7 @@ on_every_backend! {
         assert_eq!((t.count("widget").await, t.count("plain").await, t.count("hare_outbox").await), (0, 4, 0));
     }
 
+    #[on_every_backend]
     async fn another_number_of_answers_undoes_the_write(t: Shop) {
         for count in ["count fewer", "count more"] {
             let error = wish(count).insert(&t.db).await.unwrap_err();
@@ -444,6 +450,7 @@ on_every_backend! {
         assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (0, 0));
     }
 
+    #[on_every_backend]
     async fn functions_of_the_change_give_topic_and_key(t: Shop) {
         let row = new_widget!(functions).insert(&t.db).await.unwrap();
         let row = functions::ActiveModel { id: Unchanged(row.id), note: Set(Some("no key".to_owned())), ..Default::default() }.update(&t.db).await.unwrap();
@@ -453,6 +460,7 @@ on_every_backend! {
         assert_eq!(told, [("rows.insert".to_owned(), nut), ("rows.update".to_owned(), None), ("rows.delete".to_owned(), None)]);
     }
 
+    #[on_every_backend]
     async fn what_a_function_gives_is_not_shortened(t: Shop) {
         let new = |note: &str| functions::ActiveModel { note: Set(Some(note.to_owned())), ..new_widget!(functions) };
         let mut notes = vec![("long key", "the ordering key"), ("empty key", "the ordering key"), ("long topic", "the topic"), ("empty topic", "the topic")];
@@ -469,6 +477,7 @@ on_every_backend! {
         assert_eq!(t.event().await.ordering_key.unwrap().chars().count(), 255);
     }
 
+    #[on_every_backend]
     async fn it_may_write_captured_rows_and_events_of_its_own(t: Shop) {
         let topics = ["rows.insert", "rows.insert", "one", "many", "many", "rows.delete", "shop.writing.inserted"];
         let told = async || t.take_events().await.into_iter().map(|event| event.topic).collect::<Vec<_>>();
@@ -487,6 +496,7 @@ on_every_backend! {
         assert_eq!((t.count("widget").await, t.count("plain").await), (10, 5));
     }
 
+    #[on_every_backend]
     async fn what_it_wrote_is_undone_with_the_write(t: Shop) {
         let failing = || writing::ActiveModel { note: Set(Some("fail".to_owned())), ..new_widget!(writing) };
         let own = || plain::ActiveModel { name: Set("own".to_owned()), ..Default::default() };
@@ -504,13 +514,13 @@ on_every_backend! {
         assert_eq!((t.count("widget").await, t.count("plain").await, t.count("hare_outbox").await), (0, 4, 0));
     }
 
+    #[on_every_backend]
     async fn only_what_is_captured_reaches_it(t: Shop) {
         let row = new_widget!(deletes).insert(&t.db).await.unwrap();
         assert_eq!(CALLS.load(Ordering::SeqCst) / 1000, 0);
         row.delete(&t.db).await.unwrap();
         assert_eq!(t.event().await.operation(), "delete");
     }
-}
 
 static CALLS: AtomicUsize = AtomicUsize::new(0);
 
@@ -541,7 +551,7 @@ fn a_declaration_without_code_shows_no_change() {
     assert_eq!(seen::Entity::declaration().code, Code::Extend);
 }
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_deadlock_that_it_does_not_mind_undoes_the_write_all_the_same(t: Shop) {
         let row = new_widget!(careless).insert(&t.db).await.unwrap();
         t.take_events().await;
@@ -561,4 +571,3 @@ on_backends! { [mariadb, mysql]
         assert_eq!(t.take_events().await, []);
         assert_eq!(t.count("widget WHERE size = 8").await, 0);
     }
-}

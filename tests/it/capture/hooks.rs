@@ -137,7 +137,7 @@ fn new(name: &str) -> hooked::ActiveModel {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn they_run_once_each_and_may_change_the_model(t: Shop) {
         let (row, ran) = hooks_of(new("  nut ").insert(&t.db)).await;
         let row = row.unwrap();
@@ -162,6 +162,7 @@ on_every_backend! {
         assert_eq!(t.event().await.payload["before"]["name"], json!("nail"));
     }
 
+    #[on_every_backend]
     async fn they_run_as_often_in_generic_code(t: Shop) {
         let txn = t.db.begin().await.unwrap();
         let (row, ran) = hooks_of(ActiveModelTrait::insert(new(" nut"), &txn)).await;
@@ -177,6 +178,7 @@ on_every_backend! {
         assert_eq!(operations, ["insert", "update", "delete"]);
     }
 
+    #[on_every_backend]
     async fn what_they_write_is_captured_too(t: Shop) {
         t.create_table(busy::Entity).await;
         be_busy(&t.db).await;
@@ -195,6 +197,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await, []);
     }
 
+    #[on_every_backend]
     async fn what_they_write_is_captured_in_generic_code_too(t: Shop) {
         t.create_table(busy::Entity).await;
         let txn = t.db.begin().await.unwrap();
@@ -210,6 +213,7 @@ on_every_backend! {
     }
 
     // An error in `after_save` leaves the row, as it does in SeaORM, and then the event too.
+    #[on_every_backend]
     async fn an_error_after_the_write_leaves_row_and_event(t: Shop) {
         let txn = t.db.begin().await.unwrap();
         new("refuse").insert(&txn).await.unwrap_err();
@@ -218,7 +222,6 @@ on_every_backend! {
         assert_eq!(hooked::Entity::find().all(&t.db).await.unwrap().len(), 2);
         assert_eq!(t.take_events().await.len(), 2);
     }
-}
 
 #[test]
 fn new_is_the_users_own() {

@@ -129,7 +129,7 @@ fn house(id: i32) -> house::ActiveModel {
     }
 }
 
-on_backends! { [postgres, postgres18, sqlite]
+    #[on_backends(postgres, postgres18, sqlite)]
     async fn what_refers_to_a_row_that_stays_stays_too(t: Estates) {
         keep(&t, "estate", 1).await;
         assert_eq!(estate::Entity::delete_by_id(1).exec(&t.db).await.unwrap().rows_affected, 0);
@@ -141,6 +141,7 @@ on_backends! { [postgres, postgres18, sqlite]
         assert_eq!((t.events().await, t.count("house").await), (vec![], 2));
     }
 
+    #[on_backends(postgres, postgres18, sqlite)]
     async fn a_parent_that_nobody_captures_may_stay(t: Estates) {
         keep(&t, "region", 1).await;
         let delete = Query::delete().from_table("region").take();
@@ -149,6 +150,7 @@ on_backends! { [postgres, postgres18, sqlite]
         assert_eq!(told(&t.take_events().await), ["delete House 21", "delete Estate 2"]);
     }
 
+    #[on_backends(postgres, postgres18, sqlite)]
     async fn a_row_that_nothing_refers_to_may_stay(t: Estates) {
         keep(&t, "house", 11).await;
         let delete = || sea_orm::Delete::many(house::Entity).filter(house::Column::Id.lte(12));
@@ -158,6 +160,7 @@ on_backends! { [postgres, postgres18, sqlite]
         assert_eq!(t.events().await, []);
     }
 
+    #[on_backends(postgres, postgres18, sqlite)]
     async fn a_generic_delete_tells_no_row_that_stays(t: Estates) {
         keep(&t, "house", 11).await;
         let txn = t.db.begin().await.unwrap();
@@ -167,6 +170,7 @@ on_backends! { [postgres, postgres18, sqlite]
         assert_eq!(told(&t.take_events().await), ["delete House 12"]);
     }
 
+    #[on_backends(postgres, postgres18, sqlite)]
     async fn a_row_that_is_not_updated_is_not_told(t: Estates) {
         for (table, id) in [("estate", 1), ("house", 11), ("tent", 1)] {
             keep_from(&t, "UPDATE", table, id).await;
@@ -190,6 +194,7 @@ on_backends! { [postgres, postgres18, sqlite]
         assert_eq!(t.events().await, []);
     }
 
+    #[on_backends(postgres, postgres18, sqlite)]
     async fn nor_is_one_of_more_than_are_held_at_once(t: Estates) {
         let more: Vec<String> = (1_001..=7_000).map(|id| format!("({id}, 2)")).collect();
         t.execute(&format!("INSERT INTO tent VALUES {}", more.join(", "))).await;
@@ -198,6 +203,7 @@ on_backends! { [postgres, postgres18, sqlite]
         assert_eq!((t.count("hare_outbox").await, t.count("tent WHERE beds = 4").await), (6_002, 6_002));
     }
 
+    #[on_backends(postgres, postgres18, sqlite)]
     async fn another_row_may_get_the_key_that_was_meant_for_one_that_stays(t: Estates) {
         keep_from(&t, "UPDATE", "tent", 2).await;
         let moved = tent::Entity::update_many().col_expr(tent::Column::Id, 70.into()).filter(tent::Column::Id.lte(2));
@@ -205,18 +211,16 @@ on_backends! { [postgres, postgres18, sqlite]
         let event = t.event().await;
         assert_eq!((&event.payload["before"]["id"], &event.payload["after"]["id"]), (&json!(1), &json!(70)));
     }
-}
 
-on_backends! { [postgres, postgres18]
     // The database then has a row that refers to nothing. SQLite refuses the delete.
+    #[on_backends(postgres, postgres18)]
     async fn a_row_may_stay_though_its_parent_goes(t: Estates) {
         keep(&t, "house", 11).await;
         assert_eq!(estate::Entity::delete_by_id(1).exec(&t.db).await.unwrap().rows_affected, 1);
         assert_eq!(told(&t.take_events().await), ["delete House 12", "delete Estate 1"]);
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_delete_may_bind_nearly_as_many_values_as_the_server_takes(t: Estates) {
         let more: Vec<String> = (1_001..=2_000).map(|id| format!("({id}, 1)")).collect();
         t.execute(&format!("INSERT INTO house VALUES {}", more.join(", "))).await;
@@ -224,4 +228,3 @@ on_backends! { [mariadb, mysql]
         assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 1_003);
         assert_eq!((t.count("house").await, t.count("hare_outbox").await), (0, 1_003));
     }
-}

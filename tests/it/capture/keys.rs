@@ -91,7 +91,7 @@ async fn has_one_key(t: &TestDb, entity: &str) -> Json {
     keys[0].clone()
 }
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_key_that_is_equal_in_another_case_is_told_as_it_is_stored(t: TestDb) {
         t.create_table(text::keys::Entity).await;
         for column in ["varchar(20)", "char(20)"] {
@@ -105,9 +105,8 @@ on_backends! { [mariadb, mysql]
             assert_eq!(a_life!(t, text::both, abc(), lower(), upper()), json!("Abc"));
         }
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_row_whose_new_key_is_stored_in_another_form_is_told(t: TestDb) {
         t.create_table(text::after::Entity).await;
         t.execute("ALTER TABLE text_keyed MODIFY `key` char(20) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL").await;
@@ -126,9 +125,8 @@ on_backends! { [mariadb, mysql]
         let error = moved("newest").exec(&t.db).await.unwrap_err();
         assert!(error.to_string().contains("stored in a different format"), "{error}");
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_decimal_key_is_told_with_the_scale_it_is_stored_with(t: TestDb) {
         t.create_table(decimal::keys::Entity).await;
         let short = || Decimal::new(15, 1);
@@ -136,4 +134,3 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(a_life!(t, decimal::after, short(), short(), short()), json!("1.5000"));
         assert_eq!(a_life!(t, decimal::both, short(), short(), short()), json!("1.5000"));
     }
-}

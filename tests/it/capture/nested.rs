@@ -268,7 +268,7 @@ fn new_genre(name: &str) -> genre::ActiveModelEx {
     genre::ActiveModel::builder().set_name(name)
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn every_row_of_a_tree_is_told(t: Library) {
         let drama = new_genre("drama").save(&t.db).await.unwrap();
         let new = new_author("Ibsen")
@@ -300,6 +300,7 @@ on_every_backend! {
         assert_eq!(gone[4], "delete library.Author 1");
     }
 
+    #[on_every_backend]
     async fn links_of_an_entity_with_itself_are_told(t: Library) {
         let shaw = new_author("Shaw").save(&t.db).await.unwrap();
         let mut ibsen = new_author("Ibsen").save(&t.db).await.unwrap();
@@ -313,6 +314,7 @@ on_every_backend! {
         assert_eq!(told(&t).await, ["delete library.Influence {author_id:2,influenced_id:1}"]);
     }
 
+    #[on_every_backend]
     async fn what_is_replaced_goes_and_is_told(t: Library) {
         let portrait = |file: &str| portrait::ActiveModel::builder().set_file(file);
         let new = new_author("Ibsen").set_portrait(portrait("young.png")).add_book(new_book("Brand").add_genre(new_genre("verse")));
@@ -331,6 +333,7 @@ on_every_backend! {
         assert_eq!(told(&t).await, ["update library.Author 1", "delete library.Portrait 2", "delete library.Book 2"]);
     }
 
+    #[on_every_backend]
     async fn children_that_stay_without_their_parent_are_told_as_updated(t: Library) {
         let reader = |name: &str| reader::ActiveModel::builder().set_name(name);
         let group = group::ActiveModel::builder().set_name("Tuesdays").add_reader(reader("Ann")).add_reader(reader("Bea"));
@@ -342,6 +345,7 @@ on_every_backend! {
         assert_eq!(told(&t).await, ["update library.Reader 1", "update library.Reader 2", "delete library.Group 1"]);
     }
 
+    #[on_every_backend]
     async fn children_in_the_same_table_are_told(t: Library) {
         let reader = |name: &str| reader::ActiveModel::builder().set_name(name);
         let mentor = reader("Ann").add_pupil(reader("Bea")).add_pupil(reader("Cid")).insert(&t.db).await.unwrap();
@@ -355,6 +359,7 @@ on_every_backend! {
     }
 
     // SeaORM deletes the links of such an entity with a statement on the junction.
+    #[on_every_backend]
     async fn links_of_an_entity_that_nobody_captures_go_untold_but_on_a_connection(t: Library) {
         let mut db = t.another_pool(2).await;
         let detector = BypassDetector::new();
@@ -387,6 +392,7 @@ on_every_backend! {
     }
 
     // There SeaORM runs the before-hooks of all links, its own statement, and then all after-hooks.
+    #[on_every_backend]
     async fn links_that_generic_code_adds_in_a_plain_transaction_are_told(t: Library) {
         let ibsen = new_author("Ibsen").add_book(new_book("Brand")).insert(&t.db).await.unwrap();
         let book = book::Entity::find().one(&t.db).await.unwrap().unwrap().into_active_model();
@@ -402,6 +408,7 @@ on_every_backend! {
         ibsen.delete(&t.db).await.unwrap();
     }
 
+    #[on_every_backend]
     async fn a_tree_is_written_whole_or_not_at_all(t: Library) {
         let broken = new_author("Ibsen")
             .set_portrait(portrait::ActiveModel::builder().set_file("a"))
@@ -412,6 +419,7 @@ on_every_backend! {
         assert_eq!(author::Entity::find().count(&t.db).await.unwrap(), 0);
     }
 
+    #[on_every_backend]
     async fn it_works_in_a_transaction_of_a_connection_too(t: Library) {
         let db = hare_seaorm::Connection::new(t.db.clone());
         let txn = db.begin().await.unwrap();
@@ -425,4 +433,3 @@ on_every_backend! {
             "delete library.BookGenre {book_id:1,genre_id:1}", "delete library.Book 1", "delete library.Author 1",
         ]);
     }
-}

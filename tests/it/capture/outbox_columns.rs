@@ -91,7 +91,7 @@ async fn take_columns(t: &TestDb) -> Vec<String> {
     events.iter().map(describe).collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn every_kind_of_write_fills_the_columns(t: Charges) {
         charge::new(1, 7).insert(&t.db).await.unwrap();
         let moved = charge::ActiveModel { id: Unchanged(1), branch: Set("south".to_owned()), ..Default::default() };
@@ -112,6 +112,7 @@ on_every_backend! {
         assert_eq!(take_columns(&t).await, ["deleted 7 south"]);
     }
 
+    #[on_every_backend]
     async fn a_cascade_fills_the_columns(t: Charges) {
         t.execute("DELETE FROM copied_payer WHERE id = 8").await;
         t.execute("INSERT INTO copied_charge VALUES (1, 7, 'north')").await;
@@ -123,14 +124,14 @@ on_every_backend! {
         assert_eq!(take_columns(&t).await, ["updated 9 north", "deleted 9 north"]);
     }
 
+    #[on_every_backend]
     async fn an_extension_overrides_only_the_columns_that_it_sets(t: Charges) {
         let rows = [1, 2, 3].map(|id| refund::new(id, 7));
         refund::Entity::insert_many(rows).exec_without_returning(&t.db).await.unwrap();
         assert_eq!(take_columns(&t).await, ["inserted 7 north", "inserted 7 web", "inserted 7 north"]);
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_write_is_still_one_statement(t: Charges) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -139,4 +140,3 @@ on_backends! { [postgres]
         assert_eq!(inserts.len(), 1, "{inserts:#?}");
         assert_eq!(take_columns(&t).await, ["inserted 7 north"]);
     }
-}

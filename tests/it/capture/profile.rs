@@ -152,7 +152,7 @@ fn what_an_entity_says_itself_counts_more() {
     assert!(declaration.topic_with.is_none() && declaration.ordering_key_with.is_none());
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn entities_of_a_profile_differ_in_their_names_alone(t: Shop) {
         t.create_outboxes().await;
         let row = new_widget!(nut).insert(&t.db).await.unwrap();
@@ -167,6 +167,7 @@ on_every_backend! {
         assert_eq!(labels, ["Consts.Nut", "Consts.Nut", "Consts.Bolt"]);
     }
 
+    #[on_every_backend]
     async fn each_option_can_be_said_by_the_entity(t: Shop) {
         let row = new_widget!(own).insert(&t.db).await.unwrap();
         let event = t.event().await;
@@ -185,6 +186,7 @@ on_every_backend! {
         assert_eq!(t.count("plain").await, 1);
     }
 
+    #[on_every_backend]
     async fn its_functions_are_every_entitys(t: Shop) {
         let row = new_widget!(with).insert(&t.db).await.unwrap();
         let event = t.event().await;
@@ -200,4 +202,3 @@ on_every_backend! {
         let event = t.event().await;
         assert_eq!((event.ordering_key, &event.payload["is_there"]), (None, &json!(false)));
     }
-}

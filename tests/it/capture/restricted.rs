@@ -48,7 +48,7 @@ fn assert_denied<T: std::fmt::Debug>(outcome: Result<T, DbErr>) {
     );
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn what_a_user_may_write_is_captured_and_nothing_else_is_written(t: Shop) {
         restrict(&t.db).await.unwrap();
         let db = Connection::new(t.db.clone());
@@ -75,4 +75,3 @@ on_every_backend! {
         assert_eq!(widget::both::Entity::find().all(&t.db).await.unwrap()[0].size, 8);
         assert_eq!(t.events().await, []);
     }
-}

@@ -18,7 +18,7 @@ use super::cascade::{Market, build_station, folder, shelf, station, told};
 use super::computed::{self, bale};
 use crate::relay::logs;
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_foreign_key_that_came_while_keys_were_read_is_forgotten_when_it_goes(t: Market) {
         t.execute("ALTER TABLE volume DROP CONSTRAINT volume_shelf_id_fkey").await;
         let (mut db, other, once) = (t.another_pool(1).await, t.another_pool(1).await, Once::new());
@@ -37,6 +37,7 @@ on_backends! { [postgres]
         assert_eq!((told(&t.take_events().await), t.count("volume").await), (vec![], 3));
     }
 
+    #[on_backends(postgres)]
     async fn a_delete_that_waits_for_the_transaction_of_a_new_foreign_key_follows_it(t: Market) {
         t.execute("DROP TABLE volume").await;
         t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)").await;
@@ -84,9 +85,8 @@ on_backends! { [postgres]
             t.execute("ALTER TABLE volume DROP CONSTRAINT late").await;
         }
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
         // Of an entity without events of its own, and of one with them.
         for (parent, told_of_it) in [("shelf", None), ("folder", Some("delete Folder 5"))] {
@@ -128,7 +128,6 @@ on_backends! { [mariadb, mysql]
             assert_eq!(told(&t.take_events().await), expected);
         }
     }
-}
 
 /// A statement of MariaDB that has a table to itself, as every `ALTER TABLE` has for a moment, and
 /// changes nothing of it.
@@ -186,13 +185,14 @@ async fn under_way(t: &TestDb) -> DatabaseTransaction {
     txn
 }
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_delete_follows_the_foreign_key_of_a_table_that_is_being_changed(t: Market) {
         let changing = Changing::begin(&t, "volume").await;
         changing.beside(&t, shelf::Entity::delete_by_id(1).exec(&t.db)).await.unwrap();
         assert_eq!(told(&t.take_events().await), ["delete Volume 1", "delete Volume 2"]);
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn a_delete_waits_for_the_table_also_beside_other_statements_of_its_transaction(t: Market) {
         let ours = hare_seaorm::begin(&t.db).await.unwrap();
         let reads = async {
@@ -217,6 +217,7 @@ on_backends! { [mariadb, mysql]
         assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn a_delete_can_be_tried_again_if_a_table_stays_locked(t: Market) {
         let changing = Changing::begin(&t, "volume").await;
         let db = t.another_pool(1).await;
@@ -234,6 +235,7 @@ on_backends! { [mariadb, mysql]
         assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn an_update_of_a_table_that_is_being_changed_tells_the_rows_that_follow(t: Market) {
         build_station(&t, true).await;
         let txn = under_way(&t).await;
@@ -243,6 +245,7 @@ on_backends! { [mariadb, mysql]
         assert_eq!(told(&t.take_events().await), ["update Halt 1", "update Station 1"]);
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn an_upsert_knows_the_unique_keys_of_a_table_that_is_being_changed(t: Market) {
         let txn = under_way(&t).await;
         let rows = [1, 2].map(|parent| folder::ActiveModel { id: Set(9), parent_id: Set(Some(parent)) });
@@ -253,6 +256,7 @@ on_backends! { [mariadb, mysql]
         assert_eq!(told(&t.take_events().await), ["insert Folder 9"]);
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn an_idempotency_key_is_taken_by_an_outbox_that_is_being_changed(t: Market) {
         let txn = under_way(&t).await;
         let message = OutboxMessage::new("paid", &1).unwrap().idempotency_key("once");
@@ -261,6 +265,7 @@ on_backends! { [mariadb, mysql]
         assert_eq!(t.count("hare_outbox").await, 1);
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn changes_are_found_by_their_header_in_an_outbox_that_is_being_changed(t: Market) {
         let request = ContextHeaders::new().header("request", "one").unwrap();
         with_context(request, folder::Entity::delete_by_id(5).exec(&t.db)).await.unwrap();
@@ -271,6 +276,7 @@ on_backends! { [mariadb, mysql]
         assert_eq!(changes.len(), 1);
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn an_undo_knows_the_generated_columns_of_a_table_that_is_being_changed(t: Market) {
         computed::create(&t).await;
         t.execute("INSERT INTO bale (id, label, weight) VALUES (1, 'HAY', 3)").await;
@@ -281,4 +287,3 @@ on_backends! { [mariadb, mysql]
         txn.commit().await.unwrap();
         assert_eq!(told(&t.take_events().await), ["delete Bale 1", "insert Bale 1"]);
     }
-}

@@ -75,7 +75,7 @@ async fn while_a_foreign_key_is_added<T>(t: &TestDb, write: impl Future<Output =
     within(async { tokio::join!(write, finish).0 }).await
 }
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_generic_delete_on_a_pool_sees_a_foreign_key_that_is_being_added(t: Market) {
         t.execute("DROP TABLE volume").await;
         t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)").await;
@@ -88,9 +88,8 @@ on_backends! { [postgres, mariadb, mysql]
         assert!(matches!(Error::find(&error), Some(Error::Unsupported { .. })), "{error:?}");
         assert_eq!((t.count("volume").await, t.count("hare_outbox").await), (1, 0));
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn an_upsert_on_a_pool_sees_a_foreign_key_that_is_being_added(t: Market) {
         build_station(&t, false).await;
         t.execute("CREATE TABLE halt (id INT PRIMARY KEY, station_code INT NOT NULL)").await;
@@ -116,9 +115,8 @@ on_backends! { [postgres]
         assert_eq!(t.count("halt WHERE station_code = 10").await, 1);
         assert_eq!(t.count("hare_outbox").await, 0);
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn upserts_that_cascade_to_uncaptured_rows_hit_the_guard_only_once(t: Market) {
         t.execute("CREATE TABLE jetty (id INT PRIMARY KEY, code INT UNIQUE)").await;
         t.execute("INSERT INTO jetty VALUES (1, 10)").await;
@@ -143,6 +141,7 @@ on_backends! { [postgres]
         assert_eq!(t.count("hare_outbox").await, 1 + 2 + 3);
     }
 
+    #[on_backends(postgres)]
     async fn a_generic_delete_on_a_pool_works_on_a_foreign_table(t: Market) {
         t.execute("ALTER TABLE shelf RENAME TO remote_shelf").await;
         t.execute("DROP TABLE volume").await;
@@ -162,10 +161,9 @@ on_backends! { [postgres]
         assert_eq!(ActiveModelTrait::delete(row, &t.db).await.unwrap().rows_affected, 1);
         assert_eq!(t.count("remote_shelf").await, 1);
     }
-}
 
-on_backends! { [sqlite]
     // SQLite has no cache of foreign keys, so each lookup is exactly one statement.
+    #[on_backends(sqlite)]
     async fn a_generic_update_looks_up_foreign_keys_once(t: Market) {
         build_station(&t, true).await;
         let mut db = t.another_pool(1).await;
@@ -178,9 +176,8 @@ on_backends! { [sqlite]
         assert_eq!(sent.len(), 1);
         assert_eq!(told(&t.take_events().await), ["update Halt 1", "update Station 1"]);
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn an_upsert_reads_the_indexes_of_its_table_once(t: Market) {
         t.execute("DROP TABLE volume").await;
         t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)").await;
@@ -197,4 +194,3 @@ on_backends! { [mariadb, mysql]
         assert_eq!(sent, ["SHOW CREATE TABLE `volume`"]);
         assert_eq!(told(&t.take_events().await), ["insert Volume 1", "insert Volume 2"]);
     }
-}

@@ -30,7 +30,7 @@ fn of_nothing() -> Widget {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn captured_writes_beside_each_other_are_all_kept(t: Shop) {
         let ours = hare_seaorm::begin(&t.db).await.unwrap();
         let (a, b, c) = tokio::join!(new("a").insert(&ours), new("b").insert(&ours), new("c").insert(&ours));
@@ -48,6 +48,7 @@ on_every_backend! {
         assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (5, 5));
     }
 
+    #[on_every_backend]
     async fn a_captured_write_that_fails_undoes_nothing_of_its_neighbours(t: Shop) {
         let existing = new("existing").insert(&t.db).await.unwrap();
         // In a savepoint, on every database.
@@ -70,6 +71,7 @@ on_every_backend! {
         assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (11, 11));
     }
 
+    #[on_every_backend]
     async fn an_update_of_nothing_undoes_nothing_in_a_plain_transaction(t: Shop) {
         for _ in 0..10 {
             let txn = t.db.begin().await.unwrap();
@@ -81,6 +83,7 @@ on_every_backend! {
         assert_eq!(t.count("plain").await, 10);
     }
 
+    #[on_every_backend]
     async fn a_write_beside_an_unfinished_generic_one_is_refused(t: Shop) {
         let txn = hare_seaorm::begin(&t.db).await.unwrap();
         let (generic, second, third) = tokio::join!(
@@ -102,6 +105,7 @@ on_every_backend! {
         assert!(t.count("widget").await >= 1);
     }
 
+    #[on_every_backend]
     async fn a_generic_write_that_cannot_be_undone_alone_forbids_the_commit(t: Shop) {
         t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere").await;
         let txn = hare_seaorm::begin(&t.db).await.unwrap();
@@ -119,9 +123,8 @@ on_every_backend! {
             _ => assert_eq!(kept, 0),
         }
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_deadlock_of_a_statement_whose_caller_is_gone_forbids_the_commit_too(t: Shop) {
         let (a, b) = (new("a").insert(&t.db).await.unwrap(), new("b").insert(&t.db).await.unwrap());
         let touch = |id: i32, size: i32| format!("UPDATE widget SET size = {size} WHERE id = {id}");
@@ -147,6 +150,7 @@ on_backends! { [mariadb, mysql]
         assert_eq!(t.count("widget WHERE size = 2").await, 2);
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn a_deadlock_of_any_statement_forbids_the_commit(t: Shop) {
         let (a, b) = (new("a").insert(&t.db).await.unwrap(), new("b").insert(&t.db).await.unwrap());
         t.take_events().await;
@@ -175,4 +179,3 @@ on_backends! { [mariadb, mysql]
         light.commit().await.unwrap_err();
         assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (2, 0));
     }
-}

@@ -38,7 +38,7 @@ fn names_in(event: &Event) -> Vec<String> {
     positions.into_iter().map(|(_, key)| key).collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_envelope_is_this_to_the_letter(t: Shop) {
         let row = new_widget!(both).insert(&t.db).await.unwrap();
         let event = t.event().await;
@@ -50,6 +50,7 @@ on_every_backend! {
         assert_eq!(event.text, expected);
     }
 
+    #[on_every_backend]
     async fn each_mode_holds_its_images(t: Shop) {
         macro_rules! insert_update_delete {
             ($module:ident) => {{
@@ -81,6 +82,7 @@ on_every_backend! {
         assert!(events.iter().all(|event| names_in(event) == all));
     }
 
+    #[on_every_backend]
     async fn a_composite_key_is_an_object_and_joined_by_colons(t: Shop) {
         let new = line::ActiveModel { order_id: Set(1), number: Set(2), product: Set("nut".to_owned()), quantity: Set(3) };
         let row = new.insert(&t.db).await.unwrap();
@@ -96,6 +98,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn occurred_at_is_a_moment_with_an_offset(t: Shop) {
         let before = chrono::Utc::now();
         new_widget!(after).insert(&t.db).await.unwrap();
@@ -106,6 +109,7 @@ on_every_backend! {
         assert!((moment.to_utc() - before).num_seconds().abs() < 5, "{text}");
     }
 
+    #[on_every_backend]
     async fn changed_is_what_the_caller_named(t: Shop) {
         let row = new_widget!(after).insert(&t.db).await.unwrap();
         let mut change = row.into_active_model();
@@ -117,6 +121,7 @@ on_every_backend! {
         assert_eq!(changed, [json!(null), json!(["name", "note"]), json!(null)]);
     }
 
+    #[on_every_backend]
     async fn a_rows_events_share_a_key_in_order(t: Shop) {
         let row = new_widget!(after).insert(&t.db).await.unwrap();
         let id = row.id;
@@ -133,6 +138,7 @@ on_every_backend! {
         assert!(events.iter().all(|event| event.ordering_key.as_deref() == Some(format!("shop.Widget:{id}").as_str())));
     }
 
+    #[on_every_backend]
     async fn an_insert_tells_generated_keys_and_defaults(t: Shop) {
         let row = new_widget!(after).insert(&t.db).await.unwrap();
         assert_eq!((row.id, row.size), (1, 7));
@@ -141,6 +147,7 @@ on_every_backend! {
         assert_eq!(event.payload["after"]["size"], json!(7));
     }
 
+    #[on_every_backend]
     async fn an_update_tells_the_row_as_it_was_left(t: Shop) {
         let row = new_widget!(both).insert(&t.db).await.unwrap();
         t.take_events().await;
@@ -154,6 +161,7 @@ on_every_backend! {
         assert_eq!(event.payload["changed"], json!(["size"]));
     }
 
+    #[on_every_backend]
     async fn an_update_to_the_value_that_is_there_is_told_with_the_stored_row(t: Shop) {
         let row = new_widget!(both).insert(&t.db).await.unwrap();
         t.take_events().await;
@@ -179,6 +187,7 @@ on_every_backend! {
         assert_eq!(json!(returned.note), note);
     }
 
+    #[on_every_backend]
     async fn a_full_save_tells_the_true_row_before(t: Shop) {
         let row = new_widget!(both).insert(&t.db).await.unwrap();
         t.take_events().await;
@@ -189,6 +198,7 @@ on_every_backend! {
         assert_eq!(event.payload["after"]["name"], json!("nut"));
     }
 
+    #[on_every_backend]
     async fn an_update_of_nothing_is_no_event(t: Shop) {
         let row = new_widget!(both).insert(&t.db).await.unwrap();
         t.take_events().await;
@@ -206,6 +216,7 @@ on_every_backend! {
         assert_eq!(t.events().await, []);
     }
 
+    #[on_every_backend]
     async fn find_or_insert_tells_what_it_did(t: Shop) {
         for round in 0..2 {
             let found = widget::after::Entity::find_by_id(1).one(&t.db).await.unwrap();
@@ -221,6 +232,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_delete_tells_the_stored_row_and_a_missing_one_nothing(t: Shop) {
         let row = new_widget!(both).insert(&t.db).await.unwrap();
         t.take_events().await;
@@ -237,6 +249,7 @@ on_every_backend! {
         assert_eq!(t.events().await, []);
     }
 
+    #[on_every_backend]
     async fn save_inserts_without_a_key_and_updates_with_one(t: Shop) {
         let saved = new_widget!(after).save(&t.db).await.unwrap();
         assert_eq!(t.event().await.operation(), "insert");
@@ -247,6 +260,7 @@ on_every_backend! {
         assert_eq!(t.event().await.operation(), "update");
     }
 
+    #[on_every_backend]
     async fn update_without_returning_counts_and_tells(t: Shop) {
         let row = new_widget!(keys).insert(&t.db).await.unwrap();
         t.take_events().await;
@@ -259,6 +273,7 @@ on_every_backend! {
         assert_eq!((&event.payload["before"]["size"], &event.payload["after"]["size"]), (&json!(3), &json!(4)));
     }
 
+    #[on_every_backend]
     async fn a_unique_violation_of_the_users_table_stays_seaorms(t: Shop) {
         let new = || customer::ActiveModel {
             name: Set("Ada".to_owned()),
@@ -272,6 +287,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await.len(), 1);
     }
 
+    #[on_every_backend]
     async fn an_enum_and_a_decimal_travel_in_their_own_forms(t: Shop) {
         let customer = customer::ActiveModel { name: Set("Ada".to_owned()), password: Set("secret".to_owned()), email: Set(None), ..Default::default() };
         let customer = customer.insert(&t.db).await.unwrap();
@@ -292,10 +308,9 @@ on_every_backend! {
         let total = event.payload["after"]["total"].as_str().unwrap();
         assert!(total.starts_with("12.5"), "{total}");
     }
-}
 
 // On PostgreSQL it is one statement: `one_statement/statements.rs`.
-on_backends! { [mariadb, mysql, sqlite]
+    #[on_backends(mariadb, mysql, sqlite)]
     async fn each_mode_reads_no_more_than_it_needs(t: Shop) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -317,9 +332,8 @@ on_backends! { [mariadb, mysql, sqlite]
         keys.delete(&db).await.unwrap();
         assert_eq!(verbs(), if returns { vec!["DELETE", "INSERT"] } else { vec!["SELECT", "DELETE", "INSERT"] });
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_deleted_row_is_locked_first(t: Shop) {
         let row = new_widget!(both).insert(&t.db).await.unwrap();
         t.take_events().await;
@@ -332,4 +346,3 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(deleting.await.unwrap().unwrap().rows_affected, 1);
         assert_eq!(t.event().await.payload["before"]["name"], json!("by another"));
     }
-}

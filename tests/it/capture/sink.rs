@@ -62,7 +62,7 @@ async fn trail(t: &hare_seaorm_tests::TestDb) -> Vec<(String, Json)> {
     rows.into_iter().map(told).collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_sink_takes_the_changes_in_place_of_the_outbox(t: Shop) {
         // It needs no outbox at all.
         t.execute("DROP TABLE hare_outbox").await;
@@ -84,6 +84,7 @@ on_every_backend! {
         assert_eq!(trail[1].1["after"], json!({"id": id, "name": "nut", "size": 8}));
     }
 
+    #[on_every_backend]
     async fn its_error_undoes_the_write(t: Shop) {
         let refused = || audited::ActiveModel { name: Set("refused".to_owned()), ..Default::default() };
         let error = refused().insert(&t.db).await.unwrap_err();
@@ -97,4 +98,3 @@ on_every_backend! {
         let names: Vec<_> = trail(&t).await.into_iter().map(|(name, _)| name).collect();
         assert_eq!(names, ["own"]);
     }
-}

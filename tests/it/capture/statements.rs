@@ -185,12 +185,13 @@ async fn prepare(t: &TestDb) {
         .await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn whatever_is_written_through_a_connection_is_captured(t: Shop) {
         t.create_table(part::Entity).await;
         write_by_path(&Connection::new(t.db.clone()), &t).await;
     }
 
+    #[on_every_backend]
     async fn every_call_by_path_answers_as_on_a_plain_connection(t: Shop) {
         use part::{Column, Entity};
         t.create_table(part::Entity).await;
@@ -227,6 +228,7 @@ on_every_backend! {
         ]);
     }
 
+    #[on_every_backend]
     async fn generic_code_is_captured_once_on_a_connection_and_may_insert_and_delete(t: Shop) {
         t.create_table(part::Entity).await;
         let db = Connection::new(t.db.clone());
@@ -244,6 +246,7 @@ on_every_backend! {
         assert_eq!(operations(&t).await, ["insert", "delete"]);
     }
 
+    #[on_every_backend]
     async fn a_transaction_of_a_connection_captures_too_and_takes_its_events_back(t: Shop) {
         t.create_table(part::Entity).await;
         let db = Connection::new(t.db.clone());
@@ -267,6 +270,7 @@ on_every_backend! {
         assert_eq!(part::Entity::find().all(&t.db).await.unwrap().len(), 1);
     }
 
+    #[on_every_backend]
     async fn a_statement_whose_event_cannot_be_written_is_undone(t: Shop) {
         t.create_table(part::Entity).await;
         let db = Connection::new(t.db.clone());
@@ -279,6 +283,7 @@ on_every_backend! {
     }
 
     // SeaORM's own `delete_by_...`, which it generates for a unique column.
+    #[on_every_backend]
     async fn a_delete_by_a_unique_column_is_captured(t: Shop) {
         let db = Connection::new(t.db.clone());
         let new = customer::ActiveModel {
@@ -289,6 +294,7 @@ on_every_backend! {
         assert_eq!(operations(&t).await, ["insert", "delete"]);
     }
 
+    #[on_every_backend]
     async fn what_is_not_captured_runs_as_it_is(t: Shop) {
         async fn write<C: ConnectionTrait>(db: &C, statements: &Statements) -> Vec<String> {
             let new = plain::ActiveModel { name: Set("nut".to_owned()), ..Default::default() };
@@ -306,6 +312,7 @@ on_every_backend! {
         assert_eq!(t.events().await, []);
     }
 
+    #[on_every_backend]
     async fn what_cannot_be_told_is_refused_before_it_is_run(t: Shop) {
         t.create_table(part::Entity).await;
         let db = Connection::new(t.db.clone());
@@ -338,6 +345,7 @@ on_every_backend! {
         assert_eq!(t.events().await, []);
     }
 
+    #[on_every_backend]
     async fn a_composite_key_is_known_by_its_table(t: Shop) {
         let db = Connection::new(t.db.clone());
         let new = line::ActiveModel { order_id: Set(1), number: Set(2), product: Set("nut".to_owned()), quantity: Set(3) };
@@ -347,10 +355,8 @@ on_every_backend! {
         assert_eq!(events[1].payload["pk"], json!({"order_id": 1, "number": 3}));
         assert_eq!(events[1].payload["before"]["number"], json!(2));
     }
-}
 
-on_backends! {
-    [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_table_is_known_with_its_schema_and_not_taken_for_that_of_another(t: Shop) {
         t.create_table(part::Entity).await;
         let db = Connection::new(t.db.clone());
@@ -371,4 +377,3 @@ on_backends! {
         assert_eq!(db.execute(&delete(&own)).await.unwrap().rows_affected(), 1);
         assert_eq!(operations(&t).await, ["delete"]);
     }
-}

@@ -86,7 +86,7 @@ fn assert_refused(result: Result<u64, DbErr>, words: &str) {
     assert!(error.to_string().contains(words), "{error}");
 }
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn rows_are_updated_and_deleted_whatever_form_their_keys_have(t: TestDb) {
         shifts(&t).await;
         assert_eq!(staff_all(&t).await.unwrap(), 5);
@@ -101,6 +101,7 @@ on_backends! { [sqlite]
         assert_eq!((t.count("shift").await, t.take_events().await.len()), (0, 5));
     }
 
+    #[on_backends(sqlite)]
     async fn more_of_them_than_are_held_at_once_are_updated(t: TestDb) {
         t.execute(SHIFT).await;
         t.execute(
@@ -112,6 +113,7 @@ on_backends! { [sqlite]
         assert_eq!((t.count("shift WHERE staff = 2").await, t.count("hare_outbox").await), (5_100, 5_100));
     }
 
+    #[on_backends(sqlite)]
     async fn an_upsert_that_meets_one_tells_an_update(t: TestDb) {
         shifts(&t).await;
         let row = shift::ActiveModel { began_at: Set(at(20)), number: Set(3), staff: Set(7) };
@@ -122,6 +124,7 @@ on_backends! { [sqlite]
         assert_eq!(events[0].payload["before"]["staff"], 1);
     }
 
+    #[on_backends(sqlite)]
     async fn what_refers_to_them_is_told_with_them(t: TestDb) {
         shifts(&t).await;
         t.execute(WEIGHING).await;
@@ -135,6 +138,7 @@ on_backends! { [sqlite]
         assert_eq!((with_parents.len(), &with_parents[..5]), (10, &alone[..]));
     }
 
+    #[on_backends(sqlite)]
     async fn a_backfill_tells_them_all_and_goes_on_where_it_was(t: TestDb) {
         shifts(&t).await;
         let fill = || backfill::<shift::Entity>(&t.db).batch_size(1);
@@ -146,6 +150,7 @@ on_backends! { [sqlite]
         assert_eq!(fill().after(at(8)).await.unwrap(), 4, "nor do the forms of the other keys tell");
     }
 
+    #[on_backends(sqlite)]
     async fn a_backfill_skips_no_row_after_the_only_key_of_another_form_is_gone(t: TestDb) {
         t.execute(SHIFT).await;
         // A blank sorts before a `T`, so the later shift is the first row.
@@ -156,6 +161,7 @@ on_backends! { [sqlite]
         assert_eq!(go_on().await.unwrap(), 1);
     }
 
+    #[on_backends(sqlite)]
     async fn a_change_of_one_is_undone(t: TestDb) {
         shifts(&t).await;
         staff_all(&t).await.unwrap();
@@ -165,6 +171,7 @@ on_backends! { [sqlite]
         assert_eq!((t.count("shift WHERE staff = 1 AND number = 3").await, t.count("shift WHERE staff = 2").await), (1, 4));
     }
 
+    #[on_backends(sqlite)]
     async fn its_history_is_told_though_its_table_cannot_be_read(t: TestDb) {
         shifts(&t).await;
         staff_all(&t).await.unwrap();
@@ -173,6 +180,7 @@ on_backends! { [sqlite]
         assert_eq!(history::of(&row, &t.db).await.unwrap().changes.len(), 1);
     }
 
+    #[on_backends(sqlite)]
     async fn its_insert_is_not_undone_while_rows_of_others_refer_to_it(t: TestDb) {
         t.execute(&SHIFT.replace("PRIMARY KEY", "PRIMARY KEY DEFAULT CURRENT_TIMESTAMP")).await;
         t.execute(WEIGHING).await;
@@ -185,15 +193,15 @@ on_backends! { [sqlite]
         assert_eq!(t.count("shift").await, 0);
     }
 
+    #[on_backends(sqlite)]
     async fn two_rows_that_events_could_not_tell_apart_are_refused(t: TestDb) {
         shifts(&t).await;
         t.execute("INSERT INTO shift VALUES ('2026-03-01T08:00:00+00:00', 6, 1)").await;
         assert_refused(staff_all(&t).await, "two formats");
         assert_eq!((t.count("shift WHERE staff = 2").await, t.count("hare_outbox").await), (0, 0));
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_key_that_is_no_date_is_refused(t: TestDb) {
         t.execute(SHIFT).await;
         t.execute("INSERT IGNORE INTO shift VALUES ('0000-00-00', 1, 1)").await;
@@ -202,6 +210,7 @@ on_backends! { [mariadb, mysql]
         assert_eq!((t.count("shift").await, t.count("hare_outbox").await), (1, 0));
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn rows_are_deleted_in_the_callers_order_and_not_in_that_of_their_keys(t: TestDb) {
         t.execute(SHIFT).await;
         t.execute("ALTER TABLE shift ADD follows INT, ADD FOREIGN KEY (follows) REFERENCES shift (number)").await;
@@ -210,4 +219,3 @@ on_backends! { [mariadb, mysql]
         assert_eq!(Connection::new(t.db.clone()).execute(&delete).await.unwrap().rows_affected(), 3);
         assert_eq!(t.take_events().await.len(), 3);
     }
-}

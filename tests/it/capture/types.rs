@@ -157,7 +157,7 @@ async fn after(t: &TestDb) -> String {
     rest.split_once(",\"occurred_at\"").unwrap().0.to_owned()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_entity_of_every_common_type_is_this_to_the_letter(t: TestDb) {
         t.create_table(common::Entity).await;
         let day = chrono::NaiveDate::from_ymd_opt(2026, 12, 1).unwrap();
@@ -191,6 +191,7 @@ on_every_backend! {
         assert_eq!(found, expected);
     }
 
+    #[on_every_backend]
     async fn an_entity_of_150_columns_is_told_whole(t: TestDb) {
         t.create_table(wide::Entity).await;
         let mut new = <wide::ActiveModel as ActiveModelTrait>::default();
@@ -207,6 +208,7 @@ on_every_backend! {
         assert_eq!((&payload["before"], &payload["changed"], &payload["after"]["c149"]), (&after, &json!(["c149"]), &json!(-1)));
     }
 
+    #[on_every_backend]
     async fn the_time_crate_gives_the_same_text(t: TestDb) {
         t.create_table(timed::Entity).await;
         let date = TimeDate::from_calendar_date(2026, time::Month::December, 1).unwrap();
@@ -223,9 +225,8 @@ on_every_backend! {
             r#"{"id":1,"date":"2026-12-01","time":"01:02:03","naive":"2026-12-01T12:00:00","aware":"2026-12-01T12:00:00+00:00"}"#
         );
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn arrays_networks_and_what_is_no_number(t: TestDb) {
         t.create_table(postgres_only::Entity).await;
         let offset = chrono::DateTime::parse_from_rfc3339("2026-12-01T14:00:00.000005+02:00").unwrap();
@@ -248,7 +249,6 @@ on_backends! { [postgres]
             r#"{"id":1,"doubles":[1.0,"NaN","-Infinity"],"texts":["a\"b"],"uuids":["00000000-0000-0000-0000-000000000000"],"prices":["1.500","-0.500"],"network":"10.0.0.0/8","card":"08:00:2b:ab:cd:ef","offset":"2026-12-01T12:00:00.000005+00:00","not_a_number":"NaN","infinite":"Infinity","big":"12345678901234567890.1230"}"#
         );
     }
-}
 
 /// A column type whose JSON form is its own function's.
 mod money {
@@ -321,7 +321,7 @@ mod named_money {
     pub enum Relation {}
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_column_may_have_a_json_form_of_its_own(t: TestDb) {
         t.create_table(money::Entity).await;
         money::ActiveModel { price: Set(1250), ..Default::default() }.insert(&t.db).await.unwrap();
@@ -331,6 +331,7 @@ on_every_backend! {
         assert_eq!(t.event().await.payload["after"], serde_json::json!({"id": 2, "type": "cash"}));
     }
 
+    #[on_every_backend]
     async fn a_value_that_has_no_form_fails_the_write(t: TestDb) {
         t.create_table(money::Entity).await;
         let row = named_money::ActiveModel { price: Set(1), r#type: Set(Some("none".into())), ..Default::default() };
@@ -339,7 +340,6 @@ on_every_backend! {
         assert!(matches!(ours, hare_seaorm::Error::Validation { what, .. } if what == "the column `type`"), "{ours:?}");
         assert_eq!((t.count("money").await, t.count("hare_outbox").await), (0, 0));
     }
-}
 
 /// An entity that a macro writes, with a function that its caller names.
 macro_rules! with_function {
@@ -377,13 +377,12 @@ fn grams(weight: &i32) -> String {
     format!("{weight} g")
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_caller_of_a_macro_names_the_function_of_a_column(t: TestDb) {
         t.create_table(luggage::Entity).await;
         luggage::ActiveModel { weight: Set(5), width: Set(7), ..Default::default() }.insert(&t.db).await.unwrap();
         assert_eq!(t.event().await.payload["after"], json!({"id": 1, "weight": "5 g", "width": "7 mm"}));
     }
-}
 
 /// Columns whose values are made of others.
 mod nested {
@@ -453,7 +452,7 @@ mod seats {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn lists_of_structs_and_generated_columns_have_the_form_of_what_they_hold(t: TestDb) {
         let (key, json) = match t.backend {
             Backend::Postgres => ("serial PRIMARY KEY", "json"),
@@ -469,13 +468,11 @@ on_every_backend! {
         let parts = json!([{"partNo": 1, "tags": ["new", true]}, {"partNo": 2, "tags": ["new", true]}]);
         assert_eq!(t.event().await.payload["after"], json!({"id": 1, "price": 21, "parts": parts, "gross": 42}));
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_range_has_the_form_that_its_function_gives(t: TestDb) {
         t.execute("CREATE TABLE seats (id serial PRIMARY KEY, taken int4range NOT NULL)").await;
         seats::ActiveModel { taken: Set("[1,4]".to_owned()), ..Default::default() }.insert(&t.db).await.unwrap();
         let range = json!({"lower": 1, "upper": 5, "lower_inc": true, "upper_inc": false, "is_empty": false});
         assert_eq!(t.event().await.payload["after"], json!({"id": 1, "taken": range}));
     }
-}

@@ -218,7 +218,7 @@ fn named(id: i32, name: &str) -> item::ActiveModel {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn only_a_new_value_in_a_captured_column_has_an_event(t: Items) {
         for table in TABLES {
             for (is_upsert, count) in [(false, 1), (true, 2)] {
@@ -237,6 +237,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_json_struct_is_compared_by_its_stored_text(t: Shop) {
         t.create_table(tagged_item::Entity).await;
         t.execute("INSERT INTO tagged_item (id, name) VALUES (1, 'nut')").await;
@@ -258,6 +259,7 @@ on_every_backend! {
         assert_eq!(t.event().await.payload["after"]["labels"], json!({"tags": [7]}));
     }
 
+    #[on_every_backend]
     async fn typed_writes_return_their_rows_without_events(t: Items) {
         assert_eq!(named(1, "nut").update(&t.db).await.unwrap().name, "nut");
         let txn = t.db.begin().await.unwrap();
@@ -286,6 +288,7 @@ on_every_backend! {
         assert_eq!(t.events().await, []);
     }
 
+    #[on_every_backend]
     async fn extend_receives_only_the_changed_rows(t: Items) {
         let rename = extended_item::Entity::update_many().col_expr(extended_item::Column::Name, Expr::val("nut"));
         assert_eq!(rename.exec(&t.db).await.unwrap().rows_affected, 2);
@@ -293,6 +296,7 @@ on_every_backend! {
         assert_eq!((&event.payload["of"], &event.payload["before"]["name"]), (&json!(1), &json!("bolt")));
     }
 
+    #[on_every_backend]
     async fn a_cascade_to_an_ignored_column_has_no_event(t: Items) {
         let delete = Query::delete().from_table("item_rack").to_owned();
         Connection::new(t.db.clone()).execute(&delete).await.unwrap();
@@ -302,6 +306,7 @@ on_every_backend! {
         assert_eq!(t.count("keyed_item WHERE rack_id IS NULL").await, 2);
     }
 
+    #[on_every_backend]
     async fn a_profile_keeps_unchanged_rows_from_a_sink(t: Shop) {
         let row = new_widget!(quiet).insert(&t.db).await.unwrap();
         for (size, changes) in [(row.size, 1), (row.size + 1, 2)] {
@@ -311,9 +316,8 @@ on_every_backend! {
             assert_eq!(trail.len(), changes);
         }
     }
-}
 
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn an_update_or_upsert_is_still_one_statement(t: Items) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -326,4 +330,3 @@ on_backends! { [postgres, postgres18]
         assert!(writes.iter().all(|sql| sql.contains("\"hare_written\"")), "{writes:#?}");
         assert_eq!(take_changes(&t).await, ["update 1"]);
     }
-}

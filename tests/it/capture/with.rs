@@ -27,7 +27,7 @@ fn is_refused<T>(result: Result<T, DbErr>) -> bool {
     true
 }
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_with_that_deletes_captured_rows_is_refused_before_any_statement(t: Market) {
         let db = Connection::new(t.db.clone());
         t.execute("CREATE TABLE diary (id INT)").await;
@@ -53,9 +53,8 @@ on_backends! { [postgres]
         }
         assert_eq!((t.count("seal").await, t.events().await), (2, vec![]));
     }
-}
 
-on_backends! { [postgres, sqlite]
+    #[on_backends(postgres, sqlite)]
     async fn a_with_may_change_an_uncaptured_parent_but_not_what_is_referred_to(t: Market) {
         t.execute("CREATE TABLE category (id INT PRIMARY KEY, size INT)").await;
         t.execute("CREATE TABLE product (id INT PRIMARY KEY, category_id INT NOT NULL REFERENCES category (id) ON UPDATE CASCADE)").await;
@@ -70,4 +69,3 @@ on_backends! { [postgres, sqlite]
         assert!(is_refused(db.execute(&set("id")).await));
         assert_eq!(t.count("product WHERE category_id = 1").await, 1);
     }
-}

@@ -145,7 +145,7 @@ where
     change.update_without_returning(db).await
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_nested_write_by_its_action_is_captured(t: Shop) {
         async fn act(db: &impl TransactionTrait) {
             let new = customer::ActiveModel::builder().set_name("Ann").set_password("x");
@@ -161,6 +161,7 @@ on_every_backend! {
         assert_eq!(operations(&t).await, ["insert", "update", "update"]);
     }
 
+    #[on_every_backend]
     async fn typed_statements_are_captured_on_a_capturing_connection(t: Shop) {
         let (db, detector) = watched(&t).await;
         let plain = db.begin().await.unwrap();
@@ -179,6 +180,7 @@ on_every_backend! {
         detector.assert_none();
     }
 
+    #[on_every_backend]
     async fn raw_statements_pass_by_on_every_connection(t: Shop) {
         let (db, detector) = watched(&t).await;
         let plain = db.begin().await.unwrap();
@@ -195,6 +197,7 @@ on_every_backend! {
         assert_eq!(operations(&t).await, Vec::<String>::new());
     }
 
+    #[on_every_backend]
     async fn a_generic_update_that_gives_no_row_is_captured_and_counts_none(t: Shop) {
         let (db, detector) = watched(&t).await;
         let change = Part { id: Unchanged(1), stock: Set(7), ..Default::default() };
@@ -207,6 +210,7 @@ on_every_backend! {
     }
 
     // Before PostgreSQL 18, with images of the rows before.
+    #[on_every_backend]
     async fn an_update_from_another_table_is_refused(t: Shop) {
         let (db, _detector) = watched(&t).await;
         let db = Connection::new(db);
@@ -226,4 +230,3 @@ on_every_backend! {
         assert!(is_refused, "{:?}: {error:?}", t.backend);
         assert_eq!((t.events().await, t.rows("SELECT id FROM part WHERE stock = 5").await.len()), (vec![], 0));
     }
-}

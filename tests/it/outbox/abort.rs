@@ -72,7 +72,7 @@ async fn dropped<C: ConnectionTrait>(gate: &Gate, round: usize, cut: Cut, db: &C
         .is_none()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn on_the_pool_all_or_none_is_written_and_the_connection_clean(t: Shop) {
         slow_down(&t, &[("hare_outbox", "INSERT")]).await;
         let mut one = t.another_pool(1).await;
@@ -98,6 +98,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_transaction_of_ours_commits_all_or_nothing(t: Shop) {
         let (db, gate) = t.gated_pool(5).await;
         let mut refused = 0;
@@ -120,6 +121,7 @@ on_every_backend! {
         assert!(refused > 0, "it was never cut between its statements");
     }
 
+    #[on_every_backend]
     async fn a_nested_transaction_of_ours_is_lost_alone(t: Shop) {
         let (db, gate) = t.gated_pool(5).await;
         at_every_await(&t, async |round, cut| {
@@ -138,6 +140,7 @@ on_every_backend! {
         .await;
     }
 
+    #[on_every_backend]
     async fn one_event_on_the_pool_is_there_or_not_and_its_key_with_it(t: Shop) {
         let (one, gate) = t.gated_pool(1).await;
         for polls in 0.. {
@@ -153,4 +156,3 @@ on_every_backend! {
             }
         }
     }
-}

@@ -80,7 +80,7 @@ fn of_tenant(tenant: &str, key: &str) -> OutboxMessage<tenants::Entity> {
         .idempotency_key(key)
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn own_columns_are_filled_with_a_key_and_without(t: Shop) {
         t.create_outboxes().await;
         let ada = customer::ActiveModel { name: Set("Ada".into()), email: Set(None), password: Set("x".into()), credit: Set(Decimal::ONE), ..Default::default() };
@@ -102,6 +102,7 @@ on_every_backend! {
         assert_eq!(t.outbox().await.len(), 1, "the built-in outbox has the captured customer alone");
     }
 
+    #[on_every_backend]
     async fn a_required_column_that_is_not_set_is_refused(t: Shop) {
         t.create_outboxes().await;
         let unset: OutboxMessage<tenants::Entity> = OutboxMessage::for_outbox("t", &1).unwrap();
@@ -112,6 +113,7 @@ on_every_backend! {
         assert_eq!(t.count("tenants_outbox").await, 0);
     }
 
+    #[on_every_backend]
     async fn the_librarys_columns_cannot_be_set_not_even_to_null(t: Shop) {
         t.create_outboxes().await;
         let library = outbox::Column::iter().map(|column| column.as_str());
@@ -128,6 +130,7 @@ on_every_backend! {
         assert_eq!(t.count("billing_outbox").await, 0);
     }
 
+    #[on_every_backend]
     async fn a_conflict_on_an_own_column_is_not_deduplicated(t: Shop) {
         t.create_outboxes().await;
         let on = if t.is(sea_orm::DbBackend::MySql) { "origin(50)" } else { "origin" };
@@ -144,6 +147,7 @@ on_every_backend! {
         assert_eq!(t.count("billing_outbox").await, 1);
     }
 
+    #[on_every_backend]
     async fn an_outbox_that_declares_no_key_takes_no_keyed_message(t: Shop) {
         t.create_outboxes().await;
         let mut db = t.another_pool(1).await;
@@ -158,6 +162,7 @@ on_every_backend! {
         assert_eq!(t.count("audit_outbox").await, 1);
     }
 
+    #[on_every_backend]
     async fn many_keys_of_a_tenant_that_are_taken_give_their_events(t: Shop) {
         t.create_outboxes().await;
         let messages = || (0..1_500).map(|n| of_tenant("acme", &n.to_string()));
@@ -167,6 +172,7 @@ on_every_backend! {
         assert_eq!(t.count("tenants_outbox").await, 1_500);
     }
 
+    #[on_every_backend]
     async fn a_key_is_used_once_per_tenant(t: Shop) {
         t.create_outboxes().await;
         let acme = enqueue(&t.db, of_tenant("acme", "k")).await.unwrap();
@@ -184,6 +190,7 @@ on_every_backend! {
         assert_eq!(t.count("tenants_outbox").await, 4);
     }
 
+    #[on_every_backend]
     async fn a_key_without_its_tenant_is_refused(t: Shop) {
         t.create_outboxes().await;
         let unset: OutboxMessage<tenants::Entity> = OutboxMessage::for_outbox("t", &1).unwrap().idempotency_key("k");
@@ -195,6 +202,7 @@ on_every_backend! {
         assert_eq!(t.count("tenants_outbox").await, 0);
     }
 
+    #[on_every_backend]
     async fn another_tenants_key_is_refused_and_not_shown_where_keys_are_unique_across_tenants(t: Shop) {
         t.create_outboxes().await;
         enqueue(&t.db, of_tenant("acme", "k")).await.unwrap();
@@ -205,6 +213,7 @@ on_every_backend! {
         assert_eq!(t.count("tenants_outbox").await, 1);
     }
 
+    #[on_every_backend]
     async fn a_unique_key_of_other_columns_does_not_do(t: Shop) {
         t.create_outboxes().await;
         // The table's key is (tenant, idempotency_key), the entity says idempotency_key alone.
@@ -220,6 +229,7 @@ on_every_backend! {
         assert_eq!(t.count("tenants_outbox").await, 0);
     }
 
+    #[on_every_backend]
     async fn writing_an_event_runs_no_hooks_of_its_entity(t: Shop) {
         t.create_outboxes().await;
         let message = || OutboxMessage::for_outbox::<hooked::Entity>("t", &1).unwrap();
@@ -230,6 +240,7 @@ on_every_backend! {
         assert_eq!(HOOKS.load(Ordering::SeqCst), 0);
     }
 
+    #[on_every_backend]
     async fn the_connection_that_is_passed_is_the_one_that_is_written_on(t: Shop) {
         t.create_outboxes().await;
         let txn = t.db.begin().await.unwrap();
@@ -245,9 +256,8 @@ on_every_backend! {
         txn.rollback().await.unwrap();
         assert_eq!((t.count("audit_outbox").await, t.count("billing_outbox").await), (0, 1));
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn messages_are_alike_if_they_set_the_same_columns_in_any_order(t: Shop) {
         t.create_outboxes().await;
         let mut db = t.another_pool(1).await;
@@ -271,6 +281,7 @@ on_every_backend! {
         assert_eq!(enqueued[2].event.customer_id, Some(5));
     }
 
+    #[on_every_backend]
     async fn a_key_holds_whatever_type_its_columns_values_are_given_in(t: Shop) {
         let grade = if t.is(sea_orm::DbBackend::Postgres) {
             t.execute("CREATE TYPE grade AS ENUM ('high', 'low')").await;
@@ -307,9 +318,8 @@ on_every_backend! {
         assert_eq!((&many[1].event, &many[2].event), (&first.event, &many[0].event));
         assert_eq!(many[0].event.grade, graded::Grade::Low);
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_nul_in_an_own_column_is_refused_before_the_statement(t: Shop) {
         t.create_outboxes().await;
         let txn = t.db.begin().await.unwrap();
@@ -318,9 +328,8 @@ on_backends! { [postgres]
         enqueue(&txn, bill("usable")).await.unwrap();
         txn.commit().await.unwrap();
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_tenants_key_is_not_answered_with_that_of_one_written_differently(t: Shop) {
         t.create_outboxes().await;
         if t.backend.is_mysql_family() {
@@ -339,4 +348,3 @@ on_backends! { [postgres, mariadb, mysql]
         assert!(!enqueue(&t.db, of_tenant("acme", "k")).await.unwrap().is_new);
         assert_eq!(t.count("tenants_outbox").await, 1);
     }
-}

@@ -22,7 +22,7 @@ fn relay(t: &TestDb) -> (OutboxRelay, MemoryDelivery, TestClock) {
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_event_is_not_delivered_before_its_time_and_holds_its_key(t: TestDb) {
         let in_an_hour = Utc::now() + TimeDelta::hours(1);
         let delayed = enqueue(&t.db, message("delayed").ordering_key("k").not_before(in_an_hour)).await.unwrap().event;
@@ -38,6 +38,7 @@ on_every_backend! {
         assert_eq!(delivery.topics(), ["free", "delayed", "behind it"]);
     }
 
+    #[on_every_backend]
     async fn a_time_may_be_given_in_any_zone_and_precision(t: TestDb) {
         let zoned: DateTime<chrono::FixedOffset> = "2020-02-29T01:02:03.5+05:30".parse().unwrap();
         let past = SystemTime::UNIX_EPOCH;
@@ -52,6 +53,7 @@ on_every_backend! {
         assert_eq!(delivery.topics(), ["zoned", "past", "nanos"]);
     }
 
+    #[on_every_backend]
     async fn a_time_that_no_database_holds_is_refused(t: TestDb) {
         for time in ["0999-12-31T23:59:59Z", "+10000-01-01T00:00:00Z"] {
             let time: DateTime<Utc> = time.parse().unwrap();
@@ -61,6 +63,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 0);
     }
 
+    #[on_every_backend]
     async fn an_events_own_number_of_attempts_beats_the_relays(t: TestDb) {
         let (relay, delivery, clock) = relay(&t);
         let relay = relay.max_delivery_attempts(2);
@@ -82,6 +85,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 3);
     }
 
+    #[on_every_backend]
     async fn ordering_keys_are_compared_to_the_letter(t: TestDb) {
         let keys = ["Order-1", "order-1", "order-1 ", "órder-1", "order-1\u{301}"];
         for key in keys {
@@ -95,9 +99,8 @@ on_every_backend! {
         assert_eq!((outcome.failed, outcome.delivered), (1, 2 * (keys.len() - 1)));
         assert_eq!(delivery.topics().iter().filter(|topic| *topic != "second").collect::<Vec<_>>(), keys[1..].iter().collect::<Vec<_>>());
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn a_time_is_text_of_one_width(t: TestDb) {
         for time in ["2026-12-01T12:00:00Z", "2026-12-01T12:00:00.5Z", "2026-12-01T12:00:00.000000999Z"] {
             let time: DateTime<Utc> = time.parse().unwrap();
@@ -107,4 +110,3 @@ on_backends! { [sqlite]
         let texts: Vec<String> = texts.iter().map(|row| row.try_get_by_index(0).unwrap()).collect();
         assert_eq!(texts, ["2026-12-01 12:00:00.000000+00:00", "2026-12-01 12:00:00.500000+00:00", "2026-12-01 12:00:00.000000+00:00"]);
     }
-}

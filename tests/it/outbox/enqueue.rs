@@ -15,7 +15,7 @@ fn message(topic: &str) -> OutboxMessage {
     OutboxMessage::new(topic, &json!({"n": 1})).unwrap()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_event_shares_the_fate_of_its_transaction(t: TestDb) {
         let txn = t.db.begin().await.unwrap();
         enqueue(&txn, message("undone")).await.unwrap();
@@ -33,6 +33,7 @@ on_every_backend! {
         assert_eq!(outbox::Entity::find().one(&elsewhere).await.unwrap().unwrap().topic, "at once");
     }
 
+    #[on_every_backend]
     async fn it_returns_the_event_as_stored(t: TestDb) {
         let message = message("t").ordering_key("k").header("author", &"ä").unwrap();
         let enqueued = enqueue(&t.db, message).await.unwrap();
@@ -41,6 +42,7 @@ on_every_backend! {
         assert_eq!(enqueued.event.ordering_key.as_deref(), Some("k"));
     }
 
+    #[on_every_backend]
     async fn it_signals_its_topic_after_the_commit_and_never_after_a_rollback(t: TestDb) {
         let wakeup = RecordingWakeup::default();
         let told = |topic| message(topic).wakeup(Arc::new(wakeup.clone()));
@@ -59,6 +61,7 @@ on_every_backend! {
         assert_eq!(wakeup.take(), Vec::<Vec<String>>::new());
     }
 
+    #[on_every_backend]
     async fn an_id_has_version_7_and_is_used_once(t: TestDb) {
         let event = enqueue(&t.db, message("t")).await.unwrap().event;
         assert_eq!(event.id.get_version_num(), 7);
@@ -75,6 +78,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 2);
     }
 
+    #[on_every_backend]
     async fn topic_and_key_are_neither_empty_nor_longer_than_255_characters(t: TestDb) {
         let limit = "ä".repeat(255);
         enqueue(&t.db, message(&limit).ordering_key(limit.clone())).await.unwrap();
@@ -92,6 +96,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 1);
     }
 
+    #[on_every_backend]
     async fn every_kind_of_payload_comes_back_as_it_was(t: TestDb) {
         for payload in [json!({"a": [1, null]}), json!([1, 2]), json!("text"), json!(1.5), json!(true), json!(false), json!(0)] {
             let event = enqueue(&t.db, OutboxMessage::new("t", &payload).unwrap()).await.unwrap().event;
@@ -102,6 +107,7 @@ on_every_backend! {
         OutboxMessage::new("t", &()).unwrap_err();
     }
 
+    #[on_every_backend]
     async fn headers_are_an_object_of_named_values(t: TestDb) {
         assert_eq!(enqueue(&t.db, message("t")).await.unwrap().event.headers.as_str(), "{}");
         let with = message("t").header("none", &json!(null)).unwrap().header("who", &json!({"id": 1})).unwrap();
@@ -112,12 +118,14 @@ on_every_backend! {
         assert!(matches!(message("t").header("", &1), Err(Error::Validation { .. })));
     }
 
+    #[on_every_backend]
     async fn text_is_compact_and_not_escaped(t: TestDb) {
         let payload = BTreeMap::from([("größe", "12 €")]);
         let event = enqueue(&t.db, OutboxMessage::new("t", &payload).unwrap()).await.unwrap().event;
         assert_eq!(event.payload.as_str().as_bytes(), "{\"größe\":\"12 €\"}".as_bytes());
     }
 
+    #[on_every_backend]
     async fn no_digit_is_lost(t: TestDb) {
         let payload = (1_i128 << 70, i64::MAX, u64::MAX);
         let event = enqueue(&t.db, OutboxMessage::new("t", &payload).unwrap()).await.unwrap().event;
@@ -127,6 +135,7 @@ on_every_backend! {
         assert_eq!(event.payload.as_str(), raw.get());
     }
 
+    #[on_every_backend]
     async fn what_json_cannot_say_is_refused_before_anything_is_written(t: TestDb) {
         let nan = OutboxMessage::new("t", &json!([1])).unwrap().header("rate", &[Some(f64::INFINITY)]);
         assert!(matches!(nan, Err(Error::Validation { .. })));
@@ -138,6 +147,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 0);
     }
 
+    #[on_every_backend]
     async fn a_refused_event_leaves_the_transaction_usable(t: TestDb) {
         let txn = t.db.begin().await.unwrap();
         enqueue(&txn, message("")).await.unwrap_err();
@@ -146,6 +156,7 @@ on_every_backend! {
         assert_eq!(t.event().await.topic, "good");
     }
 
+    #[on_every_backend]
     async fn a_message_sets_its_own_columns_and_none_of_the_relays(t: TestDb) {
         // The builder has no way to name another column, so what the relay keeps starts as the
         // table has it.
@@ -154,9 +165,8 @@ on_every_backend! {
         assert_eq!((event.next_attempt_at, event.published_at, event.dead_lettered_at), (None, None, None));
         assert_eq!((event.last_error, event.lease_until, event.leased_by), (None, None, None));
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn writers_that_lock_a_common_row_commit_in_sequence_order(t: Shop) {
         use hare_seaorm_tests::shop::plain;
         use sea_orm::{ActiveModelTrait, QuerySelect, Set};
@@ -180,9 +190,8 @@ on_backends! { [postgres, mariadb, mysql]
         let topics: Vec<_> = t.events().await.into_iter().map(|event| event.topic).collect();
         assert_eq!(topics, ["first", "second"]);
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_nul_is_refused_before_the_statement(t: TestDb) {
         let txn = t.db.begin().await.unwrap();
         for refused in [
@@ -197,11 +206,9 @@ on_backends! { [postgres]
         txn.commit().await.unwrap();
         assert_eq!(t.event().await.payload, r"no \u0000 here");
     }
-}
 
-on_backends! { [mariadb, mysql, sqlite]
+    #[on_backends(mariadb, mysql, sqlite)]
     async fn a_nul_is_kept(t: TestDb) {
         enqueue(&t.db, OutboxMessage::new("t", "a\0b").unwrap()).await.unwrap();
         assert_eq!(t.event().await.payload, "a\0b");
     }
-}

@@ -25,7 +25,7 @@ async fn make_topics_unique(t: &TestDb) {
         .await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_key_has_one_event_ever(t: TestDb) {
         let wakeup = Arc::new(RecordingWakeup::default());
         let first = enqueue(&t.db, message("first", "k").wakeup(wakeup.clone())).await.unwrap();
@@ -42,6 +42,7 @@ on_every_backend! {
         assert_eq!(wakeup.take(), [["first"]]);
     }
 
+    #[on_every_backend]
     async fn a_repetition_leaves_the_transaction_usable(t: Shop) {
         use hare_seaorm_tests::shop::plain;
 
@@ -54,6 +55,7 @@ on_every_backend! {
         assert_eq!((t.count("plain").await, t.count("hare_outbox").await), (1, 1));
     }
 
+    #[on_every_backend]
     async fn a_rollback_frees_the_key(t: TestDb) {
         let txn = t.db.begin().await.unwrap();
         enqueue(&txn, message("undone", "k")).await.unwrap();
@@ -71,6 +73,7 @@ on_every_backend! {
         assert_eq!(t.event().await.topic, "kept");
     }
 
+    #[on_every_backend]
     async fn an_event_holds_its_key_when_it_is_delivered_or_dead(t: TestDb) {
         let done = enqueue(&t.db, message("t", "done")).await.unwrap().event.id;
         let dead = enqueue(&t.db, message("t", "dead")).await.unwrap().event.id;
@@ -82,6 +85,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn cleaning_up_frees_the_key(t: TestDb) {
         let first = enqueue(&t.db, message("t", "k")).await.unwrap().event;
         let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
@@ -93,6 +97,7 @@ on_every_backend! {
         assert!(again.is_new && again.event.id != first.id);
     }
 
+    #[on_every_backend]
     async fn only_the_key_is_deduplicated(t: TestDb) {
         let first = enqueue(&t.db, message("taken", "k1")).await.unwrap().event;
         let refused = enqueue(&t.db, message("t", "k2").id(first.id)).await.unwrap_err();
@@ -105,6 +110,7 @@ on_every_backend! {
         assert!(enqueue(&t.db, message("t", "k2")).await.unwrap().is_new, "no row holds the refused key");
     }
 
+    #[on_every_backend]
     async fn what_another_rule_refuses_is_not_answered_with_a_later_event_of_its_key(t: TestDb) {
         make_topics_unique(&t).await;
         enqueue(&t.db, message("taken", "k0")).await.unwrap();
@@ -113,6 +119,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 1);
     }
 
+    #[on_every_backend]
     async fn the_insert_itself_tells_whether_it_is_new(t: TestDb) {
         let wakeup = Arc::new(RecordingWakeup::default());
         let id = Uuid::now_v7();
@@ -124,6 +131,7 @@ on_every_backend! {
         assert_eq!(wakeup.take(), [["t"]]);
     }
 
+    #[on_every_backend]
     async fn a_table_that_keeps_no_key_unique_is_refused(t: TestDb) {
         let drop = match t.backend {
             Backend::MariaDb | Backend::MySql => "DROP INDEX hare_outbox_idempotency_key ON hare_outbox",
@@ -146,6 +154,7 @@ on_every_backend! {
         enqueue(&t.db, OutboxMessage::new("t", &1).unwrap()).await.unwrap();
     }
 
+    #[on_every_backend]
     async fn keys_are_compared_to_the_letter(t: TestDb) {
         let keys = ["Order-1", "order-1", "order-1 ", "órder-1", "order-1\u{301}", "ORDER-1", "ss", "ß"];
         for key in keys {
@@ -158,6 +167,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, i64::try_from(keys.len()).unwrap());
     }
 
+    #[on_every_backend]
     async fn a_key_is_neither_empty_nor_longer_than_255_characters(t: TestDb) {
         assert!(enqueue(&t.db, message("t", &"ä".repeat(255))).await.unwrap().is_new);
         for key in [String::new(), "ä".repeat(256), "k".repeat(1_000_000)] {
@@ -168,6 +178,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 1);
     }
 
+    #[on_every_backend]
     async fn a_key_that_another_transaction_writes_is_waited_for(t: TestDb) {
         for ends_in_commit in [true, false] {
             let first = t.db.begin().await.unwrap();
@@ -202,9 +213,8 @@ on_every_backend! {
             assert_eq!(t.take_events().await.len(), 1);
         }
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_key_that_the_snapshot_does_not_show_is_refused_and_can_be_tried_again(t: TestDb) {
         for level in [IsolationLevel::RepeatableRead, IsolationLevel::Serializable] {
             let txn = t.db.begin_with_config(Some(level), None).await.unwrap();
@@ -222,15 +232,15 @@ on_backends! { [postgres]
         }
     }
 
+    #[on_backends(postgres)]
     async fn a_nul_in_a_key_is_refused_before_the_statement(t: TestDb) {
         let txn = t.db.begin().await.unwrap();
         assert!(matches!(enqueue(&txn, message("t", "a\0b")).await, Err(Error::Validation { .. })));
         assert!(enqueue(&txn, message("t", "ab")).await.unwrap().is_new);
         txn.commit().await.unwrap();
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_key_committed_after_the_snapshot_is_found_all_the_same(t: TestDb) {
         let txn = t.db.begin_with_config(Some(IsolationLevel::RepeatableRead), None).await.unwrap();
         if t.backend == Backend::MariaDb {
@@ -242,10 +252,9 @@ on_backends! { [mariadb, mysql]
         assert_eq!((found.is_new, found.event), (false, hidden));
         txn.commit().await.unwrap();
     }
-}
 
 // MySQL has no `innodb_snapshot_isolation`.
-on_backends! { [mariadb]
+    #[on_backends(mariadb)]
     async fn a_key_that_an_isolated_snapshot_does_not_show_leaves_the_transaction_whole(t: TestDb) {
         let txn = t.db.begin_with_config(Some(IsolationLevel::RepeatableRead), None).await.unwrap();
         txn.execute_unprepared("SET SESSION innodb_snapshot_isolation = ON").await.unwrap();
@@ -261,9 +270,8 @@ on_backends! { [mariadb]
         let stored = outbox::Entity::find().all(&t.db).await.unwrap();
         assert_eq!(stored, [first, hidden]);
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn an_event_is_not_lost_to_one_whose_key_only_compares_as_equal(t: TestDb) {
         match t.backend {
             Backend::MariaDb | Backend::MySql => {
@@ -283,6 +291,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(t.event().await.topic, "first");
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_wait_that_the_database_ends_can_be_tried_again(t: TestDb) {
         let first = t.db.begin().await.unwrap();
         enqueue(&first, message("first", "k")).await.unwrap();
@@ -296,6 +305,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(t.event().await.topic, "first");
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_deadlock_forbids_the_commit_of_a_transaction_of_ours(t: TestDb) {
         let both_hold_one = Arc::new(tokio::sync::Barrier::new(2));
         let call = |first: &'static str, second: &'static str| {
@@ -326,9 +336,8 @@ on_backends! { [postgres, mariadb, mysql]
         }
         assert_eq!(t.count("hare_outbox").await, 2);
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn an_event_that_cannot_be_read_back_is_not_left_behind(t: TestDb) {
         mod numbered {
             #[hare_seaorm::outbox_event(table_name = "hare_outbox")]
@@ -343,9 +352,8 @@ on_backends! { [mariadb, mysql]
         assert!(matches!(error, Error::Database { .. }), "{error:?}");
         assert_eq!(t.count("hare_outbox").await, 0);
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn a_transaction_that_has_read_before_another_wrote_is_told_to_try_again(t: TestDb) {
         let txn = t.db.begin().await.unwrap();
         assert_eq!(outbox::Entity::find().all(&txn).await.unwrap(), []);
@@ -357,9 +365,8 @@ on_backends! { [sqlite]
         txn.rollback().await.unwrap();
         assert_eq!(t.count("hare_outbox").await, 1);
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn a_connection_whose_schema_predates_the_unique_index_uses_it(t: TestDb) {
         const CREATE: &str = "CREATE UNIQUE INDEX hare_outbox_idempotency_key ON hare_outbox (idempotency_key)";
         for key in ["on a pool", "in a transaction"] {
@@ -378,4 +385,3 @@ on_backends! { [sqlite]
         }
         assert_eq!(t.count("hare_outbox").await, 2);
     }
-}

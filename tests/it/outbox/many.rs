@@ -68,7 +68,7 @@ impl OutboxWakeup for Looking {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn events_come_back_in_the_order_of_the_messages(t: TestDb) {
         let messages = (0..1000).map(|n| message(format!("topic {n}")).ordering_key(format!("key {}", n % 7)));
         let enqueued = enqueue_many(&t.db, messages).await.unwrap();
@@ -81,6 +81,7 @@ on_every_backend! {
         assert_eq!(enqueued.into_iter().map(|enqueued| enqueued.event).collect::<Vec<_>>(), stored);
     }
 
+    #[on_every_backend]
     async fn no_messages_are_no_statement_and_no_signal(t: TestDb) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -89,6 +90,7 @@ on_every_backend! {
         assert_eq!(statements.take(), Vec::<String>::new());
     }
 
+    #[on_every_backend]
     async fn all_or_none_is_written_and_the_transaction_goes_on(t: Shop) {
         t.execute("CREATE UNIQUE INDEX one_topic ON hare_outbox (topic)").await;
         enqueue(&t.db, message("2")).await.unwrap();
@@ -115,6 +117,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 3);
     }
 
+    #[on_every_backend]
     async fn runs_of_either_kind_keep_the_order_of_their_key(t: TestDb) {
         let messages = keyed(&["d", "b", "", "", "c", "", "a", ""]).into_iter().map(|message| message.ordering_key("one"));
         enqueue_many(&t.db, messages).await.unwrap();
@@ -123,6 +126,7 @@ on_every_backend! {
         assert_eq!(delivery.topics(), ["0", "1", "2", "3", "4", "5", "6", "7"]);
     }
 
+    #[on_every_backend]
     async fn each_run_of_alike_messages_is_one_insert(t: TestDb) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -139,6 +143,7 @@ on_every_backend! {
         assert_eq!([0, 1, 2].map(|place| some[place].event.next_attempt_at), [None, None, Some(time)]);
     }
 
+    #[on_every_backend]
     async fn more_rows_than_a_statement_binds_are_written_in_parts(t: TestDb) {
         let enqueued = enqueue_many(&t.db, (0..9000).map(|n| message(n.to_string()))).await.unwrap();
         assert!(enqueued.iter().enumerate().all(|(n, enqueued)| enqueued.event.topic == n.to_string()));
@@ -146,6 +151,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 9000);
     }
 
+    #[on_every_backend]
     async fn more_text_than_a_statement_holds_is_written_in_parts(t: TestDb) {
         let long = "x".repeat(1_000_000);
         let messages = (0..20).map(|n| OutboxMessage::new(n.to_string(), &long).unwrap());
@@ -162,6 +168,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 40);
     }
 
+    #[on_every_backend]
     async fn a_key_that_is_taken_or_given_twice_gives_its_one_event(t: TestDb) {
         let known: Vec<_> = enqueue_many(&t.db, keyed(&["k1", "k2", "k3"])).await.unwrap();
         let mut db = t.another_pool(1).await;
@@ -177,6 +184,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 5);
     }
 
+    #[on_every_backend]
     async fn an_id_given_twice_is_not_taken_for_another_messages_event(t: TestDb) {
         let known = enqueue(&t.db, message("known").idempotency_key("k")).await.unwrap().event;
         let id = uuid::Uuid::now_v7();
@@ -187,6 +195,7 @@ on_every_backend! {
         assert_eq!((&told[0].event, told[1].event.id), (&known, id));
     }
 
+    #[on_every_backend]
     async fn of_several_the_one_that_breaks_another_rule_is_refused_for_that(t: TestDb) {
         let known = enqueue(&t.db, message("known").idempotency_key("k")).await.unwrap().event;
         let broken = message("t").idempotency_key("broken").id(known.id);
@@ -199,6 +208,7 @@ on_every_backend! {
         assert_eq!(t.outbox().await, [known]);
     }
 
+    #[on_every_backend]
     async fn relays_are_told_after_the_commit_and_each_by_its_events_wakeup(t: TestDb) {
         let looking = Arc::new(Looking { elsewhere: t.another_pool(1).await, seen: Mutex::default() });
         enqueue_many(&t.db, [message("a").wakeup(looking.clone()), message("b")]).await.unwrap();
@@ -213,6 +223,7 @@ on_every_backend! {
         assert_eq!((one.take(), other.take()), (vec![vec!["x".to_owned()]], vec![vec!["y".to_owned()]]));
     }
 
+    #[on_every_backend]
     async fn one_signal_names_the_topics_that_were_written(t: TestDb) {
         let wakeup = Arc::new(RecordingWakeup::default());
         let told = |topic: &str, key: &str| message(topic).idempotency_key(key).wakeup(wakeup.clone());
@@ -229,6 +240,7 @@ on_every_backend! {
         assert_eq!(wakeup.take(), [["e"]]);
     }
 
+    #[on_every_backend]
     async fn every_message_is_checked_before_anything_is_written(t: TestDb) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -240,9 +252,8 @@ on_every_backend! {
         assert_eq!(statements.take(), Vec::<String>::new());
         assert_eq!(t.count("hare_outbox").await, 0);
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn of_two_calls_that_cross_one_is_told_to_try_again(t: TestDb) {
         let both_hold_one = Arc::new(Barrier::new(2));
         let call = |first: &'static str, second: &'static str| {
@@ -272,6 +283,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(t.count("hare_outbox").await, 2);
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn calls_that_take_keys_in_one_order_do_not_cross(t: TestDb) {
         for round in 0..100 {
             let barrier = Arc::new(Barrier::new(2));
@@ -293,6 +305,7 @@ on_backends! { [postgres, mariadb, mysql]
         }
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn calls_that_share_no_key_do_not_wait_for_each_other(t: TestDb) {
         let ids: Vec<_> = std::iter::repeat_with(uuid::Uuid::now_v7).take(6).collect();
         let event = |place: usize| message("t").id(ids[place]).idempotency_key(place.to_string());
@@ -309,6 +322,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(t.count("hare_outbox").await, 6);
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_call_waits_for_the_key_that_another_writes(t: TestDb) {
         let first = t.db.begin().await.unwrap();
         let theirs = enqueue(&first, message("theirs").idempotency_key("b")).await.unwrap().event;
@@ -323,4 +337,3 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(enqueued.iter().map(|enqueued| enqueued.is_new).collect::<Vec<_>>(), [true, false, true]);
         assert_eq!(enqueued[1].event, theirs);
     }
-}

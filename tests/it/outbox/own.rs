@@ -43,7 +43,7 @@ fn text(value: &str) -> String {
     format!("'{value}'")
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_relay_leaves_the_events_of_other_outboxes_alone(t: Shop) {
         t.create_outboxes().await;
         let built_in = insert_widget!(t, after);
@@ -70,6 +70,7 @@ on_every_backend! {
         assert!(billing::Entity::find().one(&t.db).await.unwrap().unwrap().published_at.is_some());
     }
 
+    #[on_every_backend]
     async fn a_relay_is_woken_by_its_outboxs_own_wakeup_and_without_one_only_polls(t: Shop) {
         t.create_outboxes().await;
         let one = billing::Entity::wakeup().unwrap();
@@ -96,6 +97,7 @@ on_every_backend! {
         assert_eq!(auditing.poll_once().await.unwrap().delivered, 1);
     }
 
+    #[on_every_backend]
     async fn extra_columns_and_relations_are_read_from_a_delivered_event(t: Shop) {
         t.create_outboxes().await;
         let ada = customer::ActiveModel {
@@ -132,6 +134,7 @@ on_every_backend! {
         assert_eq!((by_id.origin, by_key.origin), ("web".to_owned(), "web".to_owned()));
     }
 
+    #[on_every_backend]
     async fn a_key_that_is_a_tenants_own_is_compared_to_the_letter_with_its_tenant(t: Shop) {
         t.create_outboxes().await;
         let conflict: Vec<_> = tenants::Entity::conflict_columns().iter().map(IdenStatic::as_str).collect();
@@ -147,9 +150,8 @@ on_every_backend! {
         }
         assert_eq!(t.count("tenants_outbox").await, 8);
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn an_outbox_in_a_schema_takes_captured_writes_and_is_relayed(t: Shop) {
         t.execute("CREATE SCHEMA accounts").await;
         OutboxTable::new("outbox").schema("accounts").create(&SchemaManager::new(&t.db)).await.unwrap();
@@ -158,7 +160,6 @@ on_backends! { [postgres]
         assert_eq!(relay::<accounts::Entity>(&t.db, &receiver).flush(10).await.unwrap().delivered, 1);
         assert_eq!(t.count("accounts.outbox WHERE published_at IS NOT NULL").await, 1);
     }
-}
 
 /// What every outbox has is one and the same.
 #[test]

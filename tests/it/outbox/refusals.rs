@@ -54,7 +54,7 @@ fn is_validation_of(error: &Error, name: &str) {
     );
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn every_mistake_is_named_and_leaves_the_transaction_usable(t: TestDb) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -69,6 +69,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await.len(), 1);
     }
 
+    #[on_every_backend]
     async fn a_payload_or_header_without_a_json_form_is_no_message(t: TestDb) {
         let nested = |depth| (0..depth).fold(serde_json::json!(1), |inner, _| serde_json::json!([inner]));
         for refused in [
@@ -90,6 +91,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 0);
     }
 
+    #[on_every_backend]
     async fn no_error_shows_a_payload_or_a_key_that_was_not_wrong(t: TestDb) {
         let secret = || OutboxMessage::new("t", &"a secret").unwrap().idempotency_key("a secret").header("h", &"a secret").unwrap();
         t.execute("CREATE UNIQUE INDEX one_topic ON hare_outbox (topic)").await;
@@ -108,4 +110,3 @@ on_every_backend! {
         }
         assert!(!format!("{:?}", secret()).contains("a secret"));
     }
-}

@@ -23,16 +23,14 @@ async fn topics(t: &TestDb) -> Vec<String> {
 }
 
 // MariaDB locks the event that holds the key, and so does a SQLite transaction.
-on_backends! {
-    [postgres, sqlite]
+    #[on_backends(postgres, sqlite)]
     async fn on_a_pool_the_event_is_written(t: TestDb) {
         let db = racing_pool(&t).await;
         assert!(enqueue(&db, message("k")).await.unwrap().is_new);
         assert_eq!(topics(&t).await, ["k"]);
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn in_a_transaction_the_event_is_written(t: TestDb) {
         let txn = racing_pool(&t).await.begin().await.unwrap();
         assert!(enqueue(&txn, message("k")).await.unwrap().is_new);
@@ -40,6 +38,7 @@ on_backends! { [postgres]
         assert_eq!(topics(&t).await, ["k"]);
     }
 
+    #[on_backends(postgres)]
     async fn several_events_are_written_once_and_in_order(t: TestDb) {
         let messages = || ["a", "k", "z"].map(message);
         let written = enqueue_many(&racing_pool(&t).await, messages()).await.unwrap();
@@ -53,6 +52,7 @@ on_backends! { [postgres]
         assert_eq!(topics(&t).await, ["a", "k", "z"]);
     }
 
+    #[on_backends(postgres)]
     async fn a_serialization_failure_on_a_pool_is_retried(t: TestDb) {
         let db = t.another_pool(1).await;
         db.execute_unprepared("SET default_transaction_isolation = 'repeatable read'").await.unwrap();
@@ -65,14 +65,14 @@ on_backends! { [postgres]
         assert_eq!(second.unwrap().event, first);
     }
 
+    #[on_backends(postgres)]
     async fn retries_are_bounded(t: TestDb) {
         t.execute("CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'").await;
         t.execute("CREATE TRIGGER skip BEFORE INSERT ON hare_outbox FOR EACH ROW EXECUTE FUNCTION skip()").await;
         assert!(enqueue(&t.db, message("k")).await.unwrap_err().is_retryable());
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn of_two_calls_that_wait_for_the_delete_one_writes_the_event(t: TestDb) {
         enqueue(&t.db, message("k")).await.unwrap();
         let retention = t.db.begin().await.unwrap();
@@ -84,9 +84,8 @@ on_backends! { [postgres, mariadb, mysql]
         assert_ne!(one.unwrap().is_new, many.unwrap()[0].is_new);
         assert_eq!(topics(&t).await, ["k"]);
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_deadlock_on_a_pool_is_retried(t: TestDb) {
         // InnoDB rolls back the transaction that has written less.
         let other = t.db.begin().await.unwrap();
@@ -98,4 +97,3 @@ on_backends! { [mariadb, mysql]
         });
         assert!(written.unwrap().iter().all(|enqueued| !enqueued.is_new));
     }
-}

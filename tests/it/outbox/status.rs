@@ -7,7 +7,7 @@ use hare_seaorm::outbox::{Entity, Status, enqueue};
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
 use sea_orm::{DbBackend, EntityTrait, PaginatorTrait, QueryFilter, QueryTrait};
 
-on_every_backend! {
+    #[on_every_backend]
     async fn each_event_has_one_status_in_memory_and_in_a_query(t: TestDb) {
         let now = match t.backend {
             Backend::Postgres => "now()",
@@ -45,7 +45,6 @@ on_every_backend! {
         }
         assert_eq!(by_status.len(), 3);
     }
-}
 
 #[tokio::test]
 async fn a_status_is_found_by_the_index_that_was_made_for_it() {

@@ -12,7 +12,7 @@ use super::bench::{MINUTE, relay, relay_with_clock, row, write};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_event_is_shown_with_each_attempt_that_failed(t: TestDb) {
         let event = write(&t, "mail.sent", None).await;
         let receiver = MemoryDelivery::new();
@@ -37,6 +37,7 @@ on_every_backend! {
         assert_eq!((attempts[1].failed_at - attempts[0].failed_at).num_minutes(), 10, "{attempts:?}");
     }
 
+    #[on_every_backend]
     async fn attempts_are_kept_for_a_month(t: TestDb) {
         let [old, new] = [write(&t, "mail.old", None).await, write(&t, "mail.new", None).await];
         let receiver = MemoryDelivery::new();
@@ -55,6 +56,7 @@ on_every_backend! {
         assert_eq!(kept, [0, 2]);
     }
 
+    #[on_every_backend]
     async fn without_their_table_events_are_delivered_all_the_same(t: TestDb) {
         let event = write(&t, "mail.sent", None).await;
         t.execute("DROP TABLE hare_attempt").await;
@@ -68,4 +70,3 @@ on_every_backend! {
         let shown = OutboxAdmin::new(t.db.clone()).show(event.id).await.unwrap().unwrap();
         assert!(event.last_error.is_some() && shown.failed_attempts.is_empty(), "{shown:?}");
     }
-}

@@ -9,7 +9,7 @@ use super::bench::{
     MINUTE, Seen, at, foreign_token, relay, relay_with_clock, set, write, write_keys,
 };
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_backlog_counts_each_state_in_one_statement(t: TestDb) {
         let mut db = t.another_pool(1).await;
         let mut seen = Seen::watch(&mut db);
@@ -29,6 +29,7 @@ on_every_backend! {
         assert_eq!(seen.drain().iter().filter(|sql| sql.contains("hare_outbox")).count(), 1);
     }
 
+    #[on_every_backend]
     async fn the_age_is_that_of_the_lowest_pending_sequence_by_the_databases_clock(t: TestDb) {
         let [published, dead, first, older] = write_keys(&t, [""; 4]).await;
         set(&t, published, &format!("created_at = {0}, published_at = {0}", at(&t, -90_000.0))).await;
@@ -57,6 +58,7 @@ on_every_backend! {
         assert_eq!(relay.backlog().await.unwrap().oldest_pending_age, Some(Duration::ZERO));
     }
 
+    #[on_every_backend]
     async fn the_backlog_is_that_of_the_relays_topics(t: TestDb) {
         for topic in ["a.x", "a.secret.x", "b", "A.x", "exact"] {
             write(&t, topic, None).await;
@@ -74,4 +76,3 @@ on_every_backend! {
         let bad = relay(&t.db, MemoryDelivery::new()).topics(["c*d"]);
         assert!(matches!(bad.backlog().await, Err(Error::Config(_))));
     }
-}

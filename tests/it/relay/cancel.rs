@@ -50,7 +50,7 @@ async fn acquire(pool: &DatabaseConnection) -> Box<dyn Any> {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_poll_dropped_at_any_await_leaves_no_transaction_open(t: TestDb) {
         let pool = t.another_pool(1).await;
         let receiver = MemoryDelivery::new();
@@ -80,4 +80,3 @@ on_every_backend! {
         lost.retain(|row| row.published_at.is_none());
         assert_eq!(lost, [], "nothing was lost");
     }
-}

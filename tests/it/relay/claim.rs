@@ -11,7 +11,7 @@ use super::bench::{
     relay, relay_with_clock, row, sequences, set, write, write_keys,
 };
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_batch_is_leased_while_it_is_delivered_and_no_transaction_is_open(t: TestDb) {
         let [first] = write_keys(&t, [""]).await;
         let (delivery, mut sends) = asking();
@@ -32,6 +32,7 @@ on_every_backend! {
         assert_eq!((published.leased_by, published.lease_token, published.lease_until, published.claims), (None, None, None, 0));
     }
 
+    #[on_every_backend]
     async fn only_what_can_be_delivered_is_claimed_lowest_sequences_first(t: TestDb) {
         let [published, dead, later, leased, due, expired, fresh, beyond] = write_keys(&t, [""; 8]).await;
         let foreign = write(&t, "other.topic", None).await;
@@ -54,6 +55,7 @@ on_every_backend! {
         assert_eq!(row(&t, foreign).await.claims, 0);
     }
 
+    #[on_every_backend]
     async fn due_times_compare_at_whole_seconds_and_fractions(t: TestDb) {
         let [whole, half, soon] = write_keys(&t, [""; 3]).await;
         set(&t, whole, &format!("next_attempt_at = {}", at(&t, -1.0))).await;
@@ -69,6 +71,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [soon]);
     }
 
+    #[on_every_backend]
     async fn an_event_waits_for_every_earlier_unpublished_one_of_its_key(t: TestDb) {
         let future = at(&t, 60.0);
         let states = [
@@ -88,6 +91,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [free, other], "a key holds back only itself");
     }
 
+    #[on_every_backend]
     async fn a_dead_letter_that_releases_its_key_holds_nothing_back(t: TestDb) {
         let [dead, first, second] = write_keys(&t, ["a"; 3]).await;
         set(&t, dead, &format!("dead_lettered_at = {}, releases_key = true", at(&t, -1.0))).await;
@@ -96,6 +100,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [first, second]);
     }
 
+    #[on_every_backend]
     async fn a_batch_holds_a_prefix_of_each_key_and_a_call_one_event_of_a_key(t: TestDb) {
         let [a1, a2, free, a3, b1] = write_keys(&t, ["a", "a", "", "a", "b"]).await;
         let batches = Batches::accepting();
@@ -105,6 +110,7 @@ on_every_backend! {
         assert_eq!(*seen.lock().unwrap(), [vec![a1, free, b1], vec![a2], vec![a3]]);
     }
 
+    #[on_every_backend]
     async fn no_key_takes_more_than_its_lane(t: TestDb) {
         let [a1, a2, _, _, b1, free] = write_keys(&t, ["a", "a", "a", "a", "b", ""]).await;
         let receiver = MemoryDelivery::new();
@@ -115,6 +121,7 @@ on_every_backend! {
         assert_eq!(delivered, [a1, a2, b1, free]);
     }
 
+    #[on_every_backend]
     async fn a_lane_ends_before_the_first_event_that_cannot_be_delivered(t: TestDb) {
         let [first, waiting, last] = write_keys(&t, ["a"; 3]).await;
         set(&t, waiting, &format!("next_attempt_at = {}", at(&t, 60.0))).await;
@@ -124,6 +131,7 @@ on_every_backend! {
         assert_eq!(row(&t, last).await.claims, 0);
     }
 
+    #[on_every_backend]
     async fn an_event_waits_for_an_earlier_one_of_a_topic_that_is_not_served(t: TestDb) {
         let foreign = write(&t, "a", Some("key")).await;
         let own = write(&t, "b", Some("key")).await;
@@ -138,6 +146,7 @@ on_every_backend! {
         assert_eq!(row(&t, again).await.published_at, None);
     }
 
+    #[on_every_backend]
     async fn an_event_that_is_claimed_behind_its_head_is_parked_no_more(t: TestDb) {
         let [head, parked] = write_keys(&t, ["a"; 2]).await;
         let zone = if t.backend.is_mysql_family() { "" } else { "+00:00" };
@@ -148,6 +157,7 @@ on_every_backend! {
         assert_eq!((sequences(&delivered), delivered[1].next_attempt_at), (vec![head, parked], None));
     }
 
+    #[on_every_backend]
     async fn a_live_lease_keeps_an_event_and_an_expired_one_frees_it(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         set(&t, event, &format!("lease_until = {}, leased_by = 'another'", at(&t, 30.0))).await;
@@ -158,6 +168,7 @@ on_every_backend! {
         assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
     }
 
+    #[on_every_backend]
     async fn due_times_and_leases_are_by_the_databases_clock(t: TestDb) {
         let [event] = write_keys(&t, [""]).await;
         let receiver = MemoryDelivery::new();
@@ -176,6 +187,7 @@ on_every_backend! {
         assert!((60..62).contains(&ahead.num_minutes()), "{ahead}");
     }
 
+    #[on_every_backend]
     async fn events_are_handed_on_in_sequence_order(t: TestDb) {
         let mut written = Vec::new();
         for number in 0..20 {
@@ -187,6 +199,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), written);
     }
 
+    #[on_every_backend]
     async fn keys_differ_by_case_and_trailing_space(t: TestDb) {
         let [upper, lower, padded] = write_keys(&t, ["Key", "key", "key "]).await;
         set(&t, upper, &format!("next_attempt_at = {}", at(&t, 60.0))).await;
@@ -197,6 +210,7 @@ on_every_backend! {
         assert_eq!(relay.topics(["Shop.order", "shop.order "]).poll_once().await.unwrap().claimed, 0);
     }
 
+    #[on_every_backend]
     async fn an_unreadable_row_fails_alone_and_holds_its_key(t: TestDb) {
         if t.backend == Backend::Postgres {
             return; // its `json` type keeps such text out
@@ -211,7 +225,6 @@ on_every_backend! {
         assert!(failed.contains("cannot be read"), "{failed}");
         let _ = behind;
     }
-}
 
 /// The error of a row that cannot be read whole.
 async fn row_text(t: &TestDb, sequence: i64) -> String {
@@ -219,7 +232,7 @@ async fn row_text(t: &TestDb, sequence: i64) -> String {
     t.rows(&sql).await[0].try_get_by_index(0).unwrap()
 }
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_row_locked_elsewhere_is_passed_over_at_once(t: TestDb) {
         let [locked, free, key_first, key_locked, key_last] = write_keys(&t, ["", "", "a", "a", "a"]).await;
         let other = t.db.begin().await.unwrap();
@@ -240,6 +253,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(sequences(&receiver.take()), [locked, key_locked, key_last]);
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_locked_row_ends_its_own_lane_and_no_other(t: TestDb) {
         let [a1, b1, c1, a2, b2, _, _, b3, _, d1, d2] = write_keys(&t, ["a", "b", "c", "a", "b", "c", "a", "b", "b", "d", "d"]).await;
         let other = t.db.begin().await.unwrap();
@@ -252,6 +266,7 @@ on_backends! { [postgres, mariadb, mysql]
         other.rollback().await.unwrap();
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn an_uncommitted_event_is_neither_claimed_nor_waited_for(t: TestDb) {
         let [first] = write_keys(&t, ["a"]).await;
         let other = t.db.begin().await.unwrap();
@@ -266,9 +281,8 @@ on_backends! { [postgres, mariadb, mysql]
         relay.poll_once().await.unwrap();
         assert_eq!(sequences(&receiver.take()), [pending], "a lower sequence that commits later comes later");
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn writers_do_not_wait_while_a_claim_looks_and_what_is_taken_meanwhile_is_left(t: TestDb) {
         let [taken, _, free] = write_keys(&t, ["a", "a", ""]).await;
         let (mut db, t) = (t.another_pool(1).await, std::sync::Arc::new(t));
@@ -278,9 +292,8 @@ on_backends! { [sqlite]
         let outcome = relay(&db, receiver.clone()).poll_once().await.unwrap();
         assert_eq!((outcome.claimed, sequences(&receiver.take())), (1, vec![free]));
     }
-}
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_claim_on_mysql_needs_no_returning(t: TestDb) {
         let [a1, a2, free] = write_keys(&t, ["a", "a", ""]).await;
         let mut db = t.another_pool(2).await;
@@ -293,9 +306,8 @@ on_backends! { [mariadb, mysql]
         let statements = statements.take();
         assert!(!statements.is_empty() && statements.iter().all(|sql| !sql.to_uppercase().contains("RETURNING")));
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn after_two_slow_claims_the_next_resumes_where_they_found_their_events(t: TestDb) {
         let events = write_keys(&t, [""; 8]).await;
         let (mut pool, clock, receiver) = (t.another_pool(2).await, TestClock::new(), MemoryDelivery::new());
@@ -318,6 +330,7 @@ on_every_backend! {
         assert_eq!(poll().await, [events[0], events[6]], "a rescan follows within five seconds");
     }
 
+    #[on_every_backend]
     async fn keys_that_follow_a_long_queue_without_any_are_delivered_once_and_in_order(t: TestDb) {
         let messages = (0..900).map(|number| {
             let message = hare_seaorm::OutboxMessage::new("shop.order", &number).unwrap();
@@ -336,6 +349,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
     }
 
+    #[on_every_backend]
     async fn a_batch_costs_a_claim_and_one_statement_per_outcome(t: TestDb) {
         let [_, _, failing, _, _] = write_keys(&t, ["a", "a", "b", "b", ""]).await;
         let mut db = t.another_pool(2).await;
@@ -360,4 +374,3 @@ on_every_backend! {
         let lookup = usize::from(t.backend.is_mysql_family());
         assert_eq!(statements.len(), claim + 4 + lookup, "{statements:#?}");
     }
-}

@@ -24,7 +24,7 @@ async fn dead(t: &TestDb, sequence: i64, seconds: f64) {
     .await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn published_events_are_deleted_batch_by_batch_once_they_are_old_enough(t: TestDb) {
         let [old, older, oldest, recent, pending, given_up] = write_keys(&t, [""; 6]).await;
         published(&t, old, -3700.0).await;
@@ -42,6 +42,7 @@ on_every_backend! {
         assert_eq!(relay.cleanup_published(60 * MINUTE).await.unwrap(), 0);
     }
 
+    #[on_every_backend]
     async fn what_is_old_is_told_strictly_and_by_the_databases_clock(t: TestDb) {
         let [event] = write_keys(&t, [""]).await;
         let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
@@ -64,6 +65,7 @@ on_every_backend! {
         assert_eq!(relay.cleanup_published(MINUTE).await.unwrap(), 1);
     }
 
+    #[on_every_backend]
     async fn a_cleanup_passes_over_what_stays_and_tells_how_far_it_is(t: TestDb) {
         let mut kept = Vec::new();
         for number in 0..12 {
@@ -86,6 +88,7 @@ on_every_backend! {
         assert_eq!(sequences(&t.outbox().await), kept);
     }
 
+    #[on_every_backend]
     async fn removing_an_old_dead_letter_frees_its_key(t: TestDb) {
         let [old, behind, recent, held] = write_keys(&t, ["a", "a", "b", "b"]).await;
         dead(&t, old, -3700.0).await;
@@ -100,6 +103,7 @@ on_every_backend! {
         assert_eq!(sequences(&t.outbox().await), [behind, recent, held]);
     }
 
+    #[on_every_backend]
     async fn cleanups_honour_topics_and_exclusions(t: TestDb) {
         let mut kept = Vec::new();
         for (topic, stays) in [("a.x", false), ("a.secret.x", true), ("b", true), ("A.x", true), ("exact", false)] {
@@ -117,6 +121,7 @@ on_every_backend! {
         assert_eq!(sequences(&t.outbox().await), kept);
     }
 
+    #[on_every_backend]
     async fn the_batch_size_of_a_cleanup_has_a_range(t: TestDb) {
         let relay = relay(&t.db, MemoryDelivery::new());
         for bad in [0, 10_001] {
@@ -133,6 +138,7 @@ on_every_backend! {
         assert_eq!(relay.cleanup_published(SECOND).batch_size(10_000).await.unwrap(), 0);
     }
 
+    #[on_every_backend]
     async fn a_running_relay_deletes_nothing_by_itself(t: TestDb) {
         let [old, given_up, next] = write_keys(&t, [""; 3]).await;
         published(&t, old, -720_000.0).await;
@@ -146,6 +152,7 @@ on_every_backend! {
         assert_eq!(sequences(&t.outbox().await), [old, given_up, next]);
     }
 
+    #[on_every_backend]
     async fn a_cleanup_does_not_wait_for_a_writer(t: TestDb) {
         if t.backend == Backend::Sqlite {
             return; // it has one writer
@@ -162,6 +169,7 @@ on_every_backend! {
         writer.commit().await.unwrap();
     }
 
+    #[on_every_backend]
     async fn a_dead_letter_that_is_retried_meanwhile_stays(t: TestDb) {
         let t = Arc::new(t);
         let [event] = write_keys(&t, [""]).await;
@@ -187,4 +195,3 @@ on_every_backend! {
         }
         assert_eq!(sequences(&t.outbox().await), [event]);
     }
-}

@@ -36,7 +36,7 @@ async fn drain(t: &TestDb, relays: impl IntoIterator<Item = OutboxRelay>) {
     within(async { while polling.join_next().await.transpose().unwrap().is_some() {} }).await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn four_relays_deliver_each_event_once(t: TestDb) {
         let mut written = write_keys(&t, [""; 40]).await.to_vec();
         let receiver = MemoryDelivery::new();
@@ -47,6 +47,7 @@ on_every_backend! {
         assert_eq!(delivered, written);
     }
 
+    #[on_every_backend]
     async fn three_relays_deliver_a_key_in_order(t: TestDb) {
         let written = write_keys(&t, ["a"; 10]).await;
         let receiver = MemoryDelivery::new();
@@ -54,6 +55,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), written);
     }
 
+    #[on_every_backend]
     async fn what_one_relay_delivers_another_passes_over(t: TestDb) {
         let [first] = write_keys(&t, ["a"]).await;
         let (delivery, mut sends) = asking();
@@ -72,6 +74,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [behind]);
     }
 
+    #[on_every_backend]
     async fn relays_of_different_topics_leave_each_other_alone(t: TestDb) {
         let (a, b) = (write(&t, "a", None).await, write(&t, "b", None).await);
         let receiver = MemoryDelivery::new();
@@ -81,6 +84,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [b]);
     }
 
+    #[on_every_backend]
     async fn slow_topics_with_a_relay_of_their_own_keep_no_other_waiting(t: TestDb) {
         for number in 0..30 {
             write(&t, &format!("slow.{}", number % 3), None).await;
@@ -98,7 +102,6 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 30);
         drop(slow);
     }
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_relay_beside_four_writers_of_one_sqlite_file_loses_nothing() {
@@ -142,9 +145,9 @@ async fn a_relay_beside_four_writers_of_one_sqlite_file_loses_nothing() {
     }
 }
 
-on_backends! { [postgres, mariadb, mysql]
     // Six relays claim, fail, lose leases to each other and settle at once: first deliveries of a
     // key stay in order, and no two relays ever hold the same live lease.
+    #[on_backends(postgres, mariadb, mysql)]
     async fn order_survives_relays_that_steal_from_each_other(t: TestDb) {
         let mut of_key: BTreeMap<String, Vec<i64>> = BTreeMap::new();
         for number in 0..240 {
@@ -199,4 +202,3 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(first, of_key);
         pool.close().await.unwrap();
     }
-}

@@ -223,7 +223,7 @@ async fn assert_cheap(t: &TestDb) {
     }
 }
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn events_behind_one_that_is_blocked_are_not_read_by_every_claim(t: TestDb) {
         fill(&t, async |blocked| {
             write(&t, 1, "ordering_key, dead_lettered_at", &format!("'blocked', {}", at(&t, 0.0))).await;
@@ -244,6 +244,7 @@ on_backends! { [postgres, mariadb, mysql]
         }
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn many_blocked_keys_are_not_read_by_every_claim(t: TestDb) {
         fill(&t, async |blocked| {
             let (now, later) = (at(&t, 0.0), at(&t, 3600.0));
@@ -263,6 +264,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(sequences(&receiver.take())[0], behind, "a key that is freed is claimed at the next poll");
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_backlog_on_a_few_failing_keys_does_not_delay_other_events(t: TestDb) {
         if t.backend.is_mysql_family() {
             // Keeps the statistics of the empty table, which a sudden backlog finds.
@@ -282,6 +284,7 @@ on_backends! { [postgres, mariadb, mysql]
         one.close().await.unwrap();
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn naming_previous_events_does_not_read_all_events_of_a_key(t: TestDb) {
         for migration in hare_seaorm_migration::previous_event_migrations() {
             migration.up(&SchemaManager::new(&t.db)).await.unwrap();
@@ -301,6 +304,7 @@ on_backends! { [postgres, mariadb, mysql]
     }
 
     // Parking costs a change for each event, so it is only for what stands in the way.
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_long_queue_is_not_parked_whether_its_keys_are_many_or_few(t: TestDb) {
         for keys in [1_000, 100, 50, 10] {
             t.execute("DELETE FROM hare_outbox").await;
@@ -314,6 +318,7 @@ on_backends! { [postgres, mariadb, mysql]
         }
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn keys_that_come_under_way_after_a_look_have_their_events_parked_at_the_next(t: TestDb) {
         write(&t, 5_000, "ordering_key", "CONCAT('key-', n % 450)").await;
         let mut slow = t.another_pool(2).await;
@@ -338,6 +343,7 @@ on_backends! { [postgres, mariadb, mysql]
         slow.close().await.unwrap();
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_claim_does_not_wait_until_all_is_parked_that_is_in_its_way(t: TestDb) {
         write(&t, 1, "ordering_key, dead_lettered_at", &format!("'blocked', {}", at(&t, 0.0))).await;
         write(&t, 5_000, "ordering_key", "'blocked'").await;
@@ -363,6 +369,7 @@ on_backends! { [postgres, mariadb, mysql]
         slow.close().await.unwrap();
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn blocked_events_whose_time_has_come_are_not_read_by_every_claim(t: TestDb) {
         write(&t, 1, "ordering_key, dead_lettered_at", &format!("'blocked', {}", at(&t, 0.0))).await;
         write(&t, 1_000, "ordering_key, next_attempt_at", &format!("'blocked', {}", at(&t, -60.0))).await;
@@ -372,6 +379,7 @@ on_backends! { [postgres, mariadb, mysql]
     }
 
     // Whoever deletes rows by hand tells nobody.
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_parked_event_whose_key_was_freed_by_hand_is_found(t: TestDb) {
         write(&t, 1, "ordering_key, dead_lettered_at", &format!("'blocked', {}", at(&t, 0.0))).await;
         write(&t, 10_000, "ordering_key, next_attempt_at", &format!("'blocked', {PARKED}")).await;
@@ -385,6 +393,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(sequences(&receiver.take()), freed);
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn one_that_stands_behind_many_others_is_found_too(t: TestDb) {
         write(&t, 2, "ordering_key, dead_lettered_at", &format!("CONCAT('dead-', n), {}", at(&t, 0.0))).await;
         write(&t, 5_000, "ordering_key, next_attempt_at", &format!("'dead-1', {PARKED}")).await;
@@ -401,10 +410,9 @@ on_backends! { [postgres, mariadb, mysql]
         .await;
         assert_eq!(sequences(&receiver.take()), freed);
     }
-}
 
-on_backends! { [postgres]
     // Relays keep an outbox empty, so that is what its statistics mostly say.
+    #[on_backends(postgres)]
     async fn a_queue_that_came_since_the_statistics_were_made_is_not_read_by_every_claim(t: TestDb) {
         t.execute("ALTER TABLE hare_outbox SET (autovacuum_enabled = false)").await;
         for keys in [10, 30_000] {
@@ -417,6 +425,7 @@ on_backends! { [postgres]
         }
     }
 
+    #[on_backends(postgres)]
     async fn a_relay_with_much_to_deliver_reads_each_blocked_event_once_and_parks_few(t: TestDb) {
         const BLOCKED: usize = 50_000;
         write(&t, 10, "ordering_key, dead_lettered_at", &format!("CONCAT('blocked-', n % 10), {}", at(&t, 0.0))).await;
@@ -439,6 +448,7 @@ on_backends! { [postgres]
         one.close().await.unwrap();
     }
 
+    #[on_backends(postgres)]
     async fn what_was_delivered_of_a_key_is_not_passed_for_each_event_that_waits_for_it(t: TestDb) {
         write(&t, 1_150, "ordering_key", "'busy'").await;
         // Keeps what is delivered in the indexes.
@@ -458,6 +468,7 @@ on_backends! { [postgres]
 
     // What PostgreSQL takes for dear it compiles first, which takes longer than a hundred claims,
     // and each claim anew: <https://www.postgresql.org/docs/current/jit-decision.html>
+    #[on_backends(postgres)]
     async fn a_claim_from_many_keys_with_many_events_is_not_compiled(t: TestDb) {
         write(&t, 100_000, "ordering_key", "CONCAT('key-', n % 400)").await;
         t.execute("ANALYZE hare_outbox").await;
@@ -471,9 +482,8 @@ on_backends! { [postgres]
         }
         one.close().await.unwrap();
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn no_statistics_have_a_batch_read_the_whole_table(t: TestDb) {
         let write = async |count: usize, keys: usize, published_at: &str| {
             t.execute(&format!(
@@ -516,4 +526,3 @@ on_backends! { [sqlite]
         }
         assert!(long.is_empty(), "{long:#?}");
     }
-}

@@ -106,7 +106,7 @@ fn deliveries(log: &mut File, text: &mut String) -> usize {
     text.lines().count()
 }
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_again_and_again(t: TestDb) {
         write_events(&t).await;
         let folder = tempfile::tempdir().unwrap();
@@ -156,9 +156,8 @@ on_backends! { [postgres, mariadb, mysql]
         assert!(duplicates <= KILLS * 2 * 100, "{duplicates} duplicates: at most what the killed processes held");
         println!("{kills} kills, {duplicates} duplicates, {:?}", begun.elapsed());
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn an_event_that_its_process_dies_of_is_given_up_and_no_other(t: TestDb) {
         for number in 0..10 {
             let topic = if number == 4 { DEADLY } else { "shop.order" };
@@ -183,6 +182,5 @@ on_backends! { [postgres, mariadb, mysql]
         let dead = t.outbox().await.into_iter().filter(|row| row.dead_lettered_at.is_some());
         assert_eq!(dead.map(|row| row.topic).collect::<Vec<_>>(), [DEADLY], "after {deaths} deaths");
     }
-}
 
 const UNPUBLISHED: &str = "SELECT COUNT(*) FROM hare_outbox WHERE published_at IS NULL";

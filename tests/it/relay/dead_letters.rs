@@ -42,7 +42,7 @@ async fn listed(relay: &OutboxRelay, filter: &DeadLetterFilter) -> Vec<i64> {
     page.iter().map(|letter| letter.sequence).collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_retried_dead_letter_is_as_if_it_had_not_been_tried_and_keeps_its_error(t: TestDb) {
         let [dead, behind, pending, published] = write_keys(&t, ["a", "a", "", ""]).await;
         kill(&t, &[dead]).await;
@@ -63,6 +63,7 @@ on_every_backend! {
         assert_eq!(row(&t, pending).await.attempts, 3);
     }
 
+    #[on_every_backend]
     async fn what_waits_for_its_next_attempt_is_tried_at_once_when_told(t: TestDb) {
         let [failed, behind, delayed, dead] = write_keys(&t, ["a", "a", "", ""]).await;
         let foreign = write(&t, "other", None).await;
@@ -84,6 +85,7 @@ on_every_backend! {
         assert_eq!(relay.retry_waiting().await.unwrap(), 0);
     }
 
+    #[on_every_backend]
     async fn it_is_found_by_the_next_claim_wherever_that_begins(t: TestDb) {
         let [dead, ..] = write_keys(&t, [""; 12]).await;
         kill(&t, &[dead]).await;
@@ -114,6 +116,7 @@ on_every_backend! {
         assert!(sequences(&receiver.take()).contains(&late), "that one is found later");
     }
 
+    #[on_every_backend]
     async fn a_retry_wakes_the_running_relay_and_signals_the_topics_retried(t: TestDb) {
         let first = write(&t, "a.one", None).await;
         let second = write(&t, "a.two", None).await;
@@ -140,6 +143,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_removal_wakes_the_running_relay_for_what_stood_behind(t: TestDb) {
         let [removed, behind, old, behind_old] = write_keys(&t, ["a", "a", "b", "b"]).await;
         kill(&t, &[removed, old]).await;
@@ -166,6 +170,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [behind, behind_old]);
     }
 
+    #[on_every_backend]
     async fn topics_and_ids_combine_within_the_relays_own_topics(t: TestDb) {
         let mut all = Vec::new();
         for topic in ["a.one", "a.two", "a.two", "a.secret.x", "b.one", "A.one"] {
@@ -208,6 +213,7 @@ on_every_backend! {
         assert!(row(&t, secret).await.dead_lettered_at.is_some() && row(&t, foreign).await.dead_lettered_at.is_some());
     }
 
+    #[on_every_backend]
     async fn a_list_tells_all_but_the_body_page_by_page(t: TestDb) {
         let all = write_keys(&t, ["a", "b", "", "a", "b"]).await;
         kill(&t, &all).await;
@@ -236,6 +242,7 @@ on_every_backend! {
         assert!(!letters[3].releases_key && letters[4].releases_key);
     }
 
+    #[on_every_backend]
     async fn a_dead_letter_that_cannot_be_read_is_listed_and_can_be_removed(t: TestDb) {
         if t.backend == Backend::Postgres {
             return; // its `json` type keeps such text out
@@ -254,6 +261,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [behind], "its key is free");
     }
 
+    #[on_every_backend]
     async fn more_than_one_batch_is_retried_and_removed(t: TestDb) {
         let first = write(&t, "many", None).await;
         t.execute(&format!("UPDATE hare_outbox SET dead_lettered_at = {}", at(&t, -1.0))).await;
@@ -276,6 +284,7 @@ on_every_backend! {
         assert_eq!(sequences(&t.outbox().await), [first]);
     }
 
+    #[on_every_backend]
     async fn one_that_is_retried_meanwhile_is_not_removed_and_not_retried_again(t: TestDb) {
         let t = Arc::new(t);
         for removes in [true, false] {
@@ -293,6 +302,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_lease_survives_a_retry(t: TestDb) {
         let [event] = write_keys(&t, [""]).await;
         kill(&t, &[event]).await;
@@ -304,6 +314,7 @@ on_every_backend! {
         assert_eq!(relay.flush(100).await.unwrap().claimed, 0, "whoever delivers it still does");
     }
 
+    #[on_every_backend]
     async fn bad_filters_and_pages_are_refused_with_every_problem(t: TestDb) {
         let relay = relay(&t.db, MemoryDelivery::new()).batch_size(0);
         let filter = DeadLetterFilter::all().topics(["a*b", ""]).ids((0..10_001).map(|_| Uuid::now_v7()));
@@ -322,7 +333,6 @@ on_every_backend! {
             assert_eq!(found, ["`batch_size` is 0: it must be from 1 to 10000", "`topics` is empty: pass at least one pattern, or omit the option"]);
         }
     }
-}
 
 /// A retry of more than one batch, while what it retries fails again at once.
 #[tokio::test]
@@ -366,7 +376,7 @@ async fn retrying_and_removing_may_run_in_a_task() {
     });
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn another_dead_letter_that_reuses_the_sequence_is_left_alone(t: TestDb) {
         let t = Arc::new(t);
         for is_retry in [true, false] {
@@ -385,4 +395,3 @@ on_every_backend! {
             t.execute("DELETE FROM hare_outbox").await;
         }
     }
-}

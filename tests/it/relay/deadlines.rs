@@ -50,24 +50,28 @@ async fn survives_silence_at(t: &TestDb, text: &str) {
     assert_eq!(delivered, events, "each event is delivered once");
 }
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_connection_that_goes_silent_in_a_claim_is_replaced(t: TestDb) {
         survives_silence_at(&t, "hare: claiming events").await;
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_connection_that_goes_silent_while_recording_is_replaced(t: TestDb) {
         survives_silence_at(&t, "hare: recording deliveries").await;
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_connection_that_goes_silent_while_unparking_is_replaced(t: TestDb) {
         survives_silence_at(&t, "hare: checking parked events").await;
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_connection_that_goes_silent_in_the_schema_check_is_replaced(t: TestDb) {
         let catalogue = if t.backend == Backend::Postgres { "attisdropped" } else { "information_schema" };
         survives_silence_at(&t, catalogue).await;
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn one_timeout_replaces_all_idle_connections(t: TestDb) {
         let (pool, silence) = Silence::pool(&t, 10).await;
         let relay = relay(&pool, MemoryDelivery::new());
@@ -88,6 +92,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_renewal_on_a_silent_connection_keeps_the_lease(t: TestDb) {
         write_keys(&t, ["a"]).await;
         let (pool, silence) = Silence::pool(&t, 3).await;
@@ -102,6 +107,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(within(polling).await.unwrap().unwrap().delivered, 1);
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_relay_stops_behind_a_table_lock(t: TestDb) {
         let pool = t.another_pool(3).await;
         let (relay, clock) = relay_with_clock(&pool, MemoryDelivery::new());
@@ -121,6 +127,7 @@ on_backends! { [postgres, mariadb, mysql]
         lock.close().await.unwrap();
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_relay_stops_when_it_cannot_record_a_delivery(t: TestDb) {
         write_keys(&t, ["a"]).await;
         let (pool, silence) = Silence::pool(&t, 3).await;
@@ -137,6 +144,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 1, "it is delivered again");
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_stopping_relay_waits_for_a_connection_that_its_handlers_hold(t: TestDb) {
         write_keys(&t, ["a"]).await;
         let pool = t.another_pool(1).await;
@@ -162,6 +170,7 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn timeouts_behind_a_table_lock_do_not_pile_up_sessions(t: TestDb) {
         let pool = t.another_pool(3).await;
         let (relay, clock) = relay_with_clock(&pool, MemoryDelivery::new());
@@ -181,9 +190,8 @@ on_backends! { [postgres, mariadb, mysql]
         eventually(async || t.count(waiting).await <= 1).await;
         lock.close().await.unwrap();
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_poll_behind_a_lock_fails_with_the_option_to_change(t: TestDb) {
         write_keys(&t, ["a"]).await;
         let lock = lock_outbox(&t).await;
@@ -194,6 +202,7 @@ on_every_backend! {
         lock.close().await.unwrap();
     }
 
+    #[on_every_backend]
     async fn a_failed_poll_is_repeated_before_a_long_poll_interval_ends(t: TestDb) {
         write_keys(&t, ["a"]).await;
         t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere").await;
@@ -206,7 +215,6 @@ on_every_backend! {
         within(receiver.wait_for(1)).await;
         within(handle.stop()).await;
     }
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_relay_stops_while_the_database_is_down() {

@@ -12,7 +12,7 @@ use sea_orm::{ConnectionTrait, EntityTrait, PaginatorTrait};
 
 use super::bench::{Batches, relay, row, sequences, write_keys};
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_delivery_runs_outside_any_transaction_and_holds_no_connection(t: TestDb) {
         write_keys(&t, ["", "a", "a", "b"]).await;
         let pool = t.another_pool(1).await;
@@ -25,6 +25,7 @@ on_every_backend! {
         assert_eq!((outcome.claimed, outcome.delivered), (4, 4));
     }
 
+    #[on_every_backend]
     async fn so_many_sends_are_under_way_at_once_and_no_more(t: TestDb) {
         write_keys(&t, [""; 12]).await;
         let (under_way, peak) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
@@ -43,6 +44,7 @@ on_every_backend! {
         assert_eq!((outcome.delivered, peak.load(Ordering::SeqCst)), (12, 3));
     }
 
+    #[on_every_backend]
     async fn a_send_that_takes_too_long_fails_alone(t: TestDb) {
         let [slow, fast] = write_keys(&t, ["", ""]).await;
         let delivery = CallableDelivery::new(move |event: Model| async move {
@@ -58,6 +60,7 @@ on_every_backend! {
         assert!(row(&t, fast).await.published_at.is_some());
     }
 
+    #[on_every_backend]
     async fn a_batch_delivery_answers_for_each_event(t: TestDb) {
         let [first, refused, last] = write_keys(&t, [""; 3]).await;
         let batches = Batches::refusing(&[refused]);
@@ -68,6 +71,7 @@ on_every_backend! {
         assert_eq!(row(&t, refused).await.last_error.as_deref(), Some("refused"));
     }
 
+    #[on_every_backend]
     async fn a_batch_delivery_that_panics_fails_its_events_and_nothing_else(t: TestDb) {
         let [head, behind, free] = write_keys(&t, ["a", "a", ""]).await;
         let outcome = relay(&t.db, Batches::new(|_| panic!("out of cheese"))).poll_once().await.unwrap();
@@ -79,6 +83,7 @@ on_every_backend! {
         assert_eq!(row(&t, behind).await.attempts, 0);
     }
 
+    #[on_every_backend]
     async fn a_wrong_number_of_answers_fails_all_and_names_both_counts(t: TestDb) {
         let all = write_keys(&t, [""; 3]).await;
         let short = Batches::new(|events| events.iter().skip(1).map(|_| Ok(Receipt::default())).collect());
@@ -89,6 +94,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn an_answer_of_not_begun_without_a_stop_is_a_failure(t: TestDb) {
         let [event] = write_keys(&t, [""]).await;
         let batches = Batches::new(|events| events.iter().map(|_| Err(DeliveryError::not_started())).collect());
@@ -100,6 +106,7 @@ on_every_backend! {
         assert!(row.last_error.as_ref().unwrap().contains("but the relay is not stopping"));
     }
 
+    #[on_every_backend]
     async fn a_failing_event_stops_no_other(t: TestDb) {
         let [failing, behind, other, free] = write_keys(&t, ["a", "a", "b", ""]).await;
         let receiver = MemoryDelivery::new();
@@ -111,6 +118,7 @@ on_every_backend! {
         assert_eq!((behind.attempts, behind.claims, behind.lease_token, behind.last_error), (0, 0, None, None));
     }
 
+    #[on_every_backend]
     async fn a_panic_in_a_send_fails_that_event_alone(t: TestDb) {
         let [panics, fine] = write_keys(&t, ["", ""]).await;
         let delivery = CallableDelivery::new(move |event: Model| async move {
@@ -124,6 +132,7 @@ on_every_backend! {
         assert!(row(&t, fine).await.published_at.is_some());
     }
 
+    #[on_every_backend]
     async fn a_delivery_that_keeps_order_gets_whole_lanes(t: TestDb) {
         let [a1, b1, a2, free, a3, b2] = write_keys(&t, ["a", "b", "a", "", "a", "b"]).await;
         let batches = Batches { keeps_order: true, ..Batches::refusing(&[a2, a3]) };
@@ -134,6 +143,7 @@ on_every_backend! {
         assert_eq!((row(&t, a2).await.attempts, row(&t, a3).await.attempts), (1, 0), "only the first refusal counts");
     }
 
+    #[on_every_backend]
     async fn a_success_behind_a_refusal_is_recorded_because_it_was_delivered(t: TestDb) {
         let [first, second] = write_keys(&t, ["a", "a"]).await;
         let batches = Batches { keeps_order: true, ..Batches::refusing(&[first]) };
@@ -142,6 +152,7 @@ on_every_backend! {
         assert!(row(&t, second).await.published_at.is_some());
     }
 
+    #[on_every_backend]
     async fn a_database_error_inside_a_delivery_fails_only_its_event(t: TestDb) {
         let [clashes, fine] = write_keys(&t, ["", ""]).await;
         let db = t.db.clone();
@@ -159,7 +170,6 @@ on_every_backend! {
         assert_eq!((outcome.delivered, outcome.failed), (1, 1));
         assert!(row(&t, fine).await.published_at.is_some());
     }
-}
 
 /// Takes everything and notes what it was limited to.
 struct Limits(tokio::sync::mpsc::UnboundedSender<BatchLimits>);

@@ -69,7 +69,7 @@ impl OutboxDelivery<reported::Model> for ReportsAfterRestore {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_outcome_does_not_touch_a_new_event_with_the_same_sequence(t: TestDb) {
         let deleted = Retention::new().published(Duration::ZERO);
         for (topics, succeeds) in [("none", true), ("*", true), ("mail", true), ("none", false)] {
@@ -94,6 +94,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn deleting_after_publishing_spares_a_new_event_with_the_same_sequence(t: TestDb) {
         let t = Arc::new(t);
         let mail = write(&t, "mail", None).await;
@@ -113,6 +114,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox WHERE topic = 'mail' AND published_at IS NULL").await, 1);
     }
 
+    #[on_every_backend]
     async fn a_delivery_is_recorded_although_the_database_forgot_its_claim(t: TestDb) {
         let events = write_keys(&t, ["a", "a"]).await;
         let (delivery, mut sends) = asking();
@@ -127,6 +129,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
     }
 
+    #[on_every_backend]
     async fn deliveries_that_the_database_forgot_are_repeated_in_order(t: TestDb) {
         let [earlier] = write_keys(&t, ["a"]).await;
         let receiver = MemoryDelivery::new();
@@ -145,6 +148,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [earlier, later], "the receiver ends with the latest event");
     }
 
+    #[on_every_backend]
     async fn a_report_is_not_written_to_a_new_event_with_the_same_sequence(t: TestDb) {
         let t = Arc::new(t);
         let mut column = ColumnDef::new("result");
@@ -157,6 +161,7 @@ on_every_backend! {
         assert_eq!((new.sequence, new.result, new.published_at), (1, None, None));
     }
 
+    #[on_every_backend]
     async fn an_event_does_not_name_the_predecessor_of_a_new_event_with_the_same_sequence(t: TestDb) {
         let t = Arc::new(t);
         write_keys(&t, ["a"]).await;
@@ -179,9 +184,8 @@ on_every_backend! {
         assert_eq!(replayed[1].ordering_key.as_deref(), Some("b"));
         assert!(!replayed[1].headers.as_str().contains(PREVIOUS_HEADER), "{:?}", replayed[1].headers);
     }
-}
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_relay_replaces_connections_that_became_read_only(t: TestDb) {
         let read_only = match t.backend {
             Backend::Postgres => "SET default_transaction_read_only = on",
@@ -209,4 +213,3 @@ on_backends! { [postgres, mariadb, mysql]
             assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
         }
     }
-}

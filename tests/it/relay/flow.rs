@@ -16,7 +16,7 @@ use super::bench::{
     MINUTE, SECOND, asking, relay, relay_with_clock, row, sequences, write, write_keys,
 };
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_slow_send_holds_up_its_key_and_nothing_else(t: TestDb) {
         let [slow, behind] = write_keys(&t, ["a", "a"]).await;
         let (delivery, mut sends) = asking();
@@ -39,6 +39,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn slow_sends_hold_up_nothing_else_while_one_is_free(t: TestDb) {
         let (delivery, mut sends) = asking();
         let wakeup = Arc::new(InProcessWakeup::new());
@@ -62,6 +63,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
     }
 
+    #[on_every_backend]
     async fn a_long_queue_goes_on_beside_a_slow_send_in_each_of_many_batches(t: TestDb) {
         write_keys(&t, [""; 100]).await;
         let (delivery, mut sends) = asking();
@@ -83,6 +85,7 @@ on_every_backend! {
     }
 
     // The beginning of the queue is theirs: a claim looks no further while that moves on.
+    #[on_every_backend]
     async fn a_key_behind_many_events_of_few_others_does_not_wait_for_their_slow_sends(t: TestDb) {
         let message = |key: String| OutboxMessage::new("shop.order", &key).unwrap().ordering_key(key).wakeup(Arc::new(InProcessWakeup::new()));
         let busy = (0..500).map(|number| message(format!("busy-{}", number % 5)));
@@ -112,6 +115,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn all_batches_together_keep_to_the_concurrency(t: TestDb) {
         for _ in 0..60 {
             write(&t, "shop.order", None).await;
@@ -135,6 +139,7 @@ on_every_backend! {
         assert_eq!(peak.load(Ordering::SeqCst), 3);
     }
 
+    #[on_every_backend]
     async fn a_pool_of_one_connection_is_enough_for_a_relay_and_its_delivery(t: TestDb) {
         let one = t.another_pool(1).await;
         for number in 0..150 {
@@ -158,6 +163,7 @@ on_every_backend! {
     }
 
     // Its interval is a day.
+    #[on_every_backend]
     async fn an_event_that_failed_is_tried_again_when_its_time_has_come(t: TestDb) {
         write_keys(&t, ["a"]).await;
         let receiver = MemoryDelivery::new();
@@ -171,6 +177,7 @@ on_every_backend! {
     }
 
     // Some of its events become due just while it looks. Its interval is a day.
+    #[on_every_backend]
     async fn a_relay_that_often_waits_for_a_connection_tries_again_all_the_same(t: TestDb) {
         write_keys(&t, ["a"]).await;
         let receiver = MemoryDelivery::new();
@@ -197,6 +204,7 @@ on_every_backend! {
         one.close().await.unwrap();
     }
 
+    #[on_every_backend]
     async fn a_receiver_that_is_away_for_all_attempts_of_1000_events_loses_none_and_gets_them_in_order(t: TestDb) {
         let messages = (0..1_000).map(|number| {
             OutboxMessage::new("shop.order", &number).unwrap().ordering_key(format!("key {}", number % 20))
@@ -221,4 +229,3 @@ on_every_backend! {
         assert_eq!(sequences(&delivered).len(), 1_000);
         assert!(of_key.values().all(|sequences| sequences.is_sorted()));
     }
-}

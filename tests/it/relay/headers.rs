@@ -28,7 +28,7 @@ async fn write_with_headers(t: &TestDb, topics: [&str; 2]) {
     write_messages(t, messages).await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_list_affects_neither_other_receivers_nor_the_outbox(t: TestDb) {
         write_with_headers(&t, ["partner", "audit"]).await;
         let (filtered, unfiltered) = (MemoryDelivery::new(), MemoryDelivery::new());
@@ -46,6 +46,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_replay_is_filtered_and_keeps_the_headers_of_the_relay(t: TestDb) {
         write_with_headers(&t, ["a", "a"]).await;
         let delivery = MemoryDelivery::new();
@@ -63,7 +64,6 @@ on_every_backend! {
         assert_eq!(sent[PREVIOUS_HEADER], json!(delivered[0].id));
         assert_ne!(deduplication_id(&replayed), replayed.id.to_string());
     }
-}
 
 fn event_with(key: &str, headers: &str) -> Model {
     let mut event = event("a", &1);

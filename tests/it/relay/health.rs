@@ -52,7 +52,7 @@ async fn advance_until(
     .await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_state_follows_a_receiver_through_an_outage(t: TestDb) {
         let (delivery, mut sends) = asking();
         let wakeup = Arc::new(InProcessWakeup::new());
@@ -80,6 +80,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn a_failed_poll_makes_the_relay_unhealthy_until_a_claim_succeeds(t: TestDb) {
         let wakeup = Arc::new(InProcessWakeup::new());
         let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
@@ -101,6 +102,7 @@ on_every_backend! {
     }
 
     // The poll interval is a day, so only the relay's background queries can prove the connection.
+    #[on_every_backend]
     async fn an_idle_relay_is_healthy_only_while_the_database_answers(t: TestDb) {
         let (db, gate) = t.gated_pool(2).await;
         let (handle, clock) = start_idle(&db).await;
@@ -120,6 +122,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn pending_events_and_lag_are_measured_per_receiver(t: TestDb) {
         write(&t, "mail", None).await;
         let oldest = write(&t, "mail", None).await;
@@ -157,6 +160,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn the_lag_is_unknown_while_it_cannot_be_measured(t: TestDb) {
         let (handle, clock) = start_idle(&t.db).await;
         let is_measured = |health: &RelayHealth| health.receivers[0].lag.is_some();
@@ -169,6 +173,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn health_runs_no_query(t: TestDb) {
         let mut db = t.another_pool(1).await;
         let mut seen = Seen::watch(&mut db);
@@ -185,7 +190,6 @@ on_every_backend! {
         assert!(statements.iter().all(|sql| is_background(sql)), "{statements:#?}");
         within(handle.stop()).await;
     }
-}
 
 #[tokio::test]
 async fn a_relay_is_running_until_it_is_stopped_or_its_last_handle_is_dropped() {

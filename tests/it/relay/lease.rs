@@ -49,7 +49,7 @@ pub(super) async fn until_renewed(t: &TestDb, clock: &TestClock) {
     .await;
 }
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn leases_are_renewed_while_handlers_hold_every_connection(t: TestDb) {
         write_keys(&t, [""; 10]).await;
         let pool = t.another_pool(10).await;
@@ -75,7 +75,6 @@ on_backends! { [postgres, mariadb, mysql]
         drop(transactions);
         assert_eq!(within(polling).await.unwrap().unwrap().delivered, 10);
     }
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_spare_connection_has_the_session_settings_of_the_pool() {
@@ -101,7 +100,7 @@ async fn the_spare_connection_has_the_session_settings_of_the_pool() {
     assert_eq!(within(polling).await.unwrap().unwrap().delivered, 1);
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_lease_is_renewed_three_times_per_length_while_delivering(t: TestDb) {
         let [event, behind] = write_keys(&t, ["a", "a"]).await;
         let mut db = t.another_pool(3).await;
@@ -128,6 +127,7 @@ on_every_backend! {
         assert_eq!(receiver.events(), []);
     }
 
+    #[on_every_backend]
     async fn a_stolen_lease_is_not_taken_back_and_the_event_not_begun(t: TestDb) {
         logs::listen();
         let [event, behind] = write_keys(&t, ["a", "a"]).await;
@@ -152,6 +152,7 @@ on_every_backend! {
         assert_eq!(row(&t, behind).await, before[1]);
     }
 
+    #[on_every_backend]
     async fn an_event_that_is_taken_over_before_its_turn_to_be_sent_is_not_sent(t: TestDb) {
         logs::listen();
         let [sent, taken] = write_keys(&t, ["", ""]).await;
@@ -175,6 +176,7 @@ on_every_backend! {
         assert_eq!(row(&t, taken).await, before);
     }
 
+    #[on_every_backend]
     async fn a_renewal_that_failed_is_tried_again(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         let mut db = t.another_pool(3).await;
@@ -196,6 +198,7 @@ on_every_backend! {
         assert_eq!(within(polling).await.unwrap().unwrap().delivered, 1);
     }
 
+    #[on_every_backend]
     async fn an_event_whose_lease_has_run_out_is_not_begun(t: TestDb) {
         let [_, behind, free] = write_keys(&t, ["a", "a", ""]).await;
         let pool = t.another_pool(1).await;
@@ -218,6 +221,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_lease_that_ends_in_mid_delivery_gives_a_duplicate_and_one_publication(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         let (delivery, mut sends) = asking();
@@ -238,4 +242,3 @@ on_every_backend! {
         assert_eq!((outcome.claimed, outcome.failed, outcome.dead_lettered), (1, 0, 0));
         assert_eq!(row(&t, event).await, published, "the late failure changes nothing");
     }
-}

@@ -53,7 +53,7 @@ impl OutboxWakeup for Watched {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_relay_polls_on_while_there_is_something_to_do(t: TestDb) {
         write_keys(&t, [""; 10]).await;
         let receiver = MemoryDelivery::new();
@@ -63,6 +63,7 @@ on_every_backend! {
         assert_eq!(receiver.take().len(), 10);
     }
 
+    #[on_every_backend]
     async fn a_signal_ends_the_wait_and_one_during_a_poll_causes_one_more(t: TestDb) {
         let wakeup = Arc::new(InProcessWakeup::new());
         let (delivery, mut sends) = asking();
@@ -79,6 +80,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn only_signals_of_its_topics_wake_a_relay(t: TestDb) {
         let wakeup = Arc::new(InProcessWakeup::new());
         let receiver = MemoryDelivery::new();
@@ -97,6 +99,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn without_a_wakeup_polling_delivers(t: TestDb) {
         write_keys(&t, ["a", "a"]).await;
         let receiver = MemoryDelivery::new();
@@ -107,6 +110,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn a_failing_poll_does_not_end_the_relay(t: TestDb) {
         let wakeup = Arc::new(InProcessWakeup::new());
         t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere").await;
@@ -120,6 +124,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn start_and_stop_may_be_repeated(t: TestDb) {
         let receiver = MemoryDelivery::new();
         let relay = relay(&t.db, receiver.clone());
@@ -137,6 +142,7 @@ on_every_backend! {
         within(next.stop()).await;
     }
 
+    #[on_every_backend]
     async fn stop_finishes_what_is_under_way_gives_the_rest_back_and_closes_last(t: TestDb) {
         let [sent, behind, free] = write_keys(&t, ["a", "a", ""]).await;
         let (delivery, mut sends) = asking();
@@ -166,6 +172,7 @@ on_every_backend! {
         assert!(sends.is_empty());
     }
 
+    #[on_every_backend]
     async fn a_delivery_that_does_not_close_does_not_keep_the_relay(t: TestDb) {
         struct NeverClosed;
 
@@ -183,6 +190,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn a_stop_that_is_given_up_loses_no_record(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         let (delivery, mut sends) = asking();
@@ -196,6 +204,7 @@ on_every_backend! {
         assert!(row(&t, event).await.published_at.is_some());
     }
 
+    #[on_every_backend]
     async fn a_dropped_handle_loses_nothing_but_lease_time(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         let (delivery, mut sends) = asking();
@@ -213,6 +222,7 @@ on_every_backend! {
         assert_eq!(receiver.take()[0].id, send.event.id);
     }
 
+    #[on_every_backend]
     async fn a_relay_may_run_as_one_future_until_a_shutdown(t: TestDb) {
         write_keys(&t, ["a", "a"]).await;
         let receiver = MemoryDelivery::new();
@@ -227,7 +237,6 @@ on_every_backend! {
         result.unwrap();
         assert!(t.outbox().await.iter().all(|row| row.published_at.is_some()));
     }
-}
 
 /// The stop was asked for: a second asker sees it too.
 async fn handle_is_stopping(handle: &hare_seaorm::RelayHandle) {

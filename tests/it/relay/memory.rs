@@ -46,7 +46,7 @@ fn accept(sends: Vec<Send>) {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn overlapping_batches_fill_the_budget_and_do_not_exceed_it(t: TestDb) {
         write_sizes(&t, "a", &[1_000; 24]).await;
         let (delivery, mut sends) = asking();
@@ -63,6 +63,7 @@ on_every_backend! {
         assert_eq!(t.count(UNPUBLISHED).await, 0);
     }
 
+    #[on_every_backend]
     async fn events_of_mixed_sizes_stay_within_the_budget_and_arrive_intact_and_in_order(t: TestDb) {
         const BUDGET: usize = 8_000;
         let messages = (0..56).map(|number| {
@@ -114,6 +115,7 @@ on_every_backend! {
         assert_eq!(t.count(UNPUBLISHED).await, 0);
     }
 
+    #[on_every_backend]
     async fn an_event_that_exceeds_the_budget_travels_alone_and_is_not_overtaken(t: TestDb) {
         let written = write_sizes(&t, "a", &[500, 500, 500, 10_000, 500, 500, 500, 500]).await;
         let mut db = t.another_pool(3).await;
@@ -139,6 +141,7 @@ on_every_backend! {
         assert_eq!(t.count(UNPUBLISHED).await, 0);
     }
 
+    #[on_every_backend]
     async fn the_smallest_budget_delivers_one_event_at_a_time(t: TestDb) {
         let written = write_sizes(&t, "a", &[10; 3]).await;
         let delivery = Batches::accepting();
@@ -147,6 +150,7 @@ on_every_backend! {
         assert_eq!(*batches.lock().unwrap(), Vec::from_iter(written.chunks(1)));
     }
 
+    #[on_every_backend]
     async fn a_hanging_receiver_holds_only_its_share_of_the_budget(t: TestDb) {
         write_sizes(&t, "slow", &[1_000; 24]).await;
         write_sizes(&t, "healthy", &[1_000; 24]).await;
@@ -167,6 +171,7 @@ on_every_backend! {
         assert_eq!(t.count(UNPUBLISHED).await, 0);
     }
 
+    #[on_every_backend]
     async fn the_batches_of_a_replay_stay_within_the_budget(t: TestDb) {
         let written = write_sizes(&t, "a", &[1_000, 1_000, 1_000, 1_000, 1_000, 10_000, 1_000, 1_000]).await;
         relay(&t.db, MemoryDelivery::new()).flush(100).await.unwrap();
@@ -177,7 +182,6 @@ on_every_backend! {
         assert_eq!(within(relay.replay().into_future()).await.unwrap(), 8);
         assert_eq!(*batches.lock().unwrap(), [&written[..3], &written[3..5], &written[5..6], &written[6..]]);
     }
-}
 
 #[tokio::test]
 async fn a_budget_of_zero_is_rejected() {

@@ -11,7 +11,7 @@ use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name, with
 use super::bench::{SECOND, at, foreign_token, sequences, set, write_keys};
 use super::logs;
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_relay_says_whose_leases_it_waits_for(t: TestDb) {
         logs::listen();
         let [held, retried, ended, free] = write_keys(&t, [""; 4]).await;
@@ -31,6 +31,7 @@ on_every_backend! {
         assert!((20_000..=40_000).contains(&ends_in), "{ends_in}");
     }
 
+    #[on_every_backend]
     async fn a_receiver_that_is_back_is_logged_as_one_that_went(t: TestDb) {
         logs::listen();
         write_keys(&t, [""]).await;
@@ -44,9 +45,8 @@ on_every_backend! {
         let away: u64 = logs::named("hare.receiver_available", &"away_ms").await.fields["away_ms"].parse().unwrap();
         assert!(away >= 2_000, "{away}");
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_table_that_only_grows_is_told_of_once_there_is_a_million(t: TestDb) {
         logs::listen();
         // Quicker to fill without them.
@@ -73,4 +73,3 @@ on_backends! { [postgres]
         assert_eq!(logs::named("hare.outbox_grows", &"hare_outbox").await.level, tracing::Level::WARN);
         relay.stop().await;
     }
-}

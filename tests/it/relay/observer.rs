@@ -139,7 +139,7 @@ impl RelayObserver for Counting {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_delivery_is_told_after_it_is_stored_with_the_failures_before_it(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         set(&t, event, &format!("created_at = {}", at(&t, -100.0))).await;
@@ -166,6 +166,7 @@ on_every_backend! {
         assert!(seen.published_at.is_some() && seen.lease_token.is_none(), "the outcome is stored when it is told");
     }
 
+    #[on_every_backend]
     async fn the_delay_counts_the_time_that_the_delivery_took(t: TestDb) {
         write_keys(&t, [""]).await;
         let (delivery, mut sends) = asking();
@@ -181,6 +182,7 @@ on_every_backend! {
         assert!((10.0..40.0).contains(&delay), "{delay}");
     }
 
+    #[on_every_backend]
     async fn a_delivery_is_told_although_another_relay_published_it_first(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         let (delivery, mut sends) = asking();
@@ -194,6 +196,7 @@ on_every_backend! {
         assert_eq!(told.delivered.lock().unwrap().len(), 1);
     }
 
+    #[on_every_backend]
     async fn failures_are_told_with_their_number_and_the_last_as_a_dead_letter(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         let receiver = MemoryDelivery::new();
@@ -225,6 +228,7 @@ on_every_backend! {
         assert!(seen.as_ref().unwrap().dead_lettered_at.is_some());
     }
 
+    #[on_every_backend]
     async fn an_unreadable_event_is_told_by_what_of_it_can_be_read(t: TestDb) {
         if t.backend == Backend::Postgres {
             return; // its `json` type keeps such text out
@@ -240,6 +244,7 @@ on_every_backend! {
         assert!(report.delay.is_some() && report.error.contains("cannot be read"));
     }
 
+    #[on_every_backend]
     async fn a_failure_that_was_not_recorded_is_not_told(t: TestDb) {
         let [stolen, own] = write_keys(&t, ["", ""]).await;
         let (delivery, mut sends) = asking();
@@ -256,6 +261,7 @@ on_every_backend! {
         assert_eq!(failed, [own]);
     }
 
+    #[on_every_backend]
     async fn nothing_is_told_before_everything_of_the_poll_is_stored(t: TestDb) {
         let (delivery, mut sends) = asking();
         let seen = Arc::new(Mutex::new(Vec::new()));
@@ -288,6 +294,7 @@ on_every_backend! {
         assert!(row(&t, dead).await.published_at.is_some());
     }
 
+    #[on_every_backend]
     async fn what_is_given_back_is_told(t: TestDb) {
         let [failing, behind] = write_keys(&t, ["a", "a"]).await;
         let told = Told::default();
@@ -297,6 +304,7 @@ on_every_backend! {
         assert_eq!(*told.released.lock().unwrap(), [behind]);
     }
 
+    #[on_every_backend]
     async fn a_lease_that_another_relay_took_is_told(t: TestDb) {
         let [stolen, kept] = write_keys(&t, ["", ""]).await;
         let (delivery, mut sends) = asking();
@@ -317,6 +325,7 @@ on_every_backend! {
         assert_eq!(*told.leases_lost.lock().unwrap(), [stolen]);
     }
 
+    #[on_every_backend]
     async fn a_failing_poll_of_a_running_relay_is_told(t: TestDb) {
         let told = Told::default();
         t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere").await;
@@ -326,6 +335,7 @@ on_every_backend! {
         assert!(told.polls_failed.lock().unwrap()[0].contains("hare_outbox"));
     }
 
+    #[on_every_backend]
     async fn an_observer_that_panics_is_logged_and_stops_nothing(t: TestDb) {
         logs::listen();
         let all = write_keys(&t, ["", "", ""]).await;
@@ -338,6 +348,7 @@ on_every_backend! {
         assert!(lines.iter().any(|line| line.name == "hare.observer_panicked" && line.level == tracing::Level::WARN), "{lines:?}");
     }
 
+    #[on_every_backend]
     async fn an_observer_that_never_ends_is_cut_off_with_every_lease_settled(t: TestDb) {
         logs::listen();
         let all = write_keys(&t, ["", "", ""]).await;
@@ -353,6 +364,7 @@ on_every_backend! {
         assert!(logs::about(&"the observer took longer").iter().any(|line| line.name == "hare.observer_too_slow" && line.fields["untold"] == "2"));
     }
 
+    #[on_every_backend]
     async fn failures_are_logged_under_fixed_names_with_every_cause(t: TestDb) {
         #[derive(Debug)]
         struct NoAnswer(std::io::Error);
@@ -403,4 +415,3 @@ on_every_backend! {
             assert_eq!(logged, documented, "{name}");
         }
     }
-}

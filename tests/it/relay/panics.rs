@@ -71,7 +71,7 @@ async fn enqueue(t: &TestDb, topic: &str, wakeup: &Arc<InProcessWakeup>) {
     outbox::enqueue(&t.db, message).await.unwrap();
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_started_relay_goes_on_after_a_panic(t: TestDb) {
         for panic_at in [PanicAt::Event, PanicAt::Batch] {
             let (receiver, wakeup) = (MemoryDelivery::new(), Arc::new(InProcessWakeup::new()));
@@ -86,6 +86,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn an_event_for_whose_topic_the_delivery_panics_fails_alone(t: TestDb) {
         let before = write(&t, "a", Some("key")).await;
         let odd = write(&t, ODD, Some("key")).await;
@@ -104,6 +105,7 @@ on_every_backend! {
         assert_eq!(row(&t, behind).await.claims, 0);
     }
 
+    #[on_every_backend]
     async fn an_event_that_each_batch_panics_over_is_given_up_and_no_other(t: TestDb) {
         let before = write(&t, "a", None).await;
         let odd = write(&t, ODD, None).await;
@@ -131,10 +133,9 @@ on_every_backend! {
             assert!(delivered.published_at.is_some() && delivered.attempts == 0);
         }
     }
-}
 
 // PostgreSQL's infinite times, which sqlx panics over.
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_row_with_an_infinite_time_is_unreadable(t: TestDb) {
         logs::listen();
         let (receiver, wakeup) = (MemoryDelivery::new(), Arc::new(InProcessWakeup::new()));
@@ -156,6 +157,7 @@ on_backends! { [postgres]
         assert_eq!(t.count("hare_outbox WHERE dead_lettered_at IS NOT NULL AND last_error LIKE '%cannot be read%'").await, 2);
     }
 
+    #[on_backends(postgres)]
     async fn a_lease_without_end_keeps_no_relay_from_starting(t: TestDb) {
         let [held, free] = write_keys(&t, ["", ""]).await;
         let token = foreign_token(&t);
@@ -166,4 +168,3 @@ on_backends! { [postgres]
         within(handle.stop()).await;
         assert_eq!(sequences(&receiver.take()), [free]);
     }
-}

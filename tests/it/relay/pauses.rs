@@ -18,7 +18,7 @@ fn admin(t: &TestDb) -> OutboxAdmin {
     OutboxAdmin::new(t.db.clone()).operator("ada")
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_paused_topic_waits_until_it_is_resumed_and_others_go_on(t: TestDb) {
         let receiver = MemoryDelivery::new();
         // Woken by the outbox's wakeup only.
@@ -52,6 +52,7 @@ on_every_backend! {
         assert_eq!(row(&t, sms).await.published_at, None);
     }
 
+    #[on_every_backend]
     async fn a_pause_ends_by_itself_and_an_outbox_that_has_all_topics_paused_rests(t: TestDb) {
         write_keys(&t, ["a", ""]).await;
         let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
@@ -61,6 +62,7 @@ on_every_backend! {
         assert_eq!(relay.flush(10).await.unwrap().delivered, 2);
     }
 
+    #[on_every_backend]
     async fn events_that_were_paused_while_they_were_claimed_are_given_back(t: TestDb) {
         let t = Arc::new(t);
         let [first, second] = write_keys(&t, ["a", "a"]).await;
@@ -83,6 +85,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_bad_topic_or_a_missing_table_is_refused_and_relays_work_without_it(t: TestDb) {
         let admin = admin(&t);
         for topic in ["", "a*b", &"a".repeat(256)] {
@@ -97,6 +100,7 @@ on_every_backend! {
         assert_eq!(relay(&t.db, MemoryDelivery::new()).flush(10).await.unwrap().delivered, 1);
     }
 
+    #[on_every_backend]
     async fn new_events_wait_behind_a_replay_that_holds_them(t: TestDb) {
         let [first, held] = write_keys(&t, ["a", "b"]).await;
         relay(&t.db, MemoryDelivery::new()).flush(10).await.unwrap();
@@ -127,4 +131,3 @@ on_every_backend! {
         delivered.sort_unstable();
         assert_eq!(delivered, [held, new]);
     }
-}

@@ -197,17 +197,19 @@ async fn publish_all(t: &TestDb) {
         .await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_route_whose_sends_hang_does_not_delay_another(t: TestDb) {
         let stall = Stall::default();
         assert_isolated_from(&t, HangingSends(stall.clone()), &stall).await;
     }
 
+    #[on_every_backend]
     async fn a_route_whose_batches_hang_does_not_delay_another(t: TestDb) {
         let stall = Stall::default();
         assert_isolated_from(&t, HangingBatches(stall.clone()), &stall).await;
     }
 
+    #[on_every_backend]
     async fn an_unavailable_route_with_many_topics_does_not_delay_another(t: TestDb) {
         write_many_topics(&t).await;
         let down = MemoryDelivery::new();
@@ -234,6 +236,7 @@ on_every_backend! {
         assert_eq!(t.count(UNPUBLISHED).await, 0);
     }
 
+    #[on_every_backend]
     async fn an_unavailable_destination_with_many_topics_does_not_block_another(t: TestDb) {
         write_many_topics(&t).await;
         let received = MemoryDelivery::new();
@@ -257,6 +260,7 @@ on_every_backend! {
     }
 
     // The relay has no wakeup, and its poll interval is a day.
+    #[on_every_backend]
     async fn a_key_that_alternates_between_routes_needs_no_poll_interval(t: TestDb) {
         let written = write_alternating_key(&t).await;
         let received = MemoryDelivery::new();
@@ -266,6 +270,7 @@ on_every_backend! {
         assert_eq!(sequences(&received.take()), written);
     }
 
+    #[on_every_backend]
     async fn one_poll_follows_a_key_across_routes_up_to_the_batch_size(t: TestDb) {
         let written = write_alternating_key(&t).await;
         let received = MemoryDelivery::new();
@@ -277,6 +282,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_receiver_can_override_the_concurrency_of_the_relay(t: TestDb) {
         write_messages(&t, ["own", "other"].repeat(10).into_iter().map(message)).await;
         let (own, own_sends) = asking();
@@ -303,6 +309,7 @@ on_every_backend! {
         assert_eq!(t.count(UNPUBLISHED).await, 0);
     }
 
+    #[on_every_backend]
     async fn max_in_flight_bounds_the_claimed_events_across_batches(t: TestDb) {
         write_keys(&t, [""; 10]).await;
         let (delivery, mut sends) = asking();
@@ -323,6 +330,7 @@ on_every_backend! {
         assert_eq!(t.count(UNPUBLISHED).await, 0);
     }
 
+    #[on_every_backend]
     async fn an_outage_stops_the_remaining_sends_of_the_same_call(t: TestDb) {
         for error in [DeliveryError::unavailable("refused"), DeliveryError::busy("429").retry_after(MINUTE)] {
             t.execute("DELETE FROM hare_outbox").await;
@@ -342,6 +350,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn the_success_of_an_earlier_send_does_not_end_a_retry_after_delay(t: TestDb) {
         let (delivery, mut sends) = asking();
         let (relay, clock) = relay_with_clock(&t.db, delivery);
@@ -366,6 +375,7 @@ on_every_backend! {
         assert_eq!(tokio::join!(poll(), accepting).0.delivered, 1);
     }
 
+    #[on_every_backend]
     async fn a_throttled_event_is_deferred_without_an_attempt_and_blocks_only_its_key(t: TestDb) {
         let [throttled, blocked, other_key, keyless] = write_keys(&t, ["a", "a", "b", ""]).await;
         let received = MemoryDelivery::new();
@@ -390,6 +400,7 @@ on_every_backend! {
         assert_eq!(sequences(&received.take()), [throttled, blocked]);
     }
 
+    #[on_every_backend]
     async fn a_throttled_event_counts_as_lag_while_it_is_deferred(t: TestDb) {
         let [event] = write_keys(&t, [""]).await;
         set(&t, event, &format!("created_at = {}", at(&t, -100.0))).await;
@@ -406,6 +417,7 @@ on_every_backend! {
         assert!(backlog.oldest_pending_age > Some(99 * SECOND), "due again: {backlog:?}");
     }
 
+    #[on_every_backend]
     async fn a_wrapper_can_fall_back_when_its_primary_is_unavailable(t: TestDb) {
         let keys = ["a", "b", "a", "", "b", "a"];
         let secondary = MemoryDelivery::new();
@@ -428,6 +440,7 @@ on_every_backend! {
         assert_eq!(received().len(), 12);
     }
 
+    #[on_every_backend]
     async fn an_operator_sees_and_retries_a_deferred_event(t: TestDb) {
         let events = write_keys(&t, ["a", "a"]).await;
         let received = MemoryDelivery::new();
@@ -443,6 +456,7 @@ on_every_backend! {
         assert_eq!(sequences(&received.take()), events);
     }
 
+    #[on_every_backend]
     async fn an_event_that_stays_throttled_fails_after_max_unavailable(t: TestDb) {
         let [event] = write_keys(&t, [""]).await;
         let delivery = MemoryDelivery::new();
@@ -457,6 +471,7 @@ on_every_backend! {
         assert_eq!(row(&t, event).await.attempts, 1);
     }
 
+    #[on_every_backend]
     async fn receivers_take_turns_in_poll_once(t: TestDb) {
         let topics = ["a", "b", "c"];
         write_messages(&t, topics.into_iter().flat_map(|topic| vec![message(topic); 6])).await;
@@ -472,6 +487,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn an_idle_relay_with_many_routes_polls_without_claiming(t: TestDb) {
         let mut db = t.another_pool(2).await;
         let mut seen = Seen::watch(&mut db);
@@ -507,6 +523,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn a_replay_sends_no_further_event_while_the_receiver_is_unavailable(t: TestDb) {
         let written = write_keys(&t, [""; 5]).await;
         publish_all(&t).await;
@@ -520,6 +537,7 @@ on_every_backend! {
         assert_eq!(sequences(&received.take()), written);
     }
 
+    #[on_every_backend]
     async fn a_replay_does_not_count_throttled_sends_as_attempts(t: TestDb) {
         let written = write_keys(&t, ["a", "a"]).await;
         publish_all(&t).await;
@@ -531,4 +549,3 @@ on_every_backend! {
         assert_eq!(within(relay.replay().into_future()).await.unwrap(), 2);
         assert_eq!(sequences(&received.take()), written);
     }
-}

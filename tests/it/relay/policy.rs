@@ -8,7 +8,7 @@ use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
 use super::bench::{MINUTE, relay, relay_with_clock, row, sequences, set, write, write_keys};
 use super::logs;
 
-on_every_backend! {
+    #[on_every_backend]
     async fn by_default_a_dead_letter_holds_back_its_key_and_nothing_else(t: TestDb) {
         let [dead, behind, other, free] = write_keys(&t, ["a", "a", "b", ""]).await;
         let receiver = MemoryDelivery::new();
@@ -24,6 +24,7 @@ on_every_backend! {
         assert_eq!(row(&t, behind).await.attempts, 0);
     }
 
+    #[on_every_backend]
     async fn a_skipped_dead_letter_lets_its_key_go_on(t: TestDb) {
         let mut all = Vec::new();
         for topic in ["mail.sent", "mail.sent", "mail.sent", "bill.due", "bill.due", "mail.kept", "mail.kept"] {
@@ -54,6 +55,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [all[0]]);
     }
 
+    #[on_every_backend]
     async fn a_skipped_event_that_fails_before_its_last_attempt_holds_its_key(t: TestDb) {
         let [_, behind] = write_keys(&t, ["a", "a"]).await;
         let receiver = MemoryDelivery::new();
@@ -67,6 +69,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [behind]);
     }
 
+    #[on_every_backend]
     async fn an_unreadable_event_follows_the_policy_too(t: TestDb) {
         if t.backend == Backend::Postgres {
             return; // its `json` type keeps such text out
@@ -80,6 +83,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [behind]);
     }
 
+    #[on_every_backend]
     async fn an_event_with_eight_attempts_of_its_own_is_given_up_at_the_eighth(t: TestDb) {
         logs::listen();
         let [own, relays] = write_keys(&t, ["a", "b"]).await;
@@ -108,9 +112,9 @@ on_every_backend! {
         assert_eq!(lines[7].fields["attempt"], "8");
     }
 
+    #[on_every_backend]
     async fn a_bad_pattern_of_a_policy_is_refused(t: TestDb) {
         let relay = relay(&t.db, MemoryDelivery::new()).dead_letter_policy("a*b", DeadLetterPolicy::Skip).dead_letter_policy("", DeadLetterPolicy::Skip);
         let error = relay.poll_once().await.unwrap_err();
         assert!(matches!(&error, Error::Config(error) if error.problems.len() == 2), "{error}");
     }
-}

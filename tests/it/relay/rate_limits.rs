@@ -84,7 +84,7 @@ fn sequences_of_key(events: &[Model], key: &str) -> Vec<i64> {
         .collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_burst_is_sent_and_the_rest_is_released_without_an_attempt(t: WithTable) {
         write_many(&t, "mail", 5).await;
         let delivery = MemoryDelivery::new();
@@ -100,6 +100,7 @@ on_every_backend! {
         assert_eq!(within(relay.poll_once()).await.unwrap().claimed, 0);
     }
 
+    #[on_every_backend]
     async fn tokens_are_refilled_at_the_rate_and_up_to_the_burst(t: WithTable) {
         write_many(&t, "mail", 12).await;
         let clock = TestClock::new();
@@ -112,6 +113,7 @@ on_every_backend! {
         assert_pending_and_untouched(&t, 3).await;
     }
 
+    #[on_every_backend]
     async fn the_burst_can_differ_from_the_rate_and_bounds_a_claim(t: WithTable) {
         write_many(&t, "mail", 8).await;
         let receiver = Receiver::new("mail", MemoryDelivery::new()).rate_limit(1, HOUR).burst(4);
@@ -122,6 +124,7 @@ on_every_backend! {
         assert_eq!(flush(&relay).await, 1);
     }
 
+    #[on_every_backend]
     async fn concurrent_relays_share_one_limit(t: WithTable) {
         write_many(&t, "mail", 24).await;
         let delivery = MemoryDelivery::new();
@@ -141,6 +144,7 @@ on_every_backend! {
         assert_pending_and_untouched(&t, 10).await;
     }
 
+    #[on_every_backend]
     async fn a_new_relay_finds_the_bucket_empty_and_does_not_change_it(t: WithTable) {
         write_many(&t, "mail", 4).await;
         let delivery = MemoryDelivery::new();
@@ -151,6 +155,7 @@ on_every_backend! {
         assert_eq!(stored_time(&t).await, before);
     }
 
+    #[on_every_backend]
     async fn events_of_a_key_stay_in_order(t: WithTable) {
         let [a1, b1, a2, a3, b2, a4, b3] = write_keys(&t, ["a", "b", "a", "a", "b", "a", "b"]).await;
         let delivery = MemoryDelivery::new();
@@ -165,6 +170,7 @@ on_every_backend! {
         assert_eq!(sequences_of_key(&events, "b"), [b1, b2, b3]);
     }
 
+    #[on_every_backend]
     async fn other_routes_are_not_limited(t: WithTable) {
         write_many(&t, "mail", 5).await;
         write_many(&t, "search", 5).await;
@@ -182,6 +188,7 @@ on_every_backend! {
         assert_pending_and_untouched(&t, 2).await;
     }
 
+    #[on_every_backend]
     async fn each_name_has_its_own_bucket(t: WithTable) {
         write_many(&t, "mail", 5).await;
         // MySQL's default collations consider the first three names equal.
@@ -193,6 +200,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_rate_limit").await, 4);
     }
 
+    #[on_every_backend]
     async fn a_raised_limit_applies_at_once(t: WithTable) {
         write_many(&t, "mail", 5).await;
         let delivery = MemoryDelivery::new();
@@ -205,6 +213,7 @@ on_every_backend! {
         assert_eq!(flush(&raised).await, 2);
     }
 
+    #[on_every_backend]
     async fn a_clock_that_steps_back_blocks_for_one_interval(t: WithTable) {
         write_many(&t, "mail", 3).await;
         let delivery = MemoryDelivery::new();
@@ -220,6 +229,7 @@ on_every_backend! {
         assert_eq!(flush(&relay).await, 1);
     }
 
+    #[on_every_backend]
     async fn a_started_relay_resumes_when_tokens_are_refilled(t: WithTable) {
         write_many(&t, "mail", 5).await;
         let delivery = MemoryDelivery::new();
@@ -240,6 +250,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
     }
 
+    #[on_every_backend]
     async fn without_the_table_nothing_is_sent_and_the_error_names_the_migration(t: TestDb) {
         let written = write_keys(&t, ["a", "a"]).await;
         let delivery = MemoryDelivery::new();
@@ -258,12 +269,14 @@ on_every_backend! {
         assert_eq!(sequences(&delivery.take()), written);
     }
 
+    #[on_every_backend]
     async fn a_receiver_without_a_limit_needs_no_table(t: TestDb) {
         write_many(&t, "mail", 2).await;
         let receiver = Receiver::new("mail", MemoryDelivery::new()).concurrency(2);
         assert_eq!(flush(&relay(&t.db, receiver)).await, 2);
     }
 
+    #[on_every_backend]
     async fn a_replay_waits_for_the_limit(t: WithTable) {
         let written = write_keys(&t, ["a"; 5]).await;
         assert_eq!(flush(&relay(&t.db, MemoryDelivery::new())).await, 5);
@@ -288,6 +301,7 @@ on_every_backend! {
         assert_eq!(sequences(&delivery.take()), written);
     }
 
+    #[on_every_backend]
     async fn a_short_wait_keeps_the_claim(t: WithTable) {
         write_many(&t, "mail", 3).await;
         let receiver = Receiver::new("mail", MemoryDelivery::new()).rate_limit(10, SECOND).burst(1);
@@ -295,6 +309,7 @@ on_every_backend! {
         assert_eq!((outcome.claimed, outcome.delivered, outcome.released), (3, 3, 0));
     }
 
+    #[on_every_backend]
     async fn the_rate_holds_in_real_time(t: WithTable) {
         write_many(&t, "mail", 30).await;
         let receiver = Receiver::new("mail", MemoryDelivery::new()).rate_limit(50, SECOND).burst(1);
@@ -305,4 +320,3 @@ on_every_backend! {
         let elapsed = started_at.elapsed();
         assert!(elapsed >= Duration::from_millis(570), "{elapsed:?}");
     }
-}

@@ -50,7 +50,7 @@ async fn add_widget(t: &TestDb, name: &str) -> widget::both::Model {
     new.insert(&t.db).await.unwrap()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn erased_events_are_skipped_and_counted(t: TestDb) {
         t.create_table(widget::both::Entity).await;
         t.create_table(parcel::Entity).await;
@@ -80,6 +80,7 @@ on_every_backend! {
         assert_eq!(replayed, [all[2], all[3]]);
     }
 
+    #[on_every_backend]
     async fn a_skipped_event_is_not_named_as_a_predecessor(t: TestDb) {
         t.create_table(widget::both::Entity).await;
         let mut row = add_widget(&t, "0").await;
@@ -105,6 +106,7 @@ on_every_backend! {
         assert_eq!(links, [(events[0].id, None), (events[2].id, None), (events[5].id, Some(events[2].id.to_string()))]);
     }
 
+    #[on_every_backend]
     async fn what_was_delivered_arrives_again_in_order_and_says_so(t: TestDb) {
         let delivered = write_keys(&t, ["a", "b", "a", "", "b", "a"]).await;
         deliver(&t).await;
@@ -140,6 +142,7 @@ on_every_backend! {
         assert_eq!(deduplication_id(&events[0]), events[0].id.to_string());
     }
 
+    #[on_every_backend]
     async fn events_are_chosen_by_topic_key_sequence_and_time(t: TestDb) {
         let [one, two, three] = write_keys(&t, ["a", "b", "a"]).await;
         let mail = write(&t, "shop.mail", Some("a")).await;
@@ -164,6 +167,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [mail]);
     }
 
+    #[on_every_backend]
     async fn one_that_fails_is_tried_again_before_those_behind_it(t: TestDb) {
         let [a1, b1, a2] = write_keys(&t, ["a", "b", "a"]).await;
         deliver(&t).await;
@@ -178,6 +182,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [b1, a1, a2]);
     }
 
+    #[on_every_backend]
     async fn one_that_cannot_be_delivered_ends_it_and_is_named(t: TestDb) {
         let [a1, b1, a2, b2] = write_keys(&t, ["a", "b", "a", "b"]).await;
         deliver(&t).await;
@@ -196,6 +201,7 @@ on_every_backend! {
         assert_eq!(sequences(&receiver.take()), [a2, b2]);
     }
 
+    #[on_every_backend]
     async fn what_stands_before_one_that_cannot_be_delivered_is_delivered(t: TestDb) {
         let [a1, a2, b1, a3] = write_keys(&t, ["a", "a", "b", "a"]).await;
         deliver(&t).await;
@@ -209,6 +215,7 @@ on_every_backend! {
         assert!(told.starts_with(&[a1, a2]) && !told.contains(&a3), "{told:?}");
     }
 
+    #[on_every_backend]
     async fn a_delivery_that_begins_nothing_ends_it(t: TestDb) {
         write_keys(&t, ["a", "b"]).await;
         deliver(&t).await;
@@ -217,4 +224,3 @@ on_every_backend! {
         let relay = again(&t, &receiver).max_delivery_attempts(3);
         assert!(matches!(within(relay.replay().into_future()).await, Err(Error::Undelivered { .. })));
     }
-}

@@ -47,7 +47,7 @@ async fn restore(from: &TestDb, to: &TestDb) {
     }
 }
 
-on_backends! { [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn pauses_survive_a_restore_under_another_database_name(t: TestDb) {
         let original = t.twin().await;
         for topic in ["mail.sent", "sms.sent", "other"] {
@@ -72,6 +72,7 @@ on_backends! { [mariadb, mysql]
         assert_eq!(flush(&t.db).await, 1);
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn a_pause_of_a_namesake_in_another_database_stays_with_it(t: TestDb) {
         let (other, copy) = (t.twin().await, t.twin().await);
         let name = format!("{}.hare_outbox", database(&other));
@@ -85,6 +86,7 @@ on_backends! { [mariadb, mysql]
         }
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn a_released_pause_of_a_namesake_in_another_database_stays_with_it(t: TestDb) {
         let other = t.twin().await;
         other.execute("DROP TABLE hare_operation").await;
@@ -95,9 +97,8 @@ on_backends! { [mariadb, mysql]
         assert_eq!(flush(&t.db).await, 1);
         assert!(admin(&t.db).table(&name).resume("mail.*").await.unwrap());
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn pauses_survive_a_renamed_schema_and_stay_with_their_outbox(t: TestDb) {
         for topic in ["mail.sent", "sms.sent", "push.sent"] {
             write(&t, topic, None).await;
@@ -118,18 +119,16 @@ on_backends! { [postgres]
         assert!(admin(&db).resume("mail.*").await.unwrap());
         assert_eq!(flush(&db).await, 1);
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn a_pause_applies_however_the_table_name_is_capitalised(t: TestDb) {
         write(&t, "mail.sent", None).await;
         admin(&t.db).table("HARE_OUTBOX").pause("mail.*").await.unwrap();
         assert_eq!(flush(&t.db).await, 0);
         assert!(admin(&t.db).resume("mail.*").await.unwrap());
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn only_an_existing_outbox_can_be_paused(t: TestDb) {
         for table in ["no_such_table", "hare_attempt", "nowhere.hare_outbox"] {
             let admin = admin(&t.db).table(table);
@@ -141,4 +140,3 @@ on_every_backend! {
         }
         assert_eq!(t.count("hare_operation").await, 0);
     }
-}

@@ -32,7 +32,7 @@ async fn until_left(t: &TestDb, clock: &TestClock, expected: &[i64]) {
     .await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_relay_with_a_retention_deletes_what_is_older_and_nothing_else(t: TestDb) {
         let [old, recent, old_dead, recent_dead, pending] = write_keys(&t, [""; 5]).await;
         set(&t, old, &format!("published_at = {}", at(&t, -3700.0))).await;
@@ -54,6 +54,7 @@ on_every_backend! {
         assert_eq!(sequences(&t.outbox().await), [recent_dead, pending]);
     }
 
+    #[on_every_backend]
     async fn relays_are_woken_for_what_stood_behind_a_dead_letter_that_was_too_old(t: TestDb) {
         let heard = Heard::from_now_on().await;
         let [dead, behind] = write_keys(&t, ["a", "a"]).await;
@@ -76,6 +77,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn a_retention_signals_the_wakeup_that_the_relay_was_given(t: TestDb) {
         let [old, recent] = write_keys(&t, [""; 2]).await;
         set(&t, old, &format!("dead_lettered_at = {}", at(&t, -720_000.0))).await;
@@ -91,6 +93,7 @@ on_every_backend! {
         assert!(!given.take().is_empty());
     }
 
+    #[on_every_backend]
     async fn a_topic_is_kept_for_as_long_as_its_most_specific_pattern_says(t: TestDb) {
         let mut kept = Vec::new();
         for (topic, stays) in [
@@ -116,6 +119,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn an_event_that_is_not_kept_is_gone_once_it_is_delivered(t: TestDb) {
         let [first, refused, behind, other] = write_keys(&t, ["a", "b", "b", ""]).await;
         let kept = write(&t, "billing.paid", Some("a")).await;
@@ -133,6 +137,7 @@ on_every_backend! {
     }
 
     // Were it delivered again, that would be after a later event of its key.
+    #[on_every_backend]
     async fn an_event_that_is_not_kept_and_cannot_be_deleted_is_not_delivered_again(t: TestDb) {
         let gone = write(&t, "shop.order", Some("a")).await;
         let kept = write(&t, "billing.paid", Some("a")).await;
@@ -166,6 +171,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn more_than_a_batch_is_deleted_at_once(t: TestDb) {
         let message = |number: i32| OutboxMessage::new("a", &number).unwrap();
         outbox::enqueue_many(&t.db, (0..1100).map(message).collect::<Vec<_>>()).await.unwrap();
@@ -176,6 +182,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn a_failure_is_logged_and_the_relay_goes_on(t: TestDb) {
         logs::listen();
         let [old, delivered] = write_keys(&t, [""; 2]).await;
@@ -196,10 +203,9 @@ on_every_backend! {
         let logged = logs::about(&"hare_outbox");
         assert!(logged.iter().any(|line| line.name == "hare.retention_failed"), "{logged:?}");
     }
-}
 
-on_backends! { [mariadb, mysql]
     // Elsewhere a cleanup passes over rows that somebody holds.
+    #[on_backends(mariadb, mysql)]
     async fn a_cleanup_that_hangs_holds_back_neither_delivery_nor_the_end(t: TestDb) {
         let [old, first] = write_keys(&t, [""; 2]).await;
         set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
@@ -219,7 +225,6 @@ on_backends! { [mariadb, mysql]
         // What was under way comes to its end.
         until_left(&t, &clock, &[first, second]).await;
     }
-}
 
 #[tokio::test]
 async fn bad_retentions_fail_the_start_with_everything_else() {

@@ -114,7 +114,7 @@ async fn assert_sql_matches_like_the_router(t: &TestDb, patterns: &[&str], topic
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn wildcards_respect_case_spaces_line_breaks_and_unicode(t: TestDb) {
         let patterns = [
             "a.b", "é*", "*.b", "a?b", "a??b", "?.b", "* ", "*\n*b", "*\u{1f407}*", "*(+|$^\\{#*",
@@ -126,6 +126,7 @@ on_every_backend! {
         assert_sql_matches_like_the_router(&t, &patterns, &topics).await;
     }
 
+    #[on_every_backend]
     async fn sets_contain_exactly_their_members(t: TestDb) {
         let patterns = [
             "[a-c]", "[!a-c]", "[]-a]", "[+--]", "[^]", "[^-]", "[!]^-]", "[[:a:&&\\*?]",
@@ -138,6 +139,7 @@ on_every_backend! {
         assert_sql_matches_like_the_router(&t, &patterns, &topics).await;
     }
 
+    #[on_every_backend]
     async fn many_stars_do_not_exceed_the_regex_limits(t: TestDb) {
         let pattern = "*a".repeat(20) + "*b";
         let mismatch = "a".repeat(254) + "c";
@@ -145,6 +147,7 @@ on_every_backend! {
         assert_sql_matches_like_the_router(&t, &[&pattern], &[&mismatch, &matching]).await;
     }
 
+    #[on_every_backend]
     async fn names_precede_globs_and_nested_routers_divide_their_topics(t: TestDb) {
         let expected = [
             ("shop.mail", 1),
@@ -180,6 +183,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn nul_characters_neither_fail_a_claim_nor_strand_an_event(t: TestDb) {
         // PostgreSQL cannot store a NUL character, but must still accept the routes.
         let topics: &[&str] = match t.backend {
@@ -202,4 +206,3 @@ on_every_backend! {
             assert_claimed_by_route(&arrivals, topics, "NUL");
         }
     }
-}

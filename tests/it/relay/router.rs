@@ -47,7 +47,7 @@ async fn reached<const N: usize>(
         .collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_exact_topic_is_taken_first_then_the_first_pattern_then_the_default(t: TestDb) {
         let topics = ["a.b", "a.c", "a", "z"];
         assert_eq!(reached(&t, ["a.*", "a.b"], &topics).await, [vec!["a.c"], vec!["a.b"], vec!["a", "z"]]);
@@ -55,6 +55,7 @@ on_every_backend! {
         assert_eq!(reached(&t, ["a*", "a.?"], &topics).await, [vec!["a.b", "a.c", "a"], vec![], vec!["z"]]);
     }
 
+    #[on_every_backend]
     async fn patterns_are_shell_globs_over_whole_topics_with_case(t: TestDb) {
         let star = ["shop.order.line.added", "shop.order.", "Shop.order.x", "my.shop.order.x"];
         assert_eq!(reached(&t, ["shop.order.*"], &star).await, [vec!["shop.order.line.added", "shop.order."], vec!["Shop.order.x", "my.shop.order.x"]]);
@@ -62,6 +63,7 @@ on_every_backend! {
         assert_eq!(reached(&t, ["v[!ab]"], &["va", "vc", "v!", "vcc"]).await, [vec!["vc", "v!"], vec!["va", "vcc"]]);
     }
 
+    #[on_every_backend]
     async fn an_event_without_a_route_fails_naming_its_topic_and_becomes_a_dead_letter(t: TestDb) {
         let lost = write(&t, "shop.lost", None).await;
         let fine = write(&t, "shop.order", None).await;
@@ -78,6 +80,7 @@ on_every_backend! {
         assert!(lost.published_at.is_none() && lost.dead_lettered_at.is_some());
     }
 
+    #[on_every_backend]
     async fn a_batch_is_split_per_delivery_object_and_each_gets_one_batch(t: TestDb) {
         for layout in Layout::ALL {
             layout.reset(&t).await;
@@ -101,6 +104,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_group_that_panics_or_miscounts_fails_only_its_own_events(t: TestDb) {
         for layout in Layout::ALL {
             layout.reset(&t).await;
@@ -124,6 +128,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_group_that_hangs_fails_only_its_own_events(t: TestDb) {
         let hangs = write(&t, "hangs", None).await;
         let fine = write(&t, "fine", None).await;
@@ -134,7 +139,6 @@ on_every_backend! {
         assert!(row(&t, fine).await.published_at.is_some());
         assert!(row(&t, hangs).await.last_error.unwrap().contains("not delivered within"));
     }
-}
 
 /// Answers no batch, whatever it is limited to.
 struct Hanging;

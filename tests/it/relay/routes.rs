@@ -60,7 +60,7 @@ async fn assert_untouched(t: &TestDb, sequence: i64) {
     assert_eq!((row.last_error, row.lease_token), (None, None));
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_unavailable_route_waits_alone_and_is_probed_after_each_backoff(t: TestDb) {
         for layout in Layout::ALL {
             layout.reset(&t).await;
@@ -100,6 +100,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_new_topic_of_an_unavailable_route_costs_at_most_one_claim_and_no_attempt(t: TestDb) {
         // A shared pipeline learns the topics of a destination from the events that it claims.
         for (layout, released) in [(Layout::PipelinePerRoute, 0), (Layout::SharedPipeline, 1)] {
@@ -122,6 +123,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn an_event_of_an_unavailable_route_blocks_only_its_key(t: TestDb) {
         for layout in Layout::ALL {
             layout.reset(&t).await;
@@ -140,6 +142,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn an_unavailable_route_without_events_takes_no_share_of_a_poll(t: TestDb) {
         for layout in Layout::ALL {
             layout.reset(&t).await;
@@ -169,6 +172,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn keys_stay_in_order_while_a_route_fails_intermittently_under_two_relays(t: TestDb) {
         for layout in Layout::ALL {
             layout.reset(&t).await;
@@ -220,6 +224,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_flush_delivers_the_other_routes_and_returns(t: TestDb) {
         // A route's own pipeline stops after one batch. A shared one claims each new topic once.
         for (layout, released) in [(Layout::PipelinePerRoute, 3), (Layout::SharedPipeline, 10)] {
@@ -233,6 +238,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_probe_that_has_waited_longer_than_max_unavailable_fails(t: TestDb) {
         for layout in Layout::ALL {
             layout.reset(&t).await;
@@ -248,6 +254,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn two_unavailable_routes_are_probed_separately_and_within_the_limit(t: TestDb) {
         for layout in Layout::ALL {
             layout.reset(&t).await;
@@ -268,6 +275,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_slow_probe_does_not_delay_recording_the_other_routes(t: TestDb) {
         for layout in Layout::ALL {
             layout.reset(&t).await;
@@ -290,6 +298,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn new_events_are_delivered_while_many_probes_hang(t: TestDb) {
         for layout in Layout::ALL {
             layout.reset(&t).await;
@@ -325,6 +334,7 @@ on_every_backend! {
     }
 
     // The poll interval is a day.
+    #[on_every_backend]
     async fn a_started_relay_probes_a_route_when_its_backoff_ends(t: TestDb) {
         for layout in Layout::ALL {
             layout.reset(&t).await;
@@ -342,7 +352,6 @@ on_every_backend! {
             within(handle.stop()).await;
         }
     }
-}
 
 /// The relay would otherwise sleep for its poll interval, which is a day.
 #[tokio::test]

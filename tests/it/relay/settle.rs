@@ -26,7 +26,7 @@ async fn steal(t: &TestDb, sequence: i64) {
     .await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_success_keeps_what_is_known_of_earlier_failures(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         let receiver = MemoryDelivery::new();
@@ -44,6 +44,7 @@ on_every_backend! {
         assert_eq!((published.lease_token, published.lease_until, published.leased_by, published.claims), (None, None, None, 0));
     }
 
+    #[on_every_backend]
     async fn a_success_is_recorded_although_the_lease_was_lost(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         let (delivery, mut sends) = asking();
@@ -58,6 +59,7 @@ on_every_backend! {
         assert_eq!(published.lease_token, None);
     }
 
+    #[on_every_backend]
     async fn the_first_publication_time_stays(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         let (delivery, mut sends) = asking();
@@ -71,6 +73,7 @@ on_every_backend! {
         assert_eq!(row(&t, event).await.published_at, by_hand);
     }
 
+    #[on_every_backend]
     async fn a_dead_letter_that_is_delivered_after_all_is_none_any_more(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         let (delivery, mut sends) = asking();
@@ -84,6 +87,7 @@ on_every_backend! {
         assert!(row.published_at.is_some() && row.dead_lettered_at.is_none());
     }
 
+    #[on_every_backend]
     async fn a_failure_after_the_lease_was_lost_changes_nothing_and_is_not_told(t: TestDb) {
         logs::listen();
         let [stolen, published, own] = write_keys(&t, [""; 3]).await;
@@ -106,6 +110,7 @@ on_every_backend! {
         assert_eq!(told, [0, 0, 1]);
     }
 
+    #[on_every_backend]
     async fn events_are_not_given_back_once_another_holds_them(t: TestDb) {
         let [head, behind] = write_keys(&t, ["a", "a"]).await;
         let (delivery, mut sends) = asking();
@@ -120,6 +125,7 @@ on_every_backend! {
         assert_eq!(row(&t, behind).await, before);
     }
 
+    #[on_every_backend]
     async fn a_failed_event_waits_twice_as_long_each_time_up_to_the_limit(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         let receiver = MemoryDelivery::new();
@@ -139,6 +145,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn an_event_that_failed_for_the_last_time_is_a_dead_letter(t: TestDb) {
         logs::listen();
         let [event, behind] = write_keys(&t, ["a", "a"]).await;
@@ -164,6 +171,7 @@ on_every_backend! {
         assert_eq!(levels, [tracing::Level::WARN, tracing::Level::WARN, tracing::Level::ERROR]);
     }
 
+    #[on_every_backend]
     async fn an_events_own_number_of_attempts_counts_first(t: TestDb) {
         let [once, often] = write_keys(&t, ["", ""]).await;
         set(&t, once, "max_attempts = 1").await;
@@ -176,6 +184,7 @@ on_every_backend! {
         assert!(row(&t, often).await.next_attempt_at.is_some());
     }
 
+    #[on_every_backend]
     async fn the_last_error_is_the_errors_text_cut_and_without_nul(t: TestDb) {
         let [long, nul, silent] = write_keys(&t, [""; 3]).await;
         #[derive(Debug)]
@@ -202,6 +211,7 @@ on_every_backend! {
         assert!(silent.ends_with("::Silent"), "{silent}");
     }
 
+    #[on_every_backend]
     async fn a_receiver_may_ask_for_a_later_try(t: TestDb) {
         let [event] = write_keys(&t, [""]).await;
         let receiver = MemoryDelivery::new();
@@ -215,6 +225,7 @@ on_every_backend! {
         assert_eq!(row(&t, event).await.attempts, 1);
     }
 
+    #[on_every_backend]
     async fn what_cannot_be_recorded_is_an_error_of_the_poll_and_delivered_again(t: TestDb) {
         let [event] = write_keys(&t, ["a"]).await;
         let (delivery, mut sends) = asking();
@@ -241,6 +252,7 @@ on_every_backend! {
         assert!(row(&t, event).await.published_at.is_some());
     }
 
+    #[on_every_backend]
     async fn a_poll_tells_what_it_did_and_its_own_failure(t: TestDb) {
         let [_, failing, _] = write_keys(&t, [""; 3]).await;
         let receiver = MemoryDelivery::new();
@@ -252,6 +264,7 @@ on_every_backend! {
         assert!(matches!(relay.poll_once().await, Err(Error::Database { during: "claiming events", .. })));
     }
 
+    #[on_every_backend]
     async fn a_flush_drains_what_is_due_up_to_its_limit(t: TestDb) {
         write_keys(&t, ["a", "a", "a", "b", "", "", ""]).await;
         let receiver = MemoryDelivery::new();
@@ -263,7 +276,6 @@ on_every_backend! {
         assert_eq!((outcome.claimed, outcome.delivered, outcome.failed), (4, 3, 1));
         assert_eq!(relay.flush(1000).await.unwrap(), Default::default());
     }
-}
 
 #[tokio::test]
 async fn long_batches_are_settled_in_chunks() {

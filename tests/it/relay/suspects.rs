@@ -13,7 +13,7 @@ use super::bench::{
     MINUTE, SECOND, asking, relay, relay_with_clock, row, sequences, set, write, write_keys,
 };
 
-on_every_backend! {
+    #[on_every_backend]
     async fn what_a_process_dies_of_is_delivered_alone_and_then_given_up(t: TestDb) {
         let [before, deadly, after] = write_keys(&t, ["a", "b", "c"]).await;
         let died = Arc::new(Notify::new());
@@ -58,6 +58,7 @@ on_every_backend! {
     }
 
     // The process may die of the first: the second would be counted on for that.
+    #[on_every_backend]
     async fn relays_of_one_process_deliver_suspects_one_after_the_other(t: TestDb) {
         let [first, second] = [write(&t, "a", None).await, write(&t, "b", None).await];
         for suspect in [first, second] {
@@ -81,4 +82,3 @@ on_every_backend! {
         assert_eq!(within(other.poll_once()).await.unwrap().delivered, 1);
         assert_eq!(sequences(&receiver.take()), [second]);
     }
-}

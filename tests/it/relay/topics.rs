@@ -33,7 +33,7 @@ async fn refused(relay: OutboxRelay) -> String {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn patterns_limit_what_is_claimed_and_exclusions_subtract(t: TestDb) {
         for topic in ["library", "library.loan.created", "library.book.created", "library.", "shop.order", "library.loan"] {
             write(&t, topic, None).await;
@@ -50,6 +50,7 @@ on_every_backend! {
         assert_eq!(served(&t, &["a", "*"], &[]).await.len(), 6);
     }
 
+    #[on_every_backend]
     async fn patterns_are_compared_to_the_letter(t: TestDb) {
         let topics = [
             "a_b", "axb", "a%b", "Library.x", "library.x", "library.x ", "größe.x", "gr\u{f6}\u{df}e", "gro\u{308}ße.x", "e\u{301}.x", "é.x",
@@ -81,6 +82,7 @@ on_every_backend! {
         assert_eq!(counts, [1, 1, 2, 1, 1, 0, 2, 1, 1, 1, 1, 1, 1, 5, 1]);
     }
 
+    #[on_every_backend]
     async fn a_nul_in_a_topic_is_a_letter_like_any_other(t: TestDb) {
         if t.backend == Backend::Postgres {
             return; // its texts hold none
@@ -92,6 +94,7 @@ on_every_backend! {
         assert_eq!(served(&t, &["n*"], &["n\0a*", "n"]).await, ["n\0b", "na"]);
     }
 
+    #[on_every_backend]
     async fn bad_patterns_are_refused_all_at_once(t: TestDb) {
         let receiver = MemoryDelivery::new();
         let text = refused(relay(&t.db, receiver.clone()).batch_size(0).topics(["a*b", "ok", "what?", ""]).exclude_topics(["*x"])).await;
@@ -106,6 +109,7 @@ on_every_backend! {
         assert!(error.to_string().contains("`a*b`"), "{error}");
     }
 
+    #[on_every_backend]
     async fn an_event_of_a_topic_that_is_not_served_holds_its_key(t: TestDb) {
         let foreign = write(&t, "a.foreign", Some("k")).await;
         let own = write(&t, "a.own", Some("k")).await;
@@ -118,6 +122,7 @@ on_every_backend! {
         assert!(row(&t, own).await.published_at.is_some());
     }
 
+    #[on_every_backend]
     async fn only_signals_of_its_patterns_wake_a_relay(t: TestDb) {
         let wakeup = Arc::new(InProcessWakeup::new());
         let mut db = t.another_pool(2).await;
@@ -143,6 +148,7 @@ on_every_backend! {
         assert!((1..=2).contains(&polls), "{polls}");
     }
 
+    #[on_every_backend]
     async fn a_relay_may_name_very_many_topics(t: TestDb) {
         for number in 0..40 {
             let key = format!("key {number}");
@@ -154,6 +160,7 @@ on_every_backend! {
         assert_eq!(relay.poll_once().await.unwrap().delivered, 80);
     }
 
+    #[on_every_backend]
     async fn a_relay_of_few_topics_finds_them_behind_many_others(t: TestDb) {
         write_keys(&t, [""; 30]).await;
         write(&t, "rare.one", None).await;
@@ -161,4 +168,3 @@ on_every_backend! {
         let relay = relay(&t.db, receiver.clone()).topics(["rare.*"]).batch_size(2);
         assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
     }
-}

@@ -43,7 +43,7 @@ impl OutboxDelivery for Aborting {
     }
 }
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn the_circuit_stays_open_if_a_batch_is_aborted_after_an_outage(t: TestDb) {
         for panics in [true, false] {
             write_keys(&t, ["a"]).await;
@@ -60,9 +60,8 @@ on_backends! { [sqlite]
             assert_eq!(relay.flush(10).await.unwrap().delivered, 2, "panics: {panics}");
         }
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_unreachable_receiver_counts_nothing_and_is_asked_by_one_event_after_a_pause(t: TestDb) {
         let all = write_keys(&t, ["a", "a", "b", ""]).await;
         let receiver = MemoryDelivery::new();
@@ -90,6 +89,7 @@ on_every_backend! {
         assert_eq!(delivered.len(), 4);
     }
 
+    #[on_every_backend]
     async fn an_event_that_its_receiver_fails_at_holds_up_no_other(t: TestDb) {
         let [deadly, behind, next] = write_keys(&t, ["a", "a", "b"]).await;
         let receiver = MemoryDelivery::new();
@@ -110,6 +110,7 @@ on_every_backend! {
         assert_eq!((row(&t, deadly).await.attempts, row(&t, behind).await.attempts), (1, 0));
     }
 
+    #[on_every_backend]
     async fn where_there_is_no_other_the_event_that_found_its_receiver_busy_asks_again(t: TestDb) {
         write_keys(&t, ["a"]).await;
         let receiver = MemoryDelivery::new();
@@ -125,6 +126,7 @@ on_every_backend! {
         assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
     }
 
+    #[on_every_backend]
     async fn the_log_says_why_and_no_more_than_is_kept(t: TestDb) {
         logs::listen();
         write_keys(&t, [""]).await;
@@ -138,6 +140,7 @@ on_every_backend! {
         assert_eq!(lines[0].fields["error"].chars().count(), 4000);
     }
 
+    #[on_every_backend]
     async fn what_was_delivered_before_the_receiver_went_away_is_recorded(t: TestDb) {
         let [first, second, third] = write_keys(&t, ["a", "a", "a"]).await;
         let receiver = MemoryDelivery::new();
@@ -152,6 +155,7 @@ on_every_backend! {
         assert_eq!(relay.flush(100).await.unwrap().delivered, 2);
     }
 
+    #[on_every_backend]
     async fn an_event_that_waited_too_long_for_its_receiver_fails_like_any_other(t: TestDb) {
         let [old, fresh, delayed] = write_keys(&t, ["", "", ""]).await;
         set(&t, old, &format!("created_at = {}", at(&t, -7200.0))).await;
@@ -176,6 +180,7 @@ on_every_backend! {
         assert_eq!(row(&t, old).await.attempts, 1);
     }
 
+    #[on_every_backend]
     async fn a_dead_letter_that_is_retried_has_not_waited_yet_however_old_it_is(t: TestDb) {
         let [dead] = write_keys(&t, [""]).await;
         let (old, since) = (at(&t, -7200.0), at(&t, -3700.0));
@@ -189,6 +194,7 @@ on_every_backend! {
         assert_eq!(row(&t, dead).await.attempts, 0);
     }
 
+    #[on_every_backend]
     async fn a_started_relay_waits_out_the_pause_and_goes_on(t: TestDb) {
         write_keys(&t, ["a", "a", "b"]).await;
         let receiver = MemoryDelivery::new();
@@ -208,4 +214,3 @@ on_every_backend! {
         within(receiver.wait_for(3)).await;
         within(handle.stop()).await;
     }
-}

@@ -109,7 +109,7 @@ pub(super) fn backfilling(t: &TestDb, search: &MemoryDelivery) -> OutboxRelay {
     OutboxRelay::with_subscriptions(t.db.clone()).subscribe(subscription)
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn only_the_new_subscription_receives_one_complete_snapshot_per_row(t: Notebook) {
         insert_uncaptured(&t, 3).await;
         let feed = LiveFeed::new(t.db.clone()).without_wakeup().poll_interval(std::time::Duration::from_millis(10));
@@ -140,6 +140,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_failed_backfill_is_retried(t: Notebook) {
         insert_uncaptured(&t, 2).await;
         t.execute("UPDATE notebook_note SET text = 'poison' WHERE id = 2").await;
@@ -154,6 +155,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_subscription WHERE is_started").await, 1);
     }
 
+    #[on_every_backend]
     async fn a_backfill_waits_until_one_of_its_tables_exists(t: Notebook) {
         t.execute("DROP TABLE notebook_note").await;
         let search = MemoryDelivery::new();
@@ -166,10 +168,8 @@ on_every_backend! {
         relay.flush(100).await.unwrap();
         assert_eq!(search.take().len(), 2);
     }
-}
 
-on_backends! {
-    [postgres, mysql]
+    #[on_backends(postgres, mysql)]
     async fn a_stopped_backfill_resumes_after_its_last_batch(t: Notebook) {
         // The first batch has 1,000 rows, and the second waits for this lock.
         insert_uncaptured(&t, 1_001).await;
@@ -184,10 +184,8 @@ on_backends! {
         assert_eq!(t.count("hare_outbox WHERE ordering_key = 'notebook.Note:1000'").await, 1);
         assert_ne!(t.count("hare_outbox WHERE ordering_key = 'notebook.Note:1001'").await, 0);
     }
-}
 
-on_backends! {
-    [sqlite]
+    #[on_backends(sqlite)]
     async fn an_unusable_position_restarts_the_backfill(t: Notebook) {
         insert_uncaptured(&t, 3).await;
         let search = MemoryDelivery::new();
@@ -201,6 +199,7 @@ on_backends! {
         }
     }
 
+    #[on_backends(sqlite)]
     async fn a_resuming_listener_skips_the_snapshots(t: Notebook) {
         insert_uncaptured(&t, 3).await;
         let feed = LiveFeed::new(t.db.clone()).without_wakeup().poll_interval(std::time::Duration::from_millis(10));
@@ -217,6 +216,7 @@ on_backends! {
         }
     }
 
+    #[on_backends(sqlite)]
     async fn topics_without_the_snapshot_operation_are_rejected(t: Notebook) {
         // The built-in outbox has an entity with `topic_with`, which may match any topic.
         let subscription = Subscription::new("search", MemoryDelivery::<billing::Model>::default())
@@ -226,4 +226,3 @@ on_backends! {
         let error = relay.poll_once().await.unwrap_err().to_string();
         assert!(error.contains("`snapshot` operation") && error.contains("`shop."), "{error}");
     }
-}

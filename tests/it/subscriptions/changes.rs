@@ -25,7 +25,7 @@ async fn update_event(t: &TestDb, model: &str, pk: Json, after: Json) -> outbox:
     outbox::enqueue(&t.db, message).await.unwrap().event
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_handler_receives_the_models_of_its_entity(t: Notebook) {
         insert_uncaptured(&t, 1).await;
         let (sender, mut received) = mpsc::unbounded_channel();
@@ -56,10 +56,8 @@ on_every_backend! {
         assert!(received.try_recv().is_err());
         assert_eq!(t.count("hare_delivery WHERE published_at IS NOT NULL").await, 5);
     }
-}
 
-on_backends! {
-    [sqlite]
+    #[on_backends(sqlite)]
     async fn an_older_event_is_decoded_or_rejected_without_its_values(t: Notebook) {
         let decode = async |pk: Json, after: Json| {
             EntityChange::<note::Entity>::from_event(update_event(&t, "notebook.Note", pk, after).await)
@@ -82,6 +80,7 @@ on_backends! {
         }
     }
 
+    #[on_backends(sqlite)]
     async fn a_json_null_differs_from_sql_null(t: Notebook) {
         let null = note::ActiveModel { meta: Set(Some(Json::Null)), ..new_note(1, "a") };
         null.insert(&t.db).await.unwrap();
@@ -89,6 +88,7 @@ on_backends! {
         assert_eq!(change.after().unwrap().meta, Some(Json::Null));
     }
 
+    #[on_backends(sqlite)]
     async fn composite_keys_and_key_only_payloads_are_decoded(t: Notebook) {
         let row = json!({"order_id": 3, "number": 4, "product": "nut", "quantity": 1});
         let event = update_event(&t, "shop.Line", json!({"number": 4, "order_id": 3}), row).await;
@@ -99,6 +99,7 @@ on_backends! {
         assert_eq!((change.key(), change.after()), (&9, None));
     }
 
+    #[on_backends(sqlite)]
     async fn an_entity_with_a_sensitive_field_is_rejected_at_the_start(t: Notebook) {
         let handler = |_: EntityChange<customer::Entity>| async { Ok::<_, io::Error>(()) };
         let subscription = Subscription::for_changes::<customer::Entity>("crm", handler);
@@ -107,6 +108,7 @@ on_backends! {
         assert!(error.contains("`password` is omitted") && error.contains("`ReceivedChange`"), "{error}");
     }
 
+    #[on_backends(sqlite)]
     async fn the_delivery_keeps_the_handlers_error_and_fails_other_events(t: Notebook) {
         let delivery = ChangeDelivery::new(|_: EntityChange<note::Entity>| async {
             Err::<(), _>(DeliveryError::unavailable("the index is down"))
@@ -120,6 +122,7 @@ on_backends! {
         delivery.skip_other_events().deliver(&other).await.unwrap();
     }
 
+    #[on_backends(sqlite)]
     async fn a_handler_receives_the_events_of_a_custom_outbox(t: Notebook) {
         t.create_outboxes().await;
         t.create_table(widget::billed::Entity).await;
@@ -134,4 +137,3 @@ on_backends! {
         relay.flush(100).await.unwrap();
         assert_eq!(received.try_recv().unwrap(), (row.id, "till".to_owned()));
     }
-}

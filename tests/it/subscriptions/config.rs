@@ -29,7 +29,7 @@ fn assert_config_error(result: Result<impl Debug, Error>, expected: &str) {
     assert_contains(&error, expected);
 }
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn starting_reports_all_invalid_subscriptions_at_once(t: Migrated) {
         let invalid = empty_relay(&t.db)
             .subscribe(named("twice"))
@@ -70,6 +70,7 @@ on_backends! { [sqlite]
         assert_contains(&plain.subscribe(named("mail")).start().unwrap_err(), "`OutboxRelay::with_subscriptions`");
     }
 
+    #[on_backends(sqlite)]
     async fn an_operation_on_the_wrong_handle_or_name_is_refused(t: Migrated) {
         let (relay, _) = relay_for(&t.db, ["mail"]);
         assert_config_error(relay.subscription("mail").await, "it does not exist");
@@ -91,9 +92,8 @@ on_backends! { [sqlite]
         assert_config_error(admin.set_subscription_topics("other", ["a"]).await, "`other`: it does not exist");
         assert_config_error(admin.set_subscription_topics("mail", ["a*b"]).await, "a*b");
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn without_the_tables_a_relay_names_the_migration_and_waits_for_it(t: TestDb) {
         let written = write_keys(&t, ["k"]).await;
         let (relay, [mail]) = relay_for(&t.db, ["mail"]);
@@ -122,9 +122,8 @@ on_every_backend! {
         within(handle.stop()).await;
         assert_eq!(taken(&mail), written);
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn connections_that_read_the_schema_during_the_migration_can_register(t: Migrated) {
         t.execute("DROP INDEX hare_subscription_name").await;
         // The pool uses its connections in turn, so the `INSERT` gets one that is still stale.
@@ -143,4 +142,3 @@ on_backends! { [sqlite]
         relay_for(&stale, ["mail"]).0.register_subscriptions().await.unwrap();
         assert_eq!(t.count("hare_subscription").await, 1);
     }
-}

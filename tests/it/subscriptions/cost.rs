@@ -13,7 +13,7 @@ const HISTORY: usize = 15_000;
 /// How many index entries and rows may be read to dispatch and deliver 100 events.
 const BOUND: i64 = 8_000;
 
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_poll_reads_neither_the_history_nor_the_backlog_of_another_subscription(t: Migrated) {
         let tables = ["hare_outbox", "hare_delivery"];
         let keep_statistics = match t.backend {
@@ -54,9 +54,8 @@ on_backends! { [postgres, mariadb, mysql]
             assert!(costs[costs.len() / 2] < BOUND, "with statistics: {has_statistics}, rows read: {costs:?}");
         }
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn a_plan_that_was_cached_for_a_new_table_does_not_scan_it_later(t: Migrated) {
         for table in ["hare_outbox", "hare_delivery"] {
             t.execute(&format!("ALTER TABLE {table} SET (autovacuum_enabled = false)")).await;
@@ -96,4 +95,3 @@ on_backends! { [postgres]
             one.close().await.unwrap();
         }
     }
-}

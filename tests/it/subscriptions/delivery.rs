@@ -62,7 +62,7 @@ async fn statements_of_a_write(t: &TestDb) -> Vec<String> {
     statements.take()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn each_subscription_gets_its_topics_unchanged_and_in_order_per_key(t: Migrated) {
         let (relay, [all]) = relay_for(&t.db, ["all"]);
         let orders = MemoryDelivery::new();
@@ -102,6 +102,7 @@ on_every_backend! {
         assert_eq!(t.count(UNPUBLISHED).await, 0);
     }
 
+    #[on_every_backend]
     async fn a_writer_inserts_one_row_and_runs_no_extra_statement(t: Migrated) {
         t.create_table(widget::after::Entity).await;
         let without = statements_of_a_write(&t).await;
@@ -120,6 +121,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_delayed_event_and_its_key_wait_in_every_subscription(t: Migrated) {
         let delayed = message("a").ordering_key("k").not_before(chrono::Utc::now() + HOUR);
         let written = write_messages(&t, [delayed, message("a").ordering_key("k"), message("a")]).await;
@@ -139,6 +141,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn payloads_larger_than_the_memory_budget_arrive_whole(t: Migrated) {
         let sized = |chars: usize| OutboxMessage::new("a", &"é".repeat(chars)).unwrap().ordering_key("k");
         write_messages(&t, [10, 100_000, 2_000, 10].map(sized)).await;
@@ -151,6 +154,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn outboxes_with_the_same_sequences_and_subscription_names_stay_apart(t: Migrated) {
         t.create_outboxes().await;
         let clock = TestClock::new();
@@ -186,6 +190,7 @@ on_every_backend! {
         assert_eq!(received, [(written[0], "web".to_owned()), (written[1], "phone".to_owned())]);
     }
 
+    #[on_every_backend]
     async fn the_previous_event_is_the_one_that_the_subscription_received(t: Migrated) {
         let manager = SchemaManager::new(&t.db);
         OutboxTable::new("hare_outbox").index_previous_deliveries(&manager).await.unwrap();
@@ -201,6 +206,7 @@ on_every_backend! {
         assert_eq!(previous(&new), [None, ids[1].clone()]);
     }
 
+    #[on_every_backend]
     async fn a_poll_shares_its_limit_and_the_subscriptions_take_turns(t: Migrated) {
         let written = write_keys(&t, [""; 4]).await;
         let (relay, deliveries) = relay_for(&t.db, ["a", "b", "c"]);
@@ -220,6 +226,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn an_event_is_found_behind_more_unwanted_events_than_one_dispatch_takes(t: Migrated) {
         let mail = MemoryDelivery::new();
         let relay = empty_relay(&t.db).subscribe(Subscription::new("mail", mail.clone()).topics(["mail"]));
@@ -236,6 +243,7 @@ on_every_backend! {
         assert_eq!((t.count(UNPUBLISHED).await, t.count("hare_delivery").await), (0, 2));
     }
 
+    #[on_every_backend]
     async fn stopping_finishes_the_sends_in_flight_and_releases_the_other_events(t: Migrated) {
         let written = write_keys(&t, ["k"; 3]).await;
         let (delivery, mut sends) = asking();
@@ -264,4 +272,3 @@ on_every_backend! {
         received.extend(taken(&mail));
         assert_eq!(received, written);
     }
-}

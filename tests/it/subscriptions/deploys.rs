@@ -15,7 +15,7 @@ use super::fixtures::{
 use crate::relay::bench::{SECOND, message, write, write_and_wake, write_keys};
 use crate::relay::logs;
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_process_that_does_not_know_a_subscription_keeps_its_events(t: Migrated) {
         let (old, [old_search]) = relay_for(&t.db, ["search"]);
         write_keys(&t, ["k"]).await;
@@ -33,6 +33,7 @@ on_every_backend! {
         assert!(new_search.events().is_empty());
     }
 
+    #[on_every_backend]
     async fn relays_only_widen_the_topics_and_an_operator_narrows_them(t: Migrated) {
         logs::listen();
         let name = unique_name();
@@ -68,6 +69,7 @@ on_every_backend! {
         assert_eq!(status_of(&t, &name).await.pending, 0);
     }
 
+    #[on_every_backend]
     async fn two_relays_deliver_each_event_once_and_in_order(t: Migrated) {
         let deliveries = [("mail", MemoryDelivery::new()), ("search", MemoryDelivery::new())];
         let wakeup = Arc::new(InProcessWakeup::new());
@@ -95,10 +97,9 @@ on_every_backend! {
         }
         assert_eq!(t.count("hare_subscription").await, 2);
     }
-}
 
 // SQLite has one writer at a time, and dispatches without a transaction.
-on_backends! { [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_late_commit_reaches_even_a_subscription_that_was_created_meanwhile(t: Migrated) {
         let transaction = t.db.begin().await.unwrap();
         let unsignalled = message("a").wakeup(Arc::new(InProcessWakeup::new()));
@@ -118,6 +119,7 @@ on_backends! { [postgres, mariadb, mysql]
     }
 
     // The server's timeout is at least 5 s, and does not follow the test clock.
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_relay_that_freezes_while_it_dispatches_loses_its_locks(t: Migrated) {
         let written = write_keys(&t, ["k", "k"]).await;
         let (db, silence) = Silence::pool(&t, 2).await;
@@ -134,4 +136,3 @@ on_backends! { [postgres, mariadb, mysql]
         assert_eq!(outcome.delivered, 2);
         assert_eq!(taken(&mail), written);
     }
-}

@@ -33,7 +33,7 @@ async fn events_with_secret(t: &TestDb) -> usize {
         .count()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_erasure_waits_for_every_subscription_and_clears_their_errors(t: Notebook) {
         let mail = MemoryDelivery::new();
         mail.fail_next(1);
@@ -64,6 +64,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_delivery WHERE last_error IS NOT NULL").await, 0);
     }
 
+    #[on_every_backend]
     async fn an_erasure_covers_the_snapshots_that_the_history_does_not_list(t: Notebook) {
         insert_uncaptured(&t, 2).await;
         let relay = backfilling(&t, &MemoryDelivery::new());
@@ -79,6 +80,7 @@ on_every_backend! {
         assert_eq!(Vec::from_iter(kept.map(|event| event.payload["pk"].as_i64())), [Some(2)]);
     }
 
+    #[on_every_backend]
     async fn an_erasure_commits_without_the_tables_of_subscriptions(t: Notebook) {
         t.execute("DROP TABLE hare_subscription").await;
         t.execute("DROP TABLE hare_delivery").await;
@@ -90,4 +92,3 @@ on_every_backend! {
         transaction.commit().await.unwrap();
         assert_eq!((t.events().await.len(), events_with_secret(&t).await), (1, 0));
     }
-}

@@ -23,7 +23,7 @@ async fn topics(t: &TestDb, name: &str) -> [String; 3] {
     [events.delivered, events.pending, events.dead_lettered].map(|list| list.topics().join(" "))
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn each_subscription_has_its_own_events_from_before_the_dispatch(t: TestDb) {
         migrate(&t).await;
         let mailer: MemoryDelivery = MemoryDelivery::new();
@@ -54,9 +54,8 @@ on_every_backend! {
         OutboxAdmin::new(t.db.clone()).create_subscription("late").await.unwrap();
         assert_eq!(topics(&t, "late").await, ["", "", ""]);
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn a_subscription_whose_events_are_unknown_panics(t: TestDb) {
         migrate(&t).await;
         let admin = OutboxAdmin::new(t.db.clone());
@@ -68,4 +67,3 @@ on_backends! { [sqlite]
             assert!(message.contains(name) && message.contains(expected), "{message}");
         }
     }
-}

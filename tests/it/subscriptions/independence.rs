@@ -19,7 +19,7 @@ use crate::relay::bench::{
     MINUTE, SECOND, asking, message, row, sequences, write, write_and_wake, write_keys,
 };
 
-on_every_backend! {
+    #[on_every_backend]
     async fn each_subscription_retries_on_its_own_schedule(t: Migrated) {
         let [first, second, other] = write_keys(&t, ["a", "a", "b"]).await;
         let (relay, [search, mail]) = relay_for(&t.db, ["search", "mail"]);
@@ -42,6 +42,7 @@ on_every_backend! {
         assert_eq!(taken(&partner), [first, second]);
     }
 
+    #[on_every_backend]
     async fn each_subscription_has_its_own_dead_letters_and_policy(t: Migrated) {
         let [dead, behind] = write_keys(&t, ["a", "a"]).await;
         let (mut relay, [healthy]) = relay_for(&t.db, ["healthy"]);
@@ -74,6 +75,7 @@ on_every_backend! {
         assert_eq!((t.count("hare_outbox").await, t.count("hare_delivery").await), (2, 5));
     }
 
+    #[on_every_backend]
     async fn a_pause_applies_to_one_subscription_or_to_the_whole_outbox(t: Migrated) {
         let (relay, [mail, search]) = relay_for(&t.db, ["mail", "search"]);
         relay.register_subscriptions().await.unwrap();
@@ -108,6 +110,7 @@ on_every_backend! {
         assert_eq!(taken(&mail), [order]);
     }
 
+    #[on_every_backend]
     async fn a_replay_repeats_only_what_its_subscription_has_received(t: Migrated) {
         let first = write(&t, "mail", Some("a")).await;
         write(&t, "other", Some("a")).await;
@@ -134,6 +137,7 @@ on_every_backend! {
         assert!(search.events().is_empty());
     }
 
+    #[on_every_backend]
     async fn a_rate_limit_slows_only_its_subscription(t: Migrated) {
         let written = write_keys(&t, ["k"; 5]).await;
         let (relay, [search]) = relay_for(&t.db, ["search"]);
@@ -151,6 +155,7 @@ on_every_backend! {
         assert_eq!(taken(&mail), written[2..3]);
     }
 
+    #[on_every_backend]
     async fn a_subscription_that_hangs_or_is_unavailable_delays_no_other(t: Migrated) {
         let (relay, [healthy, down]) = relay_for(&t.db, ["healthy", "down"]);
         down.fail_when(|_: &Model| Some(DeliveryError::unavailable("refused").retry_after(MINUTE)));
@@ -182,4 +187,3 @@ on_every_backend! {
         assert_eq!(taken(&healthy), written);
         assert_eq!(t.count("hare_delivery WHERE attempts > 0 OR published_at IS NULL").await, 0);
     }
-}

@@ -66,7 +66,7 @@ async fn create_unserved(t: &TestDb, name: &str) {
     .await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn the_admin_the_observer_and_the_log_show_each_subscription(t: Migrated) {
         logs::listen();
         let [first, second] = write_keys(&t, ["k", "k"]).await;
@@ -121,6 +121,7 @@ on_every_backend! {
         assert!(matches!(&shown.waits_for, Some(WaitsFor::Earlier { event, .. }) if event.sequence == first), "{shown:?}");
     }
 
+    #[on_every_backend]
     async fn the_health_lists_served_subscriptions_and_those_that_no_relay_serves(t: Migrated) {
         logs::listen();
         let name = unique_name();
@@ -152,6 +153,7 @@ on_every_backend! {
         within(handle.stop()).await;
     }
 
+    #[on_every_backend]
     async fn a_failed_dispatch_is_reported_and_retried(t: Migrated) {
         logs::listen();
         let (relay, [mail]) = relay_for(&t.db, ["mail"]);
@@ -175,7 +177,6 @@ on_every_backend! {
         within(handle.stop()).await;
         assert_eq!(taken(&mail), written);
     }
-}
 
 #[test]
 fn metrics_name_the_subscription() {

@@ -27,7 +27,7 @@ fn parked(t: &TestDb) -> &'static str {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_running_plain_relay_delivers_only_while_there_is_no_subscription(t: TestDb) {
         let plain = MemoryDelivery::new();
         let wakeup = Arc::new(InProcessWakeup::new());
@@ -60,6 +60,7 @@ on_every_backend! {
         assert_eq!(taken(&plain), [after_removal]);
     }
 
+    #[on_every_backend]
     async fn the_backlog_of_a_plain_relay_keeps_its_state_in_each_subscription(t: Migrated) {
         let [dead, blocked, skipped, unblocked, waiting, leased] = write_keys(&t, ["a", "a", "b", "b", "c", "d"]).await;
         let is_dead = format!("dead_lettered_at = {}, attempts = 5, last_error = 'refused'", at(&t, -60.0));
@@ -89,6 +90,7 @@ on_every_backend! {
         assert_eq!(taken(&search), [waiting]);
     }
 
+    #[on_every_backend]
     async fn zero_retention_spares_an_event_that_was_dispatched_during_its_plain_delivery(t: Migrated) {
         // A batch with mixed retentions is recorded by other statements.
         for pattern in ["*", "short"] {
@@ -114,6 +116,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn events_that_a_released_relay_took_are_reported(t: Migrated) {
         logs::listen();
         let publish = async |sequence: i64, written_in: f64| {
@@ -146,4 +149,3 @@ on_every_backend! {
         within(handle.stop()).await;
         assert_eq!((line.level, &line.fields["sequence"]), (tracing::Level::ERROR, &bypassed[0].to_string()));
     }
-}

@@ -67,7 +67,7 @@ async fn assert_prints(t: &TestDb, arguments: &[&str], expected_code: i32, parts
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn status_covers_every_subscription_and_reports_unserved_ones(t: TestDb) {
         deliver_two_events(&t).await;
         write(&t, "b", None).await;
@@ -89,6 +89,7 @@ on_every_backend! {
         assert_eq!(fields(&t, &["status", "--subscription", "partner"], &counts).await, json!([[null, 1, 0]]));
     }
 
+    #[on_every_backend]
     async fn show_has_the_state_in_each_subscription(t: TestDb) {
         let [a, b] = deliver_two_events(&t).await;
         let shown = objects(&t.url, &["show", &a]).await;
@@ -108,6 +109,7 @@ on_every_backend! {
         assert_prints(&t, &["show", tail[2]["id"].as_str().unwrap()], 0, &["waiting for a relay to dispatch it"]).await;
     }
 
+    #[on_every_backend]
     async fn dead_letters_and_retries_cover_all_subscriptions_or_the_selected_one(t: TestDb) {
         let [a, b] = deliver_two_events(&t).await;
         let columns = ["subscription", "topic"];
@@ -133,6 +135,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_outbox").await, 2);
     }
 
+    #[on_every_backend]
     async fn a_subscription_is_created_changed_and_removed(t: TestDb) {
         migrate(&t).await;
         let create = ["subscriptions", "create", "mail", "--topic", "a", "--topic", "b"];
@@ -161,9 +164,8 @@ on_every_backend! {
         assert_eq!(fields(&t, &list, &["name"]).await, json!([["audit"]]));
         assert_prints(&t, &remove, 2, &["`mail`: it does not exist"]).await;
     }
-}
 
-on_backends! { [sqlite, postgres]
+    #[on_backends(sqlite, postgres)]
     async fn a_pause_of_one_subscription_is_listed_and_resumed_with_its_name(t: TestDb) {
         deliver_two_events(&t).await;
         let resume = "`hare-outbox resume --subscription 'mail' 'a'`";
@@ -178,9 +180,8 @@ on_backends! { [sqlite, postgres]
         assert_prints(&t, &["resume", "a", "--subscription", "mail"], 0, &["Resumed `a` in the subscription `mail`"]).await;
         assert_eq!(fields(&t, &["paused"], &columns).await, json!([["b", null]]));
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn a_replay_sends_only_what_the_subscription_has_received(t: TestDb) {
         deliver_two_events(&t).await;
         let redis = redis_url();
@@ -194,6 +195,7 @@ on_backends! { [sqlite]
         assert_prints(&t, &[&replay[..], &["--hold-new"]].concat(), 2, &["add --subscription"]).await;
     }
 
+    #[on_backends(sqlite)]
     async fn discarding_events_asks_first(t: TestDb) {
         deliver_two_events(&t).await;
         let set_topics = ["subscriptions", "set-topics", "mail", "--topic", "a"];
@@ -209,6 +211,7 @@ on_backends! { [sqlite]
         assert_eq!(OutboxAdmin::new(t.db.clone()).subscriptions().await.unwrap().len(), 3);
     }
 
+    #[on_backends(sqlite)]
     async fn the_option_is_rejected_where_it_cannot_apply(t: TestDb) {
         assert_prints(&t, &["subscriptions", "list"], 0, &["No subscriptions found"]).await;
         assert_prints(&t, &["subscriptions", "list", "--table", "nowhere"], 2, &["`nowhere` is missing"]).await;
@@ -228,4 +231,3 @@ on_backends! { [sqlite]
             assert_prints(&t, &[command, &["--subscription", "mail"]].concat(), 2, &["`mail`: it does not exist"]).await;
         }
     }
-}

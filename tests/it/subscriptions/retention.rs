@@ -29,7 +29,7 @@ async fn advance_until_left(t: &TestDb, clock: &TestClock, expected: &[i64]) {
     .await;
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_cleanup_keeps_the_pending_events_and_dead_letters_of_any_subscription(t: Migrated) {
         let [_, failed, dead] = write_keys(&t, [""; 3]).await;
         let (subscribed, [mail, _]) = relay_for(&t.db, ["mail", "search"]);
@@ -60,6 +60,7 @@ on_every_backend! {
         assert_eq!(t.count("hare_delivery").await, 0);
     }
 
+    #[on_every_backend]
     async fn retention_keeps_an_event_until_an_unserved_subscription_has_received_it(t: Migrated) {
         admin(&t).create_subscription("mail").topics(["mail"]).await.unwrap();
         for keep in [Duration::ZERO, HOUR] {
@@ -83,6 +84,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn an_expired_dead_letter_is_deleted_from_its_subscription_and_unblocks_its_key(t: Migrated) {
         let [dead, blocked] = write_keys(&t, ["k", "k"]).await;
         let (relay, [mail]) = relay_for(&t.db, ["mail"]);
@@ -100,6 +102,7 @@ on_every_backend! {
         assert_eq!(sequences(&t.outbox().await), [dead, blocked]);
     }
 
+    #[on_every_backend]
     async fn an_event_that_was_deleted_by_hand_becomes_a_dead_letter(t: Migrated) {
         let (relay, [mail]) = relay_for(&t.db, ["mail"]);
         relay.register_subscriptions().await.unwrap();
@@ -120,6 +123,7 @@ on_every_backend! {
         assert_eq!(taken(&mail), [blocked]);
     }
 
+    #[on_every_backend]
     async fn an_event_with_a_reused_sequence_replaces_the_rows_of_the_old_one(t: Migrated) {
         let [sequence] = write_keys(&t, ["old"]).await;
         let old_id = row(&t, sequence).await.id;
@@ -140,4 +144,3 @@ on_every_backend! {
             assert_eq!((event.attempts, event.last_error), (0, None));
         }
     }
-}

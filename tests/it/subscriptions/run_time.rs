@@ -58,7 +58,7 @@ async fn statements_of_a_run(t: &TestDb) -> usize {
     until_idle + periodic.len() + statements.take_all().len()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_running_relay_serves_a_subscription_from_its_creation_to_its_removal(t: Migrated) {
         let (delivery, mut sends) = asking();
         let delivery = Arc::new(delivery);
@@ -103,6 +103,7 @@ on_every_backend! {
         assert!(sends.is_empty());
     }
 
+    #[on_every_backend]
     async fn an_invalid_definition_keeps_its_events_and_delays_no_other_subscription(t: Migrated) {
         logs::listen();
         let name = unique_name();
@@ -139,6 +140,7 @@ on_every_backend! {
         assert_eq!(health_of(relay.health(), &name).unwrap().state, ReceiverState::Idle);
     }
 
+    #[on_every_backend]
     async fn a_thousand_idle_subscriptions_cost_about_as_many_statements_as_one(t: Migrated) {
         admin(&t).create_subscription("busy").topics(["busy"]).await.unwrap();
         let alone = statements_of_a_run(&t).await;
@@ -151,4 +153,3 @@ on_every_backend! {
         let with_idle = statements_of_a_run(&t).await;
         assert!(with_idle <= alone + 20, "{alone} statements alone, and {with_idle} with the idle subscriptions");
     }
-}

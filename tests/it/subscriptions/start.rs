@@ -38,7 +38,7 @@ fn retained_relay(db: &DatabaseConnection, name: &str, delivery: &MemoryDelivery
     empty_relay(db).subscribe(subscription).lease(MINUTE)
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn starting_now_skips_the_events_that_were_delivered_or_dispatched(t: Migrated) {
         write_keys(&t, ["k"]).await;
         assert_eq!(flush(&relay(&t.db, MemoryDelivery::new())).await.delivered, 1);
@@ -57,6 +57,7 @@ on_every_backend! {
         assert_eq!(taken(&second), [later]);
     }
 
+    #[on_every_backend]
     async fn retained_events_come_before_those_that_are_written_during_the_start(t: Migrated) {
         logs::listen();
         let mut written = write_history(&t).await;
@@ -82,6 +83,7 @@ on_every_backend! {
         assert_eq!(logs::named("hare.subscription_started", &name).await.fields["start"], "retained");
     }
 
+    #[on_every_backend]
     async fn an_interrupted_start_keeps_all_events_until_another_relay_completes_it(t: Migrated) {
         let mut written = write_history(&t).await;
         let mail = MemoryDelivery::new();
@@ -115,6 +117,7 @@ on_every_backend! {
         assert_eq!(clean_up(&relay, &clock).await, 1_107);
     }
 
+    #[on_every_backend]
     async fn a_removed_subscription_leaves_nothing_to_a_new_one_of_the_same_name(t: Migrated) {
         logs::listen();
         // The name sorts last, so the subscription has the highest id, which must not be reused.
@@ -144,4 +147,3 @@ on_every_backend! {
         assert_eq!(taken(&delivery), [after]);
         assert_eq!(taken_by_key(&search), [dead, blocked, between, after]);
     }
-}

@@ -51,7 +51,7 @@ async fn shrink(
     (program, failure)
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn events_are_what_the_database_logged(t: TestDb) {
         schema::create(&t).await;
         let stage = Stage::new(&t).await;
@@ -68,4 +68,3 @@ on_every_backend! {
             }
         }
     }
-}

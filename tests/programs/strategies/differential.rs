@@ -665,7 +665,7 @@ impl Side {
     }
 }
 
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn both_strategies_tell_the_same(t: TestDb) {
         let version = t.rows("SHOW server_version").await[0].try_get_by_index::<String>(0).unwrap();
         let twin = Side::new(t.twin().await, &[]).await;
@@ -687,7 +687,6 @@ on_backends! { [postgres, postgres18]
             run.passed(seed, outcome.events.values().map(Vec::len).sum());
         }
     }
-}
 
 fn difference(outcome: &Outcome, expected: &Outcome) -> String {
     let lines = |outcome: &Outcome| -> Vec<String> {

@@ -8,7 +8,7 @@ use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::Set;
 use serde_json::json;
 
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn a_document_that_nests_too_deep_for_its_event_is_refused_alike(t: TestDb) {
         entities::create(&t).await;
         macro_rules! insert {
@@ -30,6 +30,7 @@ on_backends! { [postgres, postgres18]
         assert!(insert!(cloud, 125).contains("the CloudEvent"));
     }
 
+    #[on_backends(postgres, postgres18)]
     async fn what_the_driver_cannot_read_is_told_as_the_database_has_it(t: TestDb) {
         entities::create(&t).await;
         t.execute(
@@ -44,4 +45,3 @@ on_backends! { [postgres, postgres18]
         let told = ["date", "naive", "aware", "price", "exact", "time"].map(|column| after[column].as_str().unwrap().to_owned());
         assert_eq!(told, ["infinity", "-infinity", "infinity", "NaN", "NaN", "00:00:00"]);
     }
-}

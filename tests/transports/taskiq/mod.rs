@@ -11,7 +11,7 @@ use hare_seaorm::testing::event;
 use hare_seaorm::{
     Error, OutboxDelivery, OutboxMessage, OutboxRelay, TaskiqDelivery, begin, outbox,
 };
-use hare_seaorm_tests::{Backend, TestDb, within};
+use hare_seaorm_tests::{Backend, TestDb, on_every_broker, within};
 use lapin::message::BasicGetMessage;
 use lapin::options::{BasicAckOptions, BasicGetOptions};
 use redis::streams::StreamRangeReply;
@@ -26,34 +26,6 @@ use crate::redis_server::connect;
 use worker::{Broker, Kind, Worker};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
-
-/// A test for each of taskiq's brokers, each with another database.
-macro_rules! on_every_broker {
-    (async fn $name:ident($broker:ident: Broker, $t:ident: TestDb) $body:block $($rest:tt)*) => {
-        mod $name {
-            use super::*;
-
-            async fn run($broker: Broker, $t: TestDb) $body
-
-            #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-            async fn redis_list() {
-                run(Broker::new(Kind::List), TestDb::new(Backend::Postgres).await).await;
-            }
-
-            #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-            async fn redis_stream() {
-                run(Broker::new(Kind::Stream), TestDb::new(Backend::MariaDb).await).await;
-            }
-
-            #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-            async fn rabbitmq() {
-                run(Broker::new(Kind::RabbitMq), TestDb::new(Backend::Sqlite).await).await;
-            }
-        }
-        on_every_broker! { $($rest)* }
-    };
-    () => {};
-}
 
 fn relay(t: &TestDb, broker: &Broker) -> OutboxRelay {
     OutboxRelay::new(t.db.clone(), broker.delivery())
@@ -78,7 +50,7 @@ impl RelayObserver for Outcomes {
     }
 }
 
-on_every_broker! {
+    #[on_every_broker]
     async fn a_worker_executes_a_task_after_its_commit_and_never_after_a_rollback(broker: Broker, t: TestDb) {
         let mut worker = Worker::start(&broker).await;
         let relay = relay(&t, &broker).start().unwrap();
@@ -146,6 +118,7 @@ on_every_broker! {
         assert_rejects_pattern(&forwarding.forward_headers(["trace*"]));
     }
 
+    #[on_every_broker]
     async fn tasks_wait_for_a_broker_that_is_away_and_keep_their_order(broker: Broker, t: TestDb) {
         let mut worker = Worker::start(&broker).await;
         let (behind_line, mut line) = broker.behind_line();
@@ -169,6 +142,7 @@ on_every_broker! {
         relay.stop().await;
     }
 
+    #[on_every_broker]
     async fn a_message_is_the_one_that_taskiq_sends(broker: Broker, t: TestDb) {
         let task = || {
             Task::new("tell")
@@ -198,7 +172,6 @@ on_every_broker! {
             assert!(delayed[0].contains("600500"), "{delayed:?}");
         }
     }
-}
 
 #[track_caller]
 fn same_twice(messages: &[String]) {

@@ -46,7 +46,7 @@ async fn result_of(t: &TestDb, topic: &str) -> Value {
     event.result.unwrap()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn each_attempt_leaves_what_came_of_it(t: TestDb) {
         create(&t, &["taken", "refused", "nobody", "not-allowed"]).await;
         let is_first = Arc::new(AtomicBool::new(true));
@@ -83,6 +83,7 @@ on_every_backend! {
         assert_eq!(result_of(&t, "refused").await, taken);
     }
 
+    #[on_every_backend]
     async fn the_answer_of_a_receiver_that_refuses_is_in_the_last_error(t: TestDb) {
         outbox::enqueue(&t.db, OutboxMessage::new("a", &1).unwrap()).await.unwrap();
         let receiver = Receiver::answering(|_| (422, "no such customer,\n asked by s3cret-token".to_owned())).await;
@@ -92,6 +93,7 @@ on_every_backend! {
         assert!(error.ends_with("422 Unprocessable Entity: no such customer, asked by [redacted]"), "{error}");
     }
 
+    #[on_every_backend]
     async fn a_column_that_is_gone_undoes_no_delivery(t: TestDb) {
         create(&t, &["a"]).await;
         let receiver = Receiver::new().await;
@@ -110,7 +112,6 @@ on_every_backend! {
         assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
         assert_eq!(t.count("noted_outbox WHERE published_at IS NOT NULL").await, 1);
     }
-}
 
 #[tokio::test]
 async fn a_relay_does_not_start_without_the_column_for_reports() {

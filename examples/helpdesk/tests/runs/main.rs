@@ -21,7 +21,7 @@ use program::Helpdesk;
 /// The example imports twelve tickets and closes one. The test opens and closes another.
 const CHANGES: usize = 15;
 
-on_backends! { [postgres, mysql, sqlite]
+    #[on_backends(postgres, mysql, sqlite)]
     async fn each_consumer_gets_every_change_independently(t: Empty) {
         // The outage outlasts this run, so none of the checks can depend on the partner.
         let settings = [("DATABASE_URL", t.url.as_str()), ("PARTNER_OUTAGE_SECS", "600")];
@@ -38,7 +38,6 @@ on_backends! { [postgres, mysql, sqlite]
         let settings = [("DATABASE_URL", t.url.as_str()), ("PARTNER_OUTAGE_SECS", "1")];
         check_partner(Helpdesk::start(&settings).await).await;
     }
-}
 
 async fn change_a_ticket_and_resume_the_feed(desk: &Helpdesk) {
     let position = desk.events("").await.next_field("id").await;

@@ -49,7 +49,7 @@ async fn stored(t: &TestDb) -> BTreeMap<i64, Json> {
         .collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn each_row_is_told_as_it_is_in_the_order_of_keys(t: Shop) {
         there_are(&t, 5).await;
         let mut progress = Vec::new();
@@ -74,6 +74,7 @@ on_every_backend! {
         assert_eq!(t.event().await.ordering_key, events[0].ordering_key);
     }
 
+    #[on_every_backend]
     async fn some_rows_are_told_to_one_receiver_from_where_it_ended(t: Shop) {
         there_are(&t, 9).await;
         let told = backfill::<widget::keys::Entity>(&t.db)
@@ -89,6 +90,7 @@ on_every_backend! {
         assert!(events.iter().all(|event| event.topic == "search.widget" && event.payload.get("after").is_none()));
     }
 
+    #[on_every_backend]
     async fn keys_of_several_columns_are_gone_through_in_order(t: Shop) {
         let lines = [(1, 1), (1, 2), (1, 3), (2, 1), (2, 2), (3, 1)];
         let new = lines.map(|(order_id, number)| new_line(order_id, number, "nut"));
@@ -102,6 +104,7 @@ on_every_backend! {
         assert_eq!(keys(&events), expected.collect::<Vec<_>>());
     }
 
+    #[on_every_backend]
     async fn who_follows_the_events_has_the_stored_rows_whatever_is_written_meanwhile(t: Shop) {
         there_are(&t, 40).await;
         let db = t.another_pool(4).await;
@@ -123,6 +126,7 @@ on_every_backend! {
         assert_eq!(followed(&t.events().await), stored(&t).await);
     }
 
+    #[on_every_backend]
     async fn in_a_transaction_it_is_refused(t: Shop) {
         there_are(&t, 1).await;
         let plain = t.db.begin().await.unwrap();
@@ -136,11 +140,9 @@ on_every_backend! {
         assert!(too_long.contains("the topic"), "{too_long}");
         assert_eq!(t.events().await, []);
     }
-}
 
-on_backends! {
     // SQLite locks no rows.
-    [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn it_waits_for_a_row_while_it_holds_no_other(t: Shop) {
         there_are(&t, 3).await;
         let other = t.db.begin().await.unwrap();
@@ -162,6 +164,7 @@ on_backends! {
         assert_eq!(events[2].payload["after"]["note"], "theirs");
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_row_that_is_gone_when_its_turn_comes_is_not_told(t: Shop) {
         there_are(&t, 2).await;
         let other = t.db.begin().await.unwrap();
@@ -176,7 +179,6 @@ on_backends! {
         assert_eq!(told, 1);
         assert_eq!(keys(&t.take_events().await), [json!(2)]);
     }
-}
 
 mod berth {
     use hare_seaorm::ChangeCapture;
@@ -205,8 +207,8 @@ mod berth {
     pub enum Relation {}
 }
 
-on_every_backend! {
     // MariaDB sorts them by their declaration, and compares them as text.
+    #[on_every_backend]
     async fn a_key_with_an_enumeration_is_gone_through_to_its_end(t: Shop) {
         let schema = Schema::new(t.db.get_database_backend());
         for kind in schema.create_enum_from_entity(berth::Entity) {
@@ -220,4 +222,3 @@ on_every_backend! {
         let told: std::collections::BTreeSet<String> = t.take_events().await.iter().map(|event| event.payload["pk"].to_string()).collect();
         assert_eq!(told.len(), 6);
     }
-}

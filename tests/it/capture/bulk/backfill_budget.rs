@@ -154,7 +154,7 @@ fn measurements(statements: &Statements) -> usize {
         .count()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_batch_ends_at_the_budget_and_an_oversized_row_is_alone(t: Documents) {
         let sizes = [9, 9, 9, 9, 9, LARGE, LARGE, LARGE, OVERSIZED, 9, 9, LARGE];
         set_sizes(&t, &sizes).await;
@@ -178,6 +178,7 @@ on_every_backend! {
         assert_emitted(&t, (1..=8).chain(10..=12)).await;
     }
 
+    #[on_every_backend]
     async fn a_backfill_resumes_after_a_batch_that_the_budget_ended(t: Documents) {
         set_sizes(&t, &[OVERSIZED, LARGE, LARGE, LARGE]).await;
         let limited = || backfill::<document::Entity>(&t.db).memory_budget(BUDGET);
@@ -196,6 +197,7 @@ on_every_backend! {
     }
 
     // PostgreSQL compresses each of these values to a small fraction of its size.
+    #[on_every_backend]
     async fn text_binary_and_json_are_measured_in_uncompressed_bytes(t: Documents) {
         let rows = [
             with_body("ä".repeat(LARGE / 2)),
@@ -213,6 +215,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn rows_are_measured_once_however_many_batches_they_need(t: Documents) {
         set_sizes(&t, &[9; 6]).await;
         let mut db = t.another_pool(1).await;
@@ -223,6 +226,7 @@ on_every_backend! {
         assert_eq!(batch_lengths(backfill::<document::Entity>(&db)).await, [6]);
     }
 
+    #[on_every_backend]
     async fn nothing_is_measured_if_no_variable_length_column_is_read(t: Shop) {
         t.create_table(counter::Entity).await;
         t.execute("INSERT INTO budget_counter (id, total) VALUES (1, 0), (2, 0)").await;
@@ -239,6 +243,7 @@ on_every_backend! {
         assert_eq!(measurements(&statements), 0);
     }
 
+    #[on_every_backend]
     async fn a_batch_whose_rows_were_deleted_does_not_end_the_backfill(t: Documents) {
         set_sizes(&t, &[9; 4]).await;
         let delete = "DELETE FROM budget_document WHERE id = 2";
@@ -247,6 +252,7 @@ on_every_backend! {
         assert_emitted(&t, [1, 3, 4]).await;
     }
 
+    #[on_every_backend]
     async fn a_budget_of_zero_is_rejected(t: Documents) {
         set_sizes(&t, &[9]).await;
         let error = backfill::<document::Entity>(&t.db).memory_budget(0).await.unwrap_err();
@@ -254,9 +260,8 @@ on_every_backend! {
         assert!(error.to_string().contains("memory budget"), "{error}");
         assert_eq!(t.count("hare_outbox").await, 0);
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn arrays_json_and_enums_are_measured(t: TestDb) {
         t.create_table(article::Entity).await;
         let large = "x".repeat(LARGE_PARSED);
@@ -271,4 +276,3 @@ on_backends! { [postgres]
         assert_eq!(batch_lengths(limited).await, [2, 2, 2]);
         assert_emitted(&t, 1..=6).await;
     }
-}

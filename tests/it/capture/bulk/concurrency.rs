@@ -12,9 +12,8 @@ use super::{keys, new_part, new_widget, operations, part};
 use widget::both::Entity;
 type Column = widget::both::Column;
 
-on_backends! {
     // One writer at a time on SQLite: there is no gap.
-    [postgres, mariadb, mysql]
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_row_that_starts_to_match_in_between_is_neither_written_nor_told(t: Shop) {
         Entity::insert_many([new_widget("in", 1), new_widget("out", 2)]).exec_without_returning(&t.db).await.unwrap();
         t.take_events().await;
@@ -45,6 +44,7 @@ on_backends! {
         assert!(events.iter().all(|event| event.payload["before"]["note"].is_null() && event.payload["after"]["note"] == "met"));
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn a_row_that_is_gone_when_its_turn_comes_is_left_out(t: Shop) {
         Entity::insert_many([new_widget("a", 1), new_widget("b", 2)]).exec_without_returning(&t.db).await.unwrap();
         t.take_events().await;
@@ -64,6 +64,7 @@ on_backends! {
     }
 
     // Each waits for the other's rows in the order of keys, so none is the victim of a deadlock.
+    #[on_backends(postgres, mariadb, mysql)]
     async fn two_updates_of_the_same_rows_follow_each_other(t: Shop) {
         Entity::insert_many((1..=20).map(|size| new_widget("nut", size))).exec_without_returning(&t.db).await.unwrap();
         t.take_events().await;
@@ -87,6 +88,7 @@ on_backends! {
         }
     }
 
+    #[on_backends(postgres, mariadb, mysql)]
     async fn an_upsert_against_an_insert_of_the_same_key_is_told_as_what_it_became(t: Shop) {
         t.create_table(part::Entity).await;
         let conflict = OnConflict::column(part::Column::Code).update_column(part::Column::Stock).to_owned();
@@ -104,4 +106,3 @@ on_backends! {
         assert_eq!(operations(&events), ["insert", "update"]);
         assert_eq!((&events[1].payload["before"]["stock"], &events[1].payload["after"]["stock"]), (&json!(1), &json!(2)));
     }
-}

@@ -21,7 +21,7 @@ macro_rules! sized {
     }};
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn each_row_that_is_deleted_makes_an_event(t: Shop) {
         sized!(t, [1, 2, 3]);
         let result = Entity::delete_many().filter(Column::Size.gte(2)).exec(&t.db).await.unwrap();
@@ -37,6 +37,7 @@ on_every_backend! {
         assert_eq!(keys(&t.take_events().await), [json!(1)]);
     }
 
+    #[on_every_backend]
     async fn by_ids_and_by_subqueries(t: Shop) {
         sized!(t, [1, 2, 3]);
         Entity::delete_many().filter_by_ids([3, 1]).exec(&t.db).await.unwrap();
@@ -54,6 +55,7 @@ on_every_backend! {
         assert_eq!(keys(&t.take_events().await), [json!(2)]);
     }
 
+    #[on_every_backend]
     async fn a_delete_of_one_answers_as_seaorms(t: Shop) {
         sized!(t, [1, 2, 3, 4]);
         assert_eq!(Entity::delete_by_id(1).exec(&t.db).await.unwrap().rows_affected, 1);
@@ -79,6 +81,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn each_mode_runs_no_more_than_it_needs(t: Shop) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -96,16 +99,15 @@ on_every_backend! {
         assert_eq!(events[1].payload["before"]["size"], json!(2));
     }
 
+    #[on_every_backend]
     async fn a_failing_event_undoes_the_delete(t: Shop) {
         sized!(t, [1, 2]);
         t.execute("DROP TABLE hare_outbox").await;
         Entity::delete_many().exec(&t.db).await.unwrap_err();
         assert_eq!(t.count("widget").await, 2);
     }
-}
 
-on_backends! {
-    [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn order_and_limit_delete_and_tell_the_same_rows(t: Shop) {
         sized!(t, [5, 3, 9, 1]);
         let mut delete = Entity::delete_many();
@@ -115,4 +117,3 @@ on_backends! {
         gone.sort_by_key(serde_json::Value::to_string);
         assert_eq!(gone, [json!(1), json!(3)]);
     }
-}

@@ -54,7 +54,7 @@ const LINE: [line::Column; 4] = [
     line::Column::Quantity,
 ];
 
-on_every_backend! {
+    #[on_every_backend]
     async fn each_row_gets_its_own_values_and_makes_its_own_event(t: Shop) {
         five(&t).await;
         let rows = update_each(&t.db, [resized(4, 40), resized(2, 20), resized(4, 44)]).await.unwrap();
@@ -67,6 +67,7 @@ on_every_backend! {
         ]);
     }
 
+    #[on_every_backend]
     async fn one_that_fails_undoes_all(t: Shop) {
         five(&t).await;
         let models = || [resized(1, 10), resized(2, 20), resized(77, 1), resized(4, 40), resized(5, 50)];
@@ -91,6 +92,7 @@ on_every_backend! {
         assert_eq!(t.count("widget WHERE size > 5").await, 3);
     }
 
+    #[on_every_backend]
     async fn a_constraint_that_fails_undoes_all(t: Shop) {
         t.create_table(part::Entity).await;
         for code in ["a", "b", "c"] {
@@ -104,6 +106,7 @@ on_every_backend! {
         assert_eq!(t.count("part WHERE code IN ('a', 'b', 'c')").await, 3);
     }
 
+    #[on_every_backend]
     async fn what_changes_nothing_tells_nothing(t: Shop) {
         five(&t).await;
         let mut db = t.another_pool(1).await;
@@ -116,6 +119,7 @@ on_every_backend! {
         assert_eq!(t.event().await.payload["pk"], json!(3));
     }
 
+    #[on_every_backend]
     async fn hooks_run_for_each_in_the_callers_task(t: Shop) {
         let names = |names: [&str; 2]| {
             [(1, names[0].to_owned()), (2, names[1].to_owned())].map(|(id, name)| hooked::ActiveModel { id: Set(id), name: Set(name) })
@@ -148,6 +152,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn updates_that_are_not_captured_are_all_or_none_too(t: Shop) {
         five(&t).await;
         let resized = |id, size| widget::deletes::ActiveModel { id: Unchanged(id), size: Set(size), ..Default::default() };
@@ -158,6 +163,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await, []);
     }
 
+    #[on_every_backend]
     async fn a_select_is_inserted_with_an_event_for_each_row(t: Shop) {
         line::Entity::insert_many([new_line(1, 1, "nut"), new_line(1, 2, "bolt"), new_line(2, 1, "nail")]).exec_without_returning(&t.db).await.unwrap();
         t.take_events().await;
@@ -179,11 +185,13 @@ on_every_backend! {
         assert_eq!(t.count("order_line").await, 5);
     }
 
+    #[on_every_backend]
     async fn a_select_of_no_rows_inserts_none(t: Shop) {
         assert_eq!(insert_select::<line::Entity, _>(&t.db, LINE, copied()).await.unwrap(), 0);
         assert_eq!(t.take_events().await, []);
     }
 
+    #[on_every_backend]
     async fn a_select_of_too_few_values_is_refused(t: Shop) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -194,6 +202,7 @@ on_every_backend! {
         assert_eq!(statements.take(), Vec::<String>::new());
     }
 
+    #[on_every_backend]
     async fn a_select_into_what_is_not_captured_is_seaorms_statement(t: Shop) {
         five(&t).await;
         let mut db = t.another_pool(1).await;
@@ -206,10 +215,8 @@ on_every_backend! {
         assert_eq!(t.count("widget WHERE size > 10").await, 5);
         assert_eq!(t.take_events().await, []);
     }
-}
 
-on_backends! {
-    [postgres, sqlite]
+    #[on_backends(postgres, sqlite)]
     async fn generated_keys_of_a_select_are_told(t: Shop) {
         five(&t).await;
         let select = Query::select().column(Column::Name).expr(Expr::col(Column::Size).add(10)).from(Entity).take();
@@ -218,10 +225,8 @@ on_backends! {
         keys.sort_by_key(|key| key.as_i64());
         assert_eq!(keys, [6, 7, 8, 9, 10].map(|key| json!(key)));
     }
-}
 
-on_backends! {
-    [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_select_without_the_key_is_refused_before_anything_is_written(t: Shop) {
         five(&t).await;
         let select = Query::select().column(Column::Name).column(Column::Size).from(Entity).take();
@@ -231,7 +236,6 @@ on_backends! {
         assert_eq!(t.count("widget").await, 5);
         assert_eq!(t.take_events().await, []);
     }
-}
 
 #[tokio::test]
 async fn on_a_mock_it_is_seaorms_updates() {

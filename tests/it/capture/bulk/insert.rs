@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::{image, keys, named, new_line, new_part, new_widget, operations, part, told};
 
-on_every_backend! {
+    #[on_every_backend]
     async fn each_row_of_many_makes_an_event_with_its_key_in_their_order(t: Shop) {
         let rows = [9, 5, 7].map(|size| new_widget("nut", size));
         let result = widget::both::Entity::insert_many(rows).exec(&t.db).await.unwrap();
@@ -25,6 +25,7 @@ on_every_backend! {
     }
 
     // An entity with a table per year, say. The events must not be read from its own table.
+    #[on_every_backend]
     async fn a_row_for_another_table_is_told_as_it_is_or_refused(t: Shop) {
         let mut create = Schema::new(t.db.get_database_backend()).create_table_from_entity(widget::both::Entity);
         t.db.execute(create.table("widget_2025")).await.unwrap();
@@ -42,6 +43,7 @@ on_every_backend! {
         assert_eq!(told(&t.take_events().await), [("insert", json!(1), json!(null), json!(null), image(1, "bolt", 2))]);
     }
 
+    #[on_every_backend]
     async fn given_keys_stay_in_the_order_of_the_models(t: Shop) {
         let rows = [9, 5, 7].map(|id| widget::both::ActiveModel { id: Set(id), ..new_widget("nut", 1) });
         let count = widget::both::Entity::insert_many(rows).exec_without_returning(&t.db).await.unwrap();
@@ -54,6 +56,7 @@ on_every_backend! {
         assert_eq!(keys(&t.take_events().await), [key(2, 1), key(1, 2), key(1, 1)]);
     }
 
+    #[on_every_backend]
     async fn generated_and_given_keys_in_one_statement_are_told_as_they_are(t: Shop) {
         let rows = [None, Some(50), None, None, Some(60)].map(|id: Option<i32>| widget::both::ActiveModel {
             id: id.map_or(sea_orm::NotSet, Set),
@@ -76,6 +79,7 @@ on_every_backend! {
         assert_eq!(told, stored);
     }
 
+    #[on_every_backend]
     async fn each_way_to_insert_one_answers_as_seaorm_does(t: Shop) {
         type Entity = widget::both::Entity;
         let result = Entity::insert(new_widget("a", 1)).exec(&t.db).await.unwrap();
@@ -96,6 +100,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn each_way_to_insert_many_answers_as_seaorm_does(t: Shop) {
         type Entity = widget::both::Entity;
         let two = || [new_widget("a", 1), new_widget("b", 2)];
@@ -119,6 +124,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn of_no_models_nothing_is_run(t: Shop) {
         type Entity = widget::both::Entity;
         let mut db = t.another_pool(1).await;
@@ -132,6 +138,7 @@ on_every_backend! {
         assert_eq!(statements.take(), Vec::<String>::new());
     }
 
+    #[on_every_backend]
     async fn each_mode_tells_its_own_and_reads_no_more(t: Shop) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -160,6 +167,7 @@ on_every_backend! {
         assert!(t.take_events().await.iter().all(|event| event.payload["after"]["name"] == "nut"));
     }
 
+    #[on_every_backend]
     async fn defaults_and_expressions_are_told_as_they_are_stored(t: Shop) {
         let mut insert = widget::both::Entity::insert(new_widget("nut", 1));
         *QueryTrait::query(&mut insert) = Query::insert()
@@ -174,6 +182,7 @@ on_every_backend! {
         assert_eq!(after, [json!(22), json!(4)]);
     }
 
+    #[on_every_backend]
     async fn a_failing_insert_of_many_leaves_neither_rows_nor_events(t: Shop) {
         t.create_table(part::Entity).await;
         let txn = t.db.begin().await.unwrap();
@@ -189,6 +198,7 @@ on_every_backend! {
         assert_eq!(operations(&t.take_events().await), ["insert", "insert"]);
     }
 
+    #[on_every_backend]
     async fn a_failing_event_undoes_every_row(t: Shop) {
         t.execute("DROP TABLE hare_outbox").await;
         let many = widget::both::Entity::insert_many([new_widget("a", 1), new_widget("b", 1)]);
@@ -196,6 +206,7 @@ on_every_backend! {
         assert_eq!(t.count("widget").await, 0);
     }
 
+    #[on_every_backend]
     async fn rows_from_a_select_make_an_event_each(t: Shop) {
         line::Entity::insert_many([new_line(1, 1, "nut"), new_line(1, 2, "bolt"), new_line(2, 1, "nail")]).exec_without_returning(&t.db).await.unwrap();
         t.take_events().await;
@@ -220,6 +231,7 @@ on_every_backend! {
         assert_eq!(after, [("insert".to_owned(), json!(11), json!("bolt")), ("insert".to_owned(), json!(11), json!("nut"))]);
     }
 
+    #[on_every_backend]
     async fn what_is_not_captured_runs_seaorms_statements(t: Shop) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -231,15 +243,14 @@ on_every_backend! {
         assert_eq!(t.take_events().await, []);
     }
 
+    #[on_every_backend]
     async fn a_model_of_a_type_of_its_own_goes_in(t: Shop) {
         let row = widget::both::Model { id: 5, name: "nut".to_owned(), size: 1, note: None };
         widget::both::Entity::insert(row.into_active_model().reset_all()).exec(&t.db).await.unwrap();
         assert_eq!(t.event().await.payload["pk"], json!(5));
     }
-}
 
-on_backends! {
-    [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn a_key_that_the_database_computes_is_refused_before_anything_is_written(t: Shop) {
         let mut insert = line::Entity::insert(new_line(0, 0, ""));
         *QueryTrait::query(&mut insert) = Query::insert()
@@ -252,4 +263,3 @@ on_backends! {
         assert!(told.contains("shop.Line") && told.contains("primary key"), "{told}");
         assert_eq!(t.count("order_line").await, 0);
     }
-}

@@ -46,7 +46,7 @@ async fn keys_told(t: &TestDb) -> Vec<i64> {
         .collect()
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_update_goes_by_keys_and_tells_each_row_once(t: Shop) {
         filled(&t).await;
         let mut db = t.another_pool(1).await;
@@ -90,6 +90,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_thousand_rows_are_one_write_and_one_insert_of_events(t: Shop) {
         t.execute(&format!("INSERT INTO widget (name, size) VALUES ('nut', 1){}", ", ('nut', 1)".repeat(999))).await;
         let mut db = t.another_pool(1).await;
@@ -107,6 +108,7 @@ on_every_backend! {
     }
 
     // What SeaORM's own builders are answered is the result of one statement.
+    #[on_every_backend]
     async fn a_statement_by_path_tells_each_row_once_too(t: Shop) {
         t.create_table(part::Entity).await;
         for start in [0, 3_000] {
@@ -125,6 +127,7 @@ on_every_backend! {
         assert_eq!((events.len(), distinct(&events)), (6_000, 6_000));
     }
 
+    #[on_every_backend]
     async fn a_delete_goes_by_keys_and_tells_each_row_once(t: Shop) {
         filled(&t).await;
         let result = widget::after::Entity::delete_many().filter(widget::after::Column::Size.gt(44)).exec(&t.db).await.unwrap();
@@ -135,6 +138,7 @@ on_every_backend! {
         assert_eq!(t.count("widget").await, 45);
     }
 
+    #[on_every_backend]
     async fn a_composite_key_goes_by_its_parts(t: Shop) {
         for start in (0..ROWS).step_by(1_000) {
             let rows: Vec<_> = (start..Ord::min(ROWS, start + 1_000)).map(|at| format!("({}, {}, 'nut', 1)", at / 100, at % 100)).collect();
@@ -148,6 +152,7 @@ on_every_backend! {
         assert!(events.iter().all(|event| event.payload["before"]["quantity"] == 1 && event.payload["after"]["quantity"] == 2));
     }
 
+    #[on_every_backend]
     async fn as_many_rows_as_seaorm_inserts_at_once_are_captured(t: Shop) {
         let most = most_lines(&t);
         let rows = |order, count| (0..count).map(move |number| new_line(order, number, "nut"));
@@ -162,6 +167,7 @@ on_every_backend! {
         assert!(numbers.is_sorted());
     }
 
+    #[on_every_backend]
     async fn as_many_rows_as_seaorm_upserts_at_once_are_captured(t: Shop) {
         let most = most_lines(&t);
         Insert::many((1..most).map(|number| new_line(1, number, "nut"))).exec_without_returning(&t.db).await.unwrap();
@@ -175,6 +181,7 @@ on_every_backend! {
     }
 
     // The statement's own failure leaves nothing, however far it came.
+    #[on_every_backend]
     async fn one_row_that_fails_undoes_all(t: Shop) {
         filled(&t).await;
         t.execute(if t.backend == Backend::Sqlite {
@@ -188,10 +195,9 @@ on_every_backend! {
         assert_eq!(t.take_events().await, []);
         assert_eq!(t.rows("SELECT id FROM widget WHERE size >= 100000").await.len(), 0);
     }
-}
 
 // There the statement writes the events too, for which it binds more than the caller's.
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn as_many_keys_as_seaorm_names_at_once_are_captured(t: Shop) {
         use widget::both::{Column, Entity};
         t.execute("INSERT INTO widget (name, size) VALUES ('nut', 1), ('bolt', 1)").await;
@@ -203,9 +209,8 @@ on_backends! { [postgres, postgres18]
         txn.commit().await.unwrap();
         assert_eq!(operations(&t.take_events().await), ["update", "update", "delete", "delete"]);
     }
-}
 
-on_every_backend! {
+    #[on_every_backend]
     async fn as_many_keys_as_a_statement_binds_may_name_more_rows_than_are_held_at_once(t: Shop) {
         use widget::both::{Column, Entity};
         let rows: Vec<String> = (1..=5_001).map(|size| format!("('nut', {size})")).collect();
@@ -215,4 +220,3 @@ on_every_backend! {
         assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 5_001);
         assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (0, 5_001));
     }
-}

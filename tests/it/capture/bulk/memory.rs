@@ -27,8 +27,8 @@ async fn filled(t: &TestDb, rows: i64) {
     }
 }
 
-on_every_backend! {
     // `scripts/soak memory` does it with 1,000,000 rows.
+    #[on_every_backend]
     async fn an_update_of_very_many_rows_stays_under_300_mb(t: Shop) {
         let rows = std::env::var("HARE_TEST_ROWS").map_or(50_000, |rows| rows.parse().unwrap());
         filled(&t, rows).await;
@@ -44,6 +44,7 @@ on_every_backend! {
     }
 
     // Set `HARE_TEST_LARGE_ROWS` to 1000 to measure a full page of keys.
+    #[on_every_backend]
     async fn a_backfill_of_large_rows_stays_under_300_mb(t: Documents) {
         let rows: usize = std::env::var("HARE_TEST_LARGE_ROWS").map_or(16, |rows| rows.parse().unwrap());
         let body = match t.backend {
@@ -62,4 +63,3 @@ on_every_backend! {
             assert!(peak < 300 * 1024, "{rows} rows took {} MB", peak / 1024);
         }
     }
-}

@@ -41,7 +41,7 @@ macro_rules! sized {
     }};
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn each_row_that_is_met_makes_an_event_also_if_it_stays_the_same(t: Shop) {
         sized!(t, both, [1, 2, 3]);
         let update = Entity::update_many().col_expr(Column::Size, Expr::val(2)).filter(Column::Size.gte(2));
@@ -56,6 +56,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await, []);
     }
 
+    #[on_every_backend]
     async fn expressions_joins_and_subqueries_are_told_by_what_they_did(t: Shop) {
         sized!(t, both, [1, 2, 3]);
         plain::ActiveModel { name: Set("2".to_owned()), ..Default::default() }.insert_plain(&t).await;
@@ -70,6 +71,7 @@ on_every_backend! {
         assert_eq!(event.payload["after"]["note"], json!("x"));
     }
 
+    #[on_every_backend]
     async fn each_mode_runs_no_more_than_it_needs(t: Shop) {
         let mut db = t.another_pool(1).await;
         let statements = Statements::watch(&mut db);
@@ -106,6 +108,7 @@ on_every_backend! {
         assert!(events.iter().all(|event| event.payload["before"]["size"] == 5 && event.payload["after"]["size"] == 6));
     }
 
+    #[on_every_backend]
     async fn the_rows_are_answered_where_the_database_gives_them(t: Shop) {
         sized!(t, both, [1, 2]);
         for filter in [1, 77] {
@@ -122,6 +125,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await.len(), usize::from(!t.backend.is_mysql_family()));
     }
 
+    #[on_every_backend]
     async fn an_update_of_one_answers_and_fails_as_seaorms(t: Shop) {
         sized!(t, both, [1]);
         let change = |id: i32| widget::both::ActiveModel { id: sea_orm::Unchanged(id), size: Set(9), ..Default::default() };
@@ -149,6 +153,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await, []);
     }
 
+    #[on_every_backend]
     async fn nothing_set_is_answered_as_seaorm_does(t: Shop) {
         sized!(t, both, [1]);
         let ours = Entity::update_many().exec(&t.db).await;
@@ -157,6 +162,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await, []);
     }
 
+    #[on_every_backend]
     async fn a_part_of_a_key_moves_the_row(t: Shop) {
         line::Entity::insert_many([new_line(1, 1, "nut"), new_line(1, 2, "bolt")]).exec_without_returning(&t.db).await.unwrap();
         t.take_events().await;
@@ -171,6 +177,7 @@ on_every_backend! {
         assert_eq!(event.ordering_key.as_deref(), Some("shop.Line:1:5"));
     }
 
+    #[on_every_backend]
     async fn a_single_key_moves_too(t: Shop) {
         sized!(t, both, [1, 2]);
         let update = Entity::update_many().col_expr(Column::Id, Expr::val(70)).filter(Column::Id.eq(2));
@@ -179,6 +186,7 @@ on_every_backend! {
         assert_eq!(told(std::slice::from_ref(&event)), [("update", json!(70), json!(["id"]), image(2, "nut", 2), image(70, "nut", 2))]);
     }
 
+    #[on_every_backend]
     async fn a_key_moves_by_a_number_of_any_type(t: Shop) {
         use booth::{ActiveModel, Column, Entity};
         t.create_table(Entity).await;
@@ -206,6 +214,7 @@ on_every_backend! {
         assert_eq!(told(&t.take_events().await), [moved(json!(["hall", "number"]), (2, 20), (3, 30))]);
     }
 
+    #[on_every_backend]
     async fn a_key_from_an_expression_needs_a_database_that_gives_rows(t: Shop) {
         sized!(t, both, [1, 2]);
         let moved = |id: i32| Expr::col(Column::Id).add(id);
@@ -226,6 +235,7 @@ on_every_backend! {
         }
     }
 
+    #[on_every_backend]
     async fn a_failing_update_leaves_neither_rows_nor_events(t: Shop) {
         sized!(t, both, [1, 2]);
         let txn = t.db.begin().await.unwrap();
@@ -240,6 +250,7 @@ on_every_backend! {
         assert_eq!(sizes, [json!(3), json!(3), json!(4), json!(4)]);
     }
 
+    #[on_every_backend]
     async fn an_update_from_another_table_is_refused_where_rows_are_read_first(t: Shop) {
         sized!(t, both, [1]);
         plain::ActiveModel { name: Set("nut".to_owned()), ..Default::default() }.insert_plain(&t).await;
@@ -268,16 +279,15 @@ on_every_backend! {
         assert_eq!(t.event().await.payload["after"]["size"], json!(5));
     }
 
+    #[on_every_backend]
     async fn a_soft_delete_is_an_update_of_its_column(t: Shop) {
         sized!(t, both, [1]);
         Entity::update_many().col_expr(Column::Note, Expr::val("deleted")).exec(&t.db).await.unwrap();
         let event = t.event().await;
         assert_eq!((event.operation(), &event.payload["changed"]), ("update", &json!(["note"])));
     }
-}
 
-on_backends! {
-    [mariadb, mysql]
+    #[on_backends(mariadb, mysql)]
     async fn order_and_limit_write_and_tell_the_same_rows(t: Shop) {
         sized!(t, both, [5, 3, 9, 1]);
         let mut update = Entity::update_many().col_expr(Column::Note, Expr::val("low")).filter(Column::Size.lt(9));
@@ -289,7 +299,6 @@ on_backends! {
         let low = Entity::find().filter(Column::Note.eq("low")).all(&t.db).await.unwrap();
         assert_eq!(low.iter().map(|row| row.size).collect::<Vec<_>>(), [3, 1]);
     }
-}
 
 /// An insert on an entity that nobody captures.
 trait InsertPlain {

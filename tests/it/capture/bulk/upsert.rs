@@ -36,7 +36,7 @@ async fn id_of(t: &TestDb, code: &str) -> i32 {
     found.unwrap().expect("it was inserted").id
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn an_upsert_tells_inserted_from_updated_rows(t: Shop) {
         stocked(&t).await;
         let models = [new_part("b", 20), new_part("new", 30), new_part("a", 10), new_part("newer", 40)];
@@ -49,6 +49,7 @@ on_every_backend! {
         assert_eq!(told(&events), [insert(new, "new", 30), insert(newer, "newer", 40), update(2, "b", 2, 20), update(1, "a", 1, 10)]);
     }
 
+    #[on_every_backend]
     async fn one_row_upserted_answers_as_seaorm_does(t: Shop) {
         stocked(&t).await;
         let row = part::Entity::insert(new_part("a", 10)).on_conflict(replaced()).exec_with_returning(&t.db).await;
@@ -64,6 +65,7 @@ on_every_backend! {
         assert_eq!(operations(&t.take_events().await), ["insert"]);
     }
 
+    #[on_every_backend]
     async fn what_a_conflict_sets_may_be_an_expression(t: Shop) {
         stocked(&t).await;
         let added = OnConflict::column(part::Column::Code)
@@ -78,6 +80,7 @@ on_every_backend! {
         ]);
     }
 
+    #[on_every_backend]
     async fn skipped_rows_make_no_event(t: Shop) {
         stocked(&t).await;
         let models = [new_part("a", 10), new_part("new", 30), new_part("b", 20)];
@@ -97,6 +100,7 @@ on_every_backend! {
         assert_eq!(format!("{answer:?}"), format!("{theirs:?}"));
     }
 
+    #[on_every_backend]
     async fn an_insert_that_may_be_skipped_answers_as_seaorm_does(t: Shop) {
         t.create_table(part::Entity).await;
         let of_key = |id: i32, stock: i32| part::ActiveModel { id: Set(id), ..new_part(&format!("p{id}"), stock) };
@@ -112,6 +116,7 @@ on_every_backend! {
         assert_eq!(t.count("part").await, 1);
     }
 
+    #[on_every_backend]
     async fn one_key_twice_is_inserted_and_then_updated(t: Shop) {
         stocked(&t).await;
         let twice = || part::Entity::insert_many([new_part("c", 10), new_part("c", 20)]).on_conflict(replaced());
@@ -130,6 +135,7 @@ on_every_backend! {
         assert!([json!(10), json!(20)].contains(&events[0].payload["after"]["stock"]), "{}", events[0].text);
     }
 
+    #[on_every_backend]
     async fn a_composite_key_decides_too(t: Shop) {
         let numbered = |number: i32, product: &str| new_line(1, number, product);
         line::Entity::insert_many([numbered(1, "nut"), numbered(2, "bolt")]).exec_without_returning(&t.db).await.unwrap();
@@ -141,6 +147,7 @@ on_every_backend! {
         assert_eq!(told, [("insert", json!(3), json!(null), json!("screw")), ("update", json!(2), json!("bolt"), json!("nail"))]);
     }
 
+    #[on_every_backend]
     async fn a_failing_upsert_leaves_neither_rows_nor_events(t: Shop) {
         stocked(&t).await;
         let txn = t.db.begin().await.unwrap();
@@ -165,12 +172,10 @@ on_every_backend! {
         }
         assert_eq!(t.rows("SELECT id FROM part WHERE stock = 7").await.len(), 0);
     }
-}
 
-on_backends! {
     // There any key counts.
-    [mariadb, mysql]
     // Rows with given and with generated keys take several statements, of which one may fail.
+    #[on_backends(mariadb, mysql)]
     async fn given_and_generated_keys_may_conflict_with_each_other(t: Shop) {
         stocked(&t).await;
         let rows = |id, code| [part::ActiveModel { id: Set(id), ..new_part(code, 3) }, new_part(code, 4)];
@@ -180,6 +185,7 @@ on_backends! {
         assert_eq!((operations(&events), keys(&events)), (vec!["insert", "insert", "update"], vec![json!(7), json!(8), json!(8)]));
     }
 
+    #[on_backends(mariadb, mysql)]
     async fn a_row_that_meets_several_updates_the_one_that_the_database_takes(t: Shop) {
         stocked(&t).await;
         let meets_both = || part::ActiveModel { id: Set(2), ..new_part("a", 7) };
@@ -191,10 +197,9 @@ on_backends! {
         assert_eq!(told(&events), [("update", json!(2), json!(["stock"]), image(2, "b", 2), image(2, "b", 7))]);
         assert_eq!(t.count("part WHERE stock < 7").await, 1);
     }
-}
 
-on_backends! { [sqlite]
     // As one does to have it given back.
+    #[on_backends(sqlite)]
     async fn a_row_that_is_set_to_what_it_has_is_not_told_as_new(t: Shop) {
         stocked(&t).await;
         let same = OnConflict::column(part::Column::Code).value(part::Column::Stock, Expr::col(part::Column::Stock)).to_owned();
@@ -202,9 +207,8 @@ on_backends! { [sqlite]
         assert_eq!((row.id, row.stock), (1, 1));
         assert_eq!(operations(&t.take_events().await), ["update"]);
     }
-}
 
-on_backends! { [sqlite]
+    #[on_backends(sqlite)]
     async fn one_key_twice_has_no_image_before_unless_that_is_declared(t: Market) {
         let twice = [1, 2].map(|shelf| volume::ActiveModel { id: Set(9), shelf_id: Set(shelf) });
         let moved = OnConflict::column(volume::Column::Id).update_column(volume::Column::ShelfId).to_owned();
@@ -213,4 +217,3 @@ on_backends! { [sqlite]
         assert_eq!(operations(&events), ["insert", "update"]);
         assert_eq!(events[1].payload["before"], json!(null));
     }
-}

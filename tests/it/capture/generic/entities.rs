@@ -40,7 +40,7 @@ where
     Ok(())
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn on_a_plain_connection_they_pass_by_and_are_told(t: Shop) {
         let mut db = t.another_pool(2).await;
         let detector = BypassDetector::new();
@@ -58,4 +58,3 @@ on_every_backend! {
         assert_eq!(kinds, [(Insert, 2), (Insert, 2), (Update, 2), (Update, 2), (Delete, 2), (Delete, 2)], "{found:#?}");
         assert!(found.iter().all(|bypass| bypass.table == "widget"), "{found:#?}");
     }
-}

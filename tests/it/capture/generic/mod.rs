@@ -46,7 +46,7 @@ fn new() -> widget::both::ActiveModel {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn it_is_captured_once_in_a_transaction(t: Shop) {
         let plain = t.db.begin().await.unwrap();
         let row = insert(&plain, new()).await.unwrap();
@@ -64,6 +64,7 @@ on_every_backend! {
         assert_eq!(events[2].payload["before"]["size"], json!(8));
     }
 
+    #[on_every_backend]
     async fn it_is_captured_once_in_a_transaction_of_ours(t: Shop) {
         let ours = hare_seaorm::begin(&t.db).await.unwrap();
         let row = insert(&ours, new()).await.unwrap();
@@ -75,6 +76,7 @@ on_every_backend! {
         assert_eq!(operations, ["insert", "delete"]);
     }
 
+    #[on_every_backend]
     async fn what_it_does_not_find_makes_no_event(t: Shop) {
         let txn = t.db.begin().await.unwrap();
         let row = insert(&txn, new()).await.unwrap();
@@ -87,6 +89,7 @@ on_every_backend! {
         assert_eq!(t.take_events().await.len(), 2);
     }
 
+    #[on_every_backend]
     async fn an_insert_and_a_delete_on_the_pool_are_refused_before_anything_is_written(t: Shop) {
         let error = insert(&t.db, new()).await.unwrap_err();
         assert!(matches!(Error::find(&error), Some(Error::Unsupported { .. })), "{error}");
@@ -104,6 +107,7 @@ on_every_backend! {
         assert_eq!(t.event().await.payload["after"]["size"], json!(9));
     }
 
+    #[on_every_backend]
     async fn a_declaration_may_accept_the_pool(t: Shop) {
         let new = widget::non_atomic::ActiveModel { name: Set("nut".to_owned()), ..Default::default() };
         let row = insert(&t.db, new).await.unwrap();
@@ -112,6 +116,7 @@ on_every_backend! {
         assert_eq!(t.event().await.payload["before"]["name"], json!("nut"));
     }
 
+    #[on_every_backend]
     async fn a_composite_key_is_captured_too(t: Shop) {
         let new = line::ActiveModel { order_id: Set(1), number: Set(2), product: Set("nut".to_owned()), quantity: Set(3) };
         let txn = t.db.begin().await.unwrap();
@@ -125,6 +130,7 @@ on_every_backend! {
 
     // A statement of SeaORM's that fails between the hooks leaves a usable transaction where the
     // database does.
+    #[on_every_backend]
     async fn a_failing_statement_between_the_hooks_leaves_no_event(t: Shop) {
         let existing = new().insert(&t.db).await.unwrap();
         t.take_events().await;
@@ -140,4 +146,3 @@ on_every_backend! {
         assert_eq!(t.take_events().await.len(), expected);
         assert_eq!(widget::both::Entity::find().all(&t.db).await.unwrap().len(), 1 + expected);
     }
-}

@@ -37,7 +37,7 @@ fn new() -> widget::both::ActiveModel {
     }
 }
 
-on_every_backend! {
+    #[on_every_backend]
     async fn a_save_is_captured_as_what_it_comes_to(t: Shop) {
         let plain = t.db.begin().await.unwrap();
         let saved = save_twice(&plain, new(), |saved| saved.size = Set(8)).await.unwrap();
@@ -53,6 +53,7 @@ on_every_backend! {
         assert_eq!(told, [("insert", &json!(7)), ("update", &json!(8)), ("insert", &json!(7)), ("update", &json!(9))]);
     }
 
+    #[on_every_backend]
     async fn on_the_pool_it_is_captured_or_refused_as_that_is(t: Shop) {
         let error = save(&t.db, new()).await.unwrap_err();
         let ours = Error::find(&error);
@@ -74,10 +75,10 @@ on_every_backend! {
         assert_eq!(events[1].payload["before"]["size"], json!(7));
     }
 
+    #[on_every_backend]
     async fn a_rollback_takes_row_and_event(t: Shop) {
         let plain = t.db.begin().await.unwrap();
         save_twice(&plain, new(), |saved| saved.size = Set(8)).await.unwrap();
         plain.rollback().await.unwrap();
         assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (0, 0));
     }
-}

@@ -135,7 +135,7 @@ where
     }
 }
 
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn on_a_pool(t: Shop) {
         let (one, gate) = t.gated_pool(1).await;
         for write in WRITES {
@@ -149,13 +149,14 @@ on_backends! { [postgres, postgres18]
         }
     }
 
+    #[on_backends(postgres, postgres18)]
     async fn in_a_transaction_of_ours(t: Shop) {
         let (db, gate) = t.gated_pool(2).await;
         in_a_transaction(&t, &gate, async || hare_seaorm::begin(&db).await.unwrap()).await;
     }
 
+    #[on_backends(postgres, postgres18)]
     async fn in_a_plain_transaction(t: Shop) {
         let (db, gate) = t.gated_pool(2).await;
         in_a_transaction(&t, &gate, async || db.begin().await.unwrap()).await;
     }
-}

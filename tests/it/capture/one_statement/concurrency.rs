@@ -28,7 +28,7 @@ fn grow() -> hare_seaorm::capture::builders::UpdateMany<Entity> {
         .filter(Column::Name.eq("nut"))
 }
 
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn before_is_what_another_session_left(t: Shop) {
         t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 100), (2, 'nut', 100)").await;
         let db = t.db.clone();
@@ -45,6 +45,7 @@ on_backends! { [postgres, postgres18]
         assert_eq!((&of_1.payload["before"]["size"], &of_1.payload["after"]["size"]), (&700.into(), &701.into()));
     }
 
+    #[on_backends(postgres, postgres18)]
     async fn a_row_that_gets_another_key_meanwhile_is_not_missed(t: Shop) {
         t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1), (2, 'nut', 1)").await;
         let db = t.db.clone();
@@ -56,6 +57,7 @@ on_backends! { [postgres, postgres18]
         assert_eq!(t.rows("SELECT id FROM widget WHERE size = 2").await.len(), 2);
     }
 
+    #[on_backends(postgres, postgres18)]
     async fn a_row_that_stops_matching_meanwhile_is_left_alone(t: Shop) {
         t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1)").await;
         let db = t.db.clone();
@@ -63,10 +65,9 @@ on_backends! { [postgres, postgres18]
         assert_eq!(grown.rows_affected, 0);
         assert_eq!(t.events().await, []);
     }
-}
 
 // Also on the newest, whose version nobody knows there.
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn in_a_plain_transaction_such_a_row_is_an_error_to_try_again(t: Shop) {
         t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1)").await;
         let db = t.db.clone();
@@ -80,4 +81,3 @@ on_backends! { [postgres, postgres18]
         assert!(Error::find(&error).is_some_and(Error::is_retryable), "{error:?}");
         assert_eq!(t.events().await, []);
     }
-}

@@ -19,7 +19,7 @@ mod quay {
     pub enum Relation {}
 }
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn the_write_still_happens(t: TestDb) {
         t.execute("CREATE TABLE quay (id INT PRIMARY KEY)").await;
         // The first write caches that no foreign key refers to the table.
@@ -29,4 +29,3 @@ on_backends! { [postgres]
         assert_eq!(quay::Entity::delete_many().exec(&db).await.unwrap().rows_affected, 1);
         assert_eq!((t.count("quay").await, t.count("hare_outbox").await), (0, 2));
     }
-}

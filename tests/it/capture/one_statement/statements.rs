@@ -63,7 +63,7 @@ async fn write_all(db: &impl ConnectionTrait) -> usize {
     1 + 2 + 1 + 1 + 3 + 1 + 1 + 2
 }
 
-on_backends! { [postgres, postgres18]
+    #[on_backends(postgres, postgres18)]
     async fn every_write_is_one(t: Shop) {
         let mut one = t.another_pool(1).await;
         let statements = Statements::watch(&mut one);
@@ -84,6 +84,7 @@ on_backends! { [postgres, postgres18]
         assert_eq!(t.take_events().await.len(), events);
     }
 
+    #[on_backends(postgres, postgres18)]
     async fn an_event_that_fails_leaves_no_row_on_a_pool(t: Shop) {
         let row = new("nut").insert(&t.db).await.unwrap();
         t.execute("ALTER TABLE hare_outbox ADD CHECK (topic = 'none') NOT VALID").await;
@@ -105,6 +106,7 @@ on_backends! { [postgres, postgres18]
         assert_eq!(Entity::find().all(&t.db).await.unwrap(), [row]);
     }
 
+    #[on_backends(postgres, postgres18)]
     async fn an_error_of_the_callers_own_table_is_seaorms(t: Shop) {
         let row = new("nut").insert(&t.db).await.unwrap();
         let twin = Widget { id: Set(row.id), ..new("twin") };
@@ -113,6 +115,7 @@ on_backends! { [postgres, postgres18]
         assert!(Error::find(&error).is_none());
     }
 
+    #[on_backends(postgres, postgres18)]
     async fn after_a_failure_a_transaction_keeps_nothing(t: Shop) {
         t.execute("ALTER TABLE hare_outbox ADD CHECK (topic = 'none')").await;
         let txn = t.db.begin().await.unwrap();
@@ -131,9 +134,8 @@ on_backends! { [postgres, postgres18]
         txn.commit().await.unwrap();
         assert_eq!((t.count("plain").await, t.count("widget").await), (1, 0));
     }
-}
 
-on_backends! { [postgres]
+    #[on_backends(postgres)]
     async fn in_a_plain_transaction_it_notifies_too(t: Shop) {
         let mut one = t.another_pool(1).await;
         let _notifying = Notifying::through(Arc::new(ListenNotifyWakeup::new(&t.db))).await;
@@ -148,4 +150,3 @@ on_backends! { [postgres]
         let notification = listener.recv().await.unwrap();
         assert_eq!(notification.payload(), "shop.widget.inserted");
     }
-}

@@ -1,0 +1,196 @@
+//! Attributes that turn one async function into a test per database or broker.
+//!
+//! `hare_seaorm_tests` re-exports them. Each attribute replaces the function with a module of the
+//! same name, so a test is named `FUNCTION::postgres`, `FUNCTION::sqlite` and so on. The body is
+//! compiled once, however many tests call it.
+
+use proc_macro::TokenStream;
+use proc_macro2::{Group, Ident, Span};
+use quote::quote;
+use syn::parse::{Nothing, Parse, ParseStream};
+use syn::punctuated::Punctuated;
+use syn::{Attribute, Token, parenthesized, parse_macro_input};
+
+/// Runs a test on PostgreSQL, MariaDB, MySQL and SQLite.
+///
+/// The parameter's type names a *fixture*, such as `TestDb`, `Empty` or `Shop`. The parameter's
+/// value is the result of the fixture's `async fn make(backend: Backend)`.
+///
+/// ```text
+/// #[on_every_backend]
+/// async fn events_are_delivered_in_sequence(t: TestDb) { .. }
+/// ```
+#[proc_macro_attribute]
+pub fn on_every_backend(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    parse_macro_input!(arguments as Nothing);
+    on_backends(quote!(postgres, mariadb, mysql, sqlite).into(), item)
+}
+
+/// Like [`macro@on_every_backend`], on the listed backends only.
+///
+/// The backends are `postgres`, `postgres18`, `mariadb`, `mysql` and `sqlite`.
+///
+/// ```text
+/// #[on_backends(postgres, mariadb, mysql)]
+/// async fn a_second_session_waits_for_the_lock(t: Shop) { .. }
+/// ```
+#[proc_macro_attribute]
+pub fn on_backends(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    let backends =
+        parse_macro_input!(arguments with Punctuated::<Ident, Token![,]>::parse_separated_nonempty);
+    let test = parse_macro_input!(item as TestFunction);
+    backend_tests(&backends, &test)
+        .unwrap_or_else(syn::Error::into_compile_error)
+        .into()
+}
+
+/// Runs a test on each of taskiq's brokers, each time with a different database.
+///
+/// `Broker` and `Kind` from `tests/transports/taskiq` must be in scope.
+///
+/// ```text
+/// #[on_every_broker]
+/// async fn a_worker_runs_the_task(broker: Broker, t: TestDb) { .. }
+/// ```
+#[proc_macro_attribute]
+pub fn on_every_broker(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    parse_macro_input!(arguments as Nothing);
+    let TestFunction {
+        attributes,
+        name,
+        parameters,
+        body,
+    } = parse_macro_input!(item as TestFunction);
+    let cases = [
+        (quote!(redis_list), quote!(List), quote!(Postgres)),
+        (quote!(redis_stream), quote!(Stream), quote!(MariaDb)),
+        (quote!(rabbitmq), quote!(RabbitMq), quote!(Sqlite)),
+    ];
+    let tests = cases.map(|(case, kind, backend)| {
+        quote! {
+            #[test]
+            fn #case() {
+                ::hare_seaorm_tests::database::run_test(Box::pin(async {
+                    let broker = Broker::new(Kind::#kind);
+                    let backend = ::hare_seaorm_tests::Backend::#backend;
+                    run(broker, ::hare_seaorm_tests::TestDb::new(backend).await).await;
+                }));
+            }
+        }
+    });
+    quote! {
+        #(#attributes)*
+        mod #name {
+            use super::*;
+
+            async fn run(#parameters) #body
+
+            #(#tests)*
+        }
+    }
+    .into()
+}
+
+/// An `async fn` without a return type. The body is not parsed, which saves compile time.
+struct TestFunction {
+    attributes: Vec<Attribute>,
+    name: Ident,
+    parameters: proc_macro2::TokenStream,
+    body: Group,
+}
+
+impl Parse for TestFunction {
+    fn parse(input: ParseStream<'_>) -> syn::Result<Self> {
+        let attributes = input.call(Attribute::parse_outer)?;
+        input.parse::<Token![async]>()?;
+        input.parse::<Token![fn]>()?;
+        let name = input.parse()?;
+        let parameters;
+        parenthesized!(parameters in input);
+        Ok(Self {
+            attributes,
+            name,
+            parameters: parameters.parse()?,
+            body: input.parse()?,
+        })
+    }
+}
+
+/// The only parameter of a database test, such as `t: Shop`.
+struct FixtureParameter {
+    name: Ident,
+    fixture: Ident,
+}
+
+impl Parse for FixtureParameter {
+    fn parse(input: ParseStream<'_>) -> syn::Result<Self> {
+        let name = input.parse()?;
+        input.parse::<Token![:]>()?;
+        let fixture = input.parse()?;
+        // rustfmt adds a comma if it wraps the signature.
+        input.parse::<Option<Token![,]>>()?;
+        Ok(Self { name, fixture })
+    }
+}
+
+/// Generates a module with one test per backend.
+fn backend_tests(
+    backends: &Punctuated<Ident, Token![,]>,
+    test: &TestFunction,
+) -> syn::Result<proc_macro2::TokenStream> {
+    let TestFunction {
+        attributes,
+        name,
+        parameters,
+        body,
+    } = test;
+    let FixtureParameter {
+        name: parameter,
+        fixture,
+    } = syn::parse2(parameters.clone())?;
+    let values: Vec<_> = backends
+        .iter()
+        .map(backend_value)
+        .collect::<syn::Result<_>>()?;
+    let backends = backends.iter();
+    // Hygienic, so that the body cannot see it.
+    let backend = Ident::new("backend", Span::mixed_site());
+    Ok(quote! {
+        #(#attributes)*
+        mod #name {
+            use super::*;
+
+            fn on_backend(#backend: ::hare_seaorm_tests::Backend) {
+                ::hare_seaorm_tests::database::run_test(Box::pin(async move {
+                    let #parameter = #fixture::make(#backend).await;
+                    #body
+                }));
+            }
+
+            #(
+                #[test]
+                fn #backends() {
+                    on_backend(::hare_seaorm_tests::#values);
+                }
+            )*
+        }
+    })
+}
+
+/// Returns the expression for a backend's `Backend`, as a path within `hare_seaorm_tests`.
+fn backend_value(name: &Ident) -> syn::Result<proc_macro2::TokenStream> {
+    Ok(match name.to_string().as_str() {
+        "postgres" => quote!(database::postgres(false)),
+        "postgres18" => quote!(database::postgres(true)),
+        "mariadb" => quote!(Backend::MariaDb),
+        "mysql" => quote!(Backend::MySql),
+        "sqlite" => quote!(Backend::Sqlite),
+        unknown => {
+            let message = format!(
+                "unknown backend `{unknown}`; use `postgres`, `postgres18`, `mariadb`, `mysql` or \
+                 `sqlite`"
+            );
+            return Err(syn::Error::new(name.span(), message));
+        }
+    })
+}
