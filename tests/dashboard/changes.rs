@@ -15,135 +15,264 @@ async fn statuses(t: &TestDb) -> Vec<Status> {
     t.outbox().await.iter().map(Status::of).collect()
 }
 
-    #[on_every_backend]
-    async fn nobody_changes_anything_until_it_is_said_who_may(t: TestDb) {
-        let event = write(&t, "mail", "", "gone").await;
-        deliver(&t).await;
-        let delete = format!("act=delete&state=dead&event={}", event.id);
-        let open = Site::of(Dashboard::new(t.db.clone())).await;
-        let page = open.page(&format!("?event={}", event.id)).await;
-        assert!(page.contains("read-only") && !page.contains("method=\"post\"") && !page.contains("act="), "{page}");
-        assert_eq!(open.get(&format!("?{delete}")).await.status(), StatusCode::FORBIDDEN);
-        assert_eq!(open.post(&delete, &[ADA]).await.status(), StatusCode::FORBIDDEN);
-        let asking = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
-        let refused = asking.post(&delete, &[]).await;
+#[on_every_backend]
+async fn nobody_changes_anything_until_it_is_said_who_may(t: TestDb) {
+    let event = write(&t, "mail", "", "gone").await;
+    deliver(&t).await;
+    let delete = format!("act=delete&state=dead&event={}", event.id);
+    let open = Site::of(Dashboard::new(t.db.clone())).await;
+    let page = open.page(&format!("?event={}", event.id)).await;
+    assert!(
+        page.contains("read-only") && !page.contains("method=\"post\"") && !page.contains("act="),
+        "{page}"
+    );
+    assert_eq!(
+        open.get(&format!("?{delete}")).await.status(),
+        StatusCode::FORBIDDEN
+    );
+    assert_eq!(
+        open.post(&delete, &[ADA]).await.status(),
+        StatusCode::FORBIDDEN
+    );
+    let asking = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+    let refused = asking.post(&delete, &[]).await;
+    assert_eq!(refused.status(), StatusCode::FORBIDDEN);
+    assert!(refused.text().await.unwrap().contains("Read-only access"));
+    assert_eq!(statuses(&t).await, [Status::DeadLettered]);
+}
+
+#[on_every_backend]
+async fn another_site_cannot_send_anything(t: TestDb) {
+    let event = write(&t, "mail", "", "gone").await;
+    deliver(&t).await;
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+    let delete = format!("act=delete&state=dead&event={}", event.id);
+    for headers in [
+        [ADA, ("sec-fetch-site", "cross-site")],
+        [ADA, ("origin", "http://evil.example")],
+    ] {
+        let refused = site.post(&delete, &headers).await;
         assert_eq!(refused.status(), StatusCode::FORBIDDEN);
-        assert!(refused.text().await.unwrap().contains("Read-only access"));
-        assert_eq!(statuses(&t).await, [Status::DeadLettered]);
+        assert!(
+            refused
+                .text()
+                .await
+                .unwrap()
+                .contains("Cross-site request rejected")
+        );
     }
+    // A link only asks.
+    assert!(
+        site.page(&format!("?{delete}"))
+            .await
+            .contains("Delete 1 dead letter?")
+    );
+    assert_eq!(statuses(&t).await, [Status::DeadLettered]);
+    assert_eq!(
+        site.done(&delete).await,
+        "?show=events&done=delete%2D1&state=dead"
+    );
+    assert_eq!(statuses(&t).await, []);
+}
 
-    #[on_every_backend]
-    async fn another_site_cannot_send_anything(t: TestDb) {
-        let event = write(&t, "mail", "", "gone").await;
-        deliver(&t).await;
-        let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
-        let delete = format!("act=delete&state=dead&event={}", event.id);
-        for headers in [[ADA, ("sec-fetch-site", "cross-site")], [ADA, ("origin", "http://evil.example")]] {
-            let refused = site.post(&delete, &headers).await;
-            assert_eq!(refused.status(), StatusCode::FORBIDDEN);
-            assert!(refused.text().await.unwrap().contains("Cross-site request rejected"));
-        }
-        // A link only asks.
-        assert!(site.page(&format!("?{delete}")).await.contains("Delete 1 dead letter?"));
-        assert_eq!(statuses(&t).await, [Status::DeadLettered]);
-        assert_eq!(site.done(&delete).await, "?show=events&done=delete%2D1&state=dead");
-        assert_eq!(statuses(&t).await, []);
+#[on_every_backend]
+async fn all_that_match_are_retried_once_their_number_was_agreed_to(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+    for topic in ["mail.a", "mail.b", "other"] {
+        write(&t, topic, "", "gone").await;
     }
+    deliver(&t).await;
+    let list = site.page("?show=events&state=dead&topic=mail.*").await;
+    let ask = between(
+        &list,
+        "<div class=\"acts\"><a class=\"button\" href=\"",
+        "\"",
+    )
+    .replace("&amp;", "&");
+    let asked = site.page(&ask).await;
+    assert!(
+        asked.contains("Retry 2 dead letters?") && asked.contains("name=\"number\" value=\"2\""),
+        "{asked}"
+    );
+    write(&t, "mail.c", "", "gone").await;
+    deliver(&t).await;
+    let agreed = "act=retry&state=dead&topic=mail.*&number=";
+    let again = site
+        .post(&format!("{agreed}2"), &[ADA])
+        .await
+        .text()
+        .await
+        .unwrap();
+    assert!(
+        again.contains("The matching events have changed")
+            && again.contains("Retry 3 dead letters?"),
+        "{again}"
+    );
+    assert_eq!(statuses(&t).await, [Status::DeadLettered; 4]);
+    let link = site.done(&format!("{agreed}3")).await;
+    assert!(site.page(&link).await.contains("Queued 3 events for retry"));
+    let all = statuses(&t).await;
+    assert_eq!(
+        all,
+        [
+            Status::Pending,
+            Status::Pending,
+            Status::DeadLettered,
+            Status::Pending
+        ]
+    );
+    let told = site.page("?show=operations").await;
+    assert!(
+        told.contains("<td>ada</td>")
+            && told.contains("Retried 3 events")
+            && told.contains("Topic: mail.*"),
+        "{told}"
+    );
+}
 
-    #[on_every_backend]
-    async fn all_that_match_are_retried_once_their_number_was_agreed_to(t: TestDb) {
-        let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
-        for topic in ["mail.a", "mail.b", "other"] {
-            write(&t, topic, "", "gone").await;
-        }
-        deliver(&t).await;
-        let list = site.page("?show=events&state=dead&topic=mail.*").await;
-        let ask = between(&list, "<div class=\"acts\"><a class=\"button\" href=\"", "\"").replace("&amp;", "&");
-        let asked = site.page(&ask).await;
-        assert!(asked.contains("Retry 2 dead letters?") && asked.contains("name=\"number\" value=\"2\""), "{asked}");
-        write(&t, "mail.c", "", "gone").await;
-        deliver(&t).await;
-        let agreed = "act=retry&state=dead&topic=mail.*&number=";
-        let again = site.post(&format!("{agreed}2"), &[ADA]).await.text().await.unwrap();
-        assert!(again.contains("The matching events have changed") && again.contains("Retry 3 dead letters?"), "{again}");
-        assert_eq!(statuses(&t).await, [Status::DeadLettered; 4]);
-        let link = site.done(&format!("{agreed}3")).await;
-        assert!(site.page(&link).await.contains("Queued 3 events for retry"));
-        let all = statuses(&t).await;
-        assert_eq!(all, [Status::Pending, Status::Pending, Status::DeadLettered, Status::Pending]);
-        let told = site.page("?show=operations").await;
-        assert!(told.contains("<td>ada</td>") && told.contains("Retried 3 events") && told.contains("Topic: mail.*"), "{told}");
-    }
+#[on_every_backend]
+async fn only_those_are_deleted_that_were_agreed_to(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+    write(&t, "mail", "", "gone").await;
+    deliver(&t).await;
+    let mark = async || {
+        between(
+            &site.page("?act=delete&state=dead").await,
+            "name=\"mark\" value=\"",
+            "\"",
+        )
+        .to_owned()
+    };
+    let agreed = format!("act=delete&state=dead&number=1&mark={}", mark().await);
+    OutboxAdmin::new(t.db.clone())
+        .dead_letters()
+        .remove(&DeadLetterFilter::all())
+        .await
+        .unwrap();
+    write(&t, "mail", "", "gone").await;
+    deliver(&t).await;
+    let again = site.post(&agreed, &[ADA]).await.text().await.unwrap();
+    assert!(
+        again.contains("The matching events have changed"),
+        "{again}"
+    );
+    assert_eq!(statuses(&t).await, [Status::DeadLettered]);
+    site.done(&format!("act=delete&state=dead&mark={}", mark().await))
+        .await;
+    assert_eq!(statuses(&t).await, []);
+    let elsewhere = site
+        .post(
+            "act=retry&state=dead&number=9&outbox=billing_outbox",
+            &[ADA],
+        )
+        .await;
+    assert_eq!(elsewhere.status(), StatusCode::NOT_FOUND);
+}
 
-    #[on_every_backend]
-    async fn only_those_are_deleted_that_were_agreed_to(t: TestDb) {
-        let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
-        write(&t, "mail", "", "gone").await;
-        deliver(&t).await;
-        let mark = async || between(&site.page("?act=delete&state=dead").await, "name=\"mark\" value=\"", "\"").to_owned();
-        let agreed = format!("act=delete&state=dead&number=1&mark={}", mark().await);
-        OutboxAdmin::new(t.db.clone()).dead_letters().remove(&DeadLetterFilter::all()).await.unwrap();
-        write(&t, "mail", "", "gone").await;
-        deliver(&t).await;
-        let again = site.post(&agreed, &[ADA]).await.text().await.unwrap();
-        assert!(again.contains("The matching events have changed"), "{again}");
-        assert_eq!(statuses(&t).await, [Status::DeadLettered]);
-        site.done(&format!("act=delete&state=dead&mark={}", mark().await)).await;
-        assert_eq!(statuses(&t).await, []);
-        let elsewhere = site.post("act=retry&state=dead&number=9&outbox=billing_outbox", &[ADA]).await;
-        assert_eq!(elsewhere.status(), StatusCode::NOT_FOUND);
+#[on_every_backend]
+async fn who_deletes_an_event_is_told_what_waits_behind_it(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+    let letter = write(&t, "mail", "Customer:7", "gone").await;
+    for key in ["Customer:7", "Customer:7", "Customer:8"] {
+        write(&t, "mail", key, "fine").await;
     }
+    deliver(&t).await;
+    let ask = format!("?act=delete&state=dead&event={}", letter.id);
+    let page = site.page(&ask).await;
+    assert!(
+        page.contains("2 events are blocked by this dead letter") && page.contains("Retry instead"),
+        "{page}"
+    );
+    assert!(
+        page.contains("<b>mail</b>") && page.contains("no such address"),
+        "it says which: {page}"
+    );
+    t.execute("UPDATE hare_outbox SET releases_key = true")
+        .await;
+    assert!(
+        !site
+            .page(&ask)
+            .await
+            .contains("blocked by this dead letter")
+    );
+    site.done(&ask[1..]).await;
+    let told = format!(
+        "the event {} (topic mail, ordering key Customer:7)",
+        letter.id
+    );
+    assert!(site.page("?show=operations").await.contains(&told));
+}
 
-    #[on_every_backend]
-    async fn who_deletes_an_event_is_told_what_waits_behind_it(t: TestDb) {
-        let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
-        let letter = write(&t, "mail", "Customer:7", "gone").await;
-        for key in ["Customer:7", "Customer:7", "Customer:8"] {
-            write(&t, "mail", key, "fine").await;
-        }
-        deliver(&t).await;
-        let ask = format!("?act=delete&state=dead&event={}", letter.id);
-        let page = site.page(&ask).await;
-        assert!(page.contains("2 events are blocked by this dead letter") && page.contains("Retry instead"), "{page}");
-        assert!(page.contains("<b>mail</b>") && page.contains("no such address"), "it says which: {page}");
-        t.execute("UPDATE hare_outbox SET releases_key = true").await;
-        assert!(!site.page(&ask).await.contains("blocked by this dead letter"));
-        site.done(&ask[1..]).await;
-        let told = format!("the event {} (topic mail, ordering key Customer:7)", letter.id);
-        assert!(site.page("?show=operations").await.contains(&told));
-    }
+#[on_every_backend]
+async fn a_failed_event_is_tried_at_once(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+    let event = write(&t, "payment", "", "busy").await;
+    deliver(&t).await;
+    let page = site.page(&format!("?event={}", event.id)).await;
+    assert!(
+        page.contains("<q>the bank answered 503</q></p><p>1 attempt failed. The next retry is")
+            && page.contains("Retry now"),
+        "{page}"
+    );
+    deliver(&t).await;
+    assert_eq!(t.outbox().await[0].attempts, 1, "it waits");
+    site.done(&format!("act=retry&state=retrying&event={}", event.id))
+        .await;
+    deliver(&t).await;
+    assert_eq!(t.outbox().await[0].attempts, 2);
+    assert_eq!(
+        site.post(
+            &format!("act=delete&state=retrying&event={}", event.id),
+            &[ADA]
+        )
+        .await
+        .status(),
+        StatusCode::BAD_REQUEST
+    );
+}
 
-    #[on_every_backend]
-    async fn a_failed_event_is_tried_at_once(t: TestDb) {
-        let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
-        let event = write(&t, "payment", "", "busy").await;
-        deliver(&t).await;
-        let page = site.page(&format!("?event={}", event.id)).await;
-        assert!(page.contains("<q>the bank answered 503</q></p><p>1 attempt failed. The next retry is") && page.contains("Retry now"), "{page}");
-        deliver(&t).await;
-        assert_eq!(t.outbox().await[0].attempts, 1, "it waits");
-        site.done(&format!("act=retry&state=retrying&event={}", event.id)).await;
-        deliver(&t).await;
-        assert_eq!(t.outbox().await[0].attempts, 2);
-        assert_eq!(site.post(&format!("act=delete&state=retrying&event={}", event.id), &[ADA]).await.status(), StatusCode::BAD_REQUEST);
+#[on_every_backend]
+async fn a_topic_is_paused_for_a_reason_and_resumed(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+    let event = write(&t, "mail.sent", "", "fine").await;
+    let link = site
+        .done("act=pause&topic=mail.*&reason=the+provider+is+down&minutes=60")
+        .await;
+    for page in [
+        site.page(&link).await,
+        site.page(&format!("?event={}", event.id)).await,
+    ] {
+        assert!(
+            page.contains("mail.*</code> was paused")
+                && page.contains("by <b>ada</b>")
+                && page.contains("the provider is down"),
+            "{page}"
+        );
     }
-
-    #[on_every_backend]
-    async fn a_topic_is_paused_for_a_reason_and_resumed(t: TestDb) {
-        let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
-        let event = write(&t, "mail.sent", "", "fine").await;
-        let link = site.done("act=pause&topic=mail.*&reason=the+provider+is+down&minutes=60").await;
-        for page in [site.page(&link).await, site.page(&format!("?event={}", event.id)).await] {
-            assert!(page.contains("mail.*</code> was paused") && page.contains("by <b>ada</b>") && page.contains("the provider is down"), "{page}");
-        }
-        let pauses = OutboxAdmin::new(t.db.clone()).pauses().await.unwrap();
-        assert!(pauses[0].until.is_some());
-        let asked = site.page("?act=resume&topic=mail.*").await;
-        assert!(asked.contains("Resume mail.*?") && asked.contains("the provider is down"), "{asked}");
-        site.done("act=resume&topic=mail.*").await;
-        assert_eq!(site.get("?act=resume&topic=mail.*").await.status(), StatusCode::NOT_FOUND);
-        assert!(OutboxAdmin::new(t.db.clone()).pauses().await.unwrap().is_empty());
-        assert!(site.page("?show=operations").await.contains("Paused <code>mail.*</code>, ended"));
-        let refused = site.post("act=pause&topic=a*b", &[ADA]).await;
-        assert_eq!(refused.status(), StatusCode::BAD_REQUEST);
-    }
+    let pauses = OutboxAdmin::new(t.db.clone()).pauses().await.unwrap();
+    assert!(pauses[0].until.is_some());
+    let asked = site.page("?act=resume&topic=mail.*").await;
+    assert!(
+        asked.contains("Resume mail.*?") && asked.contains("the provider is down"),
+        "{asked}"
+    );
+    site.done("act=resume&topic=mail.*").await;
+    assert_eq!(
+        site.get("?act=resume&topic=mail.*").await.status(),
+        StatusCode::NOT_FOUND
+    );
+    assert!(
+        OutboxAdmin::new(t.db.clone())
+            .pauses()
+            .await
+            .unwrap()
+            .is_empty()
+    );
+    assert!(
+        site.page("?show=operations")
+            .await
+            .contains("Paused <code>mail.*</code>, ended")
+    );
+    let refused = site.post("act=pause&topic=a*b", &[ADA]).await;
+    assert_eq!(refused.status(), StatusCode::BAD_REQUEST);
+}

@@ -7,29 +7,55 @@ use hare_seaorm_tests::{TestDb, on_backends};
 
 use crate::site::{Site, named};
 
-    #[on_backends(sqlite)]
-    async fn nest_service_serves_the_path_with_and_without_a_trailing_slash(t: TestDb) {
-        let dashboard = Dashboard::new(t.db.clone()).operator(named);
-        let site = Site::serve(Router::new().nest_service("/ops/outbox", dashboard.into_router())).await;
-        for slash in ["", "/"] {
-            assert!(site.page(slash).await.contains("No undelivered events"));
-            assert!(site.page(&format!("{slash}?show=events")).await.contains("No matching events"));
-            site.page(&format!("{slash}?file=dashboard.css")).await;
-            let request = reqwest::Client::new().post(format!("http://{}/ops/outbox{slash}", site.address));
-            let response = request.header("x-user", "ada").body("act=resume&topic=mail").send().await.unwrap();
-            assert_eq!(response.url().path(), format!("/ops/outbox{slash}"));
-            assert!(response.text().await.unwrap().contains("The topic was not paused"));
-        }
-        assert_eq!(site.get("/other").await.status(), StatusCode::NOT_FOUND);
+#[on_backends(sqlite)]
+async fn nest_service_serves_the_path_with_and_without_a_trailing_slash(t: TestDb) {
+    let dashboard = Dashboard::new(t.db.clone()).operator(named);
+    let site =
+        Site::serve(Router::new().nest_service("/ops/outbox", dashboard.into_router())).await;
+    for slash in ["", "/"] {
+        assert!(site.page(slash).await.contains("No undelivered events"));
+        assert!(
+            site.page(&format!("{slash}?show=events"))
+                .await
+                .contains("No matching events")
+        );
+        site.page(&format!("{slash}?file=dashboard.css")).await;
+        let request =
+            reqwest::Client::new().post(format!("http://{}/ops/outbox{slash}", site.address));
+        let response = request
+            .header("x-user", "ada")
+            .body("act=resume&topic=mail")
+            .send()
+            .await
+            .unwrap();
+        assert_eq!(response.url().path(), format!("/ops/outbox{slash}"));
+        assert!(
+            response
+                .text()
+                .await
+                .unwrap()
+                .contains("The topic was not paused")
+        );
     }
+    assert_eq!(site.get("/other").await.status(), StatusCode::NOT_FOUND);
+}
 
-    #[on_backends(sqlite)]
-    async fn the_refusal_of_a_host_explains_how_to_allow_it(t: TestDb) {
-        let site = Site::of(Dashboard::new(t.db.clone()).allowed_hosts(["admin.example.com"])).await;
-        for response in [site.get("").await, site.post("act=pause&topic=mail", &[]).await] {
-            assert_eq!(response.status(), StatusCode::FORBIDDEN);
-            let text = response.text().await.unwrap();
-            assert!(text.contains("`Dashboard::allowed_hosts`") && text.contains("`hare-outbox serve`"), "{text}");
-            assert!(!text.contains("admin.example.com") && !text.contains("hare_outbox"), "{text}");
-        }
+#[on_backends(sqlite)]
+async fn the_refusal_of_a_host_explains_how_to_allow_it(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone()).allowed_hosts(["admin.example.com"])).await;
+    for response in [
+        site.get("").await,
+        site.post("act=pause&topic=mail", &[]).await,
+    ] {
+        assert_eq!(response.status(), StatusCode::FORBIDDEN);
+        let text = response.text().await.unwrap();
+        assert!(
+            text.contains("`Dashboard::allowed_hosts`") && text.contains("`hare-outbox serve`"),
+            "{text}"
+        );
+        assert!(
+            !text.contains("admin.example.com") && !text.contains("hare_outbox"),
+            "{text}"
+        );
     }
+}

@@ -31,243 +31,466 @@ async fn set_times(t: &TestDb, columns: &[outbox::Column], ago: TimeDelta) {
     update.exec(&t.db).await.unwrap();
 }
 
-    #[on_every_backend]
-    async fn the_first_page_says_what_needs_somebody(t: TestDb) {
-        let site = Site::of(Dashboard::new(t.db.clone())).await;
-        assert_says(&site.page("").await, &["No alerts", "No undelivered events"]);
-        for (topic, payload) in [("mail.a", "gone"), ("mail.b", "gone"), ("payment", "busy"), ("order", "fine")] {
-            write(&t, topic, "", payload).await;
-        }
+#[on_every_backend]
+async fn the_first_page_says_what_needs_somebody(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone())).await;
+    assert_says(
+        &site.page("").await,
+        &["No alerts", "No undelivered events"],
+    );
+    for (topic, payload) in [
+        ("mail.a", "gone"),
+        ("mail.b", "gone"),
+        ("payment", "busy"),
+        ("order", "fine"),
+    ] {
+        write(&t, topic, "", payload).await;
+    }
+    deliver(&t).await;
+    write(&t, "order", "", "new").await;
+    // Another page, because figures are kept for a moment.
+    let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
+    assert_says(
+        &page,
+        &[
+            "<b>2 dead letters</b> to retry or delete",
+            "<strong>2</strong>",
+            "the bank answered 503",
+            "no such address, see amqp://\u{2026}@mail/x",
+            "mail.a and 1 more",
+            "No charts yet",
+        ],
+    );
+    assert!(!page.contains("s3cret"), "{page}");
+    // Its links lead to what they count.
+    let link = between(&page, "data-label=\"Dead letters\"><a href=\"", "\"");
+    let listed = site.page(&link.replace("&amp;", "&")).await;
+    assert_eq!(listed.matches("<article>").count(), 2, "{listed}");
+}
+
+#[on_every_backend]
+async fn the_last_hour_is_drawn_as_far_as_events_are_kept(t: TestDb) {
+    write(&t, "order", "", "fine").await;
+    deliver(&t).await;
+    set_times(
+        &t,
+        &[outbox::Column::CreatedAt, outbox::Column::PublishedAt],
+        TimeDelta::hours(2),
+    )
+    .await;
+    for payload in ["fine", "busy", "busy", "busy", "busy"] {
+        write(&t, "order", "", payload).await;
+    }
+    deliver(&t).await;
+    let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
+    // Whatever minute it was.
+    let minutes = page
+        .split("<title>")
+        .skip(2)
+        .map(|told| between(told, ": ", "</title>"));
+    let sum = |what: &str| -> (usize, u64) {
+        let numbers = minutes.clone().filter(|told| told.contains(what));
+        let numbers: Vec<u64> = numbers
+            .map(|told| {
+                told.split(", ")
+                    .find(|part| part.ends_with(what))
+                    .unwrap()
+                    .split(' ')
+                    .next()
+                    .unwrap()
+                    .parse()
+                    .unwrap()
+            })
+            .collect();
+        (numbers.len(), numbers.iter().sum())
+    };
+    assert_eq!(
+        (sum("delivered"), sum("written"), sum("pending").0),
+        ((60, 1), (60, 5), 60),
+        "{page}"
+    );
+    assert!(
+        page.contains("aria-label=\"Pending in the last hour; now 4 pending\""),
+        "{page}"
+    );
+}
+
+#[on_every_backend]
+async fn an_event_that_is_late_has_a_link_to_why(t: TestDb) {
+    let event = write(&t, "order", "", "fine").await;
+    let site = Site::of(Dashboard::new(t.db.clone())).await;
+    assert_says(&site.page("").await, &["No alerts"]);
+    set_times(&t, &[outbox::Column::CreatedAt], TimeDelta::minutes(10)).await;
+    let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
+    assert_says(
+        &page,
+        &[
+            "<b>order</b> has a backlog: its oldest pending event was due",
+            "10 min ago",
+        ],
+    );
+    let link = between(&page, "</p><a class=\"button\" href=\"", "\"");
+    assert_eq!(link.replace("%2D", "-"), format!("?event={}", event.id));
+}
+
+#[on_every_backend]
+async fn an_event_that_fails_is_named_with_its_error(t: TestDb) {
+    write(&t, "order", "", "busy").await;
+    deliver(&t).await;
+    let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
+    assert_says(
+        &page,
+        &["<b>1 event is retrying</b> in order: <q>the bank answered 503</q>"],
+    );
+}
+
+#[on_every_backend]
+async fn a_deferred_event_is_shown_as_retrying(t: TestDb) {
+    let event = write(&t, "order", "", "fine").await;
+    let delivery = MemoryDelivery::new();
+    delivery.fail_next_with(DeliveryError::throttled(
+        "slow down",
+        Duration::from_secs(600),
+    ));
+    OutboxRelay::new(t.db.clone(), delivery)
+        .poll_once()
+        .await
+        .unwrap();
+    let dashboard = Dashboard::new(t.db.clone()).operator(|_| Some("ada".to_owned()));
+    let site = Site::of(dashboard).await;
+    let overview = site.page("").await;
+    assert_says(
+        &overview,
+        &["<b>1 event is retrying</b> in order: <q>deferred: slow down</q>"],
+    );
+    let list = site.page("?show=events&state=retrying").await;
+    assert_says(&list, &["<span class=\"chip warn\">retrying</span>"]);
+    let page = site.page(&format!("?event={}", event.id)).await;
+    assert_says(
+        &page,
+        &[
+            "cannot take this event yet",
+            "Retry now",
+            "<b>Deferred</b>",
+            "Next retry",
+        ],
+    );
+}
+
+#[on_every_backend]
+async fn events_of_several_topics_that_fail_alike_are_told_and_listed_together(t: TestDb) {
+    for (topic, payload) in [
+        ("order", "busy"),
+        ("payment", "busy"),
+        ("order", "gone"),
+        ("order", "fine"),
+    ] {
+        write(&t, topic, "", payload).await;
+    }
+    deliver(&t).await;
+    let site = Site::of(Dashboard::new(t.db.clone())).await;
+    let page = site.page("").await;
+    assert_says(
+        &page,
+        &["<b>2 events are retrying</b> in order and 1 more: <q>the bank answered 503</q>"],
+    );
+    let link = between(&page, "</q></p><a class=\"button\" href=\"", "\"");
+    let listed = site.page(&link.replace("&amp;", "&")).await;
+    assert_eq!(listed.matches("<article>").count(), 2, "{listed}");
+}
+
+#[on_every_backend]
+async fn each_attempt_that_failed_is_told(t: TestDb) {
+    let event = write(&t, "order", "", "busy").await;
+    for _ in 0..2 {
         deliver(&t).await;
-        write(&t, "order", "", "new").await;
-        // Another page, because figures are kept for a moment.
-        let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
-        assert_says(&page, &[
-            "<b>2 dead letters</b> to retry or delete", "<strong>2</strong>", "the bank answered 503", "no such address, see amqp://\u{2026}@mail/x",
-            "mail.a and 1 more", "No charts yet",
-        ]);
-        assert!(!page.contains("s3cret"), "{page}");
-        // Its links lead to what they count.
-        let link = between(&page, "data-label=\"Dead letters\"><a href=\"", "\"");
-        let listed = site.page(&link.replace("&amp;", "&")).await;
-        assert_eq!(listed.matches("<article>").count(), 2, "{listed}");
+        assert_eq!(
+            OutboxAdmin::new(t.db.clone())
+                .retry_waiting()
+                .await
+                .unwrap(),
+            1
+        );
     }
+    let page = Site::of(Dashboard::new(t.db.clone()))
+        .await
+        .page(&format!("?event={}", event.id))
+        .await;
+    assert_says(
+        &page,
+        &["<b>Attempt 1 failed</b>", "<b>Attempt 2 failed</b>"],
+    );
+    assert_eq!(
+        page.matches("<p class=\"error\">the bank answered 503</p>")
+            .count(),
+        1,
+        "said once: {page}"
+    );
+    t.execute("DROP TABLE hare_attempt").await;
+    let page = Site::of(Dashboard::new(t.db.clone()))
+        .await
+        .page(&format!("?event={}", event.id))
+        .await;
+    assert_says(&page, &["<b>Failed 2 times</b>"]);
+}
 
-    #[on_every_backend]
-    async fn the_last_hour_is_drawn_as_far_as_events_are_kept(t: TestDb) {
-        write(&t, "order", "", "fine").await;
-        deliver(&t).await;
-        set_times(&t, &[outbox::Column::CreatedAt, outbox::Column::PublishedAt], TimeDelta::hours(2)).await;
-        for payload in ["fine", "busy", "busy", "busy", "busy"] {
-            write(&t, "order", "", payload).await;
-        }
-        deliver(&t).await;
-        let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
-        // Whatever minute it was.
-        let minutes = page.split("<title>").skip(2).map(|told| between(told, ": ", "</title>"));
-        let sum = |what: &str| -> (usize, u64) {
-            let numbers = minutes.clone().filter(|told| told.contains(what));
-            let numbers: Vec<u64> = numbers.map(|told| told.split(", ").find(|part| part.ends_with(what)).unwrap().split(' ').next().unwrap().parse().unwrap()).collect();
-            (numbers.len(), numbers.iter().sum())
-        };
-        assert_eq!((sum("delivered"), sum("written"), sum("pending").0), ((60, 1), (60, 5), 60), "{page}");
-        assert!(page.contains("aria-label=\"Pending in the last hour; now 4 pending\""), "{page}");
+#[on_every_backend]
+async fn events_are_found_by_what_people_know_of_them(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone())).await;
+    let dead = write(&t, "mail.sent", "Customer:7", "gone").await;
+    let behind = write(&t, "mail.sent", "Customer:7", "fine").await;
+    write(&t, "payment", "Customer:70", "busy").await;
+    write(&t, "order", "", "fine").await;
+    deliver(&t).await;
+    for (link, events) in [
+        ("?show=events", 4),
+        ("?show=events&q=MAIL", 2),
+        ("?show=events&q=customer:7", 3),
+        ("?show=events&key=Customer:7", 2),
+        ("?show=events&q=503", 1),
+        ("?show=events&q=%25", 0),
+        ("?show=events&topic=mail.*", 2),
+        ("?show=events&topic=mail", 0),
+        ("?show=events&state=pending", 2),
+        ("?show=events&state=retrying", 1),
+        ("?show=events&state=dead", 1),
+        ("?show=events&state=delivered", 1),
+        ("?show=events&state=dead&q=503", 0),
+        ("?show=events&body=GONE", 1),
+        ("?show=events&body=fine&topic=order", 1),
+        ("?show=events&state=retrying&body=busy", 1),
+        ("?show=events&body=_", 0),
+    ] {
+        let page = site.page(link).await;
+        assert_eq!(page.matches("<article>").count(), events, "{link}: {page}");
     }
+    let nothing = site.page("?show=events&q=gone").await;
+    assert_says(
+        &nothing,
+        &["No matching events", "href=\"?show=events&amp;body=gone\""],
+    );
+    let by_id = site.get(&format!("?show=events&q={}", dead.id)).await;
+    assert_eq!(by_id.status(), StatusCode::SEE_OTHER);
+    let page = site
+        .page(by_id.headers()["location"].to_str().unwrap())
+        .await;
+    assert_says(
+        &page,
+        &[
+            "became a dead letter after 1 attempt",
+            "<b>Became a dead letter</b>",
+            "Blocks its ordering key",
+            "no such address",
+        ],
+    );
 
-    #[on_every_backend]
-    async fn an_event_that_is_late_has_a_link_to_why(t: TestDb) {
-        let event = write(&t, "order", "", "fine").await;
-        let site = Site::of(Dashboard::new(t.db.clone())).await;
-        assert_says(&site.page("").await, &["No alerts"]);
-        set_times(&t, &[outbox::Column::CreatedAt], TimeDelta::minutes(10)).await;
-        let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
-        assert_says(&page, &["<b>order</b> has a backlog: its oldest pending event was due", "10 min ago"]);
-        let link = between(&page, "</p><a class=\"button\" href=\"", "\"");
-        assert_eq!(link.replace("%2D", "-"), format!("?event={}", event.id));
+    let page = site.page(&format!("?event={}", behind.id)).await;
+    assert_says(
+        &page,
+        &[
+            "This event is blocked by",
+            "Blocking event: mail.sent</h3><p>Last error: <q>no such address",
+        ],
+    );
+    let in_front =
+        between(&page, "This event is blocked by <a href=\"?event=", "\"").replace("%2D", "-");
+    assert_eq!(in_front, dead.id.to_string());
+    assert_eq!(
+        site.get("?event=018f0000-0000-7000-8000-000000000001")
+            .await
+            .status(),
+        StatusCode::NOT_FOUND
+    );
+    assert_eq!(
+        site.get("?show=events&topic=a*b").await.status(),
+        StatusCode::BAD_REQUEST
+    );
+}
+
+#[on_every_backend]
+async fn a_change_says_what_was_different_who_and_why(t: Shop) {
+    let site = Site::of(Dashboard::new(t.db.clone())).await;
+    let new = widget::both::ActiveModel {
+        name: Set("Teapot".to_owned()),
+        ..Default::default()
+    };
+    let made = new.insert(&t.db).await.unwrap();
+    let headers = ContextHeaders::new()
+        .header("user", "barbara")
+        .unwrap()
+        .header("reason", "winter sale")
+        .unwrap();
+    let mut renamed: widget::both::ActiveModel = made.into();
+    renamed.name = Set("Samovar".to_owned());
+    with_context(headers, renamed.update(&t.db)).await.unwrap();
+    let listed = site.page("?show=events").await;
+    assert_says(
+        &listed,
+        &[
+            "name <del>Teapot</del> <ins>Samovar</ins>",
+            "title=\"user\">barbara",
+            "winter sale",
+            "name <b>Teapot</b>",
+        ],
+    );
+    let id = t.outbox().await[1].id;
+    let page = site.page(&format!("?event={id}")).await;
+    assert_says(
+        &page,
+        &[
+            "<th>Before</th>",
+            "<td class=\"before\">Teapot</td><td class=\"after\">Samovar</td>",
+            "<dt>user</dt><dd>barbara</dd>",
+            "name <b>Teapot</b>",
+        ],
+    );
+}
+
+#[on_every_backend]
+async fn a_change_whose_old_row_is_unknown_has_no_column_for_it(t: Shop) {
+    let new = widget::after::ActiveModel {
+        name: Set("Teapot".to_owned()),
+        ..Default::default()
+    };
+    let made = new.insert(&t.db).await.unwrap();
+    let mut renamed: widget::after::ActiveModel = made.into();
+    renamed.name = Set("Samovar".to_owned());
+    renamed.update(&t.db).await.unwrap();
+    let id = t.outbox().await[1].id;
+    let page = Site::of(Dashboard::new(t.db.clone()))
+        .await
+        .page(&format!("?event={id}"))
+        .await;
+    assert_says(
+        &page,
+        &[
+            "<th>After</th>",
+            "<th scope=\"row\">name</th><td class=\"after\">Samovar</td>",
+        ],
+    );
+    assert!(
+        !page.contains("<th>Before</th>") && !page.contains("<td class=\"before\">"),
+        "{page}"
+    );
+}
+
+#[on_every_backend]
+async fn texts_of_others_stay_text(t: TestDb) {
+    let hostile = "\"><script>alert(1)</script><img src=x onerror='alert(2)'>{}";
+    let event = write(&t, hostile, hostile, &format!("gone {hostile}")).await;
+    deliver(&t).await;
+    t.execute("UPDATE hare_outbox SET last_error = topic").await;
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(crate::site::named)).await;
+    let asked: String = hostile.bytes().map(|byte| format!("%{byte:02x}")).collect();
+    for link in [
+        String::new(),
+        "?show=events".to_owned(),
+        format!("?event={}", event.id),
+        format!("?show=events&q={asked}&key={asked}&state=dead"),
+        format!("?act=retry&state=dead&q={asked}"),
+        format!("?act=pause&topic={asked}"),
+        "?show=topics".to_owned(),
+        format!("?show=events&exact_topic={asked}"),
+        format!("?act=pause&exact_topic={asked}%3F"),
+    ] {
+        let page = site.page(&link).await;
+        assert!(
+            page.contains("&lt;script&gt;alert(1)"),
+            "{link} does not show it: {page}"
+        );
+        assert!(
+            !page.contains("<script>") && !page.contains("<img src=x"),
+            "{link}: {page}"
+        );
     }
+}
 
-    #[on_every_backend]
-    async fn an_event_that_fails_is_named_with_its_error(t: TestDb) {
-        write(&t, "order", "", "busy").await;
-        deliver(&t).await;
-        let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
-        assert_says(&page, &["<b>1 event is retrying</b> in order: <q>the bank answered 503</q>"]);
+#[on_every_backend]
+async fn a_page_says_whose_it_is_and_nobody_keeps_it(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone())).await;
+    let page = site.get("").await;
+    let header = |name: &str| page.headers()[name].to_str().unwrap().to_owned();
+    assert!(
+        header("content-security-policy")
+            .starts_with("default-src 'none'; style-src 'self'; script-src 'self'")
+    );
+    assert_eq!(
+        (
+            header("x-content-type-options").as_str(),
+            header("cache-control").as_str()
+        ),
+        ("nosniff", "no-store")
+    );
+    let page = page.text().await.unwrap();
+    for file in ["hare.svg", "dashboard.css", "dashboard.js"] {
+        assert!(page.contains(&format!("\"?file={file}")), "{page}");
+        assert_eq!(
+            site.get(&format!("?file={file}")).await.status(),
+            StatusCode::OK
+        );
     }
+    assert!(
+        !page.contains("://") && !page.contains("style=") && !page.contains("<script>"),
+        "{page}"
+    );
+    assert_eq!(
+        site.get("?file=../mod.rs").await.status(),
+        StatusCode::NOT_FOUND
+    );
+}
 
-    #[on_every_backend]
-    async fn a_deferred_event_is_shown_as_retrying(t: TestDb) {
-        let event = write(&t, "order", "", "fine").await;
-        let delivery = MemoryDelivery::new();
-        delivery.fail_next_with(DeliveryError::throttled("slow down", Duration::from_secs(600)));
-        OutboxRelay::new(t.db.clone(), delivery).poll_once().await.unwrap();
-        let dashboard = Dashboard::new(t.db.clone()).operator(|_| Some("ada".to_owned()));
-        let site = Site::of(dashboard).await;
-        let overview = site.page("").await;
-        assert_says(&overview, &["<b>1 event is retrying</b> in order: <q>deferred: slow down</q>"]);
-        let list = site.page("?show=events&state=retrying").await;
-        assert_says(&list, &["<span class=\"chip warn\">retrying</span>"]);
-        let page = site.page(&format!("?event={}", event.id)).await;
-        assert_says(&page, &["cannot take this event yet", "Retry now", "<b>Deferred</b>", "Next retry"]);
-    }
+#[on_every_backend]
+async fn several_outboxes_have_a_page_each(t: Shop) {
+    t.create_outboxes().await;
+    t.insert_event("audit_outbox", &[("topic", "'of.the.other'".to_owned())])
+        .await
+        .unwrap();
+    write(&t, "of.the.first", "", "a").await;
+    let site =
+        Site::of(Dashboard::new(t.db.clone()).tables(["hare_outbox", "audit_outbox", "none"]))
+            .await;
+    let first = site.page("?show=events").await;
+    assert!(
+        first.contains("of.the.first") && !first.contains("of.the.other"),
+        "{first}"
+    );
+    let other = site.page("?show=events&outbox=audit_outbox").await;
+    assert!(
+        other.contains("of.the.other") && !other.contains("of.the.first"),
+        "{other}"
+    );
+    assert_says(&other, &["?outbox=audit%5Foutbox&amp;event="]);
+    let missing = site.get("?outbox=none").await;
+    assert_eq!(missing.status(), StatusCode::INTERNAL_SERVER_ERROR);
+    assert_says(
+        &missing.text().await.unwrap(),
+        &["Cannot read the outbox", "`none`"],
+    );
+}
 
-    #[on_every_backend]
-    async fn events_of_several_topics_that_fail_alike_are_told_and_listed_together(t: TestDb) {
-        for (topic, payload) in [("order", "busy"), ("payment", "busy"), ("order", "gone"), ("order", "fine")] {
-            write(&t, topic, "", payload).await;
-        }
-        deliver(&t).await;
-        let site = Site::of(Dashboard::new(t.db.clone())).await;
-        let page = site.page("").await;
-        assert_says(&page, &["<b>2 events are retrying</b> in order and 1 more: <q>the bank answered 503</q>"]);
-        let link = between(&page, "</q></p><a class=\"button\" href=\"", "\"");
-        let listed = site.page(&link.replace("&amp;", "&")).await;
-        assert_eq!(listed.matches("<article>").count(), 2, "{listed}");
-    }
+#[on_backends(mariadb, mysql)]
+async fn a_search_is_exact_in_a_database_of_another_charset(t: TestDb) {
+    t.execute("ALTER TABLE hare_outbox MODIFY last_error text CHARACTER SET latin1")
+        .await;
+    write(&t, "mail", "🚫", "a").await;
+    write(&t, "mail", "✅🎉", "b").await;
+    let site = Site::of(Dashboard::new(t.db.clone())).await;
+    assert_eq!(
+        site.page("?show=events&q=%F0%9F%9A%AB")
+            .await
+            .matches("<article>")
+            .count(),
+        1
+    );
+}
 
-    #[on_every_backend]
-    async fn each_attempt_that_failed_is_told(t: TestDb) {
-        let event = write(&t, "order", "", "busy").await;
-        for _ in 0..2 {
-            deliver(&t).await;
-            assert_eq!(OutboxAdmin::new(t.db.clone()).retry_waiting().await.unwrap(), 1);
-        }
-        let page = Site::of(Dashboard::new(t.db.clone())).await.page(&format!("?event={}", event.id)).await;
-        assert_says(&page, &["<b>Attempt 1 failed</b>", "<b>Attempt 2 failed</b>"]);
-        assert_eq!(page.matches("<p class=\"error\">the bank answered 503</p>").count(), 1, "said once: {page}");
-        t.execute("DROP TABLE hare_attempt").await;
-        let page = Site::of(Dashboard::new(t.db.clone())).await.page(&format!("?event={}", event.id)).await;
-        assert_says(&page, &["<b>Failed 2 times</b>"]);
-    }
-
-    #[on_every_backend]
-    async fn events_are_found_by_what_people_know_of_them(t: TestDb) {
-        let site = Site::of(Dashboard::new(t.db.clone())).await;
-        let dead = write(&t, "mail.sent", "Customer:7", "gone").await;
-        let behind = write(&t, "mail.sent", "Customer:7", "fine").await;
-        write(&t, "payment", "Customer:70", "busy").await;
-        write(&t, "order", "", "fine").await;
-        deliver(&t).await;
-        for (link, events) in [
-            ("?show=events", 4), ("?show=events&q=MAIL", 2), ("?show=events&q=customer:7", 3), ("?show=events&key=Customer:7", 2),
-            ("?show=events&q=503", 1), ("?show=events&q=%25", 0), ("?show=events&topic=mail.*", 2), ("?show=events&topic=mail", 0),
-            ("?show=events&state=pending", 2), ("?show=events&state=retrying", 1), ("?show=events&state=dead", 1),
-            ("?show=events&state=delivered", 1), ("?show=events&state=dead&q=503", 0),
-            ("?show=events&body=GONE", 1), ("?show=events&body=fine&topic=order", 1), ("?show=events&state=retrying&body=busy", 1), ("?show=events&body=_", 0),
-        ] {
-            let page = site.page(link).await;
-            assert_eq!(page.matches("<article>").count(), events, "{link}: {page}");
-        }
-        let nothing = site.page("?show=events&q=gone").await;
-        assert_says(&nothing, &["No matching events", "href=\"?show=events&amp;body=gone\""]);
-        let by_id = site.get(&format!("?show=events&q={}", dead.id)).await;
-        assert_eq!(by_id.status(), StatusCode::SEE_OTHER);
-        let page = site.page(by_id.headers()["location"].to_str().unwrap()).await;
-        assert_says(&page, &["became a dead letter after 1 attempt", "<b>Became a dead letter</b>", "Blocks its ordering key", "no such address"]);
-
-        let page = site.page(&format!("?event={}", behind.id)).await;
-        assert_says(&page, &["This event is blocked by", "Blocking event: mail.sent</h3><p>Last error: <q>no such address"]);
-        let in_front = between(&page, "This event is blocked by <a href=\"?event=", "\"").replace("%2D", "-");
-        assert_eq!(in_front, dead.id.to_string());
-        assert_eq!(site.get("?event=018f0000-0000-7000-8000-000000000001").await.status(), StatusCode::NOT_FOUND);
-        assert_eq!(site.get("?show=events&topic=a*b").await.status(), StatusCode::BAD_REQUEST);
-    }
-
-    #[on_every_backend]
-    async fn a_change_says_what_was_different_who_and_why(t: Shop) {
-        let site = Site::of(Dashboard::new(t.db.clone())).await;
-        let new = widget::both::ActiveModel { name: Set("Teapot".to_owned()), ..Default::default() };
-        let made = new.insert(&t.db).await.unwrap();
-        let headers = ContextHeaders::new().header("user", "barbara").unwrap().header("reason", "winter sale").unwrap();
-        let mut renamed: widget::both::ActiveModel = made.into();
-        renamed.name = Set("Samovar".to_owned());
-        with_context(headers, renamed.update(&t.db)).await.unwrap();
-        let listed = site.page("?show=events").await;
-        assert_says(&listed, &["name <del>Teapot</del> <ins>Samovar</ins>", "title=\"user\">barbara", "winter sale", "name <b>Teapot</b>"]);
-        let id = t.outbox().await[1].id;
-        let page = site.page(&format!("?event={id}")).await;
-        assert_says(&page, &["<th>Before</th>", "<td class=\"before\">Teapot</td><td class=\"after\">Samovar</td>", "<dt>user</dt><dd>barbara</dd>", "name <b>Teapot</b>"]);
-    }
-
-    #[on_every_backend]
-    async fn a_change_whose_old_row_is_unknown_has_no_column_for_it(t: Shop) {
-        let new = widget::after::ActiveModel { name: Set("Teapot".to_owned()), ..Default::default() };
-        let made = new.insert(&t.db).await.unwrap();
-        let mut renamed: widget::after::ActiveModel = made.into();
-        renamed.name = Set("Samovar".to_owned());
-        renamed.update(&t.db).await.unwrap();
-        let id = t.outbox().await[1].id;
-        let page = Site::of(Dashboard::new(t.db.clone())).await.page(&format!("?event={id}")).await;
-        assert_says(&page, &["<th>After</th>", "<th scope=\"row\">name</th><td class=\"after\">Samovar</td>"]);
-        assert!(!page.contains("<th>Before</th>") && !page.contains("<td class=\"before\">"), "{page}");
-    }
-
-    #[on_every_backend]
-    async fn texts_of_others_stay_text(t: TestDb) {
-        let hostile = "\"><script>alert(1)</script><img src=x onerror='alert(2)'>{}";
-        let event = write(&t, hostile, hostile, &format!("gone {hostile}")).await;
-        deliver(&t).await;
-        t.execute("UPDATE hare_outbox SET last_error = topic").await;
-        let site = Site::of(Dashboard::new(t.db.clone()).operator(crate::site::named)).await;
-        let asked: String = hostile.bytes().map(|byte| format!("%{byte:02x}")).collect();
-        for link in [
-            String::new(), "?show=events".to_owned(), format!("?event={}", event.id), format!("?show=events&q={asked}&key={asked}&state=dead"),
-            format!("?act=retry&state=dead&q={asked}"), format!("?act=pause&topic={asked}"), "?show=topics".to_owned(),
-            format!("?show=events&exact_topic={asked}"), format!("?act=pause&exact_topic={asked}%3F"),
-        ] {
-            let page = site.page(&link).await;
-            assert!(page.contains("&lt;script&gt;alert(1)"), "{link} does not show it: {page}");
-            assert!(!page.contains("<script>") && !page.contains("<img src=x"), "{link}: {page}");
-        }
-    }
-
-    #[on_every_backend]
-    async fn a_page_says_whose_it_is_and_nobody_keeps_it(t: TestDb) {
-        let site = Site::of(Dashboard::new(t.db.clone())).await;
-        let page = site.get("").await;
-        let header = |name: &str| page.headers()[name].to_str().unwrap().to_owned();
-        assert!(header("content-security-policy").starts_with("default-src 'none'; style-src 'self'; script-src 'self'"));
-        assert_eq!((header("x-content-type-options").as_str(), header("cache-control").as_str()), ("nosniff", "no-store"));
-        let page = page.text().await.unwrap();
-        for file in ["hare.svg", "dashboard.css", "dashboard.js"] {
-            assert!(page.contains(&format!("\"?file={file}")), "{page}");
-            assert_eq!(site.get(&format!("?file={file}")).await.status(), StatusCode::OK);
-        }
-        assert!(!page.contains("://") && !page.contains("style=") && !page.contains("<script>"), "{page}");
-        assert_eq!(site.get("?file=../mod.rs").await.status(), StatusCode::NOT_FOUND);
-    }
-
-    #[on_every_backend]
-    async fn several_outboxes_have_a_page_each(t: Shop) {
-        t.create_outboxes().await;
-        t.insert_event("audit_outbox", &[("topic", "'of.the.other'".to_owned())]).await.unwrap();
-        write(&t, "of.the.first", "", "a").await;
-        let site = Site::of(Dashboard::new(t.db.clone()).tables(["hare_outbox", "audit_outbox", "none"])).await;
-        let first = site.page("?show=events").await;
-        assert!(first.contains("of.the.first") && !first.contains("of.the.other"), "{first}");
-        let other = site.page("?show=events&outbox=audit_outbox").await;
-        assert!(other.contains("of.the.other") && !other.contains("of.the.first"), "{other}");
-        assert_says(&other, &["?outbox=audit%5Foutbox&amp;event="]);
-        let missing = site.get("?outbox=none").await;
-        assert_eq!(missing.status(), StatusCode::INTERNAL_SERVER_ERROR);
-        assert_says(&missing.text().await.unwrap(), &["Cannot read the outbox", "`none`"]);
-    }
-
-    #[on_backends(mariadb, mysql)]
-    async fn a_search_is_exact_in_a_database_of_another_charset(t: TestDb) {
-        t.execute("ALTER TABLE hare_outbox MODIFY last_error text CHARACTER SET latin1").await;
-        write(&t, "mail", "🚫", "a").await;
-        write(&t, "mail", "✅🎉", "b").await;
-        let site = Site::of(Dashboard::new(t.db.clone())).await;
-        assert_eq!(site.page("?show=events&q=%F0%9F%9A%AB").await.matches("<article>").count(), 1);
-    }
-
-    #[on_every_backend]
-    async fn a_search_goes_on_through_a_large_table(t: TestDb) {
-        const EVENTS: usize = 120_000;
-        let wanted = write(&t, "the.oldest", "Needle:1", "fine").await;
-        deliver(&t).await;
-        let numbers = "WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 400)";
-        let rows = match t.backend {
+#[on_every_backend]
+async fn a_search_goes_on_through_a_large_table(t: TestDb) {
+    const EVENTS: usize = 120_000;
+    let wanted = write(&t, "the.oldest", "Needle:1", "fine").await;
+    deliver(&t).await;
+    let numbers = "WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 400)";
+    let rows = match t.backend {
             Backend::Postgres => format!("{numbers} INSERT INTO hare_outbox (id, topic, payload, headers, published_at)
                 SELECT gen_random_uuid(), 't', '{{}}', '{{}}', now() FROM numbers AS a, numbers AS b WHERE a.n <= 300"),
             Backend::MariaDb | Backend::MySql => format!("INSERT INTO hare_outbox (id, topic, payload, headers, published_at) {numbers}
@@ -275,31 +498,56 @@ async fn set_times(t: &TestDb, columns: &[outbox::Column], ago: TimeDelta) {
             Backend::Sqlite => format!("{numbers} INSERT INTO hare_outbox (id, topic, payload, headers, published_at)
                 SELECT randomblob(16), 't', '{{}}', '{{}}', strftime('%Y-%m-%d %H:%M:%f000+00:00', 'now') FROM numbers AS a, numbers AS b WHERE a.n <= 300"),
         };
-        t.execute(&rows).await;
-        assert_eq!(t.count("hare_outbox").await as usize, EVENTS + 1);
-        let site = Site::of(Dashboard::new(t.db.clone())).await;
-        let mut page = site.page("?show=events&q=needle").await;
-        while page.contains("rel=\"next\"") {
-            assert!(page.contains("Older events have not been searched yet"), "{page}");
-            let link = between(&page, "<a class=\"button\" href=\"", "\" rel=\"next\"").replace("&amp;", "&");
-            page = site.page(&link).await;
-        }
-        assert!(page.contains(&wanted.id.to_string().replace('-', "%2D")), "{page}");
-        // More than is counted, and said so.
-        t.execute("UPDATE hare_outbox SET published_at = NULL WHERE sequence > 1").await;
-        assert_says(&site.page("").await, &["<strong>120,000</strong>", "counts cover only 20,000 of the pending events"]);
-        assert_eq!(site.page("?show=events&state=pending").await.matches("<article>").count(), 50);
+    t.execute(&rows).await;
+    assert_eq!(t.count("hare_outbox").await as usize, EVENTS + 1);
+    let site = Site::of(Dashboard::new(t.db.clone())).await;
+    let mut page = site.page("?show=events&q=needle").await;
+    while page.contains("rel=\"next\"") {
+        assert!(
+            page.contains("Older events have not been searched yet"),
+            "{page}"
+        );
+        let link =
+            between(&page, "<a class=\"button\" href=\"", "\" rel=\"next\"").replace("&amp;", "&");
+        page = site.page(&link).await;
     }
+    assert!(
+        page.contains(&wanted.id.to_string().replace('-', "%2D")),
+        "{page}"
+    );
+    // More than is counted, and said so.
+    t.execute("UPDATE hare_outbox SET published_at = NULL WHERE sequence > 1")
+        .await;
+    assert_says(
+        &site.page("").await,
+        &[
+            "<strong>120,000</strong>",
+            "counts cover only 20,000 of the pending events",
+        ],
+    );
+    assert_eq!(
+        site.page("?show=events&state=pending")
+            .await
+            .matches("<article>")
+            .count(),
+        50
+    );
+}
 
-    #[on_every_backend]
-    async fn cached_figures_do_not_link_to_another_event_with_the_same_sequence(t: TestDb) {
-        let late = write(&t, "mail", "", "a").await;
-        t.execute("UPDATE hare_outbox SET created_at = '2020-01-01 00:00:00'").await;
-        let site = Site::of(Dashboard::new(t.db.clone())).await;
-        let link = |event: &outbox::Model| event.id.to_string().replace('-', "%2D");
-        assert!(site.page("").await.contains(&link(&late)));
-        t.execute("DELETE FROM hare_outbox").await;
-        let new = write(&t, "other", "", "b").await;
-        t.execute(&format!("UPDATE hare_outbox SET sequence = {}", late.sequence)).await;
-        assert!(!site.page("").await.contains(&link(&new)));
-    }
+#[on_every_backend]
+async fn cached_figures_do_not_link_to_another_event_with_the_same_sequence(t: TestDb) {
+    let late = write(&t, "mail", "", "a").await;
+    t.execute("UPDATE hare_outbox SET created_at = '2020-01-01 00:00:00'")
+        .await;
+    let site = Site::of(Dashboard::new(t.db.clone())).await;
+    let link = |event: &outbox::Model| event.id.to_string().replace('-', "%2D");
+    assert!(site.page("").await.contains(&link(&late)));
+    t.execute("DELETE FROM hare_outbox").await;
+    let new = write(&t, "other", "", "b").await;
+    t.execute(&format!(
+        "UPDATE hare_outbox SET sequence = {}",
+        late.sequence
+    ))
+    .await;
+    assert!(!site.page("").await.contains(&link(&new)));
+}

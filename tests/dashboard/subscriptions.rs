@@ -58,243 +58,539 @@ fn names(page: &str) -> Vec<&str> {
     cells.map(|cell| between(cell, "\">", "</a>")).collect()
 }
 
-    #[on_every_backend]
-    async fn an_outbox_without_subscriptions_does_not_mention_them(t: TestDb) {
-        let event = write(&t, "order", "", "fine").await;
-        deliver(&t).await;
-        for has_tables in [false, true] {
-            if has_tables {
-                create_subscription_tables(&t).await;
-            }
-            let site = site(&t).await;
-            for link in ["", "?show=events", "?show=topics", "?show=operations", "?act=pause", &format!("?event={}", event.id)] {
-                let page = site.page(link).await;
-                assert!(!page.contains("ubscription") && !page.contains("ispatched"), "{link}: {page}");
-            }
-            assert_says(&site.page("?show=subscriptions").await, &["This outbox has no subscriptions"]);
-            assert_eq!(site.get("?subscription=mail").await.status(), StatusCode::NOT_FOUND);
+#[on_every_backend]
+async fn an_outbox_without_subscriptions_does_not_mention_them(t: TestDb) {
+    let event = write(&t, "order", "", "fine").await;
+    deliver(&t).await;
+    for has_tables in [false, true] {
+        if has_tables {
+            create_subscription_tables(&t).await;
         }
-    }
-
-    #[on_every_backend]
-    async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
-        create_subscription_tables(&t).await;
-        deliver_to_subscriptions(&t).await;
-        let page = site(&t).await.page("").await;
-        assert_says(&page, &["No alerts", "?show=subscriptions\">Subscriptions</a>", "Dispatched per minute"]);
-        assert_eq!(names(&page), ["mail", "partner", "search"]);
-
-        let admin = OutboxAdmin::new(t.db.clone());
-        admin.create_subscription("forgotten").topics(["none"]).await.unwrap();
-        write(&t, "order.paid", "", "gone").await;
-        write(&t, "user", "", "busy").await;
-        deliver_to_subscriptions(&t).await;
-        admin.create_subscription("archive").start_at(Start::Retained).await.unwrap();
-        admin.subscription("search").await.unwrap().pause("user").await.unwrap();
-        t.execute(&format!("UPDATE hare_subscription SET created_at = {LONG_AGO} WHERE name = 'forgotten'")).await;
-        t.execute(&format!("UPDATE hare_delivery SET created_at = {LONG_AGO}")).await;
-
         let site = site(&t).await;
-        let page = site.page("").await;
-        assert!(!page.contains("No alerts") && !page.contains("bypassed"), "{page}");
-        assert_says(&page, &[
-            "No undispatched events", "<b>1 subscription has no relay</b>", "<b>2 subscriptions have dead letters</b>",
-            "<b>1 subscription is lagging</b>: <a href=\"?subscription=mail\">mail</a>", "<b>1 subscription has paused topics</b>",
-            "<b>1 subscription is starting</b>", "<span>Pending</span><strong>1</strong>", "<span>Dead letters</span><strong>2</strong>",
-        ]);
-        for (filter, expected) in [
-            ("", &["forgotten", "mail", "partner", "search", "archive"][..]), ("state=unserved", &["forgotten"]),
-            ("state=dead", &["mail", "partner"]), ("state=lagging", &["mail"]), ("state=paused", &["search"]),
-            ("state=starting", &["archive"]), ("q=ARCH", &["search", "archive"]), ("state=dead&q=arch", &[]),
+        for link in [
+            "",
+            "?show=events",
+            "?show=topics",
+            "?show=operations",
+            "?act=pause",
+            &format!("?event={}", event.id),
         ] {
-            assert_eq!(names(&site.page(&format!("?show=subscriptions&{filter}")).await), expected, "{filter}");
+            let page = site.page(link).await;
+            assert!(
+                !page.contains("ubscription") && !page.contains("ispatched"),
+                "{link}: {page}"
+            );
         }
-        assert_says(&site.page("?subscription=forgotten").await, &["No relay serves this subscription", "<dd>never</dd>"]);
-        assert_says(&site.page("?subscription=archive").await, &["This subscription is starting"]);
+        assert_says(
+            &site.page("?show=subscriptions").await,
+            &["This outbox has no subscriptions"],
+        );
+        assert_eq!(
+            site.get("?subscription=mail").await.status(),
+            StatusCode::NOT_FOUND
+        );
     }
+}
 
-    #[on_every_backend]
-    async fn events_that_reach_no_subscription_are_reported(t: TestDb) {
-        create_subscription_tables(&t).await;
-        deliver_to_subscriptions(&t).await;
-        let event = write(&t, "user", "", "fine").await;
-        t.execute("UPDATE hare_subscription SET created_at = '2019-01-01 00:00:00'").await;
-        t.execute(&format!("UPDATE hare_outbox SET created_at = {LONG_AGO}")).await;
-        let link = format!("?event={}", event.id);
-        let waiting = site(&t).await;
-        assert_says(&waiting.page("").await, &["<b>user</b> has a backlog"]);
-        assert_says(&waiting.page("?subscription=mail").await, &["<b>1 event is waiting to be dispatched</b>"]);
-        assert_says(&waiting.page(&link).await, &["waiting to be dispatched to its subscriptions"]);
+#[on_every_backend]
+async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
+    create_subscription_tables(&t).await;
+    deliver_to_subscriptions(&t).await;
+    let page = site(&t).await.page("").await;
+    assert_says(
+        &page,
+        &[
+            "No alerts",
+            "?show=subscriptions\">Subscriptions</a>",
+            "Dispatched per minute",
+        ],
+    );
+    assert_eq!(names(&page), ["mail", "partner", "search"]);
 
-        // A relay that predates subscriptions publishes an event without this marker.
-        deliver_to_subscriptions(&t).await;
-        t.execute("UPDATE hare_outbox SET leased_by = NULL").await;
-        let bypassed = site(&t).await;
-        assert_says(&bypassed.page("").await, &["<b>1 event bypassed the subscriptions</b>"]);
-        assert_says(&bypassed.page(&link).await, &["<b>Delivered</b>"]);
+    let admin = OutboxAdmin::new(t.db.clone());
+    admin
+        .create_subscription("forgotten")
+        .topics(["none"])
+        .await
+        .unwrap();
+    write(&t, "order.paid", "", "gone").await;
+    write(&t, "user", "", "busy").await;
+    deliver_to_subscriptions(&t).await;
+    admin
+        .create_subscription("archive")
+        .start_at(Start::Retained)
+        .await
+        .unwrap();
+    admin
+        .subscription("search")
+        .await
+        .unwrap()
+        .pause("user")
+        .await
+        .unwrap();
+    t.execute(&format!(
+        "UPDATE hare_subscription SET created_at = {LONG_AGO} WHERE name = 'forgotten'"
+    ))
+    .await;
+    t.execute(&format!("UPDATE hare_delivery SET created_at = {LONG_AGO}"))
+        .await;
+
+    let site = site(&t).await;
+    let page = site.page("").await;
+    assert!(
+        !page.contains("No alerts") && !page.contains("bypassed"),
+        "{page}"
+    );
+    assert_says(
+        &page,
+        &[
+            "No undispatched events",
+            "<b>1 subscription has no relay</b>",
+            "<b>2 subscriptions have dead letters</b>",
+            "<b>1 subscription is lagging</b>: <a href=\"?subscription=mail\">mail</a>",
+            "<b>1 subscription has paused topics</b>",
+            "<b>1 subscription is starting</b>",
+            "<span>Pending</span><strong>1</strong>",
+            "<span>Dead letters</span><strong>2</strong>",
+        ],
+    );
+    for (filter, expected) in [
+        (
+            "",
+            &["forgotten", "mail", "partner", "search", "archive"][..],
+        ),
+        ("state=unserved", &["forgotten"]),
+        ("state=dead", &["mail", "partner"]),
+        ("state=lagging", &["mail"]),
+        ("state=paused", &["search"]),
+        ("state=starting", &["archive"]),
+        ("q=ARCH", &["search", "archive"]),
+        ("state=dead&q=arch", &[]),
+    ] {
+        assert_eq!(
+            names(&site.page(&format!("?show=subscriptions&{filter}")).await),
+            expected,
+            "{filter}"
+        );
     }
+    assert_says(
+        &site.page("?subscription=forgotten").await,
+        &["No relay serves this subscription", "<dd>never</dd>"],
+    );
+    assert_says(
+        &site.page("?subscription=archive").await,
+        &["This subscription is starting"],
+    );
+}
 
-    #[on_every_backend]
-    async fn each_subscription_has_its_own_pages(t: TestDb) {
-        fill(&t).await;
-        let site = site(&t).await;
-        assert_says(&site.page("?subscription=mail").await, &[
-            "Subscription <b>mail</b>", "<b>1 dead letter</b>", "<b>1 event is retrying</b> in user", "<span>Pending</span><strong>2</strong>",
+#[on_every_backend]
+async fn events_that_reach_no_subscription_are_reported(t: TestDb) {
+    create_subscription_tables(&t).await;
+    deliver_to_subscriptions(&t).await;
+    let event = write(&t, "user", "", "fine").await;
+    t.execute("UPDATE hare_subscription SET created_at = '2019-01-01 00:00:00'")
+        .await;
+    t.execute(&format!("UPDATE hare_outbox SET created_at = {LONG_AGO}"))
+        .await;
+    let link = format!("?event={}", event.id);
+    let waiting = site(&t).await;
+    assert_says(&waiting.page("").await, &["<b>user</b> has a backlog"]);
+    assert_says(
+        &waiting.page("?subscription=mail").await,
+        &["<b>1 event is waiting to be dispatched</b>"],
+    );
+    assert_says(
+        &waiting.page(&link).await,
+        &["waiting to be dispatched to its subscriptions"],
+    );
+
+    // A relay that predates subscriptions publishes an event without this marker.
+    deliver_to_subscriptions(&t).await;
+    t.execute("UPDATE hare_outbox SET leased_by = NULL").await;
+    let bypassed = site(&t).await;
+    assert_says(
+        &bypassed.page("").await,
+        &["<b>1 event bypassed the subscriptions</b>"],
+    );
+    assert_says(&bypassed.page(&link).await, &["<b>Delivered</b>"]);
+}
+
+#[on_every_backend]
+async fn each_subscription_has_its_own_pages(t: TestDb) {
+    fill(&t).await;
+    let site = site(&t).await;
+    assert_says(
+        &site.page("?subscription=mail").await,
+        &[
+            "Subscription <b>mail</b>",
+            "<b>1 dead letter</b>",
+            "<b>1 event is retrying</b> in user",
+            "<span>Pending</span><strong>2</strong>",
             "href=\"?subscription=mail&amp;show=events&amp;state=dead\"",
-        ]);
-        assert_says(&site.page("?subscription=search").await, &["No alerts", "No undelivered events"]);
-        assert_says(&site.page("?subscription=partner").await, &["<span>Pending</span><strong>1</strong>", "<code>order.*</code>"]);
-        assert_eq!(site.page("?subscription=mail&show=topics").await.matches("wide topic").count(), 3);
-        for (filter, counts) in [
-            ("", [5, 2, 5]), ("state=pending", [2, 1, 0]), ("state=retrying", [1, 0, 0]), ("state=dead", [1, 1, 0]),
-            ("state=delivered", [2, 0, 5]), ("topic=order.*", [2, 2, 2]), ("topic=user", [3, 0, 3]), ("key=Order:7", [2, 2, 2]),
-            ("q=503", [1, 0, 0]), ("body=FINE", [3, 1, 3]), ("state=dead&body=gone", [1, 1, 0]), ("state=pending&body=gone", [0, 0, 0]),
-        ] {
-            for (name, count) in ["mail", "partner", "search"].into_iter().zip(counts) {
-                let page = site.page(&format!("?subscription={name}&show=events&{filter}")).await;
-                assert_eq!(page.matches("<article>").count(), count, "{name}, {filter}: {page}");
-            }
-        }
-        assert_says(&site.page("?subscription=partner&show=events").await, &["&quot;gone&quot;", "no such address"]);
-        let outbox = site.page("?show=events").await;
-        assert_eq!(outbox.matches("<span class=\"chip\">dispatched</span>").count(), 5, "{outbox}");
-
-        // A new subscription with the same name has none of the old one's statistics.
-        let admin = OutboxAdmin::new(t.db.clone());
-        admin.remove_subscription("partner").await.unwrap();
-        admin.create_subscription("partner").topics(["invoice"]).await.unwrap();
-        assert_says(&site.page("?subscription=partner").await, &["No alerts", "<code>invoice</code>"]);
-    }
-
-    #[on_every_backend]
-    async fn the_charts_count_only_the_selected_subscription(t: TestDb) {
-        let [dead, _] = fill(&t).await;
-        // The charts reach back as far as the oldest published event.
-        t.execute(&format!("UPDATE hare_outbox SET published_at = {LONG_AGO} WHERE sequence = {}", dead.sequence)).await;
-        let site = site(&t).await;
-        for (name, expected) in [("mail", (2, 5)), ("partner", (0, 2)), ("search", (5, 5))] {
-            let page = site.page(&format!("?subscription={name}")).await;
-            let tooltips = page.split("<title>").skip(2).map(|title| between(title, ": ", "</title>"));
-            let mut sums = (0, 0);
-            for (delivered, written) in tooltips.filter_map(|text| text.strip_suffix(" written")?.split_once(" delivered, ")) {
-                sums.0 += delivered.parse::<u64>().unwrap();
-                sums.1 += written.parse::<u64>().unwrap();
-            }
-            assert_eq!(sums, expected, "{name}: {page}");
-            assert!(!page.contains("Only deliveries of"), "{page}");
-        }
-        t.execute(&format!("UPDATE hare_outbox SET sequence = 500000, created_at = {LONG_AGO} WHERE sequence = {}", dead.sequence)).await;
-        let page = Site::of(Dashboard::new(t.db.clone())).await.page("?subscription=search").await;
-        assert_says(&page, &["newest 100,000 events are counted", "<strong>\u{2265} 0</strong>"]);
-    }
-
-    #[on_every_backend]
-    async fn an_event_shows_its_state_in_each_subscription(t: TestDb) {
-        let [dead, blocked] = fill(&t).await;
-        let site = site(&t).await;
-        let page = site.page(&format!("?event={}", dead.id)).await;
-        assert_says(&page, &["<b>Dispatched</b>", "Delivered to 1 of 3 subscriptions", "no such address", "id=\"event\" data-live"]);
-        assert!(!page.contains("<b>Delivered</b>") && !page.contains("s3cret"), "{page}");
-        assert_eq!(names(&page), ["mail", "partner", "search"]);
-
-        let in_mail = between(&page, "<td class=\"name\"><a href=\"", "\"").replace("&amp;", "&");
-        let page = site.page(&in_mail).await;
-        assert_says(&page, &["became a dead letter after 1 attempt", "name=\"subscription\" value=\"mail\""]);
-        assert_eq!(page.matches("<b>Attempt 1 failed</b>").count(), 1, "{page}");
-        let page = site.page(&format!("?subscription=mail&event={}", blocked.id)).await;
-        assert_says(&page, &["This event is blocked by <a href=\"?subscription=mail&amp;event="]);
-        let page = site.page(&format!("?subscription=search&event={}", dead.id)).await;
-        assert!(page.contains("<b>Delivered</b>") && !page.contains("failed"), "{page}");
-
-        let user = t.outbox().await[2].id;
-        assert_eq!(site.get(&format!("?subscription=partner&event={user}")).await.status(), StatusCode::NOT_FOUND);
-    }
-
-    #[on_every_backend]
-    async fn retries_and_deletions_affect_only_the_selected_subscription(t: TestDb) {
-        let [dead, _] = fill(&t).await;
-        let site = site(&t).await;
-        let delete = format!("subscription=partner&act=delete&state=dead&event={}", dead.id);
-        assert_eq!(site.post(&delete, &[]).await.status(), StatusCode::FORBIDDEN);
-        assert_eq!(site.post(&delete, &[ADA, ("sec-fetch-site", "cross-site")]).await.status(), StatusCode::FORBIDDEN);
-        assert_eq!(site.post(&delete.replace("partner", "other"), &[ADA]).await.status(), StatusCode::NOT_FOUND);
-        let read_only = Site::of(Dashboard::new(t.db.clone())).await.page("?subscription=partner").await;
-        assert!(!read_only.contains("act="), "{read_only}");
-        assert_eq!(statuses(&t, &dead).await, [Status::DeadLettered, Status::DeadLettered, Status::Published]);
-        assert_says(&site.page("").await, &["2 subscriptions have dead letters"]);
-
-        assert_says(&site.page("?subscription=mail&act=retry&state=dead").await, &["only the subscription <b>mail</b>"]);
-        let link = site.done("subscription=mail&act=retry&state=dead&number=1").await;
-        assert_says(&site.page(&link).await, &["Queued 1 event for retry", "Subscription <b>mail</b>"]);
-        assert_eq!(statuses(&t, &dead).await, [Status::Pending, Status::DeadLettered, Status::Published]);
-        assert_says(&site.page("").await, &["1 subscription has dead letters"]);
-
-        assert_says(&site.page(&format!("?{delete}")).await, &["1 event is blocked by this dead letter"]);
-        site.done(&delete).await;
-        assert_eq!(statuses(&t, &dead).await, [Status::Pending, Status::Published]);
-        for (name, own, other) in [("mail", "Retried 1 event", "Deleted"), ("partner", "Deleted 1 event", "Retried")] {
-            let page = site.page(&format!("?subscription={name}&show=operations")).await;
-            assert!(page.contains(own) && !page.contains(other), "{page}");
+        ],
+    );
+    assert_says(
+        &site.page("?subscription=search").await,
+        &["No alerts", "No undelivered events"],
+    );
+    assert_says(
+        &site.page("?subscription=partner").await,
+        &[
+            "<span>Pending</span><strong>1</strong>",
+            "<code>order.*</code>",
+        ],
+    );
+    assert_eq!(
+        site.page("?subscription=mail&show=topics")
+            .await
+            .matches("wide topic")
+            .count(),
+        3
+    );
+    for (filter, counts) in [
+        ("", [5, 2, 5]),
+        ("state=pending", [2, 1, 0]),
+        ("state=retrying", [1, 0, 0]),
+        ("state=dead", [1, 1, 0]),
+        ("state=delivered", [2, 0, 5]),
+        ("topic=order.*", [2, 2, 2]),
+        ("topic=user", [3, 0, 3]),
+        ("key=Order:7", [2, 2, 2]),
+        ("q=503", [1, 0, 0]),
+        ("body=FINE", [3, 1, 3]),
+        ("state=dead&body=gone", [1, 1, 0]),
+        ("state=pending&body=gone", [0, 0, 0]),
+    ] {
+        for (name, count) in ["mail", "partner", "search"].into_iter().zip(counts) {
+            let page = site
+                .page(&format!("?subscription={name}&show=events&{filter}"))
+                .await;
+            assert_eq!(
+                page.matches("<article>").count(),
+                count,
+                "{name}, {filter}: {page}"
+            );
         }
     }
+    assert_says(
+        &site.page("?subscription=partner&show=events").await,
+        &["&quot;gone&quot;", "no such address"],
+    );
+    let outbox = site.page("?show=events").await;
+    assert_eq!(
+        outbox
+            .matches("<span class=\"chip\">dispatched</span>")
+            .count(),
+        5,
+        "{outbox}"
+    );
 
-    #[on_every_backend]
-    async fn a_subscription_resumes_only_its_own_pauses(t: TestDb) {
-        create_subscription_tables(&t).await;
-        let site = site(&t).await;
-        deliver_to_subscriptions(&t).await;
-        site.done("subscription=mail&act=pause&topic=user").await;
-        let event = write(&t, "user", "", "fine").await;
-        deliver_to_subscriptions(&t).await;
-        assert_eq!(statuses(&t, &event).await, [Status::Pending, Status::Published]);
+    // A new subscription with the same name has none of the old one's statistics.
+    let admin = OutboxAdmin::new(t.db.clone());
+    admin.remove_subscription("partner").await.unwrap();
+    admin
+        .create_subscription("partner")
+        .topics(["invoice"])
+        .await
+        .unwrap();
+    assert_says(
+        &site.page("?subscription=partner").await,
+        &["No alerts", "<code>invoice</code>"],
+    );
+}
 
-        assert_says(&site.page("?act=pause&topic=user").await, &["<b>all subscriptions</b>"]);
-        site.done("act=pause&topic=user").await;
-        assert_says(&site.page("?subscription=mail&act=resume&topic=user").await, &["Resume user?"]);
-        site.done("subscription=mail&act=resume&topic=user").await;
-        for link in ["?subscription=mail".to_owned(), format!("?subscription=mail&event={}", event.id)] {
-            let page = site.page(&link).await;
-            assert_says(&page, &["applies to the whole outbox, so it cannot be resumed here", "href=\"?show=pauses\""]);
-            assert!(!page.contains("act=resume"), "{page}");
+#[on_every_backend]
+async fn the_charts_count_only_the_selected_subscription(t: TestDb) {
+    let [dead, _] = fill(&t).await;
+    // The charts reach back as far as the oldest published event.
+    t.execute(&format!(
+        "UPDATE hare_outbox SET published_at = {LONG_AGO} WHERE sequence = {}",
+        dead.sequence
+    ))
+    .await;
+    let site = site(&t).await;
+    for (name, expected) in [("mail", (2, 5)), ("partner", (0, 2)), ("search", (5, 5))] {
+        let page = site.page(&format!("?subscription={name}")).await;
+        let tooltips = page
+            .split("<title>")
+            .skip(2)
+            .map(|title| between(title, ": ", "</title>"));
+        let mut sums = (0, 0);
+        for (delivered, written) in
+            tooltips.filter_map(|text| text.strip_suffix(" written")?.split_once(" delivered, "))
+        {
+            sums.0 += delivered.parse::<u64>().unwrap();
+            sums.1 += written.parse::<u64>().unwrap();
         }
-        let resume = "subscription=mail&act=resume&topic=user";
-        assert_eq!(site.get(&format!("?{resume}")).await.status(), StatusCode::CONFLICT);
-        assert_eq!(site.post(resume, &[ADA]).await.status(), StatusCode::CONFLICT);
-        let log = site.page("?subscription=mail&show=operations").await;
-        assert_eq!((log.matches("Paused <code>").count(), log.matches(">whole outbox</span>").count()), (2, 1), "{log}");
-
-        site.done("act=resume&topic=user").await;
-        deliver_to_subscriptions(&t).await;
-        assert_eq!(statuses(&t, &event).await, [Status::Published; 2]);
+        assert_eq!(sums, expected, "{name}: {page}");
+        assert!(!page.contains("Only deliveries of"), "{page}");
     }
+    t.execute(&format!(
+        "UPDATE hare_outbox SET sequence = 500000, created_at = {LONG_AGO} WHERE sequence = {}",
+        dead.sequence
+    ))
+    .await;
+    let page = Site::of(Dashboard::new(t.db.clone()))
+        .await
+        .page("?subscription=search")
+        .await;
+    assert_says(
+        &page,
+        &[
+            "newest 100,000 events are counted",
+            "<strong>\u{2265} 0</strong>",
+        ],
+    );
+}
 
-    #[on_every_backend]
-    async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
-        create_subscription_tables(&t).await;
-        OutboxAdmin::new(t.db.clone()).create_subscription("customer").await.unwrap();
-        let name = if t.backend == Backend::Sqlite { "name || '-' || n" } else { "CONCAT(name, '-', n)" };
-        let columns = "outbox, topics, revision, created_at, start_mode, is_started";
-        t.execute(&format!("INSERT INTO hare_subscription (name, {columns}) SELECT {name}, {columns} FROM hare_subscription, {}", numbers(996))).await;
-        let event = write(&t, "order.paid", "", "gone").await;
-        deliver_to_subscriptions(&t).await;
-        t.execute(&format!("UPDATE hare_subscription SET created_at = {LONG_AGO}")).await;
+#[on_every_backend]
+async fn an_event_shows_its_state_in_each_subscription(t: TestDb) {
+    let [dead, blocked] = fill(&t).await;
+    let site = site(&t).await;
+    let page = site.page(&format!("?event={}", dead.id)).await;
+    assert_says(
+        &page,
+        &[
+            "<b>Dispatched</b>",
+            "Delivered to 1 of 3 subscriptions",
+            "no such address",
+            "id=\"event\" data-live",
+        ],
+    );
+    assert!(
+        !page.contains("<b>Delivered</b>") && !page.contains("s3cret"),
+        "{page}"
+    );
+    assert_eq!(names(&page), ["mail", "partner", "search"]);
 
-        let mut db = t.another_pool(2).await;
-        let statements = Statements::watch(&mut db);
-        let site = Site::of(Dashboard::new(db)).await;
-        for (link, rows, text) in [
-            (String::new(), 10, "<b>997 subscriptions have no relay</b>"),
-            ("?show=subscriptions".to_owned(), 100, "Page 1 of 10 (1,000 subscriptions)"),
-            ("?show=subscriptions&state=unserved&page=10".to_owned(), 97, "state=unserved&amp;page=9\""),
-            ("?show=subscriptions&q=customer-99".to_owned(), 8, "customer-996"),
-            ("?subscription=customer-996".to_owned(), 0, "<span>Pending</span><strong>1</strong>"),
-            (format!("?event={}", event.id), 100, "Delivered to 1 of 1,000 subscriptions"),
-        ] {
-            let page = site.page(&link).await;
-            assert_says(&page, &[text]);
-            assert_eq!(names(&page).len(), rows, "{link}");
-            assert!(page.len() < 100_000, "{link}: {} bytes", page.len());
-            let queries = statements.take_all();
-            assert!(queries.len() < 40, "{link}: {queries:#?}");
-        }
+    let in_mail = between(&page, "<td class=\"name\"><a href=\"", "\"").replace("&amp;", "&");
+    let page = site.page(&in_mail).await;
+    assert_says(
+        &page,
+        &[
+            "became a dead letter after 1 attempt",
+            "name=\"subscription\" value=\"mail\"",
+        ],
+    );
+    assert_eq!(page.matches("<b>Attempt 1 failed</b>").count(), 1, "{page}");
+    let page = site
+        .page(&format!("?subscription=mail&event={}", blocked.id))
+        .await;
+    assert_says(
+        &page,
+        &["This event is blocked by <a href=\"?subscription=mail&amp;event="],
+    );
+    let page = site
+        .page(&format!("?subscription=search&event={}", dead.id))
+        .await;
+    assert!(
+        page.contains("<b>Delivered</b>") && !page.contains("failed"),
+        "{page}"
+    );
+
+    let user = t.outbox().await[2].id;
+    assert_eq!(
+        site.get(&format!("?subscription=partner&event={user}"))
+            .await
+            .status(),
+        StatusCode::NOT_FOUND
+    );
+}
+
+#[on_every_backend]
+async fn retries_and_deletions_affect_only_the_selected_subscription(t: TestDb) {
+    let [dead, _] = fill(&t).await;
+    let site = site(&t).await;
+    let delete = format!(
+        "subscription=partner&act=delete&state=dead&event={}",
+        dead.id
+    );
+    assert_eq!(
+        site.post(&delete, &[]).await.status(),
+        StatusCode::FORBIDDEN
+    );
+    assert_eq!(
+        site.post(&delete, &[ADA, ("sec-fetch-site", "cross-site")])
+            .await
+            .status(),
+        StatusCode::FORBIDDEN
+    );
+    assert_eq!(
+        site.post(&delete.replace("partner", "other"), &[ADA])
+            .await
+            .status(),
+        StatusCode::NOT_FOUND
+    );
+    let read_only = Site::of(Dashboard::new(t.db.clone()))
+        .await
+        .page("?subscription=partner")
+        .await;
+    assert!(!read_only.contains("act="), "{read_only}");
+    assert_eq!(
+        statuses(&t, &dead).await,
+        [
+            Status::DeadLettered,
+            Status::DeadLettered,
+            Status::Published
+        ]
+    );
+    assert_says(&site.page("").await, &["2 subscriptions have dead letters"]);
+
+    assert_says(
+        &site.page("?subscription=mail&act=retry&state=dead").await,
+        &["only the subscription <b>mail</b>"],
+    );
+    let link = site
+        .done("subscription=mail&act=retry&state=dead&number=1")
+        .await;
+    assert_says(
+        &site.page(&link).await,
+        &["Queued 1 event for retry", "Subscription <b>mail</b>"],
+    );
+    assert_eq!(
+        statuses(&t, &dead).await,
+        [Status::Pending, Status::DeadLettered, Status::Published]
+    );
+    assert_says(&site.page("").await, &["1 subscription has dead letters"]);
+
+    assert_says(
+        &site.page(&format!("?{delete}")).await,
+        &["1 event is blocked by this dead letter"],
+    );
+    site.done(&delete).await;
+    assert_eq!(
+        statuses(&t, &dead).await,
+        [Status::Pending, Status::Published]
+    );
+    for (name, own, other) in [
+        ("mail", "Retried 1 event", "Deleted"),
+        ("partner", "Deleted 1 event", "Retried"),
+    ] {
+        let page = site
+            .page(&format!("?subscription={name}&show=operations"))
+            .await;
+        assert!(page.contains(own) && !page.contains(other), "{page}");
     }
+}
+
+#[on_every_backend]
+async fn a_subscription_resumes_only_its_own_pauses(t: TestDb) {
+    create_subscription_tables(&t).await;
+    let site = site(&t).await;
+    deliver_to_subscriptions(&t).await;
+    site.done("subscription=mail&act=pause&topic=user").await;
+    let event = write(&t, "user", "", "fine").await;
+    deliver_to_subscriptions(&t).await;
+    assert_eq!(
+        statuses(&t, &event).await,
+        [Status::Pending, Status::Published]
+    );
+
+    assert_says(
+        &site.page("?act=pause&topic=user").await,
+        &["<b>all subscriptions</b>"],
+    );
+    site.done("act=pause&topic=user").await;
+    assert_says(
+        &site.page("?subscription=mail&act=resume&topic=user").await,
+        &["Resume user?"],
+    );
+    site.done("subscription=mail&act=resume&topic=user").await;
+    for link in [
+        "?subscription=mail".to_owned(),
+        format!("?subscription=mail&event={}", event.id),
+    ] {
+        let page = site.page(&link).await;
+        assert_says(
+            &page,
+            &[
+                "applies to the whole outbox, so it cannot be resumed here",
+                "href=\"?show=pauses\"",
+            ],
+        );
+        assert!(!page.contains("act=resume"), "{page}");
+    }
+    let resume = "subscription=mail&act=resume&topic=user";
+    assert_eq!(
+        site.get(&format!("?{resume}")).await.status(),
+        StatusCode::CONFLICT
+    );
+    assert_eq!(
+        site.post(resume, &[ADA]).await.status(),
+        StatusCode::CONFLICT
+    );
+    let log = site.page("?subscription=mail&show=operations").await;
+    assert_eq!(
+        (
+            log.matches("Paused <code>").count(),
+            log.matches(">whole outbox</span>").count()
+        ),
+        (2, 1),
+        "{log}"
+    );
+
+    site.done("act=resume&topic=user").await;
+    deliver_to_subscriptions(&t).await;
+    assert_eq!(statuses(&t, &event).await, [Status::Published; 2]);
+}
+
+#[on_every_backend]
+async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
+    create_subscription_tables(&t).await;
+    OutboxAdmin::new(t.db.clone())
+        .create_subscription("customer")
+        .await
+        .unwrap();
+    let name = if t.backend == Backend::Sqlite {
+        "name || '-' || n"
+    } else {
+        "CONCAT(name, '-', n)"
+    };
+    let columns = "outbox, topics, revision, created_at, start_mode, is_started";
+    t.execute(&format!("INSERT INTO hare_subscription (name, {columns}) SELECT {name}, {columns} FROM hare_subscription, {}", numbers(996))).await;
+    let event = write(&t, "order.paid", "", "gone").await;
+    deliver_to_subscriptions(&t).await;
+    t.execute(&format!(
+        "UPDATE hare_subscription SET created_at = {LONG_AGO}"
+    ))
+    .await;
+
+    let mut db = t.another_pool(2).await;
+    let statements = Statements::watch(&mut db);
+    let site = Site::of(Dashboard::new(db)).await;
+    for (link, rows, text) in [
+        (String::new(), 10, "<b>997 subscriptions have no relay</b>"),
+        (
+            "?show=subscriptions".to_owned(),
+            100,
+            "Page 1 of 10 (1,000 subscriptions)",
+        ),
+        (
+            "?show=subscriptions&state=unserved&page=10".to_owned(),
+            97,
+            "state=unserved&amp;page=9\"",
+        ),
+        (
+            "?show=subscriptions&q=customer-99".to_owned(),
+            8,
+            "customer-996",
+        ),
+        (
+            "?subscription=customer-996".to_owned(),
+            0,
+            "<span>Pending</span><strong>1</strong>",
+        ),
+        (
+            format!("?event={}", event.id),
+            100,
+            "Delivered to 1 of 1,000 subscriptions",
+        ),
+    ] {
+        let page = site.page(&link).await;
+        assert_says(&page, &[text]);
+        assert_eq!(names(&page).len(), rows, "{link}");
+        assert!(page.len() < 100_000, "{link}: {} bytes", page.len());
+        let queries = statements.take_all();
+        assert!(queries.len() < 40, "{link}: {queries:#?}");
+    }
+}

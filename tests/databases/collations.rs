@@ -73,33 +73,50 @@ async fn assert_deleted(t: &TestDb, [parent, child]: [&str; 2], labels: &str, ex
 
 const TWO_LABELS: &str = "('a'), ('b')";
 
-    #[on_backends(postgres)]
-    async fn citext_matches_any_case(t: TestDb) {
-        t.execute("CREATE EXTENSION citext").await;
-        assert_deleted(&t, ["citext"; 2], TWO_LABELS, &[1, 2]).await;
-    }
+#[on_backends(postgres)]
+async fn citext_matches_any_case(t: TestDb) {
+    t.execute("CREATE EXTENSION citext").await;
+    assert_deleted(&t, ["citext"; 2], TWO_LABELS, &[1, 2]).await;
+}
 
-    #[on_backends(postgres)]
-    async fn citext_outside_the_search_path_matches_any_case(t: TestDb) {
-        t.execute("CREATE SCHEMA extensions; CREATE EXTENSION citext SCHEMA extensions").await;
-        assert_deleted(&t, ["extensions.citext"; 2], TWO_LABELS, &[1, 2]).await;
-    }
+#[on_backends(postgres)]
+async fn citext_outside_the_search_path_matches_any_case(t: TestDb) {
+    t.execute("CREATE SCHEMA extensions; CREATE EXTENSION citext SCHEMA extensions")
+        .await;
+    assert_deleted(&t, ["extensions.citext"; 2], TWO_LABELS, &[1, 2]).await;
+}
 
-    #[on_backends(postgres)]
-    async fn a_nondeterministic_collation_of_the_parent_decides(t: TestDb) {
-        t.execute("CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', deterministic = false)").await;
-        // From version 18 on, both columns must have the collation.
-        let child = if t.is_postgres_from(18).await { "text COLLATE any_case" } else { "text" };
-        assert_deleted(&t, ["text COLLATE any_case", child], TWO_LABELS, &[1, 2]).await;
-    }
+#[on_backends(postgres)]
+async fn a_nondeterministic_collation_of_the_parent_decides(t: TestDb) {
+    t.execute("CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', deterministic = false)").await;
+    // From version 18 on, both columns must have the collation.
+    let child = if t.is_postgres_from(18).await {
+        "text COLLATE any_case"
+    } else {
+        "text"
+    };
+    assert_deleted(&t, ["text COLLATE any_case", child], TWO_LABELS, &[1, 2]).await;
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn a_case_insensitive_collation_matches_any_case(t: TestDb) {
-        assert_deleted(&t, ["varchar(10) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci"; 2], TWO_LABELS, &[1, 2]).await;
-    }
+#[on_backends(mariadb, mysql)]
+async fn a_case_insensitive_collation_matches_any_case(t: TestDb) {
+    assert_deleted(
+        &t,
+        ["varchar(10) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci"; 2],
+        TWO_LABELS,
+        &[1, 2],
+    )
+    .await;
+}
 
-    #[on_backends(sqlite)]
-    async fn the_collation_of_the_parent_decides(t: TestDb) {
-        assert_deleted(&t, ["text COLLATE NOCASE", "text"], TWO_LABELS, &[1, 2]).await;
-        assert_deleted(&t, ["text", "text COLLATE NOCASE"], "('a'), ('A'), ('b')", &[1]).await;
-    }
+#[on_backends(sqlite)]
+async fn the_collation_of_the_parent_decides(t: TestDb) {
+    assert_deleted(&t, ["text COLLATE NOCASE", "text"], TWO_LABELS, &[1, 2]).await;
+    assert_deleted(
+        &t,
+        ["text", "text COLLATE NOCASE"],
+        "('a'), ('A'), ('b')",
+        &[1],
+    )
+    .await;
+}

@@ -174,62 +174,94 @@ macro_rules! upsert_twice {
     }};
 }
 
-    #[on_backends(mariadb, mysql)]
-    async fn every_write_path_emits_the_same_images(t: TestDb) {
-        use sample::{Column, Entity};
-        t.execute(SAMPLE).await;
-        let [old, new] = samples().map(|row| row.into_active_model().reset_all());
-        let mut empty = old.clone();
-        for column in Column::iter().skip(1) {
-            empty.set(column, old.get(column).unwrap().as_null());
+#[on_backends(mariadb, mysql)]
+async fn every_write_path_emits_the_same_images(t: TestDb) {
+    use sample::{Column, Entity};
+    t.execute(SAMPLE).await;
+    let [old, new] = samples().map(|row| row.into_active_model().reset_all());
+    let mut empty = old.clone();
+    for column in Column::iter().skip(1) {
+        empty.set(column, old.get(column).unwrap().as_null());
+    }
+    for (old, new) in [(&old, &new), (&new, &old), (&empty, &old), (&old, &empty)] {
+        Entity::insert(new.clone())
+            .exec_without_returning(&t.db)
+            .await
+            .unwrap();
+        new.clone().delete(&t.db).await.unwrap();
+        old.clone().insert(&t.db).await.unwrap();
+        new.clone().update(&t.db).await.unwrap();
+        Entity::update_many()
+            .set(old.clone())
+            .exec(&t.db)
+            .await
+            .unwrap();
+        let events = told(&t.take_events().await);
+        let (new_image, old_image) = (&events[0][2], &events[2][2]);
+        assert_eq!(events[1], json!(["delete", new_image, null]));
+        assert_eq!(
+            events[3..],
+            [
+                json!(["update", old_image, new_image]),
+                json!(["update", new_image, old_image])
+            ]
+        );
+
+        // Capture wraps the first assignment of an upsert, so each column is first once.
+        let mut before = old_image.clone();
+        for (place, column) in Column::iter().enumerate().skip(1) {
+            let mut conflict = [(); 2].map(|()| OnConflict::column(Column::Id));
+            conflict[0].update_column(column);
+            conflict[1].value(column, new.get(column).unwrap());
+            let conflict =
+                conflict[(place + usize::from(old.flag.as_ref() == &Some(true))) % 2].clone();
+            let upsert = Entity::insert(new.clone())
+                .on_conflict(conflict)
+                .exec_without_returning(&t.db);
+            upsert
+                .await
+                .unwrap_or_else(|error| panic!("{column:?}: {error}"));
+            let mut after = before.clone();
+            after[column.as_str()] = new_image[column.as_str()].clone();
+            assert_eq!(
+                told(&t.take_events().await),
+                [json!(["update", before, after])],
+                "{column:?}"
+            );
+            before = after;
         }
-        for (old, new) in [(&old, &new), (&new, &old), (&empty, &old), (&old, &empty)] {
-            Entity::insert(new.clone()).exec_without_returning(&t.db).await.unwrap();
-            new.clone().delete(&t.db).await.unwrap();
-            old.clone().insert(&t.db).await.unwrap();
-            new.clone().update(&t.db).await.unwrap();
-            Entity::update_many().set(old.clone()).exec(&t.db).await.unwrap();
-            let events = told(&t.take_events().await);
-            let (new_image, old_image) = (&events[0][2], &events[2][2]);
-            assert_eq!(events[1], json!(["delete", new_image, null]));
-            assert_eq!(events[3..], [json!(["update", old_image, new_image]), json!(["update", new_image, old_image])]);
-
-            // Capture wraps the first assignment of an upsert, so each column is first once.
-            let mut before = old_image.clone();
-            for (place, column) in Column::iter().enumerate().skip(1) {
-                let mut conflict = [(); 2].map(|()| OnConflict::column(Column::Id));
-                conflict[0].update_column(column);
-                conflict[1].value(column, new.get(column).unwrap());
-                let conflict = conflict[(place + usize::from(old.flag.as_ref() == &Some(true))) % 2].clone();
-                let upsert = Entity::insert(new.clone()).on_conflict(conflict).exec_without_returning(&t.db);
-                upsert.await.unwrap_or_else(|error| panic!("{column:?}: {error}"));
-                let mut after = before.clone();
-                after[column.as_str()] = new_image[column.as_str()].clone();
-                assert_eq!(told(&t.take_events().await), [json!(["update", before, after])], "{column:?}");
-                before = after;
-            }
-            Entity::delete_many().exec(&t.db).await.unwrap();
-            assert_eq!(told(&t.take_events().await), [json!(["delete", new_image, null])]);
-        }
+        Entity::delete_many().exec(&t.db).await.unwrap();
+        assert_eq!(
+            told(&t.take_events().await),
+            [json!(["delete", new_image, null])]
+        );
     }
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn an_upsert_keeps_every_digit_of_a_document_in_a_text_column(t: TestDb) {
-        const DOCUMENT: &str = r#"{"wei":1234567890123456789012,"a":0.10}"#;
-        t.execute(SAMPLE).await;
-        let [row, _] = samples().map(|row| row.into_active_model().reset_all());
-        row.clone().insert(&t.db).await.unwrap();
-        t.execute(&format!("UPDATE sample SET document_text = '{DOCUMENT}'")).await;
-        let conflict = OnConflict::column(sample::Column::Id).update_column(sample::Column::Flag).to_owned();
-        sample::Entity::insert(row).on_conflict(conflict).exec_without_returning(&t.db).await.unwrap();
-        let text = &t.events().await[1].text;
-        assert_eq!(text.matches(DOCUMENT).count(), 2, "{text}");
-    }
+#[on_backends(mariadb, mysql)]
+async fn an_upsert_keeps_every_digit_of_a_document_in_a_text_column(t: TestDb) {
+    const DOCUMENT: &str = r#"{"wei":1234567890123456789012,"a":0.10}"#;
+    t.execute(SAMPLE).await;
+    let [row, _] = samples().map(|row| row.into_active_model().reset_all());
+    row.clone().insert(&t.db).await.unwrap();
+    t.execute(&format!("UPDATE sample SET document_text = '{DOCUMENT}'"))
+        .await;
+    let conflict = OnConflict::column(sample::Column::Id)
+        .update_column(sample::Column::Flag)
+        .to_owned();
+    sample::Entity::insert(row)
+        .on_conflict(conflict)
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap();
+    let text = &t.events().await[1].text;
+    assert_eq!(text.matches(DOCUMENT).count(), 2, "{text}");
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn an_upsert_finds_an_existing_row_by_a_key_of_any_type(t: TestDb) {
-        t.execute(KEYED).await;
-        upsert_twice!(t, keys);
-        upsert_twice!(t, after);
-        upsert_twice!(t, both);
-    }
+#[on_backends(mariadb, mysql)]
+async fn an_upsert_finds_an_existing_row_by_a_key_of_any_type(t: TestDb) {
+    t.execute(KEYED).await;
+    upsert_twice!(t, keys);
+    upsert_twice!(t, after);
+    upsert_twice!(t, both);
+}

@@ -205,84 +205,153 @@ fn keys(images: &Json) -> Vec<&String> {
     images.as_object().unwrap().keys().collect()
 }
 
-    #[on_every_backend]
-    async fn names_and_payloads_are_what_their_keys_say(t: TestDb) {
-        t.create_table(nothing::Entity).await;
-        assert_eq!(inserted!(t, nothing).payload["model"], "hare-seaorm-tests.Nothing");
-        assert_eq!(inserted!(t, app).payload["model"], "library.App");
-        assert_eq!(inserted!(t, name).payload["model"], "shop.Loan");
-        assert_eq!(inserted!(t, payload_keys).payload["after"], Json::Null);
-        assert_eq!(inserted!(t, payload_after).payload["after"]["name"], "nut");
-        let row = new!(payload_both, "nut").insert(&t.db).await.unwrap();
-        t.take_events().await;
-        payload_both::ActiveModel { id: Set(row.id), name: Set("bolt".to_owned()), ..Default::default() }.update(&t.db).await.unwrap();
-        assert_eq!(t.event().await.payload["before"]["name"], "nut");
-        assert_eq!(keys(&inserted!(t, fields).payload["after"]), ["id", "note"]);
-        assert_eq!(keys(&inserted!(t, exclude).payload["after"]), ["id", "name"]);
-        let profiled = inserted!(t, profile).payload;
-        assert_eq!((&profiled["model"], &profiled["after"]), (&json!("profiled.Profile"), &Json::Null));
-        assert_eq!(inserted!(t, envelope_plain).payload["operation"], "insert");
-        assert_eq!(inserted!(t, cloudevents).payload["data"]["operation"], "insert");
+#[on_every_backend]
+async fn names_and_payloads_are_what_their_keys_say(t: TestDb) {
+    t.create_table(nothing::Entity).await;
+    assert_eq!(
+        inserted!(t, nothing).payload["model"],
+        "hare-seaorm-tests.Nothing"
+    );
+    assert_eq!(inserted!(t, app).payload["model"], "library.App");
+    assert_eq!(inserted!(t, name).payload["model"], "shop.Loan");
+    assert_eq!(inserted!(t, payload_keys).payload["after"], Json::Null);
+    assert_eq!(inserted!(t, payload_after).payload["after"]["name"], "nut");
+    let row = new!(payload_both, "nut").insert(&t.db).await.unwrap();
+    t.take_events().await;
+    payload_both::ActiveModel {
+        id: Set(row.id),
+        name: Set("bolt".to_owned()),
+        ..Default::default()
     }
+    .update(&t.db)
+    .await
+    .unwrap();
+    assert_eq!(t.event().await.payload["before"]["name"], "nut");
+    assert_eq!(keys(&inserted!(t, fields).payload["after"]), ["id", "note"]);
+    assert_eq!(
+        keys(&inserted!(t, exclude).payload["after"]),
+        ["id", "name"]
+    );
+    let profiled = inserted!(t, profile).payload;
+    assert_eq!(
+        (&profiled["model"], &profiled["after"]),
+        (&json!("profiled.Profile"), &Json::Null)
+    );
+    assert_eq!(inserted!(t, envelope_plain).payload["operation"], "insert");
+    assert_eq!(
+        inserted!(t, cloudevents).payload["data"]["operation"],
+        "insert"
+    );
+}
 
-    #[on_every_backend]
-    async fn what_makes_events_and_where_they_go_is_what_the_keys_say(t: TestDb) {
-        t.create_table(nothing::Entity).await;
-        OutboxTable::new("declared_outbox").create(&SchemaManager::new(&t.db)).await.unwrap();
-        new!(own_outbox, "nut").insert(&t.db).await.unwrap();
-        assert_eq!(declared_outbox::Entity::find().all(&t.db).await.unwrap().len(), 1);
-        new!(operations, "nut").insert(&t.db).await.unwrap().delete(&t.db).await.unwrap();
-        new!(no_operations, "nut").insert(&t.db).await.unwrap().delete(&t.db).await.unwrap();
-        assert_eq!(t.event().await.operation(), "delete");
-        let error = new!(sink, "nut").insert(&t.db).await.unwrap_err();
-        assert!(format!("{error:?}").contains("the sink has 1"), "{error:?}");
-        assert_eq!(t.events().await, []);
-    }
+#[on_every_backend]
+async fn what_makes_events_and_where_they_go_is_what_the_keys_say(t: TestDb) {
+    t.create_table(nothing::Entity).await;
+    OutboxTable::new("declared_outbox")
+        .create(&SchemaManager::new(&t.db))
+        .await
+        .unwrap();
+    new!(own_outbox, "nut").insert(&t.db).await.unwrap();
+    assert_eq!(
+        declared_outbox::Entity::find()
+            .all(&t.db)
+            .await
+            .unwrap()
+            .len(),
+        1
+    );
+    new!(operations, "nut")
+        .insert(&t.db)
+        .await
+        .unwrap()
+        .delete(&t.db)
+        .await
+        .unwrap();
+    new!(no_operations, "nut")
+        .insert(&t.db)
+        .await
+        .unwrap()
+        .delete(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(t.event().await.operation(), "delete");
+    let error = new!(sink, "nut").insert(&t.db).await.unwrap_err();
+    assert!(format!("{error:?}").contains("the sink has 1"), "{error:?}");
+    assert_eq!(t.events().await, []);
+}
 
-    #[on_every_backend]
-    async fn topics_and_ordering_keys_are_what_the_keys_say(t: TestDb) {
-        t.create_table(nothing::Entity).await;
-        assert_eq!(inserted!(t, topic).topic, "shop/topic/declared/inserted");
-        let event = inserted!(t, ordering_key);
-        let key = format!("shop.OrderingKey/{}/shop/orderingkey/declared", event.payload["pk"]);
-        assert_eq!(event.ordering_key, Some(key));
-        assert_eq!(inserted!(t, unordered).ordering_key, None);
-        let of = |event: hare_seaorm_tests::Event| (event.topic, event.ordering_key);
-        let expected = |topic: &str, key: Option<&str>| (topic.to_owned(), key.map(str::to_owned));
-        assert_eq!(of(inserted!(t, functions)), expected("named.nut", Some("nut")));
-        assert_eq!(of(inserted!(t, plain_functions)), expected("plain.insert", None));
-        assert_eq!(of(inserted!(t, short_functions)), expected("nut", Some("always")));
-        assert_eq!(of(inserted!(t, opaque_functions)), expected("opaque", Some("opaque")));
-    }
+#[on_every_backend]
+async fn topics_and_ordering_keys_are_what_the_keys_say(t: TestDb) {
+    t.create_table(nothing::Entity).await;
+    assert_eq!(inserted!(t, topic).topic, "shop/topic/declared/inserted");
+    let event = inserted!(t, ordering_key);
+    let key = format!(
+        "shop.OrderingKey/{}/shop/orderingkey/declared",
+        event.payload["pk"]
+    );
+    assert_eq!(event.ordering_key, Some(key));
+    assert_eq!(inserted!(t, unordered).ordering_key, None);
+    let of = |event: hare_seaorm_tests::Event| (event.topic, event.ordering_key);
+    let expected = |topic: &str, key: Option<&str>| (topic.to_owned(), key.map(str::to_owned));
+    assert_eq!(
+        of(inserted!(t, functions)),
+        expected("named.nut", Some("nut"))
+    );
+    assert_eq!(
+        of(inserted!(t, plain_functions)),
+        expected("plain.insert", None)
+    );
+    assert_eq!(
+        of(inserted!(t, short_functions)),
+        expected("nut", Some("always"))
+    );
+    assert_eq!(
+        of(inserted!(t, opaque_functions)),
+        expected("opaque", Some("opaque"))
+    );
+}
 
-    #[on_every_backend]
-    async fn a_function_of_the_topic_or_key_can_refuse_the_write(t: TestDb) {
-        t.create_table(nothing::Entity).await;
-        new!(functions, "loose").insert(&t.db).await.unwrap();
-        assert_eq!(t.event().await.ordering_key, None);
-        let error = new!(functions, "refused").insert(&t.db).await.unwrap_err();
-        let refused = Error::find(&error).unwrap().to_string();
-        assert_eq!(refused, "the name is not valid: it is refused");
-        assert_eq!(functions::Entity::find().all(&t.db).await.unwrap().len(), 1);
-        assert_eq!(t.events().await, []);
-    }
+#[on_every_backend]
+async fn a_function_of_the_topic_or_key_can_refuse_the_write(t: TestDb) {
+    t.create_table(nothing::Entity).await;
+    new!(functions, "loose").insert(&t.db).await.unwrap();
+    assert_eq!(t.event().await.ordering_key, None);
+    let error = new!(functions, "refused").insert(&t.db).await.unwrap_err();
+    let refused = Error::find(&error).unwrap().to_string();
+    assert_eq!(refused, "the name is not valid: it is refused");
+    assert_eq!(functions::Entity::find().all(&t.db).await.unwrap().len(), 1);
+    assert_eq!(t.events().await, []);
+}
 
-    #[on_every_backend]
-    async fn code_and_ways_to_write_are_what_the_keys_say(t: TestDb) {
-        t.create_table(nothing::Entity).await;
-        let event = inserted!(t, extend).payload;
-        assert_eq!(event["twice"].as_i64(), event["pk"].as_i64().map(|pk| pk * 2));
-        let rows = [new!(extend_many, "nut"), new!(extend_many, "bolt")];
-        extend_many::Entity::insert_many(rows).exec(&t.db).await.unwrap();
-        let together: Vec<Json> = t.take_events().await.into_iter().map(|event| event.payload["together"].clone()).collect();
-        assert_eq!(together, [2, 2]);
-        assert_eq!(inserted!(t, hooks).payload["after"]["name"], "hooked");
-        // SeaORM's own method is what is left, which on a pool is refused.
-        let error = new!(no_shadow, "nut").insert(&t.db).await.unwrap_err();
-        assert!(Error::find(&error).is_some(), "{error:?}");
-        assert!(generic_insert(new!(refuse, "nut"), &t.db).await.is_err());
-        generic_insert(new!(non_atomic, "nut"), &t.db).await.unwrap();
-        assert_eq!(t.event().await.payload["model"], "shop.NonAtomic");
-        let (auto, portable) = (inserted!(t, auto).payload, inserted!(t, portable).payload);
-        assert_eq!(keys(&auto), keys(&portable));
-    }
+#[on_every_backend]
+async fn code_and_ways_to_write_are_what_the_keys_say(t: TestDb) {
+    t.create_table(nothing::Entity).await;
+    let event = inserted!(t, extend).payload;
+    assert_eq!(
+        event["twice"].as_i64(),
+        event["pk"].as_i64().map(|pk| pk * 2)
+    );
+    let rows = [new!(extend_many, "nut"), new!(extend_many, "bolt")];
+    extend_many::Entity::insert_many(rows)
+        .exec(&t.db)
+        .await
+        .unwrap();
+    let together: Vec<Json> = t
+        .take_events()
+        .await
+        .into_iter()
+        .map(|event| event.payload["together"].clone())
+        .collect();
+    assert_eq!(together, [2, 2]);
+    assert_eq!(inserted!(t, hooks).payload["after"]["name"], "hooked");
+    // SeaORM's own method is what is left, which on a pool is refused.
+    let error = new!(no_shadow, "nut").insert(&t.db).await.unwrap_err();
+    assert!(Error::find(&error).is_some(), "{error:?}");
+    assert!(generic_insert(new!(refuse, "nut"), &t.db).await.is_err());
+    generic_insert(new!(non_atomic, "nut"), &t.db)
+        .await
+        .unwrap();
+    assert_eq!(t.event().await.payload["model"], "shop.NonAtomic");
+    let (auto, portable) = (inserted!(t, auto).payload, inserted!(t, portable).payload);
+    assert_eq!(keys(&auto), keys(&portable));
+}

@@ -173,100 +173,136 @@ async fn check_history_of(t: &TestDb, stored: impl ExactSizeIterator<Item = (Str
     }
 }
 
-    #[on_backends(postgres, postgres18, mariadb, mysql)]
-    async fn imports_of_the_same_rows_never_deadlock(t: TestDb) {
-        make(&t).await;
-        let failed = together(|_, round| plain(&t.db, round)).await;
-        assert_eq!(failed.len(), 0, "SeaORM itself: {:?}", failed.first());
-        t.execute("DELETE FROM article").await;
-        let failed = together(|_, round| auto::captured(&t.db, round)).await;
-        assert_eq!(failed.len(), 0, "{:?}", failed.first());
-        check_history(&t).await;
-        t.execute("DELETE FROM article").await;
-        let failed = together(|_, round| portable::captured(&t.db, round)).await;
-        assert_eq!(failed.len(), 0, "{:?}", failed.first());
-        check_history(&t).await;
-    }
+#[on_backends(postgres, postgres18, mariadb, mysql)]
+async fn imports_of_the_same_rows_never_deadlock(t: TestDb) {
+    make(&t).await;
+    let failed = together(|_, round| plain(&t.db, round)).await;
+    assert_eq!(failed.len(), 0, "SeaORM itself: {:?}", failed.first());
+    t.execute("DELETE FROM article").await;
+    let failed = together(|_, round| auto::captured(&t.db, round)).await;
+    assert_eq!(failed.len(), 0, "{:?}", failed.first());
+    check_history(&t).await;
+    t.execute("DELETE FROM article").await;
+    let failed = together(|_, round| portable::captured(&t.db, round)).await;
+    assert_eq!(failed.len(), 0, "{:?}", failed.first());
+    check_history(&t).await;
+}
 
-    #[on_backends(postgres, postgres18, mariadb, mysql)]
-    async fn rows_that_are_new_to_some_are_upserted_without_a_deadlock(t: TestDb) {
-        make(&t).await;
-        let failed = together(|task, round| auto::one(&t.db, task, round)).await;
-        assert_eq!(failed.len(), 0, "{:?}", failed.first());
-        let failed = together(|task, round| portable::one(&t.db, task, round)).await;
-        assert_eq!(failed.len(), 0, "{:?}", failed.first());
-        let failed = together(|_, round| in_a_transaction(&t.db, round)).await;
-        assert_eq!(failed.len(), 0, "{:?}", failed.first());
-        check_history(&t).await;
-    }
+#[on_backends(postgres, postgres18, mariadb, mysql)]
+async fn rows_that_are_new_to_some_are_upserted_without_a_deadlock(t: TestDb) {
+    make(&t).await;
+    let failed = together(|task, round| auto::one(&t.db, task, round)).await;
+    assert_eq!(failed.len(), 0, "{:?}", failed.first());
+    let failed = together(|task, round| portable::one(&t.db, task, round)).await;
+    assert_eq!(failed.len(), 0, "{:?}", failed.first());
+    let failed = together(|_, round| in_a_transaction(&t.db, round)).await;
+    assert_eq!(failed.len(), 0, "{:?}", failed.first());
+    check_history(&t).await;
+}
 
-    #[on_backends(postgres, postgres18, mariadb, mysql)]
-    async fn imports_beside_updates_of_the_same_rows_do_not_deadlock(t: TestDb) {
-        make(&t).await;
-        auto::captured(&t.db, 0).await.unwrap();
-        let failed = together(|task, round| {
-            let db = &t.db;
-            async move {
-                match task % 4 {
-                    0 | 1 => auto::captured(db, round).await,
-                    _ => update_one(db, task, round).await,
-                }
+#[on_backends(postgres, postgres18, mariadb, mysql)]
+async fn imports_beside_updates_of_the_same_rows_do_not_deadlock(t: TestDb) {
+    make(&t).await;
+    auto::captured(&t.db, 0).await.unwrap();
+    let failed = together(|task, round| {
+        let db = &t.db;
+        async move {
+            match task % 4 {
+                0 | 1 => auto::captured(db, round).await,
+                _ => update_one(db, task, round).await,
             }
-        }).await;
-        assert_eq!(failed.len(), 0, "{:?}", failed.first());
-        check_history(&t).await;
-    }
-
-    // MariaDB numbers the rows after one whose generated key is assigned as if they came after that
-    // one.
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn an_import_does_not_take_new_rows_for_those_of_others(t: TestDb) {
-        use numbered::auto::{ActiveModel, Column, Entity};
-        let row = |sku: &str, title: &str| ActiveModel {
-            sku: Set(sku.to_owned()),
-            title: Set(title.to_owned()),
-            ..Default::default()
-        };
-        t.create_table(Entity).await;
-        for on_conflict in [
-            OnConflict::column(Column::Sku).update_column(Column::Title).to_owned(),
-            OnConflict::column(Column::Sku).do_nothing_on([Column::Id]).to_owned(),
-        ] {
-            let first = t.begin().await.unwrap();
-            Entity::insert(row("first", "never")).exec_without_returning(&first).await.unwrap();
-            let rows = ["first", "known", "last"].map(|sku| row(sku, "imported"));
-            let import = Entity::insert_many(rows).on_conflict(on_conflict);
-            let meanwhile = async {
-                until_someone_waits_for_a_lock(&t).await;
-                let rows = ["known", "other"].map(|sku| row(sku, "theirs"));
-                Entity::insert_many(rows).exec_without_returning(&t.db).await.unwrap();
-                first.rollback().await.unwrap();
-            };
-            let (imported, ()) = tokio::join!(import.exec_without_returning(&t.db), meanwhile);
-            imported.unwrap();
-            let mut stored = Entity::find().all(&t.db).await.unwrap();
-            stored.sort_by(|one, other| one.sku.cmp(&other.sku));
-            let skus: Vec<_> = stored.iter().map(|row| &*row.sku).collect();
-            assert_eq!(skus, ["first", "known", "last", "other"]);
-            assert_eq!(stored[3].title, "theirs");
-            check_history_of(&t, stored.into_iter().map(|row| (row.id.to_string(), row.title))).await;
-            // What is deleted stays for a while, and is locked with the gaps beside it.
-            t.execute("TRUNCATE TABLE numbered").await;
         }
-    }
+    })
+    .await;
+    assert_eq!(failed.len(), 0, "{:?}", failed.first());
+    check_history(&t).await;
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn a_row_may_get_the_key_that_a_later_one_of_the_same_import_names(t: TestDb) {
-        use numbered::auto::{ActiveModel, Column, Entity};
-        let row = |sku: &str| ActiveModel { sku: Set(sku.to_owned()), title: Set(sku.to_owned()), ..Default::default() };
-        t.create_table(Entity).await;
-        let known = Entity::insert(row("known")).exec(&t.db).await.unwrap().last_insert_id;
-        let named = ActiveModel { id: Set(known + 1), ..row("known") };
-        let skips = OnConflict::column(Column::Sku).do_nothing_on([Column::Id]).to_owned();
-        let import = Entity::insert_many([row("new"), named]).on_conflict(skips);
-        import.exec_without_returning(&t.db).await.unwrap();
-        let stored = Entity::find().all(&t.db).await.unwrap();
-        let told: Vec<(i32, &str)> = stored.iter().map(|row| (row.id, &*row.sku)).collect();
-        assert_eq!(told, [(known, "known"), (known + 1, "new")]);
-        check_history_of(&t, stored.into_iter().map(|row| (row.id.to_string(), row.title))).await;
+// MariaDB numbers the rows after one whose generated key is assigned as if they came after that
+// one.
+#[on_backends(postgres, mariadb, mysql)]
+async fn an_import_does_not_take_new_rows_for_those_of_others(t: TestDb) {
+    use numbered::auto::{ActiveModel, Column, Entity};
+    let row = |sku: &str, title: &str| ActiveModel {
+        sku: Set(sku.to_owned()),
+        title: Set(title.to_owned()),
+        ..Default::default()
+    };
+    t.create_table(Entity).await;
+    for on_conflict in [
+        OnConflict::column(Column::Sku)
+            .update_column(Column::Title)
+            .to_owned(),
+        OnConflict::column(Column::Sku)
+            .do_nothing_on([Column::Id])
+            .to_owned(),
+    ] {
+        let first = t.begin().await.unwrap();
+        Entity::insert(row("first", "never"))
+            .exec_without_returning(&first)
+            .await
+            .unwrap();
+        let rows = ["first", "known", "last"].map(|sku| row(sku, "imported"));
+        let import = Entity::insert_many(rows).on_conflict(on_conflict);
+        let meanwhile = async {
+            until_someone_waits_for_a_lock(&t).await;
+            let rows = ["known", "other"].map(|sku| row(sku, "theirs"));
+            Entity::insert_many(rows)
+                .exec_without_returning(&t.db)
+                .await
+                .unwrap();
+            first.rollback().await.unwrap();
+        };
+        let (imported, ()) = tokio::join!(import.exec_without_returning(&t.db), meanwhile);
+        imported.unwrap();
+        let mut stored = Entity::find().all(&t.db).await.unwrap();
+        stored.sort_by(|one, other| one.sku.cmp(&other.sku));
+        let skus: Vec<_> = stored.iter().map(|row| &*row.sku).collect();
+        assert_eq!(skus, ["first", "known", "last", "other"]);
+        assert_eq!(stored[3].title, "theirs");
+        check_history_of(
+            &t,
+            stored
+                .into_iter()
+                .map(|row| (row.id.to_string(), row.title)),
+        )
+        .await;
+        // What is deleted stays for a while, and is locked with the gaps beside it.
+        t.execute("TRUNCATE TABLE numbered").await;
     }
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_row_may_get_the_key_that_a_later_one_of_the_same_import_names(t: TestDb) {
+    use numbered::auto::{ActiveModel, Column, Entity};
+    let row = |sku: &str| ActiveModel {
+        sku: Set(sku.to_owned()),
+        title: Set(sku.to_owned()),
+        ..Default::default()
+    };
+    t.create_table(Entity).await;
+    let known = Entity::insert(row("known"))
+        .exec(&t.db)
+        .await
+        .unwrap()
+        .last_insert_id;
+    let named = ActiveModel {
+        id: Set(known + 1),
+        ..row("known")
+    };
+    let skips = OnConflict::column(Column::Sku)
+        .do_nothing_on([Column::Id])
+        .to_owned();
+    let import = Entity::insert_many([row("new"), named]).on_conflict(skips);
+    import.exec_without_returning(&t.db).await.unwrap();
+    let stored = Entity::find().all(&t.db).await.unwrap();
+    let told: Vec<(i32, &str)> = stored.iter().map(|row| (row.id, &*row.sku)).collect();
+    assert_eq!(told, [(known, "known"), (known + 1, "new")]);
+    check_history_of(
+        &t,
+        stored
+            .into_iter()
+            .map(|row| (row.id.to_string(), row.title)),
+    )
+    .await;
+}

@@ -29,27 +29,35 @@ async fn strict_pool(t: &TestDb) -> DatabaseConnection {
     Database::connect(options).await.unwrap()
 }
 
-    #[on_backends(postgres, postgres18)]
-    async fn a_relay_disturbs_no_writer_where_transactions_are_serializable_by_default(t: Shop) {
-        let db = strict_pool(&t).await;
-        let deliver = || CallableDelivery::new(|_: outbox::Model| async { Ok::<_, std::io::Error>(()) });
-        let relays = [(); 2].map(|()| OutboxRelay::new(db.clone(), deliver()).start().unwrap());
-        let writer = async |writer: usize| {
-            let mut failed = Vec::new();
-            for number in 0..WRITES {
-                let row = ActiveModel { name: Set(format!("{writer}/{number}")), ..Default::default() };
-                failed.extend(row.insert(&db).await.err());
-            }
-            failed
-        };
-        let failed: Vec<_> = join_all((0..WRITERS).map(writer)).await.into_iter().flatten().collect();
-        for relay in relays {
-            relay.stop().await;
+#[on_backends(postgres, postgres18)]
+async fn a_relay_disturbs_no_writer_where_transactions_are_serializable_by_default(t: Shop) {
+    let db = strict_pool(&t).await;
+    let deliver =
+        || CallableDelivery::new(|_: outbox::Model| async { Ok::<_, std::io::Error>(()) });
+    let relays = [(); 2].map(|()| OutboxRelay::new(db.clone(), deliver()).start().unwrap());
+    let writer = async |writer: usize| {
+        let mut failed = Vec::new();
+        for number in 0..WRITES {
+            let row = ActiveModel {
+                name: Set(format!("{writer}/{number}")),
+                ..Default::default()
+            };
+            failed.extend(row.insert(&db).await.err());
         }
-        assert_eq!(failed.len(), 0, "{:?}", failed.first());
-        assert_eq!(t.count("hare_outbox").await, (WRITERS * WRITES) as i64);
-        assert_eq!(t.backend, Backend::Postgres);
+        failed
+    };
+    let failed: Vec<_> = join_all((0..WRITERS).map(writer))
+        .await
+        .into_iter()
+        .flatten()
+        .collect();
+    for relay in relays {
+        relay.stop().await;
     }
+    assert_eq!(failed.len(), 0, "{:?}", failed.first());
+    assert_eq!(t.count("hare_outbox").await, (WRITERS * WRITES) as i64);
+    assert_eq!(t.backend, Backend::Postgres);
+}
 
 /// Runs each write in its own transaction, and returns the names of those that start its snapshot.
 macro_rules! starting_the_snapshot {
@@ -74,43 +82,70 @@ async fn has_name(db: &impl ConnectionTrait, name: &str) -> bool {
     row.await.unwrap().is_some()
 }
 
-    #[on_backends(mariadb, mysql)]
-    async fn only_a_foreign_key_lookup_on_mysql_starts_the_snapshot_of_a_transaction(t: Shop) {
-        t.execute("INSERT INTO plain (name) VALUES ('hot')").await;
-        let row = |name: &str| ActiveModel { name: Set(name.to_owned()), ..Default::default() };
-        let with_id = |id| ActiveModel { id: Set(id), ..row("given") };
-        let replaced = || OnConflict::column(Column::Id).update_column(Column::Name).to_owned();
-        let message = |key: &str| OutboxMessage::new("own", &1).unwrap().idempotency_key(key);
-        t.execute("CREATE TABLE tally (id int PRIMARY KEY, n int)").await;
-        let insert = Query::insert().into_table("tally").columns(["id"]).values_panic([1.into()]).take();
-        let update = Query::update().table("tally").value("n", 1).take();
-        let starting = starting_the_snapshot! { t,
-            "rows with generated keys": |txn| Entity::insert_many(["a", "b"].map(row)).exec_without_returning(&txn);
-            "rows with given keys": |txn| Entity::insert_many([50, 51].map(with_id)).exec_without_returning(&txn);
-            "an upsert": |txn| Entity::insert_many([51, 52].map(with_id)).on_conflict(replaced()).exec_without_returning(&txn);
-            "an update of many": |txn| Entity::update_many().col_expr(Column::Size, Expr::value(3)).exec(&txn);
-            "an update": |txn| ActiveModel { size: Set(4), ..with_id(50) }.update(&txn);
-            "a delete": |txn| with_id(50).delete(&txn);
-            "a delete of many": |txn| Entity::delete_many().exec(&txn);
-            "an event": |txn| enqueue(&txn, OutboxMessage::new("own", &1).unwrap());
-            "an event with a key": |txn| enqueue(&txn, message("once"));
-            "an uncaptured insert": |txn| txn.execute(&insert);
-            "an uncaptured update": |txn| txn.execute(&update);
-        };
-        let expected: &[&str] = if t.backend == Backend::MySql { &["a delete", "a delete of many"] } else { &[] };
-        assert_eq!(starting, expected);
-    }
+#[on_backends(mariadb, mysql)]
+async fn only_a_foreign_key_lookup_on_mysql_starts_the_snapshot_of_a_transaction(t: Shop) {
+    t.execute("INSERT INTO plain (name) VALUES ('hot')").await;
+    let row = |name: &str| ActiveModel {
+        name: Set(name.to_owned()),
+        ..Default::default()
+    };
+    let with_id = |id| ActiveModel {
+        id: Set(id),
+        ..row("given")
+    };
+    let replaced = || {
+        OnConflict::column(Column::Id)
+            .update_column(Column::Name)
+            .to_owned()
+    };
+    let message = |key: &str| OutboxMessage::new("own", &1).unwrap().idempotency_key(key);
+    t.execute("CREATE TABLE tally (id int PRIMARY KEY, n int)")
+        .await;
+    let insert = Query::insert()
+        .into_table("tally")
+        .columns(["id"])
+        .values_panic([1.into()])
+        .take();
+    let update = Query::update().table("tally").value("n", 1).take();
+    let starting = starting_the_snapshot! { t,
+        "rows with generated keys": |txn| Entity::insert_many(["a", "b"].map(row)).exec_without_returning(&txn);
+        "rows with given keys": |txn| Entity::insert_many([50, 51].map(with_id)).exec_without_returning(&txn);
+        "an upsert": |txn| Entity::insert_many([51, 52].map(with_id)).on_conflict(replaced()).exec_without_returning(&txn);
+        "an update of many": |txn| Entity::update_many().col_expr(Column::Size, Expr::value(3)).exec(&txn);
+        "an update": |txn| ActiveModel { size: Set(4), ..with_id(50) }.update(&txn);
+        "a delete": |txn| with_id(50).delete(&txn);
+        "a delete of many": |txn| Entity::delete_many().exec(&txn);
+        "an event": |txn| enqueue(&txn, OutboxMessage::new("own", &1).unwrap());
+        "an event with a key": |txn| enqueue(&txn, message("once"));
+        "an uncaptured insert": |txn| txn.execute(&insert);
+        "an uncaptured update": |txn| txn.execute(&update);
+    };
+    let expected: &[&str] = if t.backend == Backend::MySql {
+        &["a delete", "a delete of many"]
+    } else {
+        &[]
+    };
+    assert_eq!(starting, expected);
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn a_delete_that_waited_for_a_lock_sees_what_its_holder_committed(t: Shop) {
-        t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'a', 1)").await;
-        let (holder, txn) = (t.db.begin().await.unwrap(), t.db.begin().await.unwrap());
-        holder.execute_unprepared("UPDATE widget SET size = 2; INSERT INTO plain (name) VALUES ('theirs')").await.unwrap();
-        let commit = async {
-            until_someone_waits_for_a_lock(&t).await;
-            holder.commit().await.unwrap();
-        };
-        tokio::join!(Entity::delete_by_id(1).exec(&txn), commit).0.unwrap();
-        assert!(has_name(&txn, "theirs").await);
-        txn.commit().await.unwrap();
-    }
+#[on_backends(mariadb, mysql)]
+async fn a_delete_that_waited_for_a_lock_sees_what_its_holder_committed(t: Shop) {
+    t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'a', 1)")
+        .await;
+    let (holder, txn) = (t.db.begin().await.unwrap(), t.db.begin().await.unwrap());
+    holder
+        .execute_unprepared(
+            "UPDATE widget SET size = 2; INSERT INTO plain (name) VALUES ('theirs')",
+        )
+        .await
+        .unwrap();
+    let commit = async {
+        until_someone_waits_for_a_lock(&t).await;
+        holder.commit().await.unwrap();
+    };
+    tokio::join!(Entity::delete_by_id(1).exec(&txn), commit)
+        .0
+        .unwrap();
+    assert!(has_name(&txn, "theirs").await);
+    txn.commit().await.unwrap();
+}

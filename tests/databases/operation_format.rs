@@ -81,62 +81,104 @@ async fn lend_and_return(t: &TestDb) {
     returned.update(&t.db).await.unwrap();
 }
 
-    #[on_every_backend]
-    async fn the_envelope_is_the_specified_one(t: TestDb) {
-        lend_and_return(&t).await;
-        let event = t.events().await.pop().unwrap();
-        assert_eq!(event.topic, "past.loan.updated");
-        let expected = json!({
-            "model": "past.Loan", "operation": "updated", "pk": 7, "changed": ["status"],
-            "before": {"id": 7, "status": "lent"}, "after": {"id": 7, "status": "returned"},
-            "occurred_at": event.payload["occurred_at"],
-        });
-        assert_eq!(event.payload, expected);
+#[on_every_backend]
+async fn the_envelope_is_the_specified_one(t: TestDb) {
+    lend_and_return(&t).await;
+    let event = t.events().await.pop().unwrap();
+    assert_eq!(event.topic, "past.loan.updated");
+    let expected = json!({
+        "model": "past.Loan", "operation": "updated", "pk": 7, "changed": ["status"],
+        "before": {"id": 7, "status": "lent"}, "after": {"id": 7, "status": "returned"},
+        "occurred_at": event.payload["occurred_at"],
+    });
+    assert_eq!(event.payload, expected);
+}
+
+#[on_every_backend]
+async fn every_kind_of_write_follows_the_option_and_the_contract(t: TestDb) {
+    lend_and_return(&t).await;
+    let conflict = OnConflict::column(loan::Column::Id)
+        .update_column(loan::Column::Status)
+        .to_owned();
+    for id in [7, 8] {
+        loan::Entity::insert(new_loan(id, "lost"))
+            .on_conflict(conflict.clone())
+            .exec(&t.db)
+            .await
+            .unwrap();
     }
+    loan::Entity::delete_by_id(8).exec(&t.db).await.unwrap();
+    backfill::<loan::Entity>(&t.db).await.unwrap();
 
-    #[on_every_backend]
-    async fn every_kind_of_write_follows_the_option_and_the_contract(t: TestDb) {
-        lend_and_return(&t).await;
-        let conflict = OnConflict::column(loan::Column::Id).update_column(loan::Column::Status).to_owned();
-        for id in [7, 8] {
-            loan::Entity::insert(new_loan(id, "lost")).on_conflict(conflict.clone()).exec(&t.db).await.unwrap();
-        }
-        loan::Entity::delete_by_id(8).exec(&t.db).await.unwrap();
-        backfill::<loan::Entity>(&t.db).await.unwrap();
+    let events = t.events().await;
+    let names: Vec<_> = events.iter().map(|event| event.operation()).collect();
+    assert_eq!(
+        names,
+        [
+            "inserted", "updated", "updated", "inserted", "deleted", "snapshot"
+        ]
+    );
+    let received: Vec<_> = events
+        .iter()
+        .map(|event| {
+            serde_json::from_str::<ReceivedChange<Json>>(&event.payload.to_string())
+                .unwrap()
+                .operation
+        })
+        .collect();
+    let (insert, update) = (Operation::Insert, Operation::Update);
+    assert_eq!(
+        received,
+        [insert, update, update, insert, Operation::Delete, insert]
+    );
+    assert_fit(
+        &t,
+        Contract::new("tests", "1")
+            .snapshots()
+            .entity::<loan::Entity>(),
+        6,
+    )
+    .await;
+}
 
-        let events = t.events().await;
-        let names: Vec<_> = events.iter().map(|event| event.operation()).collect();
-        assert_eq!(names, ["inserted", "updated", "updated", "inserted", "deleted", "snapshot"]);
-        let received: Vec<_> = events
-            .iter()
-            .map(|event| serde_json::from_str::<ReceivedChange<Json>>(&event.payload.to_string()).unwrap().operation)
-            .collect();
-        let (insert, update) = (Operation::Insert, Operation::Update);
-        assert_eq!(received, [insert, update, update, insert, Operation::Delete, insert]);
-        assert_fit(&t, Contract::new("tests", "1").snapshots().entity::<loan::Entity>(), 6).await;
-    }
+#[on_every_backend]
+async fn a_profile_sets_the_option_also_inside_a_cloud_event(t: TestDb) {
+    t.create_table(reader::Entity).await;
+    reader::ActiveModel { id: Set(1) }
+        .insert(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(t.event().await.payload["data"]["operation"], "inserted");
+}
 
-    #[on_every_backend]
-    async fn a_profile_sets_the_option_also_inside_a_cloud_event(t: TestDb) {
-        t.create_table(reader::Entity).await;
-        reader::ActiveModel { id: Set(1) }.insert(&t.db).await.unwrap();
-        assert_eq!(t.event().await.payload["data"]["operation"], "inserted");
-    }
+#[on_every_backend]
+async fn history_reads_and_undoes_events_of_both_formats(t: TestDb) {
+    lend_and_return(&t).await;
+    // The insert was written before the entity had the option.
+    let mut insert = t.events().await.remove(0).payload;
+    insert["operation"] = json!("insert");
+    t.execute(&format!(
+        "UPDATE hare_outbox SET payload = '{insert}' WHERE topic = 'past.loan.inserted'"
+    ))
+    .await;
 
-    #[on_every_backend]
-    async fn history_reads_and_undoes_events_of_both_formats(t: TestDb) {
-        lend_and_return(&t).await;
-        // The insert was written before the entity had the option.
-        let mut insert = t.events().await.remove(0).payload;
-        insert["operation"] = json!("insert");
-        t.execute(&format!("UPDATE hare_outbox SET payload = '{insert}' WHERE topic = 'past.loan.inserted'")).await;
-
-        let changes = history::of_id::<loan::Entity>(7, &t.db).await.unwrap().changes;
-        let operations: Vec<_> = changes.iter().map(|change| change.operation).collect();
-        assert_eq!(operations, [Operation::Insert, Operation::Update]);
-        history::undo(&changes[1..], &t.db).await.unwrap();
-        assert_eq!(loan::Entity::find().one(&t.db).await.unwrap().unwrap().status, "lent");
-    }
+    let changes = history::of_id::<loan::Entity>(7, &t.db)
+        .await
+        .unwrap()
+        .changes;
+    let operations: Vec<_> = changes.iter().map(|change| change.operation).collect();
+    assert_eq!(operations, [Operation::Insert, Operation::Update]);
+    history::undo(&changes[1..], &t.db).await.unwrap();
+    assert_eq!(
+        loan::Entity::find()
+            .one(&t.db)
+            .await
+            .unwrap()
+            .unwrap()
+            .status,
+        "lent"
+    );
+}
 
 #[test]
 fn a_change_of_format_breaks_the_contract() {

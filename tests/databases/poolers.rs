@@ -80,90 +80,119 @@ async fn works_for_several_at_once(db: &DatabaseConnection, count: usize) {
     assert_eq!(receiver.events().len(), count * EVENTS_OF_ALL);
 }
 
-    #[on_backends(postgres, postgres18)]
-    async fn with_prepared_statements_a_pooler_of_transactions_is_as_good_as_the_server(t: Shop) {
-        let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, FEW).await;
-        works_for_several_at_once(&pooler.pool(10).await, 8).await;
-    }
+#[on_backends(postgres, postgres18)]
+async fn with_prepared_statements_a_pooler_of_transactions_is_as_good_as_the_server(t: Shop) {
+    let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, FEW).await;
+    works_for_several_at_once(&pooler.pool(10).await, 8).await;
+}
 
-    #[on_backends(postgres, postgres18)]
-    async fn a_pooler_of_sessions_is_as_good_as_the_server(t: Shop) {
-        let pooler = PgBouncer::before(&t, Pooling::Sessions, IGNORED).await;
-        works_for_several_at_once(&pooler.pool(10).await, 8).await;
-    }
+#[on_backends(postgres, postgres18)]
+async fn a_pooler_of_sessions_is_as_good_as_the_server(t: Shop) {
+    let pooler = PgBouncer::before(&t, Pooling::Sessions, IGNORED).await;
+    works_for_several_at_once(&pooler.pool(10).await, 8).await;
+}
 
-    #[on_backends(postgres)]
-    async fn a_pooler_of_transactions_without_prepared_statements_fails_seaorm_itself(t: Shop) {
-        let one = "ignore_startup_parameters = extra_float_digits\ndefault_pool_size = 1";
-        let pooler = PgBouncer::before(&t, Pooling::Transactions, one).await;
-        let [first, second, third] = [pooler.pool(1).await, pooler.pool(1).await, pooler.pool(1).await];
-        plain::Entity::find().all(&first).await.unwrap();
-        let error = plain::Entity::find().filter(plain::Column::Id.eq(1)).all(&second).await.unwrap_err();
-        assert!(error.to_string().contains("already exists"), "{error}");
-        let error = widget("nut").insert(&third).await.unwrap_err();
-        assert!(error.to_string().contains("already exists"), "{error}");
-        assert_eq!((t.count("widget").await, t.events().await.len()), (0, 0));
-    }
+#[on_backends(postgres)]
+async fn a_pooler_of_transactions_without_prepared_statements_fails_seaorm_itself(t: Shop) {
+    let one = "ignore_startup_parameters = extra_float_digits\ndefault_pool_size = 1";
+    let pooler = PgBouncer::before(&t, Pooling::Transactions, one).await;
+    let [first, second, third] = [
+        pooler.pool(1).await,
+        pooler.pool(1).await,
+        pooler.pool(1).await,
+    ];
+    plain::Entity::find().all(&first).await.unwrap();
+    let error = plain::Entity::find()
+        .filter(plain::Column::Id.eq(1))
+        .all(&second)
+        .await
+        .unwrap_err();
+    assert!(error.to_string().contains("already exists"), "{error}");
+    let error = widget("nut").insert(&third).await.unwrap_err();
+    assert!(error.to_string().contains("already exists"), "{error}");
+    assert_eq!((t.count("widget").await, t.events().await.len()), (0, 0));
+}
 
-    #[on_backends(postgres)]
-    async fn without_prepared_statements_and_a_cache_of_them_transactions_work(t: Shop) {
-        let pooler = PgBouncer::before(&t, Pooling::Transactions, &format!("{FEW}\nserver_reset_query_always = 1")).await;
-        let db = pooler.pool_with(10, |options| options.statement_cache_capacity(0)).await;
-        let writers: Vec<_> = (0..20)
-            .map(|at| {
-                let db = db.clone();
-                tokio::spawn(async move {
-                    if at % 2 == 0 {
-                        let txn = db.begin().await?;
-                        write(&txn).await?;
-                        txn.commit().await
-                    } else {
-                        let txn = hare_seaorm::begin(&db).await?;
-                        write(&txn).await?;
-                        txn.commit().await
-                    }
-                })
+#[on_backends(postgres)]
+async fn without_prepared_statements_and_a_cache_of_them_transactions_work(t: Shop) {
+    let pooler = PgBouncer::before(
+        &t,
+        Pooling::Transactions,
+        &format!("{FEW}\nserver_reset_query_always = 1"),
+    )
+    .await;
+    let db = pooler
+        .pool_with(10, |options| options.statement_cache_capacity(0))
+        .await;
+    let writers: Vec<_> = (0..20)
+        .map(|at| {
+            let db = db.clone();
+            tokio::spawn(async move {
+                if at % 2 == 0 {
+                    let txn = db.begin().await?;
+                    write(&txn).await?;
+                    txn.commit().await
+                } else {
+                    let txn = hare_seaorm::begin(&db).await?;
+                    write(&txn).await?;
+                    txn.commit().await
+                }
             })
-            .collect();
-        for writer in writers {
-            writer.await.unwrap().unwrap();
-        }
-        assert_eq!(t.events().await.len(), 60);
-        let error = plain::Entity::find().all(&db).await.unwrap_err();
-        assert!(error.to_string().contains("does not exist"), "{error}");
+        })
+        .collect();
+    for writer in writers {
+        writer.await.unwrap().unwrap();
     }
+    assert_eq!(t.events().await.len(), 60);
+    let error = plain::Entity::find().all(&db).await.unwrap_err();
+    assert!(error.to_string().contains("does not exist"), "{error}");
+}
 
-    #[on_backends(postgres)]
-    async fn a_pooler_refuses_a_setting_that_sqlx_sends_unless_it_is_ignored(t: Shop) {
-        let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, "").await;
-        let error = sea_orm::Database::connect(&pooler.url).await.unwrap_err();
-        assert!(error.to_string().contains("extra_float_digits"), "{error}");
-        let db = pooler.pool_with(2, |options| options.extra_float_digits(None)).await;
-        write_all(&db).await.unwrap();
-    }
+#[on_backends(postgres)]
+async fn a_pooler_refuses_a_setting_that_sqlx_sends_unless_it_is_ignored(t: Shop) {
+    let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, "").await;
+    let error = sea_orm::Database::connect(&pooler.url).await.unwrap_err();
+    assert!(error.to_string().contains("extra_float_digits"), "{error}");
+    let db = pooler
+        .pool_with(2, |options| options.extra_float_digits(None))
+        .await;
+    write_all(&db).await.unwrap();
+}
 
-    #[on_backends(postgres)]
-    async fn a_relay_that_cannot_listen_through_a_pooler_says_why(t: Shop) {
-        let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, FEW).await;
-        let db = pooler.pool(3).await;
-        let wakeup = ListenNotifyWakeup::new(&db);
-        let error = within(wakeup.listen(&db, &Signals::default())).await.unwrap_err();
-        let text = error.to_string();
-        assert!(text.contains("pool_mode") && text.contains("directly to the server"), "{text}");
-    }
+#[on_backends(postgres)]
+async fn a_relay_that_cannot_listen_through_a_pooler_says_why(t: Shop) {
+    let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, FEW).await;
+    let db = pooler.pool(3).await;
+    let wakeup = ListenNotifyWakeup::new(&db);
+    let error = within(wakeup.listen(&db, &Signals::default()))
+        .await
+        .unwrap_err();
+    let text = error.to_string();
+    assert!(
+        text.contains("pool_mode") && text.contains("directly to the server"),
+        "{text}"
+    );
+}
 
-    #[on_backends(postgres)]
-    async fn a_relay_beside_the_pooler_hears_of_what_is_written_through_it(t: Shop) {
-        let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, FEW).await;
-        let db = pooler.pool(3).await;
-        let wakeup: Arc<dyn OutboxWakeup> = Arc::new(ListenNotifyWakeup::new(&db));
-        let _notifying = Notifying::through(Arc::clone(&wakeup)).await;
-        let receiver = MemoryDelivery::new();
-        let relay = OutboxRelay::new(t.db.clone(), receiver.clone()).wakeup(wakeup).poll_interval(HOUR).start().unwrap();
-        for count in 1..=3 {
-            let new = widget::notified::ActiveModel { name: Set("nut".to_owned()), ..Default::default() };
-            new.insert(&db).await.unwrap();
-            within(receiver.wait_for(count)).await;
-        }
-        within(relay.stop()).await;
+#[on_backends(postgres)]
+async fn a_relay_beside_the_pooler_hears_of_what_is_written_through_it(t: Shop) {
+    let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, FEW).await;
+    let db = pooler.pool(3).await;
+    let wakeup: Arc<dyn OutboxWakeup> = Arc::new(ListenNotifyWakeup::new(&db));
+    let _notifying = Notifying::through(Arc::clone(&wakeup)).await;
+    let receiver = MemoryDelivery::new();
+    let relay = OutboxRelay::new(t.db.clone(), receiver.clone())
+        .wakeup(wakeup)
+        .poll_interval(HOUR)
+        .start()
+        .unwrap();
+    for count in 1..=3 {
+        let new = widget::notified::ActiveModel {
+            name: Set("nut".to_owned()),
+            ..Default::default()
+        };
+        new.insert(&db).await.unwrap();
+        within(receiver.wait_for(count)).await;
     }
+    within(relay.stop()).await;
+}

@@ -370,127 +370,210 @@ fn expected(t: &TestDb, act: Act) -> Vec<&'static str> {
     }
 }
 
-    #[on_backends(postgres, postgres18, mariadb, mysql)]
-    async fn each_role_needs_these_rights_and_no_others(t: Shop) {
-        let role = Role::new(&t).await;
-        let mut acts = vec![
-            Act::Enqueue,
-            Act::EnqueueOnce,
-            Act::Deliver,
-            Act::RetryLater,
-            Act::KeepAttempt,
-            Act::Backlog,
-            Act::ListDead,
-            Act::RetryDead,
-            Act::RemoveDead,
-            Act::CleanUp,
-        ];
-        for payload in [Payload::Keys, Payload::After, Payload::Both] {
-            acts.extend(WRITES.map(|write| Act::Captured(payload, write)));
-        }
-        let mut others = Vec::new();
-        for act in acts {
-            let (needed, expected) = (role.needs(&act).await, expected(&t, act));
-            if needed != expected {
-                others.push(format!("{act:?} needs {needed:?}, not {expected:?}"));
-            }
-        }
-        role.drop().await;
-        assert_eq!(others, [] as [String; 0]);
+#[on_backends(postgres, postgres18, mariadb, mysql)]
+async fn each_role_needs_these_rights_and_no_others(t: Shop) {
+    let role = Role::new(&t).await;
+    let mut acts = vec![
+        Act::Enqueue,
+        Act::EnqueueOnce,
+        Act::Deliver,
+        Act::RetryLater,
+        Act::KeepAttempt,
+        Act::Backlog,
+        Act::ListDead,
+        Act::RetryDead,
+        Act::RemoveDead,
+        Act::CleanUp,
+    ];
+    for payload in [Payload::Keys, Payload::After, Payload::Both] {
+        acts.extend(WRITES.map(|write| Act::Captured(payload, write)));
     }
-
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn a_cleanup_works_with_any_privileges_on_the_horizon(t: Shop) {
-        let role = Role::new(&t).await;
-        for (privileges, recorded) in [("INSERT, UPDATE", 0), ("SELECT, UPDATE", 0), ("SELECT, INSERT", 0), ("SELECT, INSERT, UPDATE", 1)] {
-            let on_horizon = format!("{privileges} ON hare_horizon");
-            role.allow(&["SELECT, UPDATE, DELETE ON hare_outbox", on_horizon.as_str()]).await;
-            Act::CleanUp.run(&role).await.unwrap();
-            assert_eq!(t.count("hare_horizon").await, recorded, "{privileges}");
+    let mut others = Vec::new();
+    for act in acts {
+        let (needed, expected) = (role.needs(&act).await, expected(&t, act));
+        if needed != expected {
+            others.push(format!("{act:?} needs {needed:?}, not {expected:?}"));
         }
-        role.drop().await;
     }
+    role.drop().await;
+    assert_eq!(others, [] as [String; 0]);
+}
 
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn what_foreign_keys_delete_is_told_of_with_these_rights(t: Shop) {
-        let (order, status, on_customer, on_order) = match t.backend {
-            Backend::MariaDb => ("`order`", "varchar(10)", "SELECT, DELETE", "SELECT"),
-            // `SELECT ... FOR UPDATE` needs DELETE, UPDATE or LOCK TABLES there.
-            Backend::MySql => ("`order`", "varchar(10)", "SELECT, DELETE", "SELECT, DELETE"),
-            _ => ("\"order\"", "order_status", "SELECT, UPDATE, DELETE", "SELECT, UPDATE"),
-        };
-        t.execute("DROP TABLE order_line").await;
-        t.execute(&format!("DROP TABLE {order}")).await;
-        t.execute(&format!(
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_cleanup_works_with_any_privileges_on_the_horizon(t: Shop) {
+    let role = Role::new(&t).await;
+    for (privileges, recorded) in [
+        ("INSERT, UPDATE", 0),
+        ("SELECT, UPDATE", 0),
+        ("SELECT, INSERT", 0),
+        ("SELECT, INSERT, UPDATE", 1),
+    ] {
+        let on_horizon = format!("{privileges} ON hare_horizon");
+        role.allow(&["SELECT, UPDATE, DELETE ON hare_outbox", on_horizon.as_str()])
+            .await;
+        Act::CleanUp.run(&role).await.unwrap();
+        assert_eq!(t.count("hare_horizon").await, recorded, "{privileges}");
+    }
+    role.drop().await;
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn what_foreign_keys_delete_is_told_of_with_these_rights(t: Shop) {
+    let (order, status, on_customer, on_order) = match t.backend {
+        Backend::MariaDb => ("`order`", "varchar(10)", "SELECT, DELETE", "SELECT"),
+        // `SELECT ... FOR UPDATE` needs DELETE, UPDATE or LOCK TABLES there.
+        Backend::MySql => ("`order`", "varchar(10)", "SELECT, DELETE", "SELECT, DELETE"),
+        _ => (
+            "\"order\"",
+            "order_status",
+            "SELECT, UPDATE, DELETE",
+            "SELECT, UPDATE",
+        ),
+    };
+    t.execute("DROP TABLE order_line").await;
+    t.execute(&format!("DROP TABLE {order}")).await;
+    t.execute(&format!(
             "CREATE TABLE {order} (id int PRIMARY KEY, customer_id int NOT NULL, status {status} NOT NULL, \
              total decimal(16, 4) NOT NULL, note text, FOREIGN KEY (customer_id) REFERENCES customer (id) ON DELETE CASCADE)"
         ))
         .await;
-        t.execute("INSERT INTO customer (id, name, password) VALUES (1, 'a', 'x')").await;
-        t.execute(&format!("INSERT INTO {order} VALUES (1, 1, 'open', 1, NULL)")).await;
-        let role = Role::new(&t).await;
-        let (on_customer, on_order) = (format!("{on_customer} ON customer"), format!("{on_order} ON {order}"));
-        if t.backend == Backend::Postgres {
-            role.allow(&[&on_customer, "INSERT ON hare_outbox"]).await;
-            let error = customer::Entity::delete_by_id(1).exec(&role.db).await.unwrap_err();
-            assert!(error.to_string().contains("permission denied for table order"), "{error}");
-        }
-        let mut rights = vec![on_customer.as_str(), on_order.as_str(), "INSERT ON hare_outbox"];
-        // MariaDB shows the rules of foreign keys only to those who have a right on the whole
-        // database, other than SELECT.
-        let (_, database) = t.url.rsplit_once('/').expect("a url with a database");
-        let on_database = format!("REFERENCES ON {database}.*");
-        if t.backend == Backend::MariaDb {
-            rights.push(&on_database);
-        }
-        role.allow(&rights).await;
-        customer::Entity::delete_by_id(1).exec(&role.db).await.unwrap();
-        let mut topics: Vec<_> = t.events().await.into_iter().map(|event| event.topic).collect();
-        topics.sort();
-        assert_eq!(topics, ["shop.customer.deleted", "shop.order.deleted"]);
-        role.drop().await;
+    t.execute("INSERT INTO customer (id, name, password) VALUES (1, 'a', 'x')")
+        .await;
+    t.execute(&format!(
+        "INSERT INTO {order} VALUES (1, 1, 'open', 1, NULL)"
+    ))
+    .await;
+    let role = Role::new(&t).await;
+    let (on_customer, on_order) = (
+        format!("{on_customer} ON customer"),
+        format!("{on_order} ON {order}"),
+    );
+    if t.backend == Backend::Postgres {
+        role.allow(&[&on_customer, "INSERT ON hare_outbox"]).await;
+        let error = customer::Entity::delete_by_id(1)
+            .exec(&role.db)
+            .await
+            .unwrap_err();
+        assert!(
+            error
+                .to_string()
+                .contains("permission denied for table order"),
+            "{error}"
+        );
     }
-
-    #[on_every_backend]
-    async fn an_outbox_that_is_not_found_is_named_with_the_way_out(t: Shop) {
-        t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere").await;
-        let insert = || widget::after::ActiveModel { name: Set("a".to_owned()), size: Set(1), ..Default::default() }.insert(&t.db);
-        let many = || widget::after::Entity::update_many().col_expr(widget::after::Column::Size, Expr::value(2)).exec(&t.db);
-        let own = enqueue(&t.db, OutboxMessage::new("own", &1).unwrap()).await;
-        let once = enqueue(&t.db, OutboxMessage::new("own", &1).unwrap().idempotency_key("once")).await;
-        assert!(once.unwrap_err().to_string().contains("table `hare_outbox`"));
-        let mut errors = vec![own.unwrap_err().to_string()];
-        errors.push(insert().await.unwrap_err().to_string());
-        t.execute("INSERT INTO widget (name, size) VALUES ('b', 1)").await;
-        errors.push(many().await.unwrap_err().to_string());
-        for error in errors {
-            assert!(error.contains("cannot find the outbox table `hare_outbox`") && error.contains("hare_seaorm_migration::migrations()"), "{error}");
-        }
+    let mut rights = vec![
+        on_customer.as_str(),
+        on_order.as_str(),
+        "INSERT ON hare_outbox",
+    ];
+    // MariaDB shows the rules of foreign keys only to those who have a right on the whole
+    // database, other than SELECT.
+    let (_, database) = t.url.rsplit_once('/').expect("a url with a database");
+    let on_database = format!("REFERENCES ON {database}.*");
+    if t.backend == Backend::MariaDb {
+        rights.push(&on_database);
     }
+    role.allow(&rights).await;
+    customer::Entity::delete_by_id(1)
+        .exec(&role.db)
+        .await
+        .unwrap();
+    let mut topics: Vec<_> = t
+        .events()
+        .await
+        .into_iter()
+        .map(|event| event.topic)
+        .collect();
+    topics.sort();
+    assert_eq!(topics, ["shop.customer.deleted", "shop.order.deleted"]);
+    role.drop().await;
+}
 
-    #[on_backends(postgres)]
-    async fn the_sequence_is_checked_as_far_as_the_role_can_read_it(t: Shop) {
-        const TABLE: &str = "SELECT ON hare_outbox";
-        t.insert_event("hare_outbox", &[("sequence", "5000".to_owned())]).await.unwrap();
-        t.execute("ALTER TABLE hare_outbox ALTER sequence SET CACHE 100").await;
-        let role = Role::new(&t).await;
-        // The numbers of problems, warnings and notes.
-        let found = async |rights: &[&str]| {
-            role.allow(rights).await;
-            let report = hare_seaorm::admin::OutboxAdmin::new(role.db.clone()).check().await.unwrap();
-            [report.problems().len(), report.warnings().len(), report.notes().len()]
-        };
-        let [select, usage] = ["SELECT ON SEQUENCE hare_outbox_sequence_seq", "USAGE ON SEQUENCE hare_outbox_sequence_seq"];
-        for rights in [&[][..], &[TABLE], &[select]] {
-            assert_eq!(found(rights).await, [1, 0, 1], "{rights:?}");
+#[on_every_backend]
+async fn an_outbox_that_is_not_found_is_named_with_the_way_out(t: Shop) {
+    t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
+        .await;
+    let insert = || {
+        widget::after::ActiveModel {
+            name: Set("a".to_owned()),
+            size: Set(1),
+            ..Default::default()
         }
-        assert_eq!(found(&[TABLE, select]).await, [2, 0, 0]);
-        assert_eq!(found(&[TABLE, usage]).await, [1, 1, 0], "USAGE does not show the position of an unused sequence");
-        t.insert_event("hare_outbox", &[]).await.unwrap();
-        assert_eq!(found(&[TABLE, usage]).await, [2, 0, 0]);
-
-        t.execute("CREATE SCHEMA closed; ALTER TABLE hare_outbox SET SCHEMA closed").await;
-        let admin = hare_seaorm::admin::OutboxAdmin::new(role.db.clone()).table("closed.hare_outbox");
-        assert_eq!(admin.check().await.unwrap().problems().len(), 1);
-        role.drop().await;
+        .insert(&t.db)
+    };
+    let many = || {
+        widget::after::Entity::update_many()
+            .col_expr(widget::after::Column::Size, Expr::value(2))
+            .exec(&t.db)
+    };
+    let own = enqueue(&t.db, OutboxMessage::new("own", &1).unwrap()).await;
+    let once = enqueue(
+        &t.db,
+        OutboxMessage::new("own", &1)
+            .unwrap()
+            .idempotency_key("once"),
+    )
+    .await;
+    assert!(
+        once.unwrap_err()
+            .to_string()
+            .contains("table `hare_outbox`")
+    );
+    let mut errors = vec![own.unwrap_err().to_string()];
+    errors.push(insert().await.unwrap_err().to_string());
+    t.execute("INSERT INTO widget (name, size) VALUES ('b', 1)")
+        .await;
+    errors.push(many().await.unwrap_err().to_string());
+    for error in errors {
+        assert!(
+            error.contains("cannot find the outbox table `hare_outbox`")
+                && error.contains("hare_seaorm_migration::migrations()"),
+            "{error}"
+        );
     }
+}
+
+#[on_backends(postgres)]
+async fn the_sequence_is_checked_as_far_as_the_role_can_read_it(t: Shop) {
+    const TABLE: &str = "SELECT ON hare_outbox";
+    t.insert_event("hare_outbox", &[("sequence", "5000".to_owned())])
+        .await
+        .unwrap();
+    t.execute("ALTER TABLE hare_outbox ALTER sequence SET CACHE 100")
+        .await;
+    let role = Role::new(&t).await;
+    // The numbers of problems, warnings and notes.
+    let found = async |rights: &[&str]| {
+        role.allow(rights).await;
+        let report = hare_seaorm::admin::OutboxAdmin::new(role.db.clone())
+            .check()
+            .await
+            .unwrap();
+        [
+            report.problems().len(),
+            report.warnings().len(),
+            report.notes().len(),
+        ]
+    };
+    let [select, usage] = [
+        "SELECT ON SEQUENCE hare_outbox_sequence_seq",
+        "USAGE ON SEQUENCE hare_outbox_sequence_seq",
+    ];
+    for rights in [&[][..], &[TABLE], &[select]] {
+        assert_eq!(found(rights).await, [1, 0, 1], "{rights:?}");
+    }
+    assert_eq!(found(&[TABLE, select]).await, [2, 0, 0]);
+    assert_eq!(
+        found(&[TABLE, usage]).await,
+        [1, 1, 0],
+        "USAGE does not show the position of an unused sequence"
+    );
+    t.insert_event("hare_outbox", &[]).await.unwrap();
+    assert_eq!(found(&[TABLE, usage]).await, [2, 0, 0]);
+
+    t.execute("CREATE SCHEMA closed; ALTER TABLE hare_outbox SET SCHEMA closed")
+        .await;
+    let admin = hare_seaorm::admin::OutboxAdmin::new(role.db.clone()).table("closed.hare_outbox");
+    assert_eq!(admin.check().await.unwrap().problems().len(), 1);
+    role.drop().await;
+}

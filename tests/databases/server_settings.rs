@@ -131,109 +131,168 @@ async fn exercise(db: &DatabaseConnection) -> Result<(), Box<dyn std::error::Err
     Ok(())
 }
 
-    #[on_backends(mariadb, mysql)]
-    async fn everything_works_under_common_session_settings(t: Empty) {
-        t.execute(MEMO).await;
-        let mut settings = vec![
-            "sql_safe_updates = ON",
-            "sql_mode = 'ANSI,TRADITIONAL'",
-            "sql_mode = 'NO_BACKSLASH_ESCAPES'",
-            "sql_quote_show_create = OFF",
-            "auto_increment_increment = 7",
-        ];
-        settings.extend((t.backend == Backend::MySql).then_some("sql_require_primary_key = ON"));
-        for setting in settings {
-            let db = pool_with(&t, setting).await;
-            AllTables::up(&db, None).await.unwrap();
-            exercise(&db).await.unwrap_or_else(|error| panic!("{setting}: {error:?}"));
-            AllTables::down(&t.db, None).await.unwrap();
-            db.close().await.unwrap();
+#[on_backends(mariadb, mysql)]
+async fn everything_works_under_common_session_settings(t: Empty) {
+    t.execute(MEMO).await;
+    let mut settings = vec![
+        "sql_safe_updates = ON",
+        "sql_mode = 'ANSI,TRADITIONAL'",
+        "sql_mode = 'NO_BACKSLASH_ESCAPES'",
+        "sql_quote_show_create = OFF",
+        "auto_increment_increment = 7",
+    ];
+    settings.extend((t.backend == Backend::MySql).then_some("sql_require_primary_key = ON"));
+    for setting in settings {
+        let db = pool_with(&t, setting).await;
+        AllTables::up(&db, None).await.unwrap();
+        exercise(&db)
+            .await
+            .unwrap_or_else(|error| panic!("{setting}: {error:?}"));
+        AllTables::down(&t.db, None).await.unwrap();
+        db.close().await.unwrap();
+    }
+}
+
+#[on_backends(mariadb, mysql)]
+async fn text_that_the_database_charset_lacks_is_stored_escaped(t: Empty) {
+    const TEXT: &str = "é 注文 🚫";
+    let cases = [
+        ("latin1", r"\u{e9} \u{6ce8}\u{6587} \u{1f6ab}"),
+        ("utf8mb3", r"é 注文 \u{1f6ab}"),
+        ("utf8mb4", TEXT),
+    ];
+    for (charset, stored) in cases {
+        t.execute(&format!("ALTER DATABASE CHARACTER SET {charset}"))
+            .await;
+        let db = t.another_pool(3).await;
+        Migrator::up(&db, None).await.unwrap();
+        let event = enqueue(
+            &db,
+            OutboxMessage::new(TEXT, &TEXT).unwrap().ordering_key(TEXT),
+        )
+        .await
+        .unwrap()
+        .event;
+        let fail = CallableDelivery::new(move |event: outbox::Model| async move {
+            assert_eq!(event.leased_by.as_deref(), Some(stored));
+            Err::<(), _>(std::io::Error::other(TEXT))
+        });
+        OutboxRelay::new(db.clone(), fail)
+            .name(TEXT)
+            .max_delivery_attempts(1)
+            .poll_once()
+            .await
+            .unwrap();
+        let row = &t.outbox().await[0];
+        assert_eq!(
+            (row.attempts, row.last_error.as_deref()),
+            (1, Some(stored)),
+            "{charset}"
+        );
+        assert_eq!(
+            (row.topic.as_str(), row.ordering_key.as_deref()),
+            (TEXT, Some(TEXT))
+        );
+
+        let admin = OutboxAdmin::new(db.clone()).operator(TEXT);
+        let attempts = admin.show(event.id).await.unwrap().unwrap().failed_attempts;
+        assert_eq!(
+            (attempts[0].relay.as_str(), attempts[0].error.as_str()),
+            (stored, stored)
+        );
+        admin.pause(TEXT).reason(TEXT).await.unwrap();
+        let pause = admin.pauses().await.unwrap().remove(0);
+        assert_eq!(
+            (pause.operator.as_deref(), pause.reason.as_deref()),
+            (Some(stored), Some(stored))
+        );
+        assert!(admin.resume(TEXT).await.unwrap());
+        assert_eq!(
+            admin
+                .dead_letters()
+                .retry(&DeadLetterFilter::all().topics([TEXT]))
+                .await
+                .unwrap(),
+            1
+        );
+
+        // An escaped name can be longer than its column.
+        let relay = OutboxRelay::new(db.clone(), MemoryDelivery::new()).name("🚫".repeat(200));
+        assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
+        Migrator::down(&db, None).await.unwrap();
+        db.close().await.unwrap();
+    }
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_group_replication_conflict_is_retryable(t: TestDb) {
+    let conflict = "SIGNAL SQLSTATE '40000' SET MYSQL_ERRNO = 3101";
+    t.execute(&format!(
+        "CREATE TRIGGER conflict BEFORE INSERT ON hare_outbox FOR EACH ROW {conflict}"
+    ))
+    .await;
+    let error = enqueue(&t.db, OutboxMessage::new("own", &1).unwrap())
+        .await
+        .unwrap_err();
+    assert!(
+        error.is_retryable() && error.to_string().contains("another member of the group"),
+        "{error:?}"
+    );
+}
+
+// One test, because both settings need a private server.
+#[on_backends(mariadb, mysql)]
+async fn a_compact_row_format_and_a_small_packet_limit(backend: Private) {
+    const MB: usize = 1_000_000;
+    // With `utf8mb4`, SeaORM could not create its own `seaql_migrations`.
+    let settings = [
+        "--innodb-default-row-format=compact",
+        "--max-allowed-packet=2M",
+        "--character-set-server=latin1",
+    ];
+    let server = Server::start_with(backend, &settings).await;
+    let t = TestDb::on_server(backend, server.url()).await;
+    AllTables::up(&t.db, None).await.unwrap();
+    t.execute(MEMO).await;
+    exercise(&t.db).await.unwrap();
+
+    // Events that fit one by one are split over several statements.
+    for id in 0..8 {
+        memo(id, "x".repeat(MB / 4)).insert(&t.db).await.unwrap();
+    }
+    memo::Entity::delete_many().exec(&t.db).await.unwrap();
+    assert_eq!(t.take_events().await.len(), 16);
+
+    let large = |letter: &str| memo(1, letter.repeat(3 * MB / 2));
+    large("a").insert(&t.db).await.unwrap();
+    let txn = t.db.begin().await.unwrap();
+    memo(2, "small").insert(&txn).await.unwrap();
+    let message = OutboxMessage::new("own", &"x".repeat(3 * MB)).unwrap();
+    let errors = [
+        large("b").update(&t.db).await.unwrap_err().to_string(),
+        upsert(vec![large("b")], &t.db)
+            .await
+            .unwrap_err()
+            .to_string(),
+        large("b").update(&txn).await.unwrap_err().to_string(),
+        enqueue(&txn, message).await.unwrap_err().to_string(),
+    ];
+    for error in errors {
+        for part in [
+            "`max_allowed_packet`",
+            "2097152 bytes",
+            "payload = \"after\"",
+        ] {
+            assert!(error.contains(part), "{error}");
         }
     }
-
-    #[on_backends(mariadb, mysql)]
-    async fn text_that_the_database_charset_lacks_is_stored_escaped(t: Empty) {
-        const TEXT: &str = "é 注文 🚫";
-        let cases = [
-            ("latin1", r"\u{e9} \u{6ce8}\u{6587} \u{1f6ab}"),
-            ("utf8mb3", r"é 注文 \u{1f6ab}"),
-            ("utf8mb4", TEXT),
-        ];
-        for (charset, stored) in cases {
-            t.execute(&format!("ALTER DATABASE CHARACTER SET {charset}")).await;
-            let db = t.another_pool(3).await;
-            Migrator::up(&db, None).await.unwrap();
-            let event = enqueue(&db, OutboxMessage::new(TEXT, &TEXT).unwrap().ordering_key(TEXT)).await.unwrap().event;
-            let fail = CallableDelivery::new(move |event: outbox::Model| async move {
-                assert_eq!(event.leased_by.as_deref(), Some(stored));
-                Err::<(), _>(std::io::Error::other(TEXT))
-            });
-            OutboxRelay::new(db.clone(), fail).name(TEXT).max_delivery_attempts(1).poll_once().await.unwrap();
-            let row = &t.outbox().await[0];
-            assert_eq!((row.attempts, row.last_error.as_deref()), (1, Some(stored)), "{charset}");
-            assert_eq!((row.topic.as_str(), row.ordering_key.as_deref()), (TEXT, Some(TEXT)));
-
-            let admin = OutboxAdmin::new(db.clone()).operator(TEXT);
-            let attempts = admin.show(event.id).await.unwrap().unwrap().failed_attempts;
-            assert_eq!((attempts[0].relay.as_str(), attempts[0].error.as_str()), (stored, stored));
-            admin.pause(TEXT).reason(TEXT).await.unwrap();
-            let pause = admin.pauses().await.unwrap().remove(0);
-            assert_eq!((pause.operator.as_deref(), pause.reason.as_deref()), (Some(stored), Some(stored)));
-            assert!(admin.resume(TEXT).await.unwrap());
-            assert_eq!(admin.dead_letters().retry(&DeadLetterFilter::all().topics([TEXT])).await.unwrap(), 1);
-
-            // An escaped name can be longer than its column.
-            let relay = OutboxRelay::new(db.clone(), MemoryDelivery::new()).name("🚫".repeat(200));
-            assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
-            Migrator::down(&db, None).await.unwrap();
-            db.close().await.unwrap();
-        }
-    }
-
-    #[on_backends(mariadb, mysql)]
-    async fn a_group_replication_conflict_is_retryable(t: TestDb) {
-        let conflict = "SIGNAL SQLSTATE '40000' SET MYSQL_ERRNO = 3101";
-        t.execute(&format!("CREATE TRIGGER conflict BEFORE INSERT ON hare_outbox FOR EACH ROW {conflict}")).await;
-        let error = enqueue(&t.db, OutboxMessage::new("own", &1).unwrap()).await.unwrap_err();
-        assert!(error.is_retryable() && error.to_string().contains("another member of the group"), "{error:?}");
-    }
-
-    // One test, because both settings need a private server.
-    #[on_backends(mariadb, mysql)]
-    async fn a_compact_row_format_and_a_small_packet_limit(backend: Private) {
-        const MB: usize = 1_000_000;
-        // With `utf8mb4`, SeaORM could not create its own `seaql_migrations`.
-        let settings = ["--innodb-default-row-format=compact", "--max-allowed-packet=2M", "--character-set-server=latin1"];
-        let server = Server::start_with(backend, &settings).await;
-        let t = TestDb::on_server(backend, server.url()).await;
-        AllTables::up(&t.db, None).await.unwrap();
-        t.execute(MEMO).await;
-        exercise(&t.db).await.unwrap();
-
-        // Events that fit one by one are split over several statements.
-        for id in 0..8 {
-            memo(id, "x".repeat(MB / 4)).insert(&t.db).await.unwrap();
-        }
-        memo::Entity::delete_many().exec(&t.db).await.unwrap();
-        assert_eq!(t.take_events().await.len(), 16);
-
-        let large = |letter: &str| memo(1, letter.repeat(3 * MB / 2));
-        large("a").insert(&t.db).await.unwrap();
-        let txn = t.db.begin().await.unwrap();
-        memo(2, "small").insert(&txn).await.unwrap();
-        let message = OutboxMessage::new("own", &"x".repeat(3 * MB)).unwrap();
-        let errors = [
-            large("b").update(&t.db).await.unwrap_err().to_string(),
-            upsert(vec![large("b")], &t.db).await.unwrap_err().to_string(),
-            large("b").update(&txn).await.unwrap_err().to_string(),
-            enqueue(&txn, message).await.unwrap_err().to_string(),
-        ];
-        for error in errors {
-            for part in ["`max_allowed_packet`", "2097152 bytes", "payload = \"after\""] {
-                assert!(error.contains(part), "{error}");
-            }
-        }
-        // The connection and its transaction survive.
-        txn.commit().await.unwrap();
-        assert_eq!((t.count("memo WHERE body LIKE 'a%' OR id = 2").await, t.count("hare_outbox").await), (2, 2));
-    }
+    // The connection and its transaction survive.
+    txn.commit().await.unwrap();
+    assert_eq!(
+        (
+            t.count("memo WHERE body LIKE 'a%' OR id = 2").await,
+            t.count("hare_outbox").await
+        ),
+        (2, 2)
+    );
+}

@@ -41,23 +41,35 @@ async fn upsert(db: &impl ConnectionTrait, t: &TestDb, id: i32, value: Expr) -> 
     admin::row(&t.db, &sql).await.try_get_by_index(0).unwrap()
 }
 
-    #[on_backends(mariadb, mysql)]
-    async fn a_parameter_is_converted_to_the_type_of_its_column(t: TestDb) {
-        for (column_type, value) in cases() {
-            let bare = Expr::val(value.clone());
-            let branches = Expr::case(Expr::col("id").gt(0), bare.clone()).finally(bare.clone());
-            for expression in [bare, branches.into()] {
-                // Each connection prepares the statement anew.
-                let plain = t.another_pool(1).await;
-                let capturing = Connection::new(plain.clone());
-                t.execute(&format!("CREATE TABLE upsert_parameter (id INT PRIMARY KEY, content {column_type})")).await;
-                t.execute("INSERT INTO upsert_parameter (id) VALUES (1), (2)").await;
-                let expected = upsert(&plain, &t, 1, expression.clone()).await;
-                assert_eq!(expected.is_none(), value == value.as_null(), "{column_type}");
-                assert_eq!(upsert(&capturing, &t, 2, expression).await, expected, "{column_type}");
-                assert_eq!(t.take_events().await.len(), 1, "{column_type}");
-                t.execute("DROP TABLE upsert_parameter").await;
-                plain.close().await.unwrap();
-            }
+#[on_backends(mariadb, mysql)]
+async fn a_parameter_is_converted_to_the_type_of_its_column(t: TestDb) {
+    for (column_type, value) in cases() {
+        let bare = Expr::val(value.clone());
+        let branches = Expr::case(Expr::col("id").gt(0), bare.clone()).finally(bare.clone());
+        for expression in [bare, branches.into()] {
+            // Each connection prepares the statement anew.
+            let plain = t.another_pool(1).await;
+            let capturing = Connection::new(plain.clone());
+            t.execute(&format!(
+                "CREATE TABLE upsert_parameter (id INT PRIMARY KEY, content {column_type})"
+            ))
+            .await;
+            t.execute("INSERT INTO upsert_parameter (id) VALUES (1), (2)")
+                .await;
+            let expected = upsert(&plain, &t, 1, expression.clone()).await;
+            assert_eq!(
+                expected.is_none(),
+                value == value.as_null(),
+                "{column_type}"
+            );
+            assert_eq!(
+                upsert(&capturing, &t, 2, expression).await,
+                expected,
+                "{column_type}"
+            );
+            assert_eq!(t.take_events().await.len(), 1, "{column_type}");
+            t.execute("DROP TABLE upsert_parameter").await;
+            plain.close().await.unwrap();
         }
     }
+}

@@ -51,17 +51,23 @@ use consumers::Consumers;
 use hare_seaorm_tests::{Private, on_backends};
 use topology::Replicated;
 
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn nothing_is_lost_invented_or_out_of_order_whatever_dies(backend: Private) {
-        let servers = Replicated::start(backend).await;
-        Campaign::new(backend, servers, Consumers::Router).await.run().await;
-    }
+#[on_backends(postgres, mariadb, mysql)]
+async fn nothing_is_lost_invented_or_out_of_order_whatever_dies(backend: Private) {
+    let servers = Replicated::start(backend).await;
+    Campaign::new(backend, servers, Consumers::Router)
+        .await
+        .run()
+        .await;
+}
 
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn no_subscription_loses_invents_or_reorders_an_event(backend: Private) {
-        let servers = Replicated::start(backend).await;
-        Campaign::new(backend, servers, Consumers::Subscriptions).await.run().await;
-    }
+#[on_backends(postgres, mariadb, mysql)]
+async fn no_subscription_loses_invents_or_reorders_an_event(backend: Private) {
+    let servers = Replicated::start(backend).await;
+    Campaign::new(backend, servers, Consumers::Subscriptions)
+        .await
+        .run()
+        .await;
+}
 
 mod clusters {
     use hare_seaorm_tests::Backend;

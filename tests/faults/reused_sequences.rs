@@ -21,55 +21,59 @@ async fn commit_events(t: &TestDb) -> Vec<Model> {
     events
 }
 
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn events_that_reuse_the_sequences_of_a_batch_in_flight_are_delivered(backend: Private) {
-        let primary = start_primary(backend).await;
-        let proxy = Proxy::start(&primary);
-        // Declared before the database, which is dropped on this server.
-        let _promoted;
-        let t = TestDb::on_server(backend, client_url(backend, &proxy)).await;
-        let replica = Replica::start(&primary).await;
-        replica.stop_replicating().await;
-        let discarded = commit_events(&t).await;
+#[on_backends(postgres, mariadb, mysql)]
+async fn events_that_reuse_the_sequences_of_a_batch_in_flight_are_delivered(backend: Private) {
+    let primary = start_primary(backend).await;
+    let proxy = Proxy::start(&primary);
+    // Declared before the database, which is dropped on this server.
+    let _promoted;
+    let t = TestDb::on_server(backend, client_url(backend, &proxy)).await;
+    let replica = Replica::start(&primary).await;
+    replica.stop_replicating().await;
+    let discarded = commit_events(&t).await;
 
-        let (is_sending, received) = (Arc::new(Notify::new()), Arc::new(Mutex::new(Vec::new())));
-        let may_answer = watch::Sender::new(false);
-        let shared = (Arc::clone(&is_sending), Arc::clone(&received), may_answer.subscribe());
-        let delivery = CallableDelivery::new(move |event: Model| {
-            let (is_sending, received, mut may_answer) = shared.clone();
-            async move {
-                is_sending.notify_one();
-                may_answer.wait_for(|may| *may).await.unwrap();
-                received.lock().unwrap().push(event);
-                Ok::<_, std::io::Error>(())
-            }
-        });
-        let relay = OutboxRelay::new(t.db.clone(), delivery);
-
-        let failover = async {
-            within(is_sending.notified()).await;
-            proxy.cut();
-            let promoted = replica.promote().await;
-            proxy.route_to(&promoted);
-            let committed = commit_events(&t).await;
-            may_answer.send_replace(true);
-            (promoted, committed)
-        };
-        let (in_flight, mut committed);
-        (in_flight, (_promoted, committed)) = tokio::join!(relay.poll_once(), failover);
-        assert_eq!(in_flight.unwrap().claimed, 100);
-        let sequences = |events: &[Model]| Vec::from_iter(events.iter().map(|event| event.sequence));
-        assert_eq!(sequences(&committed), sequences(&discarded));
-
-        received.lock().unwrap().clear();
-        while within(relay.poll_once()).await.unwrap().claimed > 0 {}
-        let mut received = std::mem::take(&mut *received.lock().unwrap());
-        // The sort is stable, so it keeps the order within each key.
-        for events in [&mut received, &mut committed] {
-            events.sort_by(|a, b| a.ordering_key.cmp(&b.ordering_key));
+    let (is_sending, received) = (Arc::new(Notify::new()), Arc::new(Mutex::new(Vec::new())));
+    let may_answer = watch::Sender::new(false);
+    let shared = (
+        Arc::clone(&is_sending),
+        Arc::clone(&received),
+        may_answer.subscribe(),
+    );
+    let delivery = CallableDelivery::new(move |event: Model| {
+        let (is_sending, received, mut may_answer) = shared.clone();
+        async move {
+            is_sending.notify_one();
+            may_answer.wait_for(|may| *may).await.unwrap();
+            received.lock().unwrap().push(event);
+            Ok::<_, std::io::Error>(())
         }
-        let ids = |events: &[Model]| Vec::from_iter(events.iter().map(|event| event.id));
-        assert_eq!(received.len(), 100, "events delivered after the failover");
-        assert_eq!(ids(&received), ids(&committed));
-        assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
+    });
+    let relay = OutboxRelay::new(t.db.clone(), delivery);
+
+    let failover = async {
+        within(is_sending.notified()).await;
+        proxy.cut();
+        let promoted = replica.promote().await;
+        proxy.route_to(&promoted);
+        let committed = commit_events(&t).await;
+        may_answer.send_replace(true);
+        (promoted, committed)
+    };
+    let (in_flight, mut committed);
+    (in_flight, (_promoted, committed)) = tokio::join!(relay.poll_once(), failover);
+    assert_eq!(in_flight.unwrap().claimed, 100);
+    let sequences = |events: &[Model]| Vec::from_iter(events.iter().map(|event| event.sequence));
+    assert_eq!(sequences(&committed), sequences(&discarded));
+
+    received.lock().unwrap().clear();
+    while within(relay.poll_once()).await.unwrap().claimed > 0 {}
+    let mut received = std::mem::take(&mut *received.lock().unwrap());
+    // The sort is stable, so it keeps the order within each key.
+    for events in [&mut received, &mut committed] {
+        events.sort_by(|a, b| a.ordering_key.cmp(&b.ordering_key));
     }
+    let ids = |events: &[Model]| Vec::from_iter(events.iter().map(|event| event.id));
+    assert_eq!(received.len(), 100, "events delivered after the failover");
+    assert_eq!(ids(&received), ids(&committed));
+    assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
+}

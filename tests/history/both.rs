@@ -236,133 +236,229 @@ fn assert_history_is_missing(error: DbErr) {
     );
 }
 
-    #[on_every_backend]
-    async fn every_event_has_a_copy_under_the_default_key(t: Documents) {
-        in_request("one", cloud::new(1, None).insert(&t.db)).await.unwrap();
-        in_request("two", memo::new(1, None).insert(&t.db)).await.unwrap();
-        let notes = note::Entity::insert_many([note::new(1, None), note::new(2, None)]);
-        notes.exec_without_returning(&t.db).await.unwrap();
-        assert_eq!(copied_keys(&t).await, ["both.Cloud:1", "both.Memo:1", "both.Note:1", "both.Note:2"]);
-        let keys: Vec<_> = t.outbox().await.into_iter().map(|event| event.ordering_key).collect();
-        assert_eq!(keys, [Some("both.Cloud:1".to_owned()), Some("memos".to_owned()), None, None]);
+#[on_every_backend]
+async fn every_event_has_a_copy_under_the_default_key(t: Documents) {
+    in_request("one", cloud::new(1, None).insert(&t.db))
+        .await
+        .unwrap();
+    in_request("two", memo::new(1, None).insert(&t.db))
+        .await
+        .unwrap();
+    let notes = note::Entity::insert_many([note::new(1, None), note::new(2, None)]);
+    notes.exec_without_returning(&t.db).await.unwrap();
+    assert_eq!(
+        copied_keys(&t).await,
+        ["both.Cloud:1", "both.Memo:1", "both.Note:1", "both.Note:2"]
+    );
+    let keys: Vec<_> = t
+        .outbox()
+        .await
+        .into_iter()
+        .map(|event| event.ordering_key)
+        .collect();
+    assert_eq!(
+        keys,
+        [
+            Some("both.Cloud:1".to_owned()),
+            Some("memos".to_owned()),
+            None,
+            None
+        ]
+    );
 
-        let renamed = note::Entity::update_many().col_expr(note::Column::Title, Expr::val("renamed"));
-        assert_eq!(renamed.exec(&t.db).await.unwrap().rows_affected, 2);
-        folder::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
-        let keys = copied_keys(&t).await;
-        assert_eq!((keys.len(), keys.last().unwrap().as_str()), (4 + 2 + 5, "both.Folder:1"));
-        assert_eq!(history::of_id::<note::Entity>(2, &t.db).await.unwrap().changes.len(), 3);
+    let renamed = note::Entity::update_many().col_expr(note::Column::Title, Expr::val("renamed"));
+    assert_eq!(renamed.exec(&t.db).await.unwrap().rows_affected, 2);
+    folder::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    let keys = copied_keys(&t).await;
+    assert_eq!(
+        (keys.len(), keys.last().unwrap().as_str()),
+        (4 + 2 + 5, "both.Folder:1")
+    );
+    assert_eq!(
+        history::of_id::<note::Entity>(2, &t.db)
+            .await
+            .unwrap()
+            .changes
+            .len(),
+        3
+    );
+}
+
+#[on_every_backend]
+async fn the_row_and_both_events_are_written_atomically(t: Documents) {
+    let txn = t.db.begin().await.unwrap();
+    note::new(1, None).insert(&txn).await.unwrap();
+    memo::new(1, None).insert(&txn).await.unwrap();
+    txn.rollback().await.unwrap();
+    assert_eq!(t.count("hare_history").await, 0);
+
+    let check = async || {
+        capture::check_only(&t.db, |label| label.starts_with("both."))
+            .await
+            .unwrap()
+    };
+    check().await.into_result().unwrap();
+    t.execute("ALTER TABLE hare_history RENAME TO elsewhere")
+        .await;
+    let report = check().await;
+    assert!(
+        matches!(report.problems(), [problem] if problem.contains("history_migrations()")),
+        "{report}"
+    );
+    assert_history_is_missing(note::new(1, None).insert(&t.db).await.unwrap_err());
+    assert_history_is_missing(
+        note::Entity::insert(note::new(1, None))
+            .exec_without_returning(&t.db)
+            .await
+            .unwrap_err(),
+    );
+    assert_history_is_missing(memo::new(1, None).insert(&t.db).await.unwrap_err());
+    for table in ["both_note", "both_memo", "hare_outbox"] {
+        assert_eq!(t.count(table).await, 0, "{table}");
     }
 
-    #[on_every_backend]
-    async fn the_row_and_both_events_are_written_atomically(t: Documents) {
-        let txn = t.db.begin().await.unwrap();
-        note::new(1, None).insert(&txn).await.unwrap();
-        memo::new(1, None).insert(&txn).await.unwrap();
-        txn.rollback().await.unwrap();
-        assert_eq!(t.count("hare_history").await, 0);
+    t.execute("ALTER TABLE elsewhere RENAME TO hare_history")
+        .await;
+    t.execute("DROP TABLE hare_outbox").await;
+    let error = note::new(1, None).insert(&t.db).await.unwrap_err();
+    assert!(error.to_string().contains("hare_outbox"), "{error}");
+    assert_eq!(t.count("hare_history").await, 0);
+}
 
-        let check = async || capture::check_only(&t.db, |label| label.starts_with("both.")).await.unwrap();
-        check().await.into_result().unwrap();
-        t.execute("ALTER TABLE hare_history RENAME TO elsewhere").await;
-        let report = check().await;
-        assert!(matches!(report.problems(), [problem] if problem.contains("history_migrations()")), "{report}");
-        assert_history_is_missing(note::new(1, None).insert(&t.db).await.unwrap_err());
-        assert_history_is_missing(note::Entity::insert(note::new(1, None)).exec_without_returning(&t.db).await.unwrap_err());
-        assert_history_is_missing(memo::new(1, None).insert(&t.db).await.unwrap_err());
-        for table in ["both_note", "both_memo", "hare_outbox"] {
-            assert_eq!(t.count(table).await, 0, "{table}");
-        }
+#[on_every_backend]
+async fn history_outlives_the_delivered_events(t: Documents) {
+    let first = in_request("one", note::new(1, None).insert(&t.db))
+        .await
+        .unwrap();
+    let renamed = note::ActiveModel {
+        title: Set("renamed".to_owned()),
+        ..note::new(1, None)
+    };
+    in_request("one", renamed.update(&t.db)).await.unwrap();
+    assert_eq!(
+        history::with_header("request", "one", &t.db)
+            .await
+            .unwrap()
+            .len(),
+        2
+    );
 
-        t.execute("ALTER TABLE elsewhere RENAME TO hare_history").await;
-        t.execute("DROP TABLE hare_outbox").await;
-        let error = note::new(1, None).insert(&t.db).await.unwrap_err();
-        assert!(error.to_string().contains("hare_outbox"), "{error}");
-        assert_eq!(t.count("hare_history").await, 0);
+    let receiver = MemoryDelivery::new();
+    let relay = OutboxRelay::new(t.db.clone(), receiver.clone());
+    relay.flush(10).await.unwrap();
+    assert_eq!(receiver.events().len(), 2);
+    // A cleanup spares events that were published at its own clock reading.
+    t.execute("UPDATE hare_outbox SET published_at = '2001-01-01 00:00:00'")
+        .await;
+    relay.cleanup_published(Duration::ZERO).await.unwrap();
+    assert_eq!(t.count("hare_outbox").await, 0);
+
+    let history = history::of(&first, &t.db).await.unwrap();
+    assert_eq!((history.changes.len(), history.known_since()), (2, None));
+    assert_eq!(
+        history::with_header("request", "one", &t.db)
+            .await
+            .unwrap()
+            .len(),
+        2
+    );
+}
+
+#[on_every_backend]
+async fn erasing_removes_the_values_from_both_copies(t: Documents) {
+    let row = note::new(1, Some(Json::Null)).insert(&t.db).await.unwrap();
+    let changes = history::of(&row, &t.db).await.unwrap().changes;
+    let payloads = async || {
+        let copy = history::Entity::find().one(&t.db).await.unwrap().unwrap();
+        [t.events().await.remove(0).text, copy.payload.into_string()]
+    };
+    history::erase(&changes, &t.db).await.unwrap_err();
+    assert!(
+        payloads()
+            .await
+            .iter()
+            .all(|payload| payload.contains("secret"))
+    );
+
+    OutboxRelay::new(t.db.clone(), MemoryDelivery::new())
+        .flush(10)
+        .await
+        .unwrap();
+    history::erase(&changes, &t.db).await.unwrap();
+    for payload in payloads().await {
+        assert!(
+            !payload.contains("secret") && !payload.contains("hare_exact"),
+            "{payload}"
+        );
     }
+}
 
-    #[on_every_backend]
-    async fn history_outlives_the_delivered_events(t: Documents) {
-        let first = in_request("one", note::new(1, None).insert(&t.db)).await.unwrap();
-        let renamed = note::ActiveModel { title: Set("renamed".to_owned()), ..note::new(1, None) };
-        in_request("one", renamed.update(&t.db)).await.unwrap();
-        assert_eq!(history::with_header("request", "one", &t.db).await.unwrap().len(), 2);
+#[on_every_backend]
+async fn json_null_is_marked_on_every_write_path(t: Documents) {
+    assert_json_nulls!(t, note, "}");
+    assert_json_nulls!(t, cloud, "}}");
+    assert_json_nulls!(t, memo, r#","more":1}"#);
+}
 
-        let receiver = MemoryDelivery::new();
-        let relay = OutboxRelay::new(t.db.clone(), receiver.clone());
-        relay.flush(10).await.unwrap();
-        assert_eq!(receiver.events().len(), 2);
-        // A cleanup spares events that were published at its own clock reading.
-        t.execute("UPDATE hare_outbox SET published_at = '2001-01-01 00:00:00'").await;
-        relay.cleanup_published(Duration::ZERO).await.unwrap();
-        assert_eq!(t.count("hare_outbox").await, 0);
-
-        let history = history::of(&first, &t.db).await.unwrap();
-        assert_eq!((history.changes.len(), history.known_since()), (2, None));
-        assert_eq!(history::with_header("request", "one", &t.db).await.unwrap().len(), 2);
+#[on_every_backend]
+async fn nanoseconds_are_marked_if_the_database_stores_them(t: Documents) {
+    let at: DateTimeUtc = "2026-12-01T12:00:00.123456789Z".parse().unwrap();
+    note::ActiveModel {
+        seen_at: Set(Some(at)),
+        ..note::new(1, None)
     }
+    .insert(&t.db)
+    .await
+    .unwrap();
+    let conflict = OnConflict::column(note::Column::Id)
+        .update_column(note::Column::SeenAt)
+        .to_owned();
+    let upsert = note::Entity::insert(note::new(1, None)).on_conflict(conflict);
+    upsert.exec_without_returning(&t.db).await.unwrap();
+    let expected = if t.backend == Backend::Sqlite {
+        assert_eq!(
+            t.events().await[0].payload["after"]["seen_at"],
+            "2026-12-01T12:00:00.123456+00:00"
+        );
+        [
+            r#","hare_exact":{"after":{"seen_at":"2026-12-01T12:00:00.123456789+00:00"}}}"#,
+            r#","hare_exact":{"before":{"seen_at":"2026-12-01T12:00:00.123456789+00:00"}}}"#,
+        ]
+    } else {
+        ["}", "}"]
+    };
+    assert_eq!(take_endings(&t).await, expected);
+}
 
-    #[on_every_backend]
-    async fn erasing_removes_the_values_from_both_copies(t: Documents) {
-        let row = note::new(1, Some(Json::Null)).insert(&t.db).await.unwrap();
-        let changes = history::of(&row, &t.db).await.unwrap().changes;
-        let payloads = async || {
-            let copy = history::Entity::find().one(&t.db).await.unwrap().unwrap();
-            [t.events().await.remove(0).text, copy.payload.into_string()]
-        };
-        history::erase(&changes, &t.db).await.unwrap_err();
-        assert!(payloads().await.iter().all(|payload| payload.contains("secret")));
+#[on_backends(postgres, postgres18)]
+async fn a_write_and_both_events_are_one_statement(t: Documents) {
+    t.execute("ALTER TABLE both_note ALTER doc TYPE jsonb")
+        .await;
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    note::new(1, Some(Json::Null)).insert(&db).await.unwrap();
+    let renamed = note::Entity::update_many().col_expr(note::Column::Title, Expr::val("renamed"));
+    renamed.exec(&db).await.unwrap();
+    let conflict = OnConflict::column(note::Column::Id)
+        .update_column(note::Column::Title)
+        .to_owned();
+    let upsert = note::Entity::insert(note::new(1, None)).on_conflict(conflict);
+    upsert.exec_without_returning(&db).await.unwrap();
+    note::Entity::delete_many().exec(&db).await.unwrap();
 
-        OutboxRelay::new(t.db.clone(), MemoryDelivery::new()).flush(10).await.unwrap();
-        history::erase(&changes, &t.db).await.unwrap();
-        for payload in payloads().await {
-            assert!(!payload.contains("secret") && !payload.contains("hare_exact"), "{payload}");
-        }
-    }
-
-    #[on_every_backend]
-    async fn json_null_is_marked_on_every_write_path(t: Documents) {
-        assert_json_nulls!(t, note, "}");
-        assert_json_nulls!(t, cloud, "}}");
-        assert_json_nulls!(t, memo, r#","more":1}"#);
-    }
-
-    #[on_every_backend]
-    async fn nanoseconds_are_marked_if_the_database_stores_them(t: Documents) {
-        let at: DateTimeUtc = "2026-12-01T12:00:00.123456789Z".parse().unwrap();
-        note::ActiveModel { seen_at: Set(Some(at)), ..note::new(1, None) }.insert(&t.db).await.unwrap();
-        let conflict = OnConflict::column(note::Column::Id).update_column(note::Column::SeenAt).to_owned();
-        let upsert = note::Entity::insert(note::new(1, None)).on_conflict(conflict);
-        upsert.exec_without_returning(&t.db).await.unwrap();
-        let expected = if t.backend == Backend::Sqlite {
-            assert_eq!(t.events().await[0].payload["after"]["seen_at"], "2026-12-01T12:00:00.123456+00:00");
-            [
-                r#","hare_exact":{"after":{"seen_at":"2026-12-01T12:00:00.123456789+00:00"}}}"#,
-                r#","hare_exact":{"before":{"seen_at":"2026-12-01T12:00:00.123456789+00:00"}}}"#,
-            ]
-        } else {
-            ["}", "}"]
-        };
-        assert_eq!(take_endings(&t).await, expected);
-    }
-
-    #[on_backends(postgres, postgres18)]
-    async fn a_write_and_both_events_are_one_statement(t: Documents) {
-        t.execute("ALTER TABLE both_note ALTER doc TYPE jsonb").await;
-        let mut db = t.another_pool(1).await;
-        let statements = Statements::watch(&mut db);
-        note::new(1, Some(Json::Null)).insert(&db).await.unwrap();
-        let renamed = note::Entity::update_many().col_expr(note::Column::Title, Expr::val("renamed"));
-        renamed.exec(&db).await.unwrap();
-        let conflict = OnConflict::column(note::Column::Id).update_column(note::Column::Title).to_owned();
-        let upsert = note::Entity::insert(note::new(1, None)).on_conflict(conflict);
-        upsert.exec_without_returning(&db).await.unwrap();
-        note::Entity::delete_many().exec(&db).await.unwrap();
-
-        let ran = statements.take();
-        assert_eq!(ran.len(), 4, "{ran:#?}");
-        assert!(ran.iter().all(|sql| sql.starts_with("WITH ") && sql.contains("hare_history")), "{ran:#?}");
-        let endings = take_endings(&t).await;
-        assert_eq!(endings.len(), 4);
-        assert!(endings.iter().all(|ending| ending.contains(r#"{"doc":null}"#)), "{endings:#?}");
-    }
+    let ran = statements.take();
+    assert_eq!(ran.len(), 4, "{ran:#?}");
+    assert!(
+        ran.iter()
+            .all(|sql| sql.starts_with("WITH ") && sql.contains("hare_history")),
+        "{ran:#?}"
+    );
+    let endings = take_endings(&t).await;
+    assert_eq!(endings.len(), 4);
+    assert!(
+        endings
+            .iter()
+            .all(|ending| ending.contains(r#"{"doc":null}"#)),
+        "{endings:#?}"
+    );
+}

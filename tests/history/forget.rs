@@ -11,106 +11,208 @@ use sea_orm::{ConnectionTrait, Database, DatabaseConnection, IntoActiveModel, Se
 
 use crate::library::*;
 
-    #[on_every_backend]
-    async fn of_an_erased_person_is_known_that_something_happened(t: Library) {
-        let ada = in_request("one", add_author(&t, "Ada")).await;
-        let bob = add_author(&t, "Bob").await;
-        let renamed = author::ActiveModel { name: Set("Ada L.".to_owned()), ..ada.clone().into_active_model() };
-        renamed.update(&t.db).await.unwrap().delete(&t.db).await.unwrap();
-        let known = history::of(&ada, &t.db).await.unwrap().changes;
-        history::erase(&known, &t.db).await.unwrap();
+#[on_every_backend]
+async fn of_an_erased_person_is_known_that_something_happened(t: Library) {
+    let ada = in_request("one", add_author(&t, "Ada")).await;
+    let bob = add_author(&t, "Bob").await;
+    let renamed = author::ActiveModel {
+        name: Set("Ada L.".to_owned()),
+        ..ada.clone().into_active_model()
+    };
+    renamed
+        .update(&t.db)
+        .await
+        .unwrap()
+        .delete(&t.db)
+        .await
+        .unwrap();
+    let known = history::of(&ada, &t.db).await.unwrap().changes;
+    history::erase(&known, &t.db).await.unwrap();
 
-        let payloads = t.rows("SELECT payload FROM hare_history").await;
-        let payloads: Vec<String> = payloads.iter().map(|row| row.try_get_by_index::<hare_seaorm::json::JsonText>(0).unwrap().into_string()).collect();
-        assert!(payloads.len() == 4 && !payloads.concat().contains("Ada"), "{payloads:?}");
-        let history = history::of(&ada, &t.db).await.unwrap();
-        let told = |changes: &[history::Change]| changes.iter().map(|change| (change.operation, change.occurred_at, change.changed.clone())).collect::<Vec<_>>();
-        assert_eq!(told(&history.changes), told(&known));
-        assert_eq!(history.changes[0].header::<String>("request").unwrap().as_deref(), Some("one"));
-        assert!(matches!(history.at(known[0].occurred_at), Err(Error::Unsupported { .. })));
-        let reason = history::undo(&history.changes, &t.db).await.unwrap_err().to_string();
-        assert!(reason.contains("erased"), "{reason}");
-        // Others are as they were.
-        assert!(history::of(&bob, &t.db).await.unwrap().changes[0].after.is_some());
-        history::erase(&known, &t.db).await.unwrap();
-        history::erase(&[], &t.db).await.unwrap();
+    let payloads = t.rows("SELECT payload FROM hare_history").await;
+    let payloads: Vec<String> = payloads
+        .iter()
+        .map(|row| {
+            row.try_get_by_index::<hare_seaorm::json::JsonText>(0)
+                .unwrap()
+                .into_string()
+        })
+        .collect();
+    assert!(
+        payloads.len() == 4 && !payloads.concat().contains("Ada"),
+        "{payloads:?}"
+    );
+    let history = history::of(&ada, &t.db).await.unwrap();
+    let told = |changes: &[history::Change]| {
+        changes
+            .iter()
+            .map(|change| (change.operation, change.occurred_at, change.changed.clone()))
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(told(&history.changes), told(&known));
+    assert_eq!(
+        history.changes[0]
+            .header::<String>("request")
+            .unwrap()
+            .as_deref(),
+        Some("one")
+    );
+    assert!(matches!(
+        history.at(known[0].occurred_at),
+        Err(Error::Unsupported { .. })
+    ));
+    let reason = history::undo(&history.changes, &t.db)
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(reason.contains("erased"), "{reason}");
+    // Others are as they were.
+    assert!(
+        history::of(&bob, &t.db).await.unwrap().changes[0]
+            .after
+            .is_some()
+    );
+    history::erase(&known, &t.db).await.unwrap();
+    history::erase(&[], &t.db).await.unwrap();
+}
+
+#[on_every_backend]
+async fn an_event_is_delivered_before_it_is_erased(t: Library) {
+    let loans = [("a", "Ada"), ("b", "Bob")].map(|(status, reader)| loan::ActiveModel {
+        status: Set(status.to_owned()),
+        reader: Set(Some(reader.to_owned())),
+        ..Default::default()
+    });
+    for loan in loans {
+        in_request("one", loan.insert(&t.db)).await.unwrap();
     }
+    let changes = history::with_header("request", "one", &t.db).await.unwrap();
+    let refused = history::erase(&changes, &t.db).await.unwrap_err();
+    assert!(
+        refused.to_string().contains("not delivered yet"),
+        "{refused}"
+    );
+    let receiver = MemoryDelivery::new();
+    receiver.fail_next_with(DeliveryError::failed("nobody is called Ada"));
+    let relay = OutboxRelay::new(t.db.clone(), receiver.clone());
+    relay.flush(10).await.unwrap();
+    assert_eq!(
+        (
+            relay.retry_waiting().await.unwrap(),
+            t.count("hare_attempt").await
+        ),
+        (1, 1)
+    );
+    relay.flush(10).await.unwrap();
+    assert!(
+        receiver
+            .events()
+            .iter()
+            .all(|event| event.payload.as_str().contains("status"))
+    );
+    history::erase(&changes, &t.db).await.unwrap();
+    let erased = history::with_header("request", "one", &t.db).await.unwrap();
+    assert!(erased.len() == 2 && erased.iter().all(|change| change.after.is_none()));
+    assert_eq!(
+        t.count("hare_attempt").await + t.count("hare_outbox WHERE last_error IS NOT NULL").await,
+        0
+    );
+}
 
-    #[on_every_backend]
-    async fn an_event_is_delivered_before_it_is_erased(t: Library) {
-        let loans = [("a", "Ada"), ("b", "Bob")].map(|(status, reader)| loan::ActiveModel {
-            status: Set(status.to_owned()),
-            reader: Set(Some(reader.to_owned())),
-            ..Default::default()
-        });
-        for loan in loans {
-            in_request("one", loan.insert(&t.db)).await.unwrap();
-        }
-        let changes = history::with_header("request", "one", &t.db).await.unwrap();
-        let refused = history::erase(&changes, &t.db).await.unwrap_err();
-        assert!(refused.to_string().contains("not delivered yet"), "{refused}");
-        let receiver = MemoryDelivery::new();
-        receiver.fail_next_with(DeliveryError::failed("nobody is called Ada"));
-        let relay = OutboxRelay::new(t.db.clone(), receiver.clone());
-        relay.flush(10).await.unwrap();
-        assert_eq!((relay.retry_waiting().await.unwrap(), t.count("hare_attempt").await), (1, 1));
-        relay.flush(10).await.unwrap();
-        assert!(receiver.events().iter().all(|event| event.payload.as_str().contains("status")));
-        history::erase(&changes, &t.db).await.unwrap();
-        let erased = history::with_header("request", "one", &t.db).await.unwrap();
-        assert!(erased.len() == 2 && erased.iter().all(|change| change.after.is_none()));
-        assert_eq!(t.count("hare_attempt").await + t.count("hare_outbox WHERE last_error IS NOT NULL").await, 0);
-    }
+#[on_every_backend]
+async fn what_is_older_than_the_retention_goes(t: Library) {
+    const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+    let shelf = add_shelf(&t.db, "cellar").await;
+    let days_ago = |days: u32| match t.backend {
+        Backend::Postgres => format!("now() - interval '{days} days'"),
+        Backend::MariaDb | Backend::MySql => format!("UTC_TIMESTAMP(6) - INTERVAL {days} DAY"),
+        Backend::Sqlite => format!("strftime('%Y-%m-%d %H:%M:%f000+00:00', 'now', '-{days} days')"),
+    };
+    let id = |row: u32| match t.backend {
+        Backend::Postgres => format!("'00000000-0000-0000-0000-{row:012}'"),
+        _ => format!("X'{row:032}'"),
+    };
+    // More than one batch, in whose order one transaction came late.
+    let rows: Vec<String> = (0..2500)
+        .map(|row| {
+            format!(
+                "({}, 't', '{{}}', '{{}}', {})",
+                id(row),
+                days_ago(if row == 7 { 1 } else { 3 })
+            )
+        })
+        .collect();
+    t.execute(&format!(
+        "INSERT INTO hare_history (id, topic, payload, headers, created_at) VALUES {}",
+        rows.join(", ")
+    ))
+    .await;
+    t.execute(&format!(
+        "UPDATE hare_history SET created_at = {} WHERE sequence = 1",
+        days_ago(9)
+    ))
+    .await;
+    add_shelf(&t.db, "attic").await;
 
-    #[on_every_backend]
-    async fn what_is_older_than_the_retention_goes(t: Library) {
-        const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-        let shelf = add_shelf(&t.db, "cellar").await;
-        let days_ago = |days: u32| match t.backend {
-            Backend::Postgres => format!("now() - interval '{days} days'"),
-            Backend::MariaDb | Backend::MySql => format!("UTC_TIMESTAMP(6) - INTERVAL {days} DAY"),
-            Backend::Sqlite => format!("strftime('%Y-%m-%d %H:%M:%f000+00:00', 'now', '-{days} days')"),
-        };
-        let id = |row: u32| match t.backend {
-            Backend::Postgres => format!("'00000000-0000-0000-0000-{row:012}'"),
-            _ => format!("X'{row:032}'"),
-        };
-        // More than one batch, in whose order one transaction came late.
-        let rows: Vec<String> = (0..2500).map(|row| format!("({}, 't', '{{}}', '{{}}', {})", id(row), days_ago(if row == 7 { 1 } else { 3 }))).collect();
-        t.execute(&format!("INSERT INTO hare_history (id, topic, payload, headers, created_at) VALUES {}", rows.join(", "))).await;
-        t.execute(&format!("UPDATE hare_history SET created_at = {} WHERE sequence = 1", days_ago(9))).await;
-        add_shelf(&t.db, "attic").await;
+    assert_eq!(history::cleanup(10 * DAY, &t.db).await.unwrap(), 0);
+    assert_eq!(history::cleanup(2 * DAY, &t.db).await.unwrap(), 2500);
+    assert_eq!(history::cleanup(2 * DAY, &t.db).await.unwrap(), 0);
+    assert_eq!(
+        (
+            t.count("hare_history").await,
+            history::of(&shelf, &t.db).await.unwrap().changes.len()
+        ),
+        (2, 0)
+    );
+}
 
-        assert_eq!(history::cleanup(10 * DAY, &t.db).await.unwrap(), 0);
-        assert_eq!(history::cleanup(2 * DAY, &t.db).await.unwrap(), 2500);
-        assert_eq!(history::cleanup(2 * DAY, &t.db).await.unwrap(), 0);
-        assert_eq!((t.count("hare_history").await, history::of(&shelf, &t.db).await.unwrap().changes.len()), (2, 0));
-    }
+#[on_every_backend]
+async fn erasing_spares_another_event_that_reuses_the_sequence(t: Library) {
+    let ada = add_author(&t, "Ada").await;
+    let lost = history::of(&ada, &t.db).await.unwrap().changes;
+    let bob = add_author(&t, "Bob").await;
+    t.execute("DELETE FROM hare_history WHERE sequence = 1")
+        .await;
+    t.execute("UPDATE hare_history SET sequence = 1").await;
+    history::erase(&lost, &t.db).await.unwrap();
+    assert!(
+        history::of(&bob, &t.db).await.unwrap().changes[0]
+            .after
+            .is_some()
+    );
+}
 
-    #[on_every_backend]
-    async fn erasing_spares_another_event_that_reuses_the_sequence(t: Library) {
-        let ada = add_author(&t, "Ada").await;
-        let lost = history::of(&ada, &t.db).await.unwrap().changes;
-        let bob = add_author(&t, "Bob").await;
-        t.execute("DELETE FROM hare_history WHERE sequence = 1").await;
-        t.execute("UPDATE hare_history SET sequence = 1").await;
-        history::erase(&lost, &t.db).await.unwrap();
-        assert!(history::of(&bob, &t.db).await.unwrap().changes[0].after.is_some());
-    }
+#[on_every_backend]
+async fn a_failover_in_the_middle_of_erasing_or_cleaning_up_spares_new_events(t: Library) {
+    let ada = add_author(&t, "Ada").await;
+    let changes = history::of(&ada, &t.db).await.unwrap().changes;
+    let id = if t.backend == Backend::Postgres {
+        format!("'{:032}'", 7)
+    } else {
+        format!("X'{:032}'", 7)
+    };
+    let db = pool_with_failover(&t, format!("UPDATE hare_history SET id = {id}")).await;
+    history::erase(&changes, &db).await.unwrap();
+    assert!(
+        history::of(&ada, &t.db).await.unwrap().changes[0]
+            .after
+            .is_some()
+    );
 
-    #[on_every_backend]
-    async fn a_failover_in_the_middle_of_erasing_or_cleaning_up_spares_new_events(t: Library) {
-        let ada = add_author(&t, "Ada").await;
-        let changes = history::of(&ada, &t.db).await.unwrap().changes;
-        let id = if t.backend == Backend::Postgres { format!("'{:032}'", 7) } else { format!("X'{:032}'", 7) };
-        let db = pool_with_failover(&t, format!("UPDATE hare_history SET id = {id}")).await;
-        history::erase(&changes, &db).await.unwrap();
-        assert!(history::of(&ada, &t.db).await.unwrap().changes[0].after.is_some());
-
-        t.execute("UPDATE hare_history SET created_at = '2001-01-01 00:00:00'").await;
-        let db = pool_with_failover(&t, "UPDATE hare_history SET created_at = '2999-01-01 00:00:00'".to_owned()).await;
-        assert_eq!(history::cleanup(Duration::from_secs(60), &db).await.unwrap(), 0);
-    }
+    t.execute("UPDATE hare_history SET created_at = '2001-01-01 00:00:00'")
+        .await;
+    let db = pool_with_failover(
+        &t,
+        "UPDATE hare_history SET created_at = '2999-01-01 00:00:00'".to_owned(),
+    )
+    .await;
+    assert_eq!(
+        history::cleanup(Duration::from_secs(60), &db)
+            .await
+            .unwrap(),
+        0
+    );
+}
 
 /// Returns a pool after whose first statement another session runs `sql`.
 async fn pool_with_failover(t: &TestDb, sql: String) -> DatabaseConnection {

@@ -147,112 +147,149 @@ async fn has_horizon_table(manager: &SchemaManager<'_>) -> bool {
         .is_ok()
 }
 
-    // The remaining events agree with each other and with the row, so only the horizon shows the
-    // gap.
-    #[on_every_backend]
-    async fn deleting_two_changes_that_cancel_out_is_detected(t: Library) {
-        for deletion in Deletion::ALL {
-            clear(&t).await;
-            let row = write_loan(&t, &["open", "lost", "open"]).await;
-            let complete = history::of(&row, &t.db).await.unwrap();
-            assert_eq!(complete.known_since(), None);
-            let insert = t.outbox().await[0].sequence;
-            deletion.run(&t, &format!("sequence > {insert}")).await;
-
-            let history = history::of(&row, &t.db).await.unwrap();
-            assert_eq!(history.changes.len(), 1, "{deletion:?}");
-            assert!(history.known_since() >= Some(complete.changes[2].occurred_at), "{deletion:?}");
-            assert!(is_incomplete_at(&history, complete.changes[1].occurred_at), "{deletion:?}");
-        }
-    }
-
-    #[on_every_backend]
-    async fn deleting_other_topics_leaves_the_history_complete(t: Library) {
-        for deletion in Deletion::ALL {
-            clear(&t).await;
-            let row = write_loan(&t, &["open", "lost"]).await;
-            let update = t.outbox().await.pop().unwrap();
-            for topic in ["mail.sent".to_owned(), update.topic.to_uppercase(), "🐇".repeat(255)] {
-                write_event(&t, &topic).await;
-            }
-            deletion.run(&t, &format!("sequence > {}", update.sequence)).await;
-
-            assert_eq!(t.count("hare_horizon").await, 3, "{deletion:?}");
-            let history = history::of(&row, &t.db).await.unwrap();
-            assert_eq!(history.known_since(), None, "{deletion:?}");
-            assert!(history.at(history.changes[0].occurred_at).unwrap().is_some());
-        }
-    }
-
-    #[on_every_backend]
-    async fn deleting_an_older_event_does_not_move_the_horizon_back(t: Library) {
+// The remaining events agree with each other and with the row, so only the horizon shows the
+// gap.
+#[on_every_backend]
+async fn deleting_two_changes_that_cancel_out_is_detected(t: Library) {
+    for deletion in Deletion::ALL {
+        clear(&t).await;
         let row = write_loan(&t, &["open", "lost", "open"]).await;
+        let complete = history::of(&row, &t.db).await.unwrap();
+        assert_eq!(complete.known_since(), None);
         let insert = t.outbox().await[0].sequence;
-        let topic = t.outbox().await.pop().unwrap().topic;
-        Deletion::CleanupPublished.run(&t, &format!("sequence > {insert}")).await;
-        let known_since = history::of(&row, &t.db).await.unwrap().known_since();
-        assert!(known_since.is_some());
+        deletion.run(&t, &format!("sequence > {insert}")).await;
 
-        write_event(&t, &topic).await;
-        t.execute(&format!("UPDATE hare_outbox SET created_at = {LONG_AGO} WHERE sequence > {insert}")).await;
-        Deletion::CleanupPublished.run(&t, &format!("sequence > {insert}")).await;
-        assert_eq!(history::of(&row, &t.db).await.unwrap().known_since(), known_since);
+        let history = history::of(&row, &t.db).await.unwrap();
+        assert_eq!(history.changes.len(), 1, "{deletion:?}");
+        assert!(
+            history.known_since() >= Some(complete.changes[2].occurred_at),
+            "{deletion:?}"
+        );
+        assert!(
+            is_incomplete_at(&history, complete.changes[1].occurred_at),
+            "{deletion:?}"
+        );
     }
+}
 
-    #[on_every_backend]
-    async fn events_are_deleted_without_the_table(t: TestDb) {
-        t.execute("DROP TABLE hare_horizon").await;
-        for deletion in Deletion::ALL {
-            write_event(&t, "mail.sent").await;
-            deletion.run(&t, "sequence > 0").await;
+#[on_every_backend]
+async fn deleting_other_topics_leaves_the_history_complete(t: Library) {
+    for deletion in Deletion::ALL {
+        clear(&t).await;
+        let row = write_loan(&t, &["open", "lost"]).await;
+        let update = t.outbox().await.pop().unwrap();
+        for topic in [
+            "mail.sent".to_owned(),
+            update.topic.to_uppercase(),
+            "🐇".repeat(255),
+        ] {
+            write_event(&t, &topic).await;
         }
-    }
+        deletion
+            .run(&t, &format!("sequence > {}", update.sequence))
+            .await;
 
-    #[on_every_backend]
-    async fn nothing_is_deleted_if_the_horizon_cannot_be_written(t: TestDb) {
-        t.execute("ALTER TABLE hare_horizon RENAME COLUMN deleted_until TO broken").await;
+        assert_eq!(t.count("hare_horizon").await, 3, "{deletion:?}");
+        let history = history::of(&row, &t.db).await.unwrap();
+        assert_eq!(history.known_since(), None, "{deletion:?}");
+        assert!(
+            history
+                .at(history.changes[0].occurred_at)
+                .unwrap()
+                .is_some()
+        );
+    }
+}
+
+#[on_every_backend]
+async fn deleting_an_older_event_does_not_move_the_horizon_back(t: Library) {
+    let row = write_loan(&t, &["open", "lost", "open"]).await;
+    let insert = t.outbox().await[0].sequence;
+    let topic = t.outbox().await.pop().unwrap().topic;
+    Deletion::CleanupPublished
+        .run(&t, &format!("sequence > {insert}"))
+        .await;
+    let known_since = history::of(&row, &t.db).await.unwrap().known_since();
+    assert!(known_since.is_some());
+
+    write_event(&t, &topic).await;
+    t.execute(&format!(
+        "UPDATE hare_outbox SET created_at = {LONG_AGO} WHERE sequence > {insert}"
+    ))
+    .await;
+    Deletion::CleanupPublished
+        .run(&t, &format!("sequence > {insert}"))
+        .await;
+    assert_eq!(
+        history::of(&row, &t.db).await.unwrap().known_since(),
+        known_since
+    );
+}
+
+#[on_every_backend]
+async fn events_are_deleted_without_the_table(t: TestDb) {
+    t.execute("DROP TABLE hare_horizon").await;
+    for deletion in Deletion::ALL {
         write_event(&t, "mail.sent").await;
-        let relay = deleting_relay(&t.db);
-        // The delivery is still recorded, so it is not repeated.
-        assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
-        assert_eq!(t.count("hare_outbox WHERE published_at IS NOT NULL").await, 1);
-        t.execute(&format!("UPDATE hare_outbox SET published_at = {LONG_AGO}")).await;
-        relay.cleanup_published(HOUR).await.unwrap_err();
-        assert_eq!(t.count("hare_outbox").await, 1);
+        deletion.run(&t, "sequence > 0").await;
     }
+}
 
-    #[on_every_backend]
-    async fn deletion_on_delivery_records_the_horizon_once_for_many_batches(t: TestDb) {
-        for _ in 0..3 {
-            write_event(&t, "mail.sent").await;
-        }
-        let mut db = t.another_pool(2).await;
-        let statements = Statements::watch(&mut db);
-        let relay = deleting_relay(&db).batch_size(1);
-        for is_first in [true, false, false] {
-            assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
-            assert_eq!(statements.take_all().concat().contains("hare_horizon"), is_first);
-        }
-    }
+#[on_every_backend]
+async fn nothing_is_deleted_if_the_horizon_cannot_be_written(t: TestDb) {
+    t.execute("ALTER TABLE hare_horizon RENAME COLUMN deleted_until TO broken")
+        .await;
+    write_event(&t, "mail.sent").await;
+    let relay = deleting_relay(&t.db);
+    // The delivery is still recorded, so it is not repeated.
+    assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
+    assert_eq!(
+        t.count("hare_outbox WHERE published_at IS NOT NULL").await,
+        1
+    );
+    t.execute(&format!("UPDATE hare_outbox SET published_at = {LONG_AGO}"))
+        .await;
+    relay.cleanup_published(HOUR).await.unwrap_err();
+    assert_eq!(t.count("hare_outbox").await, 1);
+}
 
-    #[on_every_backend]
-    async fn the_table_exists_while_either_list_of_migrations_is_applied(t: Empty) {
-        let db = t.another_pool(1).await;
-        let manager = SchemaManager::new(&db);
-        let lists: [Vec<Box<dyn MigrationTrait>>; 2] =
-            [hare_seaorm_migration::operation_migrations(), hare_seaorm_migration::history_migrations()];
-        for [first, second] in [[0, 1], [1, 0]] {
-            for list in [first, second] {
-                for migration in &lists[list] {
-                    migration.up(&manager).await.unwrap();
-                }
-                assert!(has_horizon_table(&manager).await);
+#[on_every_backend]
+async fn deletion_on_delivery_records_the_horizon_once_for_many_batches(t: TestDb) {
+    for _ in 0..3 {
+        write_event(&t, "mail.sent").await;
+    }
+    let mut db = t.another_pool(2).await;
+    let statements = Statements::watch(&mut db);
+    let relay = deleting_relay(&db).batch_size(1);
+    for is_first in [true, false, false] {
+        assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
+        assert_eq!(
+            statements.take_all().concat().contains("hare_horizon"),
+            is_first
+        );
+    }
+}
+
+#[on_every_backend]
+async fn the_table_exists_while_either_list_of_migrations_is_applied(t: Empty) {
+    let db = t.another_pool(1).await;
+    let manager = SchemaManager::new(&db);
+    let lists: [Vec<Box<dyn MigrationTrait>>; 2] = [
+        hare_seaorm_migration::operation_migrations(),
+        hare_seaorm_migration::history_migrations(),
+    ];
+    for [first, second] in [[0, 1], [1, 0]] {
+        for list in [first, second] {
+            for migration in &lists[list] {
+                migration.up(&manager).await.unwrap();
             }
-            for list in [second, first] {
-                for migration in lists[list].iter().rev() {
-                    migration.down(&manager).await.unwrap();
-                }
-                assert_eq!(has_horizon_table(&manager).await, list == second);
+            assert!(has_horizon_table(&manager).await);
+        }
+        for list in [second, first] {
+            for migration in lists[list].iter().rev() {
+                migration.down(&manager).await.unwrap();
             }
+            assert_eq!(has_horizon_table(&manager).await, list == second);
         }
     }
+}

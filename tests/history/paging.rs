@@ -206,203 +206,260 @@ fn assert_invalid(error: &Error, text: &str) {
     assert!(is_invalid && error.to_string().contains(text), "{error:?}");
 }
 
-    #[on_every_backend]
-    async fn the_pages_of_a_row_concatenate_to_its_history(t: Tables) {
-        let row = write_item(&t, 1, 18).await;
-        write_item(&t, 2, 2).await;
-        // A custom event with the row's ordering key is not a change.
-        let custom = OutboxMessage::new("cases.mail", &1).unwrap().ordering_key("cases.Item:1");
-        outbox::enqueue(&t.db, custom).await.unwrap();
-        item::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
-        add_item(&t.db, 1, 7).await;
+#[on_every_backend]
+async fn the_pages_of_a_row_concatenate_to_its_history(t: Tables) {
+    let row = write_item(&t, 1, 18).await;
+    write_item(&t, 2, 2).await;
+    // A custom event with the row's ordering key is not a change.
+    let custom = OutboxMessage::new("cases.mail", &1)
+        .unwrap()
+        .ordering_key("cases.Item:1");
+    outbox::enqueue(&t.db, custom).await.unwrap();
+    item::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    add_item(&t.db, 1, 7).await;
 
-        assert_same_history(&t, 1, &[7, 19, 20, usize::MAX]).await;
-        assert_same_history(&t, 2, &[1]).await;
-        assert_same_history(&t, 3, &[1]).await;
-        let first = history::of_paged(&row, PageOptions::new(2), &t.db).await.unwrap();
-        assert_eq!(describe(&first.changes), describe(&item_history(&t.db, 1).await.changes[..2]));
-        assert_invalid(&first.at(Utc::now()).unwrap_err(), "outside this page");
+    assert_same_history(&t, 1, &[7, 19, 20, usize::MAX]).await;
+    assert_same_history(&t, 2, &[1]).await;
+    assert_same_history(&t, 3, &[1]).await;
+    let first = history::of_paged(&row, PageOptions::new(2), &t.db)
+        .await
+        .unwrap();
+    assert_eq!(
+        describe(&first.changes),
+        describe(&item_history(&t.db, 1).await.changes[..2])
+    );
+    assert_invalid(&first.at(Utc::now()).unwrap_err(), "outside this page");
+}
+
+#[on_every_backend]
+async fn pages_follow_changes_of_the_primary_key(t: Tables) {
+    // Key 1 has an earlier and a later owner, and the row returns to key 2.
+    add_item(&t.db, 1, 9).await;
+    item::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    write_item(&t, 1, 2).await;
+    change_key(&t, 1, 2).await;
+    add_item(&t.db, 1, 8).await;
+    change_key(&t, 2, 3).await;
+    move_item(&t.db, 3, 3).await;
+    change_key(&t, 3, 2).await;
+
+    assert_eq!(item_history(&t.db, 2).await.changes.len(), 6);
+    assert_same_history(&t, 2, &[1, 4]).await;
+    assert_same_history(&t, 1, &[2]).await;
+    assert_same_history(&t, 3, &[2]).await;
+}
+
+#[on_every_backend]
+async fn pages_report_gaps_and_deleted_events(t: Tables) {
+    write_item(&t, 1, 4).await;
+    t.execute("UPDATE cases_item SET pos = 7").await;
+    move_item(&t.db, 1, 5).await;
+    t.execute("UPDATE cases_item SET pos = 8").await;
+    assert_same_history(&t, 1, &[1, 2]).await;
+    // The gap is between the first page and the second.
+    let first = item_page(&t, 1, PageOptions::new(4)).await;
+    let in_gap = first.changes[3].occurred_at + MOMENT;
+    assert_unsupported(&first.at(in_gap).unwrap_err(), "incomplete");
+
+    let third = t.outbox().await[2].sequence;
+    clean_up(&t, &format!("sequence = {third}")).await;
+    assert!(
+        item_page(&t, 1, PageOptions::new(1))
+            .await
+            .known_since()
+            .is_some()
+    );
+    assert_same_history(&t, 1, &[1, 3]).await;
+}
+
+#[on_every_backend]
+async fn a_cleanup_between_two_pages_is_reported(t: Tables) {
+    write_item(&t, 1, 4).await;
+    let written = times(&item_history(&t.db, 1).await.changes);
+    let first = item_page(&t, 1, PageOptions::new(2)).await;
+    assert_eq!(first.known_since(), None);
+
+    let third = t.outbox().await[2].sequence;
+    clean_up(&t, &format!("sequence <= {third}")).await;
+    let second = item_page(&t, 1, PageOptions::new(2).after(first.next)).await;
+    assert_eq!(times(&second.changes), [written[3]]);
+    assert!(second.known_since().is_some());
+    assert_eq!(
+        second.known_since(),
+        item_history(&t.db, 1).await.known_since()
+    );
+}
+
+#[on_every_backend]
+async fn a_page_reads_the_horizon_after_its_own_events(t: Tables) {
+    write_item(&t, 1, 3).await;
+    let first = item_page(&t, 1, PageOptions::new(1)).await;
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    let options = PageOptions::new(1).after(first.next);
+    history::of_id_paged::<item::Entity>(1, options, &db)
+        .await
+        .unwrap();
+
+    let statements = statements.take();
+    let last_events = statements
+        .iter()
+        .rposition(|sql| sql.contains("o.payload"))
+        .unwrap();
+    let horizon = statements
+        .iter()
+        .position(|sql| sql.contains("hare_horizon"))
+        .unwrap();
+    assert!(last_events < horizon, "{statements:#?}");
+}
+
+#[on_every_backend]
+async fn an_event_that_is_deleted_during_a_read_does_not_end_it(t: Tables) {
+    for id in 1..=3 {
+        in_request("one", add_post(&t.db, id, 1)).await;
     }
+    // The first statement that measures payloads lists the first event of `hare_history`.
+    let delete = "DELETE FROM hare_history WHERE ordering_key = 'cases.Post:1'";
+    let db = pool_interrupted_by(&t, "payload_bytes", delete).await;
+    let page = history::with_header_paged("request", "one", PageOptions::new(9), &db).await;
+    let remaining = changes_of(&t.db, "one").await;
+    assert_eq!(remaining.len(), 2);
+    assert_eq!(describe(&page.unwrap().changes), describe(&remaining));
+}
 
-    #[on_every_backend]
-    async fn pages_follow_changes_of_the_primary_key(t: Tables) {
-        // Key 1 has an earlier and a later owner, and the row returns to key 2.
-        add_item(&t.db, 1, 9).await;
-        item::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
-        write_item(&t, 1, 2).await;
-        change_key(&t, 1, 2).await;
-        add_item(&t.db, 1, 8).await;
-        change_key(&t, 2, 3).await;
-        move_item(&t.db, 3, 3).await;
-        change_key(&t, 3, 2).await;
+#[on_every_backend]
+async fn a_history_can_be_erased_page_by_page(t: Tables) {
+    write_item(&t, 1, 2).await;
+    change_key(&t, 1, 2).await;
+    move_item(&t.db, 2, 3).await;
+    deliver(&t.db).await;
+    let after_first = item_page(&t, 2, PageOptions::new(1)).await.next;
 
-        assert_eq!(item_history(&t.db, 2).await.changes.len(), 6);
-        assert_same_history(&t, 2, &[1, 4]).await;
-        assert_same_history(&t, 1, &[2]).await;
-        assert_same_history(&t, 3, &[2]).await;
+    let mut cursor = None::<Cursor>;
+    for _ in 0..4 {
+        let page = item_page(&t, 2, PageOptions::new(1).after(cursor)).await;
+        history::erase(&page.changes, &t.db).await.unwrap();
+        cursor = page.next;
     }
+    assert_eq!(cursor, None);
+    let stored = payloads(&t, "hare_outbox").await;
+    assert!(
+        stored
+            .iter()
+            .all(|(_, payload)| !payload.contains("private")),
+        "{stored:?}"
+    );
 
-    #[on_every_backend]
-    async fn pages_report_gaps_and_deleted_events(t: Tables) {
-        write_item(&t, 1, 4).await;
-        t.execute("UPDATE cases_item SET pos = 7").await;
-        move_item(&t.db, 1, 5).await;
-        t.execute("UPDATE cases_item SET pos = 8").await;
-        assert_same_history(&t, 1, &[1, 2]).await;
-        // The gap is between the first page and the second.
-        let first = item_page(&t, 1, PageOptions::new(4)).await;
-        let in_gap = first.changes[3].occurred_at + MOMENT;
-        assert_unsupported(&first.at(in_gap).unwrap_err(), "incomplete");
+    // The erased key change no longer shows the old key, which this cursor needs.
+    let options = PageOptions::new(1).after(after_first);
+    let stale = history::of_id_paged::<item::Entity>(2, options, &t.db).await;
+    assert_unsupported(&stale.unwrap_err(), "start again");
+}
 
-        let third = t.outbox().await[2].sequence;
-        clean_up(&t, &format!("sequence = {third}")).await;
-        assert!(item_page(&t, 1, PageOptions::new(1)).await.known_since().is_some());
-        assert_same_history(&t, 1, &[1, 3]).await;
-    }
-
-    #[on_every_backend]
-    async fn a_cleanup_between_two_pages_is_reported(t: Tables) {
-        write_item(&t, 1, 4).await;
-        let written = times(&item_history(&t.db, 1).await.changes);
-        let first = item_page(&t, 1, PageOptions::new(2)).await;
-        assert_eq!(first.known_since(), None);
-
-        let third = t.outbox().await[2].sequence;
-        clean_up(&t, &format!("sequence <= {third}")).await;
-        let second = item_page(&t, 1, PageOptions::new(2).after(first.next)).await;
-        assert_eq!(times(&second.changes), [written[3]]);
-        assert!(second.known_since().is_some());
-        assert_eq!(second.known_since(), item_history(&t.db, 1).await.known_since());
-    }
-
-    #[on_every_backend]
-    async fn a_page_reads_the_horizon_after_its_own_events(t: Tables) {
-        write_item(&t, 1, 3).await;
-        let first = item_page(&t, 1, PageOptions::new(1)).await;
-        let mut db = t.another_pool(1).await;
-        let statements = Statements::watch(&mut db);
-        let options = PageOptions::new(1).after(first.next);
-        history::of_id_paged::<item::Entity>(1, options, &db).await.unwrap();
-
-        let statements = statements.take();
-        let last_events = statements.iter().rposition(|sql| sql.contains("o.payload")).unwrap();
-        let horizon = statements.iter().position(|sql| sql.contains("hare_horizon")).unwrap();
-        assert!(last_events < horizon, "{statements:#?}");
-    }
-
-    #[on_every_backend]
-    async fn an_event_that_is_deleted_during_a_read_does_not_end_it(t: Tables) {
-        for id in 1..=3 {
-            in_request("one", add_post(&t.db, id, 1)).await;
-        }
-        // The first statement that measures payloads lists the first event of `hare_history`.
-        let delete = "DELETE FROM hare_history WHERE ordering_key = 'cases.Post:1'";
-        let db = pool_interrupted_by(&t, "payload_bytes", delete).await;
-        let page = history::with_header_paged("request", "one", PageOptions::new(9), &db).await;
-        let remaining = changes_of(&t.db, "one").await;
-        assert_eq!(remaining.len(), 2);
-        assert_eq!(describe(&page.unwrap().changes), describe(&remaining));
-    }
-
-    #[on_every_backend]
-    async fn a_history_can_be_erased_page_by_page(t: Tables) {
-        write_item(&t, 1, 2).await;
-        change_key(&t, 1, 2).await;
-        move_item(&t.db, 2, 3).await;
-        deliver(&t.db).await;
-        let after_first = item_page(&t, 2, PageOptions::new(1)).await.next;
-
-        let mut cursor = None::<Cursor>;
-        for _ in 0..4 {
-            let page = item_page(&t, 2, PageOptions::new(1).after(cursor)).await;
-            history::erase(&page.changes, &t.db).await.unwrap();
-            cursor = page.next;
-        }
-        assert_eq!(cursor, None);
-        let stored = payloads(&t, "hare_outbox").await;
-        assert!(stored.iter().all(|(_, payload)| !payload.contains("private")), "{stored:?}");
-
-        // The erased key change no longer shows the old key, which this cursor needs.
-        let options = PageOptions::new(1).after(after_first);
-        let stale = history::of_id_paged::<item::Entity>(2, options, &t.db).await;
-        assert_unsupported(&stale.unwrap_err(), "start again");
-    }
-
-    #[on_every_backend]
-    async fn the_pages_of_a_header_concatenate_across_tables(t: Tables) {
-        for id in 1..=3 {
-            in_request("one", async {
-                add_item(&t.db, id, 1).await;
-                add_post(&t.db, id, 1).await;
-                add_page(&t, id, 1).await;
-                outbox::enqueue(&t.db, OutboxMessage::new("cases.mail", &1).unwrap()).await.unwrap();
-            }).await;
-            in_request("two", move_item(&t.db, id, 2)).await;
-        }
-        let many = (4..=23).map(|id| item::ActiveModel { id: Set(id), pos: Set(1), note: Set(None) });
+#[on_every_backend]
+async fn the_pages_of_a_header_concatenate_across_tables(t: Tables) {
+    for id in 1..=3 {
         in_request("one", async {
-            item::Entity::insert_many(many).exec_without_returning(&t.db).await.unwrap();
-        }).await;
+            add_item(&t.db, id, 1).await;
+            add_post(&t.db, id, 1).await;
+            add_page(&t, id, 1).await;
+            outbox::enqueue(&t.db, OutboxMessage::new("cases.mail", &1).unwrap())
+                .await
+                .unwrap();
+        })
+        .await;
+        in_request("two", move_item(&t.db, id, 2)).await;
+    }
+    let many = (4..=23).map(|id| item::ActiveModel {
+        id: Set(id),
+        pos: Set(1),
+        note: Set(None),
+    });
+    in_request("one", async {
+        item::Entity::insert_many(many)
+            .exec_without_returning(&t.db)
+            .await
+            .unwrap();
+    })
+    .await;
 
-        let whole = changes_of(&t.db, "one").await;
-        assert_eq!(whole.len(), 29);
-        for limit in [4, 29, usize::MAX] {
-            let pages = header_pages(&t, "one", PageOptions::new(limit)).await;
-            let paged: Vec<_> = pages.iter().map(describe).collect();
-            let expected: Vec<_> = whole.chunks(limit).map(describe).collect();
-            assert_eq!(paged, expected, "pages of {limit}");
-        }
-        let pages = header_pages(&t, "nobody", PageOptions::new(1)).await;
-        assert!(pages.len() == 1 && pages[0].is_empty());
+    let whole = changes_of(&t.db, "one").await;
+    assert_eq!(whole.len(), 29);
+    for limit in [4, 29, usize::MAX] {
+        let pages = header_pages(&t, "one", PageOptions::new(limit)).await;
+        let paged: Vec<_> = pages.iter().map(describe).collect();
+        let expected: Vec<_> = whole.chunks(limit).map(describe).collect();
+        assert_eq!(paged, expected, "pages of {limit}");
+    }
+    let pages = header_pages(&t, "nobody", PageOptions::new(1)).await;
+    assert!(pages.len() == 1 && pages[0].is_empty());
+}
+
+#[on_every_backend]
+async fn a_page_ends_at_the_memory_budget_and_an_oversized_change_is_alone(t: Tables) {
+    let options = PageOptions::new(100).memory_budget(25_000);
+    for (id, bytes) in (1..).zip([1, 1, 10_000, 10_000, 10_000, 30_000, 1]) {
+        in_request("one", add_page(&t, id, bytes)).await;
+    }
+    let pages = header_pages(&t, "one", options.clone()).await;
+    assert_eq!(pages.iter().map(Vec::len).collect::<Vec<_>>(), [4, 1, 1, 1]);
+    assert_eq!(
+        describe(&pages.concat()),
+        describe(&changes_of(&t.db, "one").await)
+    );
+
+    // The delete and the second insert each have an image of the row.
+    page::Entity::delete_by_id(3).exec(&t.db).await.unwrap();
+    add_page(&t, 3, 10_000).await;
+    let pages = row_pages::<page::Entity>(&t.db, 3, options).await.unwrap();
+    assert_eq!(
+        pages
+            .iter()
+            .map(|page| page.changes.len())
+            .collect::<Vec<_>>(),
+        [2, 1]
+    );
+}
+
+#[on_every_backend]
+async fn invalid_limits_and_cursors_are_rejected(t: Tables) {
+    in_request("one", write_item(&t, 1, 2)).await;
+    in_request("two", write_item(&t, 2, 2)).await;
+    let by_row = async |id: i32, options: PageOptions| {
+        history::of_id_paged::<item::Entity>(id, options, &t.db).await
+    };
+    let by_header = async |request: &str, options: PageOptions| {
+        history::with_header_paged("request", request, options, &t.db).await
+    };
+    let one = || PageOptions::new(1);
+    for (options, text) in [
+        (PageOptions::new(0), "limit"),
+        (one().memory_budget(0), "budget"),
+    ] {
+        assert_invalid(&by_row(1, options.clone()).await.unwrap_err(), text);
+        assert_invalid(&by_header("one", options).await.unwrap_err(), text);
     }
 
-    #[on_every_backend]
-    async fn a_page_ends_at_the_memory_budget_and_an_oversized_change_is_alone(t: Tables) {
-        let options = PageOptions::new(100).memory_budget(25_000);
-        for (id, bytes) in (1..).zip([1, 1, 10_000, 10_000, 10_000, 30_000, 1]) {
-            in_request("one", add_page(&t, id, bytes)).await;
-        }
-        let pages = header_pages(&t, "one", options.clone()).await;
-        assert_eq!(pages.iter().map(Vec::len).collect::<Vec<_>>(), [4, 1, 1, 1]);
-        assert_eq!(describe(&pages.concat()), describe(&changes_of(&t.db, "one").await));
-
-        // The delete and the second insert each have an image of the row.
-        page::Entity::delete_by_id(3).exec(&t.db).await.unwrap();
-        add_page(&t, 3, 10_000).await;
-        let pages = row_pages::<page::Entity>(&t.db, 3, options).await.unwrap();
-        assert_eq!(pages.iter().map(|page| page.changes.len()).collect::<Vec<_>>(), [2, 1]);
+    let of_row = by_row(1, one()).await.unwrap().next.unwrap();
+    let of_header = by_header("one", one()).await.unwrap().next.unwrap();
+    for cursor in [of_row, of_header] {
+        let json = serde_json::to_value(&cursor).unwrap();
+        assert_eq!(json, cursor.to_string().as_str());
+        assert_eq!(serde_json::from_value::<Cursor>(json).unwrap(), cursor);
+        let options = one().after(cursor);
+        assert_invalid(
+            &by_row(2, options.clone()).await.unwrap_err(),
+            "another row or header",
+        );
+        assert_invalid(
+            &by_header("two", options).await.unwrap_err(),
+            "another row or header",
+        );
     }
-
-    #[on_every_backend]
-    async fn invalid_limits_and_cursors_are_rejected(t: Tables) {
-        in_request("one", write_item(&t, 1, 2)).await;
-        in_request("two", write_item(&t, 2, 2)).await;
-        let by_row = async |id: i32, options: PageOptions| {
-            history::of_id_paged::<item::Entity>(id, options, &t.db).await
-        };
-        let by_header = async |request: &str, options: PageOptions| {
-            history::with_header_paged("request", request, options, &t.db).await
-        };
-        let one = || PageOptions::new(1);
-        for (options, text) in [(PageOptions::new(0), "limit"), (one().memory_budget(0), "budget")] {
-            assert_invalid(&by_row(1, options.clone()).await.unwrap_err(), text);
-            assert_invalid(&by_header("one", options).await.unwrap_err(), text);
-        }
-
-        let of_row = by_row(1, one()).await.unwrap().next.unwrap();
-        let of_header = by_header("one", one()).await.unwrap().next.unwrap();
-        for cursor in [of_row, of_header] {
-            let json = serde_json::to_value(&cursor).unwrap();
-            assert_eq!(json, cursor.to_string().as_str());
-            assert_eq!(serde_json::from_value::<Cursor>(json).unwrap(), cursor);
-            let options = one().after(cursor);
-            assert_invalid(&by_row(2, options.clone()).await.unwrap_err(), "another row or header");
-            assert_invalid(&by_header("two", options).await.unwrap_err(), "another row or header");
-        }
-        for text in ["", "not a cursor", "e30"] {
-            assert_invalid(&text.parse::<Cursor>().unwrap_err(), "malformed");
-        }
+    for text in ["", "not a cursor", "e30"] {
+        assert_invalid(&text.parse::<Cursor>().unwrap_err(), "malformed");
     }
+}
 
 #[expect(dead_code, reason = "only compiled: the futures must be `Send`")]
 fn is_send(t: &TestDb, row: &item::Model) -> impl Send {

@@ -105,120 +105,165 @@ async fn write_under_each_label(t: &TestDb) -> loan::Model {
     row
 }
 
-    #[on_every_backend]
-    async fn history_spans_the_declared_names_of_an_entity(t: Loans) {
-        let row = write_under_each_label(&t).await;
-        let history = history::of(&row, &t.db).await.unwrap();
-        assert_eq!(statuses(&history), ["open", "overdue", "lost"]);
-        assert_eq!(history.known_since(), None);
-        assert!(history.changes.iter().all(|change| change.model == "cases.Loan"));
-        assert_eq!(changes_of(&t.db, "one").await[0].model, "cases.Loan");
-        crate::paging::compare_with_unbounded::<loan::Entity>(&t.db, 1, 2).await.unwrap();
+#[on_every_backend]
+async fn history_spans_the_declared_names_of_an_entity(t: Loans) {
+    let row = write_under_each_label(&t).await;
+    let history = history::of(&row, &t.db).await.unwrap();
+    assert_eq!(statuses(&history), ["open", "overdue", "lost"]);
+    assert_eq!(history.known_since(), None);
+    assert!(
+        history
+            .changes
+            .iter()
+            .all(|change| change.model == "cases.Loan")
+    );
+    assert_eq!(changes_of(&t.db, "one").await[0].model, "cases.Loan");
+    crate::paging::compare_with_unbounded::<loan::Entity>(&t.db, 1, 2)
+        .await
+        .unwrap();
+}
+
+#[on_every_backend]
+async fn erase_reaches_events_under_former_names(t: Loans) {
+    write_under_each_label(&t).await;
+    history::erase(&loan_history(&t).await.changes, &t.db)
+        .await
+        .unwrap();
+    let stored = payloads(&t, "hare_history").await;
+    assert_eq!(stored.len(), 3);
+    assert!(
+        stored
+            .iter()
+            .all(|(_, payload)| !payload.contains("Lovelace")),
+        "{stored:?}"
+    );
+    assert_eq!(loan_history(&t).await.changes.len(), 3);
+}
+
+#[on_every_backend]
+async fn undo_reverts_changes_under_former_names(t: Loans) {
+    let row = write_under_each_label(&t).await;
+    let later = changes_of(&t.db, "two").await[0].event_id;
+    let reason = refused_undo(&t, &changes_of(&t.db, "one").await).await;
+    assert!(reason.contains(&later.to_string()), "{reason}");
+
+    undo_request(&t.db, "two").await;
+    undo_request(&t.db, "one").await;
+    assert_eq!(loans(&t).await, [row]);
+}
+
+#[on_every_backend]
+async fn history_spans_the_declared_names_of_a_field(t: Loans) {
+    let row = add_loan(&t).await;
+    rename_field(&t, "hare_history", "status", "stage").await;
+    set_status(&t, "overdue").await;
+    rename_field(&t, "hare_history", "status", "state").await;
+    set_status(&t, "lost").await;
+
+    let history = loan_history(&t).await;
+    let written = times(&history.changes);
+    assert_eq!(statuses(&history), ["open", "overdue", "lost"]);
+    assert_eq!(history.changes[1].changed, Some(vec!["status".to_owned()]));
+    let overall = history.differences(written[0], written[2]).unwrap();
+    for (differences, after) in [
+        (history.changes[1].differences(), "overdue"),
+        (overall, "lost"),
+    ] {
+        let expected = format!(r#"[{{"column":"status","before":"open","after":"{after}"}}]"#);
+        assert_eq!(serde_json::to_string(&differences).unwrap(), expected);
     }
 
-    #[on_every_backend]
-    async fn erase_reaches_events_under_former_names(t: Loans) {
-        write_under_each_label(&t).await;
-        history::erase(&loan_history(&t).await.changes, &t.db).await.unwrap();
-        let stored = payloads(&t, "hare_history").await;
-        assert_eq!(stored.len(), 3);
-        assert!(stored.iter().all(|(_, payload)| !payload.contains("Lovelace")), "{stored:?}");
-        assert_eq!(loan_history(&t).await.changes.len(), 3);
-    }
+    history::undo(&history.changes[1..], &t.db).await.unwrap();
+    assert_eq!(loans(&t).await, [row]);
+    let restored = history
+        .at(written[1])
+        .unwrap()
+        .unwrap()
+        .update(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(restored.status, "overdue");
+}
 
-    #[on_every_backend]
-    async fn undo_reverts_changes_under_former_names(t: Loans) {
-        let row = write_under_each_label(&t).await;
-        let later = changes_of(&t.db, "two").await[0].event_id;
-        let reason = refused_undo(&t, &changes_of(&t.db, "one").await).await;
-        assert!(reason.contains(&later.to_string()), "{reason}");
+#[on_every_backend]
+async fn a_delete_is_undone_after_the_entity_and_a_field_were_renamed(t: Loans) {
+    let row = add_loan(&t).await;
+    in_request("one", row.clone().delete(&t.db)).await.unwrap();
+    relabel(&t, "hare_history", "cases.Loan", "cases.Lending").await;
+    rename_field(&t, "hare_history", "status", "state").await;
+    undo_request(&t.db, "one").await;
+    assert_eq!(loans(&t).await, [row]);
+}
 
-        undo_request(&t.db, "two").await;
-        undo_request(&t.db, "one").await;
-        assert_eq!(loans(&t).await, [row]);
-    }
+#[on_every_backend]
+async fn a_removed_field_is_not_mistaken_for_a_renamed_one(t: Loans) {
+    let row = add_loan(&t).await;
+    in_request("one", row.clone().delete(&t.db)).await.unwrap();
+    // Since these events, `fax` was removed and `reader` was added.
+    rename_field(&t, "hare_history", "reader", "fax").await;
 
-    #[on_every_backend]
-    async fn history_spans_the_declared_names_of_a_field(t: Loans) {
-        let row = add_loan(&t).await;
-        rename_field(&t, "hare_history", "status", "stage").await;
-        set_status(&t, "overdue").await;
-        rename_field(&t, "hare_history", "status", "state").await;
-        set_status(&t, "lost").await;
+    let history = loan_history(&t).await;
+    let expected = loan::ActiveModel {
+        id: Set(1),
+        status: Set("open".to_owned()),
+        reader: NotSet,
+    };
+    assert_eq!(
+        history.at(history.changes[0].occurred_at).unwrap(),
+        Some(expected)
+    );
+    undo_request(&t.db, "one").await;
+    assert_eq!(
+        loans(&t).await,
+        [loan::Model {
+            reader: None,
+            ..row
+        }]
+    );
+}
 
-        let history = loan_history(&t).await;
-        let written = times(&history.changes);
-        assert_eq!(statuses(&history), ["open", "overdue", "lost"]);
-        assert_eq!(history.changes[1].changed, Some(vec!["status".to_owned()]));
-        let overall = history.differences(written[0], written[2]).unwrap();
-        for (differences, after) in [(history.changes[1].differences(), "overdue"), (overall, "lost")] {
-            let expected = format!(r#"[{{"column":"status","before":"open","after":"{after}"}}]"#);
-            assert_eq!(serde_json::to_string(&differences).unwrap(), expected);
-        }
+#[on_every_backend]
+async fn an_undeclared_entity_rename_is_reported(t: Items) {
+    let row = add_item(&t.db, 1, 1).await;
+    move_item(&t.db, 1, 2).await;
+    relabel(&t, "hare_outbox", "cases.Item", "cases.Article").await;
+    assert_unsupported(&history::of(&row, &t.db).await.unwrap_err(), "renamed_from");
 
-        history::undo(&history.changes[1..], &t.db).await.unwrap();
-        assert_eq!(loans(&t).await, [row]);
-        let restored = history.at(written[1]).unwrap().unwrap().update(&t.db).await.unwrap();
-        assert_eq!(restored.status, "overdue");
-    }
+    // A change under the new name does not hide the older ones.
+    move_item(&t.db, 1, 3).await;
+    assert_unsupported(
+        &history::of_id::<item::Entity>(1, &t.db).await.unwrap_err(),
+        "renamed_from",
+    );
+    let paged = history::of_paged(&row, history::PageOptions::new(1), &t.db).await;
+    assert_unsupported(&paged.unwrap_err(), "renamed_from");
 
-    #[on_every_backend]
-    async fn a_delete_is_undone_after_the_entity_and_a_field_were_renamed(t: Loans) {
-        let row = add_loan(&t).await;
-        in_request("one", row.clone().delete(&t.db)).await.unwrap();
-        relabel(&t, "hare_history", "cases.Loan", "cases.Lending").await;
-        rename_field(&t, "hare_history", "status", "state").await;
-        undo_request(&t.db, "one").await;
-        assert_eq!(loans(&t).await, [row]);
-    }
+    // A row that was inserted after the rename has its whole history.
+    add_item(&t.db, 2, 7).await;
+    let history = item_history(&t.db, 2).await;
+    assert_eq!(
+        (history.changes.len(), pos_at(&history, Utc::now())),
+        (1, Some(7))
+    );
+}
 
-    #[on_every_backend]
-    async fn a_removed_field_is_not_mistaken_for_a_renamed_one(t: Loans) {
-        let row = add_loan(&t).await;
-        in_request("one", row.clone().delete(&t.db)).await.unwrap();
-        // Since these events, `fax` was removed and `reader` was added.
-        rename_field(&t, "hare_history", "reader", "fax").await;
+#[on_every_backend]
+async fn an_undeclared_field_rename_is_reported(t: Items) {
+    let row = add_item(&t.db, 1, 1).await;
+    in_request("one", row.delete(&t.db)).await.unwrap();
+    rename_field(&t, "hare_outbox", "note", "remark").await;
 
-        let history = loan_history(&t).await;
-        let expected = loan::ActiveModel { id: Set(1), status: Set("open".to_owned()), reader: NotSet };
-        assert_eq!(history.at(history.changes[0].occurred_at).unwrap(), Some(expected));
-        undo_request(&t.db, "one").await;
-        assert_eq!(loans(&t).await, [loan::Model { reader: None, ..row }]);
-    }
+    let history = item_history(&t.db, 1).await;
+    assert_unsupported(
+        &history.at(history.changes[0].occurred_at).unwrap_err(),
+        "renamed_from",
+    );
+    // Treating `note` as a column that was added later would lose its value.
+    let reason = refused_undo(&t, &changes_of(&t.db, "one").await).await;
+    assert!(reason.contains("`remark`"), "{reason}");
+    assert_eq!(t.count("cases_item").await, 0);
 
-    #[on_every_backend]
-    async fn an_undeclared_entity_rename_is_reported(t: Items) {
-        let row = add_item(&t.db, 1, 1).await;
-        move_item(&t.db, 1, 2).await;
-        relabel(&t, "hare_outbox", "cases.Item", "cases.Article").await;
-        assert_unsupported(&history::of(&row, &t.db).await.unwrap_err(), "renamed_from");
-
-        // A change under the new name does not hide the older ones.
-        move_item(&t.db, 1, 3).await;
-        assert_unsupported(&history::of_id::<item::Entity>(1, &t.db).await.unwrap_err(), "renamed_from");
-        let paged = history::of_paged(&row, history::PageOptions::new(1), &t.db).await;
-        assert_unsupported(&paged.unwrap_err(), "renamed_from");
-
-        // A row that was inserted after the rename has its whole history.
-        add_item(&t.db, 2, 7).await;
-        let history = item_history(&t.db, 2).await;
-        assert_eq!((history.changes.len(), pos_at(&history, Utc::now())), (1, Some(7)));
-    }
-
-    #[on_every_backend]
-    async fn an_undeclared_field_rename_is_reported(t: Items) {
-        let row = add_item(&t.db, 1, 1).await;
-        in_request("one", row.delete(&t.db)).await.unwrap();
-        rename_field(&t, "hare_outbox", "note", "remark").await;
-
-        let history = item_history(&t.db, 1).await;
-        assert_unsupported(&history.at(history.changes[0].occurred_at).unwrap_err(), "renamed_from");
-        // Treating `note` as a column that was added later would lose its value.
-        let reason = refused_undo(&t, &changes_of(&t.db, "one").await).await;
-        assert!(reason.contains("`remark`"), "{reason}");
-        assert_eq!(t.count("cases_item").await, 0);
-
-        // Versions that were written after the rename are readable.
-        add_item(&t.db, 1, 7).await;
-        assert_eq!(pos_at(&item_history(&t.db, 1).await, Utc::now()), Some(7));
-    }
+    // Versions that were written after the rename are readable.
+    add_item(&t.db, 1, 7).await;
+    assert_eq!(pos_at(&item_history(&t.db, 1).await, Utc::now()), Some(7));
+}

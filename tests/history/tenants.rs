@@ -113,109 +113,146 @@ async fn assert_kept_apart(a: &DatabaseConnection, b: &DatabaseConnection) {
     }
 }
 
-    #[on_backends(postgres)]
-    async fn history_refuses_when_tenant_schemas_share_an_outbox(t: Outboxes) {
-        let (a, b) = (add_tenant(&t, "a").await, add_tenant(&t, "b").await);
-        let row = in_request("one", add_item(&a, 1, 10)).await;
-        in_request("one", add_item(&b, 1, 10)).await;
-        assert_eq!(deliver(&a).await, 2);
-        let stored = payloads(&t, "hare_outbox").await;
-        let changes: Vec<Change> = t.outbox().await.iter().filter_map(Change::from_event).collect();
+#[on_backends(postgres)]
+async fn history_refuses_when_tenant_schemas_share_an_outbox(t: Outboxes) {
+    let (a, b) = (add_tenant(&t, "a").await, add_tenant(&t, "b").await);
+    let row = in_request("one", add_item(&a, 1, 10)).await;
+    in_request("one", add_item(&b, 1, 10)).await;
+    assert_eq!(deliver(&a).await, 2);
+    let stored = payloads(&t, "hare_outbox").await;
+    let changes: Vec<Change> = t
+        .outbox()
+        .await
+        .iter()
+        .filter_map(Change::from_event)
+        .collect();
 
-        for db in [&a, &b] {
-            assert_names_the_fix(&history::of(&row, db).await.unwrap_err());
-            let options = history::PageOptions::new(1);
-            assert_names_the_fix(&history::of_paged(&row, options.clone(), db).await.unwrap_err());
-            assert_names_the_fix(&history::with_header_paged("request", "one", options, db).await.unwrap_err());
-            assert_names_the_fix(&history::of_id::<item::Entity>(1, db).await.unwrap_err());
-            assert_changes_are_refused(db, &changes[1..]).await;
-        }
-        assert_eq!(payloads(&t, "hare_outbox").await, stored);
-        assert_eq!((t.count("a.cases_item").await, t.count("b.cases_item").await), (1, 1));
-
-        // A refusal leaves the caller's transaction usable.
-        let txn = a.begin().await.unwrap();
-        assert_names_the_fix(&history::of(&row, &txn).await.unwrap_err());
-        move_item(&txn, 1, 11).await;
-        txn.commit().await.unwrap();
-        assert_eq!((t.count("a.cases_item WHERE pos = 11").await, deliver(&b).await), (1, 1));
+    for db in [&a, &b] {
+        assert_names_the_fix(&history::of(&row, db).await.unwrap_err());
+        let options = history::PageOptions::new(1);
+        assert_names_the_fix(
+            &history::of_paged(&row, options.clone(), db)
+                .await
+                .unwrap_err(),
+        );
+        assert_names_the_fix(
+            &history::with_header_paged("request", "one", options, db)
+                .await
+                .unwrap_err(),
+        );
+        assert_names_the_fix(&history::of_id::<item::Entity>(1, db).await.unwrap_err());
+        assert_changes_are_refused(db, &changes[1..]).await;
     }
+    assert_eq!(payloads(&t, "hare_outbox").await, stored);
+    assert_eq!(
+        (t.count("a.cases_item").await, t.count("b.cases_item").await),
+        (1, 1)
+    );
 
-    #[on_backends(postgres)]
-    async fn history_refuses_when_tenant_schemas_share_hare_history(t: Outboxes) {
-        // One of the two tenants lives in `public`, next to the outbox.
-        t.create_table(post::Entity).await;
-        t.execute("CREATE SCHEMA a; CREATE TABLE a.cases_post (LIKE public.cases_post INCLUDING ALL)").await;
-        let a = connect(&t, "a,public").await;
-        for db in [&a, &t.db] {
-            in_request("one", add_post(db, 1, 10)).await;
-        }
-        let stored = payloads(&t, "hare_history").await;
-        let events = history::Entity::find().all(&t.db).await.unwrap();
-        let changes: Vec<Change> = events.iter().filter_map(Change::from_event).collect();
-        for db in [&a, &t.db] {
-            assert_names_the_fix(&history::of_id::<post::Entity>(1, db).await.unwrap_err());
-            assert_changes_are_refused(db, &changes[..1]).await;
-        }
-        assert_eq!(payloads(&t, "hare_history").await, stored);
+    // A refusal leaves the caller's transaction usable.
+    let txn = a.begin().await.unwrap();
+    assert_names_the_fix(&history::of(&row, &txn).await.unwrap_err());
+    move_item(&txn, 1, 11).await;
+    txn.commit().await.unwrap();
+    assert_eq!(
+        (
+            t.count("a.cases_item WHERE pos = 11").await,
+            deliver(&b).await
+        ),
+        (1, 1)
+    );
+}
+
+#[on_backends(postgres)]
+async fn history_refuses_when_tenant_schemas_share_hare_history(t: Outboxes) {
+    // One of the two tenants lives in `public`, next to the outbox.
+    t.create_table(post::Entity).await;
+    t.execute("CREATE SCHEMA a; CREATE TABLE a.cases_post (LIKE public.cases_post INCLUDING ALL)")
+        .await;
+    let a = connect(&t, "a,public").await;
+    for db in [&a, &t.db] {
+        in_request("one", add_post(db, 1, 10)).await;
     }
-
-    #[on_backends(postgres)]
-    async fn tables_without_a_namesake_keep_their_history(t: Outboxes) {
-        let a = add_tenant(&t, "a").await;
-        add_item(&a, 1, 10).await;
-        let history = item_history(&a, 1).await;
-        assert_eq!(pos_at(&history, history.changes[0].occurred_at), Some(10));
-
-        // A table that all tenants share is not affected by a second tenant.
-        add_tenant(&t, "b").await;
-        t.create_table(post::Entity).await;
-        add_post(&a, 1, 10).await;
-        assert_eq!(history::of_id::<post::Entity>(1, &a).await.unwrap().changes.len(), 1);
+    let stored = payloads(&t, "hare_history").await;
+    let events = history::Entity::find().all(&t.db).await.unwrap();
+    let changes: Vec<Change> = events.iter().filter_map(Change::from_event).collect();
+    for db in [&a, &t.db] {
+        assert_names_the_fix(&history::of_id::<post::Entity>(1, db).await.unwrap_err());
+        assert_changes_are_refused(db, &changes[..1]).await;
     }
+    assert_eq!(payloads(&t, "hare_history").await, stored);
+}
 
-    #[on_backends(postgres)]
-    async fn an_outbox_in_each_schema_keeps_tenants_apart(t: Outboxes) {
-        let (a, b) = (add_tenant(&t, "a").await, add_tenant(&t, "b").await);
-        for schema in ["a", "b"] {
-            Migrator::up(&connect(&t, schema).await, None).await.unwrap();
-        }
-        assert_kept_apart(&a, &b).await;
-        assert_eq!(t.count("public.hare_outbox").await, 0);
+#[on_backends(postgres)]
+async fn tables_without_a_namesake_keep_their_history(t: Outboxes) {
+    let a = add_tenant(&t, "a").await;
+    add_item(&a, 1, 10).await;
+    let history = item_history(&a, 1).await;
+    assert_eq!(pos_at(&history, history.changes[0].occurred_at), Some(10));
+
+    // A table that all tenants share is not affected by a second tenant.
+    add_tenant(&t, "b").await;
+    t.create_table(post::Entity).await;
+    add_post(&a, 1, 10).await;
+    assert_eq!(
+        history::of_id::<post::Entity>(1, &a)
+            .await
+            .unwrap()
+            .changes
+            .len(),
+        1
+    );
+}
+
+#[on_backends(postgres)]
+async fn an_outbox_in_each_schema_keeps_tenants_apart(t: Outboxes) {
+    let (a, b) = (add_tenant(&t, "a").await, add_tenant(&t, "b").await);
+    for schema in ["a", "b"] {
+        Migrator::up(&connect(&t, schema).await, None)
+            .await
+            .unwrap();
     }
+    assert_kept_apart(&a, &b).await;
+    assert_eq!(t.count("public.hare_outbox").await, 0);
+}
 
-    #[on_every_backend]
-    async fn an_outbox_in_each_database_keeps_tenants_apart(a: TestDb) {
-        let b = a.twin().await;
-        a.execute(CREATE_ITEM).await;
-        b.execute(CREATE_ITEM).await;
-        assert_kept_apart(&a.db, &b.db).await;
+#[on_every_backend]
+async fn an_outbox_in_each_database_keeps_tenants_apart(a: TestDb) {
+    let b = a.twin().await;
+    a.execute(CREATE_ITEM).await;
+    b.execute(CREATE_ITEM).await;
+    assert_kept_apart(&a.db, &b.db).await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn history_refuses_when_tenant_databases_share_an_outbox(backend: Private) {
+    // The outbox has a fixed name. On a shared server, other tests would read it.
+    let server = Server::start(backend).await;
+    let a = TestDb::on_server(backend, server.url()).await;
+    let b = a.twin().await;
+    a.execute("CREATE DATABASE hare_test_tenants").await;
+    let outbox = OutboxTable::new("outbox").schema("hare_test_tenants");
+    outbox.create(&SchemaManager::new(&a.db)).await.unwrap();
+    for t in [&a, &b] {
+        t.create_table(ticket::Entity).await;
+        let new = ticket::ActiveModel { id: Set(1) };
+        in_request("one", new.insert(&t.db)).await.unwrap();
     }
+    a.execute("UPDATE hare_test_tenants.outbox SET published_at = created_at")
+        .await;
+    let stored = payloads(&a, "hare_test_tenants.outbox").await;
+    let events = shared_outbox::Entity::find().all(&a.db).await.unwrap();
+    let changes: Vec<Change> = events.iter().filter_map(Change::from_event).collect();
+    assert_eq!(changes.len(), 2);
 
-    #[on_backends(mariadb, mysql)]
-    async fn history_refuses_when_tenant_databases_share_an_outbox(backend: Private) {
-        // The outbox has a fixed name. On a shared server, other tests would read it.
-        let server = Server::start(backend).await;
-        let a = TestDb::on_server(backend, server.url()).await;
-        let b = a.twin().await;
-        a.execute("CREATE DATABASE hare_test_tenants").await;
-        let outbox = OutboxTable::new("outbox").schema("hare_test_tenants");
-        outbox.create(&SchemaManager::new(&a.db)).await.unwrap();
-        for t in [&a, &b] {
-            t.create_table(ticket::Entity).await;
-            let new = ticket::ActiveModel { id: Set(1) };
-            in_request("one", new.insert(&t.db)).await.unwrap();
-        }
-        a.execute("UPDATE hare_test_tenants.outbox SET published_at = created_at").await;
-        let stored = payloads(&a, "hare_test_tenants.outbox").await;
-        let events = shared_outbox::Entity::find().all(&a.db).await.unwrap();
-        let changes: Vec<Change> = events.iter().filter_map(Change::from_event).collect();
-        assert_eq!(changes.len(), 2);
-
-        for t in [&a, &b] {
-            assert_names_the_fix(&history::of_id::<ticket::Entity>(1, &t.db).await.unwrap_err());
-            assert_changes_are_refused(&t.db, &changes[1..]).await;
-            assert_eq!(t.count("cases_ticket").await, 1);
-        }
-        assert_eq!(payloads(&a, "hare_test_tenants.outbox").await, stored);
+    for t in [&a, &b] {
+        assert_names_the_fix(
+            &history::of_id::<ticket::Entity>(1, &t.db)
+                .await
+                .unwrap_err(),
+        );
+        assert_changes_are_refused(&t.db, &changes[1..]).await;
+        assert_eq!(t.count("cases_ticket").await, 1);
     }
+    assert_eq!(payloads(&a, "hare_test_tenants.outbox").await, stored);
+}

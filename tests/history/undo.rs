@@ -59,373 +59,622 @@ async fn fill(t: &TestDb) -> (shelf::Model, shelf::Model) {
     shelves
 }
 
-    #[on_every_backend]
-    async fn all_that_a_request_did_is_undone_with_links_and_what_went_along(t: Library) {
-        let (cellar, attic) = fill(&t).await;
-        let before = rows(&t).await.unwrap();
-        in_request("one", async {
-            // Its books go with it, and their links.
-            cellar.clone().delete(&t.db).await.unwrap();
-            let new = add_shelf(&t.db, "hall").await;
-            let book = add_book(&t.db, new.id, "New").await;
-            add_authorship(&t.db, 1, book.id).await;
-            // The same row several times, and many rows at once.
-            book::Entity::update_many().col_expr(book::Column::Title, Expr::val("?")).exec(&t.db).await.unwrap();
-            book::Entity::update_many()
-                .col_expr(book::Column::ShelfId, Expr::val(new.id))
-                .filter(book::Column::ShelfId.eq(attic.id))
-                .exec(&t.db).await.unwrap();
-            authorship::Entity::delete_many().filter(authorship::Column::AuthorId.eq(2)).exec(&t.db).await.unwrap();
-            book.delete(&t.db).await.unwrap();
-        }).await;
-        let after = rows(&t).await.unwrap();
-        let changes = of_request(&t, "one").await;
-        assert_ne!(before, after);
-
-        in_request("two", history::undo(&changes, &t.db)).await.unwrap();
-        assert_eq!(rows(&t).await.unwrap(), before);
-        // That was written like anything else, so it can be undone, too.
-        let undone = of_request(&t, "two").await;
-        assert!(undone.len() >= 12, "{}", undone.len());
-        in_request("three", history::undo(&undone, &t.db)).await.unwrap();
-        assert_eq!(rows(&t).await.unwrap(), after);
-        in_request("four", history::undo(&of_request(&t, "three").await, &t.db)).await.unwrap();
-        assert_eq!(rows(&t).await.unwrap(), before);
-    }
-
-    #[on_every_backend]
-    async fn what_went_along_comes_back_after_its_parent_from_whatever_outbox(t: Library) {
-        let shelf = add_shelf(&t.db, "cellar").await;
-        for title in ["One", "Two"] {
-            let book = add_book(&t.db, shelf.id, title).await;
-            add_authorship(&t.db, add_author(&t, title).await.id, book.id).await;
-        }
-        let before = rows(&t).await.unwrap();
-        in_request("one", book::Entity::delete_many().exec(&t.db)).await.unwrap();
-        let changes = of_request(&t, "one").await;
-        assert_eq!(changes.len(), 4);
-        history::undo(&changes, &t.db).await.unwrap();
-        assert_eq!(rows(&t).await.unwrap(), before);
-        // Parents are looked for at once again.
-        let txn = t.db.begin().await.unwrap();
-        history::undo(&history::of(&shelf, &txn).await.unwrap().changes, &txn).await.unwrap_err();
-        let orphan = authorship::ActiveModel { author_id: Set(99), book_id: Set(99), place: Set(1) };
-        assert!(matches!(orphan.insert(&txn).await.unwrap_err().sql_err(), Some(sea_orm::SqlErr::ForeignKeyConstraintViolation(_))));
-        txn.rollback().await.unwrap();
-    }
-
-    #[on_every_backend]
-    async fn the_last_changes_of_a_row_are_undone(t: Library) {
-        let shelf = add_shelf(&t.db, "cellar").await;
-        for room in ["attic", "hall"] {
-            shelf::ActiveModel { id: Unchanged(shelf.id), room: Set(room.to_owned()) }.update(&t.db).await.unwrap();
-        }
-        let history = history::of(&shelf, &t.db).await.unwrap();
-        // In whatever order they are given, and twice.
-        let mut last = [&history.changes[1..], &history.changes[2..]].concat();
-        last.reverse();
-        history::undo(&last, &t.db).await.unwrap();
-        assert_eq!(shelf::Entity::find().all(&t.db).await.unwrap(), std::slice::from_ref(&shelf));
-        let now = history::of(&shelf, &t.db).await.unwrap().changes;
-        assert_eq!(now[3..].iter().map(|change| change.operation).collect::<Vec<_>>(), [Operation::Update; 2]);
-        // None are none.
-        history::undo(&[], &t.db).await.unwrap();
-        // The updates and their undo cancel out, so the insert can be undone alone.
-        history::undo(&now[..1], &t.db).await.unwrap();
-        assert_eq!(t.count("archive_shelf").await, 0);
-    }
-
-    #[on_every_backend]
-    async fn a_refusal_names_the_event_to_include(t: Library) {
-        let shelf = add_shelf(&t.db, "cellar").await;
-        for room in ["attic", "hall"] {
-            shelf::ActiveModel { id: Unchanged(shelf.id), room: Set(room.to_owned()) }.update(&t.db).await.unwrap();
-        }
-        let changes = history::of(&shelf, &t.db).await.unwrap().changes;
-        let expected = format!(
-            "Error converting `event` into `undo`: cannot undo event {} (update of `archive.Shelf`): \
-             the row was changed again by event {}; include that event in the undo",
-            changes[1].event_id, changes[2].event_id,
-        );
-        assert_eq!(refused(&t, &changes[1..2]).await, expected);
-
-        let txn = t.db.begin().await.unwrap();
-        let error = history::undo(&changes[1..2], &txn).await.unwrap_err();
-        assert_eq!(error.to_string(), expected);
-        txn.rollback().await.unwrap();
-
-        // Following the advice works.
-        history::undo(&changes[1..], &t.db).await.unwrap();
-        assert_eq!(shelf::Entity::find().all(&t.db).await.unwrap(), [shelf]);
-    }
-
-    #[on_every_backend]
-    async fn many_rows_take_few_statements(t: Library) {
-        add_shelf(&t.db, "cellar").await;
-        let before = rows(&t).await.unwrap();
-        let new = shelf::Column::Room.eq("new");
-        in_request("import", async {
-            let new = (0..1200).map(|_| shelf::ActiveModel { room: Set("new".to_owned()), ..Default::default() });
-            shelf::Entity::insert_many(new).exec(&t.db).await.unwrap();
-        }).await;
-        let imported = rows(&t).await.unwrap();
-        in_request("close", shelf::Entity::update_many().col_expr(shelf::Column::Room, Expr::val("closed")).filter(new.clone()).exec(&t.db)).await.unwrap();
-
-        let mut db = t.another_pool(1).await;
-        let statements = Statements::watch(&mut db);
-        let undo = async |request: &str, undoing: &str| {
-            let changes = of_request(&t, request).await;
-            assert_eq!(changes.len(), 1200);
-            in_request(undoing, history::undo(&changes, &db)).await.unwrap();
-            let count = statements.take().len();
-            assert!(count < 100, "{count} statements");
-        };
-        undo("close", "open").await;
-        assert_eq!(rows(&t).await.unwrap(), imported);
-        in_request("delete", shelf::Entity::delete_many().filter(new).exec(&t.db)).await.unwrap();
-        undo("delete", "restore").await;
-        assert_eq!(rows(&t).await.unwrap(), imported);
-        let mut all = Vec::new();
-        for request in ["import", "close", "open", "delete", "restore"] {
-            all.extend(of_request(&t, request).await);
-        }
-        history::undo(&all, &db).await.unwrap();
-        assert_eq!(rows(&t).await.unwrap(), before);
-    }
-
-    #[on_every_backend]
-    async fn a_tree_is_undone_from_its_leaves(t: Library) {
-        let section = |id: i32, parent_id: Option<i32>| section::ActiveModel { id: Set(id), parent_id: Set(parent_id) };
-        let empty = rows(&t).await.unwrap();
-        in_request("one", async {
-            for (id, parent_id) in [(1, None), (2, Some(1)), (3, Some(2)), (4, Some(1))] {
-                section(id, parent_id).insert(&t.db).await.unwrap();
-            }
-        }).await;
-        let whole = rows(&t).await.unwrap();
-        in_request("two", history::undo(&of_request(&t, "one").await, &t.db)).await.unwrap();
-        assert_eq!(rows(&t).await.unwrap(), empty);
-        history::undo(&of_request(&t, "two").await, &t.db).await.unwrap();
-        assert_eq!(rows(&t).await.unwrap(), whole);
-    }
-
-    #[on_every_backend]
-    async fn a_document_comes_back_with_every_digit(t: Library) {
-        let shelf = add_shelf(&t.db, "cellar").await;
-        let book = add_book(&t.db, shelf.id, "Sums").await;
-        if t.backend == Backend::MySql {
-            // Its `JSON` type rounds numbers when it stores them.
-            t.execute("ALTER TABLE archive_book MODIFY details longtext").await;
-        }
-        t.execute("UPDATE archive_book SET details = '{\"sum\":123456789012345678901234567890.10}'").await;
-        in_request("one", book.delete(&t.db)).await.unwrap();
-        history::undo(&of_request(&t, "one").await, &t.db).await.unwrap();
-        let text = match t.backend {
-            Backend::MariaDb | Backend::MySql => "SELECT CAST(details AS CHAR) FROM archive_book",
-            _ => "SELECT CAST(details AS TEXT) FROM archive_book",
-        };
-        let text: String = t.rows(text).await[0].try_get_by_index(0).unwrap();
-        assert_eq!(text, "{\"sum\":123456789012345678901234567890.10}");
-    }
-
-    #[on_every_backend]
-    async fn a_key_that_was_passed_on_is_undone(t: Library) {
-        let (cellar, _) = fill(&t).await;
-        let before = rows(&t).await.unwrap();
-        let renumbered = shelf::Entity::update_many()
-            .col_expr(shelf::Column::Id, Expr::val(77))
-            .filter(shelf::Column::Id.eq(cellar.id));
-        in_request("one", renumbered.exec(&t.db)).await.unwrap();
-        assert_eq!(t.count("archive_book WHERE shelf_id = 77").await, 2);
-        let changes = of_request(&t, "one").await;
-        assert_eq!(changes.len(), 3);
-        history::undo(&changes, &t.db).await.unwrap();
-        assert_eq!(rows(&t).await.unwrap(), before);
-    }
-
-    #[on_every_backend]
-    async fn a_row_goes_back_to_the_key_that_it_had(t: Library) {
-        let cellar = add_shelf(&t.db, "cellar").await;
-        let before = rows(&t).await.unwrap();
-        shelf::ActiveModel { id: Unchanged(cellar.id), room: Set("attic".to_owned()) }.update(&t.db).await.unwrap();
-        renumber(&t, cellar.id, 77).await;
-        // Under its old key it is no more.
-        let old = history::of(&cellar, &t.db).await.unwrap().changes;
-        assert!(refused(&t, &old[1..]).await.contains("changed again by an unknown write"));
-        let changes = history::of_id::<shelf::Entity>(77, &t.db).await.unwrap().changes;
-        history::undo(&changes[1..], &t.db).await.unwrap();
-        assert_eq!(rows(&t).await.unwrap(), before);
-
-        // What somebody else has done under the old key counts, also to a column that events do not
-        // hold.
-        let ada = add_author(&t, "Ada").await;
-        let renamed = author::ActiveModel { id: Unchanged(ada.id), name: Set("Ada L.".to_owned()), ..Default::default() };
-        in_request("one", renamed.update(&t.db)).await.unwrap();
-        author::ActiveModel { id: Unchanged(ada.id), email: Set(None), ..Default::default() }.update(&t.db).await.unwrap();
-        let renumbered = author::Entity::update_many().col_expr(author::Column::Id, Expr::val(77));
-        in_request("one", renumbered.exec(&t.db)).await.unwrap();
-        let event = history::of_id::<author::Entity>(77, &t.db).await.unwrap().changes[2].event_id;
-        let reason = refused(&t, &of_request(&t, "one").await).await;
-        assert!(reason.ends_with(&format!("{event}; include that event in the undo")), "{reason}");
-    }
-
-    #[on_every_backend]
-    async fn generated_columns_are_left_to_the_database(t: Library) {
-        let new = bale::ActiveModel { id: Set(1), weight: Set(3), ..Default::default() };
-        let bale = new.insert(&t.db).await.unwrap();
-        assert_eq!(bale.postage, Some(6));
-        let heavier = bale::ActiveModel { id: Unchanged(1), weight: Set(5), ..Default::default() };
-        in_request("one", heavier.update(&t.db)).await.unwrap();
-        history::undo(&of_request(&t, "one").await, &t.db).await.unwrap();
-        assert_eq!(bale::Entity::find().all(&t.db).await.unwrap(), std::slice::from_ref(&bale));
-        in_request("two", bale.clone().delete(&t.db)).await.unwrap();
-        history::undo(&of_request(&t, "two").await, &t.db).await.unwrap();
-        assert_eq!(bale::Entity::find().all(&t.db).await.unwrap(), std::slice::from_ref(&bale));
-    }
-
-    #[on_every_backend]
-    async fn a_row_that_somebody_else_has_changed_is_left_alone(t: Library) {
-        let (cellar, attic) = fill(&t).await;
-        in_request("one", async {
-            for id in [cellar.id, attic.id] {
-                shelf::ActiveModel { id: Unchanged(id), room: Set("hall".to_owned()) }.update(&t.db).await.unwrap();
-            }
-            author::Entity::update_many().col_expr(author::Column::Name, Expr::val("?")).exec(&t.db).await.unwrap();
-        }).await;
-        let changes = of_request(&t, "one").await;
-        let shelves = changes.iter().filter(|change| change.model == "archive.Shelf").cloned().collect::<Vec<_>>();
-
-        // With an event, of a column that events do not hold.
-        let email = author::ActiveModel { id: Unchanged(1), email: Set(None), ..Default::default() };
-        email.update(&t.db).await.unwrap();
-        let reason = refused(&t, &changes).await;
-        let event = history::of_id::<author::Entity>(1, &t.db).await.unwrap().changes.pop().unwrap().event_id;
-        assert!(reason.contains(&event.to_string()), "{reason}");
-        // Also before the last of the changes.
-        in_request("one", author::Entity::update_many().col_expr(author::Column::Name, Expr::val("!")).exec(&t.db)).await.unwrap();
-        assert!(refused(&t, &of_request(&t, "one").await).await.ends_with(&format!("{event}; include that event in the undo")));
-        // Without one.
-        t.execute("UPDATE archive_shelf SET room = 'yard' WHERE id = 1").await;
-        let reason = refused(&t, &shelves).await;
-        assert!(reason.contains("changed again by an unknown write") && !reason.contains("yard"), "{reason}");
-        t.execute("DELETE FROM archive_shelf WHERE id = 1").await;
-        refused(&t, &shelves).await;
-
-        // In between two of them.
-        let set = |room: &str| shelf::ActiveModel { id: Unchanged(attic.id), room: Set(room.to_owned()) };
-        in_request("two", set("a").update(&t.db)).await.unwrap();
-        set("b").update(&t.db).await.unwrap();
-        in_request("two", set("c").update(&t.db)).await.unwrap();
-        let reason = refused(&t, &of_request(&t, "two").await).await;
-        assert!(reason.contains("between this event and the next one in the list"), "{reason}");
-    }
-
-    #[on_every_backend]
-    async fn what_events_do_not_tell_is_not_made_up(t: Library) {
-        let ada = in_request("new", add_author(&t, "Ada")).await;
-        in_request("email", async {
-            author::ActiveModel { id: Unchanged(ada.id), email: Set(None), ..Default::default() }.update(&t.db).await.unwrap()
-        }).await;
-        let reason = refused(&t, &of_request(&t, "email").await).await;
-        assert!(reason.contains("`email`") && reason.contains("sensitive"), "{reason}");
-        in_request("gone", ada.delete(&t.db)).await.unwrap();
-        let reason = refused(&t, &of_request(&t, "gone").await).await;
-        assert!(reason.contains("`email`"), "{reason}");
-        // A row that was inserted needs none of it.
-        let bob = in_request("bob", add_author(&t, "Bob")).await;
-        history::undo(&of_request(&t, "bob").await, &t.db).await.unwrap();
-        assert_eq!(history::of(&bob, &t.db).await.unwrap().changes.len(), 2);
-
-        let open = loan::ActiveModel { status: Set("open".to_owned()), ..Default::default() };
-        let loan = open.insert(&t.db).await.unwrap();
-        let lost = loan::ActiveModel { status: Set("lost".to_owned()), ..loan.into_active_model() };
-        in_request("lost", lost.update(&t.db)).await.unwrap();
-        let reason = refused(&t, &of_request(&t, "lost").await).await;
-        assert!(reason.contains("before_and_after") && !reason.contains("open"), "{reason}");
-    }
-
-    #[on_every_backend]
-    async fn what_others_have_added_does_not_go_with_a_row(t: Library) {
-        let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
-        let changes = of_request(&t, "one").await;
-        let label = label::ActiveModel { shelf_id: Set(shelf.id), ..Default::default() }.insert(&t.db).await.unwrap();
-        let reason = refused(&t, &changes).await;
-        assert!(reason.contains("archive_label"), "{reason}");
-        label.delete(&t.db).await.unwrap();
-        let book = add_book(&t.db, shelf.id, "Theirs").await;
-        let reason = refused(&t, &changes).await;
-        assert!(reason.contains("archive_book"), "{reason}");
+#[on_every_backend]
+async fn all_that_a_request_did_is_undone_with_links_and_what_went_along(t: Library) {
+    let (cellar, attic) = fill(&t).await;
+    let before = rows(&t).await.unwrap();
+    in_request("one", async {
+        // Its books go with it, and their links.
+        cellar.clone().delete(&t.db).await.unwrap();
+        let new = add_shelf(&t.db, "hall").await;
+        let book = add_book(&t.db, new.id, "New").await;
+        add_authorship(&t.db, 1, book.id).await;
+        // The same row several times, and many rows at once.
+        book::Entity::update_many()
+            .col_expr(book::Column::Title, Expr::val("?"))
+            .exec(&t.db)
+            .await
+            .unwrap();
+        book::Entity::update_many()
+            .col_expr(book::Column::ShelfId, Expr::val(new.id))
+            .filter(book::Column::ShelfId.eq(attic.id))
+            .exec(&t.db)
+            .await
+            .unwrap();
+        authorship::Entity::delete_many()
+            .filter(authorship::Column::AuthorId.eq(2))
+            .exec(&t.db)
+            .await
+            .unwrap();
         book.delete(&t.db).await.unwrap();
-        history::undo(&changes, &t.db).await.unwrap();
-        assert_eq!(t.count("archive_shelf").await, 0);
+    })
+    .await;
+    let after = rows(&t).await.unwrap();
+    let changes = of_request(&t, "one").await;
+    assert_ne!(before, after);
+
+    in_request("two", history::undo(&changes, &t.db))
+        .await
+        .unwrap();
+    assert_eq!(rows(&t).await.unwrap(), before);
+    // That was written like anything else, so it can be undone, too.
+    let undone = of_request(&t, "two").await;
+    assert!(undone.len() >= 12, "{}", undone.len());
+    in_request("three", history::undo(&undone, &t.db))
+        .await
+        .unwrap();
+    assert_eq!(rows(&t).await.unwrap(), after);
+    in_request("four", history::undo(&of_request(&t, "three").await, &t.db))
+        .await
+        .unwrap();
+    assert_eq!(rows(&t).await.unwrap(), before);
+}
+
+#[on_every_backend]
+async fn what_went_along_comes_back_after_its_parent_from_whatever_outbox(t: Library) {
+    let shelf = add_shelf(&t.db, "cellar").await;
+    for title in ["One", "Two"] {
+        let book = add_book(&t.db, shelf.id, title).await;
+        add_authorship(&t.db, add_author(&t, title).await.id, book.id).await;
     }
+    let before = rows(&t).await.unwrap();
+    in_request("one", book::Entity::delete_many().exec(&t.db))
+        .await
+        .unwrap();
+    let changes = of_request(&t, "one").await;
+    assert_eq!(changes.len(), 4);
+    history::undo(&changes, &t.db).await.unwrap();
+    assert_eq!(rows(&t).await.unwrap(), before);
+    // Parents are looked for at once again.
+    let txn = t.db.begin().await.unwrap();
+    history::undo(&history::of(&shelf, &txn).await.unwrap().changes, &txn)
+        .await
+        .unwrap_err();
+    let orphan = authorship::ActiveModel {
+        author_id: Set(99),
+        book_id: Set(99),
+        place: Set(1),
+    };
+    assert!(matches!(
+        orphan.insert(&txn).await.unwrap_err().sql_err(),
+        Some(sea_orm::SqlErr::ForeignKeyConstraintViolation(_))
+    ));
+    txn.rollback().await.unwrap();
+}
 
-    #[on_every_backend]
-    async fn in_a_transaction_it_shares_its_fate_and_a_refusal_costs_nothing_else(t: Library) {
-        let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
-        let changes = of_request(&t, "one").await;
-        let txn = t.db.begin().await.unwrap();
-        history::undo(&changes, &txn).await.unwrap();
-        assert_eq!(shelf::Entity::find().all(&txn).await.unwrap(), []);
-        txn.rollback().await.unwrap();
-        assert_eq!(t.count("archive_shelf").await, 1);
-
-        shelf::ActiveModel { id: Unchanged(shelf.id), room: Set("attic".to_owned()) }.update(&t.db).await.unwrap();
-        let txn = hare_seaorm::begin(&t.db).await.unwrap();
-        add_shelf(&txn, "hall").await;
-        history::undo(&changes, &txn).await.unwrap_err();
-        let all = [changes, history::of(&shelf, &txn).await.unwrap().changes].concat();
-        history::undo(&all, &txn).await.unwrap();
-        txn.commit().await.unwrap();
-        let rooms: Vec<String> = shelf::Entity::find().all(&t.db).await.unwrap().into_iter().map(|shelf| shelf.room).collect();
-        assert_eq!(rooms, ["hall"]);
-    }
-
-    #[on_every_backend]
-    async fn what_the_database_refuses_leaves_nothing(t: Library) {
-        t.execute("CREATE UNIQUE INDEX one_room ON archive_shelf (room)").await;
-        let (one, two) = (add_shelf(&t.db, "one").await, add_shelf(&t.db, "two").await);
-        in_request("a", async {
-            two.clone().delete(&t.db).await.unwrap();
-            one.clone().delete(&t.db).await.unwrap();
-        }).await;
-        add_shelf(&t.db, "two").await;
-        let before = events(&t).await;
-        let error: DbErr = history::undo(&of_request(&t, "a").await, &t.db).await.unwrap_err();
-        assert!(matches!(error.sql_err(), Some(sea_orm::SqlErr::UniqueConstraintViolation(_))), "{error:?}");
-        assert_eq!((t.count("archive_shelf").await, events(&t).await), (1, before));
-        assert_eq!(outbox::Entity::find().all(&t.db).await.unwrap(), []);
-    }
-
-    #[on_every_backend]
-    async fn a_row_that_somebody_is_changing_is_waited_for(t: Library) {
-        if t.backend == Backend::Sqlite {
-            return; // It has one writer at a time anyway.
+#[on_every_backend]
+async fn the_last_changes_of_a_row_are_undone(t: Library) {
+    let shelf = add_shelf(&t.db, "cellar").await;
+    for room in ["attic", "hall"] {
+        shelf::ActiveModel {
+            id: Unchanged(shelf.id),
+            room: Set(room.to_owned()),
         }
-        let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
-        let changes = of_request(&t, "one").await;
-        let txn = t.db.begin().await.unwrap();
-        shelf::ActiveModel { id: Unchanged(shelf.id), room: Set("attic".to_owned()) }.update(&txn).await.unwrap();
-        let (undone, ()) = tokio::join!(history::undo(&changes, &t.db), async {
-            hare_seaorm_tests::database::until_someone_waits_for_a_lock(&t).await;
-            txn.commit().await.unwrap();
-        });
-        let reason = undone.unwrap_err().to_string();
-        assert!(reason.contains("the row was changed again by event"), "{reason}");
-        let room = shelf::Entity::find().one(&t.db).await.unwrap().unwrap().room;
-        assert_eq!(room, "attic");
+        .update(&t.db)
+        .await
+        .unwrap();
     }
+    let history = history::of(&shelf, &t.db).await.unwrap();
+    // In whatever order they are given, and twice.
+    let mut last = [&history.changes[1..], &history.changes[2..]].concat();
+    last.reverse();
+    history::undo(&last, &t.db).await.unwrap();
+    assert_eq!(
+        shelf::Entity::find().all(&t.db).await.unwrap(),
+        std::slice::from_ref(&shelf)
+    );
+    let now = history::of(&shelf, &t.db).await.unwrap().changes;
+    assert_eq!(
+        now[3..]
+            .iter()
+            .map(|change| change.operation)
+            .collect::<Vec<_>>(),
+        [Operation::Update; 2]
+    );
+    // None are none.
+    history::undo(&[], &t.db).await.unwrap();
+    // The updates and their undo cancel out, so the insert can be undone alone.
+    history::undo(&now[..1], &t.db).await.unwrap();
+    assert_eq!(t.count("archive_shelf").await, 0);
+}
 
-    #[on_every_backend]
-    async fn a_change_lost_in_a_restore_is_not_undone_on_a_later_row(t: Library) {
-        let ada = in_request("lost", add_author(&t, "Ada")).await;
-        let lost = of_request(&t, "lost").await;
-        t.execute("DELETE FROM hare_history").await;
-        t.execute("DELETE FROM archive_author").await;
-        // Another author gets the same id, and her event the same sequence.
-        let namesake = author::ActiveModel { id: Set(ada.id), name: Set(ada.name), email: Set(Some("other".to_owned())) };
-        namesake.insert(&t.db).await.unwrap();
-        t.execute("UPDATE hare_history SET sequence = 1").await;
-        let reason = refused(&t, &lost).await;
-        assert!(reason.contains("the row was changed again by event"), "{reason}");
+#[on_every_backend]
+async fn a_refusal_names_the_event_to_include(t: Library) {
+    let shelf = add_shelf(&t.db, "cellar").await;
+    for room in ["attic", "hall"] {
+        shelf::ActiveModel {
+            id: Unchanged(shelf.id),
+            room: Set(room.to_owned()),
+        }
+        .update(&t.db)
+        .await
+        .unwrap();
     }
+    let changes = history::of(&shelf, &t.db).await.unwrap().changes;
+    let expected = format!(
+        "Error converting `event` into `undo`: cannot undo event {} (update of `archive.Shelf`): \
+             the row was changed again by event {}; include that event in the undo",
+        changes[1].event_id, changes[2].event_id,
+    );
+    assert_eq!(refused(&t, &changes[1..2]).await, expected);
+
+    let txn = t.db.begin().await.unwrap();
+    let error = history::undo(&changes[1..2], &txn).await.unwrap_err();
+    assert_eq!(error.to_string(), expected);
+    txn.rollback().await.unwrap();
+
+    // Following the advice works.
+    history::undo(&changes[1..], &t.db).await.unwrap();
+    assert_eq!(shelf::Entity::find().all(&t.db).await.unwrap(), [shelf]);
+}
+
+#[on_every_backend]
+async fn many_rows_take_few_statements(t: Library) {
+    add_shelf(&t.db, "cellar").await;
+    let before = rows(&t).await.unwrap();
+    let new = shelf::Column::Room.eq("new");
+    in_request("import", async {
+        let new = (0..1200).map(|_| shelf::ActiveModel {
+            room: Set("new".to_owned()),
+            ..Default::default()
+        });
+        shelf::Entity::insert_many(new).exec(&t.db).await.unwrap();
+    })
+    .await;
+    let imported = rows(&t).await.unwrap();
+    in_request(
+        "close",
+        shelf::Entity::update_many()
+            .col_expr(shelf::Column::Room, Expr::val("closed"))
+            .filter(new.clone())
+            .exec(&t.db),
+    )
+    .await
+    .unwrap();
+
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    let undo = async |request: &str, undoing: &str| {
+        let changes = of_request(&t, request).await;
+        assert_eq!(changes.len(), 1200);
+        in_request(undoing, history::undo(&changes, &db))
+            .await
+            .unwrap();
+        let count = statements.take().len();
+        assert!(count < 100, "{count} statements");
+    };
+    undo("close", "open").await;
+    assert_eq!(rows(&t).await.unwrap(), imported);
+    in_request(
+        "delete",
+        shelf::Entity::delete_many().filter(new).exec(&t.db),
+    )
+    .await
+    .unwrap();
+    undo("delete", "restore").await;
+    assert_eq!(rows(&t).await.unwrap(), imported);
+    let mut all = Vec::new();
+    for request in ["import", "close", "open", "delete", "restore"] {
+        all.extend(of_request(&t, request).await);
+    }
+    history::undo(&all, &db).await.unwrap();
+    assert_eq!(rows(&t).await.unwrap(), before);
+}
+
+#[on_every_backend]
+async fn a_tree_is_undone_from_its_leaves(t: Library) {
+    let section = |id: i32, parent_id: Option<i32>| section::ActiveModel {
+        id: Set(id),
+        parent_id: Set(parent_id),
+    };
+    let empty = rows(&t).await.unwrap();
+    in_request("one", async {
+        for (id, parent_id) in [(1, None), (2, Some(1)), (3, Some(2)), (4, Some(1))] {
+            section(id, parent_id).insert(&t.db).await.unwrap();
+        }
+    })
+    .await;
+    let whole = rows(&t).await.unwrap();
+    in_request("two", history::undo(&of_request(&t, "one").await, &t.db))
+        .await
+        .unwrap();
+    assert_eq!(rows(&t).await.unwrap(), empty);
+    history::undo(&of_request(&t, "two").await, &t.db)
+        .await
+        .unwrap();
+    assert_eq!(rows(&t).await.unwrap(), whole);
+}
+
+#[on_every_backend]
+async fn a_document_comes_back_with_every_digit(t: Library) {
+    let shelf = add_shelf(&t.db, "cellar").await;
+    let book = add_book(&t.db, shelf.id, "Sums").await;
+    if t.backend == Backend::MySql {
+        // Its `JSON` type rounds numbers when it stores them.
+        t.execute("ALTER TABLE archive_book MODIFY details longtext")
+            .await;
+    }
+    t.execute("UPDATE archive_book SET details = '{\"sum\":123456789012345678901234567890.10}'")
+        .await;
+    in_request("one", book.delete(&t.db)).await.unwrap();
+    history::undo(&of_request(&t, "one").await, &t.db)
+        .await
+        .unwrap();
+    let text = match t.backend {
+        Backend::MariaDb | Backend::MySql => "SELECT CAST(details AS CHAR) FROM archive_book",
+        _ => "SELECT CAST(details AS TEXT) FROM archive_book",
+    };
+    let text: String = t.rows(text).await[0].try_get_by_index(0).unwrap();
+    assert_eq!(text, "{\"sum\":123456789012345678901234567890.10}");
+}
+
+#[on_every_backend]
+async fn a_key_that_was_passed_on_is_undone(t: Library) {
+    let (cellar, _) = fill(&t).await;
+    let before = rows(&t).await.unwrap();
+    let renumbered = shelf::Entity::update_many()
+        .col_expr(shelf::Column::Id, Expr::val(77))
+        .filter(shelf::Column::Id.eq(cellar.id));
+    in_request("one", renumbered.exec(&t.db)).await.unwrap();
+    assert_eq!(t.count("archive_book WHERE shelf_id = 77").await, 2);
+    let changes = of_request(&t, "one").await;
+    assert_eq!(changes.len(), 3);
+    history::undo(&changes, &t.db).await.unwrap();
+    assert_eq!(rows(&t).await.unwrap(), before);
+}
+
+#[on_every_backend]
+async fn a_row_goes_back_to_the_key_that_it_had(t: Library) {
+    let cellar = add_shelf(&t.db, "cellar").await;
+    let before = rows(&t).await.unwrap();
+    shelf::ActiveModel {
+        id: Unchanged(cellar.id),
+        room: Set("attic".to_owned()),
+    }
+    .update(&t.db)
+    .await
+    .unwrap();
+    renumber(&t, cellar.id, 77).await;
+    // Under its old key it is no more.
+    let old = history::of(&cellar, &t.db).await.unwrap().changes;
+    assert!(
+        refused(&t, &old[1..])
+            .await
+            .contains("changed again by an unknown write")
+    );
+    let changes = history::of_id::<shelf::Entity>(77, &t.db)
+        .await
+        .unwrap()
+        .changes;
+    history::undo(&changes[1..], &t.db).await.unwrap();
+    assert_eq!(rows(&t).await.unwrap(), before);
+
+    // What somebody else has done under the old key counts, also to a column that events do not
+    // hold.
+    let ada = add_author(&t, "Ada").await;
+    let renamed = author::ActiveModel {
+        id: Unchanged(ada.id),
+        name: Set("Ada L.".to_owned()),
+        ..Default::default()
+    };
+    in_request("one", renamed.update(&t.db)).await.unwrap();
+    author::ActiveModel {
+        id: Unchanged(ada.id),
+        email: Set(None),
+        ..Default::default()
+    }
+    .update(&t.db)
+    .await
+    .unwrap();
+    let renumbered = author::Entity::update_many().col_expr(author::Column::Id, Expr::val(77));
+    in_request("one", renumbered.exec(&t.db)).await.unwrap();
+    let event = history::of_id::<author::Entity>(77, &t.db)
+        .await
+        .unwrap()
+        .changes[2]
+        .event_id;
+    let reason = refused(&t, &of_request(&t, "one").await).await;
+    assert!(
+        reason.ends_with(&format!("{event}; include that event in the undo")),
+        "{reason}"
+    );
+}
+
+#[on_every_backend]
+async fn generated_columns_are_left_to_the_database(t: Library) {
+    let new = bale::ActiveModel {
+        id: Set(1),
+        weight: Set(3),
+        ..Default::default()
+    };
+    let bale = new.insert(&t.db).await.unwrap();
+    assert_eq!(bale.postage, Some(6));
+    let heavier = bale::ActiveModel {
+        id: Unchanged(1),
+        weight: Set(5),
+        ..Default::default()
+    };
+    in_request("one", heavier.update(&t.db)).await.unwrap();
+    history::undo(&of_request(&t, "one").await, &t.db)
+        .await
+        .unwrap();
+    assert_eq!(
+        bale::Entity::find().all(&t.db).await.unwrap(),
+        std::slice::from_ref(&bale)
+    );
+    in_request("two", bale.clone().delete(&t.db)).await.unwrap();
+    history::undo(&of_request(&t, "two").await, &t.db)
+        .await
+        .unwrap();
+    assert_eq!(
+        bale::Entity::find().all(&t.db).await.unwrap(),
+        std::slice::from_ref(&bale)
+    );
+}
+
+#[on_every_backend]
+async fn a_row_that_somebody_else_has_changed_is_left_alone(t: Library) {
+    let (cellar, attic) = fill(&t).await;
+    in_request("one", async {
+        for id in [cellar.id, attic.id] {
+            shelf::ActiveModel {
+                id: Unchanged(id),
+                room: Set("hall".to_owned()),
+            }
+            .update(&t.db)
+            .await
+            .unwrap();
+        }
+        author::Entity::update_many()
+            .col_expr(author::Column::Name, Expr::val("?"))
+            .exec(&t.db)
+            .await
+            .unwrap();
+    })
+    .await;
+    let changes = of_request(&t, "one").await;
+    let shelves = changes
+        .iter()
+        .filter(|change| change.model == "archive.Shelf")
+        .cloned()
+        .collect::<Vec<_>>();
+
+    // With an event, of a column that events do not hold.
+    let email = author::ActiveModel {
+        id: Unchanged(1),
+        email: Set(None),
+        ..Default::default()
+    };
+    email.update(&t.db).await.unwrap();
+    let reason = refused(&t, &changes).await;
+    let event = history::of_id::<author::Entity>(1, &t.db)
+        .await
+        .unwrap()
+        .changes
+        .pop()
+        .unwrap()
+        .event_id;
+    assert!(reason.contains(&event.to_string()), "{reason}");
+    // Also before the last of the changes.
+    in_request(
+        "one",
+        author::Entity::update_many()
+            .col_expr(author::Column::Name, Expr::val("!"))
+            .exec(&t.db),
+    )
+    .await
+    .unwrap();
+    assert!(
+        refused(&t, &of_request(&t, "one").await)
+            .await
+            .ends_with(&format!("{event}; include that event in the undo"))
+    );
+    // Without one.
+    t.execute("UPDATE archive_shelf SET room = 'yard' WHERE id = 1")
+        .await;
+    let reason = refused(&t, &shelves).await;
+    assert!(
+        reason.contains("changed again by an unknown write") && !reason.contains("yard"),
+        "{reason}"
+    );
+    t.execute("DELETE FROM archive_shelf WHERE id = 1").await;
+    refused(&t, &shelves).await;
+
+    // In between two of them.
+    let set = |room: &str| shelf::ActiveModel {
+        id: Unchanged(attic.id),
+        room: Set(room.to_owned()),
+    };
+    in_request("two", set("a").update(&t.db)).await.unwrap();
+    set("b").update(&t.db).await.unwrap();
+    in_request("two", set("c").update(&t.db)).await.unwrap();
+    let reason = refused(&t, &of_request(&t, "two").await).await;
+    assert!(
+        reason.contains("between this event and the next one in the list"),
+        "{reason}"
+    );
+}
+
+#[on_every_backend]
+async fn what_events_do_not_tell_is_not_made_up(t: Library) {
+    let ada = in_request("new", add_author(&t, "Ada")).await;
+    in_request("email", async {
+        author::ActiveModel {
+            id: Unchanged(ada.id),
+            email: Set(None),
+            ..Default::default()
+        }
+        .update(&t.db)
+        .await
+        .unwrap()
+    })
+    .await;
+    let reason = refused(&t, &of_request(&t, "email").await).await;
+    assert!(
+        reason.contains("`email`") && reason.contains("sensitive"),
+        "{reason}"
+    );
+    in_request("gone", ada.delete(&t.db)).await.unwrap();
+    let reason = refused(&t, &of_request(&t, "gone").await).await;
+    assert!(reason.contains("`email`"), "{reason}");
+    // A row that was inserted needs none of it.
+    let bob = in_request("bob", add_author(&t, "Bob")).await;
+    history::undo(&of_request(&t, "bob").await, &t.db)
+        .await
+        .unwrap();
+    assert_eq!(history::of(&bob, &t.db).await.unwrap().changes.len(), 2);
+
+    let open = loan::ActiveModel {
+        status: Set("open".to_owned()),
+        ..Default::default()
+    };
+    let loan = open.insert(&t.db).await.unwrap();
+    let lost = loan::ActiveModel {
+        status: Set("lost".to_owned()),
+        ..loan.into_active_model()
+    };
+    in_request("lost", lost.update(&t.db)).await.unwrap();
+    let reason = refused(&t, &of_request(&t, "lost").await).await;
+    assert!(
+        reason.contains("before_and_after") && !reason.contains("open"),
+        "{reason}"
+    );
+}
+
+#[on_every_backend]
+async fn what_others_have_added_does_not_go_with_a_row(t: Library) {
+    let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
+    let changes = of_request(&t, "one").await;
+    let label = label::ActiveModel {
+        shelf_id: Set(shelf.id),
+        ..Default::default()
+    }
+    .insert(&t.db)
+    .await
+    .unwrap();
+    let reason = refused(&t, &changes).await;
+    assert!(reason.contains("archive_label"), "{reason}");
+    label.delete(&t.db).await.unwrap();
+    let book = add_book(&t.db, shelf.id, "Theirs").await;
+    let reason = refused(&t, &changes).await;
+    assert!(reason.contains("archive_book"), "{reason}");
+    book.delete(&t.db).await.unwrap();
+    history::undo(&changes, &t.db).await.unwrap();
+    assert_eq!(t.count("archive_shelf").await, 0);
+}
+
+#[on_every_backend]
+async fn in_a_transaction_it_shares_its_fate_and_a_refusal_costs_nothing_else(t: Library) {
+    let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
+    let changes = of_request(&t, "one").await;
+    let txn = t.db.begin().await.unwrap();
+    history::undo(&changes, &txn).await.unwrap();
+    assert_eq!(shelf::Entity::find().all(&txn).await.unwrap(), []);
+    txn.rollback().await.unwrap();
+    assert_eq!(t.count("archive_shelf").await, 1);
+
+    shelf::ActiveModel {
+        id: Unchanged(shelf.id),
+        room: Set("attic".to_owned()),
+    }
+    .update(&t.db)
+    .await
+    .unwrap();
+    let txn = hare_seaorm::begin(&t.db).await.unwrap();
+    add_shelf(&txn, "hall").await;
+    history::undo(&changes, &txn).await.unwrap_err();
+    let all = [changes, history::of(&shelf, &txn).await.unwrap().changes].concat();
+    history::undo(&all, &txn).await.unwrap();
+    txn.commit().await.unwrap();
+    let rooms: Vec<String> = shelf::Entity::find()
+        .all(&t.db)
+        .await
+        .unwrap()
+        .into_iter()
+        .map(|shelf| shelf.room)
+        .collect();
+    assert_eq!(rooms, ["hall"]);
+}
+
+#[on_every_backend]
+async fn what_the_database_refuses_leaves_nothing(t: Library) {
+    t.execute("CREATE UNIQUE INDEX one_room ON archive_shelf (room)")
+        .await;
+    let (one, two) = (add_shelf(&t.db, "one").await, add_shelf(&t.db, "two").await);
+    in_request("a", async {
+        two.clone().delete(&t.db).await.unwrap();
+        one.clone().delete(&t.db).await.unwrap();
+    })
+    .await;
+    add_shelf(&t.db, "two").await;
+    let before = events(&t).await;
+    let error: DbErr = history::undo(&of_request(&t, "a").await, &t.db)
+        .await
+        .unwrap_err();
+    assert!(
+        matches!(
+            error.sql_err(),
+            Some(sea_orm::SqlErr::UniqueConstraintViolation(_))
+        ),
+        "{error:?}"
+    );
+    assert_eq!(
+        (t.count("archive_shelf").await, events(&t).await),
+        (1, before)
+    );
+    assert_eq!(outbox::Entity::find().all(&t.db).await.unwrap(), []);
+}
+
+#[on_every_backend]
+async fn a_row_that_somebody_is_changing_is_waited_for(t: Library) {
+    if t.backend == Backend::Sqlite {
+        return; // It has one writer at a time anyway.
+    }
+    let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
+    let changes = of_request(&t, "one").await;
+    let txn = t.db.begin().await.unwrap();
+    shelf::ActiveModel {
+        id: Unchanged(shelf.id),
+        room: Set("attic".to_owned()),
+    }
+    .update(&txn)
+    .await
+    .unwrap();
+    let (undone, ()) = tokio::join!(history::undo(&changes, &t.db), async {
+        hare_seaorm_tests::database::until_someone_waits_for_a_lock(&t).await;
+        txn.commit().await.unwrap();
+    });
+    let reason = undone.unwrap_err().to_string();
+    assert!(
+        reason.contains("the row was changed again by event"),
+        "{reason}"
+    );
+    let room = shelf::Entity::find()
+        .one(&t.db)
+        .await
+        .unwrap()
+        .unwrap()
+        .room;
+    assert_eq!(room, "attic");
+}
+
+#[on_every_backend]
+async fn a_change_lost_in_a_restore_is_not_undone_on_a_later_row(t: Library) {
+    let ada = in_request("lost", add_author(&t, "Ada")).await;
+    let lost = of_request(&t, "lost").await;
+    t.execute("DELETE FROM hare_history").await;
+    t.execute("DELETE FROM archive_author").await;
+    // Another author gets the same id, and her event the same sequence.
+    let namesake = author::ActiveModel {
+        id: Set(ada.id),
+        name: Set(ada.name),
+        email: Set(Some("other".to_owned())),
+    };
+    namesake.insert(&t.db).await.unwrap();
+    t.execute("UPDATE hare_history SET sequence = 1").await;
+    let reason = refused(&t, &lost).await;
+    assert!(
+        reason.contains("the row was changed again by event"),
+        "{reason}"
+    );
+}

@@ -62,78 +62,105 @@ fn register_wrappers() {
     }
 }
 
-    #[on_every_backend]
-    async fn a_type_that_nobody_registered_is_refused(t: Shop) {
-        let error = new().insert(&Stranger(t.db.clone())).await.unwrap_err();
-        let found = Error::find(&error);
-        assert!(matches!(found, Some(Error::Unsupported { .. })), "{error:?}");
-        let text = error.to_string();
-        assert!(text.contains("Stranger") && text.contains("hare_seaorm::connection::register"), "{text}");
-        assert_eq!(widget::after::Entity::find().all(&t.db).await.unwrap(), []);
-        let message = hare_seaorm::OutboxMessage::new("t", &1).unwrap();
-        hare_seaorm::outbox::enqueue(&Stranger(t.db.clone()), message).await.unwrap_err();
+#[on_every_backend]
+async fn a_type_that_nobody_registered_is_refused(t: Shop) {
+    let error = new().insert(&Stranger(t.db.clone())).await.unwrap_err();
+    let found = Error::find(&error);
+    assert!(
+        matches!(found, Some(Error::Unsupported { .. })),
+        "{error:?}"
+    );
+    let text = error.to_string();
+    assert!(
+        text.contains("Stranger") && text.contains("hare_seaorm::connection::register"),
+        "{text}"
+    );
+    assert_eq!(widget::after::Entity::find().all(&t.db).await.unwrap(), []);
+    let message = hare_seaorm::OutboxMessage::new("t", &1).unwrap();
+    hare_seaorm::outbox::enqueue(&Stranger(t.db.clone()), message)
+        .await
+        .unwrap_err();
 
-        // Updates that are not captured have to be all or none as well.
-        let mut db = t.another_pool(1).await;
-        let statements = Statements::watch(&mut db);
-        let named = widget::deletes::ActiveModel { id: Set(1), name: Set("bolt".to_owned()), ..Default::default() };
-        let error = hare_seaorm::capture::update_each(&Stranger(db), [named]).await.unwrap_err();
-        assert!(matches!(Error::find(&error), Some(Error::Unsupported { .. })), "{error:?}");
-        assert_eq!(statements.take(), Vec::<String>::new());
-    }
+    // Updates that are not captured have to be all or none as well.
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    let named = widget::deletes::ActiveModel {
+        id: Set(1),
+        name: Set("bolt".to_owned()),
+        ..Default::default()
+    };
+    let error = hare_seaorm::capture::update_each(&Stranger(db), [named])
+        .await
+        .unwrap_err();
+    assert!(
+        matches!(Error::find(&error), Some(Error::Unsupported { .. })),
+        "{error:?}"
+    );
+    assert_eq!(statements.take(), Vec::<String>::new());
+}
 
-    #[on_every_backend]
-    async fn a_capturing_pool_is_asked_watched_and_closed_as_seaorms(t: Shop) {
-        let mut db = Connection::new(t.another_pool(1).await);
-        db.ping().await.unwrap();
-        let count = Arc::new(AtomicUsize::new(0));
-        let counted = Arc::clone(&count);
-        db.set_metric_callback(move |_| {
-            counted.fetch_add(1, Ordering::Relaxed);
-        });
-        new().insert(&db).await.unwrap();
-        assert!(count.load(Ordering::Relaxed) > 0);
-        db.close_by_ref().await.unwrap();
-        db.ping().await.unwrap_err();
-    }
+#[on_every_backend]
+async fn a_capturing_pool_is_asked_watched_and_closed_as_seaorms(t: Shop) {
+    let mut db = Connection::new(t.another_pool(1).await);
+    db.ping().await.unwrap();
+    let count = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&count);
+    db.set_metric_callback(move |_| {
+        counted.fetch_add(1, Ordering::Relaxed);
+    });
+    new().insert(&db).await.unwrap();
+    assert!(count.load(Ordering::Relaxed) > 0);
+    db.close_by_ref().await.unwrap();
+    db.ping().await.unwrap_err();
+}
 
-    #[on_every_backend]
-    async fn a_registered_type_is_what_it_was_said_to_be(t: Shop) {
-        register_wrappers();
-        new().insert(&KnownPool(t.db.clone())).await.unwrap();
-        let txn = KnownTransaction(t.db.begin().await.unwrap());
-        new().insert(&txn).await.unwrap();
-        txn.0.commit().await.unwrap();
-        assert_eq!(t.take_events().await.len(), 2);
-    }
+#[on_every_backend]
+async fn a_registered_type_is_what_it_was_said_to_be(t: Shop) {
+    register_wrappers();
+    new().insert(&KnownPool(t.db.clone())).await.unwrap();
+    let txn = KnownTransaction(t.db.begin().await.unwrap());
+    new().insert(&txn).await.unwrap();
+    txn.0.commit().await.unwrap();
+    assert_eq!(t.take_events().await.len(), 2);
+}
 
-    #[on_every_backend]
-    async fn executors_are_looked_into(t: Shop) {
-        new().insert(&DatabaseExecutor::from(&t.db)).await.unwrap();
-        let txn = t.db.begin().await.unwrap();
-        new().insert(&DatabaseExecutor::from(&txn)).await.unwrap();
-        txn.rollback().await.unwrap();
-        assert_eq!(t.take_events().await.len(), 1);
-        let error = ActiveModelTrait::insert(new(), &DatabaseExecutor::from(&t.db)).await.unwrap_err();
-        assert!(matches!(Error::find(&error), Some(Error::Unsupported { .. })), "a pool behind an executor is a pool");
-    }
+#[on_every_backend]
+async fn executors_are_looked_into(t: Shop) {
+    new().insert(&DatabaseExecutor::from(&t.db)).await.unwrap();
+    let txn = t.db.begin().await.unwrap();
+    new().insert(&DatabaseExecutor::from(&txn)).await.unwrap();
+    txn.rollback().await.unwrap();
+    assert_eq!(t.take_events().await.len(), 1);
+    let error = ActiveModelTrait::insert(new(), &DatabaseExecutor::from(&t.db))
+        .await
+        .unwrap_err();
+    assert!(
+        matches!(Error::find(&error), Some(Error::Unsupported { .. })),
+        "a pool behind an executor is a pool"
+    );
+}
 
-    #[on_every_backend]
-    async fn closures_of_transactions_take_captured_writes(t: Shop) {
-        let done = t.db.transaction::<_, _, DbErr>(|txn| Box::pin(async move { new().insert(txn).await }));
-        done.await.unwrap();
-        let ours = hare_seaorm::begin(&t.db).await.unwrap();
-        let failed: Result<(), TransactionError<DbErr>> = ours
-            .transaction(|txn| Box::pin(async move {
+#[on_every_backend]
+async fn closures_of_transactions_take_captured_writes(t: Shop) {
+    let done =
+        t.db.transaction::<_, _, DbErr>(|txn| Box::pin(async move { new().insert(txn).await }));
+    done.await.unwrap();
+    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+    let failed: Result<(), TransactionError<DbErr>> = ours
+        .transaction(|txn| {
+            Box::pin(async move {
                 new().insert(txn).await?;
                 Err(DbErr::Custom("given up".to_owned()))
-            }))
-            .await;
-        assert!(matches!(failed, Err(TransactionError::Transaction(_))));
-        ours.transaction::<_, _, DbErr>(|txn| Box::pin(async move { new().insert(txn).await })).await.unwrap();
-        ours.commit().await.unwrap();
-        assert_eq!(t.take_events().await.len(), 2);
-    }
+            })
+        })
+        .await;
+    assert!(matches!(failed, Err(TransactionError::Transaction(_))));
+    ours.transaction::<_, _, DbErr>(|txn| Box::pin(async move { new().insert(txn).await }))
+        .await
+        .unwrap();
+    ours.commit().await.unwrap();
+    assert_eq!(t.take_events().await.len(), 2);
+}
 
 // SeaORM's mock keeps exactly the statements it would have without capture.
 #[tokio::test]

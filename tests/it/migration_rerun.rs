@@ -60,193 +60,259 @@ fn own() -> OutboxTable {
         .conflict(["tenant", "idempotency_key"])
 }
 
-    #[on_every_backend]
-    async fn every_migration_can_run_twice_in_both_directions(t: Empty) {
-        let db = t.another_pool(1).await;
-        let manager = SchemaManager::new(&db);
-        let all = [migrations(), inbox_migrations(), previous_event_migrations(), history_migrations(), rate_limit_migrations(), subscription_migrations()];
-        let mut applied = Vec::new();
-        for migration in all.iter().flatten() {
-            applied.push((migration, schema(&t).await));
-            migration.up(&manager).await.unwrap();
-            let once = schema(&t).await;
-            migration.up(&manager).await.unwrap_or_else(|error| panic!("{}: {error}", migration.name()));
-            assert_eq!(schema(&t).await, once, "{}", migration.name());
-        }
-        for (migration, before) in applied.into_iter().rev() {
-            for _ in 0..2 {
-                migration.down(&manager).await.unwrap_or_else(|error| panic!("{}: {error}", migration.name()));
-                assert_eq!(schema(&t).await, before, "{}", migration.name());
-            }
+#[on_every_backend]
+async fn every_migration_can_run_twice_in_both_directions(t: Empty) {
+    let db = t.another_pool(1).await;
+    let manager = SchemaManager::new(&db);
+    let all = [
+        migrations(),
+        inbox_migrations(),
+        previous_event_migrations(),
+        history_migrations(),
+        rate_limit_migrations(),
+        subscription_migrations(),
+    ];
+    let mut applied = Vec::new();
+    for migration in all.iter().flatten() {
+        applied.push((migration, schema(&t).await));
+        migration.up(&manager).await.unwrap();
+        let once = schema(&t).await;
+        migration
+            .up(&manager)
+            .await
+            .unwrap_or_else(|error| panic!("{}: {error}", migration.name()));
+        assert_eq!(schema(&t).await, once, "{}", migration.name());
+    }
+    for (migration, before) in applied.into_iter().rev() {
+        for _ in 0..2 {
+            migration
+                .down(&manager)
+                .await
+                .unwrap_or_else(|error| panic!("{}: {error}", migration.name()));
+            assert_eq!(schema(&t).await, before, "{}", migration.name());
         }
     }
+}
 
-    #[on_every_backend]
-    async fn unrecorded_migrations_are_rerun_and_keep_the_events(t: TestDb) {
-        t.insert_event("hare_outbox", &[]).await.unwrap();
-        let expected = schema(&t).await;
-        t.execute("DELETE FROM seaql_migrations").await;
-        Migrator::up(&t.db, None).await.unwrap();
-        assert_eq!(schema(&t).await, expected);
-        assert_eq!(t.count("hare_outbox").await, 1);
-    }
+#[on_every_backend]
+async fn unrecorded_migrations_are_rerun_and_keep_the_events(t: TestDb) {
+    t.insert_event("hare_outbox", &[]).await.unwrap();
+    let expected = schema(&t).await;
+    t.execute("DELETE FROM seaql_migrations").await;
+    Migrator::up(&t.db, None).await.unwrap();
+    assert_eq!(schema(&t).await, expected);
+    assert_eq!(t.count("hare_outbox").await, 1);
+}
 
-    #[on_every_backend]
-    async fn create_adds_the_missing_indexes(t: Empty) {
-        let db = t.another_pool(1).await;
-        let manager = SchemaManager::new(&db);
+#[on_every_backend]
+async fn create_adds_the_missing_indexes(t: Empty) {
+    let db = t.another_pool(1).await;
+    let manager = SchemaManager::new(&db);
+    own().create(&manager).await.unwrap();
+    let expected = schema(&t).await;
+    let indexes = [
+        "id",
+        "idempotency_key",
+        "topic",
+        "pending",
+        "lane",
+        "published",
+        "dead",
+    ];
+    let indexes = if t.backend.is_mysql_family() {
+        &indexes[..5]
+    } else {
+        &indexes[..]
+    };
+    for created in 0..indexes.len() {
+        for suffix in &indexes[created..] {
+            drop_index(&t, &db, &format!("own_{suffix}")).await;
+        }
         own().create(&manager).await.unwrap();
-        let expected = schema(&t).await;
-        let indexes = ["id", "idempotency_key", "topic", "pending", "lane", "published", "dead"];
-        let indexes = if t.backend.is_mysql_family() { &indexes[..5] } else { &indexes[..] };
-        for created in 0..indexes.len() {
-            for suffix in &indexes[created..] {
-                drop_index(&t, &db, &format!("own_{suffix}")).await;
-            }
-            own().create(&manager).await.unwrap();
-            assert_eq!(schema(&t).await, expected, "after {created} indexes");
-        }
+        assert_eq!(schema(&t).await, expected, "after {created} indexes");
     }
+}
 
-    #[on_every_backend]
-    async fn the_tables_of_subscriptions_are_completed_from_any_point(t: Empty) {
-        let db = t.another_pool(1).await;
-        let manager = SchemaManager::new(&db);
+#[on_every_backend]
+async fn the_tables_of_subscriptions_are_completed_from_any_point(t: Empty) {
+    let db = t.another_pool(1).await;
+    let manager = SchemaManager::new(&db);
+    own().create_subscription_tables(&manager).await.unwrap();
+    let expected = schema(&t).await;
+    let on = |table: &str| {
+        if t.backend.is_mysql_family() {
+            format!(" ON {table}")
+        } else {
+            String::new()
+        }
+    };
+    for undo in [
+        format!(
+            "DROP INDEX hare_subscription_name{}",
+            on("hare_subscription")
+        ),
+        "DROP TABLE hare_subscription".to_owned(),
+        format!("DROP INDEX hare_delivery_lane{}", on("hare_delivery")),
+    ] {
+        db.execute_unprepared(&undo).await.unwrap();
         own().create_subscription_tables(&manager).await.unwrap();
-        let expected = schema(&t).await;
-        let on = |table: &str| if t.backend.is_mysql_family() { format!(" ON {table}") } else { String::new() };
-        for undo in [
-            format!("DROP INDEX hare_subscription_name{}", on("hare_subscription")),
-            "DROP TABLE hare_subscription".to_owned(),
-            format!("DROP INDEX hare_delivery_lane{}", on("hare_delivery")),
-        ] {
-            db.execute_unprepared(&undo).await.unwrap();
-            own().create_subscription_tables(&manager).await.unwrap();
-            assert_eq!(schema(&t).await, expected, "after {undo}");
-        }
+        assert_eq!(schema(&t).await, expected, "after {undo}");
     }
+}
 
-    #[on_every_backend]
-    async fn a_migration_of_several_steps_can_be_rerun_from_the_start(t: Empty) {
-        let db = t.another_pool(1).await;
-        let manager = SchemaManager::new(&db);
-        let table = match t.backend {
-            Backend::Postgres => own().schema("public"),
-            Backend::MariaDb | Backend::MySql => own().schema(t.url.rsplit_once('/').unwrap().1),
-            Backend::Sqlite => own(),
-        };
-        let mut schemas = Vec::new();
-        for _ in 0..2 {
-            table.create(&manager).await.unwrap();
-            table.set_fillfactor(&manager).await.unwrap();
-            table.index_previous(&manager).await.unwrap();
-            table.drop_topic_index(&manager).await.unwrap();
-            table.create_subscription_tables(&manager).await.unwrap();
-            table.index_previous_deliveries(&manager).await.unwrap();
-            schemas.push(schema(&t).await);
-        }
-        assert_eq!(schemas[0], schemas[1]);
-        for _ in 0..2 {
-            table.drop_previous_deliveries_index(&manager).await.unwrap();
-            table.drop_subscription_tables(&manager).await.unwrap();
-            table.drop_previous_index(&manager).await.unwrap();
-            table.drop_idempotency_key(&manager).await.unwrap();
-            table.reset_fillfactor(&manager).await.unwrap();
-            table.drop(&manager).await.unwrap();
-            assert_eq!(schema(&t).await, [""; 0]);
-        }
+#[on_every_backend]
+async fn a_migration_of_several_steps_can_be_rerun_from_the_start(t: Empty) {
+    let db = t.another_pool(1).await;
+    let manager = SchemaManager::new(&db);
+    let table = match t.backend {
+        Backend::Postgres => own().schema("public"),
+        Backend::MariaDb | Backend::MySql => own().schema(t.url.rsplit_once('/').unwrap().1),
+        Backend::Sqlite => own(),
+    };
+    let mut schemas = Vec::new();
+    for _ in 0..2 {
+        table.create(&manager).await.unwrap();
+        table.set_fillfactor(&manager).await.unwrap();
+        table.index_previous(&manager).await.unwrap();
+        table.drop_topic_index(&manager).await.unwrap();
+        table.create_subscription_tables(&manager).await.unwrap();
+        table.index_previous_deliveries(&manager).await.unwrap();
+        schemas.push(schema(&t).await);
     }
+    assert_eq!(schemas[0], schemas[1]);
+    for _ in 0..2 {
+        table
+            .drop_previous_deliveries_index(&manager)
+            .await
+            .unwrap();
+        table.drop_subscription_tables(&manager).await.unwrap();
+        table.drop_previous_index(&manager).await.unwrap();
+        table.drop_idempotency_key(&manager).await.unwrap();
+        table.reset_fillfactor(&manager).await.unwrap();
+        table.drop(&manager).await.unwrap();
+        assert_eq!(schema(&t).await, [""; 0]);
+    }
+}
 
-    #[on_every_backend]
-    async fn the_idempotency_key_is_added_and_dropped_from_any_point(t: Empty) {
-        let db = t.another_pool(1).await;
-        let manager = SchemaManager::new(&db);
-        own().create(&manager).await.unwrap();
-        own().drop_idempotency_key(&manager).await.unwrap();
-        let without = schema(&t).await;
-        own().drop_idempotency_key(&manager).await.unwrap();
-        assert_eq!(schema(&t).await, without);
-        own().add_idempotency_key(&manager).await.unwrap();
-        let with = schema(&t).await;
+#[on_every_backend]
+async fn the_idempotency_key_is_added_and_dropped_from_any_point(t: Empty) {
+    let db = t.another_pool(1).await;
+    let manager = SchemaManager::new(&db);
+    own().create(&manager).await.unwrap();
+    own().drop_idempotency_key(&manager).await.unwrap();
+    let without = schema(&t).await;
+    own().drop_idempotency_key(&manager).await.unwrap();
+    assert_eq!(schema(&t).await, without);
+    own().add_idempotency_key(&manager).await.unwrap();
+    let with = schema(&t).await;
+    own().add_idempotency_key(&manager).await.unwrap();
+    assert_eq!(schema(&t).await, with);
+    // MariaDB changes the column and the index in one statement.
+    if !t.backend.is_mysql_family() {
+        drop_index(&t, &db, "own_idempotency_key").await;
         own().add_idempotency_key(&manager).await.unwrap();
         assert_eq!(schema(&t).await, with);
-        // MariaDB changes the column and the index in one statement.
-        if !t.backend.is_mysql_family() {
-            drop_index(&t, &db, "own_idempotency_key").await;
-            own().add_idempotency_key(&manager).await.unwrap();
-            assert_eq!(schema(&t).await, with);
-            drop_index(&t, &db, "own_idempotency_key").await;
-            own().drop_idempotency_key(&manager).await.unwrap();
-            assert_eq!(schema(&t).await, without);
-        }
+        drop_index(&t, &db, "own_idempotency_key").await;
+        own().drop_idempotency_key(&manager).await.unwrap();
+        assert_eq!(schema(&t).await, without);
     }
+}
 
-    #[on_every_backend]
-    async fn another_table_or_key_of_the_same_name_is_refused(t: Empty) {
-        let db = t.another_pool(1).await;
-        let manager = SchemaManager::new(&db);
-        db.execute_unprepared("CREATE TABLE other (id integer)").await.unwrap();
-        let error = OutboxTable::new("other").create(&manager).await.unwrap_err().to_string();
-        assert!(error.contains("table `other` already exists without the columns `sequence`, `topic`"), "{error}");
+#[on_every_backend]
+async fn another_table_or_key_of_the_same_name_is_refused(t: Empty) {
+    let db = t.another_pool(1).await;
+    let manager = SchemaManager::new(&db);
+    db.execute_unprepared("CREATE TABLE other (id integer)")
+        .await
+        .unwrap();
+    let error = OutboxTable::new("other")
+        .create(&manager)
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(
+        error.contains("table `other` already exists without the columns `sequence`, `topic`"),
+        "{error}"
+    );
 
-        own().conflict(["idempotency_key"]).create(&manager).await.unwrap();
-        for refused in [own().create(&manager).await, own().add_idempotency_key(&manager).await] {
-            let error = refused.unwrap_err().to_string();
-            assert!(error.contains("index `own_idempotency_key` already exists"), "{error}");
-        }
-        OutboxTable::new("missing").index_previous(&manager).await.unwrap_err();
+    own()
+        .conflict(["idempotency_key"])
+        .create(&manager)
+        .await
+        .unwrap();
+    for refused in [
+        own().create(&manager).await,
+        own().add_idempotency_key(&manager).await,
+    ] {
+        let error = refused.unwrap_err().to_string();
+        assert!(
+            error.contains("index `own_idempotency_key` already exists"),
+            "{error}"
+        );
     }
+    OutboxTable::new("missing")
+        .index_previous(&manager)
+        .await
+        .unwrap_err();
+}
 
-    // Index names are unique per schema, so `IF NOT EXISTS` would leave the new table without any.
-    #[on_backends(postgres, sqlite)]
-    async fn the_indexes_of_a_renamed_table_do_not_count(t: Empty) {
-        let db = t.another_pool(1).await;
-        let manager = SchemaManager::new(&db);
-        own().create(&manager).await.unwrap();
-        db.execute_unprepared("ALTER TABLE own RENAME TO archive").await.unwrap();
-        let error = own().create(&manager).await.unwrap_err().to_string();
-        assert!(error.contains("own_id"), "{error}");
-    }
+// Index names are unique per schema, so `IF NOT EXISTS` would leave the new table without any.
+#[on_backends(postgres, sqlite)]
+async fn the_indexes_of_a_renamed_table_do_not_count(t: Empty) {
+    let db = t.another_pool(1).await;
+    let manager = SchemaManager::new(&db);
+    own().create(&manager).await.unwrap();
+    db.execute_unprepared("ALTER TABLE own RENAME TO archive")
+        .await
+        .unwrap();
+    let error = own().create(&manager).await.unwrap_err().to_string();
+    assert!(error.contains("own_id"), "{error}");
+}
 
-    #[on_backends(postgres)]
-    async fn an_invalid_index_does_not_count_as_existing(t: Empty) {
-        let manager = SchemaManager::new(&t.db);
-        own().create(&manager).await.unwrap();
-        own().index_previous(&manager).await.unwrap();
-        let expected = schema(&t).await;
-        // What an interrupted `CREATE INDEX CONCURRENTLY` or `DROP INDEX CONCURRENTLY` leaves.
-        let invalidate = async |index: &str| {
-            t.execute(&format!("UPDATE pg_index SET indisvalid = false WHERE indexrelid = '{index}'::regclass")).await;
-        };
-        invalidate("own_previous").await;
-        own().index_previous(&manager).await.unwrap();
-        invalidate("own_topic").await;
-        own().index_topic(&manager).await.unwrap();
-        invalidate("own_idempotency_key").await;
-        own().add_idempotency_key(&manager).await.unwrap();
-        assert_eq!(schema(&t).await, expected);
-        invalidate("own_lane").await;
-        own().create(&manager).await.unwrap();
-        assert_eq!(schema(&t).await, expected);
+#[on_backends(postgres)]
+async fn an_invalid_index_does_not_count_as_existing(t: Empty) {
+    let manager = SchemaManager::new(&t.db);
+    own().create(&manager).await.unwrap();
+    own().index_previous(&manager).await.unwrap();
+    let expected = schema(&t).await;
+    // What an interrupted `CREATE INDEX CONCURRENTLY` or `DROP INDEX CONCURRENTLY` leaves.
+    let invalidate = async |index: &str| {
+        t.execute(&format!(
+            "UPDATE pg_index SET indisvalid = false WHERE indexrelid = '{index}'::regclass"
+        ))
+        .await;
+    };
+    invalidate("own_previous").await;
+    own().index_previous(&manager).await.unwrap();
+    invalidate("own_topic").await;
+    own().index_topic(&manager).await.unwrap();
+    invalidate("own_idempotency_key").await;
+    own().add_idempotency_key(&manager).await.unwrap();
+    assert_eq!(schema(&t).await, expected);
+    invalidate("own_lane").await;
+    own().create(&manager).await.unwrap();
+    assert_eq!(schema(&t).await, expected);
 
-        invalidate("own_topic").await;
+    invalidate("own_topic").await;
+    own().drop_topic_index(&manager).await.unwrap();
+    assert!(!manager.has_index("own", "own_topic").await.unwrap());
+}
+
+#[on_backends(postgres)]
+async fn a_rerun_leaves_a_table_later_in_the_search_path_alone(t: Empty) {
+    own().create(&SchemaManager::new(&t.db)).await.unwrap();
+    let public = schema(&t).await;
+    let db = t.another_pool(1).await;
+    db.execute_unprepared("CREATE SCHEMA tenant; SET search_path = tenant, public")
+        .await
+        .unwrap();
+    let manager = SchemaManager::new(&db);
+    own().create(&manager).await.unwrap();
+    assert_eq!(t.count("tenant.own").await, 0);
+    for _ in 0..2 {
         own().drop_topic_index(&manager).await.unwrap();
-        assert!(!manager.has_index("own", "own_topic").await.unwrap());
+        own().drop_idempotency_key(&manager).await.unwrap();
+        own().drop(&manager).await.unwrap();
     }
-
-    #[on_backends(postgres)]
-    async fn a_rerun_leaves_a_table_later_in_the_search_path_alone(t: Empty) {
-        own().create(&SchemaManager::new(&t.db)).await.unwrap();
-        let public = schema(&t).await;
-        let db = t.another_pool(1).await;
-        db.execute_unprepared("CREATE SCHEMA tenant; SET search_path = tenant, public").await.unwrap();
-        let manager = SchemaManager::new(&db);
-        own().create(&manager).await.unwrap();
-        assert_eq!(t.count("tenant.own").await, 0);
-        for _ in 0..2 {
-            own().drop_topic_index(&manager).await.unwrap();
-            own().drop_idempotency_key(&manager).await.unwrap();
-            own().drop(&manager).await.unwrap();
-        }
-        assert_eq!(schema(&t).await, public);
-    }
+    assert_eq!(schema(&t).await, public);
+}

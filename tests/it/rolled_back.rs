@@ -99,132 +99,166 @@ async fn unchanged<C: ConnectionTrait>(
 
 work!(careful, name = "Careful", extend = super::unchanged);
 
-    #[on_every_backend]
-    async fn an_extension_leaves_the_savepoint_of_the_inbox_in_place(t: OneConnection) {
-        for migration in hare_seaorm_migration::inbox_migrations() {
-            migration.up(&sea_orm_migration::SchemaManager::new(&t.db)).await.unwrap();
-        }
-        let txn = t.db.begin().await.unwrap();
-        let inbox = hare_seaorm::inbox::Inbox::new("billing");
-        let failed = inbox.process_once(&txn, "event", async |txn| {
-            careful::ActiveModel { id: Set(1) }.insert(txn).await?;
-            Err::<(), _>(DbErr::Custom("refused".to_owned()))
-        });
-        assert_eq!(failed.await.unwrap_err(), DbErr::Custom("refused".to_owned()));
-        txn.commit().await.unwrap();
-        assert_eq!((t.count("hare_inbox").await, t.count("work").await), (0, 0));
+#[on_every_backend]
+async fn an_extension_leaves_the_savepoint_of_the_inbox_in_place(t: OneConnection) {
+    for migration in hare_seaorm_migration::inbox_migrations() {
+        migration
+            .up(&sea_orm_migration::SchemaManager::new(&t.db))
+            .await
+            .unwrap();
     }
+    let txn = t.db.begin().await.unwrap();
+    let inbox = hare_seaorm::inbox::Inbox::new("billing");
+    let failed = inbox.process_once(&txn, "event", async |txn| {
+        careful::ActiveModel { id: Set(1) }.insert(txn).await?;
+        Err::<(), _>(DbErr::Custom("refused".to_owned()))
+    });
+    assert_eq!(
+        failed.await.unwrap_err(),
+        DbErr::Custom("refused".to_owned())
+    );
+    txn.commit().await.unwrap();
+    assert_eq!((t.count("hare_inbox").await, t.count("work").await), (0, 0));
+}
 
-    #[on_every_backend]
-    async fn commit_fails_and_later_statements_are_not_kept(t: OneConnection) {
-        let txn = begin(&t.db).await.unwrap();
-        write(&txn, 1).await.unwrap();
-        rollback::provoke(&txn).await;
-        write(&txn, 2).await.unwrap_err();
-        let committed = txn.commit().await;
-        let error = committed.clone().unwrap_err();
-        assert_rolled_back(committed);
-        // A unique violation would recur, a lock wait timeout need not.
-        assert_eq!(Error::find(&error).unwrap().is_retryable(), t.backend.is_mysql_family());
-        assert_nothing_is_left(&t).await;
-    }
+#[on_every_backend]
+async fn commit_fails_and_later_statements_are_not_kept(t: OneConnection) {
+    let txn = begin(&t.db).await.unwrap();
+    write(&txn, 1).await.unwrap();
+    rollback::provoke(&txn).await;
+    write(&txn, 2).await.unwrap_err();
+    let committed = txn.commit().await;
+    let error = committed.clone().unwrap_err();
+    assert_rolled_back(committed);
+    // A unique violation would recur, a lock wait timeout need not.
+    assert_eq!(
+        Error::find(&error).unwrap().is_retryable(),
+        t.backend.is_mysql_family()
+    );
+    assert_nothing_is_left(&t).await;
+}
 
-    #[on_every_backend]
-    async fn a_closure_that_ignores_the_error_does_not_succeed(t: OneConnection) {
-        let db = Connection::new(t.db.clone());
-        let outcome = db.transaction::<_, (), DbErr>(|txn| Box::pin(async move {
+#[on_every_backend]
+async fn a_closure_that_ignores_the_error_does_not_succeed(t: OneConnection) {
+    let db = Connection::new(t.db.clone());
+    let outcome = db.transaction::<_, (), DbErr>(|txn| {
+        Box::pin(async move {
             write(txn, 1).await?;
             rollback::provoke(txn).await;
             Ok(())
-        }));
-        let Err(TransactionError::Connection(error)) = outcome.await else { panic!("the commit must fail") };
-        assert_rolled_back(Err(error));
-        assert_nothing_is_left(&t).await;
-    }
+        })
+    });
+    let Err(TransactionError::Connection(error)) = outcome.await else {
+        panic!("the commit must fail")
+    };
+    assert_rolled_back(Err(error));
+    assert_nothing_is_left(&t).await;
+}
 
-    #[on_every_backend]
-    async fn a_failure_on_the_seaorm_transaction_inside_is_noticed(t: OneConnection) {
-        let txn = begin(&t.db).await.unwrap();
-        let inside: &DatabaseTransaction = &txn;
+#[on_every_backend]
+async fn a_failure_on_the_seaorm_transaction_inside_is_noticed(t: OneConnection) {
+    let txn = begin(&t.db).await.unwrap();
+    let inside: &DatabaseTransaction = &txn;
+    write(&txn, 1).await.unwrap();
+    rollback::provoke(inside).await;
+    assert_rolled_back(txn.commit().await);
+    assert_nothing_is_left(&t).await;
+}
+
+#[on_every_backend]
+async fn a_nested_commit_fails_too(t: OneConnection) {
+    let outer = begin(&t.db).await.unwrap();
+    let nested = outer.begin().await.unwrap();
+    write(&nested, 1).await.unwrap();
+    rollback::provoke(&nested).await;
+    assert_rolled_back(nested.commit().await);
+    // Only PostgreSQL keeps the outer transaction.
+    assert_eq!(outer.commit().await.is_ok(), t.backend == Backend::Postgres);
+    assert_nothing_is_left(&t).await;
+}
+
+#[on_every_backend]
+async fn a_failure_that_leaves_the_transaction_open_does_not_prevent_the_commit(t: OneConnection) {
+    let txn = begin(&t.db).await.unwrap();
+    let inside: &DatabaseTransaction = &txn;
+    write(inside, 1).await.unwrap();
+    let nested = txn.begin().await.unwrap();
+    write(&nested, 1).await.unwrap_err();
+    nested
+        .execute_unprepared("SELECT * FROM missing")
+        .await
+        .unwrap_err();
+    nested.rollback().await.unwrap();
+    write(&txn, 2).await.unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(t.count("work").await, 2);
+}
+
+#[on_every_backend]
+async fn a_sink_that_ignores_the_error_fails_the_write(t: OneConnection) {
+    sunk::ActiveModel { id: Set(1) }
+        .insert(&t.db)
+        .await
+        .unwrap_err();
+    assert_nothing_is_left(&t).await;
+}
+
+#[on_every_backend]
+async fn an_extension_that_ignores_the_error_leaves_no_event(t: OneConnection) {
+    extended::ActiveModel { id: Set(1) }
+        .insert(&t.db)
+        .await
+        .unwrap_err();
+    assert_nothing_is_left(&t).await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn an_ignored_deadlock_fails_the_commit(t: TestDb) {
+    t.execute("CREATE TABLE work (id INT PRIMARY KEY)").await;
+    for bypasses in [false, true] {
+        let (txn, other) = (begin(&t.db).await.unwrap(), t.db.begin().await.unwrap());
         write(&txn, 1).await.unwrap();
-        rollback::provoke(inside).await;
-        assert_rolled_back(txn.commit().await);
-        assert_nothing_is_left(&t).await;
+        // InnoDB rolls back the transaction that has written less.
+        other
+            .execute_unprepared(&format!(
+                "INSERT INTO work SELECT n + 1 FROM {}",
+                numbers(49)
+            ))
+            .await
+            .unwrap();
+        let deadlock = async {
+            until_someone_waits_for_a_lock(&t).await;
+            if bypasses {
+                write(&*txn, 2).await.unwrap_err();
+            } else {
+                write(&txn, 2).await.unwrap_err();
+                write(&*txn, 99).await.unwrap();
+            }
+        };
+        let (written, ()) = tokio::join!(write(&other, 1), deadlock);
+        written.unwrap();
+        other.rollback().await.unwrap();
+        txn.commit().await.unwrap_err();
+        assert_eq!(t.count("work").await, 0);
     }
+}
 
-    #[on_every_backend]
-    async fn a_nested_commit_fails_too(t: OneConnection) {
-        let outer = begin(&t.db).await.unwrap();
-        let nested = outer.begin().await.unwrap();
-        write(&nested, 1).await.unwrap();
-        rollback::provoke(&nested).await;
-        assert_rolled_back(nested.commit().await);
-        // Only PostgreSQL keeps the outer transaction.
-        assert_eq!(outer.commit().await.is_ok(), t.backend == Backend::Postgres);
-        assert_nothing_is_left(&t).await;
-    }
-
-    #[on_every_backend]
-    async fn a_failure_that_leaves_the_transaction_open_does_not_prevent_the_commit(t: OneConnection) {
-        let txn = begin(&t.db).await.unwrap();
-        let inside: &DatabaseTransaction = &txn;
-        write(inside, 1).await.unwrap();
-        let nested = txn.begin().await.unwrap();
-        write(&nested, 1).await.unwrap_err();
-        nested.execute_unprepared("SELECT * FROM missing").await.unwrap_err();
-        nested.rollback().await.unwrap();
-        write(&txn, 2).await.unwrap();
-        txn.commit().await.unwrap();
-        assert_eq!(t.count("work").await, 2);
-    }
-
-    #[on_every_backend]
-    async fn a_sink_that_ignores_the_error_fails_the_write(t: OneConnection) {
-        sunk::ActiveModel { id: Set(1) }.insert(&t.db).await.unwrap_err();
-        assert_nothing_is_left(&t).await;
-    }
-
-    #[on_every_backend]
-    async fn an_extension_that_ignores_the_error_leaves_no_event(t: OneConnection) {
-        extended::ActiveModel { id: Set(1) }.insert(&t.db).await.unwrap_err();
-        assert_nothing_is_left(&t).await;
-    }
-
-    #[on_backends(mariadb, mysql)]
-    async fn an_ignored_deadlock_fails_the_commit(t: TestDb) {
-        t.execute("CREATE TABLE work (id INT PRIMARY KEY)").await;
-        for bypasses in [false, true] {
-            let (txn, other) = (begin(&t.db).await.unwrap(), t.db.begin().await.unwrap());
-            write(&txn, 1).await.unwrap();
-            // InnoDB rolls back the transaction that has written less.
-            other.execute_unprepared(&format!("INSERT INTO work SELECT n + 1 FROM {}", numbers(49))).await.unwrap();
-            let deadlock = async {
-                until_someone_waits_for_a_lock(&t).await;
-                if bypasses {
-                    write(&*txn, 2).await.unwrap_err();
-                } else {
-                    write(&txn, 2).await.unwrap_err();
-                    write(&*txn, 99).await.unwrap();
-                }
-            };
-            let (written, ()) = tokio::join!(write(&other, 1), deadlock);
-            written.unwrap();
-            other.rollback().await.unwrap();
-            txn.commit().await.unwrap_err();
-            assert_eq!(t.count("work").await, 0);
-        }
-    }
-
-    #[on_backends(sqlite)]
-    async fn a_trigger_that_rolls_a_captured_write_back_leaves_the_connection_usable(t: Shop) {
-        t.execute("CREATE TRIGGER refuse BEFORE INSERT ON widget WHEN NEW.name = 'bad' BEGIN SELECT RAISE(ROLLBACK, 'no'); END").await;
-        let db = t.another_pool(1).await;
-        let new = |name: &str| widget::after::ActiveModel { name: Set(name.to_owned()), ..Default::default() };
-        new("bad").insert(&db).await.unwrap_err();
-        let txn = begin(&db).await.unwrap();
-        new("lost").insert(&txn).await.unwrap();
-        new("bad").insert(&txn).await.unwrap_err();
-        assert_rolled_back(txn.commit().await);
-        new("good").insert(&db).await.unwrap();
-        assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (1, 1));
-    }
+#[on_backends(sqlite)]
+async fn a_trigger_that_rolls_a_captured_write_back_leaves_the_connection_usable(t: Shop) {
+    t.execute("CREATE TRIGGER refuse BEFORE INSERT ON widget WHEN NEW.name = 'bad' BEGIN SELECT RAISE(ROLLBACK, 'no'); END").await;
+    let db = t.another_pool(1).await;
+    let new = |name: &str| widget::after::ActiveModel {
+        name: Set(name.to_owned()),
+        ..Default::default()
+    };
+    new("bad").insert(&db).await.unwrap_err();
+    let txn = begin(&db).await.unwrap();
+    new("lost").insert(&txn).await.unwrap();
+    new("bad").insert(&txn).await.unwrap_err();
+    assert_rolled_back(txn.commit().await);
+    new("good").insert(&db).await.unwrap();
+    assert_eq!(
+        (t.count("widget").await, t.count("hare_outbox").await),
+        (1, 1)
+    );
+}

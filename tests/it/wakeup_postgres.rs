@@ -172,320 +172,359 @@ async fn notifying_by_hand() {
     outbox::Entity::wakeup().unwrap().close().await;
 }
 
-    #[on_backends(postgres)]
-    async fn in_a_plain_transaction_each_topic_is_heard_once_when_it_commits(t: Shop) {
-        let wakeup = wakeup(&t.db);
-        let _notifying = Notifying::through(wakeup.clone()).await;
-        let mut ears = Ears::on(&t, "hare_outbox").await;
-        let odd = r#"it's "odd" \ $1 %s é"#;
-        let txn = t.db.begin().await.unwrap();
-        for topic in [odd, "b", odd, "b"] {
-            enqueue(&txn, message(topic, &wakeup)).await.unwrap();
-        }
-        new().insert(&txn).await.unwrap();
-        new().insert(&txn).await.unwrap();
-        wakeup.close().await;
-        assert_eq!(ears.heard().await, [""; 0]);
-        txn.commit().await.unwrap();
-        assert_eq!(ears.heard().await, ["b", odd, "shop.widget.inserted"]);
-
-        let txn = t.db.begin().await.unwrap();
-        enqueue(&txn, message("a", &wakeup)).await.unwrap();
-        new().insert(&txn).await.unwrap();
-        txn.rollback().await.unwrap();
-        let txn = t.db.begin().await.unwrap();
-        let undone = txn.begin().await.unwrap();
-        enqueue(&undone, message("undone", &wakeup)).await.unwrap();
-        undone.rollback().await.unwrap();
-        enqueue(&txn, message("kept", &wakeup)).await.unwrap();
-        txn.commit().await.unwrap();
-        wakeup.close().await;
-        assert_eq!(ears.heard().await, ["kept"]);
+#[on_backends(postgres)]
+async fn in_a_plain_transaction_each_topic_is_heard_once_when_it_commits(t: Shop) {
+    let wakeup = wakeup(&t.db);
+    let _notifying = Notifying::through(wakeup.clone()).await;
+    let mut ears = Ears::on(&t, "hare_outbox").await;
+    let odd = r#"it's "odd" \ $1 %s é"#;
+    let txn = t.db.begin().await.unwrap();
+    for topic in [odd, "b", odd, "b"] {
+        enqueue(&txn, message(topic, &wakeup)).await.unwrap();
     }
+    new().insert(&txn).await.unwrap();
+    new().insert(&txn).await.unwrap();
+    wakeup.close().await;
+    assert_eq!(ears.heard().await, [""; 0]);
+    txn.commit().await.unwrap();
+    assert_eq!(ears.heard().await, ["b", odd, "shop.widget.inserted"]);
 
-    #[on_backends(postgres)]
-    async fn a_signal_by_hand_is_heard_after_the_commit_of_any_transaction(t: TestDb) {
-        let mut ears = Ears::on(&t, "hare_outbox").await;
-        in_another_process(&t, "wakeup_postgres::notifying_by_hand").await;
-        assert_eq!(ears.heard().await, ["ours", "plain", "pool"]);
-    }
+    let txn = t.db.begin().await.unwrap();
+    enqueue(&txn, message("a", &wakeup)).await.unwrap();
+    new().insert(&txn).await.unwrap();
+    txn.rollback().await.unwrap();
+    let txn = t.db.begin().await.unwrap();
+    let undone = txn.begin().await.unwrap();
+    enqueue(&undone, message("undone", &wakeup)).await.unwrap();
+    undone.rollback().await.unwrap();
+    enqueue(&txn, message("kept", &wakeup)).await.unwrap();
+    txn.commit().await.unwrap();
+    wakeup.close().await;
+    assert_eq!(ears.heard().await, ["kept"]);
+}
 
-    #[on_backends(postgres)]
-    async fn a_transaction_of_ours_notifies_after_its_commit_with_one_statement(t: Shop) {
-        let mut db = t.another_pool(3).await;
-        let statements = Statements::watch(&mut db);
-        let wakeup = wakeup(&db);
-        let _notifying = Notifying::through(wakeup.clone()).await;
-        let mut ears = Ears::on(&t, "hare_outbox").await;
-        let notifying = || statements.take().iter().filter(|sql| sql.contains("pg_notify")).count();
+#[on_backends(postgres)]
+async fn a_signal_by_hand_is_heard_after_the_commit_of_any_transaction(t: TestDb) {
+    let mut ears = Ears::on(&t, "hare_outbox").await;
+    in_another_process(&t, "wakeup_postgres::notifying_by_hand").await;
+    assert_eq!(ears.heard().await, ["ours", "plain", "pool"]);
+}
 
-        let txn = hare_seaorm::begin(&db).await.unwrap();
-        enqueue(&txn, message("a", &wakeup)).await.unwrap();
-        let undone = txn.begin().await.unwrap();
-        enqueue(&undone, message("b", &wakeup)).await.unwrap();
-        undone.rollback().await.unwrap();
-        enqueue(&txn, message("c", &wakeup)).await.unwrap();
-        enqueue(&txn, message("a", &wakeup)).await.unwrap();
-        new().insert(&txn).await.unwrap();
-        wakeup.close().await;
-        assert_eq!((notifying(), ears.heard().await), (0, vec![]));
-        txn.commit().await.unwrap();
-        wakeup.close().await;
-        assert_eq!(ears.heard().await, ["a", "c", "shop.widget.inserted"]);
-        assert_eq!(notifying(), 1);
+#[on_backends(postgres)]
+async fn a_transaction_of_ours_notifies_after_its_commit_with_one_statement(t: Shop) {
+    let mut db = t.another_pool(3).await;
+    let statements = Statements::watch(&mut db);
+    let wakeup = wakeup(&db);
+    let _notifying = Notifying::through(wakeup.clone()).await;
+    let mut ears = Ears::on(&t, "hare_outbox").await;
+    let notifying = || {
+        statements
+            .take()
+            .iter()
+            .filter(|sql| sql.contains("pg_notify"))
+            .count()
+    };
 
-        let txn = hare_seaorm::begin(&db).await.unwrap();
-        enqueue(&txn, message("a", &wakeup)).await.unwrap();
-        txn.rollback().await.unwrap();
-        let txn = hare_seaorm::begin(&db).await.unwrap();
-        enqueue(&txn, message("a", &wakeup)).await.unwrap();
-        drop(txn);
-        wakeup.close().await;
-        assert_eq!((notifying(), ears.heard().await), (0, vec![]));
-    }
+    let txn = hare_seaorm::begin(&db).await.unwrap();
+    enqueue(&txn, message("a", &wakeup)).await.unwrap();
+    let undone = txn.begin().await.unwrap();
+    enqueue(&undone, message("b", &wakeup)).await.unwrap();
+    undone.rollback().await.unwrap();
+    enqueue(&txn, message("c", &wakeup)).await.unwrap();
+    enqueue(&txn, message("a", &wakeup)).await.unwrap();
+    new().insert(&txn).await.unwrap();
+    wakeup.close().await;
+    assert_eq!((notifying(), ears.heard().await), (0, vec![]));
+    txn.commit().await.unwrap();
+    wakeup.close().await;
+    assert_eq!(ears.heard().await, ["a", "c", "shop.widget.inserted"]);
+    assert_eq!(notifying(), 1);
 
-    #[on_backends(postgres)]
-    async fn on_a_pool_it_notifies_after_the_commit(t: Shop) {
-        let wakeup = wakeup(&t.db);
-        let _notifying = Notifying::through(wakeup.clone()).await;
-        let mut ears = Ears::on(&t, "hare_outbox").await;
-        enqueue(&t.db, message("a", &wakeup)).await.unwrap();
-        new().insert(&t.db).await.unwrap();
-        // No event can have such topics: they must not fail the others.
-        let odd = ["a\0b".to_owned(), "x".repeat(8_000)];
-        wakeup.signal(&odd).await.unwrap();
-        wakeup.close().await;
-        assert_eq!(ears.heard().await, ["a", "shop.widget.inserted"]);
-        assert!(wakeup.in_transaction(sea_orm::DbBackend::Postgres, &odd).is_none());
-        wakeup.signal(&[]).await.unwrap();
-        wakeup.close().await;
-        assert_eq!(ears.heard().await, [""]);
-        // Without `close` they are sent as well, soon.
-        wakeup.signal(&["soon".to_owned()]).await.unwrap();
-        let notification = within(ears.listener.recv()).await.unwrap();
-        assert_eq!(notification.payload(), "soon");
-    }
+    let txn = hare_seaorm::begin(&db).await.unwrap();
+    enqueue(&txn, message("a", &wakeup)).await.unwrap();
+    txn.rollback().await.unwrap();
+    let txn = hare_seaorm::begin(&db).await.unwrap();
+    enqueue(&txn, message("a", &wakeup)).await.unwrap();
+    drop(txn);
+    wakeup.close().await;
+    assert_eq!((notifying(), ears.heard().await), (0, vec![]));
+}
 
-    #[on_backends(postgres)]
-    async fn a_notification_that_fails_harms_no_writer(t: TestDb) {
-        let closed = t.another_pool(1).await;
-        let wakeup = wakeup(&closed);
-        closed.close().await.unwrap();
-        enqueue(&t.db, message("a", &wakeup)).await.unwrap();
-        let txn = hare_seaorm::begin(&t.db).await.unwrap();
-        enqueue(&txn, message("a", &wakeup)).await.unwrap();
-        txn.commit().await.unwrap();
-        within(wakeup.close()).await;
-        assert_eq!(t.events().await.len(), 2);
-    }
+#[on_backends(postgres)]
+async fn on_a_pool_it_notifies_after_the_commit(t: Shop) {
+    let wakeup = wakeup(&t.db);
+    let _notifying = Notifying::through(wakeup.clone()).await;
+    let mut ears = Ears::on(&t, "hare_outbox").await;
+    enqueue(&t.db, message("a", &wakeup)).await.unwrap();
+    new().insert(&t.db).await.unwrap();
+    // No event can have such topics: they must not fail the others.
+    let odd = ["a\0b".to_owned(), "x".repeat(8_000)];
+    wakeup.signal(&odd).await.unwrap();
+    wakeup.close().await;
+    assert_eq!(ears.heard().await, ["a", "shop.widget.inserted"]);
+    assert!(
+        wakeup
+            .in_transaction(sea_orm::DbBackend::Postgres, &odd)
+            .is_none()
+    );
+    wakeup.signal(&[]).await.unwrap();
+    wakeup.close().await;
+    assert_eq!(ears.heard().await, [""]);
+    // Without `close` they are sent as well, soon.
+    wakeup.signal(&["soon".to_owned()]).await.unwrap();
+    let notification = within(ears.listener.recv()).await.unwrap();
+    assert_eq!(notification.payload(), "soon");
+}
 
-    #[on_backends(postgres)]
-    async fn relays_of_two_processes_are_woken_by_their_topics_or_by_none(t: TestDb) {
-        let receivers = [MemoryDelivery::new(), MemoryDelivery::new()];
-        let mut handles = Vec::new();
-        let mut pools = Vec::new();
-        for (receiver, topic) in receivers.iter().zip(["one", "two"]) {
-            // A pool of one connection is enough: listening takes none of it.
-            let db = t.another_pool(1).await;
-            write_silently(&t, topic).await;
-            let handle = relay(&db, &wakeup(&db), receiver).topics([topic]).start().unwrap();
-            within(receiver.wait_for(1)).await;
-            handles.push(handle);
-            pools.push(db);
-        }
-        until_listening(&t, |now| now.len() == 2).await;
-        // What they missed until they listened, they look for: these are for later.
-        for db in &pools {
-            let writer = wakeup(db);
-            let txn = db.begin().await.unwrap();
-            enqueue(&txn, message("one", &writer)).await.unwrap();
-            enqueue(&txn, message("two", &writer)).await.unwrap();
-            txn.commit().await.unwrap();
-        }
-        for receiver in &receivers {
-            within(receiver.wait_for(3)).await;
-        }
-        write_silently(&t, "one").await;
-        write_silently(&t, "two").await;
-        t.execute("NOTIFY hare_outbox").await;
-        for receiver in &receivers {
-            within(receiver.wait_for(4)).await;
-        }
-        for handle in handles {
-            within(handle.stop()).await;
-        }
-    }
+#[on_backends(postgres)]
+async fn a_notification_that_fails_harms_no_writer(t: TestDb) {
+    let closed = t.another_pool(1).await;
+    let wakeup = wakeup(&closed);
+    closed.close().await.unwrap();
+    enqueue(&t.db, message("a", &wakeup)).await.unwrap();
+    let txn = hare_seaorm::begin(&t.db).await.unwrap();
+    enqueue(&txn, message("a", &wakeup)).await.unwrap();
+    txn.commit().await.unwrap();
+    within(wakeup.close()).await;
+    assert_eq!(t.events().await.len(), 2);
+}
 
-    #[on_backends(postgres)]
-    async fn a_channel_of_its_own_is_heard_by_its_relays_only(t: TestDb) {
-        let name = r#"My "own" channel"#;
-        let wakeup: Arc<dyn OutboxWakeup> = Arc::new(ListenNotifyWakeup::new(&t.db).channel(name));
-        let (mut ears, mut others) = (Ears::on(&t, name).await, Ears::on(&t, "hare_outbox").await);
-        let receiver = MemoryDelivery::new();
-        let handle = relay(&t.db, &wakeup, &receiver).start().unwrap();
-        until_listening(&t, |now| now.len() == 1).await;
-        enqueue(&t.db, message("a", &wakeup)).await.unwrap();
+#[on_backends(postgres)]
+async fn relays_of_two_processes_are_woken_by_their_topics_or_by_none(t: TestDb) {
+    let receivers = [MemoryDelivery::new(), MemoryDelivery::new()];
+    let mut handles = Vec::new();
+    let mut pools = Vec::new();
+    for (receiver, topic) in receivers.iter().zip(["one", "two"]) {
+        // A pool of one connection is enough: listening takes none of it.
+        let db = t.another_pool(1).await;
+        write_silently(&t, topic).await;
+        let handle = relay(&db, &wakeup(&db), receiver)
+            .topics([topic])
+            .start()
+            .unwrap();
         within(receiver.wait_for(1)).await;
-        wakeup.close().await;
-        assert_eq!(ears.heard().await, ["a"]);
-        assert_eq!(others.heard().await, [""; 0]);
+        handles.push(handle);
+        pools.push(db);
+    }
+    until_listening(&t, |now| now.len() == 2).await;
+    // What they missed until they listened, they look for: these are for later.
+    for db in &pools {
+        let writer = wakeup(db);
+        let txn = db.begin().await.unwrap();
+        enqueue(&txn, message("one", &writer)).await.unwrap();
+        enqueue(&txn, message("two", &writer)).await.unwrap();
+        txn.commit().await.unwrap();
+    }
+    for receiver in &receivers {
+        within(receiver.wait_for(3)).await;
+    }
+    write_silently(&t, "one").await;
+    write_silently(&t, "two").await;
+    t.execute("NOTIFY hare_outbox").await;
+    for receiver in &receivers {
+        within(receiver.wait_for(4)).await;
+    }
+    for handle in handles {
         within(handle.stop()).await;
     }
+}
 
-    #[on_backends(postgres)]
-    async fn a_terminated_listener_listens_again_and_misses_nothing(t: TestDb) {
-        let wakeup = wakeup(&t.db);
-        let receiver = MemoryDelivery::new();
-        let handle = started(&t, relay(&t.db, &wakeup, &receiver), &receiver).await;
-        for round in 1..=2 {
-            let before = listening(&t).await;
-            for pid in &before {
-                t.execute(&format!("SELECT pg_terminate_backend({pid})")).await;
-            }
-            // Nobody is told of this one.
-            write_silently(&t, "in between").await;
-            within(receiver.wait_for(2 * round)).await;
-            until_listening(&t, |now| now.len() == 1 && now.is_disjoint(&before)).await;
-            enqueue(&t.db, message("again", &wakeup)).await.unwrap();
-            within(receiver.wait_for(2 * round + 1)).await;
-        }
-        within(handle.stop()).await;
-    }
+#[on_backends(postgres)]
+async fn a_channel_of_its_own_is_heard_by_its_relays_only(t: TestDb) {
+    let name = r#"My "own" channel"#;
+    let wakeup: Arc<dyn OutboxWakeup> = Arc::new(ListenNotifyWakeup::new(&t.db).channel(name));
+    let (mut ears, mut others) = (Ears::on(&t, name).await, Ears::on(&t, "hare_outbox").await);
+    let receiver = MemoryDelivery::new();
+    let handle = relay(&t.db, &wakeup, &receiver).start().unwrap();
+    until_listening(&t, |now| now.len() == 1).await;
+    enqueue(&t.db, message("a", &wakeup)).await.unwrap();
+    within(receiver.wait_for(1)).await;
+    wakeup.close().await;
+    assert_eq!(ears.heard().await, ["a"]);
+    assert_eq!(others.heard().await, [""; 0]);
+    within(handle.stop()).await;
+}
 
-    #[on_backends(postgres)]
-    async fn what_is_written_before_it_listens_is_found_once_it_does(t: TestDb) {
-        let (gated, gate) = t.gated_pool(1).await;
-        gate.close();
-        let late: Arc<dyn OutboxWakeup> = Arc::new(ListensElsewhere(ListenNotifyWakeup::new(&t.db), gated));
-        let receiver = MemoryDelivery::new();
-        write_silently(&t, "first").await;
-        let clock = TestClock::new();
-        let handle = relay(&t.db, &late, &receiver).clock(clock.clone()).start().unwrap();
-        // It has delivered the first event, and now waits for a day.
-        within(clock.until_idle()).await;
-        enqueue(&t.db, message("unheard", &late)).await.unwrap();
-        late.close().await;
-        assert_eq!((receiver.events().len(), listening(&t).await), (1, BTreeSet::new()));
-        gate.open();
-        within(receiver.wait_for(2)).await;
-        within(handle.stop()).await;
-    }
-
-    #[on_backends(postgres)]
-    async fn no_signal_is_lost_between_many_writers(t: TestDb) {
-        let wakeup = wakeup(&t.db);
-        let mut ears = Ears::on(&t, "hare_outbox").await;
-        let writers: Vec<_> = (0..4)
-            .map(|writer| {
-                let wakeup = Arc::clone(&wakeup);
-                tokio::spawn(async move {
-                    for number in 0..100 {
-                        wakeup.signal(&[format!("{writer} {number:02}")]).await.unwrap();
-                        if number % 10 == 9 {
-                            tokio::time::sleep(Duration::from_millis(3)).await;
-                        }
-                    }
-                })
-            })
-            .collect();
-        for writer in writers {
-            writer.await.unwrap();
-        }
-        // Without `close`: whoever sends must see what came while it did.
-        let mut heard = BTreeSet::new();
-        while heard.len() < 400 {
-            let notification = within(ears.listener.recv()).await.unwrap();
-            assert!(heard.insert(notification.payload().to_owned()), "each is sent once");
-        }
-    }
-
-    #[on_backends(postgres)]
-    async fn a_listener_that_gives_no_sign_of_life_is_replaced(t: TestDb) {
-        let (gated, gate) = t.gated_pool(2).await;
-        let listening_through: Arc<dyn OutboxWakeup> =
-            Arc::new(ListenNotifyWakeup::new(&t.db).health_check(Duration::from_millis(100)));
-        let receiver = MemoryDelivery::new();
-        let handle = started(&t, relay(&gated, &listening_through, &receiver), &receiver).await;
+#[on_backends(postgres)]
+async fn a_terminated_listener_listens_again_and_misses_nothing(t: TestDb) {
+    let wakeup = wakeup(&t.db);
+    let receiver = MemoryDelivery::new();
+    let handle = started(&t, relay(&t.db, &wakeup, &receiver), &receiver).await;
+    for round in 1..=2 {
         let before = listening(&t).await;
-        gate.close();
-        // The server sees another come, though its answer does not pass: the first was given up.
-        within(async {
-            while listeners(&t, "true").await.is_subset(&before) {
-                tokio::time::sleep(Duration::from_millis(2)).await;
-            }
+        for pid in &before {
+            t.execute(&format!("SELECT pg_terminate_backend({pid})"))
+                .await;
+        }
+        // Nobody is told of this one.
+        write_silently(&t, "in between").await;
+        within(receiver.wait_for(2 * round)).await;
+        until_listening(&t, |now| now.len() == 1 && now.is_disjoint(&before)).await;
+        enqueue(&t.db, message("again", &wakeup)).await.unwrap();
+        within(receiver.wait_for(2 * round + 1)).await;
+    }
+    within(handle.stop()).await;
+}
+
+#[on_backends(postgres)]
+async fn what_is_written_before_it_listens_is_found_once_it_does(t: TestDb) {
+    let (gated, gate) = t.gated_pool(1).await;
+    gate.close();
+    let late: Arc<dyn OutboxWakeup> =
+        Arc::new(ListensElsewhere(ListenNotifyWakeup::new(&t.db), gated));
+    let receiver = MemoryDelivery::new();
+    write_silently(&t, "first").await;
+    let clock = TestClock::new();
+    let handle = relay(&t.db, &late, &receiver)
+        .clock(clock.clone())
+        .start()
+        .unwrap();
+    // It has delivered the first event, and now waits for a day.
+    within(clock.until_idle()).await;
+    enqueue(&t.db, message("unheard", &late)).await.unwrap();
+    late.close().await;
+    assert_eq!(
+        (receiver.events().len(), listening(&t).await),
+        (1, BTreeSet::new())
+    );
+    gate.open();
+    within(receiver.wait_for(2)).await;
+    within(handle.stop()).await;
+}
+
+#[on_backends(postgres)]
+async fn no_signal_is_lost_between_many_writers(t: TestDb) {
+    let wakeup = wakeup(&t.db);
+    let mut ears = Ears::on(&t, "hare_outbox").await;
+    let writers: Vec<_> = (0..4)
+        .map(|writer| {
+            let wakeup = Arc::clone(&wakeup);
+            tokio::spawn(async move {
+                for number in 0..100 {
+                    wakeup
+                        .signal(&[format!("{writer} {number:02}")])
+                        .await
+                        .unwrap();
+                    if number % 10 == 9 {
+                        tokio::time::sleep(Duration::from_millis(3)).await;
+                    }
+                }
+            })
         })
-        .await;
-        gate.open();
-        until_listening(&t, |now| now.len() == 1 && now.is_disjoint(&before)).await;
-        enqueue(&t.db, message("again", &listening_through)).await.unwrap();
-        within(receiver.wait_for(2)).await;
-        within(handle.stop()).await;
+        .collect();
+    for writer in writers {
+        writer.await.unwrap();
     }
+    // Without `close`: whoever sends must see what came while it did.
+    let mut heard = BTreeSet::new();
+    while heard.len() < 400 {
+        let notification = within(ears.listener.recv()).await.unwrap();
+        assert!(
+            heard.insert(notification.payload().to_owned()),
+            "each is sent once"
+        );
+    }
+}
 
-    #[on_backends(postgres)]
-    async fn a_listener_on_a_demoted_primary_is_replaced(t: TestDb) {
-        let admin = t.another_pool(1).await;
-        let (_, database) = t.url.rsplit_once('/').unwrap();
-        let read_only = |value| format!("ALTER DATABASE {database} SET default_transaction_read_only = {value}");
-        let pool = t.another_pool(2).await;
-        sea_orm::ConnectionTrait::execute_unprepared(&admin, &read_only("on")).await.unwrap();
-        let wakeup: Arc<dyn OutboxWakeup> =
-            Arc::new(ListenNotifyWakeup::new(&admin).health_check(Duration::from_secs(2)));
-        let receiver = MemoryDelivery::new();
-        let handle = relay(&pool, &wakeup, &receiver).start().unwrap();
-        let before = until_listening(&t, |now| now.len() == 1).await;
-        sea_orm::ConnectionTrait::execute_unprepared(&admin, &read_only("off")).await.unwrap();
-        until_listening(&t, |now| now.len() == 1 && now.is_disjoint(&before)).await;
-        enqueue(&admin, message("again", &wakeup)).await.unwrap();
-        within(receiver.wait_for(1)).await;
-        within(handle.stop()).await;
-    }
+#[on_backends(postgres)]
+async fn a_listener_that_gives_no_sign_of_life_is_replaced(t: TestDb) {
+    let (gated, gate) = t.gated_pool(2).await;
+    let listening_through: Arc<dyn OutboxWakeup> =
+        Arc::new(ListenNotifyWakeup::new(&t.db).health_check(Duration::from_millis(100)));
+    let receiver = MemoryDelivery::new();
+    let handle = started(&t, relay(&gated, &listening_through, &receiver), &receiver).await;
+    let before = listening(&t).await;
+    gate.close();
+    // The server sees another come, though its answer does not pass: the first was given up.
+    within(async {
+        while listeners(&t, "true").await.is_subset(&before) {
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        }
+    })
+    .await;
+    gate.open();
+    until_listening(&t, |now| now.len() == 1 && now.is_disjoint(&before)).await;
+    enqueue(&t.db, message("again", &listening_through))
+        .await
+        .unwrap();
+    within(receiver.wait_for(2)).await;
+    within(handle.stop()).await;
+}
 
-    #[on_backends(postgres)]
-    async fn a_relay_that_ends_leaves_no_connection_behind(t: TestDb) {
-        let wakeup = wakeup(&t.db);
-        let receiver = MemoryDelivery::new();
-        let stopped = started(&t, relay(&t.db, &wakeup, &receiver), &receiver).await;
-        within(stopped.stop()).await;
-        until_listening(&t, BTreeSet::is_empty).await;
-        let dropped = relay(&t.db, &wakeup, &receiver).start().unwrap();
-        until_listening(&t, |now| now.len() == 1).await;
-        drop(dropped);
-        until_listening(&t, BTreeSet::is_empty).await;
-        // The other goes on.
-        let [first, second] = [0, 1].map(|_| relay(&t.db, &wakeup, &receiver).start().unwrap());
-        until_listening(&t, |now| now.len() == 2).await;
-        within(first.stop()).await;
-        until_listening(&t, |now| now.len() == 1).await;
-        enqueue(&t.db, message("a", &wakeup)).await.unwrap();
-        within(receiver.wait_for(2)).await;
-        within(second.stop()).await;
-        until_listening(&t, BTreeSet::is_empty).await;
-    }
+#[on_backends(postgres)]
+async fn a_listener_on_a_demoted_primary_is_replaced(t: TestDb) {
+    let admin = t.another_pool(1).await;
+    let (_, database) = t.url.rsplit_once('/').unwrap();
+    let read_only =
+        |value| format!("ALTER DATABASE {database} SET default_transaction_read_only = {value}");
+    let pool = t.another_pool(2).await;
+    sea_orm::ConnectionTrait::execute_unprepared(&admin, &read_only("on"))
+        .await
+        .unwrap();
+    let wakeup: Arc<dyn OutboxWakeup> =
+        Arc::new(ListenNotifyWakeup::new(&admin).health_check(Duration::from_secs(2)));
+    let receiver = MemoryDelivery::new();
+    let handle = relay(&pool, &wakeup, &receiver).start().unwrap();
+    let before = until_listening(&t, |now| now.len() == 1).await;
+    sea_orm::ConnectionTrait::execute_unprepared(&admin, &read_only("off"))
+        .await
+        .unwrap();
+    until_listening(&t, |now| now.len() == 1 && now.is_disjoint(&before)).await;
+    enqueue(&admin, message("again", &wakeup)).await.unwrap();
+    within(receiver.wait_for(1)).await;
+    within(handle.stop()).await;
+}
 
-    #[on_backends(mariadb, mysql, sqlite)]
-    async fn on_another_database_nothing_is_written_and_no_relay_starts(t: Shop) {
-        let wakeup = wakeup(&t.db);
-        let _notifying = Notifying::through(wakeup.clone()).await;
-        let refused = |error: &Error| {
-            let text = error.to_string();
-            assert!(matches!(error, Error::Config(_)) && text.contains("needs PostgreSQL"), "{text}");
-        };
-        let inside = |error: DbErr| refused(Error::find(&error).expect("an error of ours"));
-        refused(&enqueue(&t.db, message("a", &wakeup)).await.unwrap_err());
-        inside(new().insert(&t.db).await.unwrap_err());
-        let txn = t.db.begin().await.unwrap();
-        refused(&enqueue(&txn, message("a", &wakeup)).await.unwrap_err());
-        inside(new().insert(&txn).await.unwrap_err());
-        txn.commit().await.unwrap();
-        let txn = hare_seaorm::begin(&t.db).await.unwrap();
-        refused(&enqueue(&txn, message("a", &wakeup)).await.unwrap_err());
-        inside(new().insert(&txn).await.unwrap_err());
-        txn.commit().await.unwrap();
-        assert_eq!((t.events().await.len(), t.count("widget").await), (0, 0));
-        let error = relay(&t.db, &wakeup, &MemoryDelivery::new()).start().unwrap_err();
-        assert!(error.to_string().contains("needs PostgreSQL"), "{error}");
-    }
+#[on_backends(postgres)]
+async fn a_relay_that_ends_leaves_no_connection_behind(t: TestDb) {
+    let wakeup = wakeup(&t.db);
+    let receiver = MemoryDelivery::new();
+    let stopped = started(&t, relay(&t.db, &wakeup, &receiver), &receiver).await;
+    within(stopped.stop()).await;
+    until_listening(&t, BTreeSet::is_empty).await;
+    let dropped = relay(&t.db, &wakeup, &receiver).start().unwrap();
+    until_listening(&t, |now| now.len() == 1).await;
+    drop(dropped);
+    until_listening(&t, BTreeSet::is_empty).await;
+    // The other goes on.
+    let [first, second] = [0, 1].map(|_| relay(&t.db, &wakeup, &receiver).start().unwrap());
+    until_listening(&t, |now| now.len() == 2).await;
+    within(first.stop()).await;
+    until_listening(&t, |now| now.len() == 1).await;
+    enqueue(&t.db, message("a", &wakeup)).await.unwrap();
+    within(receiver.wait_for(2)).await;
+    within(second.stop()).await;
+    until_listening(&t, BTreeSet::is_empty).await;
+}
+
+#[on_backends(mariadb, mysql, sqlite)]
+async fn on_another_database_nothing_is_written_and_no_relay_starts(t: Shop) {
+    let wakeup = wakeup(&t.db);
+    let _notifying = Notifying::through(wakeup.clone()).await;
+    let refused = |error: &Error| {
+        let text = error.to_string();
+        assert!(
+            matches!(error, Error::Config(_)) && text.contains("needs PostgreSQL"),
+            "{text}"
+        );
+    };
+    let inside = |error: DbErr| refused(Error::find(&error).expect("an error of ours"));
+    refused(&enqueue(&t.db, message("a", &wakeup)).await.unwrap_err());
+    inside(new().insert(&t.db).await.unwrap_err());
+    let txn = t.db.begin().await.unwrap();
+    refused(&enqueue(&txn, message("a", &wakeup)).await.unwrap_err());
+    inside(new().insert(&txn).await.unwrap_err());
+    txn.commit().await.unwrap();
+    let txn = hare_seaorm::begin(&t.db).await.unwrap();
+    refused(&enqueue(&txn, message("a", &wakeup)).await.unwrap_err());
+    inside(new().insert(&txn).await.unwrap_err());
+    txn.commit().await.unwrap();
+    assert_eq!((t.events().await.len(), t.count("widget").await), (0, 0));
+    let error = relay(&t.db, &wakeup, &MemoryDelivery::new())
+        .start()
+        .unwrap_err();
+    assert!(error.to_string().contains("needs PostgreSQL"), "{error}");
+}
 
 #[tokio::test]
 async fn options_that_cannot_work_are_named_before_an_event_is_written() {

@@ -82,242 +82,328 @@ impl From<DbErr> for AppError {
     }
 }
 
-    #[on_every_backend]
-    async fn a_repetition_runs_nothing(t: Receiver) {
-        assert_eq!(process(&t.db, EVENT).await.unwrap(), now(EVENT));
-        for _ in 0..2 {
-            assert_eq!(process(&t.db, EVENT).await.unwrap(), Processed::Before);
-        }
-        // A capturing connection is a pool too.
-        assert_eq!(process(&hare_seaorm::Connection::new(t.db.clone()), EVENT).await.unwrap(), Processed::Before);
-        // Ids are what they are to the letter.
-        for other in ["e", "E", "e ", "é", &"ä".repeat(255)] {
-            assert_eq!(process(&t.db, other).await.unwrap(), now(other));
-            assert_eq!(process(&t.db, other).await.unwrap(), Processed::Before);
-        }
-        assert_eq!((t.count("plain").await, t.count("hare_inbox").await), (6, 6));
+#[on_every_backend]
+async fn a_repetition_runs_nothing(t: Receiver) {
+    assert_eq!(process(&t.db, EVENT).await.unwrap(), now(EVENT));
+    for _ in 0..2 {
+        assert_eq!(process(&t.db, EVENT).await.unwrap(), Processed::Before);
     }
-
-    #[on_every_backend]
-    async fn each_consumer_processes_an_event_once(t: Receiver) {
-        for consumer in ["billing", "Billing", "mail"] {
-            for is_first in [true, false] {
-                let inbox = Inbox::new(consumer);
-                let processed = inbox.process_once(&t.db, EVENT, async |txn| insert(txn, consumer).await).await.unwrap();
-                assert_eq!(processed != Processed::Before, is_first);
-            }
-        }
-        assert_eq!(t.count("plain").await, 3);
+    // A capturing connection is a pool too.
+    assert_eq!(
+        process(&hare_seaorm::Connection::new(t.db.clone()), EVENT)
+            .await
+            .unwrap(),
+        Processed::Before
+    );
+    // Ids are what they are to the letter.
+    for other in ["e", "E", "e ", "é", &"ä".repeat(255)] {
+        assert_eq!(process(&t.db, other).await.unwrap(), now(other));
+        assert_eq!(process(&t.db, other).await.unwrap(), Processed::Before);
     }
+    assert_eq!(
+        (t.count("plain").await, t.count("hare_inbox").await),
+        (6, 6)
+    );
+}
 
-    #[on_every_backend]
-    async fn work_that_fails_leaves_nothing_and_is_done_again(t: Receiver) {
-        let failed = billing().process_once(&t.db, EVENT, async |txn| {
-            insert(txn, "half").await?;
-            Err::<(), _>(AppError::Refused("no such account"))
+#[on_every_backend]
+async fn each_consumer_processes_an_event_once(t: Receiver) {
+    for consumer in ["billing", "Billing", "mail"] {
+        for is_first in [true, false] {
+            let inbox = Inbox::new(consumer);
+            let processed = inbox
+                .process_once(&t.db, EVENT, async |txn| insert(txn, consumer).await)
+                .await
+                .unwrap();
+            assert_eq!(processed != Processed::Before, is_first);
+        }
+    }
+    assert_eq!(t.count("plain").await, 3);
+}
+
+#[on_every_backend]
+async fn work_that_fails_leaves_nothing_and_is_done_again(t: Receiver) {
+    let failed = billing().process_once(&t.db, EVENT, async |txn| {
+        insert(txn, "half").await?;
+        Err::<(), _>(AppError::Refused("no such account"))
+    });
+    assert_eq!(failed.await, Err(AppError::Refused("no such account")));
+    // A statement's own error, which has ended the transaction on PostgreSQL.
+    let failed = billing().process_once(&t.db, EVENT, async |txn| {
+        insert(txn, "half").await?;
+        txn.execute_unprepared("INSERT INTO nothing VALUES (1)")
+            .await?;
+        Ok::<_, Box<dyn std::error::Error + Send + Sync>>(())
+    });
+    assert!(failed.await.unwrap_err().to_string().contains("nothing"));
+    assert_eq!(
+        (t.count("plain").await, t.count("hare_inbox").await),
+        (0, 0)
+    );
+    assert_eq!(process(&t.db, EVENT).await.unwrap(), now(EVENT));
+}
+
+#[on_every_backend]
+async fn work_that_panics_leaves_nothing(t: Receiver) {
+    let db = t.db.clone();
+    let panicked = tokio::spawn(async move {
+        let work = billing().process_once(&db, EVENT, async |txn| {
+            assert_eq!(insert(txn, "half").await?, "whole", "on purpose");
+            Ok::<_, DbErr>(())
         });
-        assert_eq!(failed.await, Err(AppError::Refused("no such account")));
-        // A statement's own error, which has ended the transaction on PostgreSQL.
-        let failed = billing().process_once(&t.db, EVENT, async |txn| {
-            insert(txn, "half").await?;
-            txn.execute_unprepared("INSERT INTO nothing VALUES (1)").await?;
-            Ok::<_, Box<dyn std::error::Error + Send + Sync>>(())
+        work.await.map(drop)
+    });
+    assert!(panicked.await.unwrap_err().is_panic());
+    assert_eq!(process(&t.db, EVENT).await.unwrap(), now(EVENT));
+    assert_eq!(
+        (t.count("plain").await, t.count("hare_inbox").await),
+        (1, 1)
+    );
+}
+
+#[on_every_backend]
+async fn work_that_is_dropped_is_done_whole_or_not_at_all(t: Receiver) {
+    slow_down(&t, &[("plain", "INSERT"), ("hare_inbox", "INSERT")]).await;
+    let (one, gate) = t.gated_pool(1).await;
+    for awaits in 0.. {
+        let id = format!("event {awaits}");
+        let ended = drop_after(&gate, awaits, process(&one, &id))
+            .await
+            .is_some();
+        // The pool's only connection: a transaction left open in it would swallow this write.
+        insert(&one, "after").await.unwrap();
+        let again = process(&one, &id).await.unwrap();
+        assert!(
+            !ended || again == Processed::Before,
+            "it was done, and done again"
+        );
+        let (works, afters) = (
+            format!("plain WHERE name = '{id}'"),
+            "plain WHERE name = 'after'",
+        );
+        assert_eq!(
+            (t.count(&works).await, t.count(afters).await),
+            (1, awaits as i64 + 1),
+            "dropped after {awaits} awaits"
+        );
+        if ended {
+            assert!(awaits >= 3, "it was dropped at only {awaits} points");
+            break;
+        }
+        assert!(awaits < 500, "it never ends");
+    }
+}
+
+#[on_every_backend]
+async fn dropped_in_a_transaction_of_ours_it_is_lost_alone(t: Receiver) {
+    slow_down(&t, &[("plain", "INSERT"), ("hare_inbox", "INSERT")]).await;
+    let (db, gate) = t.gated_pool(5).await;
+    for awaits in 0.. {
+        let id = format!("event {awaits}");
+        let txn = hare_seaorm::begin(&db).await.unwrap();
+        insert(&txn, "before").await.unwrap();
+        let ended = drop_after(&gate, awaits, process(&txn, &id))
+            .await
+            .is_some();
+        insert(&txn, "after").await.unwrap();
+        txn.commit().await.unwrap();
+        assert_eq!(
+            t.count("plain WHERE name IN ('before', 'after')").await,
+            2 * (awaits as i64 + 1)
+        );
+        let again = process(&t.db, &id).await.unwrap();
+        assert!(
+            !ended || again == Processed::Before,
+            "it was done, and done again"
+        );
+        assert_eq!(
+            t.count(&format!("plain WHERE name = '{id}'")).await,
+            1,
+            "dropped after {awaits} awaits"
+        );
+        if ended {
+            assert!(awaits >= 3, "it was dropped at only {awaits} points");
+            break;
+        }
+        assert!(awaits < 500, "it never ends");
+    }
+}
+
+#[on_every_backend]
+async fn in_a_callers_transaction_it_shares_its_fate(t: Receiver) {
+    for commits in [false, true] {
+        within(t.db.begin().await.unwrap(), commits).await;
+        let rows = if commits { 3 } else { 0 };
+        assert_eq!(
+            (
+                t.count("plain").await,
+                t.count("widget").await,
+                t.count("hare_inbox").await
+            ),
+            (rows, rows / 3, rows / 3 * 2)
+        );
+    }
+    t.execute("DELETE FROM hare_inbox").await;
+    for commits in [false, true] {
+        within(hare_seaorm::begin(&t.db).await.unwrap(), commits).await;
+        let rows = if commits { 6 } else { 3 };
+        assert_eq!(
+            (t.count("plain").await, t.count("widget").await),
+            (rows, rows / 3)
+        );
+    }
+    assert_eq!(t.events().await.len(), 2);
+}
+
+#[on_every_backend]
+async fn of_several_at_once_one_works_and_the_others_wait(t: Receiver) {
+    for round in 0..6 {
+        let first_commits = round % 2 == 0;
+        let id = format!("event {round}");
+        let (entered, has_entered) = oneshot::channel();
+        let (leave, may_leave) = oneshot::channel();
+        let first = tokio::spawn(first(t.db.clone(), id.clone(), entered, may_leave));
+        has_entered.await.unwrap();
+        let others = [(); 2].map(|()| {
+            let (db, id) = (t.db.clone(), id.clone());
+            tokio::spawn(async move { process(&db, &id).await })
         });
-        assert!(failed.await.unwrap_err().to_string().contains("nothing"));
-        assert_eq!((t.count("plain").await, t.count("hare_inbox").await), (0, 0));
-        assert_eq!(process(&t.db, EVENT).await.unwrap(), now(EVENT));
-    }
-
-    #[on_every_backend]
-    async fn work_that_panics_leaves_nothing(t: Receiver) {
-        let db = t.db.clone();
-        let panicked = tokio::spawn(async move {
-            let work = billing().process_once(&db, EVENT, async |txn| {
-                assert_eq!(insert(txn, "half").await?, "whole", "on purpose");
-                Ok::<_, DbErr>(())
-            });
-            work.await.map(drop)
-        });
-        assert!(panicked.await.unwrap_err().is_panic());
-        assert_eq!(process(&t.db, EVENT).await.unwrap(), now(EVENT));
-        assert_eq!((t.count("plain").await, t.count("hare_inbox").await), (1, 1));
-    }
-
-    #[on_every_backend]
-    async fn work_that_is_dropped_is_done_whole_or_not_at_all(t: Receiver) {
-        slow_down(&t, &[("plain", "INSERT"), ("hare_inbox", "INSERT")]).await;
-        let (one, gate) = t.gated_pool(1).await;
-        for awaits in 0.. {
-            let id = format!("event {awaits}");
-            let ended = drop_after(&gate, awaits, process(&one, &id)).await.is_some();
-            // The pool's only connection: a transaction left open in it would swallow this write.
-            insert(&one, "after").await.unwrap();
-            let again = process(&one, &id).await.unwrap();
-            assert!(!ended || again == Processed::Before, "it was done, and done again");
-            let (works, afters) = (format!("plain WHERE name = '{id}'"), "plain WHERE name = 'after'");
-            assert_eq!((t.count(&works).await, t.count(afters).await), (1, awaits as i64 + 1), "dropped after {awaits} awaits");
-            if ended {
-                assert!(awaits >= 3, "it was dropped at only {awaits} points");
-                break;
-            }
-            assert!(awaits < 500, "it never ends");
+        if t.backend != Backend::Sqlite {
+            until_someone_waits_for_a_lock(&t).await;
         }
-    }
-
-    #[on_every_backend]
-    async fn dropped_in_a_transaction_of_ours_it_is_lost_alone(t: Receiver) {
-        slow_down(&t, &[("plain", "INSERT"), ("hare_inbox", "INSERT")]).await;
-        let (db, gate) = t.gated_pool(5).await;
-        for awaits in 0.. {
-            let id = format!("event {awaits}");
-            let txn = hare_seaorm::begin(&db).await.unwrap();
-            insert(&txn, "before").await.unwrap();
-            let ended = drop_after(&gate, awaits, process(&txn, &id)).await.is_some();
-            insert(&txn, "after").await.unwrap();
-            txn.commit().await.unwrap();
-            assert_eq!(t.count("plain WHERE name IN ('before', 'after')").await, 2 * (awaits as i64 + 1));
-            let again = process(&t.db, &id).await.unwrap();
-            assert!(!ended || again == Processed::Before, "it was done, and done again");
-            assert_eq!(t.count(&format!("plain WHERE name = '{id}'")).await, 1, "dropped after {awaits} awaits");
-            if ended {
-                assert!(awaits >= 3, "it was dropped at only {awaits} points");
-                break;
-            }
-            assert!(awaits < 500, "it never ends");
+        assert!(
+            others.iter().all(|other| !other.is_finished()),
+            "it did not wait"
+        );
+        leave.send(first_commits).unwrap();
+        assert_eq!(first.await.unwrap().is_ok(), first_commits);
+        let mut worked = usize::from(first_commits);
+        for other in others {
+            worked += usize::from(other.await.unwrap().unwrap() == now(&id));
         }
+        assert_eq!(
+            (worked, t.count(&format!("plain WHERE name = '{id}'")).await),
+            (1, 1)
+        );
     }
+}
 
-    #[on_every_backend]
-    async fn in_a_callers_transaction_it_shares_its_fate(t: Receiver) {
-        for commits in [false, true] {
-            within(t.db.begin().await.unwrap(), commits).await;
-            let rows = if commits { 3 } else { 0 };
-            assert_eq!((t.count("plain").await, t.count("widget").await, t.count("hare_inbox").await), (rows, rows / 3, rows / 3 * 2));
-        }
-        t.execute("DELETE FROM hare_inbox").await;
-        for commits in [false, true] {
-            within(hare_seaorm::begin(&t.db).await.unwrap(), commits).await;
-            let rows = if commits { 6 } else { 3 };
-            assert_eq!((t.count("plain").await, t.count("widget").await), (rows, rows / 3));
-        }
-        assert_eq!(t.events().await.len(), 2);
-    }
-
-    #[on_every_backend]
-    async fn of_several_at_once_one_works_and_the_others_wait(t: Receiver) {
-        for round in 0..6 {
-            let first_commits = round % 2 == 0;
-            let id = format!("event {round}");
-            let (entered, has_entered) = oneshot::channel();
-            let (leave, may_leave) = oneshot::channel();
-            let first = tokio::spawn(first(t.db.clone(), id.clone(), entered, may_leave));
-            has_entered.await.unwrap();
-            let others = [(); 2].map(|()| {
-                let (db, id) = (t.db.clone(), id.clone());
-                tokio::spawn(async move { process(&db, &id).await })
-            });
-            if t.backend != Backend::Sqlite {
-                until_someone_waits_for_a_lock(&t).await;
-            }
-            assert!(others.iter().all(|other| !other.is_finished()), "it did not wait");
-            leave.send(first_commits).unwrap();
-            assert_eq!(first.await.unwrap().is_ok(), first_commits);
-            let mut worked = usize::from(first_commits);
-            for other in others {
-                worked += usize::from(other.await.unwrap().unwrap() == now(&id));
-            }
-            assert_eq!((worked, t.count(&format!("plain WHERE name = '{id}'")).await), (1, 1));
-        }
-    }
-
-    #[on_every_backend]
-    async fn a_consumer_forgets_what_is_older_than_its_retention(t: Receiver) {
-        const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-        let days_ago = |days: u32| match t.backend {
-            Backend::Postgres => format!("now() - interval '{days} days'"),
-            Backend::MariaDb | Backend::MySql => format!("UTC_TIMESTAMP(6) - INTERVAL {days} DAY"),
-            Backend::Sqlite => format!("strftime('%Y-%m-%d %H:%M:%f000+00:00', 'now', '-{days} days')"),
-        };
-        // More than one batch, many of one time.
-        let rows: Vec<String> = (0..2500).map(|row| format!("('billing', 'old {row}', {})", days_ago(3 + row / 1200))).collect();
-        t.execute(&format!("INSERT INTO hare_inbox (consumer, event_id, processed_at) VALUES {}", rows.join(", "))).await;
-        t.execute(&format!(
+#[on_every_backend]
+async fn a_consumer_forgets_what_is_older_than_its_retention(t: Receiver) {
+    const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+    let days_ago = |days: u32| match t.backend {
+        Backend::Postgres => format!("now() - interval '{days} days'"),
+        Backend::MariaDb | Backend::MySql => format!("UTC_TIMESTAMP(6) - INTERVAL {days} DAY"),
+        Backend::Sqlite => format!("strftime('%Y-%m-%d %H:%M:%f000+00:00', 'now', '-{days} days')"),
+    };
+    // More than one batch, many of one time.
+    let rows: Vec<String> = (0..2500)
+        .map(|row| format!("('billing', 'old {row}', {})", days_ago(3 + row / 1200)))
+        .collect();
+    t.execute(&format!(
+        "INSERT INTO hare_inbox (consumer, event_id, processed_at) VALUES {}",
+        rows.join(", ")
+    ))
+    .await;
+    t.execute(&format!(
             "INSERT INTO hare_inbox (consumer, event_id, processed_at) VALUES ('billing', 'recent', {}), ('mail', 'old 1', {})",
             days_ago(1), days_ago(9),
         )).await;
-        assert_eq!(process(&t.db, EVENT).await.unwrap(), now(EVENT));
+    assert_eq!(process(&t.db, EVENT).await.unwrap(), now(EVENT));
 
-        assert_eq!(billing().cleanup(&t.db, 2 * DAY).await.unwrap(), 2500);
-        assert_eq!(billing().cleanup(&t.db, 2 * DAY).await.unwrap(), 0);
-        assert_eq!(t.count("hare_inbox").await, 3);
-        // Within the retention a repetition is known, after it it is not.
-        for known in [EVENT, "recent"] {
-            assert_eq!(process(&t.db, known).await.unwrap(), Processed::Before);
-        }
-        assert_eq!(process(&t.db, "old 1").await.unwrap(), now("old 1"));
-        assert_eq!(Inbox::new("mail").cleanup(&t.db, 2 * DAY).await.unwrap(), 1);
+    assert_eq!(billing().cleanup(&t.db, 2 * DAY).await.unwrap(), 2500);
+    assert_eq!(billing().cleanup(&t.db, 2 * DAY).await.unwrap(), 0);
+    assert_eq!(t.count("hare_inbox").await, 3);
+    // Within the retention a repetition is known, after it it is not.
+    for known in [EVENT, "recent"] {
+        assert_eq!(process(&t.db, known).await.unwrap(), Processed::Before);
+    }
+    assert_eq!(process(&t.db, "old 1").await.unwrap(), now("old 1"));
+    assert_eq!(Inbox::new("mail").cleanup(&t.db, 2 * DAY).await.unwrap(), 1);
+}
+
+#[on_every_backend]
+async fn an_id_that_does_not_fit_is_refused_before_anything(t: Receiver) {
+    for wrong in ["", &"x".repeat(256)] {
+        let error = process(&t.db, wrong).await.unwrap_err();
+        assert!(
+            matches!(Error::find(&error), Some(Error::Validation { what, .. }) if what == "the event's id"),
+            "{error:?}"
+        );
+    }
+    let nameless = Inbox::new("")
+        .process_once(&t.db, EVENT, async |txn| insert(txn, "x").await)
+        .await
+        .unwrap_err();
+    assert!(
+        matches!(Error::find(&nameless), Some(Error::Validation { .. })),
+        "{nameless:?}"
+    );
+    assert_eq!(t.count("plain").await, 0);
+
+    t.execute("DROP TABLE hare_inbox").await;
+    let error = process(&t.db, EVENT).await.unwrap_err();
+    let ours = Error::find(&error).expect("an error of ours");
+    assert!(
+        matches!(ours, Error::Database { .. }) && format!("{ours:?}").contains("hare_inbox"),
+        "{ours:?}"
+    );
+    assert!(
+        error
+            .to_string()
+            .starts_with("Error converting `event` into `inbox entry`"),
+        "{error}"
+    );
+}
+
+#[on_every_backend]
+async fn a_captured_write_that_is_delivered_twice_has_its_effect_once(t: Receiver) {
+    #[derive(serde::Deserialize)]
+    struct Widget {
+        name: String,
     }
 
-    #[on_every_backend]
-    async fn an_id_that_does_not_fit_is_refused_before_anything(t: Receiver) {
-        for wrong in ["", &"x".repeat(256)] {
-            let error = process(&t.db, wrong).await.unwrap_err();
-            assert!(matches!(Error::find(&error), Some(Error::Validation { what, .. }) if what == "the event's id"), "{error:?}");
+    let new = widget::both::ActiveModel {
+        name: Set("nut".to_owned()),
+        ..Default::default()
+    };
+    new.insert(&t.db).await.unwrap();
+    let db = t.db.clone();
+    let delivery = CallableDelivery::new(move |event: outbox::Model| {
+        let db = db.clone();
+        async move {
+            let change: ReceivedChange<Widget> = event.payload.parse()?;
+            let widget = change.after.ok_or("an insert without its row")?;
+            let processed = billing()
+                .process_once(&db, event.id, async |txn| insert(txn, &widget.name).await)
+                .await?;
+            match processed {
+                Processed::Now(_) => Err("the answer is lost on its way"),
+                Processed::Before => Ok(()),
+            }?;
+            Ok::<_, Box<dyn std::error::Error + Send + Sync>>(())
         }
-        let nameless = Inbox::new("").process_once(&t.db, EVENT, async |txn| insert(txn, "x").await).await.unwrap_err();
-        assert!(matches!(Error::find(&nameless), Some(Error::Validation { .. })), "{nameless:?}");
-        assert_eq!(t.count("plain").await, 0);
-
-        t.execute("DROP TABLE hare_inbox").await;
-        let error = process(&t.db, EVENT).await.unwrap_err();
-        let ours = Error::find(&error).expect("an error of ours");
-        assert!(matches!(ours, Error::Database { .. }) && format!("{ours:?}").contains("hare_inbox"), "{ours:?}");
-        assert!(error.to_string().starts_with("Error converting `event` into `inbox entry`"), "{error}");
+    });
+    let relay = OutboxRelay::new(t.db.clone(), delivery).retry_base(Duration::from_micros(1));
+    for is_published in [false, true] {
+        assert_eq!(relay.poll_once().await.unwrap().claimed, 1);
+        assert_eq!(t.outbox().await[0].published_at.is_some(), is_published);
+        assert_eq!(t.count("plain WHERE name = 'nut'").await, 1);
     }
+}
 
-    #[on_every_backend]
-    async fn a_captured_write_that_is_delivered_twice_has_its_effect_once(t: Receiver) {
-        #[derive(serde::Deserialize)]
-        struct Widget {
-            name: String,
-        }
-
-        let new = widget::both::ActiveModel { name: Set("nut".to_owned()), ..Default::default() };
-        new.insert(&t.db).await.unwrap();
-        let db = t.db.clone();
-        let delivery = CallableDelivery::new(move |event: outbox::Model| {
-            let db = db.clone();
-            async move {
-                let change: ReceivedChange<Widget> = event.payload.parse()?;
-                let widget = change.after.ok_or("an insert without its row")?;
-                let processed = billing().process_once(&db, event.id, async |txn| insert(txn, &widget.name).await).await?;
-                match processed {
-                    Processed::Now(_) => Err("the answer is lost on its way"),
-                    Processed::Before => Ok(()),
-                }?;
-                Ok::<_, Box<dyn std::error::Error + Send + Sync>>(())
-            }
-        });
-        let relay = OutboxRelay::new(t.db.clone(), delivery).retry_base(Duration::from_micros(1));
-        for is_published in [false, true] {
-            assert_eq!(relay.poll_once().await.unwrap().claimed, 1);
-            assert_eq!(t.outbox().await[0].published_at.is_some(), is_published);
-            assert_eq!(t.count("plain WHERE name = 'nut'").await, 1);
-        }
+#[on_every_backend]
+async fn the_inbox_comes_and_goes_by_its_own_migrations(t: Receiver) {
+    let add = "INSERT INTO hare_inbox (consumer, event_id) VALUES ('a', 'b')";
+    t.execute(add).await;
+    t.db.execute_unprepared(add).await.unwrap_err();
+    Migrator::down(&t.db, Some(1)).await.unwrap();
+    t.db.execute_unprepared(add).await.unwrap_err();
+    assert_eq!(t.count("hare_outbox").await, 0);
+    for migration in hare_seaorm_migration::inbox_migrations() {
+        assert!(migration.name().contains("hare"), "{}", migration.name());
     }
-
-    #[on_every_backend]
-    async fn the_inbox_comes_and_goes_by_its_own_migrations(t: Receiver) {
-        let add = "INSERT INTO hare_inbox (consumer, event_id) VALUES ('a', 'b')";
-        t.execute(add).await;
-        t.db.execute_unprepared(add).await.unwrap_err();
-        Migrator::down(&t.db, Some(1)).await.unwrap();
-        t.db.execute_unprepared(add).await.unwrap_err();
-        assert_eq!(t.count("hare_outbox").await, 0);
-        for migration in hare_seaorm_migration::inbox_migrations() {
-            assert!(migration.name().contains("hare"), "{}", migration.name());
-        }
-    }
+}
 
 /// Processes an event, waits inside its work, and succeeds if it is told to.
 async fn first(
@@ -369,19 +455,19 @@ fn new_widget(name: &str) -> widget::both::ActiveModel {
     }
 }
 
-    #[on_backends(postgres)]
-    async fn an_event_that_was_processed_after_the_snapshot_was_processed_before(t: Receiver) {
-        for level in [IsolationLevel::RepeatableRead, IsolationLevel::Serializable] {
-            let id = format!("{level:?}");
-            let txn = t.db.begin_with_config(Some(level), None).await.unwrap();
-            plain::Entity::find().all(&txn).await.unwrap();
-            assert_eq!(process(&t.db, &id).await.unwrap(), now(&id));
-            assert_eq!(process(&txn, &id).await.unwrap(), Processed::Before);
-            insert(&txn, "after").await.unwrap();
-            txn.commit().await.unwrap();
-        }
-        assert_eq!(t.count("plain").await, 4);
+#[on_backends(postgres)]
+async fn an_event_that_was_processed_after_the_snapshot_was_processed_before(t: Receiver) {
+    for level in [IsolationLevel::RepeatableRead, IsolationLevel::Serializable] {
+        let id = format!("{level:?}");
+        let txn = t.db.begin_with_config(Some(level), None).await.unwrap();
+        plain::Entity::find().all(&txn).await.unwrap();
+        assert_eq!(process(&t.db, &id).await.unwrap(), now(&id));
+        assert_eq!(process(&txn, &id).await.unwrap(), Processed::Before);
+        insert(&txn, "after").await.unwrap();
+        txn.commit().await.unwrap();
     }
+    assert_eq!(t.count("plain").await, 4);
+}
 
 /// Processes an event whose work ignores the error of a statement that ends the transaction.
 async fn process_ignoring_a_rollback<C: InboxConnection>(db: &C) -> Result<Processed<()>, DbErr> {
@@ -393,35 +479,43 @@ async fn process_ignoring_a_rollback<C: InboxConnection>(db: &C) -> Result<Proce
     billing().process_once(db, EVENT, work).await
 }
 
-    #[on_every_backend]
-    async fn work_that_the_database_rolled_back_is_not_acknowledged(t: Receiver) {
-        rollback::prepare(&t).await;
-        let db = t.another_pool(1).await;
-        process_ignoring_a_rollback(&db).await.unwrap_err();
-        process_ignoring_a_rollback(&hare_seaorm::Connection::new(db.clone())).await.unwrap_err();
-        assert_eq!((t.count("plain").await, t.count("hare_inbox").await), (0, 0));
-        assert_eq!(process(&db, EVENT).await.unwrap(), now(EVENT));
-    }
+#[on_every_backend]
+async fn work_that_the_database_rolled_back_is_not_acknowledged(t: Receiver) {
+    rollback::prepare(&t).await;
+    let db = t.another_pool(1).await;
+    process_ignoring_a_rollback(&db).await.unwrap_err();
+    process_ignoring_a_rollback(&hare_seaorm::Connection::new(db.clone()))
+        .await
+        .unwrap_err();
+    assert_eq!(
+        (t.count("plain").await, t.count("hare_inbox").await),
+        (0, 0)
+    );
+    assert_eq!(process(&db, EVENT).await.unwrap(), now(EVENT));
+}
 
-    #[on_every_backend]
-    async fn in_a_callers_transaction_work_that_was_rolled_back_is_not_acknowledged(t: Receiver) {
-        rollback::prepare(&t).await;
-        // Only PostgreSQL can return to a savepoint afterwards.
-        let continues = t.backend == Backend::Postgres;
-        let ours = hare_seaorm::begin(&t.db).await.unwrap();
-        process_ignoring_a_rollback(&ours).await.unwrap_err();
-        assert_eq!(insert(&ours, "after").await.is_ok(), continues);
-        assert_eq!(ours.commit().await.is_ok(), continues);
+#[on_every_backend]
+async fn in_a_callers_transaction_work_that_was_rolled_back_is_not_acknowledged(t: Receiver) {
+    rollback::prepare(&t).await;
+    // Only PostgreSQL can return to a savepoint afterwards.
+    let continues = t.backend == Backend::Postgres;
+    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+    process_ignoring_a_rollback(&ours).await.unwrap_err();
+    assert_eq!(insert(&ours, "after").await.is_ok(), continues);
+    assert_eq!(ours.commit().await.is_ok(), continues);
 
-        let db = t.another_pool(1).await;
-        let plain = db.begin().await.unwrap();
-        process_ignoring_a_rollback(&plain).await.unwrap_err();
-        if continues {
-            insert(&plain, "after").await.unwrap();
-            plain.commit().await.unwrap();
-        }
-        assert_eq!((t.count("plain").await, t.count("hare_inbox").await), (2 * i64::from(continues), 0));
+    let db = t.another_pool(1).await;
+    let plain = db.begin().await.unwrap();
+    process_ignoring_a_rollback(&plain).await.unwrap_err();
+    if continues {
+        insert(&plain, "after").await.unwrap();
+        plain.commit().await.unwrap();
     }
+    assert_eq!(
+        (t.count("plain").await, t.count("hare_inbox").await),
+        (2 * i64::from(continues), 0)
+    );
+}
 
 mod signed {
     //! Signatures made by other code than the library's.
@@ -621,60 +715,62 @@ async fn received<T: serde::de::DeserializeOwned>(t: &TestDb) -> T {
     change.after.expect("the row")
 }
 
-    #[on_every_backend]
-    async fn columns_of_every_common_type_come_back(t: TestDb) {
-        use sea_orm::prelude::{Decimal, TimeDate, TimeDateTime, TimeTime, Uuid};
+#[on_every_backend]
+async fn columns_of_every_common_type_come_back(t: TestDb) {
+    use sea_orm::prelude::{Decimal, TimeDate, TimeDateTime, TimeTime, Uuid};
 
-        t.create_table(common::Entity).await;
-        let at: chrono::NaiveDateTime = "2026-12-01T12:34:56".parse().unwrap();
-        let date = TimeDate::from_ordinal_date(2026, 335).unwrap();
-        let time = TimeTime::from_hms(1, 2, 3).unwrap();
-        let new = common::ActiveModel {
-            id: Set(9_007_199_254_740_993),
-            flag: Set(true),
-            small: Set(-7),
-            whole: Set(i32::MIN),
-            text: Set("Grüße \"zitiert\"\n".to_owned()),
-            single: Set(0.1),
-            double: Set(1.5e300),
-            price: Set(Decimal::new(125_000, 4)),
-            bytes: Set(vec![0, 1, 255]),
-            document: Set(serde_json::json!({"a": [1, null, "x"]})),
-            address: Set(column_types::Address { post_code: "1010".to_owned() }),
-            level: Set(column_types::Level::High),
-            colour: Set(column_types::Colour::Red),
-            uuid: Set(Uuid::from_u128(7)),
-            date: Set(at.date()),
-            time: Set(at.time()),
-            naive: Set(at),
-            aware: Set(at.and_utc()),
-            time_date: Set(date),
-            time_time: Set(time),
-            time_naive: Set(TimeDateTime::new(date, time)),
-            time_aware: Set(TimeDateTime::new(date, time).assume_utc()),
-            nothing: Set(None),
-        };
-        let row = new.insert(&t.db).await.unwrap();
-        common::compare(&received(&t).await, &row);
-    }
+    t.create_table(common::Entity).await;
+    let at: chrono::NaiveDateTime = "2026-12-01T12:34:56".parse().unwrap();
+    let date = TimeDate::from_ordinal_date(2026, 335).unwrap();
+    let time = TimeTime::from_hms(1, 2, 3).unwrap();
+    let new = common::ActiveModel {
+        id: Set(9_007_199_254_740_993),
+        flag: Set(true),
+        small: Set(-7),
+        whole: Set(i32::MIN),
+        text: Set("Grüße \"zitiert\"\n".to_owned()),
+        single: Set(0.1),
+        double: Set(1.5e300),
+        price: Set(Decimal::new(125_000, 4)),
+        bytes: Set(vec![0, 1, 255]),
+        document: Set(serde_json::json!({"a": [1, null, "x"]})),
+        address: Set(column_types::Address {
+            post_code: "1010".to_owned(),
+        }),
+        level: Set(column_types::Level::High),
+        colour: Set(column_types::Colour::Red),
+        uuid: Set(Uuid::from_u128(7)),
+        date: Set(at.date()),
+        time: Set(at.time()),
+        naive: Set(at),
+        aware: Set(at.and_utc()),
+        time_date: Set(date),
+        time_time: Set(time),
+        time_naive: Set(TimeDateTime::new(date, time)),
+        time_aware: Set(TimeDateTime::new(date, time).assume_utc()),
+        nothing: Set(None),
+    };
+    let row = new.insert(&t.db).await.unwrap();
+    common::compare(&received(&t).await, &row);
+}
 
-    #[on_backends(postgres)]
-    async fn columns_of_postgres_come_back(t: TestDb) {
-        use sea_orm::prelude::{Decimal, Uuid};
+#[on_backends(postgres)]
+async fn columns_of_postgres_come_back(t: TestDb) {
+    use sea_orm::prelude::{Decimal, Uuid};
 
-        t.create_table(postgres_only::Entity).await;
-        let new = postgres_only::ActiveModel {
-            id: Set(1),
-            doubles: Set(vec![1.0, f64::NAN, f64::NEG_INFINITY]),
-            texts: Set(vec!["a\"b".to_owned()]),
-            uuids: Set(vec![Uuid::nil()]),
-            prices: Set(vec![Decimal::new(1_500, 3), Decimal::new(-5, 1)]),
-            network: Set("10.0.0.0/8".parse().unwrap()),
-            offset: Set("2026-12-01T14:00:00.000005+02:00".parse().unwrap()),
-            not_a_number: Set(f64::NAN),
-            infinite: Set(f32::INFINITY),
-            big: Set("12345678901234567890.1230".parse().unwrap()),
-        };
-        let row = new.insert(&t.db).await.unwrap();
-        postgres_only::compare(&received(&t).await, &row);
-    }
+    t.create_table(postgres_only::Entity).await;
+    let new = postgres_only::ActiveModel {
+        id: Set(1),
+        doubles: Set(vec![1.0, f64::NAN, f64::NEG_INFINITY]),
+        texts: Set(vec!["a\"b".to_owned()]),
+        uuids: Set(vec![Uuid::nil()]),
+        prices: Set(vec![Decimal::new(1_500, 3), Decimal::new(-5, 1)]),
+        network: Set("10.0.0.0/8".parse().unwrap()),
+        offset: Set("2026-12-01T14:00:00.000005+02:00".parse().unwrap()),
+        not_a_number: Set(f64::NAN),
+        infinite: Set(f32::INFINITY),
+        big: Set("12345678901234567890.1230".parse().unwrap()),
+    };
+    let row = new.insert(&t.db).await.unwrap();
+    postgres_only::compare(&received(&t).await, &row);
+}

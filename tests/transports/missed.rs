@@ -69,109 +69,145 @@ async fn process(t: &TestDb, inbox: &Inbox, id: Uuid) {
     tokio::time::sleep(Duration::from_millis(2)).await;
 }
 
-    #[on_every_backend]
-    async fn each_event_names_the_one_before_it_on_its_topic_and_of_its_key(t: Naming) {
-        let mut written = Vec::new();
-        for (topic, key) in [("a", "1"), ("a", "2"), ("b", "1"), ("a", ""), ("a", "1"), ("a", ""), ("b", "1"), ("a", "1")] {
-            written.push(write(&t, topic, key).await);
-        }
-        let expected = [None, None, None, None, Some(written[0]), None, Some(written[2]), Some(written[4])];
-        let receiver = MemoryDelivery::new();
-        // Some stand in one claim, some in several.
-        let relay = relay(&t, &receiver).batch_size(3);
-        relay.flush(100).await.unwrap();
-        for _ in 0..2 {
-            let mut events = receiver.take();
-            events.sort_by_key(|event| event.sequence);
-            assert_eq!(events.iter().map(previous).collect::<Vec<_>>(), expected);
-            relay.replay().await.unwrap();
-        }
-        Migrator::down(&t.db, None).await.unwrap();
+#[on_every_backend]
+async fn each_event_names_the_one_before_it_on_its_topic_and_of_its_key(t: Naming) {
+    let mut written = Vec::new();
+    for (topic, key) in [
+        ("a", "1"),
+        ("a", "2"),
+        ("b", "1"),
+        ("a", ""),
+        ("a", "1"),
+        ("a", ""),
+        ("b", "1"),
+        ("a", "1"),
+    ] {
+        written.push(write(&t, topic, key).await);
     }
-
-    #[on_every_backend]
-    async fn a_header_that_was_copied_from_a_received_event_does_not_go_on(t: Naming) {
-        let copied = message("a", "1").header(PREVIOUS_HEADER, &Uuid::now_v7()).unwrap();
-        outbox::enqueue(&t.db, copied).await.unwrap();
-        let receiver = MemoryDelivery::new();
-        relay(&t, &receiver).flush(10).await.unwrap();
-        assert_eq!(receiver.take()[0].headers.as_str(), "{}");
+    let expected = [
+        None,
+        None,
+        None,
+        None,
+        Some(written[0]),
+        None,
+        Some(written[2]),
+        Some(written[4]),
+    ];
+    let receiver = MemoryDelivery::new();
+    // Some stand in one claim, some in several.
+    let relay = relay(&t, &receiver).batch_size(3);
+    relay.flush(100).await.unwrap();
+    for _ in 0..2 {
+        let mut events = receiver.take();
+        events.sort_by_key(|event| event.sequence);
+        assert_eq!(events.iter().map(previous).collect::<Vec<_>>(), expected);
+        relay.replay().await.unwrap();
     }
+    Migrator::down(&t.db, None).await.unwrap();
+}
 
-    #[on_every_backend]
-    async fn a_receiver_knows_what_it_missed_and_takes_nothing_else_for_missed(t: Naming) {
-        let (billing, new) = (Inbox::new("billing"), Inbox::new("new"));
-        let first = write(&t, "a", "1").await;
-        process(&t, &billing, first).await;
-        let lost = write(&t, "a", "1").await;
-        assert!(billing.has_missed(&t.db, lost).await.unwrap());
-        assert!(!billing.has_missed(&t.db, first).await.unwrap());
-        // Nobody knows of what came before a receiver's first event, nor of what it has forgotten.
-        let last = write(&t, "a", "1").await;
-        process(&t, &new, last).await;
-        assert!(!new.has_missed(&t.db, lost).await.unwrap());
-        billing.cleanup(&t.db, Duration::ZERO).await.unwrap();
-        assert!(!billing.has_missed(&t.db, first).await.unwrap());
-        assert!(!billing.has_missed(&t.db, lost).await.unwrap());
-        for bad in ["seven", "0190163d-8694-439b-aea5-966c26f8ad91"] {
-            assert!(matches!(billing.has_missed(&t.db, bad).await, Err(Error::Validation { .. })));
-        }
+#[on_every_backend]
+async fn a_header_that_was_copied_from_a_received_event_does_not_go_on(t: Naming) {
+    let copied = message("a", "1")
+        .header(PREVIOUS_HEADER, &Uuid::now_v7())
+        .unwrap();
+    outbox::enqueue(&t.db, copied).await.unwrap();
+    let receiver = MemoryDelivery::new();
+    relay(&t, &receiver).flush(10).await.unwrap();
+    assert_eq!(receiver.take()[0].headers.as_str(), "{}");
+}
+
+#[on_every_backend]
+async fn a_receiver_knows_what_it_missed_and_takes_nothing_else_for_missed(t: Naming) {
+    let (billing, new) = (Inbox::new("billing"), Inbox::new("new"));
+    let first = write(&t, "a", "1").await;
+    process(&t, &billing, first).await;
+    let lost = write(&t, "a", "1").await;
+    assert!(billing.has_missed(&t.db, lost).await.unwrap());
+    assert!(!billing.has_missed(&t.db, first).await.unwrap());
+    // Nobody knows of what came before a receiver's first event, nor of what it has forgotten.
+    let last = write(&t, "a", "1").await;
+    process(&t, &new, last).await;
+    assert!(!new.has_missed(&t.db, lost).await.unwrap());
+    billing.cleanup(&t.db, Duration::ZERO).await.unwrap();
+    assert!(!billing.has_missed(&t.db, first).await.unwrap());
+    assert!(!billing.has_missed(&t.db, lost).await.unwrap());
+    for bad in ["seven", "0190163d-8694-439b-aea5-966c26f8ad91"] {
+        assert!(matches!(
+            billing.has_missed(&t.db, bad).await,
+            Err(Error::Validation { .. })
+        ));
     }
+}
 
-    #[on_every_backend]
-    async fn an_event_that_was_given_up_is_missed(t: Naming) {
-        let receiver = MemoryDelivery::new();
-        receiver.fail_when(|event: &Model| (event.sequence == 2).then(|| DeliveryError::failed("refused").permanent()));
-        let inbox = Inbox::new("billing");
-        let relay = relay(&t, &receiver).dead_letter_policy("*", DeadLetterPolicy::Skip);
-        let mut missed = Vec::new();
-        for _ in 0..3 {
-            write(&t, "a", "1").await;
-            relay.flush(10).await.unwrap();
-            for event in receiver.take() {
-                if let Some(previous) = previous(&event) {
-                    missed.push(inbox.has_missed(&t.db, previous).await.unwrap());
-                }
-                process(&t, &inbox, event.id).await;
-            }
-        }
-        assert_eq!(missed, [true]);
-    }
-
-    // Also where a transaction commits after later ones of its key.
-    #[on_every_backend]
-    async fn no_event_names_one_that_comes_after_it(t: Naming) {
-        let receiver = MemoryDelivery::new();
-        let relays = [1, 2].map(|_| relay(&t, &receiver).batch_size(7).poll_interval(Duration::from_millis(20)).start().unwrap());
-        let writers = (0..3).map(|writer| {
-            let db = t.db.clone();
-            async move {
-                for number in 0..60 {
-                    let txn = db.begin().await.unwrap();
-                    let count = if t.backend == Backend::Sqlite { 1 } else { 2 };
-                    for part in 0..count {
-                        let key = format!("{}", (number + part) % 4);
-                        outbox::enqueue(&txn, message("a", &key)).await.unwrap();
-                        tokio::task::yield_now().await;
-                    }
-                    if (number + writer) % 5 == 0 { txn.rollback().await } else { txn.commit().await }.unwrap();
-                }
-            }
-        });
-        futures_util::future::join_all(writers).await;
-        let count = t.outbox().await.len();
-        within(receiver.wait_for(count)).await;
-        for relay in relays {
-            within(relay.stop()).await;
-        }
-        let (mut seen, mut named) = (HashSet::new(), 0);
+#[on_every_backend]
+async fn an_event_that_was_given_up_is_missed(t: Naming) {
+    let receiver = MemoryDelivery::new();
+    receiver.fail_when(|event: &Model| {
+        (event.sequence == 2).then(|| DeliveryError::failed("refused").permanent())
+    });
+    let inbox = Inbox::new("billing");
+    let relay = relay(&t, &receiver).dead_letter_policy("*", DeadLetterPolicy::Skip);
+    let mut missed = Vec::new();
+    for _ in 0..3 {
+        write(&t, "a", "1").await;
+        relay.flush(10).await.unwrap();
         for event in receiver.take() {
             if let Some(previous) = previous(&event) {
-                assert!(seen.contains(&previous), "{event:?}");
-                named += 1;
+                missed.push(inbox.has_missed(&t.db, previous).await.unwrap());
             }
-            seen.insert(event.id);
+            process(&t, &inbox, event.id).await;
         }
-        // Not the first of each key, nor those that were overtaken by it.
-        assert!(named > count / 2, "{named} of {count}");
     }
+    assert_eq!(missed, [true]);
+}
+
+// Also where a transaction commits after later ones of its key.
+#[on_every_backend]
+async fn no_event_names_one_that_comes_after_it(t: Naming) {
+    let receiver = MemoryDelivery::new();
+    let relays = [1, 2].map(|_| {
+        relay(&t, &receiver)
+            .batch_size(7)
+            .poll_interval(Duration::from_millis(20))
+            .start()
+            .unwrap()
+    });
+    let writers = (0..3).map(|writer| {
+        let db = t.db.clone();
+        async move {
+            for number in 0..60 {
+                let txn = db.begin().await.unwrap();
+                let count = if t.backend == Backend::Sqlite { 1 } else { 2 };
+                for part in 0..count {
+                    let key = format!("{}", (number + part) % 4);
+                    outbox::enqueue(&txn, message("a", &key)).await.unwrap();
+                    tokio::task::yield_now().await;
+                }
+                if (number + writer) % 5 == 0 {
+                    txn.rollback().await
+                } else {
+                    txn.commit().await
+                }
+                .unwrap();
+            }
+        }
+    });
+    futures_util::future::join_all(writers).await;
+    let count = t.outbox().await.len();
+    within(receiver.wait_for(count)).await;
+    for relay in relays {
+        within(relay.stop()).await;
+    }
+    let (mut seen, mut named) = (HashSet::new(), 0);
+    for event in receiver.take() {
+        if let Some(previous) = previous(&event) {
+            assert!(seen.contains(&previous), "{event:?}");
+            named += 1;
+        }
+        seen.insert(event.id);
+    }
+    // Not the first of each key, nor those that were overtaken by it.
+    assert!(named > count / 2, "{named} of {count}");
+}

@@ -65,37 +65,49 @@ async fn events(t: &TestDb) -> Vec<reported::Model> {
     reported::Entity::find().all(&t.db).await.unwrap()
 }
 
-    #[on_every_backend]
-    async fn each_attempt_leaves_its_report(t: TestDb) {
-        create(&t, true).await;
-        let relay = relay(&t, "result");
-        for attempts in 0..2 {
-            assert_eq!(relay.poll_once().await.unwrap().claimed, 2);
-            for event in events(&t).await {
-                let report = json!({"topic": event.topic, "attempts": attempts, "quoted": "é '\"\\"});
-                assert_eq!(event.result, Some(report));
-                assert_eq!(event.published_at.is_some(), attempts == 1);
-            }
+#[on_every_backend]
+async fn each_attempt_leaves_its_report(t: TestDb) {
+    create(&t, true).await;
+    let relay = relay(&t, "result");
+    for attempts in 0..2 {
+        assert_eq!(relay.poll_once().await.unwrap().claimed, 2);
+        for event in events(&t).await {
+            let report = json!({"topic": event.topic, "attempts": attempts, "quoted": "é '\"\\"});
+            assert_eq!(event.result, Some(report));
+            assert_eq!(event.published_at.is_some(), attempts == 1);
         }
     }
+}
 
-    #[on_every_backend]
-    async fn a_report_that_cannot_be_written_changes_nothing_else(t: TestDb) {
-        create(&t, false).await;
-        let relay = relay(&t, "result");
-        for _ in 0..2 {
-            relay.poll_once().await.unwrap();
-        }
-        assert_eq!(t.count("reported_outbox WHERE published_at IS NOT NULL AND attempts = 1").await, 2);
+#[on_every_backend]
+async fn a_report_that_cannot_be_written_changes_nothing_else(t: TestDb) {
+    create(&t, false).await;
+    let relay = relay(&t, "result");
+    for _ in 0..2 {
+        relay.poll_once().await.unwrap();
     }
+    assert_eq!(
+        t.count("reported_outbox WHERE published_at IS NOT NULL AND attempts = 1")
+            .await,
+        2
+    );
+}
 
-    #[on_every_backend]
-    async fn an_outbox_must_have_the_column(t: TestDb) {
-        for column in ["nothing", "payload"] {
-            let error = relay(&t, column).start().unwrap_err().to_string();
-            assert!(error.contains(&format!("`{column}`")) && error.contains("reported_outbox"), "{error}");
-        }
-        let built_in = OutboxRelay::new(t.db.clone(), Reporting { column: "result" });
-        assert!(built_in.poll_once().await.is_err());
-        assert!(OutboxRelay::new(t.db.clone(), MemoryDelivery::new()).poll_once().await.is_ok());
+#[on_every_backend]
+async fn an_outbox_must_have_the_column(t: TestDb) {
+    for column in ["nothing", "payload"] {
+        let error = relay(&t, column).start().unwrap_err().to_string();
+        assert!(
+            error.contains(&format!("`{column}`")) && error.contains("reported_outbox"),
+            "{error}"
+        );
     }
+    let built_in = OutboxRelay::new(t.db.clone(), Reporting { column: "result" });
+    assert!(built_in.poll_once().await.is_err());
+    assert!(
+        OutboxRelay::new(t.db.clone(), MemoryDelivery::new())
+            .poll_once()
+            .await
+            .is_ok()
+    );
+}

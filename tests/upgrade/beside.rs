@@ -87,9 +87,9 @@ async fn deploy_beside(baseline: Baseline, t: &TestDb) {
     check(&relays, "library.Loan:1", (0..=last).step_by(2));
 }
 
-    #[on_every_backend]
-    async fn old_and_new_processes_lose_nothing(t: TestDb) {
-        for baseline in Baseline::all() {
-            deploy_beside(baseline, &t.twin().await).await;
-        }
+#[on_every_backend]
+async fn old_and_new_processes_lose_nothing(t: TestDb) {
+    for baseline in Baseline::all() {
+        deploy_beside(baseline, &t.twin().await).await;
     }
+}

@@ -29,36 +29,61 @@ const LINKS: [(&str, &str, Option<&str>); 9] = [
     ),
 ];
 
-    #[on_backends(sqlite)]
-    async fn released_links_and_forms_still_work(dumps: DumpsSince31edf3e) {
-        for t in dumps {
-            let dashboard = Dashboard::new(t.db.clone())
-                .tables(["hare_outbox", "billing_outbox"])
-                .operator(|_| Some("bob".to_owned()));
-            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            let url = format!("http://{}/", listener.local_addr().unwrap());
-            tokio::spawn(async move { axum::serve(listener, dashboard.into_router()).await });
-            let client = Client::builder().no_proxy().build().unwrap();
-            let dead = t.outbox().await.into_iter().find(|event| event.topic == "blocking").unwrap();
-            let with_id = |text: &str| text.replace("DEAD", &dead.id.to_string());
-            // Links percent-encode the hyphens, so a page is searched for the id's last group.
-            let with_suffix = |text: &str| text.replace("DEAD", &dead.id.to_string()[24..]);
+#[on_backends(sqlite)]
+async fn released_links_and_forms_still_work(dumps: DumpsSince31edf3e) {
+    for t in dumps {
+        let dashboard = Dashboard::new(t.db.clone())
+            .tables(["hare_outbox", "billing_outbox"])
+            .operator(|_| Some("bob".to_owned()));
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap());
+        tokio::spawn(async move { axum::serve(listener, dashboard.into_router()).await });
+        let client = Client::builder().no_proxy().build().unwrap();
+        let dead = t
+            .outbox()
+            .await
+            .into_iter()
+            .find(|event| event.topic == "blocking")
+            .unwrap();
+        let with_id = |text: &str| text.replace("DEAD", &dead.id.to_string());
+        // Links percent-encode the hyphens, so a page is searched for the id's last group.
+        let with_suffix = |text: &str| text.replace("DEAD", &dead.id.to_string()[24..]);
 
-            for (link, shown, hidden) in LINKS {
-                let response = client.get(format!("{url}{}", with_id(link))).send().await.unwrap();
-                let page = response.error_for_status().unwrap().text().await.unwrap();
-                assert!(page.contains(&with_suffix(shown)), "{link}: {page}");
-                assert!(hidden.is_none_or(|text| !page.contains(&with_suffix(text))), "{link}: {page}");
-            }
-
-            for form in ["act=resume&topic=mail.*", "act=pause&topic=paid&minutes=15", "act=retry&state=dead&event=DEAD"] {
-                let response = client.post(&url).body(with_id(form)).send().await.unwrap();
-                response.error_for_status().unwrap();
-            }
-            let admin = OutboxAdmin::new(t.db.clone());
-            let pauses = admin.pauses().await.unwrap();
-            let topics: Vec<_> = pauses.iter().map(|pause| &*pause.topic).collect();
-            assert_eq!(topics, ["sms", "paid"]);
-            assert_eq!(admin.show(dead.id).await.unwrap().unwrap().event.dead_lettered_at, None);
+        for (link, shown, hidden) in LINKS {
+            let response = client
+                .get(format!("{url}{}", with_id(link)))
+                .send()
+                .await
+                .unwrap();
+            let page = response.error_for_status().unwrap().text().await.unwrap();
+            assert!(page.contains(&with_suffix(shown)), "{link}: {page}");
+            assert!(
+                hidden.is_none_or(|text| !page.contains(&with_suffix(text))),
+                "{link}: {page}"
+            );
         }
+
+        for form in [
+            "act=resume&topic=mail.*",
+            "act=pause&topic=paid&minutes=15",
+            "act=retry&state=dead&event=DEAD",
+        ] {
+            let response = client.post(&url).body(with_id(form)).send().await.unwrap();
+            response.error_for_status().unwrap();
+        }
+        let admin = OutboxAdmin::new(t.db.clone());
+        let pauses = admin.pauses().await.unwrap();
+        let topics: Vec<_> = pauses.iter().map(|pause| &*pause.topic).collect();
+        assert_eq!(topics, ["sms", "paid"]);
+        assert_eq!(
+            admin
+                .show(dead.id)
+                .await
+                .unwrap()
+                .unwrap()
+                .event
+                .dead_lettered_at,
+            None
+        );
     }
+}

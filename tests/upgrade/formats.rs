@@ -31,37 +31,53 @@ async fn write(t: &TestDb) {
         .unwrap();
 }
 
-    #[on_every_backend]
-    async fn the_next_format_is_worked_on_with_a_warning(t: TestDb) {
-        write(&t).await;
-        mark(&t, 1).await;
-        let report = OutboxAdmin::new(t.db.clone()).check().await.unwrap();
-        assert_eq!(report.problems().len(), 0, "{report}");
-        assert!(report.warnings()[0].contains("from a newer version of `hare-seaorm`"), "{report}");
-        write(&t).await;
-        let delivery = MemoryDelivery::new();
-        let outcome = OutboxRelay::new(t.db.clone(), delivery.clone()).flush(10).await.unwrap();
-        assert_eq!(outcome.delivered, 2);
-    }
+#[on_every_backend]
+async fn the_next_format_is_worked_on_with_a_warning(t: TestDb) {
+    write(&t).await;
+    mark(&t, 1).await;
+    let report = OutboxAdmin::new(t.db.clone()).check().await.unwrap();
+    assert_eq!(report.problems().len(), 0, "{report}");
+    assert!(
+        report.warnings()[0].contains("from a newer version of `hare-seaorm`"),
+        "{report}"
+    );
+    write(&t).await;
+    let delivery = MemoryDelivery::new();
+    let outcome = OutboxRelay::new(t.db.clone(), delivery.clone())
+        .flush(10)
+        .await
+        .unwrap();
+    assert_eq!(outcome.delivered, 2);
+}
 
-    #[on_every_backend]
-    async fn a_relay_leaves_alone_what_it_does_not_know(t: TestDb) {
-        write(&t).await;
-        mark(&t, 2).await;
-        let report = OutboxAdmin::new(t.db.clone()).check().await.unwrap();
-        assert!(report.problems()[0].contains("upgrade `hare-seaorm`"), "{report}");
-        let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
-        let refused = relay.flush(10).await.unwrap_err();
-        assert!(matches!(refused, Error::Config(_)) && refused.to_string().contains("upgrade `hare-seaorm`"), "{refused}");
-        assert_eq!(t.outbox().await[0].claims, 0);
-    }
+#[on_every_backend]
+async fn a_relay_leaves_alone_what_it_does_not_know(t: TestDb) {
+    write(&t).await;
+    mark(&t, 2).await;
+    let report = OutboxAdmin::new(t.db.clone()).check().await.unwrap();
+    assert!(
+        report.problems()[0].contains("upgrade `hare-seaorm`"),
+        "{report}"
+    );
+    let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
+    let refused = relay.flush(10).await.unwrap_err();
+    assert!(
+        matches!(refused, Error::Config(_))
+            && refused.to_string().contains("upgrade `hare-seaorm`"),
+        "{refused}"
+    );
+    assert_eq!(t.outbox().await[0].claims, 0);
+}
 
-    #[on_every_backend]
-    async fn a_relay_names_the_migration_that_is_missing(t: Empty) {
-        let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
-        let refused = relay.flush(10).await.unwrap_err().to_string();
-        assert!(refused.contains("`hare_outbox` is missing: run the migrations of `hare-seaorm-migration`"), "{refused}");
-        // It goes on as soon as they have run.
-        Migrator::up(&t.db, None).await.unwrap();
-        relay.flush(10).await.unwrap();
-    }
+#[on_every_backend]
+async fn a_relay_names_the_migration_that_is_missing(t: Empty) {
+    let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
+    let refused = relay.flush(10).await.unwrap_err().to_string();
+    assert!(
+        refused.contains("`hare_outbox` is missing: run the migrations of `hare-seaorm-migration`"),
+        "{refused}"
+    );
+    // It goes on as soon as they have run.
+    Migrator::up(&t.db, None).await.unwrap();
+    relay.flush(10).await.unwrap();
+}

@@ -153,22 +153,29 @@ async fn assert_prints(t: &TestDb, words: &str, names: &str) {
     }
 }
 
-    #[on_backends(sqlite)]
-    async fn the_program_takes_the_same_words_and_prints_the_same_names(dumps: EveryDump) {
-        for t in dumps {
-            for (words, names) in COMMANDS {
-                assert_prints(&t, words, names).await;
-            }
+#[on_backends(sqlite)]
+async fn the_program_takes_the_same_words_and_prints_the_same_names(dumps: EveryDump) {
+    for t in dumps {
+        for (words, names) in COMMANDS {
+            assert_prints(&t, words, names).await;
         }
     }
+}
 
-    #[on_backends(sqlite)]
-    async fn pauses_and_attempts_are_printed_under_the_same_names(dumps: DumpsSince31edf3e) {
-        for t in dumps {
-            let is_dead = |event: &outbox::Model| event.dead_lettered_at.is_some();
-            let dead = t.outbox().await.into_iter().find(is_dead).unwrap().id.to_string();
-            for (words, names) in COMMANDS_OF_31EDF3E {
-                assert_prints(&t, &words.replace("DEAD", &dead), names).await;
-            }
+#[on_backends(sqlite)]
+async fn pauses_and_attempts_are_printed_under_the_same_names(dumps: DumpsSince31edf3e) {
+    for t in dumps {
+        let is_dead = |event: &outbox::Model| event.dead_lettered_at.is_some();
+        let dead = t
+            .outbox()
+            .await
+            .into_iter()
+            .find(is_dead)
+            .unwrap()
+            .id
+            .to_string();
+        for (words, names) in COMMANDS_OF_31EDF3E {
+            assert_prints(&t, &words.replace("DEAD", &dead), names).await;
         }
     }
+}

@@ -23,60 +23,72 @@ async fn flush(t: &TestDb) -> Vec<String> {
         .collect()
 }
 
-    #[on_every_backend]
-    async fn a_running_released_relay_obeys_a_current_pause(t: TestDb) {
-        for baseline in Baseline::since("31edf3e") {
-            let admin = OutboxAdmin::new(t.db.clone());
-            let mut relay = baseline.start("relay", &t);
-            enqueue(&t, "mail.before").await;
-            assert_eq!(relay.line().await, "mail.before mail.before 1");
+#[on_every_backend]
+async fn a_running_released_relay_obeys_a_current_pause(t: TestDb) {
+    for baseline in Baseline::since("31edf3e") {
+        let admin = OutboxAdmin::new(t.db.clone());
+        let mut relay = baseline.start("relay", &t);
+        enqueue(&t, "mail.before").await;
+        assert_eq!(relay.line().await, "mail.before mail.before 1");
 
-            admin.pause("mail.*").await.unwrap();
-            assert_eq!(relay.line().await, "hare.topics_paused");
-            enqueue(&t, "mail.sent").await;
-            enqueue(&t, "paid").await;
-            assert_eq!(relay.line().await, "paid paid 1");
-            assert_eq!(t.count("hare_outbox WHERE topic = 'mail.sent' AND claims = 0").await, 1);
+        admin.pause("mail.*").await.unwrap();
+        assert_eq!(relay.line().await, "hare.topics_paused");
+        enqueue(&t, "mail.sent").await;
+        enqueue(&t, "paid").await;
+        assert_eq!(relay.line().await, "paid paid 1");
+        assert_eq!(
+            t.count("hare_outbox WHERE topic = 'mail.sent' AND claims = 0")
+                .await,
+            1
+        );
 
-            assert!(admin.resume("mail.*").await.unwrap());
-            assert_eq!(relay.line().await, "hare.topics_resumed");
-            assert_eq!(relay.line().await, "mail.sent mail.sent 1");
-            relay.end().await;
-        }
+        assert!(admin.resume("mail.*").await.unwrap());
+        assert_eq!(relay.line().await, "hare.topics_resumed");
+        assert_eq!(relay.line().await, "mail.sent mail.sent 1");
+        relay.end().await;
     }
+}
 
-    #[on_every_backend]
-    async fn the_current_relay_obeys_a_released_pause(t: TestDb) {
-        for baseline in Baseline::since("31edf3e") {
-            baseline.start("pause", &t).end().await;
-            enqueue(&t, "mail.sent").await;
-            enqueue(&t, "paid").await;
-            assert_eq!(flush(&t).await, ["paid"]);
-            baseline.start("resume", &t).end().await;
-            assert_eq!(flush(&t).await, ["mail.sent"]);
-        }
+#[on_every_backend]
+async fn the_current_relay_obeys_a_released_pause(t: TestDb) {
+    for baseline in Baseline::since("31edf3e") {
+        baseline.start("pause", &t).end().await;
+        enqueue(&t, "mail.sent").await;
+        enqueue(&t, "paid").await;
+        assert_eq!(flush(&t).await, ["paid"]);
+        baseline.start("resume", &t).end().await;
+        assert_eq!(flush(&t).await, ["mail.sent"]);
     }
+}
 
-    #[on_every_backend]
-    async fn a_released_resume_ends_a_current_pause(t: TestDb) {
-        for baseline in Baseline::since("31edf3e") {
-            OutboxAdmin::new(t.db.clone()).pause("mail.*").await.unwrap();
-            enqueue(&t, "mail.sent").await;
-            baseline.start("resume", &t).end().await;
-            assert_eq!(flush(&t).await, ["mail.sent"]);
-        }
+#[on_every_backend]
+async fn a_released_resume_ends_a_current_pause(t: TestDb) {
+    for baseline in Baseline::since("31edf3e") {
+        OutboxAdmin::new(t.db.clone())
+            .pause("mail.*")
+            .await
+            .unwrap();
+        enqueue(&t, "mail.sent").await;
+        baseline.start("resume", &t).end().await;
+        assert_eq!(flush(&t).await, ["mail.sent"]);
     }
+}
 
-    #[on_every_backend]
-    async fn a_current_resume_ends_a_released_pause(t: TestDb) {
-        for baseline in Baseline::since("31edf3e") {
-            baseline.start("pause", &t).end().await;
-            enqueue(&t, "mail.sent").await;
-            let mut relay = baseline.start("relay", &t);
-            assert_eq!(relay.line().await, "hare.topics_paused");
-            assert!(OutboxAdmin::new(t.db.clone()).resume("mail.*").await.unwrap());
-            assert_eq!(relay.line().await, "hare.topics_resumed");
-            assert_eq!(relay.line().await, "mail.sent mail.sent 1");
-            relay.end().await;
-        }
+#[on_every_backend]
+async fn a_current_resume_ends_a_released_pause(t: TestDb) {
+    for baseline in Baseline::since("31edf3e") {
+        baseline.start("pause", &t).end().await;
+        enqueue(&t, "mail.sent").await;
+        let mut relay = baseline.start("relay", &t);
+        assert_eq!(relay.line().await, "hare.topics_paused");
+        assert!(
+            OutboxAdmin::new(t.db.clone())
+                .resume("mail.*")
+                .await
+                .unwrap()
+        );
+        assert_eq!(relay.line().await, "hare.topics_resumed");
+        assert_eq!(relay.line().await, "mail.sent mail.sent 1");
+        relay.end().await;
     }
+}

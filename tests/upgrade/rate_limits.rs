@@ -36,23 +36,26 @@ pub(crate) async fn row_counts(t: &TestDb) -> Vec<i64> {
     counts
 }
 
-    #[on_every_backend]
-    async fn the_migration_keeps_the_stored_data_and_the_limit_applies_to_it(dumps: EveryDump) {
-        for t in dumps {
-            let events = t.outbox().await;
-            let counts = row_counts(&t).await;
-            WithRateLimits::up(&t.db, None).await.unwrap();
-            assert_eq!(t.outbox().await, events);
-            assert_eq!(row_counts(&t).await, counts);
-            let report = OutboxAdmin::new(t.db.clone()).check().await.unwrap();
-            assert!(report.problems().is_empty() && report.warnings().is_empty(), "{report}");
+#[on_every_backend]
+async fn the_migration_keeps_the_stored_data_and_the_limit_applies_to_it(dumps: EveryDump) {
+    for t in dumps {
+        let events = t.outbox().await;
+        let counts = row_counts(&t).await;
+        WithRateLimits::up(&t.db, None).await.unwrap();
+        assert_eq!(t.outbox().await, events);
+        assert_eq!(row_counts(&t).await, counts);
+        let report = OutboxAdmin::new(t.db.clone()).check().await.unwrap();
+        assert!(
+            report.problems().is_empty() && report.warnings().is_empty(),
+            "{report}"
+        );
 
-            // Each dump has six events that are due.
-            let hour = Duration::from_secs(60 * 60);
-            let receiver = Receiver::new("mail", MemoryDelivery::new()).rate_limit(2, hour);
-            let limited = OutboxRelay::new(t.db.clone(), receiver);
-            assert_eq!(limited.flush(1_000).await.unwrap().delivered, 2);
-            let unlimited = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
-            assert_eq!(unlimited.flush(1_000).await.unwrap().delivered, 4);
-        }
+        // Each dump has six events that are due.
+        let hour = Duration::from_secs(60 * 60);
+        let receiver = Receiver::new("mail", MemoryDelivery::new()).rate_limit(2, hour);
+        let limited = OutboxRelay::new(t.db.clone(), receiver);
+        assert_eq!(limited.flush(1_000).await.unwrap().delivered, 2);
+        let unlimited = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
+        assert_eq!(unlimited.flush(1_000).await.unwrap().delivered, 4);
     }
+}

@@ -54,95 +54,138 @@ async fn outbox_is_whole(t: &TestDb, table: &str) {
     );
 }
 
-    #[on_every_backend]
-    async fn every_event_is_delivered_retried_and_cleaned_up(dumps: EveryDump) {
-        for t in dumps {
-            outbox_is_whole(&t, "hare_outbox").await;
-            let delivery = MemoryDelivery::new();
-            let relay = OutboxRelay::new(t.db.clone(), delivery.clone());
-            relay.flush(1_000).await.unwrap();
-            let mut delivered = delivery.take();
-            // A key keeps its order; between keys there is none.
-            delivered.sort_by(|one, other| one.ordering_key.cmp(&other.ordering_key));
-            let expected = [
-                "paid 2", "leased 1", "library.loan.updated null", "retried 1", "retried 2", "skipped 2",
-            ];
-            assert_eq!(told(&delivered), expected);
-            assert_eq!(delivered[0].payload.as_str(), r#"{"number":2,"text":"Zoë's \"tea\" \\ 茶"}"#);
-            assert_eq!(delivered[0].headers.as_str(), r#"{"tenant":"acme"}"#);
+#[on_every_backend]
+async fn every_event_is_delivered_retried_and_cleaned_up(dumps: EveryDump) {
+    for t in dumps {
+        outbox_is_whole(&t, "hare_outbox").await;
+        let delivery = MemoryDelivery::new();
+        let relay = OutboxRelay::new(t.db.clone(), delivery.clone());
+        relay.flush(1_000).await.unwrap();
+        let mut delivered = delivery.take();
+        // A key keeps its order; between keys there is none.
+        delivered.sort_by(|one, other| one.ordering_key.cmp(&other.ordering_key));
+        let expected = [
+            "paid 2",
+            "leased 1",
+            "library.loan.updated null",
+            "retried 1",
+            "retried 2",
+            "skipped 2",
+        ];
+        assert_eq!(told(&delivered), expected);
+        assert_eq!(
+            delivered[0].payload.as_str(),
+            r#"{"number":2,"text":"Zoë's \"tea\" \\ 茶"}"#
+        );
+        assert_eq!(delivered[0].headers.as_str(), r#"{"tenant":"acme"}"#);
 
-            let dead = relay.dead_letters();
-            let listed = dead.list(&DeadLetterFilter::all(), 10, None).await.unwrap();
-            let topics: Vec<_> = listed.iter().map(|dead| &*dead.topic).collect();
-            assert_eq!(topics, ["blocking", "skipped"]);
-            assert_eq!(dead.retry(&DeadLetterFilter::all()).await.unwrap(), 2);
-            relay.flush(1_000).await.unwrap();
-            let mut delivered = delivery.take();
-            delivered.sort_by(|one, other| one.ordering_key.cmp(&other.ordering_key));
-            assert_eq!(told(&delivered), ["blocking 1", "blocking 2", "skipped 1"]);
+        let dead = relay.dead_letters();
+        let listed = dead.list(&DeadLetterFilter::all(), 10, None).await.unwrap();
+        let topics: Vec<_> = listed.iter().map(|dead| &*dead.topic).collect();
+        assert_eq!(topics, ["blocking", "skipped"]);
+        assert_eq!(dead.retry(&DeadLetterFilter::all()).await.unwrap(), 2);
+        relay.flush(1_000).await.unwrap();
+        let mut delivered = delivery.take();
+        delivered.sort_by(|one, other| one.ordering_key.cmp(&other.ordering_key));
+        assert_eq!(told(&delivered), ["blocking 1", "blocking 2", "skipped 1"]);
 
-            relay.cleanup_published(Duration::ZERO).await.unwrap();
-            let left = t.outbox().await;
-            assert_eq!(told(&left), ["later 1"]);
-            // The upgrade added this table, and the cleanup recorded the baseline's events in it.
-            assert_eq!(t.count("hare_horizon WHERE outbox = 'hare_outbox' AND topic = 'paid'").await, 1);
+        relay.cleanup_published(Duration::ZERO).await.unwrap();
+        let left = t.outbox().await;
+        assert_eq!(told(&left), ["later 1"]);
+        // The upgrade added this table, and the cleanup recorded the baseline's events in it.
+        assert_eq!(
+            t.count("hare_horizon WHERE outbox = 'hare_outbox' AND topic = 'paid'")
+                .await,
+            1
+        );
+    }
+}
+
+#[on_every_backend]
+async fn an_idempotency_key_is_known_again(dumps: EveryDump) {
+    for t in dumps {
+        for (key, number) in [("invoice:1", 1), ("invoice:2", 2)] {
+            let message = OutboxMessage::new("paid", &0).unwrap().idempotency_key(key);
+            let paid = outbox::enqueue(&t.db, message).await.unwrap();
+            assert!(!paid.is_new);
+            assert_eq!(told(&[paid.event]), [format!("paid {number}")]);
+        }
+        let message = OutboxMessage::new("paid", &0)
+            .unwrap()
+            .idempotency_key("invoice:3");
+        assert!(outbox::enqueue(&t.db, message).await.unwrap().is_new);
+    }
+}
+
+#[on_every_backend]
+async fn an_outbox_of_ones_own_goes_on(dumps: EveryDump) {
+    for t in dumps {
+        outbox_is_whole(&t, "billing_outbox").await;
+        let message = |tenant: &str, key: &str| {
+            let message =
+                OutboxMessage::for_outbox::<billing_outbox::Entity>("invoice", &3).unwrap();
+            message
+                .ordering_key(tenant)
+                .idempotency_key(key)
+                .set(billing_outbox::Column::Tenant, tenant)
+        };
+        for (tenant, key, is_new) in [
+            ("acme", "1", false),
+            ("acme", "2", false),
+            ("Acme", "1", false),
+            ("Acme", "2", true),
+        ] {
+            let enqueued = outbox::enqueue(&t.db, message(tenant, key)).await.unwrap();
+            assert_eq!(enqueued.is_new, is_new, "{tenant} {key}");
+        }
+        let delivery = MemoryDelivery::<billing_outbox::Model>::default();
+        let relay =
+            OutboxRelay::for_outbox::<billing_outbox::Entity>(t.db.clone(), delivery.clone());
+        relay.flush(1_000).await.unwrap();
+        let mut delivered: Vec<_> = delivery
+            .take()
+            .into_iter()
+            .map(|event| (event.tenant, event.answer, event.payload))
+            .collect();
+        delivered.sort_by(|one, other| one.0.cmp(&other.0));
+        let told: Vec<_> = delivered
+            .iter()
+            .map(|(tenant, answer, payload)| (&**tenant, answer.as_deref(), payload.as_str()))
+            .collect();
+        assert_eq!(
+            told,
+            [
+                ("Acme", Some("yes"), "1"),
+                ("Acme", None, "3"),
+                ("acme", None, "2")
+            ]
+        );
+    }
+}
+
+#[on_every_backend]
+async fn what_was_received_is_known_again(dumps: EveryDump) {
+    for t in dumps {
+        let event = "0190163d-8694-739b-aea5-966c26f8ad91";
+        for (consumer, known) in [("billing", true), ("mail", true), ("other", false)] {
+            let processed = Inbox::new(consumer)
+                .process_once(&t.db, event, async |_| Ok::<_, DbErr>(()))
+                .await
+                .unwrap();
+            assert_eq!(matches!(processed, Processed::Before), known, "{consumer}");
         }
     }
+}
 
-    #[on_every_backend]
-    async fn an_idempotency_key_is_known_again(dumps: EveryDump) {
-        for t in dumps {
-            for (key, number) in [("invoice:1", 1), ("invoice:2", 2)] {
-                let message = OutboxMessage::new("paid", &0).unwrap().idempotency_key(key);
-                let paid = outbox::enqueue(&t.db, message).await.unwrap();
-                assert!(!paid.is_new);
-                assert_eq!(told(&[paid.event]), [format!("paid {number}")]);
-            }
-            let message = OutboxMessage::new("paid", &0).unwrap().idempotency_key("invoice:3");
-            assert!(outbox::enqueue(&t.db, message).await.unwrap().is_new);
-        }
+// The program that filled them, built with this version.
+#[on_every_backend]
+async fn what_was_written_against_it_does_the_same(dumps: EveryDump) {
+    for t in dumps {
+        let today = TestDb::empty(t.backend).await;
+        let run = Command::new(env!("CARGO_BIN_EXE_upgraded"))
+            .args(["fill", &today.url])
+            .status();
+        assert!(within(run).await.unwrap().success());
+        assert_eq!(states(&today.outbox().await), states(&t.outbox().await));
     }
-
-    #[on_every_backend]
-    async fn an_outbox_of_ones_own_goes_on(dumps: EveryDump) {
-        for t in dumps {
-            outbox_is_whole(&t, "billing_outbox").await;
-            let message = |tenant: &str, key: &str| {
-                let message = OutboxMessage::for_outbox::<billing_outbox::Entity>("invoice", &3).unwrap();
-                message.ordering_key(tenant).idempotency_key(key).set(billing_outbox::Column::Tenant, tenant)
-            };
-            for (tenant, key, is_new) in [("acme", "1", false), ("acme", "2", false), ("Acme", "1", false), ("Acme", "2", true)] {
-                let enqueued = outbox::enqueue(&t.db, message(tenant, key)).await.unwrap();
-                assert_eq!(enqueued.is_new, is_new, "{tenant} {key}");
-            }
-            let delivery = MemoryDelivery::<billing_outbox::Model>::default();
-            let relay = OutboxRelay::for_outbox::<billing_outbox::Entity>(t.db.clone(), delivery.clone());
-            relay.flush(1_000).await.unwrap();
-            let mut delivered: Vec<_> = delivery.take().into_iter().map(|event| (event.tenant, event.answer, event.payload)).collect();
-            delivered.sort_by(|one, other| one.0.cmp(&other.0));
-            let told: Vec<_> = delivered.iter().map(|(tenant, answer, payload)| (&**tenant, answer.as_deref(), payload.as_str())).collect();
-            assert_eq!(told, [("Acme", Some("yes"), "1"), ("Acme", None, "3"), ("acme", None, "2")]);
-        }
-    }
-
-    #[on_every_backend]
-    async fn what_was_received_is_known_again(dumps: EveryDump) {
-        for t in dumps {
-            let event = "0190163d-8694-739b-aea5-966c26f8ad91";
-            for (consumer, known) in [("billing", true), ("mail", true), ("other", false)] {
-                let processed = Inbox::new(consumer).process_once(&t.db, event, async |_| Ok::<_, DbErr>(())).await.unwrap();
-                assert_eq!(matches!(processed, Processed::Before), known, "{consumer}");
-            }
-        }
-    }
-
-    // The program that filled them, built with this version.
-    #[on_every_backend]
-    async fn what_was_written_against_it_does_the_same(dumps: EveryDump) {
-        for t in dumps {
-            let today = TestDb::empty(t.backend).await;
-            let run = Command::new(env!("CARGO_BIN_EXE_upgraded")).args(["fill", &today.url]).status();
-            assert!(within(run).await.unwrap().success());
-            assert_eq!(states(&today.outbox().await), states(&t.outbox().await));
-        }
-    }
+}

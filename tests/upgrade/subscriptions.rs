@@ -67,76 +67,94 @@ async fn enqueue(t: &TestDb, topic: &str) -> i64 {
     enqueued.event.sequence
 }
 
-    #[on_every_backend]
-    async fn a_first_subscription_takes_over_pending_events_and_dead_letters(dumps: EveryDump) {
-        for t in dumps {
-            let events = t.outbox().await;
-            let counts = row_counts(&t).await;
-            let admin = OutboxAdmin::new(t.db.clone());
-            let all = DeadLetterFilter::all();
-            let dead = admin.dead_letters().list(&all, 10, None).await.unwrap();
-            assert_eq!(dead.len(), 2);
+#[on_every_backend]
+async fn a_first_subscription_takes_over_pending_events_and_dead_letters(dumps: EveryDump) {
+    for t in dumps {
+        let events = t.outbox().await;
+        let counts = row_counts(&t).await;
+        let admin = OutboxAdmin::new(t.db.clone());
+        let all = DeadLetterFilter::all();
+        let dead = admin.dead_letters().list(&all, 10, None).await.unwrap();
+        assert_eq!(dead.len(), 2);
 
-            let delivery = MemoryDelivery::new();
-            let relay = subscribe(&t, &delivery, Start::Now).await;
-            assert_eq!(t.outbox().await, events);
-            assert_eq!(row_counts(&t).await, counts);
-            assert_check_passes(&t).await;
+        let delivery = MemoryDelivery::new();
+        let relay = subscribe(&t, &delivery, Start::Now).await;
+        assert_eq!(t.outbox().await, events);
+        assert_eq!(row_counts(&t).await, counts);
+        assert_check_passes(&t).await;
 
-            assert_eq!(flush(&relay, &delivery).await, DUE);
-            let search = admin.subscription("search").await.unwrap();
-            assert_eq!(search.dead_letters().list(&all, 10, None).await.unwrap(), dead);
-            // The events that the baseline had delivered do not count as bypassed.
-            assert_check_passes(&t).await;
+        assert_eq!(flush(&relay, &delivery).await, DUE);
+        let search = admin.subscription("search").await.unwrap();
+        assert_eq!(
+            search.dead_letters().list(&all, 10, None).await.unwrap(),
+            dead
+        );
+        // The events that the baseline had delivered do not count as bypassed.
+        assert_check_passes(&t).await;
 
-            admin.cleanup_published(Duration::ZERO).await.unwrap();
-            let needed = ["blocking 1", "skipped 1", "blocking 2", "later 1"];
-            assert_eq!(told(&t.outbox().await), needed);
-            assert_eq!(search.dead_letters().retry(&all).await.unwrap(), 2);
-            assert_eq!(flush(&relay, &delivery).await, ["blocking 1", "blocking 2", "skipped 1"]);
-        }
+        admin.cleanup_published(Duration::ZERO).await.unwrap();
+        let needed = ["blocking 1", "skipped 1", "blocking 2", "later 1"];
+        assert_eq!(told(&t.outbox().await), needed);
+        assert_eq!(search.dead_letters().retry(&all).await.unwrap(), 2);
+        assert_eq!(
+            flush(&relay, &delivery).await,
+            ["blocking 1", "blocking 2", "skipped 1"]
+        );
     }
+}
 
-    #[on_every_backend]
-    async fn the_retained_events_include_those_that_the_baseline_delivered(dumps: EveryDump) {
-        for t in dumps {
-            let delivery = MemoryDelivery::new();
-            let relay = subscribe(&t, &delivery, Start::Retained).await;
-            let expected = [
-                "paid 1", "paid 2", "leased 1", "library.loan.inserted null",
-                "library.loan.updated null", "retried 1", "retried 2", "skipped 2",
-            ];
-            assert_eq!(flush(&relay, &delivery).await, expected);
-            let stored = OutboxAdmin::new(t.db.clone()).subscriptions().await.unwrap();
-            // `blocking 2` is blocked by a dead letter, and `later 1` is not due.
-            assert_eq!((stored[0].dead_lettered, stored[0].pending), (2, 2));
-        }
+#[on_every_backend]
+async fn the_retained_events_include_those_that_the_baseline_delivered(dumps: EveryDump) {
+    for t in dumps {
+        let delivery = MemoryDelivery::new();
+        let relay = subscribe(&t, &delivery, Start::Retained).await;
+        let expected = [
+            "paid 1",
+            "paid 2",
+            "leased 1",
+            "library.loan.inserted null",
+            "library.loan.updated null",
+            "retried 1",
+            "retried 2",
+            "skipped 2",
+        ];
+        assert_eq!(flush(&relay, &delivery).await, expected);
+        let stored = OutboxAdmin::new(t.db.clone())
+            .subscriptions()
+            .await
+            .unwrap();
+        // `blocking 2` is blocked by a dead letter, and `later 1` is not due.
+        assert_eq!((stored[0].dead_lettered, stored[0].pending), (2, 2));
     }
+}
 
-    #[on_every_backend]
-    async fn the_check_reports_a_released_relay_that_bypasses_subscriptions(t: TestDb) {
-        for baseline in Baseline::all() {
-            let t = t.twin().await;
-            let delivery = MemoryDelivery::new();
-            let relay = subscribe(&t, &delivery, Start::Now).await;
-            enqueue(&t, "dispatched").await;
-            assert_eq!(flush(&relay, &delivery).await, ["dispatched null"]);
-            assert_check_passes(&t).await;
+#[on_every_backend]
+async fn the_check_reports_a_released_relay_that_bypasses_subscriptions(t: TestDb) {
+    for baseline in Baseline::all() {
+        let t = t.twin().await;
+        let delivery = MemoryDelivery::new();
+        let relay = subscribe(&t, &delivery, Start::Now).await;
+        enqueue(&t, "dispatched").await;
+        assert_eq!(flush(&relay, &delivery).await, ["dispatched null"]);
+        assert_check_passes(&t).await;
 
-            let first = enqueue(&t, "bypassed").await;
-            let last = enqueue(&t, "bypassed").await;
-            let mut old_relay = baseline.start("relay", &t);
-            for _ in 0..2 {
-                assert!(old_relay.line().await.starts_with("bypassed "), "{baseline:?}");
-            }
-            assert!(old_relay.end().await.is_empty(), "{baseline:?}");
-            assert!(flush(&relay, &delivery).await.is_empty());
-
-            let report = OutboxAdmin::new(t.db.clone()).check().await.unwrap();
-            let events = format!("2 events between the sequences {first} and {last}");
+        let first = enqueue(&t, "bypassed").await;
+        let last = enqueue(&t, "bypassed").await;
+        let mut old_relay = baseline.start("relay", &t);
+        for _ in 0..2 {
             assert!(
-                matches!(report.problems(), [problem] if problem.contains(&events)),
-                "{baseline:?}: {report}"
+                old_relay.line().await.starts_with("bypassed "),
+                "{baseline:?}"
             );
         }
+        assert!(old_relay.end().await.is_empty(), "{baseline:?}");
+        assert!(flush(&relay, &delivery).await.is_empty());
+
+        let report = OutboxAdmin::new(t.db.clone()).check().await.unwrap();
+        let events = format!("2 events between the sequences {first} and {last}");
+        assert!(
+            matches!(report.problems(), [problem] if problem.contains(&events)),
+            "{baseline:?}: {report}"
+        );
     }
+}

@@ -151,112 +151,148 @@ fn contract() -> Contract {
     Contract::new("tests", "1").snapshots()
 }
 
-    #[on_every_backend]
-    async fn events_of_every_common_type_fit(t: TestDb) {
-        t.create_table(typed::Entity).await;
-        let day = chrono::NaiveDate::from_ymd_opt(2026, 12, 1).unwrap();
-        let noon = day.and_hms_micro_opt(12, 0, 0, 5).unwrap();
-        let full = typed::ActiveModel {
-            id: Set(Uuid::now_v7()),
-            flag: Set(Some(true)),
-            small: Set(Some(-7)),
-            int: Set(Some(7)),
-            big: Set(Some(9_007_199_254_740_993)),
-            text: Set(Some("Zoë".to_owned())),
-            single: Set(Some(0.1)),
-            double: Set(Some(1.5e300)),
-            price: Set(Some(Decimal::new(125_000, 4))),
-            bytes: Set(Some(vec![0, 1, 255])),
-            document: Set(Some(json!({"a": [1, null, "x"]}))),
-            colour: Set(Some(Colour::Red)),
-            uuid: Set(Some(Uuid::now_v7())),
-            date: Set(Some(day)),
-            time: Set(Some(noon.time())),
-            naive: Set(Some(noon)),
-            aware: Set(Some(noon.and_utc())),
-        };
-        full.insert(&t.db).await.unwrap();
-        let empty = typed::ActiveModel { id: Set(Uuid::now_v7()), ..Default::default() };
-        let row = empty.insert(&t.db).await.unwrap();
-        row.delete(&t.db).await.unwrap();
-        assert_fit(&t, contract().entity::<typed::Entity>(), 3).await;
-    }
+#[on_every_backend]
+async fn events_of_every_common_type_fit(t: TestDb) {
+    t.create_table(typed::Entity).await;
+    let day = chrono::NaiveDate::from_ymd_opt(2026, 12, 1).unwrap();
+    let noon = day.and_hms_micro_opt(12, 0, 0, 5).unwrap();
+    let full = typed::ActiveModel {
+        id: Set(Uuid::now_v7()),
+        flag: Set(Some(true)),
+        small: Set(Some(-7)),
+        int: Set(Some(7)),
+        big: Set(Some(9_007_199_254_740_993)),
+        text: Set(Some("Zoë".to_owned())),
+        single: Set(Some(0.1)),
+        double: Set(Some(1.5e300)),
+        price: Set(Some(Decimal::new(125_000, 4))),
+        bytes: Set(Some(vec![0, 1, 255])),
+        document: Set(Some(json!({"a": [1, null, "x"]}))),
+        colour: Set(Some(Colour::Red)),
+        uuid: Set(Some(Uuid::now_v7())),
+        date: Set(Some(day)),
+        time: Set(Some(noon.time())),
+        naive: Set(Some(noon)),
+        aware: Set(Some(noon.and_utc())),
+    };
+    full.insert(&t.db).await.unwrap();
+    let empty = typed::ActiveModel {
+        id: Set(Uuid::now_v7()),
+        ..Default::default()
+    };
+    let row = empty.insert(&t.db).await.unwrap();
+    row.delete(&t.db).await.unwrap();
+    assert_fit(&t, contract().entity::<typed::Entity>(), 3).await;
+}
 
-    #[on_every_backend]
-    async fn events_of_every_way_to_write_fit(t: Shop) {
-        let ada = customer::ActiveModel { name: Set("Ada".to_owned()), password: Set("?".to_owned()), ..Default::default() };
-        let ada = ada.insert(&t.db).await.unwrap();
-        let new = order::ActiveModel {
-            customer_id: Set(ada.id),
-            status: Set(order::Status::Open),
-            total: Set(Decimal::ONE),
-            ..Default::default()
-        };
-        let order = new.insert(&t.db).await.unwrap();
-        let mut paid = order.clone().into_active_model();
-        paid.status = Set(order::Status::Paid);
-        paid.update(&t.db).await.unwrap();
-        order::Entity::update_many()
-            .col_expr(order::Column::Note, Expr::value("all"))
-            .exec(&t.db)
-            .await
-            .unwrap();
-        let line = |number, quantity| line::ActiveModel {
-            order_id: Set(order.id),
-            number: Set(number),
-            product: Set("tea".to_owned()),
-            quantity: Set(quantity),
-        };
-        line::Entity::insert_many([line(1, 1), line(2, 2)]).exec(&t.db).await.unwrap();
-        let meeting = OnConflict::columns([line::Column::OrderId, line::Column::Number])
-            .update_column(line::Column::Quantity)
-            .to_owned();
-        line::Entity::insert_many([line(2, 3), line(3, 3)])
-            .on_conflict(meeting)
-            .exec(&t.db)
-            .await
-            .unwrap();
-        backfill::<line::Entity>(&t.db).await.unwrap();
-        line::Entity::delete_many().exec(&t.db).await.unwrap();
-        order::Entity::delete_by_id(order.id).exec(&t.db).await.unwrap();
-        let contract = contract().entity::<customer::Entity>().entity::<order::Entity>().entity::<line::Entity>();
-        assert_fit(&t, contract, 15).await;
-    }
+#[on_every_backend]
+async fn events_of_every_way_to_write_fit(t: Shop) {
+    let ada = customer::ActiveModel {
+        name: Set("Ada".to_owned()),
+        password: Set("?".to_owned()),
+        ..Default::default()
+    };
+    let ada = ada.insert(&t.db).await.unwrap();
+    let new = order::ActiveModel {
+        customer_id: Set(ada.id),
+        status: Set(order::Status::Open),
+        total: Set(Decimal::ONE),
+        ..Default::default()
+    };
+    let order = new.insert(&t.db).await.unwrap();
+    let mut paid = order.clone().into_active_model();
+    paid.status = Set(order::Status::Paid);
+    paid.update(&t.db).await.unwrap();
+    order::Entity::update_many()
+        .col_expr(order::Column::Note, Expr::value("all"))
+        .exec(&t.db)
+        .await
+        .unwrap();
+    let line = |number, quantity| line::ActiveModel {
+        order_id: Set(order.id),
+        number: Set(number),
+        product: Set("tea".to_owned()),
+        quantity: Set(quantity),
+    };
+    line::Entity::insert_many([line(1, 1), line(2, 2)])
+        .exec(&t.db)
+        .await
+        .unwrap();
+    let meeting = OnConflict::columns([line::Column::OrderId, line::Column::Number])
+        .update_column(line::Column::Quantity)
+        .to_owned();
+    line::Entity::insert_many([line(2, 3), line(3, 3)])
+        .on_conflict(meeting)
+        .exec(&t.db)
+        .await
+        .unwrap();
+    backfill::<line::Entity>(&t.db).await.unwrap();
+    line::Entity::delete_many().exec(&t.db).await.unwrap();
+    order::Entity::delete_by_id(order.id)
+        .exec(&t.db)
+        .await
+        .unwrap();
+    let contract = contract()
+        .entity::<customer::Entity>()
+        .entity::<order::Entity>()
+        .entity::<line::Entity>();
+    assert_fit(&t, contract, 15).await;
+}
 
-    #[on_every_backend]
-    async fn events_of_keys_and_cloud_events_fit(t: TestDb) {
-        t.create_table(keys::Entity).await;
-        t.create_table(cloudy::Entity).await;
-        keys::ActiveModel { number: Set(3) }.insert(&t.db).await.unwrap();
-        keys::Entity::delete_by_id(3).exec(&t.db).await.unwrap();
-        cloudy::ActiveModel { number: Set(3) }.insert(&t.db).await.unwrap();
-        let contract = contract().entity::<keys::Entity>().entity::<cloudy::Entity>();
-        let document = contract.async_api();
-        let messages = &document["components"]["messages"];
-        assert_eq!(messages["contract.Cloudy.inserted"]["contentType"], "application/cloudevents+json");
-        assert_eq!(messages["contract.Keys.inserted"]["contentType"], "application/json");
-        assert_fit(&t, contract, 3).await;
-    }
+#[on_every_backend]
+async fn events_of_keys_and_cloud_events_fit(t: TestDb) {
+    t.create_table(keys::Entity).await;
+    t.create_table(cloudy::Entity).await;
+    keys::ActiveModel { number: Set(3) }
+        .insert(&t.db)
+        .await
+        .unwrap();
+    keys::Entity::delete_by_id(3).exec(&t.db).await.unwrap();
+    cloudy::ActiveModel { number: Set(3) }
+        .insert(&t.db)
+        .await
+        .unwrap();
+    let contract = contract()
+        .entity::<keys::Entity>()
+        .entity::<cloudy::Entity>();
+    let document = contract.async_api();
+    let messages = &document["components"]["messages"];
+    assert_eq!(
+        messages["contract.Cloudy.inserted"]["contentType"],
+        "application/cloudevents+json"
+    );
+    assert_eq!(
+        messages["contract.Keys.inserted"]["contentType"],
+        "application/json"
+    );
+    assert_fit(&t, contract, 3).await;
+}
 
-    #[on_backends(postgres)]
-    async fn events_of_lists_networks_and_what_is_no_number_fit(t: TestDb) {
-        t.create_table(lists::Entity).await;
-        let noon = chrono::NaiveTime::from_hms_opt(12, 0, 0).unwrap();
-        let new = lists::ActiveModel {
-            id: Set(1),
-            doubles: Set(vec![1.0, f64::NAN, f64::NEG_INFINITY]),
-            texts: Set(None),
-            network: Set("10.0.0.0/8".parse().unwrap()),
-            card: Set(MacAddress::new([8, 0, 0x2b, 0xAB, 0xCD, 0xEF])),
-            times: Set(vec![noon, noon + chrono::TimeDelta::microseconds(5)]),
-            // In the year 44 BC.
-            ides: Set(chrono::NaiveDate::from_ymd_opt(-43, 3, 15).unwrap().and_time(noon)),
-            offset: Set("2026-12-01T14:00:00.000005+02:00".parse().unwrap()),
-            infinite: Set(f32::INFINITY),
-            big: Set("12345678901234567890.1230".parse().unwrap()),
-        };
-        new.insert(&t.db).await.unwrap();
-        let change = lists::ActiveModel { id: Unchanged(1), texts: Set(Some(vec!["a".to_owned()])), ..Default::default() };
-        change.update(&t.db).await.unwrap();
-        assert_fit(&t, contract().entity::<lists::Entity>(), 2).await;
-    }
+#[on_backends(postgres)]
+async fn events_of_lists_networks_and_what_is_no_number_fit(t: TestDb) {
+    t.create_table(lists::Entity).await;
+    let noon = chrono::NaiveTime::from_hms_opt(12, 0, 0).unwrap();
+    let new = lists::ActiveModel {
+        id: Set(1),
+        doubles: Set(vec![1.0, f64::NAN, f64::NEG_INFINITY]),
+        texts: Set(None),
+        network: Set("10.0.0.0/8".parse().unwrap()),
+        card: Set(MacAddress::new([8, 0, 0x2b, 0xAB, 0xCD, 0xEF])),
+        times: Set(vec![noon, noon + chrono::TimeDelta::microseconds(5)]),
+        // In the year 44 BC.
+        ides: Set(chrono::NaiveDate::from_ymd_opt(-43, 3, 15)
+            .unwrap()
+            .and_time(noon)),
+        offset: Set("2026-12-01T14:00:00.000005+02:00".parse().unwrap()),
+        infinite: Set(f32::INFINITY),
+        big: Set("12345678901234567890.1230".parse().unwrap()),
+    };
+    new.insert(&t.db).await.unwrap();
+    let change = lists::ActiveModel {
+        id: Unchanged(1),
+        texts: Set(Some(vec!["a".to_owned()])),
+        ..Default::default()
+    };
+    change.update(&t.db).await.unwrap();
+    assert_fit(&t, contract().entity::<lists::Entity>(), 2).await;
+}

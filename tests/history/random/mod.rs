@@ -178,15 +178,15 @@ async fn run_programs(t: &TestDb, schema: &Schema, seeds: &[u64], totals: &mut T
     unchecked.close().await.unwrap();
 }
 
-    #[on_every_backend]
-    async fn history_and_undo_match_snapshots(t: Empty) {
-        prepare(&t).await;
-        let seeds = seeds();
-        let mut totals = Totals::default();
-        for batch in seeds.chunk_by(|one, other| one / SEEDS_PER_SCHEMA == other / SEEDS_PER_SCHEMA) {
-            let schema = Schema::generate(batch[0] / SEEDS_PER_SCHEMA);
-            run_programs(&t, &schema, batch, &mut totals).await;
-        }
-        println!("{:?}: {totals:?}", t.backend);
-        totals.assert_coverage();
+#[on_every_backend]
+async fn history_and_undo_match_snapshots(t: Empty) {
+    prepare(&t).await;
+    let seeds = seeds();
+    let mut totals = Totals::default();
+    for batch in seeds.chunk_by(|one, other| one / SEEDS_PER_SCHEMA == other / SEEDS_PER_SCHEMA) {
+        let schema = Schema::generate(batch[0] / SEEDS_PER_SCHEMA);
+        run_programs(&t, &schema, batch, &mut totals).await;
     }
+    println!("{:?}: {totals:?}", t.backend);
+    totals.assert_coverage();
+}

@@ -145,218 +145,271 @@ where
     assert!(awaits >= 4, "{write:?} was dropped at only {awaits} points");
 }
 
-    #[on_every_backend]
-    async fn on_the_pool_it_is_whole_and_the_connection_clean(t: Shop) {
-        slow_down(&t, &SLOW).await;
-        let mut one = t.another_pool(1).await;
-        let mut ended_statements = Statements::count(&mut one);
-        for write in WRITES {
-            for statements in 0.. {
-                write.prepare(&t).await;
-                ended_statements.mark_unchanged();
-                let start = *ended_statements.borrow();
-                let ended = tokio::select! {
-                    biased;
-                    _ = ended_statements.wait_for(|count| count - start >= statements) => false,
-                    result = write.run(&one, 1) => { result.unwrap(); true }
-                };
-                // The pool's only connection: a transaction left open in it would swallow this
-                // write.
-                own("after").insert(&one).await.unwrap();
-                assert_eq!(t.count("plain").await, 1, "{write:?} dropped after {statements} statements");
-                assert_whole(write, statements, &t).await;
-                if ended {
-                    assert!(statements >= 2, "{write:?} was dropped after {statements} statements at most");
-                    break;
-                }
-            }
-        }
-    }
-
-    #[on_every_backend]
-    async fn on_the_pool_it_is_whole_at_every_await_of_the_caller(t: Shop) {
-        let (one, gate) = t.gated_pool(1).await;
-        for write in WRITES {
-            for polls in 0.. {
-                write.prepare(&t).await;
-                let ended = drop_after(&gate, polls, write.run(&one, 1)).await.is_some();
-                own("after").insert(&one).await.unwrap();
-                assert_eq!(t.count("plain").await, 1, "{write:?} dropped after {polls} polls");
-                assert_whole(write, polls, &t).await;
-                if ended {
-                    break;
-                }
-            }
-        }
-    }
-
-    #[on_every_backend]
-    async fn a_transaction_of_ours_does_not_commit_after_it(t: Shop) {
-        let (db, gate) = t.gated_pool(5).await;
-        for write in ALL_WRITES {
-            let mut refused = 0;
-            at_every_await(write, &t, async |cut| {
-                let txn = hare_seaorm::begin(&db).await.unwrap();
-                own("before").insert(&txn).await.unwrap();
-                let ended = drop_after(&gate, cut, write.run(&txn, 1)).await.is_some();
-                let after = own("after").insert(&txn).await;
-                let committed = txn.commit().await;
-                if let Err(error) = &committed {
-                    refused += 1;
-                    // Between two hooks, a further write cannot be told from SeaORM's own.
-                    let is_generic = !WRITES.contains(&write);
-                    assert!(after.is_err() || is_generic, "a spoiled transaction takes no further write");
-                    assert!(!ended);
-                    assert!(Error::find(error).is_some_and(Error::is_retryable), "{error:?}");
-                }
-                let kept = if committed.is_ok() { 2 } else { 0 };
-                assert_eq!(t.count("plain").await, kept, "{write:?} dropped at {cut:?}: {committed:?}");
-                assert_whole(write, cut, &t).await;
-                ended
-            })
-            .await;
-            assert!(refused > 0, "{write:?} was never cut between its row and its event");
-        }
-    }
-
-    #[on_every_backend]
-    async fn neither_does_one_whose_inner_transaction_was_passed_on(t: Shop) {
-        async fn service(write: Write, txn: &DatabaseTransaction) -> Result<(), DbErr> {
-            write.run(txn, 1).await
-        }
-        let (db, gate) = t.gated_pool(5).await;
-        // SeaORM's own statement of a generic write is not ours to bring to its end there, which
-        // MariaDB needs.
-        let writes = if t.backend.is_mysql_family() { &WRITES[..] } else { &ALL_WRITES[..] };
-        for write in writes.iter().copied() {
-            let mut refused = 0;
-            at_every_await(write, &t, async |cut| {
-                let txn = hare_seaorm::begin(&db).await.unwrap();
-                own("before").insert(&txn).await.unwrap();
-                let ended = drop_after(&gate, cut, service(write, &txn)).await.is_some();
-                let committed = txn.commit().await;
-                refused += usize::from(committed.is_err());
-                assert_eq!(t.count("plain").await, i64::from(committed.is_ok()), "{write:?} dropped at {cut:?}");
-                assert_whole(write, cut, &t).await;
-                ended
-            })
-            .await;
-            assert!(refused > 0, "{write:?} was never cut between its row and its event");
-        }
-    }
-
-    #[on_every_backend]
-    async fn a_nested_transaction_of_ours_is_lost_alone(t: Shop) {
-        let (db, gate) = t.gated_pool(5).await;
-        for write in ALL_WRITES {
-            at_every_await(write, &t, async |cut| {
-                let outer = hare_seaorm::begin(&db).await.unwrap();
-                own("before").insert(&outer).await.unwrap();
-                let inner = outer.begin().await.unwrap();
-                own("inside").insert(&inner).await.unwrap();
-                let ended = drop_after(&gate, cut, write.run(&inner, 1)).await.is_some();
-                let committed = inner.commit().await;
-                own("after").insert(&outer).await.unwrap();
-                outer.commit().await.unwrap();
-                let kept = if committed.is_ok() { 3 } else { 2 };
-                assert_eq!(t.count("plain").await, kept, "{write:?} dropped at {cut:?}: {committed:?}");
-                assert_whole(write, cut, &t).await;
-                ended
-            })
-            .await;
-        }
-    }
-
-    #[on_every_backend]
-    async fn a_rolled_back_transaction_keeps_nothing(t: Shop) {
-        let (db, gate) = t.gated_pool(5).await;
-        for write in ALL_WRITES {
-            at_every_await(write, &t, async |cut| {
-                let txn = hare_seaorm::begin(&db).await.unwrap();
-                own("before").insert(&txn).await.unwrap();
-                let ended = drop_after(&gate, cut, write.run(&txn, 1)).await.is_some();
-                txn.rollback().await.unwrap();
-                assert_eq!(t.count("plain").await, 0, "{write:?} dropped at {cut:?}");
-                assert_eq!((write.happened(&t).await, t.events().await), (false, vec![]));
-
-                if !t.backend.is_mysql_family() {
-                    let plain = db.begin().await.unwrap();
-                    own("before").insert(&plain).await.unwrap();
-                    let _ = drop_after(&gate, cut, write.run(&plain, 1)).await;
-                    own("after").insert(&plain).await.unwrap();
-                    plain.rollback().await.unwrap();
-                }
-                assert_eq!(t.count("plain").await, 0, "{write:?} dropped at {cut:?}");
-                assert_eq!((write.happened(&t).await, t.events().await), (false, vec![]));
-                ended
-            })
-            .await;
-        }
-    }
-
-    #[on_every_backend]
-    async fn a_nested_begin_that_is_dropped_leaves_the_outer_transaction_whole(t: Shop) {
-        let (db, gate) = t.gated_pool(5).await;
-        for polls in 0.. {
-            t.execute("DELETE FROM plain").await;
-            let txn = hare_seaorm::begin(&db).await.unwrap();
-            own("before").insert(&txn).await.unwrap();
-            let ended = drop_after(&gate, polls, txn.begin()).await.is_some();
-            own("after").insert(&txn).await.unwrap();
-            txn.commit().await.unwrap();
-            assert_eq!(t.count("plain").await, 2, "dropped after {polls} polls");
+#[on_every_backend]
+async fn on_the_pool_it_is_whole_and_the_connection_clean(t: Shop) {
+    slow_down(&t, &SLOW).await;
+    let mut one = t.another_pool(1).await;
+    let mut ended_statements = Statements::count(&mut one);
+    for write in WRITES {
+        for statements in 0.. {
+            write.prepare(&t).await;
+            ended_statements.mark_unchanged();
+            let start = *ended_statements.borrow();
+            let ended = tokio::select! {
+                biased;
+                _ = ended_statements.wait_for(|count| count - start >= statements) => false,
+                result = write.run(&one, 1) => { result.unwrap(); true }
+            };
+            // The pool's only connection: a transaction left open in it would swallow this
+            // write.
+            own("after").insert(&one).await.unwrap();
+            assert_eq!(
+                t.count("plain").await,
+                1,
+                "{write:?} dropped after {statements} statements"
+            );
+            assert_whole(write, statements, &t).await;
             if ended {
-                assert!(polls > 0);
+                assert!(
+                    statements >= 2,
+                    "{write:?} was dropped after {statements} statements at most"
+                );
                 break;
             }
         }
     }
+}
 
-    #[on_every_backend]
-    async fn what_was_dropped_before_it_had_a_connection_does_not_begin(t: Shop) {
-        let mut one = t.another_pool(1).await;
-        let statements = Statements::watch(&mut one);
-        let busy = one.begin().await.unwrap();
-        let waiting = drop_after(&Gate::unused(), 0, Write::Insert.run(&one, 1)).await;
-        assert!(waiting.is_none());
-        busy.rollback().await.unwrap();
-        own("after").insert(&one).await.unwrap();
-        let statements = statements.take();
-        assert!(statements.iter().all(|statement| statement.contains("plain")), "{statements:?}");
-    }
-
-    #[on_every_backend]
-    async fn a_begin_that_is_dropped_leaves_the_pool_clean(t: Shop) {
-        let (one, gate) = t.gated_pool(1).await;
-        for polls in 0..10 {
-            let began = drop_after(&gate, polls, hare_seaorm::begin(&one)).await;
-            drop(began);
-            t.execute("DELETE FROM plain").await;
+#[on_every_backend]
+async fn on_the_pool_it_is_whole_at_every_await_of_the_caller(t: Shop) {
+    let (one, gate) = t.gated_pool(1).await;
+    for write in WRITES {
+        for polls in 0.. {
+            write.prepare(&t).await;
+            let ended = drop_after(&gate, polls, write.run(&one, 1)).await.is_some();
             own("after").insert(&one).await.unwrap();
-            assert_eq!(t.count("plain").await, 1, "dropped after {polls} polls");
+            assert_eq!(
+                t.count("plain").await,
+                1,
+                "{write:?} dropped after {polls} polls"
+            );
+            assert_whole(write, polls, &t).await;
+            if ended {
+                break;
+            }
         }
     }
+}
+
+#[on_every_backend]
+async fn a_transaction_of_ours_does_not_commit_after_it(t: Shop) {
+    let (db, gate) = t.gated_pool(5).await;
+    for write in ALL_WRITES {
+        let mut refused = 0;
+        at_every_await(write, &t, async |cut| {
+            let txn = hare_seaorm::begin(&db).await.unwrap();
+            own("before").insert(&txn).await.unwrap();
+            let ended = drop_after(&gate, cut, write.run(&txn, 1)).await.is_some();
+            let after = own("after").insert(&txn).await;
+            let committed = txn.commit().await;
+            if let Err(error) = &committed {
+                refused += 1;
+                // Between two hooks, a further write cannot be told from SeaORM's own.
+                let is_generic = !WRITES.contains(&write);
+                assert!(
+                    after.is_err() || is_generic,
+                    "a spoiled transaction takes no further write"
+                );
+                assert!(!ended);
+                assert!(
+                    Error::find(error).is_some_and(Error::is_retryable),
+                    "{error:?}"
+                );
+            }
+            let kept = if committed.is_ok() { 2 } else { 0 };
+            assert_eq!(
+                t.count("plain").await,
+                kept,
+                "{write:?} dropped at {cut:?}: {committed:?}"
+            );
+            assert_whole(write, cut, &t).await;
+            ended
+        })
+        .await;
+        assert!(
+            refused > 0,
+            "{write:?} was never cut between its row and its event"
+        );
+    }
+}
+
+#[on_every_backend]
+async fn neither_does_one_whose_inner_transaction_was_passed_on(t: Shop) {
+    async fn service(write: Write, txn: &DatabaseTransaction) -> Result<(), DbErr> {
+        write.run(txn, 1).await
+    }
+    let (db, gate) = t.gated_pool(5).await;
+    // SeaORM's own statement of a generic write is not ours to bring to its end there, which
+    // MariaDB needs.
+    let writes = if t.backend.is_mysql_family() {
+        &WRITES[..]
+    } else {
+        &ALL_WRITES[..]
+    };
+    for write in writes.iter().copied() {
+        let mut refused = 0;
+        at_every_await(write, &t, async |cut| {
+            let txn = hare_seaorm::begin(&db).await.unwrap();
+            own("before").insert(&txn).await.unwrap();
+            let ended = drop_after(&gate, cut, service(write, &txn)).await.is_some();
+            let committed = txn.commit().await;
+            refused += usize::from(committed.is_err());
+            assert_eq!(
+                t.count("plain").await,
+                i64::from(committed.is_ok()),
+                "{write:?} dropped at {cut:?}"
+            );
+            assert_whole(write, cut, &t).await;
+            ended
+        })
+        .await;
+        assert!(
+            refused > 0,
+            "{write:?} was never cut between its row and its event"
+        );
+    }
+}
+
+#[on_every_backend]
+async fn a_nested_transaction_of_ours_is_lost_alone(t: Shop) {
+    let (db, gate) = t.gated_pool(5).await;
+    for write in ALL_WRITES {
+        at_every_await(write, &t, async |cut| {
+            let outer = hare_seaorm::begin(&db).await.unwrap();
+            own("before").insert(&outer).await.unwrap();
+            let inner = outer.begin().await.unwrap();
+            own("inside").insert(&inner).await.unwrap();
+            let ended = drop_after(&gate, cut, write.run(&inner, 1)).await.is_some();
+            let committed = inner.commit().await;
+            own("after").insert(&outer).await.unwrap();
+            outer.commit().await.unwrap();
+            let kept = if committed.is_ok() { 3 } else { 2 };
+            assert_eq!(
+                t.count("plain").await,
+                kept,
+                "{write:?} dropped at {cut:?}: {committed:?}"
+            );
+            assert_whole(write, cut, &t).await;
+            ended
+        })
+        .await;
+    }
+}
+
+#[on_every_backend]
+async fn a_rolled_back_transaction_keeps_nothing(t: Shop) {
+    let (db, gate) = t.gated_pool(5).await;
+    for write in ALL_WRITES {
+        at_every_await(write, &t, async |cut| {
+            let txn = hare_seaorm::begin(&db).await.unwrap();
+            own("before").insert(&txn).await.unwrap();
+            let ended = drop_after(&gate, cut, write.run(&txn, 1)).await.is_some();
+            txn.rollback().await.unwrap();
+            assert_eq!(t.count("plain").await, 0, "{write:?} dropped at {cut:?}");
+            assert_eq!(
+                (write.happened(&t).await, t.events().await),
+                (false, vec![])
+            );
+
+            if !t.backend.is_mysql_family() {
+                let plain = db.begin().await.unwrap();
+                own("before").insert(&plain).await.unwrap();
+                let _ = drop_after(&gate, cut, write.run(&plain, 1)).await;
+                own("after").insert(&plain).await.unwrap();
+                plain.rollback().await.unwrap();
+            }
+            assert_eq!(t.count("plain").await, 0, "{write:?} dropped at {cut:?}");
+            assert_eq!(
+                (write.happened(&t).await, t.events().await),
+                (false, vec![])
+            );
+            ended
+        })
+        .await;
+    }
+}
+
+#[on_every_backend]
+async fn a_nested_begin_that_is_dropped_leaves_the_outer_transaction_whole(t: Shop) {
+    let (db, gate) = t.gated_pool(5).await;
+    for polls in 0.. {
+        t.execute("DELETE FROM plain").await;
+        let txn = hare_seaorm::begin(&db).await.unwrap();
+        own("before").insert(&txn).await.unwrap();
+        let ended = drop_after(&gate, polls, txn.begin()).await.is_some();
+        own("after").insert(&txn).await.unwrap();
+        txn.commit().await.unwrap();
+        assert_eq!(t.count("plain").await, 2, "dropped after {polls} polls");
+        if ended {
+            assert!(polls > 0);
+            break;
+        }
+    }
+}
+
+#[on_every_backend]
+async fn what_was_dropped_before_it_had_a_connection_does_not_begin(t: Shop) {
+    let mut one = t.another_pool(1).await;
+    let statements = Statements::watch(&mut one);
+    let busy = one.begin().await.unwrap();
+    let waiting = drop_after(&Gate::unused(), 0, Write::Insert.run(&one, 1)).await;
+    assert!(waiting.is_none());
+    busy.rollback().await.unwrap();
+    own("after").insert(&one).await.unwrap();
+    let statements = statements.take();
+    assert!(
+        statements
+            .iter()
+            .all(|statement| statement.contains("plain")),
+        "{statements:?}"
+    );
+}
+
+#[on_every_backend]
+async fn a_begin_that_is_dropped_leaves_the_pool_clean(t: Shop) {
+    let (one, gate) = t.gated_pool(1).await;
+    for polls in 0..10 {
+        let began = drop_after(&gate, polls, hare_seaorm::begin(&one)).await;
+        drop(began);
+        t.execute("DELETE FROM plain").await;
+        own("after").insert(&one).await.unwrap();
+        assert_eq!(t.count("plain").await, 1, "dropped after {polls} polls");
+    }
+}
 
 // Not on MariaDB: sqlx's MySQL connection takes one statement's answer for another's once a
 // statement on it was dropped, whoever wrote it. A transaction of ours ends such a connection; a
 // plain one cannot be watched.
-    #[on_backends(postgres, sqlite)]
-    async fn a_plain_transaction_that_commits_keeps_the_callers_other_writes(t: Shop) {
-        let (db, gate) = t.gated_pool(5).await;
-        // Named exception: here the row itself may be left without its event, which nothing can
-        // prevent.
-        for write in ALL_WRITES {
-            at_every_await(write, &t, async |cut| {
-                let txn = db.begin().await.unwrap();
-                own("before").insert(&txn).await.unwrap();
-                let ended = drop_after(&gate, cut, write.run(&txn, 1)).await.is_some();
-                own("after").insert(&txn).await.unwrap();
-                txn.commit().await.unwrap();
-                assert_eq!(t.count("plain").await, 2, "{write:?} dropped at {cut:?}");
-                let events = t.events().await.len();
-                assert!(events <= usize::from(write.happened(&t).await), "an event without its row");
-                ended
-            })
-            .await;
-        }
+#[on_backends(postgres, sqlite)]
+async fn a_plain_transaction_that_commits_keeps_the_callers_other_writes(t: Shop) {
+    let (db, gate) = t.gated_pool(5).await;
+    // Named exception: here the row itself may be left without its event, which nothing can
+    // prevent.
+    for write in ALL_WRITES {
+        at_every_await(write, &t, async |cut| {
+            let txn = db.begin().await.unwrap();
+            own("before").insert(&txn).await.unwrap();
+            let ended = drop_after(&gate, cut, write.run(&txn, 1)).await.is_some();
+            own("after").insert(&txn).await.unwrap();
+            txn.commit().await.unwrap();
+            assert_eq!(t.count("plain").await, 2, "{write:?} dropped at {cut:?}");
+            let events = t.events().await.len();
+            assert!(
+                events <= usize::from(write.happened(&t).await),
+                "an event without its row"
+            );
+            ended
+        })
+        .await;
     }
+}

@@ -282,432 +282,729 @@ async fn folders(db: &impl ConnectionTrait) -> u64 {
     folder::Entity::find().count(db).await.unwrap()
 }
 
-    #[on_every_backend]
-    async fn what_goes_with_a_row_is_told_before_it_at_every_depth(t: Market) {
-        let one = buyer::Entity::find_by_id(1).one(&t.db).await.unwrap().unwrap();
-        assert_eq!(one.into_active_model().delete(&t.db).await.unwrap().rows_affected, 1);
-        let events = t.take_events().await;
-        assert_buyer_1_is_told(&events);
-        assert_eq!(of(&events, "delete", "shop.Purchase", 11)["before"], json!({"id": 11, "buyer_id": 1}));
-        let remark = of(&events, "update", "shop.Remark", 1);
-        assert_eq!(remark["changed"], json!(["buyer_id", "buyer_code"]));
-        assert_eq!(remark["before"], json!({"id": 1, "buyer_id": 1, "buyer_code": 10}));
-        assert_eq!(remark["after"], json!({"id": 1, "buyer_id": null, "buyer_code": null}));
-        assert_eq!(t.count("item").await, 1);
-    }
-
-    #[on_every_backend]
-    async fn it_is_the_same_through_every_captured_way(t: Market) {
-        let txn = t.db.begin().await.unwrap();
-        buyer::Entity::delete_many().filter(buyer::Column::Code.eq(10)).exec(&txn).await.unwrap();
-        txn.rollback().await.unwrap();
-        assert_eq!(t.events().await, []);
-        let txn = t.db.begin().await.unwrap();
-        buyer::Entity::delete_by_id(1).exec(&txn).await.unwrap();
-        txn.commit().await.unwrap();
-        assert_buyer_1_is_told(&t.take_events().await);
-
-        let db = Connection::new(t.db.clone());
-        assert_eq!(sea_orm::Delete::many(buyer::Entity).exec(&db).await.unwrap().rows_affected, 1);
-        assert_eq!(sorted(told(&t.take_events().await)), ["delete Buyer 2", "delete Item 211", "delete Purchase 21", "delete Seal 2", "update Remark 2"]);
-    }
-
-    #[on_every_backend]
-    async fn a_changed_key_is_told_of_the_rows_that_follow_it(t: Market) {
-        let moved = buyer::Entity::update_many().col_expr(buyer::Column::Id, Expr::val(3)).filter(buyer::Column::Id.eq(2));
-        // It has no ON UPDATE, and would refuse.
-        t.execute("DELETE FROM wagon WHERE id = 2").await;
-        assert_eq!(moved.exec(&t.db).await.unwrap().rows_affected, 1);
-        let events = t.take_events().await;
-        assert_eq!(sorted(told(&events)), ["update Buyer 3", "update Purchase 21", "update Remark 2"]);
-        let purchase = of(&events, "update", "shop.Purchase", 21);
-        assert_eq!((&purchase["changed"], &purchase["after"]["buyer_id"]), (&json!(["buyer_id"]), &json!(3)));
-
-        // A unique column that is no primary key, of a single row.
-        let recoded = buyer::ActiveModel { id: Set(3), code: Set(30) };
-        recoded.update(&t.db).await.unwrap();
-        let events = t.take_events().await;
-        assert_eq!(told(&events), ["update Remark 2", "update Buyer 3"]);
-        assert_eq!(of(&events, "update", "shop.Remark", 2)["after"]["buyer_code"], json!(30));
-        // Set to what it is, nothing follows.
-        buyer::ActiveModel { id: Set(3), code: Set(30) }.update(&t.db).await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["update Buyer 3"]);
-    }
-
-    #[on_every_backend]
-    async fn a_tree_in_one_table_goes_whole_and_each_row_once(t: Market) {
-        folder::Entity::delete_many().filter(folder::Column::Id.lte(2)).exec(&t.db).await.unwrap();
-        assert_eq!(sorted(told(&t.take_events().await)), ["delete Folder 1", "delete Folder 2", "delete Folder 3", "delete Folder 4"]);
-        // A row may refer to itself.
-        t.execute("UPDATE folder SET parent_id = 5 WHERE id = 5").await;
-        folder::Entity::delete_by_id(5).exec(&t.db).await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete Folder 5"]);
-        assert_eq!(folders(&t.db).await, 0);
-    }
-
-    #[on_every_backend]
-    async fn a_row_that_refers_to_itself_follows_its_own_key(t: Market) {
-        if t.backend.is_mysql_family() {
-            return; // InnoDB refuses it (https://dev.mysql.com/doc/refman/8.4/en/create-table-foreign-keys.html).
-        }
-        t.execute(
-            "CREATE TABLE nest (id INT PRIMARY KEY, parent_id INT, \
-             FOREIGN KEY (parent_id) REFERENCES nest (id) ON DELETE CASCADE ON UPDATE CASCADE)",
-        )
-        .await;
-        t.execute("INSERT INTO nest VALUES (4, 4), (5, 4)").await;
-        nest::Entity::update_many()
-            .col_expr(nest::Column::Id, 1.into())
-            .filter(nest::Column::Id.eq(4))
-            .exec(&t.db)
+#[on_every_backend]
+async fn what_goes_with_a_row_is_told_before_it_at_every_depth(t: Market) {
+    let one = buyer::Entity::find_by_id(1)
+        .one(&t.db)
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!(
+        one.into_active_model()
+            .delete(&t.db)
             .await
-            .unwrap();
-        let events = t.events().await;
-        let last = events.iter().rev().find(|event| event.payload["pk"] == 1).unwrap();
-        assert_eq!(last.payload["after"]["parent_id"], 1, "{}", last.text);
-        assert_eq!(last.payload["changed"], json!(["id", "parent_id"]));
-        let child = of(&events, "update", "shop.Nest", 5);
-        assert_eq!(child["after"]["parent_id"], 1);
-    }
+            .unwrap()
+            .rows_affected,
+        1
+    );
+    let events = t.take_events().await;
+    assert_buyer_1_is_told(&events);
+    assert_eq!(
+        of(&events, "delete", "shop.Purchase", 11)["before"],
+        json!({"id": 11, "buyer_id": 1})
+    );
+    let remark = of(&events, "update", "shop.Remark", 1);
+    assert_eq!(remark["changed"], json!(["buyer_id", "buyer_code"]));
+    assert_eq!(
+        remark["before"],
+        json!({"id": 1, "buyer_id": 1, "buyer_code": 10})
+    );
+    assert_eq!(
+        remark["after"],
+        json!({"id": 1, "buyer_id": null, "buyer_code": null})
+    );
+    assert_eq!(t.count("item").await, 1);
+}
 
-    #[on_every_backend]
-    async fn a_parent_without_events_of_its_own_takes_part(t: Market) {
-        shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete Volume 1", "delete Volume 2"]);
-        let other = shelf::Entity::find_by_id(2).one(&t.db).await.unwrap().unwrap();
-        other.into_active_model().delete(&t.db).await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
-    }
+#[on_every_backend]
+async fn it_is_the_same_through_every_captured_way(t: Market) {
+    let txn = t.db.begin().await.unwrap();
+    buyer::Entity::delete_many()
+        .filter(buyer::Column::Code.eq(10))
+        .exec(&txn)
+        .await
+        .unwrap();
+    txn.rollback().await.unwrap();
+    assert_eq!(t.events().await, []);
+    let txn = t.db.begin().await.unwrap();
+    buyer::Entity::delete_by_id(1).exec(&txn).await.unwrap();
+    txn.commit().await.unwrap();
+    assert_buyer_1_is_told(&t.take_events().await);
 
-    #[on_every_backend]
-    async fn a_capturing_connection_also_takes_writes_of_tables_that_nobody_captures(t: Market) {
-        let db = Connection::new(t.db.clone());
-        let delete = sea_orm::sea_query::Query::delete().from_table("wagon").and_where(Expr::cust("id = 1")).take();
-        assert_eq!(db.execute(&delete).await.unwrap().rows_affected(), 1);
-        assert_eq!(told(&t.take_events().await), ["delete Seal 1"]);
-        let txn = db.begin().await.unwrap();
-        txn.execute(&sea_orm::sea_query::Query::delete().from_table("parcel_box").take()).await.unwrap();
-        txn.commit().await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete Seal 2"]);
-    }
+    let db = Connection::new(t.db.clone());
+    assert_eq!(
+        sea_orm::Delete::many(buyer::Entity)
+            .exec(&db)
+            .await
+            .unwrap()
+            .rows_affected,
+        1
+    );
+    assert_eq!(
+        sorted(told(&t.take_events().await)),
+        [
+            "delete Buyer 2",
+            "delete Item 211",
+            "delete Purchase 21",
+            "delete Seal 2",
+            "update Remark 2"
+        ]
+    );
+}
 
-    #[on_every_backend]
-    async fn a_generic_delete_that_takes_others_along_is_refused_where_it_cannot_tell_them(t: Market) {
-        async fn remove<A: ActiveModelTrait + sea_orm::ActiveModelBehavior + Send>(db: &impl ConnectionTrait, row: A) -> Result<u64, DbErr> {
-            Ok(row.delete(db).await?.rows_affected)
-        }
-        let row = |id| buyer::ActiveModel { id: Set(id), ..Default::default() };
-        let txn = t.db.begin().await.unwrap();
-        let error = remove(&txn, row(1)).await.unwrap_err();
-        assert!(matches!(Error::find(&error), Some(Error::Unsupported { .. })), "{error:?}");
-        assert!(error.to_string().contains("hare_seaorm::Connection"), "{error}");
-        txn.rollback().await.unwrap();
-        assert_eq!(t.events().await, []);
-        assert_eq!(remove(&Connection::new(t.db.clone()), row(1)).await.unwrap(), 1);
-        assert_buyer_1_is_told(&t.take_events().await);
-        // Nothing refers to it: nothing is lost.
-        t.execute("INSERT INTO buyer VALUES (4, 40)").await;
-        let txn = t.db.begin().await.unwrap();
-        assert_eq!(remove(&txn, row(4)).await.unwrap(), 1);
-        txn.commit().await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete Buyer 4"]);
-    }
+#[on_every_backend]
+async fn a_changed_key_is_told_of_the_rows_that_follow_it(t: Market) {
+    let moved = buyer::Entity::update_many()
+        .col_expr(buyer::Column::Id, Expr::val(3))
+        .filter(buyer::Column::Id.eq(2));
+    // It has no ON UPDATE, and would refuse.
+    t.execute("DELETE FROM wagon WHERE id = 2").await;
+    assert_eq!(moved.exec(&t.db).await.unwrap().rows_affected, 1);
+    let events = t.take_events().await;
+    assert_eq!(
+        sorted(told(&events)),
+        ["update Buyer 3", "update Purchase 21", "update Remark 2"]
+    );
+    let purchase = of(&events, "update", "shop.Purchase", 21);
+    assert_eq!(
+        (&purchase["changed"], &purchase["after"]["buyer_id"]),
+        (&json!(["buyer_id"]), &json!(3))
+    );
 
-    #[on_every_backend]
-    async fn an_event_that_cannot_be_written_brings_everything_back(t: Market) {
-        t.execute("ALTER TABLE hare_outbox RENAME TO gone").await;
-        let txn = t.db.begin().await.unwrap();
-        buyer::Entity::delete_by_id(1).exec(&txn).await.unwrap_err();
-        txn.commit().await.unwrap();
-        assert_eq!((t.count("buyer").await, t.count("item").await), (2, 4));
+    // A unique column that is no primary key, of a single row.
+    let recoded = buyer::ActiveModel {
+        id: Set(3),
+        code: Set(30),
+    };
+    recoded.update(&t.db).await.unwrap();
+    let events = t.take_events().await;
+    assert_eq!(told(&events), ["update Remark 2", "update Buyer 3"]);
+    assert_eq!(
+        of(&events, "update", "shop.Remark", 2)["after"]["buyer_code"],
+        json!(30)
+    );
+    // Set to what it is, nothing follows.
+    buyer::ActiveModel {
+        id: Set(3),
+        code: Set(30),
     }
+    .update(&t.db)
+    .await
+    .unwrap();
+    assert_eq!(told(&t.take_events().await), ["update Buyer 3"]);
+}
 
-    #[on_every_backend]
-    async fn a_foreign_key_of_two_columns_is_followed_whole(t: Market) {
-        let quote = if t.backend.is_mysql_family() { "`" } else { "\"" };
-        let row = format!("{quote}row{quote}");
-        t.execute(&format!("CREATE TABLE seat ({row} INT NOT NULL, number INT NOT NULL, PRIMARY KEY ({row}, number))")).await;
-        t.execute(&format!(
+#[on_every_backend]
+async fn a_tree_in_one_table_goes_whole_and_each_row_once(t: Market) {
+    folder::Entity::delete_many()
+        .filter(folder::Column::Id.lte(2))
+        .exec(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(
+        sorted(told(&t.take_events().await)),
+        [
+            "delete Folder 1",
+            "delete Folder 2",
+            "delete Folder 3",
+            "delete Folder 4"
+        ]
+    );
+    // A row may refer to itself.
+    t.execute("UPDATE folder SET parent_id = 5 WHERE id = 5")
+        .await;
+    folder::Entity::delete_by_id(5).exec(&t.db).await.unwrap();
+    assert_eq!(told(&t.take_events().await), ["delete Folder 5"]);
+    assert_eq!(folders(&t.db).await, 0);
+}
+
+#[on_every_backend]
+async fn a_row_that_refers_to_itself_follows_its_own_key(t: Market) {
+    if t.backend.is_mysql_family() {
+        return; // InnoDB refuses it (https://dev.mysql.com/doc/refman/8.4/en/create-table-foreign-keys.html).
+    }
+    t.execute(
+        "CREATE TABLE nest (id INT PRIMARY KEY, parent_id INT, \
+             FOREIGN KEY (parent_id) REFERENCES nest (id) ON DELETE CASCADE ON UPDATE CASCADE)",
+    )
+    .await;
+    t.execute("INSERT INTO nest VALUES (4, 4), (5, 4)").await;
+    nest::Entity::update_many()
+        .col_expr(nest::Column::Id, 1.into())
+        .filter(nest::Column::Id.eq(4))
+        .exec(&t.db)
+        .await
+        .unwrap();
+    let events = t.events().await;
+    let last = events
+        .iter()
+        .rev()
+        .find(|event| event.payload["pk"] == 1)
+        .unwrap();
+    assert_eq!(last.payload["after"]["parent_id"], 1, "{}", last.text);
+    assert_eq!(last.payload["changed"], json!(["id", "parent_id"]));
+    let child = of(&events, "update", "shop.Nest", 5);
+    assert_eq!(child["after"]["parent_id"], 1);
+}
+
+#[on_every_backend]
+async fn a_parent_without_events_of_its_own_takes_part(t: Market) {
+    shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    assert_eq!(
+        told(&t.take_events().await),
+        ["delete Volume 1", "delete Volume 2"]
+    );
+    let other = shelf::Entity::find_by_id(2)
+        .one(&t.db)
+        .await
+        .unwrap()
+        .unwrap();
+    other.into_active_model().delete(&t.db).await.unwrap();
+    assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
+}
+
+#[on_every_backend]
+async fn a_capturing_connection_also_takes_writes_of_tables_that_nobody_captures(t: Market) {
+    let db = Connection::new(t.db.clone());
+    let delete = sea_orm::sea_query::Query::delete()
+        .from_table("wagon")
+        .and_where(Expr::cust("id = 1"))
+        .take();
+    assert_eq!(db.execute(&delete).await.unwrap().rows_affected(), 1);
+    assert_eq!(told(&t.take_events().await), ["delete Seal 1"]);
+    let txn = db.begin().await.unwrap();
+    txn.execute(
+        &sea_orm::sea_query::Query::delete()
+            .from_table("parcel_box")
+            .take(),
+    )
+    .await
+    .unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(told(&t.take_events().await), ["delete Seal 2"]);
+}
+
+#[on_every_backend]
+async fn a_generic_delete_that_takes_others_along_is_refused_where_it_cannot_tell_them(t: Market) {
+    async fn remove<A: ActiveModelTrait + sea_orm::ActiveModelBehavior + Send>(
+        db: &impl ConnectionTrait,
+        row: A,
+    ) -> Result<u64, DbErr> {
+        Ok(row.delete(db).await?.rows_affected)
+    }
+    let row = |id| buyer::ActiveModel {
+        id: Set(id),
+        ..Default::default()
+    };
+    let txn = t.db.begin().await.unwrap();
+    let error = remove(&txn, row(1)).await.unwrap_err();
+    assert!(
+        matches!(Error::find(&error), Some(Error::Unsupported { .. })),
+        "{error:?}"
+    );
+    assert!(
+        error.to_string().contains("hare_seaorm::Connection"),
+        "{error}"
+    );
+    txn.rollback().await.unwrap();
+    assert_eq!(t.events().await, []);
+    assert_eq!(
+        remove(&Connection::new(t.db.clone()), row(1))
+            .await
+            .unwrap(),
+        1
+    );
+    assert_buyer_1_is_told(&t.take_events().await);
+    // Nothing refers to it: nothing is lost.
+    t.execute("INSERT INTO buyer VALUES (4, 40)").await;
+    let txn = t.db.begin().await.unwrap();
+    assert_eq!(remove(&txn, row(4)).await.unwrap(), 1);
+    txn.commit().await.unwrap();
+    assert_eq!(told(&t.take_events().await), ["delete Buyer 4"]);
+}
+
+#[on_every_backend]
+async fn an_event_that_cannot_be_written_brings_everything_back(t: Market) {
+    t.execute("ALTER TABLE hare_outbox RENAME TO gone").await;
+    let txn = t.db.begin().await.unwrap();
+    buyer::Entity::delete_by_id(1).exec(&txn).await.unwrap_err();
+    txn.commit().await.unwrap();
+    assert_eq!((t.count("buyer").await, t.count("item").await), (2, 4));
+}
+
+#[on_every_backend]
+async fn a_foreign_key_of_two_columns_is_followed_whole(t: Market) {
+    let quote = if t.backend.is_mysql_family() {
+        "`"
+    } else {
+        "\""
+    };
+    let row = format!("{quote}row{quote}");
+    t.execute(&format!(
+        "CREATE TABLE seat ({row} INT NOT NULL, number INT NOT NULL, PRIMARY KEY ({row}, number))"
+    ))
+    .await;
+    t.execute(&format!(
             "CREATE TABLE ticket (id INT PRIMARY KEY, {row} INT, number INT, \
              FOREIGN KEY ({row}, number) REFERENCES seat ({row}, number) ON DELETE SET NULL ON UPDATE CASCADE)"
         )).await;
-        t.execute("INSERT INTO seat VALUES (1, 1), (1, 2), (2, 1)").await;
-        t.execute("INSERT INTO ticket VALUES (1, 1, 1), (2, 1, 2), (3, 2, 1), (4, NULL, 1)").await;
-        let moved = seat::Entity::update_many().col_expr(seat::Column::Number, Expr::val(7)).filter(seat::Column::Number.eq(2));
-        moved.exec(&t.db).await.unwrap();
-        let events = t.take_events().await;
-        assert_eq!(told(&events), ["update Ticket 2", "update Seat {\"number\":7,\"row\":1}"]);
-        assert_eq!(events[0].payload["changed"], json!(["number"]));
-        seat::Entity::delete_by_id((1, 1)).exec(&t.db).await.unwrap();
-        let events = t.take_events().await;
-        assert_eq!(told(&events), ["update Ticket 1", "delete Seat {\"number\":1,\"row\":1}"]);
-        assert_eq!(events[0].payload["after"], json!({"id": 1, "row": null, "number": null}));
-    }
+    t.execute("INSERT INTO seat VALUES (1, 1), (1, 2), (2, 1)")
+        .await;
+    t.execute("INSERT INTO ticket VALUES (1, 1, 1), (2, 1, 2), (3, 2, 1), (4, NULL, 1)")
+        .await;
+    let moved = seat::Entity::update_many()
+        .col_expr(seat::Column::Number, Expr::val(7))
+        .filter(seat::Column::Number.eq(2));
+    moved.exec(&t.db).await.unwrap();
+    let events = t.take_events().await;
+    assert_eq!(
+        told(&events),
+        ["update Ticket 2", "update Seat {\"number\":7,\"row\":1}"]
+    );
+    assert_eq!(events[0].payload["changed"], json!(["number"]));
+    seat::Entity::delete_by_id((1, 1))
+        .exec(&t.db)
+        .await
+        .unwrap();
+    let events = t.take_events().await;
+    assert_eq!(
+        told(&events),
+        ["update Ticket 1", "delete Seat {\"number\":1,\"row\":1}"]
+    );
+    assert_eq!(
+        events[0].payload["after"],
+        json!({"id": 1, "row": null, "number": null})
+    );
+}
 
-    #[on_every_backend]
-    async fn a_primary_key_that_follows_another_is_told_as_it_becomes(t: TestDb) {
-        // MariaDB wants both columns to be of one type.
-        let wide = if t.backend.is_mysql_family() { "INT" } else { "BIGINT" };
-        for sql in [
-            "CREATE TABLE voyage (id INT PRIMARY KEY, code INT NOT NULL UNIQUE)",
-            &format!(
-                "CREATE TABLE cabin (voyage_id {wide} NOT NULL, number INT NOT NULL, voyage_code INT NOT NULL UNIQUE, \
+#[on_every_backend]
+async fn a_primary_key_that_follows_another_is_told_as_it_becomes(t: TestDb) {
+    // MariaDB wants both columns to be of one type.
+    let wide = if t.backend.is_mysql_family() {
+        "INT"
+    } else {
+        "BIGINT"
+    };
+    for sql in [
+        "CREATE TABLE voyage (id INT PRIMARY KEY, code INT NOT NULL UNIQUE)",
+        &format!(
+            "CREATE TABLE cabin (voyage_id {wide} NOT NULL, number INT NOT NULL, voyage_code INT NOT NULL UNIQUE, \
                  PRIMARY KEY (voyage_id, number), FOREIGN KEY (voyage_id) REFERENCES voyage (id) ON UPDATE CASCADE, \
                  FOREIGN KEY (voyage_code) REFERENCES voyage (code) ON UPDATE CASCADE)"
-            ),
-            "CREATE TABLE trunk (id INT PRIMARY KEY, cabin_code INT NOT NULL, \
+        ),
+        "CREATE TABLE trunk (id INT PRIMARY KEY, cabin_code INT NOT NULL, \
              FOREIGN KEY (cabin_code) REFERENCES cabin (voyage_code) ON UPDATE CASCADE)",
-            "INSERT INTO voyage VALUES (10, 100), (11, 110)",
-            "INSERT INTO cabin VALUES (10, 1, 100), (11, 1, 110)",
-            "INSERT INTO trunk VALUES (1, 100), (2, 110)",
-        ] {
-            t.execute(sql).await;
-        }
-        let update = |id: i32| voyage::Entity::update_many().filter(voyage::Column::Id.eq(id));
-        let moved = update(10).col_expr(voyage::Column::Id, Expr::val(20)).exec(&t.db).await;
-        assert_eq!(moved.unwrap().rows_affected, 1);
-        let events = t.take_events().await;
-        assert_eq!(told(&events), ["update Cabin {\"number\":1,\"voyage_id\":20}", "update Voyage 20"]);
-        assert_eq!(events[0].payload["changed"], json!(["voyage_id"]));
-
-        // Two foreign keys change a row at once, and others refer to one of its columns.
-        let both = update(20).col_expr(voyage::Column::Id, Expr::val(30)).col_expr(voyage::Column::Code, Expr::val(300));
-        assert_eq!(both.exec(&t.db).await.unwrap().rows_affected, 1);
-        let events = t.take_events().await;
-        assert_eq!(sorted(told(&events)), ["update Cabin {\"number\":1,\"voyage_id\":30}", "update Trunk 1", "update Voyage 30"]);
-        let cabin = events.iter().find(|event| event.payload["model"] == "shop.Cabin").unwrap();
-        assert_eq!(cabin.payload["changed"], json!(["voyage_id", "voyage_code"]));
+        "INSERT INTO voyage VALUES (10, 100), (11, 110)",
+        "INSERT INTO cabin VALUES (10, 1, 100), (11, 1, 110)",
+        "INSERT INTO trunk VALUES (1, 100), (2, 110)",
+    ] {
+        t.execute(sql).await;
     }
+    let update = |id: i32| voyage::Entity::update_many().filter(voyage::Column::Id.eq(id));
+    let moved = update(10)
+        .col_expr(voyage::Column::Id, Expr::val(20))
+        .exec(&t.db)
+        .await;
+    assert_eq!(moved.unwrap().rows_affected, 1);
+    let events = t.take_events().await;
+    assert_eq!(
+        told(&events),
+        [
+            "update Cabin {\"number\":1,\"voyage_id\":20}",
+            "update Voyage 20"
+        ]
+    );
+    assert_eq!(events[0].payload["changed"], json!(["voyage_id"]));
 
-    #[on_every_backend]
-    async fn a_tree_that_nobody_captures_takes_captured_rows_along(t: TestDb) {
-        for sql in [
-            "CREATE TABLE category (id INT PRIMARY KEY, parent_id INT, FOREIGN KEY (parent_id) REFERENCES category (id) ON DELETE CASCADE)",
-            "CREATE TABLE product (id INT PRIMARY KEY, category_id INT NOT NULL, \
+    // Two foreign keys change a row at once, and others refer to one of its columns.
+    let both = update(20)
+        .col_expr(voyage::Column::Id, Expr::val(30))
+        .col_expr(voyage::Column::Code, Expr::val(300));
+    assert_eq!(both.exec(&t.db).await.unwrap().rows_affected, 1);
+    let events = t.take_events().await;
+    assert_eq!(
+        sorted(told(&events)),
+        [
+            "update Cabin {\"number\":1,\"voyage_id\":30}",
+            "update Trunk 1",
+            "update Voyage 30"
+        ]
+    );
+    let cabin = events
+        .iter()
+        .find(|event| event.payload["model"] == "shop.Cabin")
+        .unwrap();
+    assert_eq!(
+        cabin.payload["changed"],
+        json!(["voyage_id", "voyage_code"])
+    );
+}
+
+#[on_every_backend]
+async fn a_tree_that_nobody_captures_takes_captured_rows_along(t: TestDb) {
+    for sql in [
+        "CREATE TABLE category (id INT PRIMARY KEY, parent_id INT, FOREIGN KEY (parent_id) REFERENCES category (id) ON DELETE CASCADE)",
+        "CREATE TABLE product (id INT PRIMARY KEY, category_id INT NOT NULL, \
              FOREIGN KEY (category_id) REFERENCES category (id) ON DELETE CASCADE)",
-            "INSERT INTO category VALUES (1, NULL), (2, 1), (3, 2), (4, NULL)",
-            "INSERT INTO product VALUES (11, 1), (21, 2), (31, 3), (41, 4)",
-        ] {
-            t.execute(sql).await;
-        }
-        let db = Connection::new(t.db.clone());
-        let delete = sea_orm::sea_query::Query::delete().from_table("category").and_where(Expr::cust("id <= 3")).take();
-        db.execute(&delete).await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete Product 11", "delete Product 21", "delete Product 31"]);
-        assert_eq!((t.count("category").await, t.count("product").await), (1, 1));
+        "INSERT INTO category VALUES (1, NULL), (2, 1), (3, 2), (4, NULL)",
+        "INSERT INTO product VALUES (11, 1), (21, 2), (31, 3), (41, 4)",
+    ] {
+        t.execute(sql).await;
     }
+    let db = Connection::new(t.db.clone());
+    let delete = sea_orm::sea_query::Query::delete()
+        .from_table("category")
+        .and_where(Expr::cust("id <= 3"))
+        .take();
+    db.execute(&delete).await.unwrap();
+    assert_eq!(
+        told(&t.take_events().await),
+        [
+            "delete Product 11",
+            "delete Product 21",
+            "delete Product 31"
+        ]
+    );
+    assert_eq!(
+        (t.count("category").await, t.count("product").await),
+        (1, 1)
+    );
+}
 
-    #[on_every_backend]
-    async fn a_tree_of_more_rows_than_are_held_at_once_goes_by_any_statement(t: Market) {
-        let leaves: Vec<String> = (101..=5_100).map(|id| format!("({id}, 1)")).collect();
-        t.execute(&format!("INSERT INTO folder VALUES {}", leaves.join(", "))).await;
-        let db = Connection::new(t.db.clone());
-        let deleted = sea_orm::Delete::many(folder::Entity).exec(&db).await.unwrap();
-        assert_eq!((folders(&t.db).await, t.count("hare_outbox").await), (0, 5_005));
-        if t.backend == Backend::Postgres {
-            // As PostgreSQL counts: foreign keys act after the statement.
-            assert_eq!(deleted.rows_affected, 5_005);
-        }
+#[on_every_backend]
+async fn a_tree_of_more_rows_than_are_held_at_once_goes_by_any_statement(t: Market) {
+    let leaves: Vec<String> = (101..=5_100).map(|id| format!("({id}, 1)")).collect();
+    t.execute(&format!("INSERT INTO folder VALUES {}", leaves.join(", ")))
+        .await;
+    let db = Connection::new(t.db.clone());
+    let deleted = sea_orm::Delete::many(folder::Entity)
+        .exec(&db)
+        .await
+        .unwrap();
+    assert_eq!(
+        (folders(&t.db).await, t.count("hare_outbox").await),
+        (0, 5_005)
+    );
+    if t.backend == Backend::Postgres {
+        // As PostgreSQL counts: foreign keys act after the statement.
+        assert_eq!(deleted.rows_affected, 5_005);
     }
+}
 
-    #[on_every_backend]
-    async fn foreign_keys_are_asked_for_where_one_may_be_set_off(t: Market) {
-        let mut db = t.another_pool(1).await;
-        let statements = Statements::watch(&mut db);
-        let asked = || statements.take_all().iter().filter(|sql| is_about_foreign_keys(sql)).count();
-        folder::Entity::delete_by_id(4).exec(&db).await.unwrap();
-        folder::ActiveModel { id: Set(2), parent_id: Set(None) }.update(&db).await.unwrap();
-        assert!(asked() > 0);
-        // An update of what is no key looks for itself where it is one statement. Elsewhere the
-        // table's indexes tell, and MariaDB has one.
-        folder::ActiveModel { id: Set(2), parent_id: Set(Some(1)) }.update(&db).await.unwrap();
-        let most = match t.backend {
-            Backend::Postgres => 0,
-            Backend::MariaDb | Backend::MySql => 7,
-            Backend::Sqlite => 1,
-        };
-        assert!(asked() <= most);
-        folder::Entity::delete_by_id(3).exec(&db).await.unwrap();
-        // Other tests change tables on the same MariaDB, which are then read anew: the version, two
-        // lists with their warnings, the version again; or the lists alone. MySQL has no version:
-        // it checks for referrers, then reads the two lists. Versions that can prepare it add
-        // `SHOW WARNINGS`.
-        let expected: &[usize] = match t.backend {
-            Backend::MariaDb => &[1, 4, 5, 6],
-            Backend::MySql => &[3, 5],
-            _ => &[1],
-        };
-        let asked = asked();
-        assert!(expected.contains(&asked), "{asked}");
+#[on_every_backend]
+async fn foreign_keys_are_asked_for_where_one_may_be_set_off(t: Market) {
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    let asked = || {
+        statements
+            .take_all()
+            .iter()
+            .filter(|sql| is_about_foreign_keys(sql))
+            .count()
+    };
+    folder::Entity::delete_by_id(4).exec(&db).await.unwrap();
+    folder::ActiveModel {
+        id: Set(2),
+        parent_id: Set(None),
     }
-
-    #[on_every_backend]
-    async fn a_foreign_key_that_comes_later_is_known_at_once(t: Market) {
-        shelf::Entity::delete_by_id(2).exec(&t.db).await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
-        t.execute("DROP TABLE volume").await;
-        t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT, FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE SET NULL)").await;
-        t.execute("INSERT INTO volume VALUES (7, 1)").await;
-        let nullable = shelf::Entity::delete_by_id(1).exec(&t.db).await;
-        // The entity says that it cannot be null: the read fails, and nothing is lost.
-        nullable.unwrap_err();
-        assert_eq!((t.count("shelf").await, t.count("hare_outbox").await), (1, 0));
+    .update(&db)
+    .await
+    .unwrap();
+    assert!(asked() > 0);
+    // An update of what is no key looks for itself where it is one statement. Elsewhere the
+    // table's indexes tell, and MariaDB has one.
+    folder::ActiveModel {
+        id: Set(2),
+        parent_id: Set(Some(1)),
     }
+    .update(&db)
+    .await
+    .unwrap();
+    let most = match t.backend {
+        Backend::Postgres => 0,
+        Backend::MariaDb | Backend::MySql => 7,
+        Backend::Sqlite => 1,
+    };
+    assert!(asked() <= most);
+    folder::Entity::delete_by_id(3).exec(&db).await.unwrap();
+    // Other tests change tables on the same MariaDB, which are then read anew: the version, two
+    // lists with their warnings, the version again; or the lists alone. MySQL has no version:
+    // it checks for referrers, then reads the two lists. Versions that can prepare it add
+    // `SHOW WARNINGS`.
+    let expected: &[usize] = match t.backend {
+        Backend::MariaDb => &[1, 4, 5, 6],
+        Backend::MySql => &[3, 5],
+        _ => &[1],
+    };
+    let asked = asked();
+    assert!(expected.contains(&asked), "{asked}");
+}
 
-    #[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
-    async fn what_refers_to_a_column_is_found_in_each_database_and_at_once(t: TestDb) {
-        let twin = t.twin().await;
-        build_station(&t, false).await;
-        build_station(&twin, true).await;
-        assert_eq!(recode(&t, 20).await, ["update Station 1"]);
-        assert_eq!(recode(&twin, 20).await, ["update Halt 1", "update Station 1"]);
-        t.execute(HALT).await;
-        t.execute("INSERT INTO halt VALUES (1, 20)").await;
-        assert_eq!(recode(&t, 30).await, ["update Halt 1", "update Station 1"]);
-        t.execute("DROP TABLE halt").await;
-        assert_eq!(recode(&t, 40).await, ["update Station 1"]);
+#[on_every_backend]
+async fn a_foreign_key_that_comes_later_is_known_at_once(t: Market) {
+    shelf::Entity::delete_by_id(2).exec(&t.db).await.unwrap();
+    assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
+    t.execute("DROP TABLE volume").await;
+    t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT, FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE SET NULL)").await;
+    t.execute("INSERT INTO volume VALUES (7, 1)").await;
+    let nullable = shelf::Entity::delete_by_id(1).exec(&t.db).await;
+    // The entity says that it cannot be null: the read fails, and nothing is lost.
+    nullable.unwrap_err();
+    assert_eq!(
+        (t.count("shelf").await, t.count("hare_outbox").await),
+        (1, 0)
+    );
+}
+
+#[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
+async fn what_refers_to_a_column_is_found_in_each_database_and_at_once(t: TestDb) {
+    let twin = t.twin().await;
+    build_station(&t, false).await;
+    build_station(&twin, true).await;
+    assert_eq!(recode(&t, 20).await, ["update Station 1"]);
+    assert_eq!(
+        recode(&twin, 20).await,
+        ["update Halt 1", "update Station 1"]
+    );
+    t.execute(HALT).await;
+    t.execute("INSERT INTO halt VALUES (1, 20)").await;
+    assert_eq!(recode(&t, 30).await, ["update Halt 1", "update Station 1"]);
+    t.execute("DROP TABLE halt").await;
+    assert_eq!(recode(&t, 40).await, ["update Station 1"]);
+}
+
+#[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
+async fn a_column_that_others_refer_to_is_known_to_every_update(t: TestDb) {
+    build_station(&t, true).await;
+    let both = ["update Halt 1", "update Station 1"];
+    let txn = t.db.begin().await.unwrap();
+    let many = station::Entity::update_many().col_expr(station::Column::Code, 20.into());
+    assert_eq!(many.exec(&txn).await.unwrap().rows_affected, 1);
+    txn.commit().await.unwrap();
+    assert_eq!(told(&t.take_events().await), both);
+    let portable = portable_station::ActiveModel {
+        id: Set(1),
+        code: Set(30),
+    };
+    portable.update_without_returning(&t.db).await.unwrap();
+    assert_eq!(told(&t.take_events().await), both);
+    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+    ActiveModelTrait::update(
+        station::ActiveModel {
+            id: Set(1),
+            code: Set(40),
+        },
+        &ours,
+    )
+    .await
+    .unwrap();
+    ours.commit().await.unwrap();
+    assert_eq!(told(&t.take_events().await), both);
+
+    let conflict = OnConflict::column(station::Column::Id)
+        .update_column(station::Column::Code)
+        .to_owned();
+    let upsert = station::Entity::insert(station::ActiveModel {
+        id: Set(1),
+        code: Set(50),
+    })
+    .on_conflict(conflict);
+    let error = upsert.exec(&t.db).await.unwrap_err();
+    assert!(
+        matches!(Error::find(&error), Some(Error::Unsupported { .. })),
+        "{error:?}"
+    );
+    let missing = station::ActiveModel {
+        id: Set(9),
+        code: Set(50),
     }
+    .update(&t.db)
+    .await;
+    assert_eq!(missing, Err(DbErr::RecordNotUpdated));
+    assert_eq!((t.events().await, t.count("station").await), (vec![], 1));
+}
 
-    #[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
-    async fn a_column_that_others_refer_to_is_known_to_every_update(t: TestDb) {
-        build_station(&t, true).await;
-        let both = ["update Halt 1", "update Station 1"];
-        let txn = t.db.begin().await.unwrap();
-        let many = station::Entity::update_many().col_expr(station::Column::Code, 20.into());
-        assert_eq!(many.exec(&txn).await.unwrap().rows_affected, 1);
-        txn.commit().await.unwrap();
-        assert_eq!(told(&t.take_events().await), both);
-        let portable = portable_station::ActiveModel { id: Set(1), code: Set(30) };
-        portable.update_without_returning(&t.db).await.unwrap();
-        assert_eq!(told(&t.take_events().await), both);
-        let ours = hare_seaorm::begin(&t.db).await.unwrap();
-        ActiveModelTrait::update(station::ActiveModel { id: Set(1), code: Set(40) }, &ours).await.unwrap();
-        ours.commit().await.unwrap();
-        assert_eq!(told(&t.take_events().await), both);
-
-        let conflict = OnConflict::column(station::Column::Id).update_column(station::Column::Code).to_owned();
-        let upsert = station::Entity::insert(station::ActiveModel { id: Set(1), code: Set(50) }).on_conflict(conflict);
-        let error = upsert.exec(&t.db).await.unwrap_err();
-        assert!(matches!(Error::find(&error), Some(Error::Unsupported { .. })), "{error:?}");
-        let missing = station::ActiveModel { id: Set(9), code: Set(50) }.update(&t.db).await;
-        assert_eq!(missing, Err(DbErr::RecordNotUpdated));
-        assert_eq!((t.events().await, t.count("station").await), (vec![], 1));
-    }
-
-    #[on_every_backend]
-    async fn a_declarations_code_is_called_once_for_a_statement_and_entity(t: TestDb) {
-        for sql in [
-            "CREATE TABLE team (id INT PRIMARY KEY, size INT NOT NULL)",
-            "CREATE TABLE player (id INT PRIMARY KEY, team_id INT NOT NULL, rival_id INT, \
+#[on_every_backend]
+async fn a_declarations_code_is_called_once_for_a_statement_and_entity(t: TestDb) {
+    for sql in [
+        "CREATE TABLE team (id INT PRIMARY KEY, size INT NOT NULL)",
+        "CREATE TABLE player (id INT PRIMARY KEY, team_id INT NOT NULL, rival_id INT, \
              FOREIGN KEY (team_id) REFERENCES team (id) ON DELETE CASCADE, FOREIGN KEY (rival_id) REFERENCES team (id) ON DELETE SET NULL)",
-            "INSERT INTO team VALUES (1, 2), (2, 2)",
-            "INSERT INTO player VALUES (1, 1, NULL), (2, 1, 2), (3, 2, 1), (4, 2, NULL)",
-        ] {
-            t.execute(sql).await;
+        "INSERT INTO team VALUES (1, 2), (2, 2)",
+        "INSERT INTO player VALUES (1, 1, NULL), (2, 1, 2), (3, 2, 1), (4, 2, NULL)",
+    ] {
+        t.execute(sql).await;
+    }
+    let new = (11..=60).map(|id| team::ActiveModel {
+        id: Set(id),
+        size: Set(0),
+    });
+    team::Entity::insert_many(new)
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap();
+    let events = t.take_events().await;
+    assert_eq!((events.len(), calls(&events)), (50, 1));
+
+    team::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    let events = t.take_events().await;
+    assert_eq!(calls(&events), 2);
+    assert_eq!(events.last().unwrap().payload["model"], "shop.Team");
+    assert_eq!(
+        sorted(told(&events)),
+        [
+            "delete Player 1",
+            "delete Player 2",
+            "delete Team 1",
+            "update Player 3"
+        ]
+    );
+    let rest = team::Entity::find_by_id(2)
+        .one(&t.db)
+        .await
+        .unwrap()
+        .unwrap();
+    rest.into_active_model().delete(&t.db).await.unwrap();
+    assert_eq!(calls(&t.take_events().await), 2);
+}
+
+#[on_every_backend]
+async fn for_a_tree_in_one_table_too(t: TestDb) {
+    for table in ["branch", "leaf"] {
+        let key = format!("FOREIGN KEY (parent_id) REFERENCES {table} (id) ON DELETE CASCADE");
+        t.execute(&format!(
+            "CREATE TABLE {table} (id INT PRIMARY KEY, parent_id INT, {key})"
+        ))
+        .await;
+        t.execute(&format!(
+            "INSERT INTO {table} VALUES (1, NULL), (2, 1), (3, 2), (4, 2)"
+        ))
+        .await;
+    }
+    branch::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    let events = t.take_events().await;
+    assert_eq!(calls(&events), 1);
+    assert_eq!(
+        told(&events),
+        [
+            "delete Branch 1",
+            "delete Branch 2",
+            "delete Branch 3",
+            "delete Branch 4"
+        ]
+    );
+    let keys: Vec<_> = events
+        .iter()
+        .map(|event| event.payload["pk"].as_i64())
+        .collect();
+    assert_eq!(
+        keys[2..],
+        [Some(2), Some(1)],
+        "what depends on another comes before it"
+    );
+    leaf::Entity::delete_many()
+        .filter(leaf::Column::Id.eq(1))
+        .exec(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(t.event().await.payload, json!(4));
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_child_cannot_come_unseen_while_its_parent_goes(t: Market) {
+    let txn = hare_seaorm::begin(&t.db).await.unwrap();
+    buyer::Entity::delete_by_id(1).exec(&txn).await.unwrap();
+    let db = t.db.clone();
+    let late = tokio::spawn(async move {
+        purchase::ActiveModel {
+            id: Set(13),
+            buyer_id: Set(1),
         }
-        let new = (11..=60).map(|id| team::ActiveModel { id: Set(id), size: Set(0) });
-        team::Entity::insert_many(new).exec_without_returning(&t.db).await.unwrap();
-        let events = t.take_events().await;
-        assert_eq!((events.len(), calls(&events)), (50, 1));
+        .insert(&db)
+        .await
+    });
+    until_someone_waits_for_a_lock(&t).await;
+    txn.commit().await.unwrap();
+    late.await.unwrap().unwrap_err();
+    assert_buyer_1_is_told(&t.take_events().await);
 
-        team::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
-        let events = t.take_events().await;
-        assert_eq!(calls(&events), 2);
-        assert_eq!(events.last().unwrap().payload["model"], "shop.Team");
-        assert_eq!(sorted(told(&events)), ["delete Player 1", "delete Player 2", "delete Team 1", "update Player 3"]);
-        let rest = team::Entity::find_by_id(2).one(&t.db).await.unwrap().unwrap();
-        rest.into_active_model().delete(&t.db).await.unwrap();
-        assert_eq!(calls(&t.take_events().await), 2);
+    // The other way round: the delete waits, and tells the new one.
+    let txn = hare_seaorm::begin(&t.db).await.unwrap();
+    purchase::ActiveModel {
+        id: Set(22),
+        buyer_id: Set(2),
     }
+    .insert(&txn)
+    .await
+    .unwrap();
+    let db = t.db.clone();
+    let delete = tokio::spawn(async move { buyer::Entity::delete_by_id(2).exec(&db).await });
+    until_someone_waits_for_a_lock(&t).await;
+    txn.commit().await.unwrap();
+    delete.await.unwrap().unwrap();
+    let told = told(&t.take_events().await);
+    assert_eq!(told[0], "insert Purchase 22");
+    assert!(told.contains(&"delete Purchase 22".to_owned()), "{told:?}");
+}
 
-    #[on_every_backend]
-    async fn for_a_tree_in_one_table_too(t: TestDb) {
-        for table in ["branch", "leaf"] {
-            let key = format!("FOREIGN KEY (parent_id) REFERENCES {table} (id) ON DELETE CASCADE");
-            t.execute(&format!("CREATE TABLE {table} (id INT PRIMARY KEY, parent_id INT, {key})")).await;
-            t.execute(&format!("INSERT INTO {table} VALUES (1, NULL), (2, 1), (3, 2), (4, 2)")).await;
-        }
-        branch::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
-        let events = t.take_events().await;
-        assert_eq!(calls(&events), 1);
-        assert_eq!(told(&events), ["delete Branch 1", "delete Branch 2", "delete Branch 3", "delete Branch 4"]);
-        let keys: Vec<_> = events.iter().map(|event| event.payload["pk"].as_i64()).collect();
-        assert_eq!(keys[2..], [Some(2), Some(1)], "what depends on another comes before it");
-        leaf::Entity::delete_many().filter(leaf::Column::Id.eq(1)).exec(&t.db).await.unwrap();
-        assert_eq!(t.event().await.payload, json!(4));
+#[on_backends(postgres, mariadb, mysql)]
+async fn what_is_not_enforced_is_not_invented(t: Market) {
+    let txn = t.db.begin().await.unwrap();
+    txn.execute_unprepared(match t.backend {
+        Backend::Postgres => "SET LOCAL session_replication_role = replica",
+        _ => "SET foreign_key_checks = 0",
+    })
+    .await
+    .unwrap();
+    shelf::Entity::delete_by_id(1).exec(&txn).await.unwrap();
+    if t.backend.is_mysql_family() {
+        txn.execute_unprepared("SET foreign_key_checks = 1")
+            .await
+            .unwrap();
     }
+    txn.commit().await.unwrap();
+    assert_eq!((t.events().await, t.count("volume").await), (vec![], 3));
+}
 
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn a_child_cannot_come_unseen_while_its_parent_goes(t: Market) {
-        let txn = hare_seaorm::begin(&t.db).await.unwrap();
-        buyer::Entity::delete_by_id(1).exec(&txn).await.unwrap();
-        let db = t.db.clone();
-        let late = tokio::spawn(async move { purchase::ActiveModel { id: Set(13), buyer_id: Set(1) }.insert(&db).await });
-        until_someone_waits_for_a_lock(&t).await;
-        txn.commit().await.unwrap();
-        late.await.unwrap().unwrap_err();
-        assert_buyer_1_is_told(&t.take_events().await);
+// InnoDB refuses such a table.
+#[on_backends(postgres, sqlite)]
+async fn a_row_that_gets_its_default_is_told(t: Market) {
+    t.execute("INSERT INTO shelf VALUES (0, 0)").await;
+    t.execute("DROP TABLE volume").await;
+    t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL DEFAULT 0 REFERENCES shelf (id) ON DELETE SET DEFAULT)").await;
+    t.execute("INSERT INTO volume VALUES (1, 1), (2, 2)").await;
+    shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    let events = t.take_events().await;
+    assert_eq!(told(&events), ["update Volume 1"]);
+    assert_eq!(events[0].payload["after"]["shelf_id"], json!(0));
+}
 
-        // The other way round: the delete waits, and tells the new one.
-        let txn = hare_seaorm::begin(&t.db).await.unwrap();
-        purchase::ActiveModel { id: Set(22), buyer_id: Set(2) }.insert(&txn).await.unwrap();
-        let db = t.db.clone();
-        let delete = tokio::spawn(async move { buyer::Entity::delete_by_id(2).exec(&db).await });
-        until_someone_waits_for_a_lock(&t).await;
-        txn.commit().await.unwrap();
-        delete.await.unwrap().unwrap();
-        let told = told(&t.take_events().await);
-        assert_eq!(told[0], "insert Purchase 22");
-        assert!(told.contains(&"delete Purchase 22".to_owned()), "{told:?}");
-    }
+#[on_backends(postgres)]
+async fn a_foreign_key_reaches_from_schema_to_schema(t: Market) {
+    t.execute("CREATE SCHEMA venues").await;
+    t.execute("CREATE TABLE venues.hall (id INT PRIMARY KEY)")
+        .await;
+    t.execute("CREATE TABLE hall (id INT PRIMARY KEY)").await;
+    t.execute("CREATE TABLE show (id INT PRIMARY KEY, hall_id INT NOT NULL REFERENCES venues.hall (id) ON DELETE CASCADE)").await;
+    t.execute("CREATE TABLE venues.show (id INT PRIMARY KEY, hall_id INT NOT NULL REFERENCES hall (id) ON DELETE CASCADE)").await;
+    t.execute("INSERT INTO venues.hall VALUES (1)").await;
+    t.execute("INSERT INTO show VALUES (5, 1)").await;
+    hall::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    assert_eq!(
+        told(&t.take_events().await),
+        ["delete Show 5", "delete Hall 1"]
+    );
+}
 
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn what_is_not_enforced_is_not_invented(t: Market) {
-        let txn = t.db.begin().await.unwrap();
-        txn.execute_unprepared(match t.backend {
-            Backend::Postgres => "SET LOCAL session_replication_role = replica",
-            _ => "SET foreign_key_checks = 0",
-        }).await.unwrap();
-        shelf::Entity::delete_by_id(1).exec(&txn).await.unwrap();
-        if t.backend.is_mysql_family() {
-            txn.execute_unprepared("SET foreign_key_checks = 1").await.unwrap();
-        }
-        txn.commit().await.unwrap();
-        assert_eq!((t.events().await, t.count("volume").await), (vec![], 3));
-    }
-
-    // InnoDB refuses such a table.
-    #[on_backends(postgres, sqlite)]
-    async fn a_row_that_gets_its_default_is_told(t: Market) {
-        t.execute("INSERT INTO shelf VALUES (0, 0)").await;
-        t.execute("DROP TABLE volume").await;
-        t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL DEFAULT 0 REFERENCES shelf (id) ON DELETE SET DEFAULT)").await;
-        t.execute("INSERT INTO volume VALUES (1, 1), (2, 2)").await;
-        shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
-        let events = t.take_events().await;
-        assert_eq!(told(&events), ["update Volume 1"]);
-        assert_eq!(events[0].payload["after"]["shelf_id"], json!(0));
-    }
-
-    #[on_backends(postgres)]
-    async fn a_foreign_key_reaches_from_schema_to_schema(t: Market) {
-        t.execute("CREATE SCHEMA venues").await;
-        t.execute("CREATE TABLE venues.hall (id INT PRIMARY KEY)").await;
-        t.execute("CREATE TABLE hall (id INT PRIMARY KEY)").await;
-        t.execute("CREATE TABLE show (id INT PRIMARY KEY, hall_id INT NOT NULL REFERENCES venues.hall (id) ON DELETE CASCADE)").await;
-        t.execute("CREATE TABLE venues.show (id INT PRIMARY KEY, hall_id INT NOT NULL REFERENCES hall (id) ON DELETE CASCADE)").await;
-        t.execute("INSERT INTO venues.hall VALUES (1)").await;
-        t.execute("INSERT INTO show VALUES (5, 1)").await;
-        hall::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete Show 5", "delete Hall 1"]);
-    }
-
-    #[on_backends(postgres18)]
-    async fn a_foreign_key_that_is_not_enforced_reaches_nothing(t: Market) {
-        t.execute("DROP TABLE volume").await;
-        t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL REFERENCES shelf (id) ON DELETE CASCADE NOT ENFORCED)").await;
-        t.execute("INSERT INTO volume VALUES (1, 1)").await;
-        // Nobody captures the shelf, so its rows go in steps.
-        shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
-        assert_eq!((told(&t.take_events().await), t.count("volume").await), (vec![], 1));
-    }
+#[on_backends(postgres18)]
+async fn a_foreign_key_that_is_not_enforced_reaches_nothing(t: Market) {
+    t.execute("DROP TABLE volume").await;
+    t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL REFERENCES shelf (id) ON DELETE CASCADE NOT ENFORCED)").await;
+    t.execute("INSERT INTO volume VALUES (1, 1)").await;
+    // Nobody captures the shelf, so its rows go in steps.
+    shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    assert_eq!(
+        (told(&t.take_events().await), t.count("volume").await),
+        (vec![], 1)
+    );
+}

@@ -60,31 +60,50 @@ fn parsed(body: &str) -> Json {
     (0..body.len()).fold(json!(1), |inner, _| json!([inner]))
 }
 
-    #[on_every_backend]
-    async fn the_envelope_is_the_data_of_a_cloud_event(t: Shop) {
-        let row = new_widget!(by_attribute).insert(&t.db).await.unwrap();
-        let event = t.event().await;
-        let time = event.payload["time"].as_str().unwrap();
-        assert!(time.ends_with("+00:00") && time.contains('T'), "{time}");
-        assert_eq!(event.text, format!(
+#[on_every_backend]
+async fn the_envelope_is_the_data_of_a_cloud_event(t: Shop) {
+    let row = new_widget!(by_attribute).insert(&t.db).await.unwrap();
+    let event = t.event().await;
+    let time = event.payload["time"].as_str().unwrap();
+    assert!(time.ends_with("+00:00") && time.contains('T'), "{time}");
+    assert_eq!(
+        event.text,
+        format!(
             r#"{{"specversion":"1.0","id":"{ID}","source":"/shop/Widget","type":"shop.widget.inserted","subject":"{id}","time":"{time}","datacontenttype":"application/json","data":{{"model":"shop.Widget","operation":"insert","pk":{id},"changed":null,"occurred_at":"{time}","actor":17}}}}"#,
             id = row.id,
-        ));
+        )
+    );
 
-        new_widget!(by_profile).insert(&t.db).await.unwrap();
-        let stored = t.outbox().await.remove(0);
-        let event = t.event().await;
-        assert_eq!((&event.payload["source"], &event.payload["id"]), (&json!("/the%20shop/ByProfile"), &json!(stored.id.to_string())));
-        assert_eq!(event.payload["data"]["after"]["name"], json!("nut"));
-    }
+    new_widget!(by_profile).insert(&t.db).await.unwrap();
+    let stored = t.outbox().await.remove(0);
+    let event = t.event().await;
+    assert_eq!(
+        (&event.payload["source"], &event.payload["id"]),
+        (
+            &json!("/the%20shop/ByProfile"),
+            &json!(stored.id.to_string())
+        )
+    );
+    assert_eq!(event.payload["data"]["after"]["name"], json!("nut"));
+}
 
-    #[on_every_backend]
-    async fn a_composite_key_is_its_subject_and_one_that_nests_too_deep_is_refused(t: Shop) {
-        t.create_table(document::Entity).await;
-        let new = |depth| document::ActiveModel { name: Set("a".to_owned()), number: Set(2), body: Set("x".repeat(depth)) };
-        let error = new(125).insert(&t.db).await.unwrap_err();
-        assert!(matches!(Error::find(&error), Some(Error::Validation { what, .. }) if what == "the CloudEvent"), "{error:?}");
-        new(124).insert(&t.db).await.unwrap();
-        let event = t.event().await;
-        assert_eq!((&event.payload["subject"], &event.payload["data"]["pk"]), (&json!("a:2"), &json!({"name": "a", "number": 2})));
-    }
+#[on_every_backend]
+async fn a_composite_key_is_its_subject_and_one_that_nests_too_deep_is_refused(t: Shop) {
+    t.create_table(document::Entity).await;
+    let new = |depth| document::ActiveModel {
+        name: Set("a".to_owned()),
+        number: Set(2),
+        body: Set("x".repeat(depth)),
+    };
+    let error = new(125).insert(&t.db).await.unwrap_err();
+    assert!(
+        matches!(Error::find(&error), Some(Error::Validation { what, .. }) if what == "the CloudEvent"),
+        "{error:?}"
+    );
+    new(124).insert(&t.db).await.unwrap();
+    let event = t.event().await;
+    assert_eq!(
+        (&event.payload["subject"], &event.payload["data"]["pk"]),
+        (&json!("a:2"), &json!({"name": "a", "number": 2}))
+    );
+}

@@ -93,48 +93,91 @@ async fn images(t: &TestDb) -> Vec<(Json, Json)> {
         .collect()
 }
 
-    #[on_every_backend]
-    async fn writes_of_one_row_tell_what_is_stored(t: Shop) {
-        create(&t).await;
-        let row = new(1, "a", 3).insert(&t.db).await.unwrap();
-        assert_eq!(row.postage, Some(6));
-        let heavier = || ActiveModel { id: Unchanged(1), weight: Set(5), ..Default::default() };
-        assert_eq!(heavier().update(&t.db).await.unwrap().postage, Some(10));
-        let relabelled = ActiveModel { id: Unchanged(1), label: Set("b".to_owned()), ..Default::default() };
-        relabelled.update_without_returning(&t.db).await.unwrap();
-        let transaction = t.db.begin().await.unwrap();
-        ActiveModelTrait::insert(new(2, "c", 1), &transaction).await.unwrap();
-        transaction.commit().await.unwrap();
-        Entity::delete_by_id(1).exec(&t.db).await.unwrap();
-        let null = Json::Null;
-        assert_eq!(images(&t).await, [
+#[on_every_backend]
+async fn writes_of_one_row_tell_what_is_stored(t: Shop) {
+    create(&t).await;
+    let row = new(1, "a", 3).insert(&t.db).await.unwrap();
+    assert_eq!(row.postage, Some(6));
+    let heavier = || ActiveModel {
+        id: Unchanged(1),
+        weight: Set(5),
+        ..Default::default()
+    };
+    assert_eq!(heavier().update(&t.db).await.unwrap().postage, Some(10));
+    let relabelled = ActiveModel {
+        id: Unchanged(1),
+        label: Set("b".to_owned()),
+        ..Default::default()
+    };
+    relabelled.update_without_returning(&t.db).await.unwrap();
+    let transaction = t.db.begin().await.unwrap();
+    ActiveModelTrait::insert(new(2, "c", 1), &transaction)
+        .await
+        .unwrap();
+    transaction.commit().await.unwrap();
+    Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    let null = Json::Null;
+    assert_eq!(
+        images(&t).await,
+        [
             (null.clone(), stored(&t, 1, "a", 3)),
             (stored(&t, 1, "a", 3), stored(&t, 1, "a", 5)),
             (stored(&t, 1, "a", 5), stored(&t, 1, "b", 5)),
             (null.clone(), stored(&t, 2, "c", 1)),
             (stored(&t, 1, "b", 5), null),
-        ]);
-    }
+        ]
+    );
+}
 
-    #[on_every_backend]
-    async fn statements_over_many_rows_tell_what_is_stored(t: Shop) {
-        create(&t).await;
-        let null = Json::Null;
-        Entity::insert_many([new(1, "a", 1), new(2, "b", 2)]).exec_without_returning(&t.db).await.unwrap();
-        assert_eq!(images(&t).await, [(null.clone(), stored(&t, 1, "a", 1)), (null.clone(), stored(&t, 2, "b", 2))]);
+#[on_every_backend]
+async fn statements_over_many_rows_tell_what_is_stored(t: Shop) {
+    create(&t).await;
+    let null = Json::Null;
+    Entity::insert_many([new(1, "a", 1), new(2, "b", 2)])
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(
+        images(&t).await,
+        [
+            (null.clone(), stored(&t, 1, "a", 1)),
+            (null.clone(), stored(&t, 2, "b", 2))
+        ]
+    );
 
-        let heavier = Expr::col(Column::Weight).add(10);
-        let update = Entity::update_many().col_expr(Column::Weight, heavier).col_expr(Column::Label, Expr::val("z"));
-        update.filter(Column::Weight.gte(2)).exec(&t.db).await.unwrap();
-        assert_eq!(images(&t).await, [(stored(&t, 2, "b", 2), stored(&t, 2, "z", 12))]);
+    let heavier = Expr::col(Column::Weight).add(10);
+    let update = Entity::update_many()
+        .col_expr(Column::Weight, heavier)
+        .col_expr(Column::Label, Expr::val("z"));
+    update
+        .filter(Column::Weight.gte(2))
+        .exec(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(
+        images(&t).await,
+        [(stored(&t, 2, "b", 2), stored(&t, 2, "z", 12))]
+    );
 
-        let upsert = OnConflict::column(Column::Id).update_columns([Column::Label, Column::Weight]).to_owned();
-        let many = Entity::insert_many([new(2, "y", 7), new(3, "c", 3)]).on_conflict(upsert);
-        many.exec_without_returning(&t.db).await.unwrap();
-        let mut told = images(&t).await;
-        told.sort_by_key(|(_, after)| after["id"].to_string());
-        assert_eq!(told, [(stored(&t, 2, "z", 12), stored(&t, 2, "y", 7)), (null.clone(), stored(&t, 3, "c", 3))]);
+    let upsert = OnConflict::column(Column::Id)
+        .update_columns([Column::Label, Column::Weight])
+        .to_owned();
+    let many = Entity::insert_many([new(2, "y", 7), new(3, "c", 3)]).on_conflict(upsert);
+    many.exec_without_returning(&t.db).await.unwrap();
+    let mut told = images(&t).await;
+    told.sort_by_key(|(_, after)| after["id"].to_string());
+    assert_eq!(
+        told,
+        [
+            (stored(&t, 2, "z", 12), stored(&t, 2, "y", 7)),
+            (null.clone(), stored(&t, 3, "c", 3))
+        ]
+    );
 
-        Entity::delete_many().filter(Column::Id.eq(3)).exec(&t.db).await.unwrap();
-        assert_eq!(images(&t).await, [(stored(&t, 3, "c", 3), null)]);
-    }
+    Entity::delete_many()
+        .filter(Column::Id.eq(3))
+        .exec(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(images(&t).await, [(stored(&t, 3, "c", 3), null)]);
+}

@@ -104,27 +104,40 @@ async fn update_at_once(t: &TestDb, ways: &[Way]) {
     );
 }
 
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn an_update_tells_what_another_committed_while_it_waited(t: Shop) {
-        for way in [
-            ON_THE_POOL,
-            ON_THE_POOL_WITHOUT_RETURNING,
-            IN_A_PLAIN_TRANSACTION,
-            IN_A_TRANSACTION_OF_OURS,
-            BY_GENERIC_CODE,
-        ] {
-            let id = a_row(&t).await;
-            let other = t.db.begin().await.unwrap();
-            other.execute_unprepared(&format!("UPDATE widget SET size = 500 WHERE id = {id}")).await.unwrap();
-            let change = widget::both::ActiveModel { id: Unchanged(id), size: Set(501), ..Default::default() };
-            let updating = tokio::spawn(way(t.db.clone(), change));
-            until_someone_waits_for_a_lock(&t).await;
-            other.commit().await.unwrap();
-            updating.await.unwrap().unwrap();
-            let event = t.event().await;
-            assert_eq!((&event.payload["before"]["size"], &event.payload["after"]["size"]), (&json!(500), &json!(501)));
-        }
+#[on_backends(postgres, mariadb, mysql)]
+async fn an_update_tells_what_another_committed_while_it_waited(t: Shop) {
+    for way in [
+        ON_THE_POOL,
+        ON_THE_POOL_WITHOUT_RETURNING,
+        IN_A_PLAIN_TRANSACTION,
+        IN_A_TRANSACTION_OF_OURS,
+        BY_GENERIC_CODE,
+    ] {
+        let id = a_row(&t).await;
+        let other = t.db.begin().await.unwrap();
+        other
+            .execute_unprepared(&format!("UPDATE widget SET size = 500 WHERE id = {id}"))
+            .await
+            .unwrap();
+        let change = widget::both::ActiveModel {
+            id: Unchanged(id),
+            size: Set(501),
+            ..Default::default()
+        };
+        let updating = tokio::spawn(way(t.db.clone(), change));
+        until_someone_waits_for_a_lock(&t).await;
+        other.commit().await.unwrap();
+        updating.await.unwrap().unwrap();
+        let event = t.event().await;
+        assert_eq!(
+            (
+                &event.payload["before"]["size"],
+                &event.payload["after"]["size"]
+            ),
+            (&json!(500), &json!(501))
+        );
     }
+}
 
 /// Inserts a row the first time that the pool has read one.
 fn insert_after_the_read(db: &mut DatabaseConnection, t: &TestDb, id: i32) {
@@ -155,79 +168,112 @@ fn insert_after_the_read(db: &mut DatabaseConnection, t: &TestDb, id: i32) {
     });
 }
 
-    #[on_backends(postgres)]
-    async fn a_row_that_is_inserted_after_it_was_looked_for_is_not_updated(t: Shop) {
-        // By the strategy that reads first.
-        let change = |id| widget::portable::ActiveModel { id: Unchanged(id), size: Set(2), ..Default::default() };
-        for id in 1..=4 {
-            let mut db = t.another_pool(1).await;
-            insert_after_the_read(&mut db, &t, id);
-            let updated = match id {
-                1 => change(id).update(&db).await.map(drop),
-                2 => change(id).update_without_returning(&db).await.map(drop),
-                3 => {
-                    let txn = db.begin().await.unwrap();
-                    let updated = change(id).update(&txn).await.map(drop);
-                    txn.commit().await.unwrap();
-                    updated
-                }
-                _ => ActiveModelTrait::update(change(id), &db).await.map(drop),
-            };
-            assert_eq!(updated, Err(DbErr::RecordNotUpdated));
-            assert_eq!(t.count(&format!("widget WHERE id = {id} AND size = 1")).await, 1);
-        }
-        assert_eq!(t.take_events().await, []);
-    }
-
-    #[on_backends(postgres)]
-    async fn a_row_that_refers_to_an_updated_one_need_not_wait(t: Shop) {
-        t.execute("ALTER TABLE order_line ADD FOREIGN KEY (order_id) REFERENCES \"order\" (id)").await;
-        let customer = customer::ActiveModel {
-            name: Set("Ada".to_owned()),
-            email: Set(None),
-            password: Set("secret".to_owned()),
-            ..Default::default()
+#[on_backends(postgres)]
+async fn a_row_that_is_inserted_after_it_was_looked_for_is_not_updated(t: Shop) {
+    // By the strategy that reads first.
+    let change = |id| widget::portable::ActiveModel {
+        id: Unchanged(id),
+        size: Set(2),
+        ..Default::default()
+    };
+    for id in 1..=4 {
+        let mut db = t.another_pool(1).await;
+        insert_after_the_read(&mut db, &t, id);
+        let updated = match id {
+            1 => change(id).update(&db).await.map(drop),
+            2 => change(id).update_without_returning(&db).await.map(drop),
+            3 => {
+                let txn = db.begin().await.unwrap();
+                let updated = change(id).update(&txn).await.map(drop);
+                txn.commit().await.unwrap();
+                updated
+            }
+            _ => ActiveModelTrait::update(change(id), &db).await.map(drop),
         };
-        let customer = customer.insert(&t.db).await.unwrap();
-        let order = order::ActiveModel {
-            customer_id: Set(customer.id),
-            status: Set(order::Status::Open),
-            total: Set(Decimal::ONE),
-            ..Default::default()
-        };
-        let order = order.insert(&t.db).await.unwrap();
-
-        // `order` is locked before it is updated, `customer` by its update alone.
-        let updating = t.db.begin().await.unwrap();
-        let paid = order::ActiveModel { id: Unchanged(order.id), status: Set(order::Status::Paid), ..Default::default() };
-        paid.update(&updating).await.unwrap();
-
-        let inserting = t.db.begin().await.unwrap();
-        inserting.execute_unprepared("SET LOCAL lock_timeout = '1s'").await.unwrap();
-        let line = line::ActiveModel { order_id: Set(order.id), number: Set(1), product: Set("nut".to_owned()), quantity: Set(3) };
-        line.insert(&inserting).await.expect("the check of the foreign key does not wait");
-        inserting.commit().await.unwrap();
-        updating.commit().await.unwrap();
-        let models: Vec<_> = t.take_events().await.iter().map(|event| event.payload["model"].clone()).collect();
-        assert_eq!(models.len(), 4);
+        assert_eq!(updated, Err(DbErr::RecordNotUpdated));
+        assert_eq!(
+            t.count(&format!("widget WHERE id = {id} AND size = 1"))
+                .await,
+            1
+        );
     }
+    assert_eq!(t.take_events().await, []);
+}
 
-    // A transaction that begins deferred and reads before it writes cannot write once another has.
-    #[on_backends(sqlite)]
-    async fn plain_transactions_that_update_at_once_all_succeed(t: Shop) {
-        update_at_once(&t, &[IN_A_PLAIN_TRANSACTION]).await;
-        update_at_once(&t, &[BY_GENERIC_CODE]).await;
-    }
+#[on_backends(postgres)]
+async fn a_row_that_refers_to_an_updated_one_need_not_wait(t: Shop) {
+    t.execute("ALTER TABLE order_line ADD FOREIGN KEY (order_id) REFERENCES \"order\" (id)")
+        .await;
+    let customer = customer::ActiveModel {
+        name: Set("Ada".to_owned()),
+        email: Set(None),
+        password: Set("secret".to_owned()),
+        ..Default::default()
+    };
+    let customer = customer.insert(&t.db).await.unwrap();
+    let order = order::ActiveModel {
+        customer_id: Set(customer.id),
+        status: Set(order::Status::Open),
+        total: Set(Decimal::ONE),
+        ..Default::default()
+    };
+    let order = order.insert(&t.db).await.unwrap();
 
-    #[on_backends(sqlite)]
-    async fn transactions_of_ours_that_update_at_once_all_succeed(t: Shop) {
-        update_at_once(&t, &[ON_THE_POOL]).await;
-        update_at_once(&t, &[ON_THE_POOL_WITHOUT_RETURNING]).await;
-        update_at_once(&t, &[IN_A_TRANSACTION_OF_OURS]).await;
-    }
+    // `order` is locked before it is updated, `customer` by its update alone.
+    let updating = t.db.begin().await.unwrap();
+    let paid = order::ActiveModel {
+        id: Unchanged(order.id),
+        status: Set(order::Status::Paid),
+        ..Default::default()
+    };
+    paid.update(&updating).await.unwrap();
 
-    #[on_every_backend]
-    async fn updates_at_once_tell_each_what_the_one_before_left(t: Shop) {
-        let ways = [ON_THE_POOL, IN_A_PLAIN_TRANSACTION, IN_A_TRANSACTION_OF_OURS, BY_GENERIC_CODE];
-        update_at_once(&t, &ways).await;
-    }
+    let inserting = t.db.begin().await.unwrap();
+    inserting
+        .execute_unprepared("SET LOCAL lock_timeout = '1s'")
+        .await
+        .unwrap();
+    let line = line::ActiveModel {
+        order_id: Set(order.id),
+        number: Set(1),
+        product: Set("nut".to_owned()),
+        quantity: Set(3),
+    };
+    line.insert(&inserting)
+        .await
+        .expect("the check of the foreign key does not wait");
+    inserting.commit().await.unwrap();
+    updating.commit().await.unwrap();
+    let models: Vec<_> = t
+        .take_events()
+        .await
+        .iter()
+        .map(|event| event.payload["model"].clone())
+        .collect();
+    assert_eq!(models.len(), 4);
+}
+
+// A transaction that begins deferred and reads before it writes cannot write once another has.
+#[on_backends(sqlite)]
+async fn plain_transactions_that_update_at_once_all_succeed(t: Shop) {
+    update_at_once(&t, &[IN_A_PLAIN_TRANSACTION]).await;
+    update_at_once(&t, &[BY_GENERIC_CODE]).await;
+}
+
+#[on_backends(sqlite)]
+async fn transactions_of_ours_that_update_at_once_all_succeed(t: Shop) {
+    update_at_once(&t, &[ON_THE_POOL]).await;
+    update_at_once(&t, &[ON_THE_POOL_WITHOUT_RETURNING]).await;
+    update_at_once(&t, &[IN_A_TRANSACTION_OF_OURS]).await;
+}
+
+#[on_every_backend]
+async fn updates_at_once_tell_each_what_the_one_before_left(t: Shop) {
+    let ways = [
+        ON_THE_POOL,
+        IN_A_PLAIN_TRANSACTION,
+        IN_A_TRANSACTION_OF_OURS,
+        BY_GENERIC_CODE,
+    ];
+    update_at_once(&t, &ways).await;
+}

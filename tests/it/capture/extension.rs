@@ -333,194 +333,389 @@ async fn double<C: ConnectionTrait>(
     Ok(Some(extension))
 }
 
-    #[on_every_backend]
-    async fn it_sees_the_uncommitted_row_and_typed_images(t: Shop) {
-        let row = new_widget!(seen).insert(&t.db).await.unwrap();
-        let txn = t.db.begin().await.unwrap();
-        let row = seen::ActiveModel { id: Unchanged(row.id), size: Set(8), ..Default::default() }.update(&txn).await.unwrap();
-        txn.commit().await.unwrap();
-        let ours = hare_seaorm::begin(&t.db).await.unwrap();
-        row.delete(&ours).await.unwrap();
-        ours.commit().await.unwrap();
-        let told: Vec<_> = t.take_events().await.into_iter().map(|event| (event.payload["sizes"].clone(), event.payload["named"].clone())).collect();
-        assert_eq!(told, [
+#[on_every_backend]
+async fn it_sees_the_uncommitted_row_and_typed_images(t: Shop) {
+    let row = new_widget!(seen).insert(&t.db).await.unwrap();
+    let txn = t.db.begin().await.unwrap();
+    let row = seen::ActiveModel {
+        id: Unchanged(row.id),
+        size: Set(8),
+        ..Default::default()
+    }
+    .update(&txn)
+    .await
+    .unwrap();
+    txn.commit().await.unwrap();
+    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+    row.delete(&ours).await.unwrap();
+    ours.commit().await.unwrap();
+    let told: Vec<_> = t
+        .take_events()
+        .await
+        .into_iter()
+        .map(|event| {
+            (
+                event.payload["sizes"].clone(),
+                event.payload["named"].clone(),
+            )
+        })
+        .collect();
+    assert_eq!(
+        told,
+        [
             (json!([null, 7]), json!(null)),
             (json!([7, 8]), json!(["size"])),
             (json!([8, null]), json!(null)),
-        ]);
-    }
+        ]
+    );
+}
 
-    #[on_every_backend]
-    async fn a_model_need_not_be_sync_and_keeps_its_types(t: Shop) {
-        t.create_table(unshared::Entity).await;
-        let new = unshared::ActiveModel { size: Set(Unshared::new(4)), price: Set(Decimal::new(12_3450, 4)), ..Default::default() };
-        new.insert(&t.db).await.unwrap();
-        let event = t.event().await;
-        assert_eq!((&event.payload["double"], &event.payload["price"]), (&json!(8), &json!("24.69")));
-        assert_eq!(event.payload["rows"], json!(1));
-    }
+#[on_every_backend]
+async fn a_model_need_not_be_sync_and_keeps_its_types(t: Shop) {
+    t.create_table(unshared::Entity).await;
+    let new = unshared::ActiveModel {
+        size: Set(Unshared::new(4)),
+        price: Set(Decimal::new(12_3450, 4)),
+        ..Default::default()
+    };
+    new.insert(&t.db).await.unwrap();
+    let event = t.event().await;
+    assert_eq!(
+        (&event.payload["double"], &event.payload["price"]),
+        (&json!(8), &json!("24.69"))
+    );
+    assert_eq!(event.payload["rows"], json!(1));
+}
 
-    #[on_every_backend]
-    async fn it_adds_keys_headers_and_columns(t: Shop) {
-        t.create_outboxes().await;
-        let ada = customer::ActiveModel { name: Set("Ada".into()), email: Set(None), password: Set("x".into()), ..Default::default() };
-        let ada = ada.insert(&t.db).await.unwrap();
-        let row = new_widget!(added).insert(&t.db).await.unwrap();
-        row.delete(&t.db).await.unwrap();
-        let events = billing::Entity::find().order_by_asc(billing::Column::Sequence).all(&t.db).await.unwrap();
-        assert_eq!(events.len(), 2);
-        assert_eq!((events[0].customer_id, events[0].origin.as_str(), events[0].headers.as_str()), (Some(ada.id), "web", r#"{"actor":17}"#));
-        assert!(events[0].payload.as_str().ends_with(r#","customer":"Ada","twice":2}"#), "{}", events[0].payload.as_str());
-        // Nothing is added to the other, whose columns have their defaults.
-        assert_eq!((events[1].customer_id, events[1].origin.as_str(), events[1].headers.as_str()), (None, "till", "{}"));
-        assert!(!events[1].payload.as_str().contains("customer"));
-    }
+#[on_every_backend]
+async fn it_adds_keys_headers_and_columns(t: Shop) {
+    t.create_outboxes().await;
+    let ada = customer::ActiveModel {
+        name: Set("Ada".into()),
+        email: Set(None),
+        password: Set("x".into()),
+        ..Default::default()
+    };
+    let ada = ada.insert(&t.db).await.unwrap();
+    let row = new_widget!(added).insert(&t.db).await.unwrap();
+    row.delete(&t.db).await.unwrap();
+    let events = billing::Entity::find()
+        .order_by_asc(billing::Column::Sequence)
+        .all(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(events.len(), 2);
+    assert_eq!(
+        (
+            events[0].customer_id,
+            events[0].origin.as_str(),
+            events[0].headers.as_str()
+        ),
+        (Some(ada.id), "web", r#"{"actor":17}"#)
+    );
+    assert!(
+        events[0]
+            .payload
+            .as_str()
+            .ends_with(r#","customer":"Ada","twice":2}"#),
+        "{}",
+        events[0].payload.as_str()
+    );
+    // Nothing is added to the other, whose columns have their defaults.
+    assert_eq!(
+        (
+            events[1].customer_id,
+            events[1].origin.as_str(),
+            events[1].headers.as_str()
+        ),
+        (None, "till", "{}")
+    );
+    assert!(!events[1].payload.as_str().contains("customer"));
+}
 
-    #[on_every_backend]
-    async fn it_takes_the_tenant_from_the_row(t: Shop) {
-        t.create_outboxes().await;
-        new_widget!(of_tenant).insert(&t.db).await.unwrap();
-        let events = tenants::Entity::find().all(&t.db).await.unwrap();
-        assert_eq!(events.iter().map(|event| event.tenant.as_str()).collect::<Vec<_>>(), ["nut"]);
-    }
+#[on_every_backend]
+async fn it_takes_the_tenant_from_the_row(t: Shop) {
+    t.create_outboxes().await;
+    new_widget!(of_tenant).insert(&t.db).await.unwrap();
+    let events = tenants::Entity::find().all(&t.db).await.unwrap();
+    assert_eq!(
+        events
+            .iter()
+            .map(|event| event.tenant.as_str())
+            .collect::<Vec<_>>(),
+        ["nut"]
+    );
+}
 
-    #[on_every_backend]
-    async fn what_it_may_not_add_is_refused_and_the_write_is_undone(t: Shop) {
-        let mut wishes: Vec<_> = ["model", "operation", "pk", "changed", "before", "after", "occurred_at"].map(|key| format!("key {key}")).into();
-        wishes.extend(["column topic", "column id", "column attempts", "id 4", "nan x", "header x"].map(str::to_owned));
-        if t.is(sea_orm::DbBackend::Postgres) {
-            wishes.extend(["nul key", "nul header"].map(str::to_owned));
-        }
-        for refused in &wishes {
-            let error = wish(refused).insert(&t.db).await.unwrap_err();
-            assert!(matches!(Error::find(&error), Some(Error::Validation { .. })), "{refused}: {error:?}");
+#[on_every_backend]
+async fn what_it_may_not_add_is_refused_and_the_write_is_undone(t: Shop) {
+    let mut wishes: Vec<_> = [
+        "model",
+        "operation",
+        "pk",
+        "changed",
+        "before",
+        "after",
+        "occurred_at",
+    ]
+    .map(|key| format!("key {key}"))
+    .into();
+    wishes.extend(
+        [
+            "column topic",
+            "column id",
+            "column attempts",
+            "id 4",
+            "nan x",
+            "header x",
+        ]
+        .map(str::to_owned),
+    );
+    if t.is(sea_orm::DbBackend::Postgres) {
+        wishes.extend(["nul key", "nul header"].map(str::to_owned));
+    }
+    for refused in &wishes {
+        let error = wish(refused).insert(&t.db).await.unwrap_err();
+        assert!(
+            matches!(Error::find(&error), Some(Error::Validation { .. })),
+            "{refused}: {error:?}"
+        );
+        let txn = t.db.begin().await.unwrap();
+        wish(refused).insert(&txn).await.unwrap_err();
+        txn.commit().await.unwrap();
+    }
+    assert_eq!(
+        (t.count("widget").await, t.count("hare_outbox").await),
+        (0, 0)
+    );
+
+    wish("id 7").insert(&t.db).await.unwrap();
+    assert_eq!(
+        t.outbox()
+            .await
+            .iter()
+            .map(|event| event.id)
+            .collect::<Vec<_>>(),
+        [GIVEN]
+    );
+}
+
+#[on_every_backend]
+async fn its_error_undoes_the_write_and_reaches_the_caller(t: Shop) {
+    let error = wish("own x").insert(&t.db).await.unwrap_err();
+    let Some(
+        ours @ Error::Validation {
+            source: Some(source),
+            ..
+        },
+    ) = Error::find(&error)
+    else {
+        panic!("{error:?}")
+    };
+    assert_eq!(
+        ours.to_string(),
+        "a change of `shop.Refused` is not valid: the entity's `extend_many` returned an error"
+    );
+    assert_eq!(source.to_string(), "no row of this kind");
+    assert_eq!(t.count("widget").await, 0);
+
+    // SeaORM's own error is given back as it is.
+    let error = wish("sql x").insert(&t.db).await.unwrap_err();
+    assert!(error.sql_err().is_some(), "{error:?}");
+
+    for ours in [false, true] {
+        let plain = || plain::ActiveModel {
+            name: Set("own".to_owned()),
+            ..Default::default()
+        };
+        if ours {
+            let txn = hare_seaorm::begin(&t.db).await.unwrap();
+            plain().insert(&txn).await.unwrap();
+            wish("sql x").insert(&txn).await.unwrap_err();
+            wish("own x").insert(&txn).await.unwrap_err();
+            assert_eq!(
+                wish("missing x").insert(&txn).await,
+                Err(DbErr::RecordNotUpdated)
+            );
+            plain().insert(&txn).await.unwrap();
+            txn.commit().await.unwrap();
+        } else {
             let txn = t.db.begin().await.unwrap();
-            wish(refused).insert(&txn).await.unwrap_err();
+            plain().insert(&txn).await.unwrap();
+            wish("sql x").insert(&txn).await.unwrap_err();
+            wish("own x").insert(&txn).await.unwrap_err();
+            assert_eq!(
+                wish("missing x").insert(&txn).await,
+                Err(DbErr::RecordNotUpdated)
+            );
+            generic_insert(&txn, wish("own x")).await.unwrap_err();
+            plain().insert(&txn).await.unwrap();
             txn.commit().await.unwrap();
         }
-        assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (0, 0));
-
-        wish("id 7").insert(&t.db).await.unwrap();
-        assert_eq!(t.outbox().await.iter().map(|event| event.id).collect::<Vec<_>>(), [GIVEN]);
     }
+    assert_eq!(
+        (
+            t.count("widget").await,
+            t.count("plain").await,
+            t.count("hare_outbox").await
+        ),
+        (0, 4, 0)
+    );
+}
 
-    #[on_every_backend]
-    async fn its_error_undoes_the_write_and_reaches_the_caller(t: Shop) {
-        let error = wish("own x").insert(&t.db).await.unwrap_err();
-        let Some(ours @ Error::Validation { source: Some(source), .. }) = Error::find(&error) else { panic!("{error:?}") };
-        assert_eq!(ours.to_string(), "a change of `shop.Refused` is not valid: the entity's `extend_many` returned an error");
-        assert_eq!(source.to_string(), "no row of this kind");
-        assert_eq!(t.count("widget").await, 0);
-
-        // SeaORM's own error is given back as it is.
-        let error = wish("sql x").insert(&t.db).await.unwrap_err();
-        assert!(error.sql_err().is_some(), "{error:?}");
-
-        for ours in [false, true] {
-            let plain = || plain::ActiveModel { name: Set("own".to_owned()), ..Default::default() };
-            if ours {
-                let txn = hare_seaorm::begin(&t.db).await.unwrap();
-                plain().insert(&txn).await.unwrap();
-                wish("sql x").insert(&txn).await.unwrap_err();
-                wish("own x").insert(&txn).await.unwrap_err();
-                assert_eq!(wish("missing x").insert(&txn).await, Err(DbErr::RecordNotUpdated));
-                plain().insert(&txn).await.unwrap();
-                txn.commit().await.unwrap();
-            } else {
-                let txn = t.db.begin().await.unwrap();
-                plain().insert(&txn).await.unwrap();
-                wish("sql x").insert(&txn).await.unwrap_err();
-                wish("own x").insert(&txn).await.unwrap_err();
-                assert_eq!(wish("missing x").insert(&txn).await, Err(DbErr::RecordNotUpdated));
-                generic_insert(&txn, wish("own x")).await.unwrap_err();
-                plain().insert(&txn).await.unwrap();
-                txn.commit().await.unwrap();
-            }
-        }
-        assert_eq!((t.count("widget").await, t.count("plain").await, t.count("hare_outbox").await), (0, 4, 0));
+#[on_every_backend]
+async fn another_number_of_answers_undoes_the_write(t: Shop) {
+    for count in ["count fewer", "count more"] {
+        let error = wish(count).insert(&t.db).await.unwrap_err();
+        let Some(Error::Validation { reason, .. }) = Error::find(&error) else {
+            panic!("{error:?}")
+        };
+        assert!(
+            reason.starts_with("its `extend_many` function returned")
+                && reason.contains("for 1 changes"),
+            "{reason}"
+        );
     }
+    assert_eq!(
+        (t.count("widget").await, t.count("hare_outbox").await),
+        (0, 0)
+    );
+}
 
-    #[on_every_backend]
-    async fn another_number_of_answers_undoes_the_write(t: Shop) {
-        for count in ["count fewer", "count more"] {
-            let error = wish(count).insert(&t.db).await.unwrap_err();
-            let Some(Error::Validation { reason, .. }) = Error::find(&error) else { panic!("{error:?}") };
-            assert!(reason.starts_with("its `extend_many` function returned") && reason.contains("for 1 changes"), "{reason}");
-        }
-        assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (0, 0));
+#[on_every_backend]
+async fn functions_of_the_change_give_topic_and_key(t: Shop) {
+    let row = new_widget!(functions).insert(&t.db).await.unwrap();
+    let row = functions::ActiveModel {
+        id: Unchanged(row.id),
+        note: Set(Some("no key".to_owned())),
+        ..Default::default()
     }
+    .update(&t.db)
+    .await
+    .unwrap();
+    row.delete(&t.db).await.unwrap();
+    let told: Vec<_> = t
+        .take_events()
+        .await
+        .into_iter()
+        .map(|event| (event.topic, event.ordering_key))
+        .collect();
+    let nut = Some("nut".to_owned());
+    assert_eq!(
+        told,
+        [
+            ("rows.insert".to_owned(), nut),
+            ("rows.update".to_owned(), None),
+            ("rows.delete".to_owned(), None)
+        ]
+    );
+}
 
-    #[on_every_backend]
-    async fn functions_of_the_change_give_topic_and_key(t: Shop) {
-        let row = new_widget!(functions).insert(&t.db).await.unwrap();
-        let row = functions::ActiveModel { id: Unchanged(row.id), note: Set(Some("no key".to_owned())), ..Default::default() }.update(&t.db).await.unwrap();
-        row.delete(&t.db).await.unwrap();
-        let told: Vec<_> = t.take_events().await.into_iter().map(|event| (event.topic, event.ordering_key)).collect();
-        let nut = Some("nut".to_owned());
-        assert_eq!(told, [("rows.insert".to_owned(), nut), ("rows.update".to_owned(), None), ("rows.delete".to_owned(), None)]);
+#[on_every_backend]
+async fn what_a_function_gives_is_not_shortened(t: Shop) {
+    let new = |note: &str| functions::ActiveModel {
+        note: Set(Some(note.to_owned())),
+        ..new_widget!(functions)
+    };
+    let mut notes = vec![
+        ("long key", "the ordering key"),
+        ("empty key", "the ordering key"),
+        ("long topic", "the topic"),
+        ("empty topic", "the topic"),
+    ];
+    if t.is(sea_orm::DbBackend::Postgres) {
+        notes.push(("nul topic", "the topic"));
     }
+    for (note, place) in notes {
+        let error = new(note).insert(&t.db).await.unwrap_err();
+        assert!(
+            matches!(Error::find(&error), Some(Error::Validation { what, .. }) if what == place),
+            "{note}: {error:?}"
+        );
+        assert!(error.to_string().len() < 400, "{error}");
+    }
+    assert_eq!(
+        (t.count("widget").await, t.count("hare_outbox").await),
+        (0, 0)
+    );
+    new("longest key").insert(&t.db).await.unwrap();
+    assert_eq!(t.event().await.ordering_key.unwrap().chars().count(), 255);
+}
 
-    #[on_every_backend]
-    async fn what_a_function_gives_is_not_shortened(t: Shop) {
-        let new = |note: &str| functions::ActiveModel { note: Set(Some(note.to_owned())), ..new_widget!(functions) };
-        let mut notes = vec![("long key", "the ordering key"), ("empty key", "the ordering key"), ("long topic", "the topic"), ("empty topic", "the topic")];
-        if t.is(sea_orm::DbBackend::Postgres) {
-            notes.push(("nul topic", "the topic"));
-        }
-        for (note, place) in notes {
-            let error = new(note).insert(&t.db).await.unwrap_err();
-            assert!(matches!(Error::find(&error), Some(Error::Validation { what, .. }) if what == place), "{note}: {error:?}");
-            assert!(error.to_string().len() < 400, "{error}");
-        }
-        assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (0, 0));
-        new("longest key").insert(&t.db).await.unwrap();
-        assert_eq!(t.event().await.ordering_key.unwrap().chars().count(), 255);
-    }
+#[on_every_backend]
+async fn it_may_write_captured_rows_and_events_of_its_own(t: Shop) {
+    let topics = [
+        "rows.insert",
+        "rows.insert",
+        "one",
+        "many",
+        "many",
+        "rows.delete",
+        "shop.writing.inserted",
+    ];
+    let told = async || {
+        t.take_events()
+            .await
+            .into_iter()
+            .map(|event| event.topic)
+            .collect::<Vec<_>>()
+    };
+    new_widget!(writing).insert(&t.db).await.unwrap();
+    assert_eq!(told().await, topics);
+    let txn = t.db.begin().await.unwrap();
+    new_widget!(writing).insert(&txn).await.unwrap();
+    generic_insert(&txn, new_widget!(writing)).await.unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(told().await, [topics, topics].concat());
+    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+    new_widget!(writing).insert(&ours).await.unwrap();
+    generic_insert(&ours, new_widget!(writing)).await.unwrap();
+    ours.commit().await.unwrap();
+    assert_eq!(told().await, [topics, topics].concat());
+    assert_eq!((t.count("widget").await, t.count("plain").await), (10, 5));
+}
 
-    #[on_every_backend]
-    async fn it_may_write_captured_rows_and_events_of_its_own(t: Shop) {
-        let topics = ["rows.insert", "rows.insert", "one", "many", "many", "rows.delete", "shop.writing.inserted"];
-        let told = async || t.take_events().await.into_iter().map(|event| event.topic).collect::<Vec<_>>();
-        new_widget!(writing).insert(&t.db).await.unwrap();
-        assert_eq!(told().await, topics);
-        let txn = t.db.begin().await.unwrap();
-        new_widget!(writing).insert(&txn).await.unwrap();
-        generic_insert(&txn, new_widget!(writing)).await.unwrap();
-        txn.commit().await.unwrap();
-        assert_eq!(told().await, [topics, topics].concat());
-        let ours = hare_seaorm::begin(&t.db).await.unwrap();
-        new_widget!(writing).insert(&ours).await.unwrap();
-        generic_insert(&ours, new_widget!(writing)).await.unwrap();
-        ours.commit().await.unwrap();
-        assert_eq!(told().await, [topics, topics].concat());
-        assert_eq!((t.count("widget").await, t.count("plain").await), (10, 5));
-    }
+#[on_every_backend]
+async fn what_it_wrote_is_undone_with_the_write(t: Shop) {
+    let failing = || writing::ActiveModel {
+        note: Set(Some("fail".to_owned())),
+        ..new_widget!(writing)
+    };
+    let own = || plain::ActiveModel {
+        name: Set("own".to_owned()),
+        ..Default::default()
+    };
+    assert_eq!(
+        failing().insert(&t.db).await,
+        Err(DbErr::Custom("after all that".to_owned()))
+    );
+    let txn = t.db.begin().await.unwrap();
+    own().insert(&txn).await.unwrap();
+    failing().insert(&txn).await.unwrap_err();
+    own().insert(&txn).await.unwrap();
+    txn.commit().await.unwrap();
+    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+    own().insert(&ours).await.unwrap();
+    failing().insert(&ours).await.unwrap_err();
+    own().insert(&ours).await.unwrap();
+    ours.commit().await.unwrap();
+    assert_eq!(
+        (
+            t.count("widget").await,
+            t.count("plain").await,
+            t.count("hare_outbox").await
+        ),
+        (0, 4, 0)
+    );
+}
 
-    #[on_every_backend]
-    async fn what_it_wrote_is_undone_with_the_write(t: Shop) {
-        let failing = || writing::ActiveModel { note: Set(Some("fail".to_owned())), ..new_widget!(writing) };
-        let own = || plain::ActiveModel { name: Set("own".to_owned()), ..Default::default() };
-        assert_eq!(failing().insert(&t.db).await, Err(DbErr::Custom("after all that".to_owned())));
-        let txn = t.db.begin().await.unwrap();
-        own().insert(&txn).await.unwrap();
-        failing().insert(&txn).await.unwrap_err();
-        own().insert(&txn).await.unwrap();
-        txn.commit().await.unwrap();
-        let ours = hare_seaorm::begin(&t.db).await.unwrap();
-        own().insert(&ours).await.unwrap();
-        failing().insert(&ours).await.unwrap_err();
-        own().insert(&ours).await.unwrap();
-        ours.commit().await.unwrap();
-        assert_eq!((t.count("widget").await, t.count("plain").await, t.count("hare_outbox").await), (0, 4, 0));
-    }
-
-    #[on_every_backend]
-    async fn only_what_is_captured_reaches_it(t: Shop) {
-        let row = new_widget!(deletes).insert(&t.db).await.unwrap();
-        assert_eq!(CALLS.load(Ordering::SeqCst) / 1000, 0);
-        row.delete(&t.db).await.unwrap();
-        assert_eq!(t.event().await.operation(), "delete");
-    }
+#[on_every_backend]
+async fn only_what_is_captured_reaches_it(t: Shop) {
+    let row = new_widget!(deletes).insert(&t.db).await.unwrap();
+    assert_eq!(CALLS.load(Ordering::SeqCst) / 1000, 0);
+    row.delete(&t.db).await.unwrap();
+    assert_eq!(t.event().await.operation(), "delete");
+}
 
 static CALLS: AtomicUsize = AtomicUsize::new(0);
 
@@ -551,23 +746,39 @@ fn a_declaration_without_code_shows_no_change() {
     assert_eq!(seen::Entity::declaration().code, Code::Extend);
 }
 
-    #[on_backends(mariadb, mysql)]
-    async fn a_deadlock_that_it_does_not_mind_undoes_the_write_all_the_same(t: Shop) {
-        let row = new_widget!(careless).insert(&t.db).await.unwrap();
-        t.take_events().await;
-        // The database ends the one of two that has written less.
-        let heavy = t.db.begin().await.unwrap();
-        for _ in 0..10 {
-            plain::ActiveModel { name: Set("weight".to_owned()), ..Default::default() }.insert(&heavy).await.unwrap();
+#[on_backends(mariadb, mysql)]
+async fn a_deadlock_that_it_does_not_mind_undoes_the_write_all_the_same(t: Shop) {
+    let row = new_widget!(careless).insert(&t.db).await.unwrap();
+    t.take_events().await;
+    // The database ends the one of two that has written less.
+    let heavy = t.db.begin().await.unwrap();
+    for _ in 0..10 {
+        plain::ActiveModel {
+            name: Set("weight".to_owned()),
+            ..Default::default()
         }
-        let change = careless::ActiveModel { id: Unchanged(row.id), size: Set(8), ..Default::default() };
-        let db = t.db.clone();
-        let written = tokio::spawn(async move { change.update(&db).await });
-        until_someone_waits_for_a_lock(&t).await;
-        heavy.execute_unprepared(&format!("UPDATE widget SET size = 9 WHERE id = {}", row.id)).await.unwrap();
-        heavy.rollback().await.unwrap();
-        let error = written.await.unwrap().unwrap_err();
-        assert!(Error::find(&error).is_some_and(Error::is_retryable), "{error:?}");
-        assert_eq!(t.take_events().await, []);
-        assert_eq!(t.count("widget WHERE size = 8").await, 0);
+        .insert(&heavy)
+        .await
+        .unwrap();
     }
+    let change = careless::ActiveModel {
+        id: Unchanged(row.id),
+        size: Set(8),
+        ..Default::default()
+    };
+    let db = t.db.clone();
+    let written = tokio::spawn(async move { change.update(&db).await });
+    until_someone_waits_for_a_lock(&t).await;
+    heavy
+        .execute_unprepared(&format!("UPDATE widget SET size = 9 WHERE id = {}", row.id))
+        .await
+        .unwrap();
+    heavy.rollback().await.unwrap();
+    let error = written.await.unwrap().unwrap_err();
+    assert!(
+        Error::find(&error).is_some_and(Error::is_retryable),
+        "{error:?}"
+    );
+    assert_eq!(t.take_events().await, []);
+    assert_eq!(t.count("widget WHERE size = 8").await, 0);
+}

@@ -129,102 +129,200 @@ fn house(id: i32) -> house::ActiveModel {
     }
 }
 
-    #[on_backends(postgres, postgres18, sqlite)]
-    async fn what_refers_to_a_row_that_stays_stays_too(t: Estates) {
-        keep(&t, "estate", 1).await;
-        assert_eq!(estate::Entity::delete_by_id(1).exec(&t.db).await.unwrap().rows_affected, 0);
-        assert_eq!(t.take_events().await, []);
-        assert_eq!(estate::Entity::delete_many().exec(&t.db).await.unwrap().rows_affected, 1);
-        assert_eq!(told(&t.take_events().await), ["delete House 21", "delete Estate 2"]);
-        let db = Connection::new(t.db.clone());
-        assert_eq!(sea_orm::Delete::many(estate::Entity).exec(&db).await.unwrap().rows_affected, 0);
-        assert_eq!((t.events().await, t.count("house").await), (vec![], 2));
-    }
+#[on_backends(postgres, postgres18, sqlite)]
+async fn what_refers_to_a_row_that_stays_stays_too(t: Estates) {
+    keep(&t, "estate", 1).await;
+    assert_eq!(
+        estate::Entity::delete_by_id(1)
+            .exec(&t.db)
+            .await
+            .unwrap()
+            .rows_affected,
+        0
+    );
+    assert_eq!(t.take_events().await, []);
+    assert_eq!(
+        estate::Entity::delete_many()
+            .exec(&t.db)
+            .await
+            .unwrap()
+            .rows_affected,
+        1
+    );
+    assert_eq!(
+        told(&t.take_events().await),
+        ["delete House 21", "delete Estate 2"]
+    );
+    let db = Connection::new(t.db.clone());
+    assert_eq!(
+        sea_orm::Delete::many(estate::Entity)
+            .exec(&db)
+            .await
+            .unwrap()
+            .rows_affected,
+        0
+    );
+    assert_eq!((t.events().await, t.count("house").await), (vec![], 2));
+}
 
-    #[on_backends(postgres, postgres18, sqlite)]
-    async fn a_parent_that_nobody_captures_may_stay(t: Estates) {
-        keep(&t, "region", 1).await;
-        let delete = Query::delete().from_table("region").take();
-        let deleted = Connection::new(t.db.clone()).execute(&delete).await.unwrap();
-        assert_eq!(deleted.rows_affected(), 1);
-        assert_eq!(told(&t.take_events().await), ["delete House 21", "delete Estate 2"]);
-    }
+#[on_backends(postgres, postgres18, sqlite)]
+async fn a_parent_that_nobody_captures_may_stay(t: Estates) {
+    keep(&t, "region", 1).await;
+    let delete = Query::delete().from_table("region").take();
+    let deleted = Connection::new(t.db.clone())
+        .execute(&delete)
+        .await
+        .unwrap();
+    assert_eq!(deleted.rows_affected(), 1);
+    assert_eq!(
+        told(&t.take_events().await),
+        ["delete House 21", "delete Estate 2"]
+    );
+}
 
-    #[on_backends(postgres, postgres18, sqlite)]
-    async fn a_row_that_nothing_refers_to_may_stay(t: Estates) {
-        keep(&t, "house", 11).await;
-        let delete = || sea_orm::Delete::many(house::Entity).filter(house::Column::Id.lte(12));
-        assert_eq!(delete().exec(&Connection::new(t.db.clone())).await.unwrap().rows_affected, 1);
-        assert_eq!(told(&t.take_events().await), ["delete House 12"]);
-        assert_eq!(house::Entity::delete_by_id(11).exec(&t.db).await.unwrap().rows_affected, 0);
-        assert_eq!(t.events().await, []);
-    }
+#[on_backends(postgres, postgres18, sqlite)]
+async fn a_row_that_nothing_refers_to_may_stay(t: Estates) {
+    keep(&t, "house", 11).await;
+    let delete = || sea_orm::Delete::many(house::Entity).filter(house::Column::Id.lte(12));
+    assert_eq!(
+        delete()
+            .exec(&Connection::new(t.db.clone()))
+            .await
+            .unwrap()
+            .rows_affected,
+        1
+    );
+    assert_eq!(told(&t.take_events().await), ["delete House 12"]);
+    assert_eq!(
+        house::Entity::delete_by_id(11)
+            .exec(&t.db)
+            .await
+            .unwrap()
+            .rows_affected,
+        0
+    );
+    assert_eq!(t.events().await, []);
+}
 
-    #[on_backends(postgres, postgres18, sqlite)]
-    async fn a_generic_delete_tells_no_row_that_stays(t: Estates) {
-        keep(&t, "house", 11).await;
-        let txn = t.db.begin().await.unwrap();
-        assert_eq!(remove(&txn, house(11)).await.unwrap(), 0);
-        assert_eq!(remove(&txn, house(12)).await.unwrap(), 1);
-        txn.commit().await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete House 12"]);
-    }
+#[on_backends(postgres, postgres18, sqlite)]
+async fn a_generic_delete_tells_no_row_that_stays(t: Estates) {
+    keep(&t, "house", 11).await;
+    let txn = t.db.begin().await.unwrap();
+    assert_eq!(remove(&txn, house(11)).await.unwrap(), 0);
+    assert_eq!(remove(&txn, house(12)).await.unwrap(), 1);
+    txn.commit().await.unwrap();
+    assert_eq!(told(&t.take_events().await), ["delete House 12"]);
+}
 
-    #[on_backends(postgres, postgres18, sqlite)]
-    async fn a_row_that_is_not_updated_is_not_told(t: Estates) {
-        for (table, id) in [("estate", 1), ("house", 11), ("tent", 1)] {
-            keep_from(&t, "UPDATE", table, id).await;
-        }
-        let db = Connection::new(t.db.clone());
-        // The last row of each table has the value already, and is told.
-        assert_eq!(set_all::<estate::Entity>(&db, estate::Column::RegionId, 2).await, 1);
-        assert_eq!(told(&t.take_events().await), ["update Estate 2"]);
-        assert_eq!(set_all::<house::Entity>(&db, house::Column::EstateId, 2).await, 2);
-        assert_eq!(told(&t.take_events().await), ["update House 12", "update House 21"]);
-        assert_eq!(set_all::<tent::Entity>(&db, tent::Column::Beds, 4).await, 2);
-        assert_eq!(told(&t.take_events().await), ["update Tent 2", "update Tent 3"]);
-        let own = tent::Entity::update_many().col_expr(tent::Column::Beds, 5.into());
-        assert_eq!(own.exec(&t.db).await.unwrap().rows_affected, 2);
-        assert_eq!(told(&t.take_events().await), ["update Tent 2", "update Tent 3"]);
-
-        let kept = sea_orm::Update::many(house::Entity).col_expr(house::Column::EstateId, 2.into()).filter(house::Column::Id.eq(11));
-        assert_eq!(kept.exec(&db).await.unwrap().rows_affected, 0);
-        let kept = tent::ActiveModel { id: Set(1), beds: Set(5) }.update(&t.db).await;
-        assert_eq!(kept, Err(DbErr::RecordNotUpdated));
-        assert_eq!(t.events().await, []);
+#[on_backends(postgres, postgres18, sqlite)]
+async fn a_row_that_is_not_updated_is_not_told(t: Estates) {
+    for (table, id) in [("estate", 1), ("house", 11), ("tent", 1)] {
+        keep_from(&t, "UPDATE", table, id).await;
     }
+    let db = Connection::new(t.db.clone());
+    // The last row of each table has the value already, and is told.
+    assert_eq!(
+        set_all::<estate::Entity>(&db, estate::Column::RegionId, 2).await,
+        1
+    );
+    assert_eq!(told(&t.take_events().await), ["update Estate 2"]);
+    assert_eq!(
+        set_all::<house::Entity>(&db, house::Column::EstateId, 2).await,
+        2
+    );
+    assert_eq!(
+        told(&t.take_events().await),
+        ["update House 12", "update House 21"]
+    );
+    assert_eq!(set_all::<tent::Entity>(&db, tent::Column::Beds, 4).await, 2);
+    assert_eq!(
+        told(&t.take_events().await),
+        ["update Tent 2", "update Tent 3"]
+    );
+    let own = tent::Entity::update_many().col_expr(tent::Column::Beds, 5.into());
+    assert_eq!(own.exec(&t.db).await.unwrap().rows_affected, 2);
+    assert_eq!(
+        told(&t.take_events().await),
+        ["update Tent 2", "update Tent 3"]
+    );
 
-    #[on_backends(postgres, postgres18, sqlite)]
-    async fn nor_is_one_of_more_than_are_held_at_once(t: Estates) {
-        let more: Vec<String> = (1_001..=7_000).map(|id| format!("({id}, 2)")).collect();
-        t.execute(&format!("INSERT INTO tent VALUES {}", more.join(", "))).await;
-        keep_from(&t, "UPDATE", "tent", 1).await;
-        assert_eq!(set_all::<tent::Entity>(&Connection::new(t.db.clone()), tent::Column::Beds, 4).await, 6_002);
-        assert_eq!((t.count("hare_outbox").await, t.count("tent WHERE beds = 4").await), (6_002, 6_002));
+    let kept = sea_orm::Update::many(house::Entity)
+        .col_expr(house::Column::EstateId, 2.into())
+        .filter(house::Column::Id.eq(11));
+    assert_eq!(kept.exec(&db).await.unwrap().rows_affected, 0);
+    let kept = tent::ActiveModel {
+        id: Set(1),
+        beds: Set(5),
     }
+    .update(&t.db)
+    .await;
+    assert_eq!(kept, Err(DbErr::RecordNotUpdated));
+    assert_eq!(t.events().await, []);
+}
 
-    #[on_backends(postgres, postgres18, sqlite)]
-    async fn another_row_may_get_the_key_that_was_meant_for_one_that_stays(t: Estates) {
-        keep_from(&t, "UPDATE", "tent", 2).await;
-        let moved = tent::Entity::update_many().col_expr(tent::Column::Id, 70.into()).filter(tent::Column::Id.lte(2));
-        assert_eq!(moved.exec(&t.db).await.unwrap().rows_affected, 1);
-        let event = t.event().await;
-        assert_eq!((&event.payload["before"]["id"], &event.payload["after"]["id"]), (&json!(1), &json!(70)));
-    }
+#[on_backends(postgres, postgres18, sqlite)]
+async fn nor_is_one_of_more_than_are_held_at_once(t: Estates) {
+    let more: Vec<String> = (1_001..=7_000).map(|id| format!("({id}, 2)")).collect();
+    t.execute(&format!("INSERT INTO tent VALUES {}", more.join(", ")))
+        .await;
+    keep_from(&t, "UPDATE", "tent", 1).await;
+    assert_eq!(
+        set_all::<tent::Entity>(&Connection::new(t.db.clone()), tent::Column::Beds, 4).await,
+        6_002
+    );
+    assert_eq!(
+        (
+            t.count("hare_outbox").await,
+            t.count("tent WHERE beds = 4").await
+        ),
+        (6_002, 6_002)
+    );
+}
 
-    // The database then has a row that refers to nothing. SQLite refuses the delete.
-    #[on_backends(postgres, postgres18)]
-    async fn a_row_may_stay_though_its_parent_goes(t: Estates) {
-        keep(&t, "house", 11).await;
-        assert_eq!(estate::Entity::delete_by_id(1).exec(&t.db).await.unwrap().rows_affected, 1);
-        assert_eq!(told(&t.take_events().await), ["delete House 12", "delete Estate 1"]);
-    }
+#[on_backends(postgres, postgres18, sqlite)]
+async fn another_row_may_get_the_key_that_was_meant_for_one_that_stays(t: Estates) {
+    keep_from(&t, "UPDATE", "tent", 2).await;
+    let moved = tent::Entity::update_many()
+        .col_expr(tent::Column::Id, 70.into())
+        .filter(tent::Column::Id.lte(2));
+    assert_eq!(moved.exec(&t.db).await.unwrap().rows_affected, 1);
+    let event = t.event().await;
+    assert_eq!(
+        (
+            &event.payload["before"]["id"],
+            &event.payload["after"]["id"]
+        ),
+        (&json!(1), &json!(70))
+    );
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn a_delete_may_bind_nearly_as_many_values_as_the_server_takes(t: Estates) {
-        let more: Vec<String> = (1_001..=2_000).map(|id| format!("({id}, 1)")).collect();
-        t.execute(&format!("INSERT INTO house VALUES {}", more.join(", "))).await;
-        let delete = house::Entity::delete_many().filter(house::Column::Id.is_in(1..=65_000));
-        assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 1_003);
-        assert_eq!((t.count("house").await, t.count("hare_outbox").await), (0, 1_003));
-    }
+// The database then has a row that refers to nothing. SQLite refuses the delete.
+#[on_backends(postgres, postgres18)]
+async fn a_row_may_stay_though_its_parent_goes(t: Estates) {
+    keep(&t, "house", 11).await;
+    assert_eq!(
+        estate::Entity::delete_by_id(1)
+            .exec(&t.db)
+            .await
+            .unwrap()
+            .rows_affected,
+        1
+    );
+    assert_eq!(
+        told(&t.take_events().await),
+        ["delete House 12", "delete Estate 1"]
+    );
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_delete_may_bind_nearly_as_many_values_as_the_server_takes(t: Estates) {
+    let more: Vec<String> = (1_001..=2_000).map(|id| format!("({id}, 1)")).collect();
+    t.execute(&format!("INSERT INTO house VALUES {}", more.join(", ")))
+        .await;
+    let delete = house::Entity::delete_many().filter(house::Column::Id.is_in(1..=65_000));
+    assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 1_003);
+    assert_eq!(
+        (t.count("house").await, t.count("hare_outbox").await),
+        (0, 1_003)
+    );
+}

@@ -91,46 +91,81 @@ async fn has_one_key(t: &TestDb, entity: &str) -> Json {
     keys[0].clone()
 }
 
-    #[on_backends(mariadb, mysql)]
-    async fn a_key_that_is_equal_in_another_case_is_told_as_it_is_stored(t: TestDb) {
-        t.create_table(text::keys::Entity).await;
-        for column in ["varchar(20)", "char(20)"] {
-            t.execute(&format!(
+#[on_backends(mariadb, mysql)]
+async fn a_key_that_is_equal_in_another_case_is_told_as_it_is_stored(t: TestDb) {
+    t.create_table(text::keys::Entity).await;
+    for column in ["varchar(20)", "char(20)"] {
+        t.execute(&format!(
                 "ALTER TABLE text_keyed MODIFY `key` {column} CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL"
             ))
             .await;
-            let [abc, lower, upper] = ["Abc", "abc", "ABC"].map(|key| move || key.to_owned());
-            assert_eq!(a_life!(t, text::keys, abc(), lower(), upper()), json!("Abc"));
-            assert_eq!(a_life!(t, text::after, abc(), lower(), upper()), json!("Abc"));
-            assert_eq!(a_life!(t, text::both, abc(), lower(), upper()), json!("Abc"));
-        }
+        let [abc, lower, upper] = ["Abc", "abc", "ABC"].map(|key| move || key.to_owned());
+        assert_eq!(
+            a_life!(t, text::keys, abc(), lower(), upper()),
+            json!("Abc")
+        );
+        assert_eq!(
+            a_life!(t, text::after, abc(), lower(), upper()),
+            json!("Abc")
+        );
+        assert_eq!(
+            a_life!(t, text::both, abc(), lower(), upper()),
+            json!("Abc")
+        );
     }
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn a_row_whose_new_key_is_stored_in_another_form_is_told(t: TestDb) {
-        t.create_table(text::after::Entity).await;
-        t.execute("ALTER TABLE text_keyed MODIFY `key` char(20) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL").await;
-        text::after::ActiveModel { key: Set("old".to_owned()), size: Set(1) }.insert(&t.db).await.unwrap();
-        t.take_events().await;
-        let moved = text::after::Entity::update_many().col_expr(text::after::Column::Key, "new  ".into());
-        assert_eq!(moved.exec(&t.db).await.unwrap().rows_affected, 1);
-        assert_eq!(t.event().await.payload["pk"], json!("new"));
-        // Also with the row as it was.
-        let moved = |key: &str| text::both::Entity::update_many().col_expr(text::both::Column::Key, key.into());
-        assert_eq!(moved("newer  ").exec(&t.db).await.unwrap().rows_affected, 1);
-        let event = t.event().await;
-        assert_eq!((&event.payload["before"]["key"], &event.payload["after"]["key"]), (&json!("new"), &json!("newer")));
-        // What a trigger makes of it is not found.
-        t.execute("CREATE TRIGGER marks BEFORE UPDATE ON text_keyed FOR EACH ROW SET NEW.`key` = CONCAT(NEW.`key`, '!')").await;
-        let error = moved("newest").exec(&t.db).await.unwrap_err();
-        assert!(error.to_string().contains("stored in a different format"), "{error}");
+#[on_backends(mariadb, mysql)]
+async fn a_row_whose_new_key_is_stored_in_another_form_is_told(t: TestDb) {
+    t.create_table(text::after::Entity).await;
+    t.execute("ALTER TABLE text_keyed MODIFY `key` char(20) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL").await;
+    text::after::ActiveModel {
+        key: Set("old".to_owned()),
+        size: Set(1),
     }
+    .insert(&t.db)
+    .await
+    .unwrap();
+    t.take_events().await;
+    let moved =
+        text::after::Entity::update_many().col_expr(text::after::Column::Key, "new  ".into());
+    assert_eq!(moved.exec(&t.db).await.unwrap().rows_affected, 1);
+    assert_eq!(t.event().await.payload["pk"], json!("new"));
+    // Also with the row as it was.
+    let moved =
+        |key: &str| text::both::Entity::update_many().col_expr(text::both::Column::Key, key.into());
+    assert_eq!(moved("newer  ").exec(&t.db).await.unwrap().rows_affected, 1);
+    let event = t.event().await;
+    assert_eq!(
+        (
+            &event.payload["before"]["key"],
+            &event.payload["after"]["key"]
+        ),
+        (&json!("new"), &json!("newer"))
+    );
+    // What a trigger makes of it is not found.
+    t.execute("CREATE TRIGGER marks BEFORE UPDATE ON text_keyed FOR EACH ROW SET NEW.`key` = CONCAT(NEW.`key`, '!')").await;
+    let error = moved("newest").exec(&t.db).await.unwrap_err();
+    assert!(
+        error.to_string().contains("stored in a different format"),
+        "{error}"
+    );
+}
 
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn a_decimal_key_is_told_with_the_scale_it_is_stored_with(t: TestDb) {
-        t.create_table(decimal::keys::Entity).await;
-        let short = || Decimal::new(15, 1);
-        assert_eq!(a_life!(t, decimal::keys, short(), short(), short()), json!("1.5000"));
-        assert_eq!(a_life!(t, decimal::after, short(), short(), short()), json!("1.5000"));
-        assert_eq!(a_life!(t, decimal::both, short(), short(), short()), json!("1.5000"));
-    }
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_decimal_key_is_told_with_the_scale_it_is_stored_with(t: TestDb) {
+    t.create_table(decimal::keys::Entity).await;
+    let short = || Decimal::new(15, 1);
+    assert_eq!(
+        a_life!(t, decimal::keys, short(), short(), short()),
+        json!("1.5000")
+    );
+    assert_eq!(
+        a_life!(t, decimal::after, short(), short(), short()),
+        json!("1.5000")
+    );
+    assert_eq!(
+        a_life!(t, decimal::both, short(), short(), short()),
+        json!("1.5000")
+    );
+}

@@ -91,52 +91,88 @@ async fn take_columns(t: &TestDb) -> Vec<String> {
     events.iter().map(describe).collect()
 }
 
-    #[on_every_backend]
-    async fn every_kind_of_write_fills_the_columns(t: Charges) {
-        charge::new(1, 7).insert(&t.db).await.unwrap();
-        let moved = charge::ActiveModel { id: Unchanged(1), branch: Set("south".to_owned()), ..Default::default() };
-        moved.update(&t.db).await.unwrap();
-        let all = charge::Entity::update_many().col_expr(charge::Column::CustomerId, Expr::val(8));
-        all.exec(&t.db).await.unwrap();
-        assert_eq!(take_columns(&t).await, ["inserted 7 north", "updated 7 south", "updated 8 south"]);
+#[on_every_backend]
+async fn every_kind_of_write_fills_the_columns(t: Charges) {
+    charge::new(1, 7).insert(&t.db).await.unwrap();
+    let moved = charge::ActiveModel {
+        id: Unchanged(1),
+        branch: Set("south".to_owned()),
+        ..Default::default()
+    };
+    moved.update(&t.db).await.unwrap();
+    let all = charge::Entity::update_many().col_expr(charge::Column::CustomerId, Expr::val(8));
+    all.exec(&t.db).await.unwrap();
+    assert_eq!(
+        take_columns(&t).await,
+        ["inserted 7 north", "updated 7 south", "updated 8 south"]
+    );
 
-        let conflict = OnConflict::column(charge::Column::Id).update_column(charge::Column::CustomerId).to_owned();
-        let upsert = charge::Entity::insert_many([charge::new(1, 7), charge::new(2, 8)]);
-        upsert.on_conflict(conflict).exec_without_returning(&t.db).await.unwrap();
-        assert_eq!(take_columns(&t).await, ["inserted 8 north", "updated 7 south"]);
+    let conflict = OnConflict::column(charge::Column::Id)
+        .update_column(charge::Column::CustomerId)
+        .to_owned();
+    let upsert = charge::Entity::insert_many([charge::new(1, 7), charge::new(2, 8)]);
+    upsert
+        .on_conflict(conflict)
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(
+        take_columns(&t).await,
+        ["inserted 8 north", "updated 7 south"]
+    );
 
-        backfill::<charge::Entity>(&t.db).await.unwrap();
-        assert_eq!(take_columns(&t).await, ["snapshot 7 south", "snapshot 8 north"]);
+    backfill::<charge::Entity>(&t.db).await.unwrap();
+    assert_eq!(
+        take_columns(&t).await,
+        ["snapshot 7 south", "snapshot 8 north"]
+    );
 
-        charge::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
-        assert_eq!(take_columns(&t).await, ["deleted 7 south"]);
-    }
+    charge::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    assert_eq!(take_columns(&t).await, ["deleted 7 south"]);
+}
 
-    #[on_every_backend]
-    async fn a_cascade_fills_the_columns(t: Charges) {
-        t.execute("DELETE FROM copied_payer WHERE id = 8").await;
-        t.execute("INSERT INTO copied_charge VALUES (1, 7, 'north')").await;
-        let db = Connection::new(t.db.clone());
-        let renumber = Query::update().table("copied_payer").value("id", 9).to_owned();
-        db.execute(&renumber).await.unwrap();
-        let delete = Query::delete().from_table("copied_payer").to_owned();
-        db.execute(&delete).await.unwrap();
-        assert_eq!(take_columns(&t).await, ["updated 9 north", "deleted 9 north"]);
-    }
+#[on_every_backend]
+async fn a_cascade_fills_the_columns(t: Charges) {
+    t.execute("DELETE FROM copied_payer WHERE id = 8").await;
+    t.execute("INSERT INTO copied_charge VALUES (1, 7, 'north')")
+        .await;
+    let db = Connection::new(t.db.clone());
+    let renumber = Query::update()
+        .table("copied_payer")
+        .value("id", 9)
+        .to_owned();
+    db.execute(&renumber).await.unwrap();
+    let delete = Query::delete().from_table("copied_payer").to_owned();
+    db.execute(&delete).await.unwrap();
+    assert_eq!(
+        take_columns(&t).await,
+        ["updated 9 north", "deleted 9 north"]
+    );
+}
 
-    #[on_every_backend]
-    async fn an_extension_overrides_only_the_columns_that_it_sets(t: Charges) {
-        let rows = [1, 2, 3].map(|id| refund::new(id, 7));
-        refund::Entity::insert_many(rows).exec_without_returning(&t.db).await.unwrap();
-        assert_eq!(take_columns(&t).await, ["inserted 7 north", "inserted 7 web", "inserted 7 north"]);
-    }
+#[on_every_backend]
+async fn an_extension_overrides_only_the_columns_that_it_sets(t: Charges) {
+    let rows = [1, 2, 3].map(|id| refund::new(id, 7));
+    refund::Entity::insert_many(rows)
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(
+        take_columns(&t).await,
+        ["inserted 7 north", "inserted 7 web", "inserted 7 north"]
+    );
+}
 
-    #[on_backends(postgres)]
-    async fn a_write_is_still_one_statement(t: Charges) {
-        let mut db = t.another_pool(1).await;
-        let statements = Statements::watch(&mut db);
-        charge::new(1, 7).insert(&db).await.unwrap();
-        let inserts: Vec<String> = statements.take().into_iter().filter(|sql| sql.contains("INSERT INTO")).collect();
-        assert_eq!(inserts.len(), 1, "{inserts:#?}");
-        assert_eq!(take_columns(&t).await, ["inserted 7 north"]);
-    }
+#[on_backends(postgres)]
+async fn a_write_is_still_one_statement(t: Charges) {
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    charge::new(1, 7).insert(&db).await.unwrap();
+    let inserts: Vec<String> = statements
+        .take()
+        .into_iter()
+        .filter(|sql| sql.contains("INSERT INTO"))
+        .collect();
+    assert_eq!(inserts.len(), 1, "{inserts:#?}");
+    assert_eq!(take_columns(&t).await, ["inserted 7 north"]);
+}

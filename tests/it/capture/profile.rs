@@ -152,53 +152,97 @@ fn what_an_entity_says_itself_counts_more() {
     assert!(declaration.topic_with.is_none() && declaration.ordering_key_with.is_none());
 }
 
-    #[on_every_backend]
-    async fn entities_of_a_profile_differ_in_their_names_alone(t: Shop) {
-        t.create_outboxes().await;
-        let row = new_widget!(nut).insert(&t.db).await.unwrap();
-        let mut change = row.into_active_model();
-        change.size = Set(8);
-        change.update(&t.db).await.unwrap().delete(&t.db).await.unwrap();
-        new_widget!(bolt).insert(&t.db).await.unwrap();
-        let events = audit::Entity::find().all(&t.db).await.unwrap();
-        let told: Vec<_> = events.iter().map(|event| (event.topic.as_str(), event.ordering_key.as_deref())).collect();
-        assert_eq!(told, [("{consts}/nut/widget/inserted", None), ("{consts}/nut/widget/deleted", None), ("{consts}/bolt/widget/inserted", None)]);
-        let labels: Vec<_> = events.iter().map(|event| event.payload.parse::<serde_json::Value>().unwrap()["model"].clone()).collect();
-        assert_eq!(labels, ["Consts.Nut", "Consts.Nut", "Consts.Bolt"]);
-    }
+#[on_every_backend]
+async fn entities_of_a_profile_differ_in_their_names_alone(t: Shop) {
+    t.create_outboxes().await;
+    let row = new_widget!(nut).insert(&t.db).await.unwrap();
+    let mut change = row.into_active_model();
+    change.size = Set(8);
+    change
+        .update(&t.db)
+        .await
+        .unwrap()
+        .delete(&t.db)
+        .await
+        .unwrap();
+    new_widget!(bolt).insert(&t.db).await.unwrap();
+    let events = audit::Entity::find().all(&t.db).await.unwrap();
+    let told: Vec<_> = events
+        .iter()
+        .map(|event| (event.topic.as_str(), event.ordering_key.as_deref()))
+        .collect();
+    assert_eq!(
+        told,
+        [
+            ("{consts}/nut/widget/inserted", None),
+            ("{consts}/nut/widget/deleted", None),
+            ("{consts}/bolt/widget/inserted", None)
+        ]
+    );
+    let labels: Vec<_> = events
+        .iter()
+        .map(|event| event.payload.parse::<serde_json::Value>().unwrap()["model"].clone())
+        .collect();
+    assert_eq!(labels, ["Consts.Nut", "Consts.Nut", "Consts.Bolt"]);
+}
 
-    #[on_every_backend]
-    async fn each_option_can_be_said_by_the_entity(t: Shop) {
-        let row = new_widget!(own).insert(&t.db).await.unwrap();
-        let event = t.event().await;
-        assert_eq!((event.topic, event.ordering_key), ("own".to_owned(), Some(row.id.to_string())));
-        assert_eq!(event.payload.get("after"), None);
+#[on_every_backend]
+async fn each_option_can_be_said_by_the_entity(t: Shop) {
+    let row = new_widget!(own).insert(&t.db).await.unwrap();
+    let event = t.event().await;
+    assert_eq!(
+        (event.topic, event.ordering_key),
+        ("own".to_owned(), Some(row.id.to_string()))
+    );
+    assert_eq!(event.payload.get("after"), None);
 
-        let row = new_widget!(without).insert(&t.db).await.unwrap();
-        let mut change = row.into_active_model();
-        change.size = Set(8);
-        change.update(&t.db).await.unwrap();
-        for event in t.take_events().await {
-            assert_eq!((event.topic.as_str(), &event.ordering_key, event.payload.get("is_there")), ("without", &None, None));
-        }
-        new_widget!(sunk).insert(&t.db).await.unwrap();
-        assert_eq!(t.events().await, []);
-        assert_eq!(t.count("plain").await, 1);
+    let row = new_widget!(without).insert(&t.db).await.unwrap();
+    let mut change = row.into_active_model();
+    change.size = Set(8);
+    change.update(&t.db).await.unwrap();
+    for event in t.take_events().await {
+        assert_eq!(
+            (
+                event.topic.as_str(),
+                &event.ordering_key,
+                event.payload.get("is_there")
+            ),
+            ("without", &None, None)
+        );
     }
+    new_widget!(sunk).insert(&t.db).await.unwrap();
+    assert_eq!(t.events().await, []);
+    assert_eq!(t.count("plain").await, 1);
+}
 
-    #[on_every_backend]
-    async fn its_functions_are_every_entitys(t: Shop) {
-        let row = new_widget!(with).insert(&t.db).await.unwrap();
-        let event = t.event().await;
-        assert_eq!((event.topic.as_str(), event.ordering_key), ("all.shop.with.inserted", Some(format!("widget:{}", row.id))));
-        assert_eq!(event.payload["is_there"], json!(true));
-        let mut change = row.clone().into_active_model();
-        change.size = Set(8);
-        let error = change.update(&t.db).await.unwrap_err();
-        let Some(Error::Validation { source: Some(source), .. }) = Error::find(&error) else { panic!("{error:?}") };
-        assert_eq!(source.to_string(), "no updates");
-        assert_eq!(with::Entity::find().one(&t.db).await.unwrap(), Some(row.clone()));
-        row.delete(&t.db).await.unwrap();
-        let event = t.event().await;
-        assert_eq!((event.ordering_key, &event.payload["is_there"]), (None, &json!(false)));
-    }
+#[on_every_backend]
+async fn its_functions_are_every_entitys(t: Shop) {
+    let row = new_widget!(with).insert(&t.db).await.unwrap();
+    let event = t.event().await;
+    assert_eq!(
+        (event.topic.as_str(), event.ordering_key),
+        ("all.shop.with.inserted", Some(format!("widget:{}", row.id)))
+    );
+    assert_eq!(event.payload["is_there"], json!(true));
+    let mut change = row.clone().into_active_model();
+    change.size = Set(8);
+    let error = change.update(&t.db).await.unwrap_err();
+    let Some(Error::Validation {
+        source: Some(source),
+        ..
+    }) = Error::find(&error)
+    else {
+        panic!("{error:?}")
+    };
+    assert_eq!(source.to_string(), "no updates");
+    assert_eq!(
+        with::Entity::find().one(&t.db).await.unwrap(),
+        Some(row.clone())
+    );
+    row.delete(&t.db).await.unwrap();
+    let event = t.event().await;
+    assert_eq!(
+        (event.ordering_key, &event.payload["is_there"]),
+        (None, &json!(false))
+    );
+}

@@ -48,30 +48,55 @@ fn assert_denied<T: std::fmt::Debug>(outcome: Result<T, DbErr>) {
     );
 }
 
-    #[on_every_backend]
-    async fn what_a_user_may_write_is_captured_and_nothing_else_is_written(t: Shop) {
-        restrict(&t.db).await.unwrap();
-        let db = Connection::new(t.db.clone());
-        let (clerk, guest) = (db.restricted_for(CLERK).unwrap(), db.restricted_for(GUEST).unwrap());
-        // Without a permission for the outbox.
-        let row = new().insert(&clerk).await.unwrap();
-        let txn = clerk.begin().await.unwrap();
-        let mut change = row.clone().into_active_model();
-        change.size = Set(8);
-        ActiveModelTrait::update(change, &txn).await.unwrap();
-        assert_denied(row.clone().delete(&txn).await);
-        assert_denied(plain::Entity::find().all(&txn).await);
-        txn.execute_unprepared("DELETE FROM widget").await.unwrap_err();
-        txn.commit().await.unwrap();
-        let told: Vec<_> = t.take_events().await.iter().map(|event| event.operation().to_owned()).collect();
-        assert_eq!(told, ["insert", "update"]);
+#[on_every_backend]
+async fn what_a_user_may_write_is_captured_and_nothing_else_is_written(t: Shop) {
+    restrict(&t.db).await.unwrap();
+    let db = Connection::new(t.db.clone());
+    let (clerk, guest) = (
+        db.restricted_for(CLERK).unwrap(),
+        db.restricted_for(GUEST).unwrap(),
+    );
+    // Without a permission for the outbox.
+    let row = new().insert(&clerk).await.unwrap();
+    let txn = clerk.begin().await.unwrap();
+    let mut change = row.clone().into_active_model();
+    change.size = Set(8);
+    ActiveModelTrait::update(change, &txn).await.unwrap();
+    assert_denied(row.clone().delete(&txn).await);
+    assert_denied(plain::Entity::find().all(&txn).await);
+    txn.execute_unprepared("DELETE FROM widget")
+        .await
+        .unwrap_err();
+    txn.commit().await.unwrap();
+    let told: Vec<_> = t
+        .take_events()
+        .await
+        .iter()
+        .map(|event| event.operation().to_owned())
+        .collect();
+    assert_eq!(told, ["insert", "update"]);
 
-        assert_eq!(widget::both::Entity::find().all(&guest).await.unwrap().len(), 1);
-        assert_denied(new().insert(&guest).await);
-        assert_denied(ActiveModelTrait::insert(new(), &guest).await);
-        assert_denied(Insert::one(new()).exec(&guest).await);
-        assert_denied(Update::many(widget::both::Entity).col_expr(widget::both::Column::Size, Expr::val(1)).exec(&guest).await);
-        assert_denied(widget::both::Entity::delete_many().exec(&guest).await);
-        assert_eq!(widget::both::Entity::find().all(&t.db).await.unwrap()[0].size, 8);
-        assert_eq!(t.events().await, []);
-    }
+    assert_eq!(
+        widget::both::Entity::find()
+            .all(&guest)
+            .await
+            .unwrap()
+            .len(),
+        1
+    );
+    assert_denied(new().insert(&guest).await);
+    assert_denied(ActiveModelTrait::insert(new(), &guest).await);
+    assert_denied(Insert::one(new()).exec(&guest).await);
+    assert_denied(
+        Update::many(widget::both::Entity)
+            .col_expr(widget::both::Column::Size, Expr::val(1))
+            .exec(&guest)
+            .await,
+    );
+    assert_denied(widget::both::Entity::delete_many().exec(&guest).await);
+    assert_eq!(
+        widget::both::Entity::find().all(&t.db).await.unwrap()[0].size,
+        8
+    );
+    assert_eq!(t.events().await, []);
+}

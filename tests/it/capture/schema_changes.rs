@@ -18,12 +18,17 @@ use super::cascade::{Market, build_station, folder, shelf, station, told};
 use super::computed::{self, bale};
 use crate::relay::logs;
 
-    #[on_backends(postgres)]
-    async fn a_foreign_key_that_came_while_keys_were_read_is_forgotten_when_it_goes(t: Market) {
-        t.execute("ALTER TABLE volume DROP CONSTRAINT volume_shelf_id_fkey").await;
-        let (mut db, other, once) = (t.another_pool(1).await, t.another_pool(1).await, Once::new());
-        // Between the question for the catalogue's version and that for its keys.
-        db.set_metric_callback(move |info| {
+#[on_backends(postgres)]
+async fn a_foreign_key_that_came_while_keys_were_read_is_forgotten_when_it_goes(t: Market) {
+    t.execute("ALTER TABLE volume DROP CONSTRAINT volume_shelf_id_fkey")
+        .await;
+    let (mut db, other, once) = (
+        t.another_pool(1).await,
+        t.another_pool(1).await,
+        Once::new(),
+    );
+    // Between the question for the catalogue's version and that for its keys.
+    db.set_metric_callback(move |info| {
             if info.statement.sql.contains("pg_postmaster_start_time") {
                 let add = "ALTER TABLE volume ADD CONSTRAINT late FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE CASCADE";
                 once.call_once(|| {
@@ -31,103 +36,143 @@ use crate::relay::logs;
                 });
             }
         });
-        folder::Entity::delete_by_id(-1).exec(&db).await.unwrap();
+    folder::Entity::delete_by_id(-1).exec(&db).await.unwrap();
+    t.execute("ALTER TABLE volume DROP CONSTRAINT late").await;
+    shelf::Entity::delete_by_id(1).exec(&db).await.unwrap();
+    assert_eq!(
+        (told(&t.take_events().await), t.count("volume").await),
+        (vec![], 3)
+    );
+}
+
+#[on_backends(postgres)]
+async fn a_delete_that_waits_for_the_transaction_of_a_new_foreign_key_follows_it(t: Market) {
+    t.execute("DROP TABLE volume").await;
+    t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)")
+        .await;
+    t.execute("INSERT INTO shelf VALUES (3, 1), (4, 1)").await;
+    for (parent, id, expected) in [
+        ("shelf", 1, vec!["delete Volume 1"]),
+        ("shelf", 2, vec!["delete Volume 2"]),
+        ("shelf", 3, vec!["delete Volume 3"]),
+        ("shelf", 4, vec!["delete Volume 4"]),
+        ("folder", 5, vec!["delete Volume 5", "delete Folder 5"]),
+    ] {
+        t.execute(&format!("INSERT INTO volume VALUES ({id}, {id})"))
+            .await;
+        let adding = t.db.begin().await.unwrap();
+        let add = format!(
+            "ALTER TABLE volume ADD CONSTRAINT late FOREIGN KEY (shelf_id) REFERENCES {parent} (id) ON DELETE CASCADE"
+        );
+        adding.execute_unprepared(&add).await.unwrap();
+        let db = t.another_pool(1).await;
+        let deleting = tokio::spawn(async move {
+            let rows = match id {
+                1 => {
+                    shelf::Entity::delete_by_id(1)
+                        .exec(&db)
+                        .await?
+                        .rows_affected
+                }
+                5 => {
+                    folder::Entity::delete_by_id(5)
+                        .exec(&db)
+                        .await?
+                        .rows_affected
+                }
+                // Of code that knows nothing of captures.
+                3 => {
+                    let delete = sea_orm::sea_query::Query::delete()
+                        .from_table("shelf")
+                        .and_where(Expr::cust("id = 3"))
+                        .take();
+                    Connection::new(db).execute(&delete).await?.rows_affected()
+                }
+                4 => {
+                    let ours = hare_seaorm::begin(&db).await?;
+                    let deleted = shelf::Entity::delete_by_id(4).exec(&ours).await?;
+                    ours.commit().await?;
+                    deleted.rows_affected
+                }
+                _ => {
+                    let txn = db.begin().await?;
+                    let deleted = shelf::Entity::delete_many()
+                        .filter(shelf::Column::Id.eq(id))
+                        .exec(&txn)
+                        .await?;
+                    txn.commit().await?;
+                    deleted.rows_affected
+                }
+            };
+            Ok::<_, DbErr>(rows)
+        });
+        until_someone_waits_for_a_lock(&t).await;
+        adding.commit().await.unwrap();
+        assert_eq!(within(deleting).await.unwrap().unwrap(), 1);
+        assert_eq!(told(&t.take_events().await), expected);
         t.execute("ALTER TABLE volume DROP CONSTRAINT late").await;
-        shelf::Entity::delete_by_id(1).exec(&db).await.unwrap();
-        assert_eq!((told(&t.take_events().await), t.count("volume").await), (vec![], 3));
     }
+}
 
-    #[on_backends(postgres)]
-    async fn a_delete_that_waits_for_the_transaction_of_a_new_foreign_key_follows_it(t: Market) {
-        t.execute("DROP TABLE volume").await;
-        t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)").await;
-        t.execute("INSERT INTO shelf VALUES (3, 1), (4, 1)").await;
-        for (parent, id, expected) in [
-            ("shelf", 1, vec!["delete Volume 1"]),
-            ("shelf", 2, vec!["delete Volume 2"]),
-            ("shelf", 3, vec!["delete Volume 3"]),
-            ("shelf", 4, vec!["delete Volume 4"]),
-            ("folder", 5, vec!["delete Volume 5", "delete Folder 5"]),
-        ] {
-            t.execute(&format!("INSERT INTO volume VALUES ({id}, {id})")).await;
-            let adding = t.db.begin().await.unwrap();
-            let add = format!("ALTER TABLE volume ADD CONSTRAINT late FOREIGN KEY (shelf_id) REFERENCES {parent} (id) ON DELETE CASCADE");
-            adding.execute_unprepared(&add).await.unwrap();
-            let db = t.another_pool(1).await;
-            let deleting = tokio::spawn(async move {
-                let rows = match id {
-                    1 => shelf::Entity::delete_by_id(1).exec(&db).await?.rows_affected,
-                    5 => folder::Entity::delete_by_id(5).exec(&db).await?.rows_affected,
-                    // Of code that knows nothing of captures.
-                    3 => {
-                        let delete = sea_orm::sea_query::Query::delete().from_table("shelf").and_where(Expr::cust("id = 3")).take();
-                        Connection::new(db).execute(&delete).await?.rows_affected()
-                    }
-                    4 => {
-                        let ours = hare_seaorm::begin(&db).await?;
-                        let deleted = shelf::Entity::delete_by_id(4).exec(&ours).await?;
-                        ours.commit().await?;
-                        deleted.rows_affected
-                    }
-                    _ => {
-                        let txn = db.begin().await?;
-                        let deleted = shelf::Entity::delete_many().filter(shelf::Column::Id.eq(id)).exec(&txn).await?;
-                        txn.commit().await?;
-                        deleted.rows_affected
-                    }
-                };
-                Ok::<_, DbErr>(rows)
-            });
-            until_someone_waits_for_a_lock(&t).await;
-            adding.commit().await.unwrap();
-            assert_eq!(within(deleting).await.unwrap().unwrap(), 1);
-            assert_eq!(told(&t.take_events().await), expected);
-            t.execute("ALTER TABLE volume DROP CONSTRAINT late").await;
+#[on_backends(mariadb, mysql)]
+async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
+    // Of an entity without events of its own, and of one with them.
+    for (parent, told_of_it) in [("shelf", None), ("folder", Some("delete Folder 5"))] {
+        t.execute("DROP TABLE IF EXISTS volume").await;
+        t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)")
+            .await;
+        t.execute(if told_of_it.is_some() {
+            "INSERT INTO volume VALUES (1, 5)"
+        } else {
+            "INSERT INTO volume VALUES (1, 1)"
+        })
+        .await;
+        let (db, add) = (
+            t.another_pool(1).await,
+            format!(
+                "ALTER TABLE volume ADD FOREIGN KEY (shelf_id) REFERENCES {parent} (id) ON DELETE CASCADE"
+            ),
+        );
+        let writing = t.db.begin().await.unwrap();
+        let (may_add, is_allowed) = tokio::sync::oneshot::channel();
+        let is_mysql = t.backend == Backend::MySql;
+        if is_mysql {
+            // MySQL locks the parent table only at the end of the `ALTER TABLE`.
+            db.execute_unprepared(&format!("LOCK TABLES volume WRITE, {parent} WRITE"))
+                .await
+                .unwrap();
+        } else {
+            // The `ALTER TABLE` locks the parent table, and then waits for this writer.
+            writing
+                .execute_unprepared("UPDATE volume SET id = 1")
+                .await
+                .unwrap();
         }
-    }
-
-    #[on_backends(mariadb, mysql)]
-    async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
-        // Of an entity without events of its own, and of one with them.
-        for (parent, told_of_it) in [("shelf", None), ("folder", Some("delete Folder 5"))] {
-            t.execute("DROP TABLE IF EXISTS volume").await;
-            t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)").await;
-            t.execute(if told_of_it.is_some() { "INSERT INTO volume VALUES (1, 5)" } else { "INSERT INTO volume VALUES (1, 1)" }).await;
-            let (db, add) = (t.another_pool(1).await, format!("ALTER TABLE volume ADD FOREIGN KEY (shelf_id) REFERENCES {parent} (id) ON DELETE CASCADE"));
-            let writing = t.db.begin().await.unwrap();
-            let (may_add, is_allowed) = tokio::sync::oneshot::channel();
-            let is_mysql = t.backend == Backend::MySql;
+        let adding = tokio::spawn(async move {
             if is_mysql {
-                // MySQL locks the parent table only at the end of the `ALTER TABLE`.
-                db.execute_unprepared(&format!("LOCK TABLES volume WRITE, {parent} WRITE")).await.unwrap();
-            } else {
-                // The `ALTER TABLE` locks the parent table, and then waits for this writer.
-                writing.execute_unprepared("UPDATE volume SET id = 1").await.unwrap();
+                is_allowed.await.unwrap();
             }
-            let adding = tokio::spawn(async move {
-                if is_mysql {
-                    is_allowed.await.unwrap();
-                }
-                db.execute_unprepared(&format!("{add}; UNLOCK TABLES")).await
-            });
-            let waiting = i64::from(!is_mysql);
-            until_so_many_wait_for_a_lock(&t, waiting).await;
-            let db = t.another_pool(1).await;
-            let deleting = tokio::spawn(async move {
-                match told_of_it {
-                    None => shelf::Entity::delete_by_id(1).exec(&db).await,
-                    Some(_) => folder::Entity::delete_by_id(5).exec(&db).await,
-                }
-            });
-            until_so_many_wait_for_a_lock(&t, waiting + 1).await;
-            may_add.send(()).unwrap();
-            writing.commit().await.unwrap();
-            within(adding).await.unwrap().unwrap();
-            assert_eq!(within(deleting).await.unwrap().unwrap().rows_affected, 1);
-            let expected: Vec<&str> = ["delete Volume 1"].into_iter().chain(told_of_it).collect();
-            assert_eq!(told(&t.take_events().await), expected);
-        }
+            db.execute_unprepared(&format!("{add}; UNLOCK TABLES"))
+                .await
+        });
+        let waiting = i64::from(!is_mysql);
+        until_so_many_wait_for_a_lock(&t, waiting).await;
+        let db = t.another_pool(1).await;
+        let deleting = tokio::spawn(async move {
+            match told_of_it {
+                None => shelf::Entity::delete_by_id(1).exec(&db).await,
+                Some(_) => folder::Entity::delete_by_id(5).exec(&db).await,
+            }
+        });
+        until_so_many_wait_for_a_lock(&t, waiting + 1).await;
+        may_add.send(()).unwrap();
+        writing.commit().await.unwrap();
+        within(adding).await.unwrap().unwrap();
+        assert_eq!(within(deleting).await.unwrap().unwrap().rows_affected, 1);
+        let expected: Vec<&str> = ["delete Volume 1"].into_iter().chain(told_of_it).collect();
+        assert_eq!(told(&t.take_events().await), expected);
     }
+}
 
 /// A statement of MariaDB that has a table to itself, as every `ALTER TABLE` has for a moment, and
 /// changes nothing of it.
@@ -185,105 +230,165 @@ async fn under_way(t: &TestDb) -> DatabaseTransaction {
     txn
 }
 
-    #[on_backends(mariadb, mysql)]
-    async fn a_delete_follows_the_foreign_key_of_a_table_that_is_being_changed(t: Market) {
-        let changing = Changing::begin(&t, "volume").await;
-        changing.beside(&t, shelf::Entity::delete_by_id(1).exec(&t.db)).await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete Volume 1", "delete Volume 2"]);
-    }
+#[on_backends(mariadb, mysql)]
+async fn a_delete_follows_the_foreign_key_of_a_table_that_is_being_changed(t: Market) {
+    let changing = Changing::begin(&t, "volume").await;
+    changing
+        .beside(&t, shelf::Entity::delete_by_id(1).exec(&t.db))
+        .await
+        .unwrap();
+    assert_eq!(
+        told(&t.take_events().await),
+        ["delete Volume 1", "delete Volume 2"]
+    );
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn a_delete_waits_for_the_table_also_beside_other_statements_of_its_transaction(t: Market) {
-        let ours = hare_seaorm::begin(&t.db).await.unwrap();
-        let reads = async {
-            for _ in 0..50 {
-                ours.execute_unprepared("SELECT * FROM wagon").await?;
-            }
-            Ok(())
-        };
-        let both = async { tokio::try_join!(shelf::Entity::delete_by_id(2).exec(&ours), reads) };
-        let deleted = Changing::begin(&t, "volume").await.beside(&t, both).await;
-        if t.backend == Backend::MySql {
-            // MySQL's DDL also locks the parent table, which this transaction has locked for its
-            // rows.
-            let error = deleted.unwrap_err();
-            assert!(Error::find(&error).is_some_and(Error::is_retryable), "{error:?}");
-            ours.commit().await.unwrap_err();
-            assert_eq!((t.count("volume").await, t.count("hare_outbox").await), (3, 0));
-            return;
+#[on_backends(mariadb, mysql)]
+async fn a_delete_waits_for_the_table_also_beside_other_statements_of_its_transaction(t: Market) {
+    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+    let reads = async {
+        for _ in 0..50 {
+            ours.execute_unprepared("SELECT * FROM wagon").await?;
         }
-        deleted.unwrap();
-        ours.commit().await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
+        Ok(())
+    };
+    let both = async { tokio::try_join!(shelf::Entity::delete_by_id(2).exec(&ours), reads) };
+    let deleted = Changing::begin(&t, "volume").await.beside(&t, both).await;
+    if t.backend == Backend::MySql {
+        // MySQL's DDL also locks the parent table, which this transaction has locked for its
+        // rows.
+        let error = deleted.unwrap_err();
+        assert!(
+            Error::find(&error).is_some_and(Error::is_retryable),
+            "{error:?}"
+        );
+        ours.commit().await.unwrap_err();
+        assert_eq!(
+            (t.count("volume").await, t.count("hare_outbox").await),
+            (3, 0)
+        );
+        return;
     }
+    deleted.unwrap();
+    ours.commit().await.unwrap();
+    assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn a_delete_can_be_tried_again_if_a_table_stays_locked(t: Market) {
-        let changing = Changing::begin(&t, "volume").await;
-        let db = t.another_pool(1).await;
-        db.execute_unprepared("SET lock_wait_timeout = 1").await.unwrap();
-        let error = within(shelf::Entity::delete_by_id(2).exec(&db)).await.unwrap_err();
-        if t.backend == Backend::MySql {
-            // The server waits for the child table itself, as it does without capture.
-            assert!(error.to_string().contains("Lock wait timeout"), "{error}");
-        } else {
-            assert!(Error::find(&error).is_some_and(Error::is_retryable), "{error:?}");
-            assert!(error.to_string().contains("'volume'"), "{error}");
-        }
-        changing.end().await;
-        shelf::Entity::delete_by_id(2).exec(&t.db).await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
+#[on_backends(mariadb, mysql)]
+async fn a_delete_can_be_tried_again_if_a_table_stays_locked(t: Market) {
+    let changing = Changing::begin(&t, "volume").await;
+    let db = t.another_pool(1).await;
+    db.execute_unprepared("SET lock_wait_timeout = 1")
+        .await
+        .unwrap();
+    let error = within(shelf::Entity::delete_by_id(2).exec(&db))
+        .await
+        .unwrap_err();
+    if t.backend == Backend::MySql {
+        // The server waits for the child table itself, as it does without capture.
+        assert!(error.to_string().contains("Lock wait timeout"), "{error}");
+    } else {
+        assert!(
+            Error::find(&error).is_some_and(Error::is_retryable),
+            "{error:?}"
+        );
+        assert!(error.to_string().contains("'volume'"), "{error}");
     }
+    changing.end().await;
+    shelf::Entity::delete_by_id(2).exec(&t.db).await.unwrap();
+    assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn an_update_of_a_table_that_is_being_changed_tells_the_rows_that_follow(t: Market) {
-        build_station(&t, true).await;
-        let txn = under_way(&t).await;
-        let update = station::Entity::update_many().col_expr(station::Column::Code, 20.into());
-        Changing::begin(&t, "station").await.beside(&t, update.exec(&txn)).await.unwrap();
-        txn.commit().await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["update Halt 1", "update Station 1"]);
-    }
+#[on_backends(mariadb, mysql)]
+async fn an_update_of_a_table_that_is_being_changed_tells_the_rows_that_follow(t: Market) {
+    build_station(&t, true).await;
+    let txn = under_way(&t).await;
+    let update = station::Entity::update_many().col_expr(station::Column::Code, 20.into());
+    Changing::begin(&t, "station")
+        .await
+        .beside(&t, update.exec(&txn))
+        .await
+        .unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(
+        told(&t.take_events().await),
+        ["update Halt 1", "update Station 1"]
+    );
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn an_upsert_knows_the_unique_keys_of_a_table_that_is_being_changed(t: Market) {
-        let txn = under_way(&t).await;
-        let rows = [1, 2].map(|parent| folder::ActiveModel { id: Set(9), parent_id: Set(Some(parent)) });
-        let conflict = OnConflict::column(folder::Column::Id).do_nothing_on([folder::Column::Id]).to_owned();
-        let upsert = folder::Entity::insert_many(rows).on_conflict(conflict).exec_without_returning(&txn);
-        Changing::begin(&t, "folder").await.beside(&t, upsert).await.unwrap();
-        txn.commit().await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["insert Folder 9"]);
-    }
+#[on_backends(mariadb, mysql)]
+async fn an_upsert_knows_the_unique_keys_of_a_table_that_is_being_changed(t: Market) {
+    let txn = under_way(&t).await;
+    let rows = [1, 2].map(|parent| folder::ActiveModel {
+        id: Set(9),
+        parent_id: Set(Some(parent)),
+    });
+    let conflict = OnConflict::column(folder::Column::Id)
+        .do_nothing_on([folder::Column::Id])
+        .to_owned();
+    let upsert = folder::Entity::insert_many(rows)
+        .on_conflict(conflict)
+        .exec_without_returning(&txn);
+    Changing::begin(&t, "folder")
+        .await
+        .beside(&t, upsert)
+        .await
+        .unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(told(&t.take_events().await), ["insert Folder 9"]);
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn an_idempotency_key_is_taken_by_an_outbox_that_is_being_changed(t: Market) {
-        let txn = under_way(&t).await;
-        let message = OutboxMessage::new("paid", &1).unwrap().idempotency_key("once");
-        Changing::begin(&t, "hare_outbox").await.beside(&t, outbox::enqueue(&txn, message)).await.unwrap();
-        txn.commit().await.unwrap();
-        assert_eq!(t.count("hare_outbox").await, 1);
-    }
+#[on_backends(mariadb, mysql)]
+async fn an_idempotency_key_is_taken_by_an_outbox_that_is_being_changed(t: Market) {
+    let txn = under_way(&t).await;
+    let message = OutboxMessage::new("paid", &1)
+        .unwrap()
+        .idempotency_key("once");
+    Changing::begin(&t, "hare_outbox")
+        .await
+        .beside(&t, outbox::enqueue(&txn, message))
+        .await
+        .unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(t.count("hare_outbox").await, 1);
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn changes_are_found_by_their_header_in_an_outbox_that_is_being_changed(t: Market) {
-        let request = ContextHeaders::new().header("request", "one").unwrap();
-        with_context(request, folder::Entity::delete_by_id(5).exec(&t.db)).await.unwrap();
-        let txn = under_way(&t).await;
-        let reading = history::with_header("request", "one", &txn);
-        let changes = Changing::begin(&t, "hare_outbox").await.beside(&t, reading).await.unwrap();
-        txn.commit().await.unwrap();
-        assert_eq!(changes.len(), 1);
-    }
+#[on_backends(mariadb, mysql)]
+async fn changes_are_found_by_their_header_in_an_outbox_that_is_being_changed(t: Market) {
+    let request = ContextHeaders::new().header("request", "one").unwrap();
+    with_context(request, folder::Entity::delete_by_id(5).exec(&t.db))
+        .await
+        .unwrap();
+    let txn = under_way(&t).await;
+    let reading = history::with_header("request", "one", &txn);
+    let changes = Changing::begin(&t, "hare_outbox")
+        .await
+        .beside(&t, reading)
+        .await
+        .unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(changes.len(), 1);
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn an_undo_knows_the_generated_columns_of_a_table_that_is_being_changed(t: Market) {
-        computed::create(&t).await;
-        t.execute("INSERT INTO bale (id, label, weight) VALUES (1, 'HAY', 3)").await;
-        bale::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
-        let changes = history::of_id::<bale::Entity>(1, &t.db).await.unwrap().changes;
-        let txn = under_way(&t).await;
-        Changing::begin(&t, "bale").await.beside(&t, history::undo(&changes, &txn)).await.unwrap();
-        txn.commit().await.unwrap();
-        assert_eq!(told(&t.take_events().await), ["delete Bale 1", "insert Bale 1"]);
-    }
+#[on_backends(mariadb, mysql)]
+async fn an_undo_knows_the_generated_columns_of_a_table_that_is_being_changed(t: Market) {
+    computed::create(&t).await;
+    t.execute("INSERT INTO bale (id, label, weight) VALUES (1, 'HAY', 3)")
+        .await;
+    bale::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    let changes = history::of_id::<bale::Entity>(1, &t.db)
+        .await
+        .unwrap()
+        .changes;
+    let txn = under_way(&t).await;
+    Changing::begin(&t, "bale")
+        .await
+        .beside(&t, history::undo(&changes, &txn))
+        .await
+        .unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(
+        told(&t.take_events().await),
+        ["delete Bale 1", "insert Bale 1"]
+    );
+}

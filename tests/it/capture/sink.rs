@@ -62,39 +62,67 @@ async fn trail(t: &hare_seaorm_tests::TestDb) -> Vec<(String, Json)> {
     rows.into_iter().map(told).collect()
 }
 
-    #[on_every_backend]
-    async fn a_sink_takes_the_changes_in_place_of_the_outbox(t: Shop) {
-        // It needs no outbox at all.
-        t.execute("DROP TABLE hare_outbox").await;
-        let row = new_widget!(audited).insert(&t.db).await.unwrap();
-        let txn = t.db.begin().await.unwrap();
-        let mut change = row.into_active_model();
-        change.size = Set(8);
-        let row = change.update(&txn).await.unwrap();
-        txn.commit().await.unwrap();
-        let ours = hare_seaorm::begin(&t.db).await.unwrap();
-        let id = row.id;
-        row.delete(&ours).await.unwrap();
-        ours.commit().await.unwrap();
+#[on_every_backend]
+async fn a_sink_takes_the_changes_in_place_of_the_outbox(t: Shop) {
+    // It needs no outbox at all.
+    t.execute("DROP TABLE hare_outbox").await;
+    let row = new_widget!(audited).insert(&t.db).await.unwrap();
+    let txn = t.db.begin().await.unwrap();
+    let mut change = row.into_active_model();
+    change.size = Set(8);
+    let row = change.update(&txn).await.unwrap();
+    txn.commit().await.unwrap();
+    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+    let id = row.id;
+    row.delete(&ours).await.unwrap();
+    ours.commit().await.unwrap();
 
-        let trail = trail(&t).await;
-        let names: Vec<_> = trail.iter().map(|(name, _)| name.as_str()).collect();
-        assert_eq!(names, ["insert shop.Widget", "update shop.Widget", "delete shop.Widget"]);
-        assert_eq!(trail[1].1["before"], json!({"id": id, "name": "nut", "size": 7}));
-        assert_eq!(trail[1].1["after"], json!({"id": id, "name": "nut", "size": 8}));
-    }
+    let trail = trail(&t).await;
+    let names: Vec<_> = trail.iter().map(|(name, _)| name.as_str()).collect();
+    assert_eq!(
+        names,
+        [
+            "insert shop.Widget",
+            "update shop.Widget",
+            "delete shop.Widget"
+        ]
+    );
+    assert_eq!(
+        trail[1].1["before"],
+        json!({"id": id, "name": "nut", "size": 7})
+    );
+    assert_eq!(
+        trail[1].1["after"],
+        json!({"id": id, "name": "nut", "size": 8})
+    );
+}
 
-    #[on_every_backend]
-    async fn its_error_undoes_the_write(t: Shop) {
-        let refused = || audited::ActiveModel { name: Set("refused".to_owned()), ..Default::default() };
-        let error = refused().insert(&t.db).await.unwrap_err();
-        let Some(Error::Validation { source: Some(source), .. }) = Error::find(&error) else { panic!("{error:?}") };
-        assert_eq!(source.to_string(), "not this one");
-        let txn = t.db.begin().await.unwrap();
-        plain::ActiveModel { name: Set("own".to_owned()), ..Default::default() }.insert(&txn).await.unwrap();
-        refused().insert(&txn).await.unwrap_err();
-        txn.commit().await.unwrap();
-        assert_eq!(t.count("widget").await, 0);
-        let names: Vec<_> = trail(&t).await.into_iter().map(|(name, _)| name).collect();
-        assert_eq!(names, ["own"]);
+#[on_every_backend]
+async fn its_error_undoes_the_write(t: Shop) {
+    let refused = || audited::ActiveModel {
+        name: Set("refused".to_owned()),
+        ..Default::default()
+    };
+    let error = refused().insert(&t.db).await.unwrap_err();
+    let Some(Error::Validation {
+        source: Some(source),
+        ..
+    }) = Error::find(&error)
+    else {
+        panic!("{error:?}")
+    };
+    assert_eq!(source.to_string(), "not this one");
+    let txn = t.db.begin().await.unwrap();
+    plain::ActiveModel {
+        name: Set("own".to_owned()),
+        ..Default::default()
     }
+    .insert(&txn)
+    .await
+    .unwrap();
+    refused().insert(&txn).await.unwrap_err();
+    txn.commit().await.unwrap();
+    assert_eq!(t.count("widget").await, 0);
+    let names: Vec<_> = trail(&t).await.into_iter().map(|(name, _)| name).collect();
+    assert_eq!(names, ["own"]);
+}

@@ -185,195 +185,309 @@ async fn prepare(t: &TestDb) {
         .await;
 }
 
-    #[on_every_backend]
-    async fn whatever_is_written_through_a_connection_is_captured(t: Shop) {
-        t.create_table(part::Entity).await;
-        write_by_path(&Connection::new(t.db.clone()), &t).await;
-    }
+#[on_every_backend]
+async fn whatever_is_written_through_a_connection_is_captured(t: Shop) {
+    t.create_table(part::Entity).await;
+    write_by_path(&Connection::new(t.db.clone()), &t).await;
+}
 
-    #[on_every_backend]
-    async fn every_call_by_path_answers_as_on_a_plain_connection(t: Shop) {
-        use part::{Column, Entity};
-        t.create_table(part::Entity).await;
-        let row = |id: i32, code: &str| part::ActiveModel { id: Set(id), code: Set(code.to_owned()), ..Default::default() };
-        let rows = || [row(7, "g"), row(8, "h")];
-        let raised = || part::ActiveModel { id: Unchanged(1), stock: Set(3), ..Default::default() };
-        let gone = || part::ActiveModel { id: Unchanged(2), ..Default::default() };
-        let raise = || Update::many(Entity).col_expr(Column::Stock, Expr::val(4)).filter(Column::Id.gt(1));
-        let some = || sea_orm::Delete::many(Entity).filter(Column::Id.eq(1));
-        answers_alike!(t, db => [
-            Insert::one(row(7, "g")).exec(db),
-            Insert::one(row(7, "g")).exec_without_returning(db),
-            Insert::one(row(7, "g")).exec_with_returning(db),
-            Insert::one(row(7, "g")).exec_with_returning_keys(db),
-            Insert::many(rows()).exec(db),
-            Insert::many(rows()).exec_without_returning(db),
-            Insert::many(rows()).exec_with_returning(db),
-            Insert::many(rows()).exec_with_returning_keys(db),
-            Insert::one(row(7, "g")).try_insert().exec(db),
-            Insert::one(row(7, "a")).on_conflict_do_nothing_on([Column::Code]).exec(db),
-            Insert::one(row(7, "g")).on_conflict_do_nothing().exec_without_returning(db),
-            Insert::one(row(7, "g")).on_conflict_do_nothing().exec_with_returning(db),
-            Insert::many(rows()).on_conflict_do_nothing().exec_with_returning_keys(db),
-            Insert::many(rows()).on_conflict_do_nothing().exec_with_returning_many(db),
-            Update::one(raised()).exec(db),
-            Update::one(raised()).exec_without_returning(db),
-            raise().exec(db),
-            raise().exec_with_returning(db),
-            sea_orm::Delete::one(gone()).exec(db),
-            sea_orm::Delete::one(gone()).exec_with_returning(db),
-            some().exec(db),
-            some().exec_with_returning(db),
-            <Entity as EntityTrait>::delete_by_id(1).exec(db),
-        ]);
-    }
+#[on_every_backend]
+async fn every_call_by_path_answers_as_on_a_plain_connection(t: Shop) {
+    use part::{Column, Entity};
+    t.create_table(part::Entity).await;
+    let row = |id: i32, code: &str| part::ActiveModel {
+        id: Set(id),
+        code: Set(code.to_owned()),
+        ..Default::default()
+    };
+    let rows = || [row(7, "g"), row(8, "h")];
+    let raised = || part::ActiveModel {
+        id: Unchanged(1),
+        stock: Set(3),
+        ..Default::default()
+    };
+    let gone = || part::ActiveModel {
+        id: Unchanged(2),
+        ..Default::default()
+    };
+    let raise = || {
+        Update::many(Entity)
+            .col_expr(Column::Stock, Expr::val(4))
+            .filter(Column::Id.gt(1))
+    };
+    let some = || sea_orm::Delete::many(Entity).filter(Column::Id.eq(1));
+    answers_alike!(t, db => [
+        Insert::one(row(7, "g")).exec(db),
+        Insert::one(row(7, "g")).exec_without_returning(db),
+        Insert::one(row(7, "g")).exec_with_returning(db),
+        Insert::one(row(7, "g")).exec_with_returning_keys(db),
+        Insert::many(rows()).exec(db),
+        Insert::many(rows()).exec_without_returning(db),
+        Insert::many(rows()).exec_with_returning(db),
+        Insert::many(rows()).exec_with_returning_keys(db),
+        Insert::one(row(7, "g")).try_insert().exec(db),
+        Insert::one(row(7, "a")).on_conflict_do_nothing_on([Column::Code]).exec(db),
+        Insert::one(row(7, "g")).on_conflict_do_nothing().exec_without_returning(db),
+        Insert::one(row(7, "g")).on_conflict_do_nothing().exec_with_returning(db),
+        Insert::many(rows()).on_conflict_do_nothing().exec_with_returning_keys(db),
+        Insert::many(rows()).on_conflict_do_nothing().exec_with_returning_many(db),
+        Update::one(raised()).exec(db),
+        Update::one(raised()).exec_without_returning(db),
+        raise().exec(db),
+        raise().exec_with_returning(db),
+        sea_orm::Delete::one(gone()).exec(db),
+        sea_orm::Delete::one(gone()).exec_with_returning(db),
+        some().exec(db),
+        some().exec_with_returning(db),
+        <Entity as EntityTrait>::delete_by_id(1).exec(db),
+    ]);
+}
 
-    #[on_every_backend]
-    async fn generic_code_is_captured_once_on_a_connection_and_may_insert_and_delete(t: Shop) {
-        t.create_table(part::Entity).await;
-        let db = Connection::new(t.db.clone());
-        generic_cycle(&db, new("a"), part::Column::Stock).await;
-        assert_eq!(operations(&t).await, CYCLE);
-        // A table that several entities are declared on: the hooks know which one it is.
-        let widget = widget::both::ActiveModel { name: Set("nut".to_owned()), ..Default::default() };
-        generic_cycle(&db, widget, widget::both::Column::Size).await;
-        let events = t.take_events().await;
-        let models: Vec<_> = events.iter().map(|event| (event.operation(), event.payload["before"].is_object())).collect();
-        assert_eq!(models, [("insert", false), ("update", true), ("update", true), ("delete", true)]);
-        // The entity's own methods are not captured twice.
-        new("b").insert(&db).await.unwrap();
-        part::Entity::delete_many().exec(&db).await.unwrap();
-        assert_eq!(operations(&t).await, ["insert", "delete"]);
-    }
+#[on_every_backend]
+async fn generic_code_is_captured_once_on_a_connection_and_may_insert_and_delete(t: Shop) {
+    t.create_table(part::Entity).await;
+    let db = Connection::new(t.db.clone());
+    generic_cycle(&db, new("a"), part::Column::Stock).await;
+    assert_eq!(operations(&t).await, CYCLE);
+    // A table that several entities are declared on: the hooks know which one it is.
+    let widget = widget::both::ActiveModel {
+        name: Set("nut".to_owned()),
+        ..Default::default()
+    };
+    generic_cycle(&db, widget, widget::both::Column::Size).await;
+    let events = t.take_events().await;
+    let models: Vec<_> = events
+        .iter()
+        .map(|event| (event.operation(), event.payload["before"].is_object()))
+        .collect();
+    assert_eq!(
+        models,
+        [
+            ("insert", false),
+            ("update", true),
+            ("update", true),
+            ("delete", true)
+        ]
+    );
+    // The entity's own methods are not captured twice.
+    new("b").insert(&db).await.unwrap();
+    part::Entity::delete_many().exec(&db).await.unwrap();
+    assert_eq!(operations(&t).await, ["insert", "delete"]);
+}
 
-    #[on_every_backend]
-    async fn a_transaction_of_a_connection_captures_too_and_takes_its_events_back(t: Shop) {
-        t.create_table(part::Entity).await;
-        let db = Connection::new(t.db.clone());
-        let kept = db.transaction::<_, _, DbErr>(|txn| Box::pin(async move {
+#[on_every_backend]
+async fn a_transaction_of_a_connection_captures_too_and_takes_its_events_back(t: Shop) {
+    t.create_table(part::Entity).await;
+    let db = Connection::new(t.db.clone());
+    let kept = db.transaction::<_, _, DbErr>(|txn| {
+        Box::pin(async move {
             Insert::one(new("a")).exec(txn).await?;
             generic_cycle(txn, new("b"), part::Column::Stock).await;
             let nested = txn.begin().await?;
             Insert::one(new("c")).exec(&nested).await?;
             nested.rollback().await
-        }));
-        kept.await.unwrap();
-        let mut told = vec!["insert"];
-        told.extend(CYCLE);
-        assert_eq!(operations(&t).await, told);
-        let undone = db.transaction::<_, (), DbErr>(|txn| Box::pin(async move {
+        })
+    });
+    kept.await.unwrap();
+    let mut told = vec!["insert"];
+    told.extend(CYCLE);
+    assert_eq!(operations(&t).await, told);
+    let undone = db.transaction::<_, (), DbErr>(|txn| {
+        Box::pin(async move {
             Insert::one(new("d")).exec(txn).await?;
             Err(DbErr::Custom("no".to_owned()))
-        }));
-        assert!(matches!(undone.await, Err(TransactionError::Transaction(_))));
+        })
+    });
+    assert!(matches!(
+        undone.await,
+        Err(TransactionError::Transaction(_))
+    ));
+    assert_eq!(operations(&t).await, Vec::<String>::new());
+    assert_eq!(part::Entity::find().all(&t.db).await.unwrap().len(), 1);
+}
+
+#[on_every_backend]
+async fn a_statement_whose_event_cannot_be_written_is_undone(t: Shop) {
+    t.create_table(part::Entity).await;
+    let db = Connection::new(t.db.clone());
+    let txn = db.begin().await.unwrap();
+    Insert::one(new("a")).exec(&txn).await.unwrap();
+    txn.commit().await.unwrap();
+    t.execute("DROP TABLE hare_outbox").await;
+    restock::<part::Entity, _>(&db, part::Column::Stock)
+        .await
+        .unwrap_err();
+    assert_eq!(
+        part::Entity::find()
+            .one(&t.db)
+            .await
+            .unwrap()
+            .unwrap()
+            .stock,
+        1
+    );
+}
+
+// SeaORM's own `delete_by_...`, which it generates for a unique column.
+#[on_every_backend]
+async fn a_delete_by_a_unique_column_is_captured(t: Shop) {
+    let db = Connection::new(t.db.clone());
+    let new = customer::ActiveModel {
+        name: Set("Ann".to_owned()),
+        email: Set(Some("a@b".to_owned())),
+        password: Set("x".to_owned()),
+        ..Default::default()
+    };
+    new.insert(&db).await.unwrap();
+    assert_eq!(
+        customer::Entity::delete_by_email("a@b".to_owned())
+            .exec(&db)
+            .await
+            .unwrap()
+            .rows_affected,
+        1
+    );
+    assert_eq!(operations(&t).await, ["insert", "delete"]);
+}
+
+#[on_every_backend]
+async fn what_is_not_captured_runs_as_it_is(t: Shop) {
+    async fn write<C: ConnectionTrait>(db: &C, statements: &Statements) -> Vec<String> {
+        let new = plain::ActiveModel {
+            name: Set("nut".to_owned()),
+            ..Default::default()
+        };
+        Insert::one(new).exec(db).await.unwrap();
+        Update::many(plain::Entity)
+            .col_expr(plain::Column::Name, Expr::val("bolt"))
+            .exec(db)
+            .await
+            .unwrap();
+        sea_orm::Delete::many(plain::Entity).exec(db).await.unwrap();
+        statements.take()
+    }
+    let mut pool = t.another_pool(1).await;
+    let statements = Statements::watch(&mut pool);
+    let plain = write(&pool, &statements).await;
+    // But for a look at the foreign keys, once in a while.
+    assert_eq!(
+        write(&Connection::new(pool.clone()), &statements).await,
+        plain
+    );
+    pool.execute_unprepared("DELETE FROM widget").await.unwrap();
+    assert_eq!(t.events().await, []);
+}
+
+#[on_every_backend]
+async fn what_cannot_be_told_is_refused_before_it_is_run(t: Shop) {
+    t.create_table(part::Entity).await;
+    let db = Connection::new(t.db.clone());
+    new("a").insert(&db).await.unwrap();
+    t.take_events().await;
+    let refused = |error: DbErr, what: &str| {
+        assert!(
+            matches!(Error::find(&error), Some(Error::Unsupported { .. })),
+            "{error:?}"
+        );
+        assert!(error.to_string().contains(what), "{error}");
+    };
+    let delete = Query::delete().from_table(part::Entity).take();
+    let with = |name: &'static str| {
+        let select = Query::select().expr(Expr::val(1)).to_owned();
+        WithClause::new()
+            .cte(
+                CommonTableExpression::new()
+                    .query(select)
+                    .table_name(name)
+                    .to_owned(),
+            )
+            .to_owned()
+    };
+    refused(
+        db.execute(&delete.clone().with(with("one")))
+            .await
+            .unwrap_err(),
+        "a WITH",
+    );
+    let stream = Query::delete()
+        .from_table(part::Entity)
+        .returning_all()
+        .take();
+    refused(
+        db.stream(&stream).await.map(drop).unwrap_err(),
+        "streaming the rows",
+    );
+    if !t.backend.is_mysql_family() {
+        let own = Query::delete()
+            .from_table(part::Entity)
+            .returning(Query::returning().expr(Expr::val(1)))
+            .take();
+        refused(db.query_all(&own).await.unwrap_err(), "a custom RETURNING");
+    }
+    if t.backend != Backend::Postgres {
+        let mut replace = part::Entity::insert(new("a"));
+        sea_orm::QueryTrait::query(&mut replace).replace();
+        refused(
+            replace.exec_without_returning(&t.db).await.unwrap_err(),
+            "a REPLACE",
+        );
+    }
+    // Several entities, and nobody says which.
+    refused(
+        restock::<widget::both::Entity, _>(&db, widget::both::Column::Size)
+            .await
+            .unwrap_err(),
+        "is captured by both",
+    );
+    assert_eq!(part::Entity::find().all(&t.db).await.unwrap().len(), 1);
+    assert_eq!(t.events().await, []);
+}
+
+#[on_every_backend]
+async fn a_composite_key_is_known_by_its_table(t: Shop) {
+    let db = Connection::new(t.db.clone());
+    let new = line::ActiveModel {
+        order_id: Set(1),
+        number: Set(2),
+        product: Set("nut".to_owned()),
+        quantity: Set(3),
+    };
+    Insert::one(new).exec_without_returning(&db).await.unwrap();
+    Update::many(line::Entity)
+        .col_expr(line::Column::Number, Expr::val(3))
+        .exec(&db)
+        .await
+        .unwrap();
+    let events = t.take_events().await;
+    assert_eq!(events[1].payload["pk"], json!({"order_id": 1, "number": 3}));
+    assert_eq!(events[1].payload["before"]["number"], json!(2));
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_table_is_known_with_its_schema_and_not_taken_for_that_of_another(t: Shop) {
+    t.create_table(part::Entity).await;
+    let db = Connection::new(t.db.clone());
+    new("a").insert(&db).await.unwrap();
+    t.take_events().await;
+    let delete = |schema: &str| {
+        Query::delete()
+            .from_table((schema.to_owned(), "part"))
+            .take()
+    };
+    if t.backend == Backend::Postgres {
+        t.execute("CREATE SCHEMA other").await;
+        t.execute("CREATE TABLE other.part AS SELECT 1 AS id").await;
+        assert_eq!(
+            db.execute(&delete("other")).await.unwrap().rows_affected(),
+            1
+        );
         assert_eq!(operations(&t).await, Vec::<String>::new());
-        assert_eq!(part::Entity::find().all(&t.db).await.unwrap().len(), 1);
     }
-
-    #[on_every_backend]
-    async fn a_statement_whose_event_cannot_be_written_is_undone(t: Shop) {
-        t.create_table(part::Entity).await;
-        let db = Connection::new(t.db.clone());
-        let txn = db.begin().await.unwrap();
-        Insert::one(new("a")).exec(&txn).await.unwrap();
-        txn.commit().await.unwrap();
-        t.execute("DROP TABLE hare_outbox").await;
-        restock::<part::Entity, _>(&db, part::Column::Stock).await.unwrap_err();
-        assert_eq!(part::Entity::find().one(&t.db).await.unwrap().unwrap().stock, 1);
-    }
-
-    // SeaORM's own `delete_by_...`, which it generates for a unique column.
-    #[on_every_backend]
-    async fn a_delete_by_a_unique_column_is_captured(t: Shop) {
-        let db = Connection::new(t.db.clone());
-        let new = customer::ActiveModel {
-            name: Set("Ann".to_owned()), email: Set(Some("a@b".to_owned())), password: Set("x".to_owned()), ..Default::default()
-        };
-        new.insert(&db).await.unwrap();
-        assert_eq!(customer::Entity::delete_by_email("a@b".to_owned()).exec(&db).await.unwrap().rows_affected, 1);
-        assert_eq!(operations(&t).await, ["insert", "delete"]);
-    }
-
-    #[on_every_backend]
-    async fn what_is_not_captured_runs_as_it_is(t: Shop) {
-        async fn write<C: ConnectionTrait>(db: &C, statements: &Statements) -> Vec<String> {
-            let new = plain::ActiveModel { name: Set("nut".to_owned()), ..Default::default() };
-            Insert::one(new).exec(db).await.unwrap();
-            Update::many(plain::Entity).col_expr(plain::Column::Name, Expr::val("bolt")).exec(db).await.unwrap();
-            sea_orm::Delete::many(plain::Entity).exec(db).await.unwrap();
-            statements.take()
-        }
-        let mut pool = t.another_pool(1).await;
-        let statements = Statements::watch(&mut pool);
-        let plain = write(&pool, &statements).await;
-        // But for a look at the foreign keys, once in a while.
-        assert_eq!(write(&Connection::new(pool.clone()), &statements).await, plain);
-        pool.execute_unprepared("DELETE FROM widget").await.unwrap();
-        assert_eq!(t.events().await, []);
-    }
-
-    #[on_every_backend]
-    async fn what_cannot_be_told_is_refused_before_it_is_run(t: Shop) {
-        t.create_table(part::Entity).await;
-        let db = Connection::new(t.db.clone());
-        new("a").insert(&db).await.unwrap();
-        t.take_events().await;
-        let refused = |error: DbErr, what: &str| {
-            assert!(matches!(Error::find(&error), Some(Error::Unsupported { .. })), "{error:?}");
-            assert!(error.to_string().contains(what), "{error}");
-        };
-        let delete = Query::delete().from_table(part::Entity).take();
-        let with = |name: &'static str| {
-            let select = Query::select().expr(Expr::val(1)).to_owned();
-            WithClause::new().cte(CommonTableExpression::new().query(select).table_name(name).to_owned()).to_owned()
-        };
-        refused(db.execute(&delete.clone().with(with("one"))).await.unwrap_err(), "a WITH");
-        let stream = Query::delete().from_table(part::Entity).returning_all().take();
-        refused(db.stream(&stream).await.map(drop).unwrap_err(), "streaming the rows");
-        if !t.backend.is_mysql_family() {
-            let own = Query::delete().from_table(part::Entity).returning(Query::returning().expr(Expr::val(1))).take();
-            refused(db.query_all(&own).await.unwrap_err(), "a custom RETURNING");
-        }
-        if t.backend != Backend::Postgres {
-            let mut replace = part::Entity::insert(new("a"));
-            sea_orm::QueryTrait::query(&mut replace).replace();
-            refused(replace.exec_without_returning(&t.db).await.unwrap_err(), "a REPLACE");
-        }
-        // Several entities, and nobody says which.
-        refused(restock::<widget::both::Entity, _>(&db, widget::both::Column::Size).await.unwrap_err(), "is captured by both");
-        assert_eq!(part::Entity::find().all(&t.db).await.unwrap().len(), 1);
-        assert_eq!(t.events().await, []);
-    }
-
-    #[on_every_backend]
-    async fn a_composite_key_is_known_by_its_table(t: Shop) {
-        let db = Connection::new(t.db.clone());
-        let new = line::ActiveModel { order_id: Set(1), number: Set(2), product: Set("nut".to_owned()), quantity: Set(3) };
-        Insert::one(new).exec_without_returning(&db).await.unwrap();
-        Update::many(line::Entity).col_expr(line::Column::Number, Expr::val(3)).exec(&db).await.unwrap();
-        let events = t.take_events().await;
-        assert_eq!(events[1].payload["pk"], json!({"order_id": 1, "number": 3}));
-        assert_eq!(events[1].payload["before"]["number"], json!(2));
-    }
-
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn a_table_is_known_with_its_schema_and_not_taken_for_that_of_another(t: Shop) {
-        t.create_table(part::Entity).await;
-        let db = Connection::new(t.db.clone());
-        new("a").insert(&db).await.unwrap();
-        t.take_events().await;
-        let delete = |schema: &str| Query::delete().from_table((schema.to_owned(), "part")).take();
-        if t.backend == Backend::Postgres {
-            t.execute("CREATE SCHEMA other").await;
-            t.execute("CREATE TABLE other.part AS SELECT 1 AS id").await;
-            assert_eq!(db.execute(&delete("other")).await.unwrap().rows_affected(), 1);
-            assert_eq!(operations(&t).await, Vec::<String>::new());
-        }
-        let current = match t.backend {
-            Backend::Postgres => "SELECT current_schema()::text",
-            _ => "SELECT DATABASE()",
-        };
-        let own: String = t.rows(current).await[0].try_get_by_index(0).unwrap();
-        assert_eq!(db.execute(&delete(&own)).await.unwrap().rows_affected(), 1);
-        assert_eq!(operations(&t).await, ["delete"]);
-    }
+    let current = match t.backend {
+        Backend::Postgres => "SELECT current_schema()::text",
+        _ => "SELECT DATABASE()",
+    };
+    let own: String = t.rows(current).await[0].try_get_by_index(0).unwrap();
+    assert_eq!(db.execute(&delete(&own)).await.unwrap().rows_affected(), 1);
+    assert_eq!(operations(&t).await, ["delete"]);
+}

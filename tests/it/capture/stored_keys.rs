@@ -86,136 +86,229 @@ fn assert_refused(result: Result<u64, DbErr>, words: &str) {
     assert!(error.to_string().contains(words), "{error}");
 }
 
-    #[on_backends(sqlite)]
-    async fn rows_are_updated_and_deleted_whatever_form_their_keys_have(t: TestDb) {
-        shifts(&t).await;
-        assert_eq!(staff_all(&t).await.unwrap(), 5);
-        let events = t.take_events().await;
-        assert_eq!(events.len(), 5);
-        for event in events {
-            let (before, after) = (&event.payload["before"], &event.payload["after"]);
-            assert_eq!((before["staff"].as_i64(), after["staff"].as_i64()), (Some(1), Some(2)));
-            assert_eq!((&before["number"], &before["began_at"]), (&after["number"], &event.payload["pk"]));
-        }
-        assert_eq!(delete_all::<shift::Entity>(&t).await, 5);
-        assert_eq!((t.count("shift").await, t.take_events().await.len()), (0, 5));
+#[on_backends(sqlite)]
+async fn rows_are_updated_and_deleted_whatever_form_their_keys_have(t: TestDb) {
+    shifts(&t).await;
+    assert_eq!(staff_all(&t).await.unwrap(), 5);
+    let events = t.take_events().await;
+    assert_eq!(events.len(), 5);
+    for event in events {
+        let (before, after) = (&event.payload["before"], &event.payload["after"]);
+        assert_eq!(
+            (before["staff"].as_i64(), after["staff"].as_i64()),
+            (Some(1), Some(2))
+        );
+        assert_eq!(
+            (&before["number"], &before["began_at"]),
+            (&after["number"], &event.payload["pk"])
+        );
     }
+    assert_eq!(delete_all::<shift::Entity>(&t).await, 5);
+    assert_eq!(
+        (t.count("shift").await, t.take_events().await.len()),
+        (0, 5)
+    );
+}
 
-    #[on_backends(sqlite)]
-    async fn more_of_them_than_are_held_at_once_are_updated(t: TestDb) {
-        t.execute(SHIFT).await;
-        t.execute(
+#[on_backends(sqlite)]
+async fn more_of_them_than_are_held_at_once_are_updated(t: TestDb) {
+    t.execute(SHIFT).await;
+    t.execute(
             "WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 5100)
              INSERT INTO shift SELECT datetime('2026-03-01', n || ' seconds'), n, 1 FROM numbers",
         )
         .await;
-        assert_eq!(staff_all(&t).await.unwrap(), 5_100);
-        assert_eq!((t.count("shift WHERE staff = 2").await, t.count("hare_outbox").await), (5_100, 5_100));
-    }
+    assert_eq!(staff_all(&t).await.unwrap(), 5_100);
+    assert_eq!(
+        (
+            t.count("shift WHERE staff = 2").await,
+            t.count("hare_outbox").await
+        ),
+        (5_100, 5_100)
+    );
+}
 
-    #[on_backends(sqlite)]
-    async fn an_upsert_that_meets_one_tells_an_update(t: TestDb) {
-        shifts(&t).await;
-        let row = shift::ActiveModel { began_at: Set(at(20)), number: Set(3), staff: Set(7) };
-        let conflict = OnConflict::column(shift::Column::Number).update_column(shift::Column::Staff).to_owned();
-        shift::Entity::insert(row).on_conflict(conflict).exec_without_returning(&t.db).await.unwrap();
-        let events = t.take_events().await;
-        assert_eq!((events.len(), events[0].operation()), (1, "update"));
-        assert_eq!(events[0].payload["before"]["staff"], 1);
-    }
+#[on_backends(sqlite)]
+async fn an_upsert_that_meets_one_tells_an_update(t: TestDb) {
+    shifts(&t).await;
+    let row = shift::ActiveModel {
+        began_at: Set(at(20)),
+        number: Set(3),
+        staff: Set(7),
+    };
+    let conflict = OnConflict::column(shift::Column::Number)
+        .update_column(shift::Column::Staff)
+        .to_owned();
+    shift::Entity::insert(row)
+        .on_conflict(conflict)
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap();
+    let events = t.take_events().await;
+    assert_eq!((events.len(), events[0].operation()), (1, "update"));
+    assert_eq!(events[0].payload["before"]["staff"], 1);
+}
 
-    #[on_backends(sqlite)]
-    async fn what_refers_to_them_is_told_with_them(t: TestDb) {
-        shifts(&t).await;
-        t.execute(WEIGHING).await;
-        let weigh = "INSERT INTO weighing SELECT began_at, 1 FROM shift";
-        t.execute(weigh).await;
-        assert_eq!(delete_all::<weighing::Entity>(&t).await, 5);
-        let alone = told(&t.take_events().await);
-        t.execute(weigh).await;
-        assert_eq!(shift::Entity::delete_many().exec(&t.db).await.unwrap().rows_affected, 5);
-        let with_parents = told(&t.take_events().await);
-        assert_eq!((with_parents.len(), &with_parents[..5]), (10, &alone[..]));
-    }
+#[on_backends(sqlite)]
+async fn what_refers_to_them_is_told_with_them(t: TestDb) {
+    shifts(&t).await;
+    t.execute(WEIGHING).await;
+    let weigh = "INSERT INTO weighing SELECT began_at, 1 FROM shift";
+    t.execute(weigh).await;
+    assert_eq!(delete_all::<weighing::Entity>(&t).await, 5);
+    let alone = told(&t.take_events().await);
+    t.execute(weigh).await;
+    assert_eq!(
+        shift::Entity::delete_many()
+            .exec(&t.db)
+            .await
+            .unwrap()
+            .rows_affected,
+        5
+    );
+    let with_parents = told(&t.take_events().await);
+    assert_eq!((with_parents.len(), &with_parents[..5]), (10, &alone[..]));
+}
 
-    #[on_backends(sqlite)]
-    async fn a_backfill_tells_them_all_and_goes_on_where_it_was(t: TestDb) {
-        shifts(&t).await;
-        let fill = || backfill::<shift::Entity>(&t.db).batch_size(1);
-        assert_eq!(fill().await.unwrap(), 5);
-        assert_eq!(fill().after(at(8)).await.unwrap(), 2);
-        t.execute("DELETE FROM shift WHERE number = 3").await;
-        assert_eq!(fill().after(at(8)).await.unwrap(), 4, "where that row stood is not known");
-        t.execute("UPDATE shift SET began_at = strftime('%Y-%m-%dT%H:%M:%S+00:00', began_at, 'auto')").await;
-        assert_eq!(fill().after(at(8)).await.unwrap(), 4, "nor do the forms of the other keys tell");
-    }
+#[on_backends(sqlite)]
+async fn a_backfill_tells_them_all_and_goes_on_where_it_was(t: TestDb) {
+    shifts(&t).await;
+    let fill = || backfill::<shift::Entity>(&t.db).batch_size(1);
+    assert_eq!(fill().await.unwrap(), 5);
+    assert_eq!(fill().after(at(8)).await.unwrap(), 2);
+    t.execute("DELETE FROM shift WHERE number = 3").await;
+    assert_eq!(
+        fill().after(at(8)).await.unwrap(),
+        4,
+        "where that row stood is not known"
+    );
+    t.execute("UPDATE shift SET began_at = strftime('%Y-%m-%dT%H:%M:%S+00:00', began_at, 'auto')")
+        .await;
+    assert_eq!(
+        fill().after(at(8)).await.unwrap(),
+        4,
+        "nor do the forms of the other keys tell"
+    );
+}
 
-    #[on_backends(sqlite)]
-    async fn a_backfill_skips_no_row_after_the_only_key_of_another_form_is_gone(t: TestDb) {
-        t.execute(SHIFT).await;
-        // A blank sorts before a `T`, so the later shift is the first row.
-        t.execute("INSERT INTO shift VALUES ('2026-03-01 09:00:00', 1, 1), ('2026-03-01T08:00:00+00:00', 2, 1)").await;
-        let go_on = || backfill::<shift::Entity>(&t.db).after(at(9));
-        assert_eq!(go_on().await.unwrap(), 1);
-        t.execute("DELETE FROM shift WHERE number = 1").await;
-        assert_eq!(go_on().await.unwrap(), 1);
-    }
+#[on_backends(sqlite)]
+async fn a_backfill_skips_no_row_after_the_only_key_of_another_form_is_gone(t: TestDb) {
+    t.execute(SHIFT).await;
+    // A blank sorts before a `T`, so the later shift is the first row.
+    t.execute("INSERT INTO shift VALUES ('2026-03-01 09:00:00', 1, 1), ('2026-03-01T08:00:00+00:00', 2, 1)").await;
+    let go_on = || backfill::<shift::Entity>(&t.db).after(at(9));
+    assert_eq!(go_on().await.unwrap(), 1);
+    t.execute("DELETE FROM shift WHERE number = 1").await;
+    assert_eq!(go_on().await.unwrap(), 1);
+}
 
-    #[on_backends(sqlite)]
-    async fn a_change_of_one_is_undone(t: TestDb) {
-        shifts(&t).await;
-        staff_all(&t).await.unwrap();
-        let row = shift::Model { began_at: at(8), number: 3, staff: 2 };
-        let history = history::of(&row, &t.db).await.unwrap();
-        history::undo(&history.changes, &t.db).await.unwrap();
-        assert_eq!((t.count("shift WHERE staff = 1 AND number = 3").await, t.count("shift WHERE staff = 2").await), (1, 4));
-    }
+#[on_backends(sqlite)]
+async fn a_change_of_one_is_undone(t: TestDb) {
+    shifts(&t).await;
+    staff_all(&t).await.unwrap();
+    let row = shift::Model {
+        began_at: at(8),
+        number: 3,
+        staff: 2,
+    };
+    let history = history::of(&row, &t.db).await.unwrap();
+    history::undo(&history.changes, &t.db).await.unwrap();
+    assert_eq!(
+        (
+            t.count("shift WHERE staff = 1 AND number = 3").await,
+            t.count("shift WHERE staff = 2").await
+        ),
+        (1, 4)
+    );
+}
 
-    #[on_backends(sqlite)]
-    async fn its_history_is_told_though_its_table_cannot_be_read(t: TestDb) {
-        shifts(&t).await;
-        staff_all(&t).await.unwrap();
-        t.execute("DROP TABLE shift").await;
-        let row = shift::Model { began_at: at(8), number: 3, staff: 2 };
-        assert_eq!(history::of(&row, &t.db).await.unwrap().changes.len(), 1);
-    }
+#[on_backends(sqlite)]
+async fn its_history_is_told_though_its_table_cannot_be_read(t: TestDb) {
+    shifts(&t).await;
+    staff_all(&t).await.unwrap();
+    t.execute("DROP TABLE shift").await;
+    let row = shift::Model {
+        began_at: at(8),
+        number: 3,
+        staff: 2,
+    };
+    assert_eq!(history::of(&row, &t.db).await.unwrap().changes.len(), 1);
+}
 
-    #[on_backends(sqlite)]
-    async fn its_insert_is_not_undone_while_rows_of_others_refer_to_it(t: TestDb) {
-        t.execute(&SHIFT.replace("PRIMARY KEY", "PRIMARY KEY DEFAULT CURRENT_TIMESTAMP")).await;
-        t.execute(WEIGHING).await;
-        let row = shift::ActiveModel { number: Set(1), staff: Set(1), ..Default::default() }.insert(&t.db).await.unwrap();
-        t.execute("INSERT INTO weighing SELECT began_at, 1 FROM shift").await;
-        let history = history::of(&row, &t.db).await.unwrap();
-        assert_refused(history::undo(&history.changes, &t.db).await.map(|_| 0), "refer to it");
-        t.execute("DELETE FROM weighing").await;
-        history::undo(&history.changes, &t.db).await.unwrap();
-        assert_eq!(t.count("shift").await, 0);
+#[on_backends(sqlite)]
+async fn its_insert_is_not_undone_while_rows_of_others_refer_to_it(t: TestDb) {
+    t.execute(&SHIFT.replace("PRIMARY KEY", "PRIMARY KEY DEFAULT CURRENT_TIMESTAMP"))
+        .await;
+    t.execute(WEIGHING).await;
+    let row = shift::ActiveModel {
+        number: Set(1),
+        staff: Set(1),
+        ..Default::default()
     }
+    .insert(&t.db)
+    .await
+    .unwrap();
+    t.execute("INSERT INTO weighing SELECT began_at, 1 FROM shift")
+        .await;
+    let history = history::of(&row, &t.db).await.unwrap();
+    assert_refused(
+        history::undo(&history.changes, &t.db).await.map(|_| 0),
+        "refer to it",
+    );
+    t.execute("DELETE FROM weighing").await;
+    history::undo(&history.changes, &t.db).await.unwrap();
+    assert_eq!(t.count("shift").await, 0);
+}
 
-    #[on_backends(sqlite)]
-    async fn two_rows_that_events_could_not_tell_apart_are_refused(t: TestDb) {
-        shifts(&t).await;
-        t.execute("INSERT INTO shift VALUES ('2026-03-01T08:00:00+00:00', 6, 1)").await;
-        assert_refused(staff_all(&t).await, "two formats");
-        assert_eq!((t.count("shift WHERE staff = 2").await, t.count("hare_outbox").await), (0, 0));
-    }
+#[on_backends(sqlite)]
+async fn two_rows_that_events_could_not_tell_apart_are_refused(t: TestDb) {
+    shifts(&t).await;
+    t.execute("INSERT INTO shift VALUES ('2026-03-01T08:00:00+00:00', 6, 1)")
+        .await;
+    assert_refused(staff_all(&t).await, "two formats");
+    assert_eq!(
+        (
+            t.count("shift WHERE staff = 2").await,
+            t.count("hare_outbox").await
+        ),
+        (0, 0)
+    );
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn a_key_that_is_no_date_is_refused(t: TestDb) {
-        t.execute(SHIFT).await;
-        t.execute("INSERT IGNORE INTO shift VALUES ('0000-00-00', 1, 1)").await;
-        let deleted = <shift::Entity as EntityTrait>::delete_many().exec(&Connection::new(t.db.clone())).await;
-        assert_refused(deleted.map(|deleted| deleted.rows_affected), "0000-00-00");
-        assert_eq!((t.count("shift").await, t.count("hare_outbox").await), (1, 0));
-    }
+#[on_backends(mariadb, mysql)]
+async fn a_key_that_is_no_date_is_refused(t: TestDb) {
+    t.execute(SHIFT).await;
+    t.execute("INSERT IGNORE INTO shift VALUES ('0000-00-00', 1, 1)")
+        .await;
+    let deleted = <shift::Entity as EntityTrait>::delete_many()
+        .exec(&Connection::new(t.db.clone()))
+        .await;
+    assert_refused(deleted.map(|deleted| deleted.rows_affected), "0000-00-00");
+    assert_eq!(
+        (t.count("shift").await, t.count("hare_outbox").await),
+        (1, 0)
+    );
+}
 
-    #[on_backends(mariadb, mysql)]
-    async fn rows_are_deleted_in_the_callers_order_and_not_in_that_of_their_keys(t: TestDb) {
-        t.execute(SHIFT).await;
-        t.execute("ALTER TABLE shift ADD follows INT, ADD FOREIGN KEY (follows) REFERENCES shift (number)").await;
-        t.execute("INSERT INTO shift VALUES ('2026-03-01', 1, 1, NULL), ('2026-03-02', 2, 1, 1), ('2026-03-03', 3, 1, 2)").await;
-        let delete = Query::delete().from_table(shift::Entity).order_by(shift::Column::Number, Order::Desc).take();
-        assert_eq!(Connection::new(t.db.clone()).execute(&delete).await.unwrap().rows_affected(), 3);
-        assert_eq!(t.take_events().await.len(), 3);
-    }
+#[on_backends(mariadb, mysql)]
+async fn rows_are_deleted_in_the_callers_order_and_not_in_that_of_their_keys(t: TestDb) {
+    t.execute(SHIFT).await;
+    t.execute(
+        "ALTER TABLE shift ADD follows INT, ADD FOREIGN KEY (follows) REFERENCES shift (number)",
+    )
+    .await;
+    t.execute("INSERT INTO shift VALUES ('2026-03-01', 1, 1, NULL), ('2026-03-02', 2, 1, 1), ('2026-03-03', 3, 1, 2)").await;
+    let delete = Query::delete()
+        .from_table(shift::Entity)
+        .order_by(shift::Column::Number, Order::Desc)
+        .take();
+    assert_eq!(
+        Connection::new(t.db.clone())
+            .execute(&delete)
+            .await
+            .unwrap()
+            .rows_affected(),
+        3
+    );
+    assert_eq!(t.take_events().await.len(), 3);
+}

@@ -157,98 +157,119 @@ async fn after(t: &TestDb) -> String {
     rest.split_once(",\"occurred_at\"").unwrap().0.to_owned()
 }
 
-    #[on_every_backend]
-    async fn an_entity_of_every_common_type_is_this_to_the_letter(t: TestDb) {
-        t.create_table(common::Entity).await;
-        let day = chrono::NaiveDate::from_ymd_opt(2026, 12, 1).unwrap();
-        let new = common::ActiveModel {
-            id: Set(9_007_199_254_740_993),
-            flag: Set(true),
-            small: Set(-7),
-            text: Set("Grüße \"zitiert\"\n".to_owned()),
-            single: Set(0.1),
-            double: Set(1.5e300),
-            price: Set(Decimal::new(125_000, 4)),
-            bytes: Set(vec![0, 1, 255]),
-            document: Set(json!({"a": [1, null, "x"]})),
-            address: Set(common::Address { post_code: "1010".to_owned(), lines: vec!["A".to_owned()] }),
-            level: Set(common::Level::High),
-            colour: Set(common::Colour::Red),
-            uuid: Set(Uuid::parse_str("0190163D-8694-739B-AEA5-966C26F8AD91").unwrap()),
-            date: Set(day),
-            time: Set(chrono::NaiveTime::from_hms_opt(1, 2, 3).unwrap()),
-            naive: Set(day.and_hms_opt(12, 0, 0).unwrap()),
-            aware: Set(day.and_hms_opt(12, 0, 0).unwrap().and_utc()),
-            nothing: Set(None),
-        };
-        new.insert(&t.db).await.unwrap();
-        // SQLite keeps a decimal as a floating-point number, and so forgets its scale.
-        let price = if t.backend == Backend::Sqlite { "12.5" } else { "12.5000" };
-        let expected = format!(
-            r#"{{"id":9007199254740993,"flag":true,"small":-7,"text":"Grüße \"zitiert\"\n","single":0.1,"double":1.5e+300,"price":"{price}","bytes":"AAH/","document":{{"a":[1,null,"x"]}},"address":{{"lines":["A"],"postCode":"1010"}},"level":3,"colour":"red","uuid":"0190163d-8694-739b-aea5-966c26f8ad91","date":"2026-12-01","time":"01:02:03","naive":"2026-12-01T12:00:00","aware":"2026-12-01T12:00:00+00:00","nothing":null}}"#
-        );
-        let found = after(&t).await;
-        assert_eq!(found, expected);
-    }
+#[on_every_backend]
+async fn an_entity_of_every_common_type_is_this_to_the_letter(t: TestDb) {
+    t.create_table(common::Entity).await;
+    let day = chrono::NaiveDate::from_ymd_opt(2026, 12, 1).unwrap();
+    let new = common::ActiveModel {
+        id: Set(9_007_199_254_740_993),
+        flag: Set(true),
+        small: Set(-7),
+        text: Set("Grüße \"zitiert\"\n".to_owned()),
+        single: Set(0.1),
+        double: Set(1.5e300),
+        price: Set(Decimal::new(125_000, 4)),
+        bytes: Set(vec![0, 1, 255]),
+        document: Set(json!({"a": [1, null, "x"]})),
+        address: Set(common::Address {
+            post_code: "1010".to_owned(),
+            lines: vec!["A".to_owned()],
+        }),
+        level: Set(common::Level::High),
+        colour: Set(common::Colour::Red),
+        uuid: Set(Uuid::parse_str("0190163D-8694-739B-AEA5-966C26F8AD91").unwrap()),
+        date: Set(day),
+        time: Set(chrono::NaiveTime::from_hms_opt(1, 2, 3).unwrap()),
+        naive: Set(day.and_hms_opt(12, 0, 0).unwrap()),
+        aware: Set(day.and_hms_opt(12, 0, 0).unwrap().and_utc()),
+        nothing: Set(None),
+    };
+    new.insert(&t.db).await.unwrap();
+    // SQLite keeps a decimal as a floating-point number, and so forgets its scale.
+    let price = if t.backend == Backend::Sqlite {
+        "12.5"
+    } else {
+        "12.5000"
+    };
+    let expected = format!(
+        r#"{{"id":9007199254740993,"flag":true,"small":-7,"text":"Grüße \"zitiert\"\n","single":0.1,"double":1.5e+300,"price":"{price}","bytes":"AAH/","document":{{"a":[1,null,"x"]}},"address":{{"lines":["A"],"postCode":"1010"}},"level":3,"colour":"red","uuid":"0190163d-8694-739b-aea5-966c26f8ad91","date":"2026-12-01","time":"01:02:03","naive":"2026-12-01T12:00:00","aware":"2026-12-01T12:00:00+00:00","nothing":null}}"#
+    );
+    let found = after(&t).await;
+    assert_eq!(found, expected);
+}
 
-    #[on_every_backend]
-    async fn an_entity_of_150_columns_is_told_whole(t: TestDb) {
-        t.create_table(wide::Entity).await;
-        let mut new = <wide::ActiveModel as ActiveModelTrait>::default();
-        for (column, value) in wide::Column::iter().zip(0_i32..) {
-            new.set(column, value.into());
-        }
-        let row = new.insert(&t.db).await.unwrap();
-        let after = t.event().await.payload["after"].clone();
-        assert_eq!(after.as_object().unwrap().len(), 151);
-        assert_eq!((&after["c000"], &after["c149"]), (&json!(1), &json!(150)));
-        let change = wide::ActiveModel { id: sea_orm::Unchanged(row.id), c149: Set(-1), ..Default::default() };
-        change.update(&t.db).await.unwrap();
-        let payload = t.event().await.payload;
-        assert_eq!((&payload["before"], &payload["changed"], &payload["after"]["c149"]), (&after, &json!(["c149"]), &json!(-1)));
+#[on_every_backend]
+async fn an_entity_of_150_columns_is_told_whole(t: TestDb) {
+    t.create_table(wide::Entity).await;
+    let mut new = <wide::ActiveModel as ActiveModelTrait>::default();
+    for (column, value) in wide::Column::iter().zip(0_i32..) {
+        new.set(column, value.into());
     }
+    let row = new.insert(&t.db).await.unwrap();
+    let after = t.event().await.payload["after"].clone();
+    assert_eq!(after.as_object().unwrap().len(), 151);
+    assert_eq!((&after["c000"], &after["c149"]), (&json!(1), &json!(150)));
+    let change = wide::ActiveModel {
+        id: sea_orm::Unchanged(row.id),
+        c149: Set(-1),
+        ..Default::default()
+    };
+    change.update(&t.db).await.unwrap();
+    let payload = t.event().await.payload;
+    assert_eq!(
+        (
+            &payload["before"],
+            &payload["changed"],
+            &payload["after"]["c149"]
+        ),
+        (&after, &json!(["c149"]), &json!(-1))
+    );
+}
 
-    #[on_every_backend]
-    async fn the_time_crate_gives_the_same_text(t: TestDb) {
-        t.create_table(timed::Entity).await;
-        let date = TimeDate::from_calendar_date(2026, time::Month::December, 1).unwrap();
-        let new = timed::ActiveModel {
-            id: Set(1),
-            date: Set(date),
-            time: Set(TimeTime::from_hms(1, 2, 3).unwrap()),
-            naive: Set(TimeDateTime::new(date, TimeTime::from_hms(12, 0, 0).unwrap())),
-            aware: Set(TimeDateTime::new(date, TimeTime::from_hms(12, 0, 0).unwrap()).assume_utc()),
-        };
-        new.insert(&t.db).await.unwrap();
-        assert_eq!(
-            after(&t).await,
-            r#"{"id":1,"date":"2026-12-01","time":"01:02:03","naive":"2026-12-01T12:00:00","aware":"2026-12-01T12:00:00+00:00"}"#
-        );
-    }
+#[on_every_backend]
+async fn the_time_crate_gives_the_same_text(t: TestDb) {
+    t.create_table(timed::Entity).await;
+    let date = TimeDate::from_calendar_date(2026, time::Month::December, 1).unwrap();
+    let new = timed::ActiveModel {
+        id: Set(1),
+        date: Set(date),
+        time: Set(TimeTime::from_hms(1, 2, 3).unwrap()),
+        naive: Set(TimeDateTime::new(
+            date,
+            TimeTime::from_hms(12, 0, 0).unwrap(),
+        )),
+        aware: Set(TimeDateTime::new(date, TimeTime::from_hms(12, 0, 0).unwrap()).assume_utc()),
+    };
+    new.insert(&t.db).await.unwrap();
+    assert_eq!(
+        after(&t).await,
+        r#"{"id":1,"date":"2026-12-01","time":"01:02:03","naive":"2026-12-01T12:00:00","aware":"2026-12-01T12:00:00+00:00"}"#
+    );
+}
 
-    #[on_backends(postgres)]
-    async fn arrays_networks_and_what_is_no_number(t: TestDb) {
-        t.create_table(postgres_only::Entity).await;
-        let offset = chrono::DateTime::parse_from_rfc3339("2026-12-01T14:00:00.000005+02:00").unwrap();
-        let new = postgres_only::ActiveModel {
-            id: Set(1),
-            doubles: Set(vec![1.0, f64::NAN, f64::NEG_INFINITY]),
-            texts: Set(vec!["a\"b".to_owned()]),
-            uuids: Set(vec![Uuid::nil()]),
-            prices: Set(vec![Decimal::new(1_500, 3), Decimal::new(-5, 1)]),
-            network: Set("10.0.0.0/8".parse().unwrap()),
-            card: Set(MacAddress::new([8, 0, 0x2b, 0xAB, 0xCD, 0xEF])),
-            offset: Set(offset),
-            not_a_number: Set(f64::NAN),
-            infinite: Set(f32::INFINITY),
-            big: Set("12345678901234567890.1230".parse().unwrap()),
-        };
-        new.insert(&t.db).await.unwrap();
-        assert_eq!(
-            after(&t).await,
-            r#"{"id":1,"doubles":[1.0,"NaN","-Infinity"],"texts":["a\"b"],"uuids":["00000000-0000-0000-0000-000000000000"],"prices":["1.500","-0.500"],"network":"10.0.0.0/8","card":"08:00:2b:ab:cd:ef","offset":"2026-12-01T12:00:00.000005+00:00","not_a_number":"NaN","infinite":"Infinity","big":"12345678901234567890.1230"}"#
-        );
-    }
+#[on_backends(postgres)]
+async fn arrays_networks_and_what_is_no_number(t: TestDb) {
+    t.create_table(postgres_only::Entity).await;
+    let offset = chrono::DateTime::parse_from_rfc3339("2026-12-01T14:00:00.000005+02:00").unwrap();
+    let new = postgres_only::ActiveModel {
+        id: Set(1),
+        doubles: Set(vec![1.0, f64::NAN, f64::NEG_INFINITY]),
+        texts: Set(vec!["a\"b".to_owned()]),
+        uuids: Set(vec![Uuid::nil()]),
+        prices: Set(vec![Decimal::new(1_500, 3), Decimal::new(-5, 1)]),
+        network: Set("10.0.0.0/8".parse().unwrap()),
+        card: Set(MacAddress::new([8, 0, 0x2b, 0xAB, 0xCD, 0xEF])),
+        offset: Set(offset),
+        not_a_number: Set(f64::NAN),
+        infinite: Set(f32::INFINITY),
+        big: Set("12345678901234567890.1230".parse().unwrap()),
+    };
+    new.insert(&t.db).await.unwrap();
+    assert_eq!(
+        after(&t).await,
+        r#"{"id":1,"doubles":[1.0,"NaN","-Infinity"],"texts":["a\"b"],"uuids":["00000000-0000-0000-0000-000000000000"],"prices":["1.500","-0.500"],"network":"10.0.0.0/8","card":"08:00:2b:ab:cd:ef","offset":"2026-12-01T12:00:00.000005+00:00","not_a_number":"NaN","infinite":"Infinity","big":"12345678901234567890.1230"}"#
+    );
+}
 
 /// A column type whose JSON form is its own function's.
 mod money {
@@ -321,25 +342,51 @@ mod named_money {
     pub enum Relation {}
 }
 
-    #[on_every_backend]
-    async fn a_column_may_have_a_json_form_of_its_own(t: TestDb) {
-        t.create_table(money::Entity).await;
-        money::ActiveModel { price: Set(1250), ..Default::default() }.insert(&t.db).await.unwrap();
-        assert_eq!(t.event().await.payload["after"], serde_json::json!({"id": 1, "price": {"cents": 1250, "text": "12.50"}}));
-        let row = named_money::ActiveModel { price: Set(1), r#type: Set(Some("cash".into())), ..Default::default() };
-        row.insert(&t.db).await.unwrap();
-        assert_eq!(t.event().await.payload["after"], serde_json::json!({"id": 2, "type": "cash"}));
+#[on_every_backend]
+async fn a_column_may_have_a_json_form_of_its_own(t: TestDb) {
+    t.create_table(money::Entity).await;
+    money::ActiveModel {
+        price: Set(1250),
+        ..Default::default()
     }
+    .insert(&t.db)
+    .await
+    .unwrap();
+    assert_eq!(
+        t.event().await.payload["after"],
+        serde_json::json!({"id": 1, "price": {"cents": 1250, "text": "12.50"}})
+    );
+    let row = named_money::ActiveModel {
+        price: Set(1),
+        r#type: Set(Some("cash".into())),
+        ..Default::default()
+    };
+    row.insert(&t.db).await.unwrap();
+    assert_eq!(
+        t.event().await.payload["after"],
+        serde_json::json!({"id": 2, "type": "cash"})
+    );
+}
 
-    #[on_every_backend]
-    async fn a_value_that_has_no_form_fails_the_write(t: TestDb) {
-        t.create_table(money::Entity).await;
-        let row = named_money::ActiveModel { price: Set(1), r#type: Set(Some("none".into())), ..Default::default() };
-        let error = row.insert(&t.db).await.unwrap_err();
-        let ours = hare_seaorm::Error::find(&error).expect("an error of ours");
-        assert!(matches!(ours, hare_seaorm::Error::Validation { what, .. } if what == "the column `type`"), "{ours:?}");
-        assert_eq!((t.count("money").await, t.count("hare_outbox").await), (0, 0));
-    }
+#[on_every_backend]
+async fn a_value_that_has_no_form_fails_the_write(t: TestDb) {
+    t.create_table(money::Entity).await;
+    let row = named_money::ActiveModel {
+        price: Set(1),
+        r#type: Set(Some("none".into())),
+        ..Default::default()
+    };
+    let error = row.insert(&t.db).await.unwrap_err();
+    let ours = hare_seaorm::Error::find(&error).expect("an error of ours");
+    assert!(
+        matches!(ours, hare_seaorm::Error::Validation { what, .. } if what == "the column `type`"),
+        "{ours:?}"
+    );
+    assert_eq!(
+        (t.count("money").await, t.count("hare_outbox").await),
+        (0, 0)
+    );
+}
 
 /// An entity that a macro writes, with a function that its caller names.
 macro_rules! with_function {
@@ -377,12 +424,22 @@ fn grams(weight: &i32) -> String {
     format!("{weight} g")
 }
 
-    #[on_every_backend]
-    async fn the_caller_of_a_macro_names_the_function_of_a_column(t: TestDb) {
-        t.create_table(luggage::Entity).await;
-        luggage::ActiveModel { weight: Set(5), width: Set(7), ..Default::default() }.insert(&t.db).await.unwrap();
-        assert_eq!(t.event().await.payload["after"], json!({"id": 1, "weight": "5 g", "width": "7 mm"}));
+#[on_every_backend]
+async fn the_caller_of_a_macro_names_the_function_of_a_column(t: TestDb) {
+    t.create_table(luggage::Entity).await;
+    luggage::ActiveModel {
+        weight: Set(5),
+        width: Set(7),
+        ..Default::default()
     }
+    .insert(&t.db)
+    .await
+    .unwrap();
+    assert_eq!(
+        t.event().await.payload["after"],
+        json!({"id": 1, "weight": "5 g", "width": "7 mm"})
+    );
+}
 
 /// Columns whose values are made of others.
 mod nested {
@@ -452,27 +509,48 @@ mod seats {
     }
 }
 
-    #[on_every_backend]
-    async fn lists_of_structs_and_generated_columns_have_the_form_of_what_they_hold(t: TestDb) {
-        let (key, json) = match t.backend {
-            Backend::Postgres => ("serial PRIMARY KEY", "json"),
-            Backend::MariaDb | Backend::MySql => ("int AUTO_INCREMENT PRIMARY KEY", "json"),
-            Backend::Sqlite => ("integer PRIMARY KEY", "json_text"),
-        };
-        t.execute(&format!(
+#[on_every_backend]
+async fn lists_of_structs_and_generated_columns_have_the_form_of_what_they_hold(t: TestDb) {
+    let (key, json) = match t.backend {
+        Backend::Postgres => ("serial PRIMARY KEY", "json"),
+        Backend::MariaDb | Backend::MySql => ("int AUTO_INCREMENT PRIMARY KEY", "json"),
+        Backend::Sqlite => ("integer PRIMARY KEY", "json_text"),
+    };
+    t.execute(&format!(
             "CREATE TABLE nested (id {key}, price int NOT NULL, parts {json} NOT NULL, gross int GENERATED ALWAYS AS (price * 2) STORED)"
         )).await;
-        let part = |number| nested::Part { number, tags: ("new".to_owned(), true) };
-        let row = nested::ActiveModel { price: Set(21), parts: Set(nested::Parts(vec![part(1), part(2)])), ..Default::default() };
-        row.insert(&t.db).await.unwrap();
-        let parts = json!([{"partNo": 1, "tags": ["new", true]}, {"partNo": 2, "tags": ["new", true]}]);
-        assert_eq!(t.event().await.payload["after"], json!({"id": 1, "price": 21, "parts": parts, "gross": 42}));
-    }
+    let part = |number| nested::Part {
+        number,
+        tags: ("new".to_owned(), true),
+    };
+    let row = nested::ActiveModel {
+        price: Set(21),
+        parts: Set(nested::Parts(vec![part(1), part(2)])),
+        ..Default::default()
+    };
+    row.insert(&t.db).await.unwrap();
+    let parts = json!([{"partNo": 1, "tags": ["new", true]}, {"partNo": 2, "tags": ["new", true]}]);
+    assert_eq!(
+        t.event().await.payload["after"],
+        json!({"id": 1, "price": 21, "parts": parts, "gross": 42})
+    );
+}
 
-    #[on_backends(postgres)]
-    async fn a_range_has_the_form_that_its_function_gives(t: TestDb) {
-        t.execute("CREATE TABLE seats (id serial PRIMARY KEY, taken int4range NOT NULL)").await;
-        seats::ActiveModel { taken: Set("[1,4]".to_owned()), ..Default::default() }.insert(&t.db).await.unwrap();
-        let range = json!({"lower": 1, "upper": 5, "lower_inc": true, "upper_inc": false, "is_empty": false});
-        assert_eq!(t.event().await.payload["after"], json!({"id": 1, "taken": range}));
+#[on_backends(postgres)]
+async fn a_range_has_the_form_that_its_function_gives(t: TestDb) {
+    t.execute("CREATE TABLE seats (id serial PRIMARY KEY, taken int4range NOT NULL)")
+        .await;
+    seats::ActiveModel {
+        taken: Set("[1,4]".to_owned()),
+        ..Default::default()
     }
+    .insert(&t.db)
+    .await
+    .unwrap();
+    let range =
+        json!({"lower": 1, "upper": 5, "lower_inc": true, "upper_inc": false, "is_empty": false});
+    assert_eq!(
+        t.event().await.payload["after"],
+        json!({"id": 1, "taken": range})
+    );
+}

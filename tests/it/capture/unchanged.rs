@@ -218,115 +218,197 @@ fn named(id: i32, name: &str) -> item::ActiveModel {
     }
 }
 
-    #[on_every_backend]
-    async fn only_a_new_value_in_a_captured_column_has_an_event(t: Items) {
-        for table in TABLES {
-            for (is_upsert, count) in [(false, 1), (true, 2)] {
-                for change in captured_changes(t.backend) {
-                    let case = format!("{table} {change:?} upsert: {is_upsert}");
-                    assert_eq!(write(&t, table, &change, is_upsert).await, 1, "{case}");
-                    assert_eq!(write(&t, table, &change, is_upsert).await, 0, "{case}");
-                }
-                for column in ["views", "touched"] {
-                    let change = (column, Value::Int(Some(count)));
-                    assert_eq!(write(&t, table, &change, is_upsert).await, 0, "{table} {column}");
-                    assert_eq!(t.count(&format!("{table} WHERE {column} = {count}")).await, 1);
-                }
+#[on_every_backend]
+async fn only_a_new_value_in_a_captured_column_has_an_event(t: Items) {
+    for table in TABLES {
+        for (is_upsert, count) in [(false, 1), (true, 2)] {
+            for change in captured_changes(t.backend) {
+                let case = format!("{table} {change:?} upsert: {is_upsert}");
+                assert_eq!(write(&t, table, &change, is_upsert).await, 1, "{case}");
+                assert_eq!(write(&t, table, &change, is_upsert).await, 0, "{case}");
             }
-            assert_eq!(write(&t, table, &("id", Value::Int(Some(7))), false).await, 1, "{table}");
+            for column in ["views", "touched"] {
+                let change = (column, Value::Int(Some(count)));
+                assert_eq!(
+                    write(&t, table, &change, is_upsert).await,
+                    0,
+                    "{table} {column}"
+                );
+                assert_eq!(
+                    t.count(&format!("{table} WHERE {column} = {count}")).await,
+                    1
+                );
+            }
+        }
+        assert_eq!(
+            write(&t, table, &("id", Value::Int(Some(7))), false).await,
+            1,
+            "{table}"
+        );
+    }
+}
+
+#[on_every_backend]
+async fn a_json_struct_is_compared_by_its_stored_text(t: Shop) {
+    t.create_table(tagged_item::Entity).await;
+    t.execute("INSERT INTO tagged_item (id, name) VALUES (1, 'nut')")
+        .await;
+    let tags: Vec<i32> = (0..20).collect();
+    let documents = [1, 2].map(|unknown| Value::from(json!({"tags": tags, "unknown": unknown})));
+    for is_upsert in [false, true] {
+        for value in documents.iter().cloned().chain([Value::Json(None)]) {
+            let change = ("labels", value);
+            let case = format!("{change:?} upsert: {is_upsert}");
+            assert_eq!(
+                write(&t, "tagged_item", &change, is_upsert).await,
+                1,
+                "{case}"
+            );
+            assert_eq!(
+                write(&t, "tagged_item", &change, is_upsert).await,
+                0,
+                "{case}"
+            );
         }
     }
 
-    #[on_every_backend]
-    async fn a_json_struct_is_compared_by_its_stored_text(t: Shop) {
-        t.create_table(tagged_item::Entity).await;
-        t.execute("INSERT INTO tagged_item (id, name) VALUES (1, 'nut')").await;
-        let tags: Vec<i32> = (0..20).collect();
-        let documents = [1, 2].map(|unknown| Value::from(json!({"tags": tags, "unknown": unknown})));
-        for is_upsert in [false, true] {
-            for value in documents.iter().cloned().chain([Value::Json(None)]) {
-                let change = ("labels", value);
-                let case = format!("{change:?} upsert: {is_upsert}");
-                assert_eq!(write(&t, "tagged_item", &change, is_upsert).await, 1, "{case}");
-                assert_eq!(write(&t, "tagged_item", &change, is_upsert).await, 0, "{case}");
-            }
-        }
+    // The event contains the model's value, without the unknown key.
+    let document = Expr::val(json!({"tags": [7], "unknown": 3}));
+    let update = tagged_item::Entity::update_many().col_expr(tagged_item::Column::Labels, document);
+    update.exec(&t.db).await.unwrap();
+    assert_eq!(
+        t.event().await.payload["after"]["labels"],
+        json!({"tags": [7]})
+    );
+}
 
-        // The event contains the model's value, without the unknown key.
-        let document = Expr::val(json!({"tags": [7], "unknown": 3}));
-        let update = tagged_item::Entity::update_many().col_expr(tagged_item::Column::Labels, document);
-        update.exec(&t.db).await.unwrap();
-        assert_eq!(t.event().await.payload["after"]["labels"], json!({"tags": [7]}));
-    }
+#[on_every_backend]
+async fn typed_writes_return_their_rows_without_events(t: Items) {
+    assert_eq!(named(1, "nut").update(&t.db).await.unwrap().name, "nut");
+    let txn = t.db.begin().await.unwrap();
+    assert_eq!(
+        ActiveModelTrait::update(named(1, "nut"), &txn)
+            .await
+            .unwrap()
+            .rack_id,
+        Some(1)
+    );
+    txn.commit().await.unwrap();
+    assert_eq!(t.events().await, []);
 
-    #[on_every_backend]
-    async fn typed_writes_return_their_rows_without_events(t: Items) {
-        assert_eq!(named(1, "nut").update(&t.db).await.unwrap().name, "nut");
-        let txn = t.db.begin().await.unwrap();
-        assert_eq!(ActiveModelTrait::update(named(1, "nut"), &txn).await.unwrap().rack_id, Some(1));
-        txn.commit().await.unwrap();
-        assert_eq!(t.events().await, []);
+    let rows = update_each(&t.db, [named(1, "nut"), named(2, "screw")])
+        .await
+        .unwrap();
+    assert_eq!(rows.len(), 2);
+    let event = t.event().await;
+    assert_eq!(
+        (&event.payload["pk"], &event.payload["before"]),
+        (&json!(2), &json!(null))
+    );
 
-        let rows = update_each(&t.db, [named(1, "nut"), named(2, "screw")]).await.unwrap();
-        assert_eq!(rows.len(), 2);
-        let event = t.event().await;
-        assert_eq!((&event.payload["pk"], &event.payload["before"]), (&json!(2), &json!(null)));
+    let rename = item::Entity::update_many().col_expr(item::Column::Name, Expr::val("nut"));
+    assert_eq!(rename.exec(&t.db).await.unwrap().rows_affected, 2);
+    assert_eq!(take_changes(&t).await, ["update 2"]);
 
-        let rename = item::Entity::update_many().col_expr(item::Column::Name, Expr::val("nut"));
-        assert_eq!(rename.exec(&t.db).await.unwrap().rows_affected, 2);
-        assert_eq!(take_changes(&t).await, ["update 2"]);
+    let import = || {
+        let rows = [(1, "nut"), (2, "bolt"), (3, "washer")];
+        let rows = rows.map(|(id, name)| item::ActiveModel {
+            id: Set(id),
+            ..named(id, name)
+        });
+        let conflict = OnConflict::column(item::Column::Id)
+            .update_column(item::Column::Name)
+            .to_owned();
+        item::Entity::insert_many(rows)
+            .on_conflict(conflict)
+            .exec_without_returning(&t.db)
+    };
+    import().await.unwrap();
+    assert_eq!(take_changes(&t).await, ["insert 3", "update 2"]);
+    import().await.unwrap();
+    assert_eq!(t.events().await, []);
+}
 
-        let import = || {
-            let rows = [(1, "nut"), (2, "bolt"), (3, "washer")];
-            let rows = rows.map(|(id, name)| item::ActiveModel { id: Set(id), ..named(id, name) });
-            let conflict = OnConflict::column(item::Column::Id).update_column(item::Column::Name).to_owned();
-            item::Entity::insert_many(rows).on_conflict(conflict).exec_without_returning(&t.db)
+#[on_every_backend]
+async fn extend_receives_only_the_changed_rows(t: Items) {
+    let rename = extended_item::Entity::update_many()
+        .col_expr(extended_item::Column::Name, Expr::val("nut"));
+    assert_eq!(rename.exec(&t.db).await.unwrap().rows_affected, 2);
+    let event = t.event().await;
+    assert_eq!(
+        (&event.payload["of"], &event.payload["before"]["name"]),
+        (&json!(1), &json!("bolt"))
+    );
+}
+
+#[on_every_backend]
+async fn a_cascade_to_an_ignored_column_has_no_event(t: Items) {
+    let delete = Query::delete().from_table("item_rack").to_owned();
+    Connection::new(t.db.clone())
+        .execute(&delete)
+        .await
+        .unwrap();
+    let mut topics: Vec<String> = t
+        .events()
+        .await
+        .into_iter()
+        .map(|event| event.topic)
+        .collect();
+    topics.sort();
+    assert_eq!(
+        topics,
+        ["unchanged.extendeditem.updated", "unchanged.item.updated"]
+    );
+    assert_eq!(t.count("keyed_item WHERE rack_id IS NULL").await, 2);
+}
+
+#[on_every_backend]
+async fn a_profile_keeps_unchanged_rows_from_a_sink(t: Shop) {
+    let row = new_widget!(quiet).insert(&t.db).await.unwrap();
+    for (size, changes) in [(row.size, 1), (row.size + 1, 2)] {
+        let update = quiet::ActiveModel {
+            id: Unchanged(row.id),
+            size: Set(size),
+            ..Default::default()
         };
-        import().await.unwrap();
-        assert_eq!(take_changes(&t).await, ["insert 3", "update 2"]);
-        import().await.unwrap();
-        assert_eq!(t.events().await, []);
+        update.update(&t.db).await.unwrap();
+        let trail = hare_seaorm_tests::shop::plain::Entity::find()
+            .all(&t.db)
+            .await
+            .unwrap();
+        assert_eq!(trail.len(), changes);
     }
+}
 
-    #[on_every_backend]
-    async fn extend_receives_only_the_changed_rows(t: Items) {
-        let rename = extended_item::Entity::update_many().col_expr(extended_item::Column::Name, Expr::val("nut"));
-        assert_eq!(rename.exec(&t.db).await.unwrap().rows_affected, 2);
-        let event = t.event().await;
-        assert_eq!((&event.payload["of"], &event.payload["before"]["name"]), (&json!(1), &json!("bolt")));
-    }
-
-    #[on_every_backend]
-    async fn a_cascade_to_an_ignored_column_has_no_event(t: Items) {
-        let delete = Query::delete().from_table("item_rack").to_owned();
-        Connection::new(t.db.clone()).execute(&delete).await.unwrap();
-        let mut topics: Vec<String> = t.events().await.into_iter().map(|event| event.topic).collect();
-        topics.sort();
-        assert_eq!(topics, ["unchanged.extendeditem.updated", "unchanged.item.updated"]);
-        assert_eq!(t.count("keyed_item WHERE rack_id IS NULL").await, 2);
-    }
-
-    #[on_every_backend]
-    async fn a_profile_keeps_unchanged_rows_from_a_sink(t: Shop) {
-        let row = new_widget!(quiet).insert(&t.db).await.unwrap();
-        for (size, changes) in [(row.size, 1), (row.size + 1, 2)] {
-            let update = quiet::ActiveModel { id: Unchanged(row.id), size: Set(size), ..Default::default() };
-            update.update(&t.db).await.unwrap();
-            let trail = hare_seaorm_tests::shop::plain::Entity::find().all(&t.db).await.unwrap();
-            assert_eq!(trail.len(), changes);
-        }
-    }
-
-    #[on_backends(postgres, postgres18)]
-    async fn an_update_or_upsert_is_still_one_statement(t: Items) {
-        let mut db = t.another_pool(1).await;
-        let statements = Statements::watch(&mut db);
-        named(1, "screw").update(&db).await.unwrap();
-        let conflict = OnConflict::column(item::Column::Id).update_column(item::Column::Name).to_owned();
-        let upsert = item::Entity::insert(item::ActiveModel { id: Set(1), ..named(1, "screw") });
-        assert_eq!(upsert.on_conflict(conflict).exec_without_returning(&db).await.unwrap(), 1);
-        let writes: Vec<String> = statements.take().into_iter().filter(|sql| sql.contains("hare_outbox")).collect();
-        assert_eq!(writes.len(), 2, "{writes:#?}");
-        assert!(writes.iter().all(|sql| sql.contains("\"hare_written\"")), "{writes:#?}");
-        assert_eq!(take_changes(&t).await, ["update 1"]);
-    }
+#[on_backends(postgres, postgres18)]
+async fn an_update_or_upsert_is_still_one_statement(t: Items) {
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    named(1, "screw").update(&db).await.unwrap();
+    let conflict = OnConflict::column(item::Column::Id)
+        .update_column(item::Column::Name)
+        .to_owned();
+    let upsert = item::Entity::insert(item::ActiveModel {
+        id: Set(1),
+        ..named(1, "screw")
+    });
+    assert_eq!(
+        upsert
+            .on_conflict(conflict)
+            .exec_without_returning(&db)
+            .await
+            .unwrap(),
+        1
+    );
+    let writes: Vec<String> = statements
+        .take()
+        .into_iter()
+        .filter(|sql| sql.contains("hare_outbox"))
+        .collect();
+    assert_eq!(writes.len(), 2, "{writes:#?}");
+    assert!(
+        writes.iter().all(|sql| sql.contains("\"hare_written\"")),
+        "{writes:#?}"
+    );
+    assert_eq!(take_changes(&t).await, ["update 1"]);
+}

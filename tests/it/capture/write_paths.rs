@@ -145,88 +145,113 @@ where
     change.update_without_returning(db).await
 }
 
-    #[on_every_backend]
-    async fn a_nested_write_by_its_action_is_captured(t: Shop) {
-        async fn act(db: &impl TransactionTrait) {
-            let new = customer::ActiveModel::builder().set_name("Ann").set_password("x");
-            let mut row = new.action(ActiveModelAction::Insert, db).await.unwrap();
-            row.name = Set("Bea".to_owned());
-            let mut row = row.action(ActiveModelAction::Update, db).await.unwrap();
-            row.name = Set("Cid".to_owned());
-            row.action(ActiveModelAction::Save, db).await.unwrap();
-        }
-        act(&t.db).await;
-        assert_eq!(operations(&t).await, ["insert", "update", "update"]);
-        act(&Connection::new(t.db.clone())).await;
-        assert_eq!(operations(&t).await, ["insert", "update", "update"]);
+#[on_every_backend]
+async fn a_nested_write_by_its_action_is_captured(t: Shop) {
+    async fn act(db: &impl TransactionTrait) {
+        let new = customer::ActiveModel::builder()
+            .set_name("Ann")
+            .set_password("x");
+        let mut row = new.action(ActiveModelAction::Insert, db).await.unwrap();
+        row.name = Set("Bea".to_owned());
+        let mut row = row.action(ActiveModelAction::Update, db).await.unwrap();
+        row.name = Set("Cid".to_owned());
+        row.action(ActiveModelAction::Save, db).await.unwrap();
     }
+    act(&t.db).await;
+    assert_eq!(operations(&t).await, ["insert", "update", "update"]);
+    act(&Connection::new(t.db.clone())).await;
+    assert_eq!(operations(&t).await, ["insert", "update", "update"]);
+}
 
-    #[on_every_backend]
-    async fn typed_statements_are_captured_on_a_capturing_connection(t: Shop) {
-        let (db, detector) = watched(&t).await;
-        let plain = db.begin().await.unwrap();
-        write_typed(&plain).await;
-        plain.rollback().await.unwrap();
-        assert_eq!(operations(&t).await, Vec::<String>::new());
-        assert_eq!(kinds(&detector).len(), 6);
+#[on_every_backend]
+async fn typed_statements_are_captured_on_a_capturing_connection(t: Shop) {
+    let (db, detector) = watched(&t).await;
+    let plain = db.begin().await.unwrap();
+    write_typed(&plain).await;
+    plain.rollback().await.unwrap();
+    assert_eq!(operations(&t).await, Vec::<String>::new());
+    assert_eq!(kinds(&detector).len(), 6);
 
-        let capturing = Connection::new(db);
-        let txn = capturing.begin().await.unwrap();
-        write_typed(&txn).await;
-        txn.rollback().await.unwrap();
-        assert_eq!(operations(&t).await, Vec::<String>::new());
-        write_typed(&capturing).await;
-        assert_eq!(operations(&t).await, TYPED);
-        detector.assert_none();
+    let capturing = Connection::new(db);
+    let txn = capturing.begin().await.unwrap();
+    write_typed(&txn).await;
+    txn.rollback().await.unwrap();
+    assert_eq!(operations(&t).await, Vec::<String>::new());
+    write_typed(&capturing).await;
+    assert_eq!(operations(&t).await, TYPED);
+    detector.assert_none();
+}
+
+#[on_every_backend]
+async fn raw_statements_pass_by_on_every_connection(t: Shop) {
+    let (db, detector) = watched(&t).await;
+    let plain = db.begin().await.unwrap();
+    write_raw(&plain, t.backend).await;
+    plain.rollback().await.unwrap();
+    assert_eq!(kinds(&detector), RAW);
+    let capturing = Connection::new(db.clone());
+    let txn = capturing.begin().await.unwrap();
+    write_raw(&txn, t.backend).await;
+    txn.rollback().await.unwrap();
+    assert_eq!(kinds(&detector), RAW);
+    write_raw(&capturing, t.backend).await;
+    assert_eq!(kinds(&detector), RAW);
+    assert_eq!(operations(&t).await, Vec::<String>::new());
+}
+
+#[on_every_backend]
+async fn a_generic_update_that_gives_no_row_is_captured_and_counts_none(t: Shop) {
+    let (db, detector) = watched(&t).await;
+    let change = Part {
+        id: Unchanged(1),
+        stock: Set(7),
+        ..Default::default()
+    };
+    assert_eq!(
+        update_quietly(&db, change.clone())
+            .await
+            .unwrap()
+            .rows_affected,
+        0
+    );
+    assert_eq!(operations(&t).await, ["update"]);
+    let capturing = Connection::new(db);
+    assert_eq!(
+        update_quietly(&capturing, change)
+            .await
+            .unwrap()
+            .rows_affected,
+        1
+    );
+    assert_eq!(operations(&t).await, ["update"]);
+    detector.assert_none();
+}
+
+// Before PostgreSQL 18, with images of the rows before.
+#[on_every_backend]
+async fn an_update_from_another_table_is_refused(t: Shop) {
+    let (db, _detector) = watched(&t).await;
+    let db = Connection::new(db);
+    let update = Query::update()
+        .table(Entity)
+        .from("plain")
+        .value(Column::Stock, 5)
+        .and_where(Expr::col((Entity, Column::Id)).equals(("plain", "id")))
+        .take();
+    let result = db.execute(&update).await;
+    if t.is_postgres_from(18).await {
+        assert_eq!(result.unwrap().rows_affected(), 0, "`plain` is empty");
+        return;
     }
-
-    #[on_every_backend]
-    async fn raw_statements_pass_by_on_every_connection(t: Shop) {
-        let (db, detector) = watched(&t).await;
-        let plain = db.begin().await.unwrap();
-        write_raw(&plain, t.backend).await;
-        plain.rollback().await.unwrap();
-        assert_eq!(kinds(&detector), RAW);
-        let capturing = Connection::new(db.clone());
-        let txn = capturing.begin().await.unwrap();
-        write_raw(&txn, t.backend).await;
-        txn.rollback().await.unwrap();
-        assert_eq!(kinds(&detector), RAW);
-        write_raw(&capturing, t.backend).await;
-        assert_eq!(kinds(&detector), RAW);
-        assert_eq!(operations(&t).await, Vec::<String>::new());
-    }
-
-    #[on_every_backend]
-    async fn a_generic_update_that_gives_no_row_is_captured_and_counts_none(t: Shop) {
-        let (db, detector) = watched(&t).await;
-        let change = Part { id: Unchanged(1), stock: Set(7), ..Default::default() };
-        assert_eq!(update_quietly(&db, change.clone()).await.unwrap().rows_affected, 0);
-        assert_eq!(operations(&t).await, ["update"]);
-        let capturing = Connection::new(db);
-        assert_eq!(update_quietly(&capturing, change).await.unwrap().rows_affected, 1);
-        assert_eq!(operations(&t).await, ["update"]);
-        detector.assert_none();
-    }
-
-    // Before PostgreSQL 18, with images of the rows before.
-    #[on_every_backend]
-    async fn an_update_from_another_table_is_refused(t: Shop) {
-        let (db, _detector) = watched(&t).await;
-        let db = Connection::new(db);
-        let update = Query::update()
-            .table(Entity)
-            .from("plain")
-            .value(Column::Stock, 5)
-            .and_where(Expr::col((Entity, Column::Id)).equals(("plain", "id")))
-            .take();
-        let result = db.execute(&update).await;
-        if t.is_postgres_from(18).await {
-            assert_eq!(result.unwrap().rows_affected(), 0, "`plain` is empty");
-            return;
-        }
-        let error = result.unwrap_err();
-        let is_refused = hare_seaorm::Error::find(&error).is_some_and(|error| error.to_string().contains("an update with a join"));
-        assert!(is_refused, "{:?}: {error:?}", t.backend);
-        assert_eq!((t.events().await, t.rows("SELECT id FROM part WHERE stock = 5").await.len()), (vec![], 0));
-    }
+    let error = result.unwrap_err();
+    let is_refused = hare_seaorm::Error::find(&error)
+        .is_some_and(|error| error.to_string().contains("an update with a join"));
+    assert!(is_refused, "{:?}: {error:?}", t.backend);
+    assert_eq!(
+        (
+            t.events().await,
+            t.rows("SELECT id FROM part WHERE stock = 5").await.len()
+        ),
+        (vec![], 0)
+    );
+}

@@ -72,87 +72,124 @@ async fn dropped<C: ConnectionTrait>(gate: &Gate, round: usize, cut: Cut, db: &C
         .is_none()
 }
 
-    #[on_every_backend]
-    async fn on_the_pool_all_or_none_is_written_and_the_connection_clean(t: Shop) {
-        slow_down(&t, &[("hare_outbox", "INSERT")]).await;
-        let mut one = t.another_pool(1).await;
-        let mut ended_statements = Statements::count(&mut one);
-        for statements in 0.. {
-            prepare(&t).await;
-            ended_statements.mark_unchanged();
-            let start = *ended_statements.borrow();
-            let ended = tokio::select! {
-                biased;
-                _ = ended_statements.wait_for(|count| count - start >= statements) => false,
-                result = enqueue_many(&one, several(statements)) => { result.unwrap(); true }
-            };
-            // The pool's only connection: a transaction left open in it would swallow this write.
-            insert(&one, "after").await.unwrap();
-            assert_eq!(t.count("plain").await, 1, "dropped after {statements} statements");
-            let written = written(&t, statements).await;
-            assert!(written == NEW || !ended && written == 0, "{written} after {statements} statements");
-            if ended {
-                assert!(statements >= 4, "it was dropped after {statements} statements at most");
-                break;
-            }
+#[on_every_backend]
+async fn on_the_pool_all_or_none_is_written_and_the_connection_clean(t: Shop) {
+    slow_down(&t, &[("hare_outbox", "INSERT")]).await;
+    let mut one = t.another_pool(1).await;
+    let mut ended_statements = Statements::count(&mut one);
+    for statements in 0.. {
+        prepare(&t).await;
+        ended_statements.mark_unchanged();
+        let start = *ended_statements.borrow();
+        let ended = tokio::select! {
+            biased;
+            _ = ended_statements.wait_for(|count| count - start >= statements) => false,
+            result = enqueue_many(&one, several(statements)) => { result.unwrap(); true }
+        };
+        // The pool's only connection: a transaction left open in it would swallow this write.
+        insert(&one, "after").await.unwrap();
+        assert_eq!(
+            t.count("plain").await,
+            1,
+            "dropped after {statements} statements"
+        );
+        let written = written(&t, statements).await;
+        assert!(
+            written == NEW || !ended && written == 0,
+            "{written} after {statements} statements"
+        );
+        if ended {
+            assert!(
+                statements >= 4,
+                "it was dropped after {statements} statements at most"
+            );
+            break;
         }
     }
+}
 
-    #[on_every_backend]
-    async fn a_transaction_of_ours_commits_all_or_nothing(t: Shop) {
-        let (db, gate) = t.gated_pool(5).await;
-        let mut refused = 0;
-        at_every_await(&t, async |round, cut| {
-            let txn = hare_seaorm::begin(&db).await.unwrap();
-            insert(&txn, "before").await.unwrap();
-            let was_dropped = dropped(&gate, round, cut, &txn).await;
-            let committed = txn.commit().await;
-            if let Err(error) = &committed {
-                refused += 1;
-                assert!(was_dropped);
-                assert!(Error::find(error).is_some_and(Error::is_retryable), "{error:?}");
-            }
-            assert_eq!(t.count("plain").await, i64::from(committed.is_ok()), "dropped at {cut:?}");
-            let written = written(&t, round).await;
-            assert!(written == NEW && committed.is_ok() || written == 0, "{written} at {cut:?}");
-            !was_dropped
-        })
-        .await;
-        assert!(refused > 0, "it was never cut between its statements");
-    }
+#[on_every_backend]
+async fn a_transaction_of_ours_commits_all_or_nothing(t: Shop) {
+    let (db, gate) = t.gated_pool(5).await;
+    let mut refused = 0;
+    at_every_await(&t, async |round, cut| {
+        let txn = hare_seaorm::begin(&db).await.unwrap();
+        insert(&txn, "before").await.unwrap();
+        let was_dropped = dropped(&gate, round, cut, &txn).await;
+        let committed = txn.commit().await;
+        if let Err(error) = &committed {
+            refused += 1;
+            assert!(was_dropped);
+            assert!(
+                Error::find(error).is_some_and(Error::is_retryable),
+                "{error:?}"
+            );
+        }
+        assert_eq!(
+            t.count("plain").await,
+            i64::from(committed.is_ok()),
+            "dropped at {cut:?}"
+        );
+        let written = written(&t, round).await;
+        assert!(
+            written == NEW && committed.is_ok() || written == 0,
+            "{written} at {cut:?}"
+        );
+        !was_dropped
+    })
+    .await;
+    assert!(refused > 0, "it was never cut between its statements");
+}
 
-    #[on_every_backend]
-    async fn a_nested_transaction_of_ours_is_lost_alone(t: Shop) {
-        let (db, gate) = t.gated_pool(5).await;
-        at_every_await(&t, async |round, cut| {
-            let outer = hare_seaorm::begin(&db).await.unwrap();
-            insert(&outer, "before").await.unwrap();
-            let inner = outer.begin().await.unwrap();
-            let was_dropped = dropped(&gate, round, cut, &inner).await;
-            let committed = inner.commit().await;
-            insert(&outer, "after").await.unwrap();
-            outer.commit().await.unwrap();
-            assert_eq!(t.count("plain").await, 2, "dropped at {cut:?}: {committed:?}");
-            let written = written(&t, round).await;
-            assert!(written == NEW && committed.is_ok() || written == 0, "{written} at {cut:?}");
-            !was_dropped
-        })
-        .await;
-    }
+#[on_every_backend]
+async fn a_nested_transaction_of_ours_is_lost_alone(t: Shop) {
+    let (db, gate) = t.gated_pool(5).await;
+    at_every_await(&t, async |round, cut| {
+        let outer = hare_seaorm::begin(&db).await.unwrap();
+        insert(&outer, "before").await.unwrap();
+        let inner = outer.begin().await.unwrap();
+        let was_dropped = dropped(&gate, round, cut, &inner).await;
+        let committed = inner.commit().await;
+        insert(&outer, "after").await.unwrap();
+        outer.commit().await.unwrap();
+        assert_eq!(
+            t.count("plain").await,
+            2,
+            "dropped at {cut:?}: {committed:?}"
+        );
+        let written = written(&t, round).await;
+        assert!(
+            written == NEW && committed.is_ok() || written == 0,
+            "{written} at {cut:?}"
+        );
+        !was_dropped
+    })
+    .await;
+}
 
-    #[on_every_backend]
-    async fn one_event_on_the_pool_is_there_or_not_and_its_key_with_it(t: Shop) {
-        let (one, gate) = t.gated_pool(1).await;
-        for polls in 0.. {
-            prepare(&t).await;
-            let message = || OutboxMessage::new(format!("{polls}:a"), &1).unwrap().idempotency_key(format!("{polls}:a"));
-            let ended = drop_after(&gate, polls, enqueue(&one, message())).await.is_some();
-            insert(&one, "after").await.unwrap();
-            let again = enqueue(&one, message()).await.unwrap();
-            assert!(!(ended && again.is_new));
-            assert_eq!((t.count("plain").await, written(&t, polls).await), (1, 1), "dropped after {polls} polls");
-            if ended {
-                break;
-            }
+#[on_every_backend]
+async fn one_event_on_the_pool_is_there_or_not_and_its_key_with_it(t: Shop) {
+    let (one, gate) = t.gated_pool(1).await;
+    for polls in 0.. {
+        prepare(&t).await;
+        let message = || {
+            OutboxMessage::new(format!("{polls}:a"), &1)
+                .unwrap()
+                .idempotency_key(format!("{polls}:a"))
+        };
+        let ended = drop_after(&gate, polls, enqueue(&one, message()))
+            .await
+            .is_some();
+        insert(&one, "after").await.unwrap();
+        let again = enqueue(&one, message()).await.unwrap();
+        assert!(!(ended && again.is_new));
+        assert_eq!(
+            (t.count("plain").await, written(&t, polls).await),
+            (1, 1),
+            "dropped after {polls} polls"
+        );
+        if ended {
+            break;
         }
     }
+}

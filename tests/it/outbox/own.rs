@@ -43,123 +43,231 @@ fn text(value: &str) -> String {
     format!("'{value}'")
 }
 
-    #[on_every_backend]
-    async fn a_relay_leaves_the_events_of_other_outboxes_alone(t: Shop) {
-        t.create_outboxes().await;
-        let built_in = insert_widget!(t, after);
-        let billed = insert_widget!(t, billed);
-        let audited = insert_widget!(t, audited);
+#[on_every_backend]
+async fn a_relay_leaves_the_events_of_other_outboxes_alone(t: Shop) {
+    t.create_outboxes().await;
+    let built_in = insert_widget!(t, after);
+    let billed = insert_widget!(t, billed);
+    let audited = insert_widget!(t, audited);
 
-        let receiver = MemoryDelivery::<billing::Model>::default();
-        let outcome = relay::<billing::Entity>(&t.db, &receiver).flush(10).await.unwrap();
-        assert_eq!((outcome.claimed, outcome.delivered), (1, 1));
-        let keys: Vec<_> = receiver.take().into_iter().map(|event| event.ordering_key).collect();
-        assert_eq!(keys, [Some(format!("shop.Widget:{}", billed.id))]);
+    let receiver = MemoryDelivery::<billing::Model>::default();
+    let outcome = relay::<billing::Entity>(&t.db, &receiver)
+        .flush(10)
+        .await
+        .unwrap();
+    assert_eq!((outcome.claimed, outcome.delivered), (1, 1));
+    let keys: Vec<_> = receiver
+        .take()
+        .into_iter()
+        .map(|event| event.ordering_key)
+        .collect();
+    assert_eq!(keys, [Some(format!("shop.Widget:{}", billed.id))]);
 
-        let others = audit::Entity::find().one(&t.db).await.unwrap().unwrap();
-        assert_eq!(others.ordering_key, Some(format!("shop.Widget:{}", audited.id)));
-        assert_eq!((others.published_at, others.leased_by, others.claims), (None, None, 0));
-        let others = t.outbox().await.remove(0);
-        assert_eq!(others.ordering_key, Some(format!("shop.Widget:{}", built_in.id)));
-        assert_eq!((others.published_at, others.leased_by, others.claims), (None, None, 0));
+    let others = audit::Entity::find().one(&t.db).await.unwrap().unwrap();
+    assert_eq!(
+        others.ordering_key,
+        Some(format!("shop.Widget:{}", audited.id))
+    );
+    assert_eq!(
+        (others.published_at, others.leased_by, others.claims),
+        (None, None, 0)
+    );
+    let others = t.outbox().await.remove(0);
+    assert_eq!(
+        others.ordering_key,
+        Some(format!("shop.Widget:{}", built_in.id))
+    );
+    assert_eq!(
+        (others.published_at, others.leased_by, others.claims),
+        (None, None, 0)
+    );
 
-        let receiver = MemoryDelivery::<audit::Model>::default();
-        assert_eq!(relay::<audit::Entity>(&t.db, &receiver).flush(10).await.unwrap().delivered, 1);
-        let receiver = MemoryDelivery::<outbox::Model>::default();
-        assert_eq!(relay::<outbox::Entity>(&t.db, &receiver).flush(10).await.unwrap().delivered, 1);
-        assert!(billing::Entity::find().one(&t.db).await.unwrap().unwrap().published_at.is_some());
-    }
-
-    #[on_every_backend]
-    async fn a_relay_is_woken_by_its_outboxs_own_wakeup_and_without_one_only_polls(t: Shop) {
-        t.create_outboxes().await;
-        let one = billing::Entity::wakeup().unwrap();
-        assert!(Arc::ptr_eq(&one, &billing::Entity::wakeup().unwrap()));
-        assert!(!Arc::ptr_eq(&one, &outbox::Entity::wakeup().unwrap()));
-        assert!(audit::Entity::wakeup().is_none());
-
-        let (clock, bills) = (TestClock::new(), MemoryDelivery::<billing::Model>::default());
-        let billing = relay::<billing::Entity>(&t.db, &bills).clock(clock.clone()).start().unwrap();
-        within(clock.until_idle()).await;
-        let (clock, audits) = (TestClock::new(), MemoryDelivery::<audit::Model>::default());
-        let auditing = relay::<audit::Entity>(&t.db, &audits).clock(clock.clone());
-        let running = auditing.start().unwrap();
-        within(clock.until_idle()).await;
-
-        insert_widget!(t, audited);
-        for arrived in 1..=5 {
-            insert_widget!(t, billed);
-            within(bills.wait_for(arrived)).await;
-        }
-        assert!(audits.take().is_empty());
-        within(running.stop()).await;
-        within(billing.stop()).await;
-        assert_eq!(auditing.poll_once().await.unwrap().delivered, 1);
-    }
-
-    #[on_every_backend]
-    async fn extra_columns_and_relations_are_read_from_a_delivered_event(t: Shop) {
-        t.create_outboxes().await;
-        let ada = customer::ActiveModel {
-            name: Set("Ada".to_owned()),
-            email: Set(None),
-            password: Set("secret".to_owned()),
-            credit: Set(Decimal::ONE),
-            ..Default::default()
-        };
-        let ada = ada.insert(&t.db).await.unwrap();
-        insert_widget!(t, billed);
-        let of_ada = [("customer_id", ada.id.to_string()), ("origin", text("web"))];
-        t.insert_event("billing_outbox", &of_ada).await.unwrap();
-
-        let receiver = MemoryDelivery::<billing::Model>::default();
-        let outcome = relay::<billing::Entity>(&t.db, &receiver).flush(10).await.unwrap();
-        assert_eq!(outcome.delivered, 2);
-        let events = receiver.take();
-        assert_eq!((events[0].customer_id, &*events[0].origin), (None, "till"));
-        assert_eq!((events[1].customer_id, &*events[1].origin), (Some(ada.id), "web"));
-        assert_eq!(events[0].find_related(customer::Entity).one(&t.db).await.unwrap(), None);
-        assert_eq!(events[1].find_related(customer::Entity).one(&t.db).await.unwrap(), Some(ada.clone()));
-
-        let loaded = billing::Entity::load()
-            .filter(billing::Column::CustomerId.eq(ada.id))
-            .with(customer::Entity)
+    let receiver = MemoryDelivery::<audit::Model>::default();
+    assert_eq!(
+        relay::<audit::Entity>(&t.db, &receiver)
+            .flush(10)
+            .await
+            .unwrap()
+            .delivered,
+        1
+    );
+    let receiver = MemoryDelivery::<outbox::Model>::default();
+    assert_eq!(
+        relay::<outbox::Entity>(&t.db, &receiver)
+            .flush(10)
+            .await
+            .unwrap()
+            .delivered,
+        1
+    );
+    assert!(
+        billing::Entity::find()
             .one(&t.db)
             .await
             .unwrap()
+            .unwrap()
+            .published_at
+            .is_some()
+    );
+}
+
+#[on_every_backend]
+async fn a_relay_is_woken_by_its_outboxs_own_wakeup_and_without_one_only_polls(t: Shop) {
+    t.create_outboxes().await;
+    let one = billing::Entity::wakeup().unwrap();
+    assert!(Arc::ptr_eq(&one, &billing::Entity::wakeup().unwrap()));
+    assert!(!Arc::ptr_eq(&one, &outbox::Entity::wakeup().unwrap()));
+    assert!(audit::Entity::wakeup().is_none());
+
+    let (clock, bills) = (
+        TestClock::new(),
+        MemoryDelivery::<billing::Model>::default(),
+    );
+    let billing = relay::<billing::Entity>(&t.db, &bills)
+        .clock(clock.clone())
+        .start()
+        .unwrap();
+    within(clock.until_idle()).await;
+    let (clock, audits) = (TestClock::new(), MemoryDelivery::<audit::Model>::default());
+    let auditing = relay::<audit::Entity>(&t.db, &audits).clock(clock.clone());
+    let running = auditing.start().unwrap();
+    within(clock.until_idle()).await;
+
+    insert_widget!(t, audited);
+    for arrived in 1..=5 {
+        insert_widget!(t, billed);
+        within(bills.wait_for(arrived)).await;
+    }
+    assert!(audits.take().is_empty());
+    within(running.stop()).await;
+    within(billing.stop()).await;
+    assert_eq!(auditing.poll_once().await.unwrap().delivered, 1);
+}
+
+#[on_every_backend]
+async fn extra_columns_and_relations_are_read_from_a_delivered_event(t: Shop) {
+    t.create_outboxes().await;
+    let ada = customer::ActiveModel {
+        name: Set("Ada".to_owned()),
+        email: Set(None),
+        password: Set("secret".to_owned()),
+        credit: Set(Decimal::ONE),
+        ..Default::default()
+    };
+    let ada = ada.insert(&t.db).await.unwrap();
+    insert_widget!(t, billed);
+    let of_ada = [("customer_id", ada.id.to_string()), ("origin", text("web"))];
+    t.insert_event("billing_outbox", &of_ada).await.unwrap();
+
+    let receiver = MemoryDelivery::<billing::Model>::default();
+    let outcome = relay::<billing::Entity>(&t.db, &receiver)
+        .flush(10)
+        .await
+        .unwrap();
+    assert_eq!(outcome.delivered, 2);
+    let events = receiver.take();
+    assert_eq!((events[0].customer_id, &*events[0].origin), (None, "till"));
+    assert_eq!(
+        (events[1].customer_id, &*events[1].origin),
+        (Some(ada.id), "web")
+    );
+    assert_eq!(
+        events[0]
+            .find_related(customer::Entity)
+            .one(&t.db)
+            .await
+            .unwrap(),
+        None
+    );
+    assert_eq!(
+        events[1]
+            .find_related(customer::Entity)
+            .one(&t.db)
+            .await
+            .unwrap(),
+        Some(ada.clone())
+    );
+
+    let loaded = billing::Entity::load()
+        .filter(billing::Column::CustomerId.eq(ada.id))
+        .with(customer::Entity)
+        .one(&t.db)
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!(
+        loaded.customer.into_option().map(|customer| customer.name),
+        Some("Ada".to_owned())
+    );
+    let by_id = billing::Entity::find_by_event_id(events[1].id)
+        .one(&t.db)
+        .await
+        .unwrap()
+        .unwrap();
+    let by_key = billing::Entity::find_by_id(events[1].sequence)
+        .one(&t.db)
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!(
+        (by_id.origin, by_key.origin),
+        ("web".to_owned(), "web".to_owned())
+    );
+}
+
+#[on_every_backend]
+async fn a_key_that_is_a_tenants_own_is_compared_to_the_letter_with_its_tenant(t: Shop) {
+    t.create_outboxes().await;
+    let conflict: Vec<_> = tenants::Entity::conflict_columns()
+        .iter()
+        .map(IdenStatic::as_str)
+        .collect();
+    assert_eq!(conflict, ["tenant", "idempotency_key"]);
+    let event =
+        |tenant: &str, key: &str| [("tenant", text(tenant)), ("idempotency_key", text(key))];
+    for tenant in ["acme", "Acme", "acme ", "öcme", "ocme"] {
+        t.insert_event("tenants_outbox", &event(tenant, "k"))
+            .await
             .unwrap();
-        assert_eq!(loaded.customer.into_option().map(|customer| customer.name), Some("Ada".to_owned()));
-        let by_id = billing::Entity::find_by_event_id(events[1].id).one(&t.db).await.unwrap().unwrap();
-        let by_key = billing::Entity::find_by_id(events[1].sequence).one(&t.db).await.unwrap().unwrap();
-        assert_eq!((by_id.origin, by_key.origin), ("web".to_owned(), "web".to_owned()));
     }
+    t.insert_event("tenants_outbox", &event("acme", "K"))
+        .await
+        .unwrap();
+    t.insert_event("tenants_outbox", &event("acme", "k"))
+        .await
+        .unwrap_err();
+    for _ in 0..2 {
+        t.insert_event("tenants_outbox", &[("tenant", text("acme"))])
+            .await
+            .unwrap();
+    }
+    assert_eq!(t.count("tenants_outbox").await, 8);
+}
 
-    #[on_every_backend]
-    async fn a_key_that_is_a_tenants_own_is_compared_to_the_letter_with_its_tenant(t: Shop) {
-        t.create_outboxes().await;
-        let conflict: Vec<_> = tenants::Entity::conflict_columns().iter().map(IdenStatic::as_str).collect();
-        assert_eq!(conflict, ["tenant", "idempotency_key"]);
-        let event = |tenant: &str, key: &str| [("tenant", text(tenant)), ("idempotency_key", text(key))];
-        for tenant in ["acme", "Acme", "acme ", "öcme", "ocme"] {
-            t.insert_event("tenants_outbox", &event(tenant, "k")).await.unwrap();
-        }
-        t.insert_event("tenants_outbox", &event("acme", "K")).await.unwrap();
-        t.insert_event("tenants_outbox", &event("acme", "k")).await.unwrap_err();
-        for _ in 0..2 {
-            t.insert_event("tenants_outbox", &[("tenant", text("acme"))]).await.unwrap();
-        }
-        assert_eq!(t.count("tenants_outbox").await, 8);
-    }
-
-    #[on_backends(postgres)]
-    async fn an_outbox_in_a_schema_takes_captured_writes_and_is_relayed(t: Shop) {
-        t.execute("CREATE SCHEMA accounts").await;
-        OutboxTable::new("outbox").schema("accounts").create(&SchemaManager::new(&t.db)).await.unwrap();
-        insert_widget!(t, accounted);
-        let receiver = MemoryDelivery::<accounts::Model>::default();
-        assert_eq!(relay::<accounts::Entity>(&t.db, &receiver).flush(10).await.unwrap().delivered, 1);
-        assert_eq!(t.count("accounts.outbox WHERE published_at IS NOT NULL").await, 1);
-    }
+#[on_backends(postgres)]
+async fn an_outbox_in_a_schema_takes_captured_writes_and_is_relayed(t: Shop) {
+    t.execute("CREATE SCHEMA accounts").await;
+    OutboxTable::new("outbox")
+        .schema("accounts")
+        .create(&SchemaManager::new(&t.db))
+        .await
+        .unwrap();
+    insert_widget!(t, accounted);
+    let receiver = MemoryDelivery::<accounts::Model>::default();
+    assert_eq!(
+        relay::<accounts::Entity>(&t.db, &receiver)
+            .flush(10)
+            .await
+            .unwrap()
+            .delivered,
+        1
+    );
+    assert_eq!(
+        t.count("accounts.outbox WHERE published_at IS NOT NULL")
+            .await,
+        1
+    );
+}
 
 /// What every outbox has is one and the same.
 #[test]

@@ -54,59 +54,73 @@ fn is_validation_of(error: &Error, name: &str) {
     );
 }
 
-    #[on_every_backend]
-    async fn every_mistake_is_named_and_leaves_the_transaction_usable(t: TestDb) {
-        let mut db = t.another_pool(1).await;
-        let statements = Statements::watch(&mut db);
-        let txn = db.begin().await.unwrap();
-        for (wrong, name) in mistakes() {
-            is_validation_of(&enqueue(&txn, wrong.clone()).await.unwrap_err(), name);
-            is_validation_of(&enqueue_many(&txn, [message(), wrong]).await.unwrap_err(), name);
-        }
-        assert_eq!(statements.take(), Vec::<String>::new());
-        enqueue(&txn, message()).await.unwrap();
-        txn.commit().await.unwrap();
-        assert_eq!(t.take_events().await.len(), 1);
+#[on_every_backend]
+async fn every_mistake_is_named_and_leaves_the_transaction_usable(t: TestDb) {
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    let txn = db.begin().await.unwrap();
+    for (wrong, name) in mistakes() {
+        is_validation_of(&enqueue(&txn, wrong.clone()).await.unwrap_err(), name);
+        is_validation_of(
+            &enqueue_many(&txn, [message(), wrong]).await.unwrap_err(),
+            name,
+        );
     }
+    assert_eq!(statements.take(), Vec::<String>::new());
+    enqueue(&txn, message()).await.unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(t.take_events().await.len(), 1);
+}
 
-    #[on_every_backend]
-    async fn a_payload_or_header_without_a_json_form_is_no_message(t: TestDb) {
-        let nested = |depth| (0..depth).fold(serde_json::json!(1), |inner, _| serde_json::json!([inner]));
-        for refused in [
-            OutboxMessage::new("t", &None::<i32>),
-            OutboxMessage::new("t", &[f64::NAN]),
-            OutboxMessage::new("t", &BTreeMap::from([((1, 2), 3)])),
-            OutboxMessage::new("t", &nested(128)),
-        ] {
-            is_validation_of(&refused.unwrap_err(), "the payload");
-        }
-        for refused in [
-            message().header("h", &f64::INFINITY),
-            message().header("h", &BTreeMap::from([((1, 2), 3)])),
-            message().header("h", &nested(128)),
-        ] {
-            is_validation_of(&refused.unwrap_err(), "the header `h`");
-        }
-        is_validation_of(&message().header("", &1).unwrap_err(), "a header's name");
-        assert_eq!(t.count("hare_outbox").await, 0);
+#[on_every_backend]
+async fn a_payload_or_header_without_a_json_form_is_no_message(t: TestDb) {
+    let nested =
+        |depth| (0..depth).fold(serde_json::json!(1), |inner, _| serde_json::json!([inner]));
+    for refused in [
+        OutboxMessage::new("t", &None::<i32>),
+        OutboxMessage::new("t", &[f64::NAN]),
+        OutboxMessage::new("t", &BTreeMap::from([((1, 2), 3)])),
+        OutboxMessage::new("t", &nested(128)),
+    ] {
+        is_validation_of(&refused.unwrap_err(), "the payload");
     }
+    for refused in [
+        message().header("h", &f64::INFINITY),
+        message().header("h", &BTreeMap::from([((1, 2), 3)])),
+        message().header("h", &nested(128)),
+    ] {
+        is_validation_of(&refused.unwrap_err(), "the header `h`");
+    }
+    is_validation_of(&message().header("", &1).unwrap_err(), "a header's name");
+    assert_eq!(t.count("hare_outbox").await, 0);
+}
 
-    #[on_every_backend]
-    async fn no_error_shows_a_payload_or_a_key_that_was_not_wrong(t: TestDb) {
-        let secret = || OutboxMessage::new("t", &"a secret").unwrap().idempotency_key("a secret").header("h", &"a secret").unwrap();
-        t.execute("CREATE UNIQUE INDEX one_topic ON hare_outbox (topic)").await;
-        enqueue(&t.db, message()).await.unwrap();
-        let mut errors = vec![
-            enqueue(&t.db, secret()).await.unwrap_err(),
-            enqueue_many(&t.db, [secret()]).await.unwrap_err(),
-            enqueue(&t.db, secret().ordering_key("")).await.unwrap_err(),
-        ];
-        t.execute("DROP TABLE hare_outbox").await;
-        errors.push(enqueue(&t.db, secret()).await.unwrap_err());
-        for error in errors {
-            let shown = format!("{error} {error:?}");
-            // MariaDB's own text quotes the key that it refused.
-            assert!(!shown.contains("a secret") || t.backend.is_mysql_family(), "{shown}");
-        }
-        assert!(!format!("{:?}", secret()).contains("a secret"));
+#[on_every_backend]
+async fn no_error_shows_a_payload_or_a_key_that_was_not_wrong(t: TestDb) {
+    let secret = || {
+        OutboxMessage::new("t", &"a secret")
+            .unwrap()
+            .idempotency_key("a secret")
+            .header("h", &"a secret")
+            .unwrap()
+    };
+    t.execute("CREATE UNIQUE INDEX one_topic ON hare_outbox (topic)")
+        .await;
+    enqueue(&t.db, message()).await.unwrap();
+    let mut errors = vec![
+        enqueue(&t.db, secret()).await.unwrap_err(),
+        enqueue_many(&t.db, [secret()]).await.unwrap_err(),
+        enqueue(&t.db, secret().ordering_key("")).await.unwrap_err(),
+    ];
+    t.execute("DROP TABLE hare_outbox").await;
+    errors.push(enqueue(&t.db, secret()).await.unwrap_err());
+    for error in errors {
+        let shown = format!("{error} {error:?}");
+        // MariaDB's own text quotes the key that it refused.
+        assert!(
+            !shown.contains("a secret") || t.backend.is_mysql_family(),
+            "{shown}"
+        );
     }
+    assert!(!format!("{:?}", secret()).contains("a secret"));
+}

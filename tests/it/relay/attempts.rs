@@ -12,61 +12,100 @@ use super::bench::{MINUTE, relay, relay_with_clock, row, write};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-    #[on_every_backend]
-    async fn an_event_is_shown_with_each_attempt_that_failed(t: TestDb) {
-        let event = write(&t, "mail.sent", None).await;
-        let receiver = MemoryDelivery::new();
-        let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-        let relay = relay.name("mailer");
-        for error in ["no answer", "too many requests"] {
-            receiver.fail_next_with(DeliveryError::failed(error));
-            assert_eq!(relay.flush(10).await.unwrap().failed, 1);
-            clock.advance(10 * MINUTE);
-        }
-        // What a receiver that is away was not sent is no attempt.
-        receiver.fail_next_with(DeliveryError::unavailable("away"));
-        assert_eq!(relay.poll_once().await.unwrap().released, 1);
-        clock.advance(10 * MINUTE);
-        assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
-
-        let admin = OutboxAdmin::new(t.db.clone());
-        let shown = admin.show(row(&t, event).await.id).await.unwrap().unwrap();
-        let attempts = &shown.failed_attempts;
-        let told: Vec<_> = attempts.iter().map(|attempt| (attempt.number, attempt.relay.as_str(), attempt.error.as_str())).collect();
-        assert_eq!(told, [(1, "mailer", "no answer"), (2, "mailer", "too many requests")]);
-        assert_eq!((attempts[1].failed_at - attempts[0].failed_at).num_minutes(), 10, "{attempts:?}");
-    }
-
-    #[on_every_backend]
-    async fn attempts_are_kept_for_a_month(t: TestDb) {
-        let [old, new] = [write(&t, "mail.old", None).await, write(&t, "mail.new", None).await];
-        let receiver = MemoryDelivery::new();
-        let clock = TestClock::new();
-        for (later, topic) in [(0, "mail.old"), (20, "mail.new"), (11, "mail.new")] {
-            clock.advance(later * DAY);
-            receiver.fail_next(1);
-            let relay = relay(&t.db, receiver.clone()).clock(clock.clone()).topics([topic]);
-            assert_eq!(relay.flush(10).await.unwrap().failed, 1);
-        }
-        let admin = OutboxAdmin::new(t.db.clone());
-        let mut kept = Vec::new();
-        for event in [old, new] {
-            kept.push(admin.show(row(&t, event).await.id).await.unwrap().unwrap().failed_attempts.len());
-        }
-        assert_eq!(kept, [0, 2]);
-    }
-
-    #[on_every_backend]
-    async fn without_their_table_events_are_delivered_all_the_same(t: TestDb) {
-        let event = write(&t, "mail.sent", None).await;
-        t.execute("DROP TABLE hare_attempt").await;
-        let receiver = MemoryDelivery::new();
-        let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-        receiver.fail_next(1);
+#[on_every_backend]
+async fn an_event_is_shown_with_each_attempt_that_failed(t: TestDb) {
+    let event = write(&t, "mail.sent", None).await;
+    let receiver = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    let relay = relay.name("mailer");
+    for error in ["no answer", "too many requests"] {
+        receiver.fail_next_with(DeliveryError::failed(error));
         assert_eq!(relay.flush(10).await.unwrap().failed, 1);
         clock.advance(10 * MINUTE);
-        assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
-        let event = row(&t, event).await;
-        let shown = OutboxAdmin::new(t.db.clone()).show(event.id).await.unwrap().unwrap();
-        assert!(event.last_error.is_some() && shown.failed_attempts.is_empty(), "{shown:?}");
     }
+    // What a receiver that is away was not sent is no attempt.
+    receiver.fail_next_with(DeliveryError::unavailable("away"));
+    assert_eq!(relay.poll_once().await.unwrap().released, 1);
+    clock.advance(10 * MINUTE);
+    assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
+
+    let admin = OutboxAdmin::new(t.db.clone());
+    let shown = admin.show(row(&t, event).await.id).await.unwrap().unwrap();
+    let attempts = &shown.failed_attempts;
+    let told: Vec<_> = attempts
+        .iter()
+        .map(|attempt| {
+            (
+                attempt.number,
+                attempt.relay.as_str(),
+                attempt.error.as_str(),
+            )
+        })
+        .collect();
+    assert_eq!(
+        told,
+        [
+            (1, "mailer", "no answer"),
+            (2, "mailer", "too many requests")
+        ]
+    );
+    assert_eq!(
+        (attempts[1].failed_at - attempts[0].failed_at).num_minutes(),
+        10,
+        "{attempts:?}"
+    );
+}
+
+#[on_every_backend]
+async fn attempts_are_kept_for_a_month(t: TestDb) {
+    let [old, new] = [
+        write(&t, "mail.old", None).await,
+        write(&t, "mail.new", None).await,
+    ];
+    let receiver = MemoryDelivery::new();
+    let clock = TestClock::new();
+    for (later, topic) in [(0, "mail.old"), (20, "mail.new"), (11, "mail.new")] {
+        clock.advance(later * DAY);
+        receiver.fail_next(1);
+        let relay = relay(&t.db, receiver.clone())
+            .clock(clock.clone())
+            .topics([topic]);
+        assert_eq!(relay.flush(10).await.unwrap().failed, 1);
+    }
+    let admin = OutboxAdmin::new(t.db.clone());
+    let mut kept = Vec::new();
+    for event in [old, new] {
+        kept.push(
+            admin
+                .show(row(&t, event).await.id)
+                .await
+                .unwrap()
+                .unwrap()
+                .failed_attempts
+                .len(),
+        );
+    }
+    assert_eq!(kept, [0, 2]);
+}
+
+#[on_every_backend]
+async fn without_their_table_events_are_delivered_all_the_same(t: TestDb) {
+    let event = write(&t, "mail.sent", None).await;
+    t.execute("DROP TABLE hare_attempt").await;
+    let receiver = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    receiver.fail_next(1);
+    assert_eq!(relay.flush(10).await.unwrap().failed, 1);
+    clock.advance(10 * MINUTE);
+    assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
+    let event = row(&t, event).await;
+    let shown = OutboxAdmin::new(t.db.clone())
+        .show(event.id)
+        .await
+        .unwrap()
+        .unwrap();
+    assert!(
+        event.last_error.is_some() && shown.failed_attempts.is_empty(),
+        "{shown:?}"
+    );
+}

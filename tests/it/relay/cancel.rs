@@ -50,33 +50,33 @@ async fn acquire(pool: &DatabaseConnection) -> Box<dyn Any> {
     }
 }
 
-    #[on_every_backend]
-    async fn a_poll_dropped_at_any_await_leaves_no_transaction_open(t: TestDb) {
-        let pool = t.another_pool(1).await;
-        let receiver = MemoryDelivery::new();
-        let (relay, clock) = relay_with_clock(&pool, receiver.clone());
-        let mut ended = 0;
-        for polls in 0..120 {
-            write_keys(&t, ["a", "a", ""]).await;
-            ended += usize::from(within(give_up_after(polls, relay.poll_once())).await);
-            // Its only connection is given out again, as good as new.
-            within(pool.execute_unprepared("SELECT 1")).await.unwrap();
-            // The dropped poll's last statement runs in a task, and may not have started yet. While
-            // the test holds the connection, any open transaction is a leaked one.
-            let held = acquire(&pool).await;
-            assert_eq!(open_transactions(&t).await, 0, "after {polls} polls");
-            // Another session can write, so no lock was left behind.
-            within(t.execute("UPDATE hare_outbox SET topic = topic")).await;
-            drop(held);
-            // Each time, or an event would be taken for one that its process dies of.
-            clock.advance(2 * MINUTE);
-            within(relay.flush(100_000)).await.unwrap();
-            if ended > 3 {
-                break;
-            }
+#[on_every_backend]
+async fn a_poll_dropped_at_any_await_leaves_no_transaction_open(t: TestDb) {
+    let pool = t.another_pool(1).await;
+    let receiver = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(&pool, receiver.clone());
+    let mut ended = 0;
+    for polls in 0..120 {
+        write_keys(&t, ["a", "a", ""]).await;
+        ended += usize::from(within(give_up_after(polls, relay.poll_once())).await);
+        // Its only connection is given out again, as good as new.
+        within(pool.execute_unprepared("SELECT 1")).await.unwrap();
+        // The dropped poll's last statement runs in a task, and may not have started yet. While
+        // the test holds the connection, any open transaction is a leaked one.
+        let held = acquire(&pool).await;
+        assert_eq!(open_transactions(&t).await, 0, "after {polls} polls");
+        // Another session can write, so no lock was left behind.
+        within(t.execute("UPDATE hare_outbox SET topic = topic")).await;
+        drop(held);
+        // Each time, or an event would be taken for one that its process dies of.
+        clock.advance(2 * MINUTE);
+        within(relay.flush(100_000)).await.unwrap();
+        if ended > 3 {
+            break;
         }
-        assert!(ended > 0, "some poll came to its end");
-        let mut lost = t.outbox().await;
-        lost.retain(|row| row.published_at.is_none());
-        assert_eq!(lost, [], "nothing was lost");
     }
+    assert!(ended > 0, "some poll came to its end");
+    let mut lost = t.outbox().await;
+    lost.retain(|row| row.published_at.is_none());
+    assert_eq!(lost, [], "nothing was lost");
+}

@@ -106,81 +106,127 @@ fn deliveries(log: &mut File, text: &mut String) -> usize {
     text.lines().count()
 }
 
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_again_and_again(t: TestDb) {
-        write_events(&t).await;
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("deliveries");
-        let mut log = OpenOptions::new().create(true).append(true).read(true).open(&path).unwrap();
-        let mut text = String::new();
+#[on_backends(postgres, mariadb, mysql)]
+async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_again_and_again(t: TestDb) {
+    write_events(&t).await;
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("deliveries");
+    let mut log = OpenOptions::new()
+        .create(true)
+        .append(true)
+        .read(true)
+        .open(&path)
+        .unwrap();
+    let mut text = String::new();
 
-        let mut victim = start(&t, &path);
-        let mut survivor = start(&t, &path);
-        let begun = Instant::now();
-        let mut kills = 0;
-        while deliveries(&mut log, &mut text) < EVENTS || t.rows(UNPUBLISHED).await[0].try_get_by_index::<i64>(0).unwrap() > 0 {
-            assert!(begun.elapsed() < Duration::from_secs(120), "{} deliveries, {kills} kills", text.lines().count());
-            if kills < KILLS && text.lines().count() > (kills + 1) * EVENTS / (KILLS + 2) {
-                victim.kill().unwrap();
-                victim.wait().unwrap();
-                victim = start(&t, &path);
-                kills += 1;
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
+    let mut victim = start(&t, &path);
+    let mut survivor = start(&t, &path);
+    let begun = Instant::now();
+    let mut kills = 0;
+    while deliveries(&mut log, &mut text) < EVENTS
+        || t.rows(UNPUBLISHED).await[0]
+            .try_get_by_index::<i64>(0)
+            .unwrap()
+            > 0
+    {
+        assert!(
+            begun.elapsed() < Duration::from_secs(120),
+            "{} deliveries, {kills} kills",
+            text.lines().count()
+        );
+        if kills < KILLS && text.lines().count() > (kills + 1) * EVENTS / (KILLS + 2) {
+            victim.kill().unwrap();
+            victim.wait().unwrap();
+            victim = start(&t, &path);
+            kills += 1;
         }
-        for process in [&mut victim, &mut survivor] {
-            drop(process.stdin.take());
-            assert!(process.wait().unwrap().success());
-        }
-        deliveries(&mut log, &mut text);
-        assert_eq!(kills, KILLS);
-
-        let expected: HashMap<i64, String> =
-            t.outbox().await.into_iter().map(|row| (row.sequence, row.ordering_key.unwrap())).collect();
-        let mut first_deliveries: HashMap<i64, usize> = HashMap::new();
-        let mut last_of_key: HashMap<&str, i64> = HashMap::new();
-        for (place, line) in text.lines().enumerate() {
-            let (sequence, key) = line.split_once(' ').unwrap();
-            let sequence: i64 = sequence.parse().unwrap();
-            assert_eq!(expected.get(&sequence).map(String::as_str), Some(key), "invented: {line}");
-            if first_deliveries.contains_key(&sequence) {
-                continue;
-            }
-            first_deliveries.insert(sequence, place);
-            let last = last_of_key.insert(key, sequence);
-            assert!(last.is_none_or(|last| last < sequence), "{key}: {sequence} was delivered after {last:?}");
-        }
-        assert_eq!(first_deliveries.len(), EVENTS, "every event was delivered");
-        let duplicates = text.lines().count() - EVENTS;
-        // While one batch of a hundred is delivered, the last is still being recorded.
-        assert!(duplicates <= KILLS * 2 * 100, "{duplicates} duplicates: at most what the killed processes held");
-        println!("{kills} kills, {duplicates} duplicates, {:?}", begun.elapsed());
+        tokio::time::sleep(Duration::from_millis(5)).await;
     }
-
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn an_event_that_its_process_dies_of_is_given_up_and_no_other(t: TestDb) {
-        for number in 0..10 {
-            let topic = if number == 4 { DEADLY } else { "shop.order" };
-            write(&t, topic, Some(&format!("key-{number}"))).await;
-        }
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("deliveries");
-        File::create(&path).unwrap();
-        let begun = Instant::now();
-        let mut process = start(&t, &path);
-        let mut deaths = 0;
-        while t.count("hare_outbox WHERE published_at IS NULL AND dead_lettered_at IS NULL").await > 0 {
-            assert!(begun.elapsed() < Duration::from_secs(120), "{deaths} deaths");
-            if process.try_wait().unwrap().is_some() {
-                process = start(&t, &path);
-                deaths += 1;
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+    for process in [&mut victim, &mut survivor] {
         drop(process.stdin.take());
         assert!(process.wait().unwrap().success());
-        let dead = t.outbox().await.into_iter().filter(|row| row.dead_lettered_at.is_some());
-        assert_eq!(dead.map(|row| row.topic).collect::<Vec<_>>(), [DEADLY], "after {deaths} deaths");
     }
+    deliveries(&mut log, &mut text);
+    assert_eq!(kills, KILLS);
+
+    let expected: HashMap<i64, String> = t
+        .outbox()
+        .await
+        .into_iter()
+        .map(|row| (row.sequence, row.ordering_key.unwrap()))
+        .collect();
+    let mut first_deliveries: HashMap<i64, usize> = HashMap::new();
+    let mut last_of_key: HashMap<&str, i64> = HashMap::new();
+    for (place, line) in text.lines().enumerate() {
+        let (sequence, key) = line.split_once(' ').unwrap();
+        let sequence: i64 = sequence.parse().unwrap();
+        assert_eq!(
+            expected.get(&sequence).map(String::as_str),
+            Some(key),
+            "invented: {line}"
+        );
+        if first_deliveries.contains_key(&sequence) {
+            continue;
+        }
+        first_deliveries.insert(sequence, place);
+        let last = last_of_key.insert(key, sequence);
+        assert!(
+            last.is_none_or(|last| last < sequence),
+            "{key}: {sequence} was delivered after {last:?}"
+        );
+    }
+    assert_eq!(first_deliveries.len(), EVENTS, "every event was delivered");
+    let duplicates = text.lines().count() - EVENTS;
+    // While one batch of a hundred is delivered, the last is still being recorded.
+    assert!(
+        duplicates <= KILLS * 2 * 100,
+        "{duplicates} duplicates: at most what the killed processes held"
+    );
+    println!(
+        "{kills} kills, {duplicates} duplicates, {:?}",
+        begun.elapsed()
+    );
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn an_event_that_its_process_dies_of_is_given_up_and_no_other(t: TestDb) {
+    for number in 0..10 {
+        let topic = if number == 4 { DEADLY } else { "shop.order" };
+        write(&t, topic, Some(&format!("key-{number}"))).await;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("deliveries");
+    File::create(&path).unwrap();
+    let begun = Instant::now();
+    let mut process = start(&t, &path);
+    let mut deaths = 0;
+    while t
+        .count("hare_outbox WHERE published_at IS NULL AND dead_lettered_at IS NULL")
+        .await
+        > 0
+    {
+        assert!(
+            begun.elapsed() < Duration::from_secs(120),
+            "{deaths} deaths"
+        );
+        if process.try_wait().unwrap().is_some() {
+            process = start(&t, &path);
+            deaths += 1;
+        }
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    drop(process.stdin.take());
+    assert!(process.wait().unwrap().success());
+    let dead = t
+        .outbox()
+        .await
+        .into_iter()
+        .filter(|row| row.dead_lettered_at.is_some());
+    assert_eq!(
+        dead.map(|row| row.topic).collect::<Vec<_>>(),
+        [DEADLY],
+        "after {deaths} deaths"
+    );
+}
 
 const UNPUBLISHED: &str = "SELECT COUNT(*) FROM hare_outbox WHERE published_at IS NULL";

@@ -28,42 +28,48 @@ async fn write_with_headers(t: &TestDb, topics: [&str; 2]) {
     write_messages(t, messages).await;
 }
 
-    #[on_every_backend]
-    async fn the_list_affects_neither_other_receivers_nor_the_outbox(t: TestDb) {
-        write_with_headers(&t, ["partner", "audit"]).await;
-        let (filtered, unfiltered) = (MemoryDelivery::new(), MemoryDelivery::new());
-        let router = TopicRouter::new()
-            .route("partner", partner(&filtered))
-            .route("audit", Receiver::new("audit", unfiltered.clone()));
-        relay(&t.db, router).flush(10).await.unwrap();
+#[on_every_backend]
+async fn the_list_affects_neither_other_receivers_nor_the_outbox(t: TestDb) {
+    write_with_headers(&t, ["partner", "audit"]).await;
+    let (filtered, unfiltered) = (MemoryDelivery::new(), MemoryDelivery::new());
+    let router = TopicRouter::new()
+        .route("partner", partner(&filtered))
+        .route("audit", Receiver::new("audit", unfiltered.clone()));
+    relay(&t.db, router).flush(10).await.unwrap();
 
-        let all = json!({"user": "ada", "traceparent": "00-1"});
-        assert_eq!(headers(&filtered.events()[0]), json!({"traceparent": "00-1"}));
-        assert_eq!(headers(&unfiltered.events()[0]), all);
-        for stored in t.outbox().await {
-            assert!(stored.published_at.is_some());
-            assert_eq!(headers(&stored), all);
-        }
+    let all = json!({"user": "ada", "traceparent": "00-1"});
+    assert_eq!(
+        headers(&filtered.events()[0]),
+        json!({"traceparent": "00-1"})
+    );
+    assert_eq!(headers(&unfiltered.events()[0]), all);
+    for stored in t.outbox().await {
+        assert!(stored.published_at.is_some());
+        assert_eq!(headers(&stored), all);
     }
+}
 
-    #[on_every_backend]
-    async fn a_replay_is_filtered_and_keeps_the_headers_of_the_relay(t: TestDb) {
-        write_with_headers(&t, ["a", "a"]).await;
-        let delivery = MemoryDelivery::new();
-        let relay = relay(&t.db, partner(&delivery)).previous_events();
-        relay.flush(10).await.unwrap();
-        let delivered = delivery.take();
-        assert_eq!(headers(&delivered[1]), json!({"traceparent": "00-1", PREVIOUS_HEADER: delivered[0].id}));
+#[on_every_backend]
+async fn a_replay_is_filtered_and_keeps_the_headers_of_the_relay(t: TestDb) {
+    write_with_headers(&t, ["a", "a"]).await;
+    let delivery = MemoryDelivery::new();
+    let relay = relay(&t.db, partner(&delivery)).previous_events();
+    relay.flush(10).await.unwrap();
+    let delivered = delivery.take();
+    assert_eq!(
+        headers(&delivered[1]),
+        json!({"traceparent": "00-1", PREVIOUS_HEADER: delivered[0].id})
+    );
 
-        assert_eq!(relay.replay().await.unwrap(), 2);
-        let replayed = delivery.take().remove(1);
-        let sent = headers(&replayed);
-        assert_eq!(sent.get("user"), None);
-        assert_eq!(sent["traceparent"], "00-1");
-        assert_eq!(sent[REPLAY_HEADER], true);
-        assert_eq!(sent[PREVIOUS_HEADER], json!(delivered[0].id));
-        assert_ne!(deduplication_id(&replayed), replayed.id.to_string());
-    }
+    assert_eq!(relay.replay().await.unwrap(), 2);
+    let replayed = delivery.take().remove(1);
+    let sent = headers(&replayed);
+    assert_eq!(sent.get("user"), None);
+    assert_eq!(sent["traceparent"], "00-1");
+    assert_eq!(sent[REPLAY_HEADER], true);
+    assert_eq!(sent[PREVIOUS_HEADER], json!(delivered[0].id));
+    assert_ne!(deduplication_id(&replayed), replayed.id.to_string());
+}
 
 fn event_with(key: &str, headers: &str) -> Model {
     let mut event = event("a", &1);

@@ -49,32 +49,34 @@ pub(super) async fn until_renewed(t: &TestDb, clock: &TestClock) {
     .await;
 }
 
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn leases_are_renewed_while_handlers_hold_every_connection(t: TestDb) {
-        write_keys(&t, [""; 10]).await;
-        let pool = t.another_pool(10).await;
-        let (delivery, mut sends) = asking();
-        let (first, clock) = relay_with_clock(&pool, delivery);
-        let first = first.lease(3 * MINUTE);
-        let polling = tokio::spawn(async move { first.poll_once().await });
-        let (mut in_flight, mut transactions) = (Vec::new(), Vec::new());
-        for _ in 0..10 {
-            in_flight.push(sends.next().await);
-            transactions.push(pool.begin().await.unwrap());
-        }
-        let (second, others_clock) = relay_with_clock(&t.db, MemoryDelivery::new());
-        for round in 0..4 {
-            if round == 2 {
-                // The deliveries end, but recording them has to wait for a connection too.
-                in_flight.drain(..).for_each(|send| send.answer.send(Ok(())).unwrap());
-            }
-            until_renewed(&t, &clock).await;
-            others_clock.advance(MINUTE);
-            assert_eq!(second.poll_once().await.unwrap().claimed, 0);
-        }
-        drop(transactions);
-        assert_eq!(within(polling).await.unwrap().unwrap().delivered, 10);
+#[on_backends(postgres, mariadb, mysql)]
+async fn leases_are_renewed_while_handlers_hold_every_connection(t: TestDb) {
+    write_keys(&t, [""; 10]).await;
+    let pool = t.another_pool(10).await;
+    let (delivery, mut sends) = asking();
+    let (first, clock) = relay_with_clock(&pool, delivery);
+    let first = first.lease(3 * MINUTE);
+    let polling = tokio::spawn(async move { first.poll_once().await });
+    let (mut in_flight, mut transactions) = (Vec::new(), Vec::new());
+    for _ in 0..10 {
+        in_flight.push(sends.next().await);
+        transactions.push(pool.begin().await.unwrap());
     }
+    let (second, others_clock) = relay_with_clock(&t.db, MemoryDelivery::new());
+    for round in 0..4 {
+        if round == 2 {
+            // The deliveries end, but recording them has to wait for a connection too.
+            in_flight
+                .drain(..)
+                .for_each(|send| send.answer.send(Ok(())).unwrap());
+        }
+        until_renewed(&t, &clock).await;
+        others_clock.advance(MINUTE);
+        assert_eq!(second.poll_once().await.unwrap().claimed, 0);
+    }
+    drop(transactions);
+    assert_eq!(within(polling).await.unwrap().unwrap().delivered, 10);
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_spare_connection_has_the_session_settings_of_the_pool() {
@@ -100,145 +102,171 @@ async fn the_spare_connection_has_the_session_settings_of_the_pool() {
     assert_eq!(within(polling).await.unwrap().unwrap().delivered, 1);
 }
 
-    #[on_every_backend]
-    async fn a_lease_is_renewed_three_times_per_length_while_delivering(t: TestDb) {
-        let [event, behind] = write_keys(&t, ["a", "a"]).await;
-        let mut db = t.another_pool(3).await;
-        let mut seen = Seen::watch(&mut db);
-        let (delivery, mut sends) = asking();
-        let (first, clock) = relay_with_clock(&db, delivery);
-        let first = first.lease(3 * MINUTE);
-        let polling = tokio::spawn(async move { first.poll_once().await });
-        let send = sends.next().await;
-        let receiver = MemoryDelivery::new();
-        let (second, others_clock) = relay_with_clock(&t.db, receiver.clone());
-        for _ in 0..4 {
-            let before = (row(&t, event).await.lease_until, row(&t, behind).await.lease_until);
-            clock.advance(MINUTE + SECOND);
-            seen.wait_for(RENEWAL).await;
-            let after = (row(&t, event).await.lease_until, row(&t, behind).await.lease_until);
-            assert!(after.0 > before.0 && after.1 > before.1, "{before:?} {after:?}");
-            others_clock.advance(MINUTE);
-            assert_eq!(second.poll_once().await.unwrap().claimed, 0);
-        }
-        send.answer.send(Ok(())).unwrap();
-        sends.next().await.answer.send(Ok(())).unwrap();
-        assert_eq!(within(polling).await.unwrap().unwrap().delivered, 2);
-        assert_eq!(receiver.events(), []);
-    }
-
-    #[on_every_backend]
-    async fn a_stolen_lease_is_not_taken_back_and_the_event_not_begun(t: TestDb) {
-        logs::listen();
-        let [event, behind] = write_keys(&t, ["a", "a"]).await;
-        let mut db = t.another_pool(3).await;
-        let mut seen = Seen::watch(&mut db);
-        let (delivery, mut sends) = asking();
-        let (relay, clock) = relay_with_clock(&db, delivery);
-        let relay = relay.lease(3 * MINUTE);
-        let polling = tokio::spawn(async move { relay.poll_once().await });
-        let send = sends.next().await;
-        set(&t, event, &taken_over(&t)).await;
-        set(&t, behind, &taken_over(&t)).await;
-        let before = [row(&t, event).await, row(&t, behind).await];
+#[on_every_backend]
+async fn a_lease_is_renewed_three_times_per_length_while_delivering(t: TestDb) {
+    let [event, behind] = write_keys(&t, ["a", "a"]).await;
+    let mut db = t.another_pool(3).await;
+    let mut seen = Seen::watch(&mut db);
+    let (delivery, mut sends) = asking();
+    let (first, clock) = relay_with_clock(&db, delivery);
+    let first = first.lease(3 * MINUTE);
+    let polling = tokio::spawn(async move { first.poll_once().await });
+    let send = sends.next().await;
+    let receiver = MemoryDelivery::new();
+    let (second, others_clock) = relay_with_clock(&t.db, receiver.clone());
+    for _ in 0..4 {
+        let before = (
+            row(&t, event).await.lease_until,
+            row(&t, behind).await.lease_until,
+        );
         clock.advance(MINUTE + SECOND);
         seen.wait_for(RENEWAL).await;
-        until_noticed(&send.event).await;
-        assert_eq!([row(&t, event).await, row(&t, behind).await], before);
-        send.answer.send(Ok(())).unwrap();
-        let outcome = within(polling).await.unwrap().unwrap();
-        assert_eq!((outcome.claimed, outcome.delivered), (2, 1));
-        assert!(sends.is_empty(), "the one behind is another's now");
-        assert_eq!(row(&t, behind).await, before[1]);
+        let after = (
+            row(&t, event).await.lease_until,
+            row(&t, behind).await.lease_until,
+        );
+        assert!(
+            after.0 > before.0 && after.1 > before.1,
+            "{before:?} {after:?}"
+        );
+        others_clock.advance(MINUTE);
+        assert_eq!(second.poll_once().await.unwrap().claimed, 0);
     }
+    send.answer.send(Ok(())).unwrap();
+    sends.next().await.answer.send(Ok(())).unwrap();
+    assert_eq!(within(polling).await.unwrap().unwrap().delivered, 2);
+    assert_eq!(receiver.events(), []);
+}
 
-    #[on_every_backend]
-    async fn an_event_that_is_taken_over_before_its_turn_to_be_sent_is_not_sent(t: TestDb) {
-        logs::listen();
-        let [sent, taken] = write_keys(&t, ["", ""]).await;
-        let mut db = t.another_pool(3).await;
-        let mut seen = Seen::watch(&mut db);
-        let (delivery, mut sends) = asking();
-        let (relay, clock) = relay_with_clock(&db, delivery);
-        let relay = relay.lease(3 * MINUTE).concurrency(1);
-        let polling = tokio::spawn(async move { relay.poll_once().await });
-        let send = sends.next().await;
-        assert_eq!(send.event.sequence, sent);
-        set(&t, taken, &taken_over(&t)).await;
-        let before = row(&t, taken).await;
-        clock.advance(MINUTE + SECOND);
-        seen.wait_for(RENEWAL).await;
-        until_noticed(&send.event).await;
-        send.answer.send(Ok(())).unwrap();
-        let outcome = within(polling).await.unwrap().unwrap();
-        assert_eq!((outcome.claimed, outcome.delivered, outcome.failed), (2, 1, 0));
-        assert!(sends.is_empty(), "it is another's now");
-        assert_eq!(row(&t, taken).await, before);
-    }
+#[on_every_backend]
+async fn a_stolen_lease_is_not_taken_back_and_the_event_not_begun(t: TestDb) {
+    logs::listen();
+    let [event, behind] = write_keys(&t, ["a", "a"]).await;
+    let mut db = t.another_pool(3).await;
+    let mut seen = Seen::watch(&mut db);
+    let (delivery, mut sends) = asking();
+    let (relay, clock) = relay_with_clock(&db, delivery);
+    let relay = relay.lease(3 * MINUTE);
+    let polling = tokio::spawn(async move { relay.poll_once().await });
+    let send = sends.next().await;
+    set(&t, event, &taken_over(&t)).await;
+    set(&t, behind, &taken_over(&t)).await;
+    let before = [row(&t, event).await, row(&t, behind).await];
+    clock.advance(MINUTE + SECOND);
+    seen.wait_for(RENEWAL).await;
+    until_noticed(&send.event).await;
+    assert_eq!([row(&t, event).await, row(&t, behind).await], before);
+    send.answer.send(Ok(())).unwrap();
+    let outcome = within(polling).await.unwrap().unwrap();
+    assert_eq!((outcome.claimed, outcome.delivered), (2, 1));
+    assert!(sends.is_empty(), "the one behind is another's now");
+    assert_eq!(row(&t, behind).await, before[1]);
+}
 
-    #[on_every_backend]
-    async fn a_renewal_that_failed_is_tried_again(t: TestDb) {
-        let [event] = write_keys(&t, ["a"]).await;
-        let mut db = t.another_pool(3).await;
-        let mut seen = Seen::watch(&mut db);
-        let (delivery, mut sends) = asking();
-        let (relay, clock) = relay_with_clock(&db, delivery);
-        let relay = relay.lease(3 * MINUTE);
-        let polling = tokio::spawn(async move { relay.poll_once().await });
-        let send = sends.next().await;
-        t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere").await;
-        clock.advance(MINUTE + SECOND);
-        seen.wait_for(RENEWAL).await;
-        t.execute("ALTER TABLE elsewhere RENAME TO hare_outbox").await;
-        let before = row(&t, event).await.lease_until;
-        clock.advance(MINUTE + SECOND);
-        seen.wait_for(RENEWAL).await;
-        assert!(row(&t, event).await.lease_until > before);
-        send.answer.send(Ok(())).unwrap();
-        assert_eq!(within(polling).await.unwrap().unwrap().delivered, 1);
-    }
+#[on_every_backend]
+async fn an_event_that_is_taken_over_before_its_turn_to_be_sent_is_not_sent(t: TestDb) {
+    logs::listen();
+    let [sent, taken] = write_keys(&t, ["", ""]).await;
+    let mut db = t.another_pool(3).await;
+    let mut seen = Seen::watch(&mut db);
+    let (delivery, mut sends) = asking();
+    let (relay, clock) = relay_with_clock(&db, delivery);
+    let relay = relay.lease(3 * MINUTE).concurrency(1);
+    let polling = tokio::spawn(async move { relay.poll_once().await });
+    let send = sends.next().await;
+    assert_eq!(send.event.sequence, sent);
+    set(&t, taken, &taken_over(&t)).await;
+    let before = row(&t, taken).await;
+    clock.advance(MINUTE + SECOND);
+    seen.wait_for(RENEWAL).await;
+    until_noticed(&send.event).await;
+    send.answer.send(Ok(())).unwrap();
+    let outcome = within(polling).await.unwrap().unwrap();
+    assert_eq!(
+        (outcome.claimed, outcome.delivered, outcome.failed),
+        (2, 1, 0)
+    );
+    assert!(sends.is_empty(), "it is another's now");
+    assert_eq!(row(&t, taken).await, before);
+}
 
-    #[on_every_backend]
-    async fn an_event_whose_lease_has_run_out_is_not_begun(t: TestDb) {
-        let [_, behind, free] = write_keys(&t, ["a", "a", ""]).await;
-        let pool = t.another_pool(1).await;
-        let (delivery, mut sends) = asking();
-        let (relay, clock) = relay_with_clock(&pool, delivery);
-        let relay = relay.lease(3 * MINUTE).concurrency(1);
-        let polling = tokio::spawn(async move { relay.poll_once().await });
-        let send = sends.next().await;
-        // No connection is left for a renewal.
-        let held = sea_orm::TransactionTrait::begin(&pool).await.unwrap();
-        clock.advance(4 * MINUTE);
-        send.answer.send(Ok(())).unwrap();
-        tokio::task::yield_now().await;
-        held.rollback().await.unwrap();
-        let outcome = within(polling).await.unwrap().unwrap();
-        assert_eq!((outcome.delivered, outcome.released), (1, 2));
-        for sequence in [behind, free] {
-            let row = row(&t, sequence).await;
-            assert_eq!((row.published_at, row.attempts, row.claims, row.lease_token), (None, 0, 0, None));
-        }
-    }
+#[on_every_backend]
+async fn a_renewal_that_failed_is_tried_again(t: TestDb) {
+    let [event] = write_keys(&t, ["a"]).await;
+    let mut db = t.another_pool(3).await;
+    let mut seen = Seen::watch(&mut db);
+    let (delivery, mut sends) = asking();
+    let (relay, clock) = relay_with_clock(&db, delivery);
+    let relay = relay.lease(3 * MINUTE);
+    let polling = tokio::spawn(async move { relay.poll_once().await });
+    let send = sends.next().await;
+    t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
+        .await;
+    clock.advance(MINUTE + SECOND);
+    seen.wait_for(RENEWAL).await;
+    t.execute("ALTER TABLE elsewhere RENAME TO hare_outbox")
+        .await;
+    let before = row(&t, event).await.lease_until;
+    clock.advance(MINUTE + SECOND);
+    seen.wait_for(RENEWAL).await;
+    assert!(row(&t, event).await.lease_until > before);
+    send.answer.send(Ok(())).unwrap();
+    assert_eq!(within(polling).await.unwrap().unwrap().delivered, 1);
+}
 
-    #[on_every_backend]
-    async fn a_lease_that_ends_in_mid_delivery_gives_a_duplicate_and_one_publication(t: TestDb) {
-        let [event] = write_keys(&t, ["a"]).await;
-        let (delivery, mut sends) = asking();
-        let first = Arc::new(relay(&t.db, delivery));
-        let polling = tokio::spawn({
-            let first = Arc::clone(&first);
-            async move { first.poll_once().await }
-        });
-        let send = sends.next().await;
-        let receiver = MemoryDelivery::new();
-        let (second, clock) = relay_with_clock(&t.db, receiver.clone());
-        clock.advance(2 * MINUTE);
-        assert_eq!(second.poll_once().await.unwrap().delivered, 1);
-        assert_eq!(sequences(&receiver.take()), [event]);
-        let published = row(&t, event).await;
-        send.answer.send(Err(DeliveryError::failed("too late"))).unwrap();
-        let outcome = within(polling).await.unwrap().unwrap();
-        assert_eq!((outcome.claimed, outcome.failed, outcome.dead_lettered), (1, 0, 0));
-        assert_eq!(row(&t, event).await, published, "the late failure changes nothing");
+#[on_every_backend]
+async fn an_event_whose_lease_has_run_out_is_not_begun(t: TestDb) {
+    let [_, behind, free] = write_keys(&t, ["a", "a", ""]).await;
+    let pool = t.another_pool(1).await;
+    let (delivery, mut sends) = asking();
+    let (relay, clock) = relay_with_clock(&pool, delivery);
+    let relay = relay.lease(3 * MINUTE).concurrency(1);
+    let polling = tokio::spawn(async move { relay.poll_once().await });
+    let send = sends.next().await;
+    // No connection is left for a renewal.
+    let held = sea_orm::TransactionTrait::begin(&pool).await.unwrap();
+    clock.advance(4 * MINUTE);
+    send.answer.send(Ok(())).unwrap();
+    tokio::task::yield_now().await;
+    held.rollback().await.unwrap();
+    let outcome = within(polling).await.unwrap().unwrap();
+    assert_eq!((outcome.delivered, outcome.released), (1, 2));
+    for sequence in [behind, free] {
+        let row = row(&t, sequence).await;
+        assert_eq!(
+            (row.published_at, row.attempts, row.claims, row.lease_token),
+            (None, 0, 0, None)
+        );
     }
+}
+
+#[on_every_backend]
+async fn a_lease_that_ends_in_mid_delivery_gives_a_duplicate_and_one_publication(t: TestDb) {
+    let [event] = write_keys(&t, ["a"]).await;
+    let (delivery, mut sends) = asking();
+    let first = Arc::new(relay(&t.db, delivery));
+    let polling = tokio::spawn({
+        let first = Arc::clone(&first);
+        async move { first.poll_once().await }
+    });
+    let send = sends.next().await;
+    let receiver = MemoryDelivery::new();
+    let (second, clock) = relay_with_clock(&t.db, receiver.clone());
+    clock.advance(2 * MINUTE);
+    assert_eq!(second.poll_once().await.unwrap().delivered, 1);
+    assert_eq!(sequences(&receiver.take()), [event]);
+    let published = row(&t, event).await;
+    send.answer
+        .send(Err(DeliveryError::failed("too late")))
+        .unwrap();
+    let outcome = within(polling).await.unwrap().unwrap();
+    assert_eq!(
+        (outcome.claimed, outcome.failed, outcome.dead_lettered),
+        (1, 0, 0)
+    );
+    assert_eq!(
+        row(&t, event).await,
+        published,
+        "the late failure changes nothing"
+    );
+}

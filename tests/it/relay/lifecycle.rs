@@ -53,190 +53,226 @@ impl OutboxWakeup for Watched {
     }
 }
 
-    #[on_every_backend]
-    async fn a_relay_polls_on_while_there_is_something_to_do(t: TestDb) {
-        write_keys(&t, [""; 10]).await;
-        let receiver = MemoryDelivery::new();
-        let handle = relay(&t.db, receiver.clone()).batch_size(2).start().unwrap();
-        within(receiver.wait_for(10)).await;
-        within(handle.stop()).await;
-        assert_eq!(receiver.take().len(), 10);
-    }
+#[on_every_backend]
+async fn a_relay_polls_on_while_there_is_something_to_do(t: TestDb) {
+    write_keys(&t, [""; 10]).await;
+    let receiver = MemoryDelivery::new();
+    let handle = relay(&t.db, receiver.clone())
+        .batch_size(2)
+        .start()
+        .unwrap();
+    within(receiver.wait_for(10)).await;
+    within(handle.stop()).await;
+    assert_eq!(receiver.take().len(), 10);
+}
 
-    #[on_every_backend]
-    async fn a_signal_ends_the_wait_and_one_during_a_poll_causes_one_more(t: TestDb) {
-        let wakeup = Arc::new(InProcessWakeup::new());
-        let (delivery, mut sends) = asking();
-        let handle = relay(&t.db, delivery).wakeup(wakeup.clone()).start().unwrap();
-        let first = enqueue(&t, "a", &wakeup).await;
-        let send = sends.next().await;
-        assert_eq!(send.event.sequence, first);
-        // Written and signalled while the first is delivered; the interval is a day.
-        let second = enqueue(&t, "a", &wakeup).await;
-        send.answer.send(Ok(())).unwrap();
-        let send = sends.next().await;
-        assert_eq!(send.event.sequence, second);
-        send.answer.send(Ok(())).unwrap();
-        within(handle.stop()).await;
-    }
+#[on_every_backend]
+async fn a_signal_ends_the_wait_and_one_during_a_poll_causes_one_more(t: TestDb) {
+    let wakeup = Arc::new(InProcessWakeup::new());
+    let (delivery, mut sends) = asking();
+    let handle = relay(&t.db, delivery)
+        .wakeup(wakeup.clone())
+        .start()
+        .unwrap();
+    let first = enqueue(&t, "a", &wakeup).await;
+    let send = sends.next().await;
+    assert_eq!(send.event.sequence, first);
+    // Written and signalled while the first is delivered; the interval is a day.
+    let second = enqueue(&t, "a", &wakeup).await;
+    send.answer.send(Ok(())).unwrap();
+    let send = sends.next().await;
+    assert_eq!(send.event.sequence, second);
+    send.answer.send(Ok(())).unwrap();
+    within(handle.stop()).await;
+}
 
-    #[on_every_backend]
-    async fn only_signals_of_its_topics_wake_a_relay(t: TestDb) {
-        let wakeup = Arc::new(InProcessWakeup::new());
-        let receiver = MemoryDelivery::new();
-        let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-        let handle = relay.topics(["mine"]).wakeup(wakeup.clone()).start().unwrap();
-        within(clock.until_idle()).await;
-        enqueue(&t, "other", &wakeup).await;
-        let mine = enqueue(&t, "mine", &wakeup).await;
-        within(receiver.wait_for(1)).await;
-        assert_eq!(sequences(&receiver.take()), [mine]);
-        // No topic named: every relay wakes.
-        let quiet = Arc::new(InProcessWakeup::new());
-        enqueue(&t, "mine", &quiet).await;
-        wakeup.signal(&[]).await.unwrap();
-        within(receiver.wait_for(2)).await;
-        within(handle.stop()).await;
-    }
+#[on_every_backend]
+async fn only_signals_of_its_topics_wake_a_relay(t: TestDb) {
+    let wakeup = Arc::new(InProcessWakeup::new());
+    let receiver = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    let handle = relay
+        .topics(["mine"])
+        .wakeup(wakeup.clone())
+        .start()
+        .unwrap();
+    within(clock.until_idle()).await;
+    enqueue(&t, "other", &wakeup).await;
+    let mine = enqueue(&t, "mine", &wakeup).await;
+    within(receiver.wait_for(1)).await;
+    assert_eq!(sequences(&receiver.take()), [mine]);
+    // No topic named: every relay wakes.
+    let quiet = Arc::new(InProcessWakeup::new());
+    enqueue(&t, "mine", &quiet).await;
+    wakeup.signal(&[]).await.unwrap();
+    within(receiver.wait_for(2)).await;
+    within(handle.stop()).await;
+}
 
-    #[on_every_backend]
-    async fn without_a_wakeup_polling_delivers(t: TestDb) {
-        write_keys(&t, ["a", "a"]).await;
-        let receiver = MemoryDelivery::new();
-        let handle = relay(&t.db, receiver.clone()).poll_interval(Duration::from_millis(50)).start().unwrap();
-        within(receiver.wait_for(2)).await;
-        write_keys(&t, ["a"]).await;
-        within(receiver.wait_for(3)).await;
-        within(handle.stop()).await;
-    }
+#[on_every_backend]
+async fn without_a_wakeup_polling_delivers(t: TestDb) {
+    write_keys(&t, ["a", "a"]).await;
+    let receiver = MemoryDelivery::new();
+    let handle = relay(&t.db, receiver.clone())
+        .poll_interval(Duration::from_millis(50))
+        .start()
+        .unwrap();
+    within(receiver.wait_for(2)).await;
+    write_keys(&t, ["a"]).await;
+    within(receiver.wait_for(3)).await;
+    within(handle.stop()).await;
+}
 
-    #[on_every_backend]
-    async fn a_failing_poll_does_not_end_the_relay(t: TestDb) {
-        let wakeup = Arc::new(InProcessWakeup::new());
-        t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere").await;
-        let receiver = MemoryDelivery::new();
-        let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-        let handle = relay.wakeup(wakeup.clone()).start().unwrap();
-        within(clock.until_idle()).await;
-        t.execute("ALTER TABLE elsewhere RENAME TO hare_outbox").await;
-        enqueue(&t, "a", &wakeup).await;
-        within(receiver.wait_for(1)).await;
-        within(handle.stop()).await;
-    }
+#[on_every_backend]
+async fn a_failing_poll_does_not_end_the_relay(t: TestDb) {
+    let wakeup = Arc::new(InProcessWakeup::new());
+    t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
+        .await;
+    let receiver = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    let handle = relay.wakeup(wakeup.clone()).start().unwrap();
+    within(clock.until_idle()).await;
+    t.execute("ALTER TABLE elsewhere RENAME TO hare_outbox")
+        .await;
+    enqueue(&t, "a", &wakeup).await;
+    within(receiver.wait_for(1)).await;
+    within(handle.stop()).await;
+}
 
-    #[on_every_backend]
-    async fn start_and_stop_may_be_repeated(t: TestDb) {
-        let receiver = MemoryDelivery::new();
-        let relay = relay(&t.db, receiver.clone());
-        let first = relay.start().unwrap();
-        let again = relay.start().unwrap();
-        // An interval of a day is no reason to wait.
-        within(first.stop()).await;
-        within(first.stop()).await;
-        within(again.stop()).await;
-        write_keys(&t, [""]).await;
-        let next = relay.start().unwrap();
-        drop(first);
-        drop(again);
-        within(receiver.wait_for(1)).await;
-        within(next.stop()).await;
-    }
+#[on_every_backend]
+async fn start_and_stop_may_be_repeated(t: TestDb) {
+    let receiver = MemoryDelivery::new();
+    let relay = relay(&t.db, receiver.clone());
+    let first = relay.start().unwrap();
+    let again = relay.start().unwrap();
+    // An interval of a day is no reason to wait.
+    within(first.stop()).await;
+    within(first.stop()).await;
+    within(again.stop()).await;
+    write_keys(&t, [""]).await;
+    let next = relay.start().unwrap();
+    drop(first);
+    drop(again);
+    within(receiver.wait_for(1)).await;
+    within(next.stop()).await;
+}
 
-    #[on_every_backend]
-    async fn stop_finishes_what_is_under_way_gives_the_rest_back_and_closes_last(t: TestDb) {
-        let [sent, behind, free] = write_keys(&t, ["a", "a", ""]).await;
-        let (delivery, mut sends) = asking();
-        let closed = Arc::clone(&sends.closed);
-        let wakeup = Arc::new(Watched::default());
-        let listening = Arc::clone(&wakeup.listening);
-        let relay = relay(&t.db, delivery).concurrency(1).wakeup(wakeup);
-        let handle = Arc::new(relay.start().unwrap());
-        let send = sends.next().await;
-        assert_eq!((send.event.sequence, listening.load(Ordering::SeqCst)), (sent, 1));
-        let stopping = tokio::spawn({
-            let handle = Arc::clone(&handle);
-            async move { handle.stop().await }
-        });
-        tokio::task::yield_now().await;
-        assert!(!stopping.is_finished());
-        assert_eq!(closed.available_permits(), 0);
-        handle_is_stopping(&handle).await;
-        send.answer.send(Ok(())).unwrap();
-        within(stopping).await.unwrap();
-        assert_eq!((closed.available_permits(), listening.load(Ordering::SeqCst)), (1, 0));
-        assert!(row(&t, sent).await.published_at.is_some());
-        for sequence in [behind, free] {
-            let row = row(&t, sequence).await;
-            assert_eq!((row.published_at, row.attempts, row.claims, row.lease_token), (None, 0, 0, None));
+#[on_every_backend]
+async fn stop_finishes_what_is_under_way_gives_the_rest_back_and_closes_last(t: TestDb) {
+    let [sent, behind, free] = write_keys(&t, ["a", "a", ""]).await;
+    let (delivery, mut sends) = asking();
+    let closed = Arc::clone(&sends.closed);
+    let wakeup = Arc::new(Watched::default());
+    let listening = Arc::clone(&wakeup.listening);
+    let relay = relay(&t.db, delivery).concurrency(1).wakeup(wakeup);
+    let handle = Arc::new(relay.start().unwrap());
+    let send = sends.next().await;
+    assert_eq!(
+        (send.event.sequence, listening.load(Ordering::SeqCst)),
+        (sent, 1)
+    );
+    let stopping = tokio::spawn({
+        let handle = Arc::clone(&handle);
+        async move { handle.stop().await }
+    });
+    tokio::task::yield_now().await;
+    assert!(!stopping.is_finished());
+    assert_eq!(closed.available_permits(), 0);
+    handle_is_stopping(&handle).await;
+    send.answer.send(Ok(())).unwrap();
+    within(stopping).await.unwrap();
+    assert_eq!(
+        (closed.available_permits(), listening.load(Ordering::SeqCst)),
+        (1, 0)
+    );
+    assert!(row(&t, sent).await.published_at.is_some());
+    for sequence in [behind, free] {
+        let row = row(&t, sequence).await;
+        assert_eq!(
+            (row.published_at, row.attempts, row.claims, row.lease_token),
+            (None, 0, 0, None)
+        );
+    }
+    assert!(sends.is_empty());
+}
+
+#[on_every_backend]
+async fn a_delivery_that_does_not_close_does_not_keep_the_relay(t: TestDb) {
+    struct NeverClosed;
+
+    #[async_trait::async_trait]
+    impl OutboxDelivery for NeverClosed {
+        async fn deliver(&self, _: &Model) -> Result<Receipt, DeliveryError> {
+            Ok(Receipt::default())
         }
-        assert!(sends.is_empty());
-    }
-
-    #[on_every_backend]
-    async fn a_delivery_that_does_not_close_does_not_keep_the_relay(t: TestDb) {
-        struct NeverClosed;
-
-        #[async_trait::async_trait]
-        impl OutboxDelivery for NeverClosed {
-            async fn deliver(&self, _: &Model) -> Result<Receipt, DeliveryError> {
-                Ok(Receipt::default())
-            }
-            async fn close(&self) -> Result<(), DeliveryError> {
-                std::future::pending().await
-            }
+        async fn close(&self) -> Result<(), DeliveryError> {
+            std::future::pending().await
         }
-
-        let handle = relay(&t.db, NeverClosed).delivery_timeout(Duration::from_millis(50)).start().unwrap();
-        within(handle.stop()).await;
     }
 
-    #[on_every_backend]
-    async fn a_stop_that_is_given_up_loses_no_record(t: TestDb) {
-        let [event] = write_keys(&t, ["a"]).await;
-        let (delivery, mut sends) = asking();
-        let closed = Arc::clone(&sends.closed);
-        let handle = relay(&t.db, delivery).start().unwrap();
-        let send = sends.next().await;
-        assert!(tokio::time::timeout(Duration::from_millis(10), handle.stop()).await.is_err());
-        drop(handle);
-        send.answer.send(Ok(())).unwrap();
-        within(closed.acquire()).await.unwrap().forget();
-        assert!(row(&t, event).await.published_at.is_some());
-    }
+    let handle = relay(&t.db, NeverClosed)
+        .delivery_timeout(Duration::from_millis(50))
+        .start()
+        .unwrap();
+    within(handle.stop()).await;
+}
 
-    #[on_every_backend]
-    async fn a_dropped_handle_loses_nothing_but_lease_time(t: TestDb) {
-        let [event] = write_keys(&t, ["a"]).await;
-        let (delivery, mut sends) = asking();
-        let handle = relay(&t.db, delivery).start().unwrap();
-        let send = sends.next().await;
-        drop(handle);
-        // The send is dropped with the relay.
-        within(send.answer.is_closed_soon()).await;
-        assert!(row(&t, event).await.lease_token.is_some());
-        let receiver = MemoryDelivery::new();
-        let (other, clock) = relay_with_clock(&t.db, receiver.clone());
-        assert_eq!(other.poll_once().await.unwrap().claimed, 0);
-        clock.advance(2 * MINUTE);
-        assert_eq!(other.poll_once().await.unwrap().delivered, 1);
-        assert_eq!(receiver.take()[0].id, send.event.id);
-    }
+#[on_every_backend]
+async fn a_stop_that_is_given_up_loses_no_record(t: TestDb) {
+    let [event] = write_keys(&t, ["a"]).await;
+    let (delivery, mut sends) = asking();
+    let closed = Arc::clone(&sends.closed);
+    let handle = relay(&t.db, delivery).start().unwrap();
+    let send = sends.next().await;
+    assert!(
+        tokio::time::timeout(Duration::from_millis(10), handle.stop())
+            .await
+            .is_err()
+    );
+    drop(handle);
+    send.answer.send(Ok(())).unwrap();
+    within(closed.acquire()).await.unwrap().forget();
+    assert!(row(&t, event).await.published_at.is_some());
+}
 
-    #[on_every_backend]
-    async fn a_relay_may_run_as_one_future_until_a_shutdown(t: TestDb) {
-        write_keys(&t, ["a", "a"]).await;
-        let receiver = MemoryDelivery::new();
-        let (shut_down, shutdown) = oneshot::channel::<()>();
-        let relay = relay(&t.db, receiver.clone());
-        let running = relay.run_until(async { drop(shutdown.await) });
-        let driving = async {
-            receiver.wait_for(2).await;
-            shut_down.send(()).unwrap();
-        };
-        let (result, ()) = within(async { tokio::join!(running, driving) }).await;
-        result.unwrap();
-        assert!(t.outbox().await.iter().all(|row| row.published_at.is_some()));
-    }
+#[on_every_backend]
+async fn a_dropped_handle_loses_nothing_but_lease_time(t: TestDb) {
+    let [event] = write_keys(&t, ["a"]).await;
+    let (delivery, mut sends) = asking();
+    let handle = relay(&t.db, delivery).start().unwrap();
+    let send = sends.next().await;
+    drop(handle);
+    // The send is dropped with the relay.
+    within(send.answer.is_closed_soon()).await;
+    assert!(row(&t, event).await.lease_token.is_some());
+    let receiver = MemoryDelivery::new();
+    let (other, clock) = relay_with_clock(&t.db, receiver.clone());
+    assert_eq!(other.poll_once().await.unwrap().claimed, 0);
+    clock.advance(2 * MINUTE);
+    assert_eq!(other.poll_once().await.unwrap().delivered, 1);
+    assert_eq!(receiver.take()[0].id, send.event.id);
+}
+
+#[on_every_backend]
+async fn a_relay_may_run_as_one_future_until_a_shutdown(t: TestDb) {
+    write_keys(&t, ["a", "a"]).await;
+    let receiver = MemoryDelivery::new();
+    let (shut_down, shutdown) = oneshot::channel::<()>();
+    let relay = relay(&t.db, receiver.clone());
+    let running = relay.run_until(async { drop(shutdown.await) });
+    let driving = async {
+        receiver.wait_for(2).await;
+        shut_down.send(()).unwrap();
+    };
+    let (result, ()) = within(async { tokio::join!(running, driving) }).await;
+    result.unwrap();
+    assert!(
+        t.outbox()
+            .await
+            .iter()
+            .all(|row| row.published_at.is_some())
+    );
+}
 
 /// The stop was asked for: a second asker sees it too.
 async fn handle_is_stopping(handle: &hare_seaorm::RelayHandle) {

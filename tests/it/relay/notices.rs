@@ -11,65 +11,97 @@ use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name, with
 use super::bench::{SECOND, at, foreign_token, sequences, set, write_keys};
 use super::logs;
 
-    #[on_every_backend]
-    async fn a_relay_says_whose_leases_it_waits_for(t: TestDb) {
-        logs::listen();
-        let [held, retried, ended, free] = write_keys(&t, [""; 4]).await;
-        let dead = unique_name();
-        let lease = |until| format!("leased_by = '{dead}', lease_token = {}, lease_until = {}", foreign_token(&t), at(&t, until));
-        set(&t, held, &lease(40.0)).await;
-        set(&t, retried, &format!("{}, next_attempt_at = {}", lease(20.0), at(&t, -1.0))).await;
-        set(&t, ended, &lease(-1.0)).await;
-        let receiver = MemoryDelivery::new();
-        let relay = OutboxRelay::new(t.db.clone(), receiver.clone()).start().unwrap();
-        within(receiver.wait_for(2)).await;
-        relay.stop().await;
-        assert_eq!(sequences(&receiver.events()), [ended, free]);
-        let line = logs::named("hare.events_held", &dead).await;
-        assert_eq!((line.fields["events"].as_str(), &line.fields["relays"]), ("2", &dead));
-        let ends_in: u64 = line.fields["ends_in_ms"].parse().unwrap();
-        assert!((20_000..=40_000).contains(&ends_in), "{ends_in}");
-    }
-
-    #[on_every_backend]
-    async fn a_receiver_that_is_back_is_logged_as_one_that_went(t: TestDb) {
-        logs::listen();
-        write_keys(&t, [""]).await;
-        let (receiver, clock, mark) = (MemoryDelivery::new(), TestClock::new(), unique_name());
-        receiver.fail_next_with(DeliveryError::unavailable(mark.clone()));
-        let relay = OutboxRelay::new(t.db.clone(), receiver).clock(clock.clone());
-        relay.poll_once().await.unwrap();
-        assert_eq!(logs::about(&mark)[0].name, "hare.receiver_unavailable");
-        clock.advance(SECOND * 2);
-        assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
-        let away: u64 = logs::named("hare.receiver_available", &"away_ms").await.fields["away_ms"].parse().unwrap();
-        assert!(away >= 2_000, "{away}");
-    }
-
-    #[on_backends(postgres)]
-    async fn a_table_that_only_grows_is_told_of_once_there_is_a_million(t: TestDb) {
-        logs::listen();
-        // Quicker to fill without them.
-        t.execute("DROP INDEX hare_outbox_id, hare_outbox_idempotency_key, hare_outbox_pending, hare_outbox_lane").await;
-        t.execute(
-            "INSERT INTO hare_outbox (id, topic, payload, headers, published_at) \
-             SELECT gen_random_uuid(), 'a', '1', '{}', now() FROM generate_series(1, 999999)",
+#[on_every_backend]
+async fn a_relay_says_whose_leases_it_waits_for(t: TestDb) {
+    logs::listen();
+    let [held, retried, ended, free] = write_keys(&t, [""; 4]).await;
+    let dead = unique_name();
+    let lease = |until| {
+        format!(
+            "leased_by = '{dead}', lease_token = {}, lease_until = {}",
+            foreign_token(&t),
+            at(&t, until)
         )
-        .await;
-        let run = async |relay: OutboxRelay, receiver: &MemoryDelivery, clock: TestClock| {
-            write_keys(&t, [""]).await;
-            let relay = relay.clock(clock.clone()).start().unwrap();
-            within(receiver.wait_for(1)).await;
-            clock.advance(Duration::from_secs(60));
-            relay
-        };
-        let receiver = MemoryDelivery::new();
-        let kept = Retention::new().published(Duration::from_secs(1_000_000));
-        let relay = OutboxRelay::new(t.db.clone(), receiver.clone()).retention(kept);
-        run(relay, &receiver, TestClock::new()).await.stop().await;
-        assert!(logs::about(&"outbox").iter().all(|line| line.name != "hare.outbox_grows"));
-        let receiver = MemoryDelivery::new();
-        let relay = run(OutboxRelay::new(t.db.clone(), receiver.clone()), &receiver, TestClock::new()).await;
-        assert_eq!(logs::named("hare.outbox_grows", &"hare_outbox").await.level, tracing::Level::WARN);
-        relay.stop().await;
-    }
+    };
+    set(&t, held, &lease(40.0)).await;
+    set(
+        &t,
+        retried,
+        &format!("{}, next_attempt_at = {}", lease(20.0), at(&t, -1.0)),
+    )
+    .await;
+    set(&t, ended, &lease(-1.0)).await;
+    let receiver = MemoryDelivery::new();
+    let relay = OutboxRelay::new(t.db.clone(), receiver.clone())
+        .start()
+        .unwrap();
+    within(receiver.wait_for(2)).await;
+    relay.stop().await;
+    assert_eq!(sequences(&receiver.events()), [ended, free]);
+    let line = logs::named("hare.events_held", &dead).await;
+    assert_eq!(
+        (line.fields["events"].as_str(), &line.fields["relays"]),
+        ("2", &dead)
+    );
+    let ends_in: u64 = line.fields["ends_in_ms"].parse().unwrap();
+    assert!((20_000..=40_000).contains(&ends_in), "{ends_in}");
+}
+
+#[on_every_backend]
+async fn a_receiver_that_is_back_is_logged_as_one_that_went(t: TestDb) {
+    logs::listen();
+    write_keys(&t, [""]).await;
+    let (receiver, clock, mark) = (MemoryDelivery::new(), TestClock::new(), unique_name());
+    receiver.fail_next_with(DeliveryError::unavailable(mark.clone()));
+    let relay = OutboxRelay::new(t.db.clone(), receiver).clock(clock.clone());
+    relay.poll_once().await.unwrap();
+    assert_eq!(logs::about(&mark)[0].name, "hare.receiver_unavailable");
+    clock.advance(SECOND * 2);
+    assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
+    let away: u64 = logs::named("hare.receiver_available", &"away_ms")
+        .await
+        .fields["away_ms"]
+        .parse()
+        .unwrap();
+    assert!(away >= 2_000, "{away}");
+}
+
+#[on_backends(postgres)]
+async fn a_table_that_only_grows_is_told_of_once_there_is_a_million(t: TestDb) {
+    logs::listen();
+    // Quicker to fill without them.
+    t.execute("DROP INDEX hare_outbox_id, hare_outbox_idempotency_key, hare_outbox_pending, hare_outbox_lane").await;
+    t.execute(
+        "INSERT INTO hare_outbox (id, topic, payload, headers, published_at) \
+             SELECT gen_random_uuid(), 'a', '1', '{}', now() FROM generate_series(1, 999999)",
+    )
+    .await;
+    let run = async |relay: OutboxRelay, receiver: &MemoryDelivery, clock: TestClock| {
+        write_keys(&t, [""]).await;
+        let relay = relay.clock(clock.clone()).start().unwrap();
+        within(receiver.wait_for(1)).await;
+        clock.advance(Duration::from_secs(60));
+        relay
+    };
+    let receiver = MemoryDelivery::new();
+    let kept = Retention::new().published(Duration::from_secs(1_000_000));
+    let relay = OutboxRelay::new(t.db.clone(), receiver.clone()).retention(kept);
+    run(relay, &receiver, TestClock::new()).await.stop().await;
+    assert!(
+        logs::about(&"outbox")
+            .iter()
+            .all(|line| line.name != "hare.outbox_grows")
+    );
+    let receiver = MemoryDelivery::new();
+    let relay = run(
+        OutboxRelay::new(t.db.clone(), receiver.clone()),
+        &receiver,
+        TestClock::new(),
+    )
+    .await;
+    assert_eq!(
+        logs::named("hare.outbox_grows", &"hare_outbox").await.level,
+        tracing::Level::WARN
+    );
+    relay.stop().await;
+}

@@ -71,100 +71,136 @@ async fn enqueue(t: &TestDb, topic: &str, wakeup: &Arc<InProcessWakeup>) {
     outbox::enqueue(&t.db, message).await.unwrap();
 }
 
-    #[on_every_backend]
-    async fn a_started_relay_goes_on_after_a_panic(t: TestDb) {
-        for panic_at in [PanicAt::Event, PanicAt::Batch] {
-            let (receiver, wakeup) = (MemoryDelivery::new(), Arc::new(InProcessWakeup::new()));
-            let (relay, clock) = relay_with_clock(&t.db, Panicking::new(&receiver, panic_at));
-            let handle = relay.wakeup(wakeup.clone()).start().unwrap();
-            within(clock.until_idle()).await;
-            enqueue(&t, ODD, &wakeup).await;
-            enqueue(&t, "a", &wakeup).await;
-            within(receiver.wait_for(1)).await;
-            within(handle.stop()).await;
-            assert_eq!(receiver.topics(), ["a"]);
-        }
-    }
-
-    #[on_every_backend]
-    async fn an_event_for_whose_topic_the_delivery_panics_fails_alone(t: TestDb) {
-        let before = write(&t, "a", Some("key")).await;
-        let odd = write(&t, ODD, Some("key")).await;
-        let behind = write(&t, "a", Some("key")).await;
-        let free = write(&t, "a", None).await;
-        let receiver = MemoryDelivery::new();
-        let relay = relay(&t.db, Panicking::new(&receiver, PanicAt::Event)).concurrency(1);
-        let outcome = relay.poll_once().await.unwrap();
-        assert_eq!((outcome.delivered, outcome.failed, outcome.released), (2, 0, 2));
-        assert_eq!(sequences(&receiver.take()), [before, free]);
-        let outcome = relay.poll_once().await.unwrap();
-        assert_eq!((outcome.delivered, outcome.failed, outcome.released), (0, 1, 1), "it is the first of its key");
-        let failed = row(&t, odd).await;
-        assert_eq!(failed.attempts, 1);
-        assert!(failed.last_error.unwrap().contains("nobody takes this topic"));
-        assert_eq!(row(&t, behind).await.claims, 0);
-    }
-
-    #[on_every_backend]
-    async fn an_event_that_each_batch_panics_over_is_given_up_and_no_other(t: TestDb) {
-        let before = write(&t, "a", None).await;
-        let odd = write(&t, ODD, None).await;
-        let after = write(&t, "a", None).await;
-        let receiver = MemoryDelivery::new();
-        let (relay, clock) = relay_with_clock(&t.db, Panicking::new(&receiver, PanicAt::Batch));
-        let mut panics = 0;
-        loop {
-            match within(relay.poll_once()).await {
-                Err(error) => {
-                    assert!(error.to_string().contains("nobody takes this topic"), "{error}");
-                    panics += 1;
-                }
-                Ok(outcome) if outcome.dead_lettered > 0 => break,
-                // It keeps its lease.
-                Ok(outcome) if outcome.claimed == 0 => clock.advance(MINUTE),
-                Ok(_) => {}
-            }
-        }
-        assert_eq!(panics, 4, "two with the others, two alone");
-        assert_eq!(sequences(&receiver.take()), [before, after]);
-        assert!(row(&t, odd).await.last_error.unwrap().contains("never settled"));
-        for sequence in [before, after] {
-            let delivered = row(&t, sequence).await;
-            assert!(delivered.published_at.is_some() && delivered.attempts == 0);
-        }
-    }
-
-// PostgreSQL's infinite times, which sqlx panics over.
-    #[on_backends(postgres)]
-    async fn a_row_with_an_infinite_time_is_unreadable(t: TestDb) {
-        logs::listen();
+#[on_every_backend]
+async fn a_started_relay_goes_on_after_a_panic(t: TestDb) {
+    for panic_at in [PanicAt::Event, PanicAt::Batch] {
         let (receiver, wakeup) = (MemoryDelivery::new(), Arc::new(InProcessWakeup::new()));
-        let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-        let handle = relay.max_delivery_attempts(1).wakeup(wakeup.clone()).start().unwrap();
+        let (relay, clock) = relay_with_clock(&t.db, Panicking::new(&receiver, panic_at));
+        let handle = relay.wakeup(wakeup.clone()).start().unwrap();
         within(clock.until_idle()).await;
-        let [due, written] = write_keys(&t, ["", ""]).await;
-        let ids = [row(&t, due).await.id, row(&t, written).await.id];
-        set(&t, due, "next_attempt_at = '-infinity'").await;
-        set(&t, written, "created_at = 'infinity'").await;
+        enqueue(&t, ODD, &wakeup).await;
         enqueue(&t, "a", &wakeup).await;
         within(receiver.wait_for(1)).await;
-        for id in ids {
-            let told = logs::named("hare.dead_lettered", &id).await;
-            assert!(told.text.contains("cannot be read"), "{}", told.text);
-        }
         within(handle.stop()).await;
         assert_eq!(receiver.topics(), ["a"]);
-        assert_eq!(t.count("hare_outbox WHERE dead_lettered_at IS NOT NULL AND last_error LIKE '%cannot be read%'").await, 2);
     }
+}
 
-    #[on_backends(postgres)]
-    async fn a_lease_without_end_keeps_no_relay_from_starting(t: TestDb) {
-        let [held, free] = write_keys(&t, ["", ""]).await;
-        let token = foreign_token(&t);
-        set(&t, held, &format!("lease_until = 'infinity', leased_by = 'somebody', lease_token = {token}")).await;
-        let receiver = MemoryDelivery::new();
-        let handle = relay(&t.db, receiver.clone()).start().unwrap();
-        within(receiver.wait_for(1)).await;
-        within(handle.stop()).await;
-        assert_eq!(sequences(&receiver.take()), [free]);
+#[on_every_backend]
+async fn an_event_for_whose_topic_the_delivery_panics_fails_alone(t: TestDb) {
+    let before = write(&t, "a", Some("key")).await;
+    let odd = write(&t, ODD, Some("key")).await;
+    let behind = write(&t, "a", Some("key")).await;
+    let free = write(&t, "a", None).await;
+    let receiver = MemoryDelivery::new();
+    let relay = relay(&t.db, Panicking::new(&receiver, PanicAt::Event)).concurrency(1);
+    let outcome = relay.poll_once().await.unwrap();
+    assert_eq!(
+        (outcome.delivered, outcome.failed, outcome.released),
+        (2, 0, 2)
+    );
+    assert_eq!(sequences(&receiver.take()), [before, free]);
+    let outcome = relay.poll_once().await.unwrap();
+    assert_eq!(
+        (outcome.delivered, outcome.failed, outcome.released),
+        (0, 1, 1),
+        "it is the first of its key"
+    );
+    let failed = row(&t, odd).await;
+    assert_eq!(failed.attempts, 1);
+    assert!(
+        failed
+            .last_error
+            .unwrap()
+            .contains("nobody takes this topic")
+    );
+    assert_eq!(row(&t, behind).await.claims, 0);
+}
+
+#[on_every_backend]
+async fn an_event_that_each_batch_panics_over_is_given_up_and_no_other(t: TestDb) {
+    let before = write(&t, "a", None).await;
+    let odd = write(&t, ODD, None).await;
+    let after = write(&t, "a", None).await;
+    let receiver = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(&t.db, Panicking::new(&receiver, PanicAt::Batch));
+    let mut panics = 0;
+    loop {
+        match within(relay.poll_once()).await {
+            Err(error) => {
+                assert!(
+                    error.to_string().contains("nobody takes this topic"),
+                    "{error}"
+                );
+                panics += 1;
+            }
+            Ok(outcome) if outcome.dead_lettered > 0 => break,
+            // It keeps its lease.
+            Ok(outcome) if outcome.claimed == 0 => clock.advance(MINUTE),
+            Ok(_) => {}
+        }
     }
+    assert_eq!(panics, 4, "two with the others, two alone");
+    assert_eq!(sequences(&receiver.take()), [before, after]);
+    assert!(
+        row(&t, odd)
+            .await
+            .last_error
+            .unwrap()
+            .contains("never settled")
+    );
+    for sequence in [before, after] {
+        let delivered = row(&t, sequence).await;
+        assert!(delivered.published_at.is_some() && delivered.attempts == 0);
+    }
+}
+
+// PostgreSQL's infinite times, which sqlx panics over.
+#[on_backends(postgres)]
+async fn a_row_with_an_infinite_time_is_unreadable(t: TestDb) {
+    logs::listen();
+    let (receiver, wakeup) = (MemoryDelivery::new(), Arc::new(InProcessWakeup::new()));
+    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    let handle = relay
+        .max_delivery_attempts(1)
+        .wakeup(wakeup.clone())
+        .start()
+        .unwrap();
+    within(clock.until_idle()).await;
+    let [due, written] = write_keys(&t, ["", ""]).await;
+    let ids = [row(&t, due).await.id, row(&t, written).await.id];
+    set(&t, due, "next_attempt_at = '-infinity'").await;
+    set(&t, written, "created_at = 'infinity'").await;
+    enqueue(&t, "a", &wakeup).await;
+    within(receiver.wait_for(1)).await;
+    for id in ids {
+        let told = logs::named("hare.dead_lettered", &id).await;
+        assert!(told.text.contains("cannot be read"), "{}", told.text);
+    }
+    within(handle.stop()).await;
+    assert_eq!(receiver.topics(), ["a"]);
+    assert_eq!(
+        t.count(
+            "hare_outbox WHERE dead_lettered_at IS NOT NULL AND last_error LIKE '%cannot be read%'"
+        )
+        .await,
+        2
+    );
+}
+
+#[on_backends(postgres)]
+async fn a_lease_without_end_keeps_no_relay_from_starting(t: TestDb) {
+    let [held, free] = write_keys(&t, ["", ""]).await;
+    let token = foreign_token(&t);
+    set(
+        &t,
+        held,
+        &format!("lease_until = 'infinity', leased_by = 'somebody', lease_token = {token}"),
+    )
+    .await;
+    let receiver = MemoryDelivery::new();
+    let handle = relay(&t.db, receiver.clone()).start().unwrap();
+    within(receiver.wait_for(1)).await;
+    within(handle.stop()).await;
+    assert_eq!(sequences(&receiver.take()), [free]);
+}

@@ -18,116 +18,202 @@ fn admin(t: &TestDb) -> OutboxAdmin {
     OutboxAdmin::new(t.db.clone()).operator("ada")
 }
 
-    #[on_every_backend]
-    async fn a_paused_topic_waits_until_it_is_resumed_and_others_go_on(t: TestDb) {
-        let receiver = MemoryDelivery::new();
-        // Woken by the outbox's wakeup only.
-        let running = OutboxRelay::new(t.db.clone(), receiver.clone()).poll_interval(DAY).start().unwrap();
-        let admin = admin(&t);
-        admin.pause("mail.*").reason("the provider is down").await.unwrap();
-        admin.pause("sms").lasting(DAY).await.unwrap();
-        let pauses = admin.pauses().await.unwrap();
-        let told: Vec<_> = pauses.iter().map(|pause| (pause.topic.as_str(), pause.operator.as_deref(), pause.reason.as_deref())).collect();
-        assert_eq!(told, [("mail.*", Some("ada"), Some("the provider is down")), ("sms", Some("ada"), None)]);
-        let minutes = pauses[1].until.map(|until| (until - pauses[1].since).num_seconds() / 60);
-        assert!(pauses[0].until.is_none() && matches!(minutes, Some(1439..=1440)), "{pauses:?}");
+#[on_every_backend]
+async fn a_paused_topic_waits_until_it_is_resumed_and_others_go_on(t: TestDb) {
+    let receiver = MemoryDelivery::new();
+    // Woken by the outbox's wakeup only.
+    let running = OutboxRelay::new(t.db.clone(), receiver.clone())
+        .poll_interval(DAY)
+        .start()
+        .unwrap();
+    let admin = admin(&t);
+    admin
+        .pause("mail.*")
+        .reason("the provider is down")
+        .await
+        .unwrap();
+    admin.pause("sms").lasting(DAY).await.unwrap();
+    let pauses = admin.pauses().await.unwrap();
+    let told: Vec<_> = pauses
+        .iter()
+        .map(|pause| {
+            (
+                pause.topic.as_str(),
+                pause.operator.as_deref(),
+                pause.reason.as_deref(),
+            )
+        })
+        .collect();
+    assert_eq!(
+        told,
+        [
+            ("mail.*", Some("ada"), Some("the provider is down")),
+            ("sms", Some("ada"), None)
+        ]
+    );
+    let minutes = pauses[1]
+        .until
+        .map(|until| (until - pauses[1].since).num_seconds() / 60);
+    assert!(
+        pauses[0].until.is_none() && matches!(minutes, Some(1439..=1440)),
+        "{pauses:?}"
+    );
 
-        tokio::time::sleep(SECOND).await;
-        let mail = write(&t, "mail.sent", Some("k")).await;
-        let behind = write(&t, "shop.order", Some("k")).await;
-        let sms = write(&t, "sms", None).await;
-        let other = write(&t, "shop.order", None).await;
-        assert_eq!(relay(&t.db, receiver.clone()).flush(10).await.unwrap().claimed, 1);
-        assert_eq!(sequences(&receiver.take()), [other]);
-        for (sequence, topic) in [(mail, "mail.*"), (sms, "sms")] {
-            let shown = admin.show(row(&t, sequence).await.id).await.unwrap().unwrap();
-            assert!(matches!(&shown.waits_for, Some(WaitsFor::Paused(pause)) if pause.topic == topic), "{shown:?}");
-        }
-
-        assert!(!admin.resume("mail.sent").await.unwrap(), "it was paused by another name");
-        assert!(admin.resume("mail.*").await.unwrap() && !admin.resume("mail.*").await.unwrap());
-        within(receiver.wait_for(3)).await;
-        assert_eq!(sequences(&receiver.take()), [mail, behind]);
-        within(running.stop()).await;
-        assert_eq!(row(&t, sms).await.published_at, None);
+    tokio::time::sleep(SECOND).await;
+    let mail = write(&t, "mail.sent", Some("k")).await;
+    let behind = write(&t, "shop.order", Some("k")).await;
+    let sms = write(&t, "sms", None).await;
+    let other = write(&t, "shop.order", None).await;
+    assert_eq!(
+        relay(&t.db, receiver.clone())
+            .flush(10)
+            .await
+            .unwrap()
+            .claimed,
+        1
+    );
+    assert_eq!(sequences(&receiver.take()), [other]);
+    for (sequence, topic) in [(mail, "mail.*"), (sms, "sms")] {
+        let shown = admin
+            .show(row(&t, sequence).await.id)
+            .await
+            .unwrap()
+            .unwrap();
+        assert!(
+            matches!(&shown.waits_for, Some(WaitsFor::Paused(pause)) if pause.topic == topic),
+            "{shown:?}"
+        );
     }
 
-    #[on_every_backend]
-    async fn a_pause_ends_by_itself_and_an_outbox_that_has_all_topics_paused_rests(t: TestDb) {
-        write_keys(&t, ["a", ""]).await;
-        let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
-        admin(&t).pause("*").lasting(60 * SECOND).await.unwrap();
-        assert_eq!(relay.flush(10).await.unwrap().claimed, 0);
-        clock.advance(61 * SECOND);
-        assert_eq!(relay.flush(10).await.unwrap().delivered, 2);
+    assert!(
+        !admin.resume("mail.sent").await.unwrap(),
+        "it was paused by another name"
+    );
+    assert!(admin.resume("mail.*").await.unwrap() && !admin.resume("mail.*").await.unwrap());
+    within(receiver.wait_for(3)).await;
+    assert_eq!(sequences(&receiver.take()), [mail, behind]);
+    within(running.stop()).await;
+    assert_eq!(row(&t, sms).await.published_at, None);
+}
+
+#[on_every_backend]
+async fn a_pause_ends_by_itself_and_an_outbox_that_has_all_topics_paused_rests(t: TestDb) {
+    write_keys(&t, ["a", ""]).await;
+    let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
+    admin(&t).pause("*").lasting(60 * SECOND).await.unwrap();
+    assert_eq!(relay.flush(10).await.unwrap().claimed, 0);
+    clock.advance(61 * SECOND);
+    assert_eq!(relay.flush(10).await.unwrap().delivered, 2);
+}
+
+#[on_every_backend]
+async fn events_that_were_paused_while_they_were_claimed_are_given_back(t: TestDb) {
+    let t = Arc::new(t);
+    let [first, second] = write_keys(&t, ["a", "a"]).await;
+    let other = write(&t, "other", None).await;
+    let mut db = t.another_pool(2).await;
+    let receiver = MemoryDelivery::new();
+    let clock = hare_seaorm::testing::TestClock::new();
+    // After the relay has looked for pauses, and before it claims. It takes long to.
+    let (elsewhere, late) = (Arc::clone(&t), clock.clone());
+    in_between(&mut db, "looking for paused topics", move || async move {
+        OutboxAdmin::new(elsewhere.another_pool(1).await)
+            .pause("shop.*")
+            .await
+            .unwrap();
+        late.advance(2 * SECOND);
+    });
+    let relay = relay(&db, receiver.clone()).clock(clock);
+    assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
+    assert_eq!(sequences(&receiver.take()), [other]);
+    for sequence in [first, second] {
+        let event = row(&t, sequence).await;
+        assert_eq!(
+            (event.lease_until, event.claims, event.attempts),
+            (None, 0, 0)
+        );
     }
+}
 
-    #[on_every_backend]
-    async fn events_that_were_paused_while_they_were_claimed_are_given_back(t: TestDb) {
-        let t = Arc::new(t);
-        let [first, second] = write_keys(&t, ["a", "a"]).await;
-        let other = write(&t, "other", None).await;
-        let mut db = t.another_pool(2).await;
-        let receiver = MemoryDelivery::new();
-        let clock = hare_seaorm::testing::TestClock::new();
-        // After the relay has looked for pauses, and before it claims. It takes long to.
-        let (elsewhere, late) = (Arc::clone(&t), clock.clone());
-        in_between(&mut db, "looking for paused topics", move || async move {
-            OutboxAdmin::new(elsewhere.another_pool(1).await).pause("shop.*").await.unwrap();
-            late.advance(2 * SECOND);
-        });
-        let relay = relay(&db, receiver.clone()).clock(clock);
-        assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
-        assert_eq!(sequences(&receiver.take()), [other]);
-        for sequence in [first, second] {
-            let event = row(&t, sequence).await;
-            assert_eq!((event.lease_until, event.claims, event.attempts), (None, 0, 0));
-        }
+#[on_every_backend]
+async fn a_bad_topic_or_a_missing_table_is_refused_and_relays_work_without_it(t: TestDb) {
+    let admin = admin(&t);
+    for topic in ["", "a*b", &"a".repeat(256)] {
+        assert!(
+            matches!(admin.pause(topic).await, Err(Error::Config(_))),
+            "{topic}"
+        );
     }
+    assert!(matches!(
+        admin.pause("a").lasting(Duration::ZERO).await,
+        Err(Error::Config(_))
+    ));
+    t.execute("DROP TABLE hare_operation").await;
+    let error = admin.pause("a").await.unwrap_err().to_string();
+    assert!(
+        error.contains("`hare_operation`") && error.contains("operation_migrations"),
+        "{error}"
+    );
+    assert_eq!(admin.pauses().await.unwrap(), []);
+    write_keys(&t, ["a"]).await;
+    assert_eq!(
+        relay(&t.db, MemoryDelivery::new())
+            .flush(10)
+            .await
+            .unwrap()
+            .delivered,
+        1
+    );
+}
 
-    #[on_every_backend]
-    async fn a_bad_topic_or_a_missing_table_is_refused_and_relays_work_without_it(t: TestDb) {
-        let admin = admin(&t);
-        for topic in ["", "a*b", &"a".repeat(256)] {
-            assert!(matches!(admin.pause(topic).await, Err(Error::Config(_))), "{topic}");
-        }
-        assert!(matches!(admin.pause("a").lasting(Duration::ZERO).await, Err(Error::Config(_))));
-        t.execute("DROP TABLE hare_operation").await;
-        let error = admin.pause("a").await.unwrap_err().to_string();
-        assert!(error.contains("`hare_operation`") && error.contains("operation_migrations"), "{error}");
-        assert_eq!(admin.pauses().await.unwrap(), []);
-        write_keys(&t, ["a"]).await;
-        assert_eq!(relay(&t.db, MemoryDelivery::new()).flush(10).await.unwrap().delivered, 1);
-    }
+#[on_every_backend]
+async fn new_events_wait_behind_a_replay_that_holds_them(t: TestDb) {
+    let [first, held] = write_keys(&t, ["a", "b"]).await;
+    relay(&t.db, MemoryDelivery::new()).flush(10).await.unwrap();
+    // Another relay delivers this one still.
+    let lease = format!(
+        "published_at = NULL, lease_until = {}, lease_token = {}",
+        at(&t, 2.5),
+        foreign_token(&t)
+    );
+    set(&t, held, &lease).await;
+    let (delivery, mut sends) = asking();
+    let db = t.db.clone();
+    let again = tokio::spawn(async move {
+        relay(&db, delivery)
+            .topics(["shop.*"])
+            .replay()
+            .hold_new_events()
+            .await
+    });
+    let send = sends.next().await;
+    assert_eq!(send.event.sequence, first);
+    assert_eq!(
+        t.count(&format!("hare_outbox WHERE lease_until >= {}", at(&t, 0.0)))
+            .await,
+        0
+    );
 
-    #[on_every_backend]
-    async fn new_events_wait_behind_a_replay_that_holds_them(t: TestDb) {
-        let [first, held] = write_keys(&t, ["a", "b"]).await;
-        relay(&t.db, MemoryDelivery::new()).flush(10).await.unwrap();
-        // Another relay delivers this one still.
-        let lease = format!("published_at = NULL, lease_until = {}, lease_token = {}", at(&t, 2.5), foreign_token(&t));
-        set(&t, held, &lease).await;
-        let (delivery, mut sends) = asking();
-        let db = t.db.clone();
-        let again = tokio::spawn(async move { relay(&db, delivery).topics(["shop.*"]).replay().hold_new_events().await });
-        let send = sends.next().await;
-        assert_eq!(send.event.sequence, first);
-        assert_eq!(t.count(&format!("hare_outbox WHERE lease_until >= {}", at(&t, 0.0))).await, 0);
+    let new = write(&t, "shop.order", Some("a")).await;
+    let other = write(&t, "other", None).await;
+    let receiver = MemoryDelivery::new();
+    let running = relay(&t.db, receiver.clone());
+    assert_eq!(running.flush(10).await.unwrap().delivered, 1);
+    assert_eq!(sequences(&receiver.take()), [other]);
+    let pauses = admin(&t).pauses().await.unwrap();
+    assert!(
+        matches!(&pauses[..], [pause] if pause.is_replay && pause.topic == "shop.*"),
+        "{pauses:?}"
+    );
+    assert!(
+        !admin(&t).resume("shop.*").await.unwrap(),
+        "nobody's but the replay's"
+    );
 
-        let new = write(&t, "shop.order", Some("a")).await;
-        let other = write(&t, "other", None).await;
-        let receiver = MemoryDelivery::new();
-        let running = relay(&t.db, receiver.clone());
-        assert_eq!(running.flush(10).await.unwrap().delivered, 1);
-        assert_eq!(sequences(&receiver.take()), [other]);
-        let pauses = admin(&t).pauses().await.unwrap();
-        assert!(matches!(&pauses[..], [pause] if pause.is_replay && pause.topic == "shop.*"), "{pauses:?}");
-        assert!(!admin(&t).resume("shop.*").await.unwrap(), "nobody's but the replay's");
-
-        send.answer.send(Ok(())).unwrap();
-        assert_eq!(within(again).await.unwrap().unwrap(), 1);
-        assert_eq!(running.flush(10).await.unwrap().delivered, 2);
-        let mut delivered = sequences(&receiver.take());
-        delivered.sort_unstable();
-        assert_eq!(delivered, [held, new]);
-    }
+    send.answer.send(Ok(())).unwrap();
+    assert_eq!(within(again).await.unwrap().unwrap(), 1);
+    assert_eq!(running.flush(10).await.unwrap().delivered, 2);
+    let mut delivered = sequences(&receiver.take());
+    delivered.sort_unstable();
+    assert_eq!(delivered, [held, new]);
+}

@@ -32,116 +32,156 @@ async fn until_left(t: &TestDb, clock: &TestClock, expected: &[i64]) {
     .await;
 }
 
-    #[on_every_backend]
-    async fn a_relay_with_a_retention_deletes_what_is_older_and_nothing_else(t: TestDb) {
-        let [old, recent, old_dead, recent_dead, pending] = write_keys(&t, [""; 5]).await;
-        set(&t, old, &format!("published_at = {}", at(&t, -3700.0))).await;
-        set(&t, recent, &format!("published_at = {}", at(&t, -3000.0))).await;
-        set(&t, old_dead, &format!("dead_lettered_at = {}", at(&t, -7300.0))).await;
-        set(&t, recent_dead, &format!("dead_lettered_at = {}", at(&t, -3700.0))).await;
-        set(&t, pending, &format!("created_at = {}", at(&t, -720_000.0))).await;
-        let delivery = MemoryDelivery::new();
-        let (relay, clock) = relay_with_clock(&t.db, delivery.clone());
-        let relay = relay.retention(Retention::new().published(HOUR).dead_lettered(2 * HOUR));
-        let handle = relay.start().unwrap();
-        within(delivery.wait_for(1)).await;
-        until_left(&t, &clock, &[recent, recent_dead, pending]).await;
-        // And on, as time goes by.
-        clock.advance(10 * MINUTE);
-        until_left(&t, &clock, &[recent_dead, pending]).await;
-        within(handle.stop()).await;
-        clock.advance(1000 * HOUR);
-        assert_eq!(sequences(&t.outbox().await), [recent_dead, pending]);
-    }
+#[on_every_backend]
+async fn a_relay_with_a_retention_deletes_what_is_older_and_nothing_else(t: TestDb) {
+    let [old, recent, old_dead, recent_dead, pending] = write_keys(&t, [""; 5]).await;
+    set(&t, old, &format!("published_at = {}", at(&t, -3700.0))).await;
+    set(&t, recent, &format!("published_at = {}", at(&t, -3000.0))).await;
+    set(
+        &t,
+        old_dead,
+        &format!("dead_lettered_at = {}", at(&t, -7300.0)),
+    )
+    .await;
+    set(
+        &t,
+        recent_dead,
+        &format!("dead_lettered_at = {}", at(&t, -3700.0)),
+    )
+    .await;
+    set(&t, pending, &format!("created_at = {}", at(&t, -720_000.0))).await;
+    let delivery = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(&t.db, delivery.clone());
+    let relay = relay.retention(Retention::new().published(HOUR).dead_lettered(2 * HOUR));
+    let handle = relay.start().unwrap();
+    within(delivery.wait_for(1)).await;
+    until_left(&t, &clock, &[recent, recent_dead, pending]).await;
+    // And on, as time goes by.
+    clock.advance(10 * MINUTE);
+    until_left(&t, &clock, &[recent_dead, pending]).await;
+    within(handle.stop()).await;
+    clock.advance(1000 * HOUR);
+    assert_eq!(sequences(&t.outbox().await), [recent_dead, pending]);
+}
 
-    #[on_every_backend]
-    async fn relays_are_woken_for_what_stood_behind_a_dead_letter_that_was_too_old(t: TestDb) {
-        let heard = Heard::from_now_on().await;
-        let [dead, behind] = write_keys(&t, ["a", "a"]).await;
-        set(&t, dead, &format!("dead_lettered_at = {}", at(&t, -7200.0))).await;
-        let clock = TestClock::new();
-        let delivery = MemoryDelivery::<recording::Model>::default();
-        let relay = OutboxRelay::for_outbox::<recording::Entity>(t.db.clone(), delivery).without_wakeup().clock(clock.clone());
-        let handle = relay.retention(Retention::new().dead_lettered(HOUR)).start().unwrap();
-        until_left(&t, &clock, &[behind]).await;
-        let signalled = async {
-            loop {
-                let signals = heard.take();
-                if !signals.is_empty() {
-                    return signals;
-                }
-                tokio::task::yield_now().await;
+#[on_every_backend]
+async fn relays_are_woken_for_what_stood_behind_a_dead_letter_that_was_too_old(t: TestDb) {
+    let heard = Heard::from_now_on().await;
+    let [dead, behind] = write_keys(&t, ["a", "a"]).await;
+    set(&t, dead, &format!("dead_lettered_at = {}", at(&t, -7200.0))).await;
+    let clock = TestClock::new();
+    let delivery = MemoryDelivery::<recording::Model>::default();
+    let relay = OutboxRelay::for_outbox::<recording::Entity>(t.db.clone(), delivery)
+        .without_wakeup()
+        .clock(clock.clone());
+    let handle = relay
+        .retention(Retention::new().dead_lettered(HOUR))
+        .start()
+        .unwrap();
+    until_left(&t, &clock, &[behind]).await;
+    let signalled = async {
+        loop {
+            let signals = heard.take();
+            if !signals.is_empty() {
+                return signals;
             }
-        };
-        assert_eq!(within(signalled).await, [[""; 0]], "it may be of any topic");
-        within(handle.stop()).await;
-    }
-
-    #[on_every_backend]
-    async fn a_retention_signals_the_wakeup_that_the_relay_was_given(t: TestDb) {
-        let [old, recent] = write_keys(&t, [""; 2]).await;
-        set(&t, old, &format!("dead_lettered_at = {}", at(&t, -720_000.0))).await;
-        set(&t, recent, &format!("dead_lettered_at = {}", at(&t, -60.0))).await;
-        let (clock, given) = (TestClock::new(), RecordingWakeup::default());
-        let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new()).wakeup(Arc::new(given.clone())).clock(clock.clone());
-        let handle = relay.retention(Retention::new().dead_lettered(100 * HOUR)).start().unwrap();
-        until_left(&t, &clock, &[recent]).await;
-        // A second sweep shows that the first has ended, and so has signalled.
-        clock.advance(100 * HOUR);
-        until_left(&t, &clock, &[]).await;
-        within(handle.stop()).await;
-        assert!(!given.take().is_empty());
-    }
-
-    #[on_every_backend]
-    async fn a_topic_is_kept_for_as_long_as_its_most_specific_pattern_says(t: TestDb) {
-        let mut kept = Vec::new();
-        for (topic, stays) in [
-            ("shop.order", false), ("billing.paid", true), ("billing.kept", true), ("billing.test.x", false), ("foreign", true), ("Shop.order", true),
-        ] {
-            let sequence = write(&t, topic, None).await;
-            set(&t, sequence, &format!("published_at = {}", at(&t, -7200.0))).await;
-            if stays {
-                kept.push(sequence);
-            }
+            tokio::task::yield_now().await;
         }
-        let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
-        let handle = relay
-            .topics(["shop.*", "billing.*"])
-            .topic_retention("billing.*", Retention::new().published(100 * HOUR))
-            .topic_retention("billing.kept", Retention::new().dead_lettered(MINUTE))
-            .retention(Retention::new().published(HOUR))
-            .topic_retention("billing.test.*", Retention::new().published(MINUTE))
-            .start()
-            .unwrap();
-        // The last one given is the last one looked at.
-        until_left(&t, &clock, &kept).await;
-        within(handle.stop()).await;
-    }
+    };
+    assert_eq!(within(signalled).await, [[""; 0]], "it may be of any topic");
+    within(handle.stop()).await;
+}
 
-    #[on_every_backend]
-    async fn an_event_that_is_not_kept_is_gone_once_it_is_delivered(t: TestDb) {
-        let [first, refused, behind, other] = write_keys(&t, ["a", "b", "b", ""]).await;
-        let kept = write(&t, "billing.paid", Some("a")).await;
-        let delivery = MemoryDelivery::new();
-        delivery.fail_when(move |event: &Model| (event.sequence == refused).then(|| DeliveryError::failed("refused")));
-        let relay = relay(&t.db, delivery.clone())
-            .retention(Retention::new().published(Duration::ZERO))
-            .topic_retention("billing.*", Retention::new());
-        let outcome = relay.poll_once().await.unwrap();
-        assert_eq!((outcome.delivered, outcome.failed, outcome.released), (3, 1, 1));
-        let delivered = sequences(&delivery.take());
-        assert!([first, other, kept].iter().all(|sequence| delivered.contains(sequence)), "{delivered:?}");
-        assert_eq!(sequences(&t.outbox().await), [refused, behind, kept]);
-        assert!(row(&t, kept).await.published_at.is_some());
-    }
+#[on_every_backend]
+async fn a_retention_signals_the_wakeup_that_the_relay_was_given(t: TestDb) {
+    let [old, recent] = write_keys(&t, [""; 2]).await;
+    set(
+        &t,
+        old,
+        &format!("dead_lettered_at = {}", at(&t, -720_000.0)),
+    )
+    .await;
+    set(&t, recent, &format!("dead_lettered_at = {}", at(&t, -60.0))).await;
+    let (clock, given) = (TestClock::new(), RecordingWakeup::default());
+    let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new())
+        .wakeup(Arc::new(given.clone()))
+        .clock(clock.clone());
+    let handle = relay
+        .retention(Retention::new().dead_lettered(100 * HOUR))
+        .start()
+        .unwrap();
+    until_left(&t, &clock, &[recent]).await;
+    // A second sweep shows that the first has ended, and so has signalled.
+    clock.advance(100 * HOUR);
+    until_left(&t, &clock, &[]).await;
+    within(handle.stop()).await;
+    assert!(!given.take().is_empty());
+}
 
-    // Were it delivered again, that would be after a later event of its key.
-    #[on_every_backend]
-    async fn an_event_that_is_not_kept_and_cannot_be_deleted_is_not_delivered_again(t: TestDb) {
-        let gone = write(&t, "shop.order", Some("a")).await;
-        let kept = write(&t, "billing.paid", Some("a")).await;
-        let (refuse, allow) = match t.backend {
+#[on_every_backend]
+async fn a_topic_is_kept_for_as_long_as_its_most_specific_pattern_says(t: TestDb) {
+    let mut kept = Vec::new();
+    for (topic, stays) in [
+        ("shop.order", false),
+        ("billing.paid", true),
+        ("billing.kept", true),
+        ("billing.test.x", false),
+        ("foreign", true),
+        ("Shop.order", true),
+    ] {
+        let sequence = write(&t, topic, None).await;
+        set(&t, sequence, &format!("published_at = {}", at(&t, -7200.0))).await;
+        if stays {
+            kept.push(sequence);
+        }
+    }
+    let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
+    let handle = relay
+        .topics(["shop.*", "billing.*"])
+        .topic_retention("billing.*", Retention::new().published(100 * HOUR))
+        .topic_retention("billing.kept", Retention::new().dead_lettered(MINUTE))
+        .retention(Retention::new().published(HOUR))
+        .topic_retention("billing.test.*", Retention::new().published(MINUTE))
+        .start()
+        .unwrap();
+    // The last one given is the last one looked at.
+    until_left(&t, &clock, &kept).await;
+    within(handle.stop()).await;
+}
+
+#[on_every_backend]
+async fn an_event_that_is_not_kept_is_gone_once_it_is_delivered(t: TestDb) {
+    let [first, refused, behind, other] = write_keys(&t, ["a", "b", "b", ""]).await;
+    let kept = write(&t, "billing.paid", Some("a")).await;
+    let delivery = MemoryDelivery::new();
+    delivery.fail_when(move |event: &Model| {
+        (event.sequence == refused).then(|| DeliveryError::failed("refused"))
+    });
+    let relay = relay(&t.db, delivery.clone())
+        .retention(Retention::new().published(Duration::ZERO))
+        .topic_retention("billing.*", Retention::new());
+    let outcome = relay.poll_once().await.unwrap();
+    assert_eq!(
+        (outcome.delivered, outcome.failed, outcome.released),
+        (3, 1, 1)
+    );
+    let delivered = sequences(&delivery.take());
+    assert!(
+        [first, other, kept]
+            .iter()
+            .all(|sequence| delivered.contains(sequence)),
+        "{delivered:?}"
+    );
+    assert_eq!(sequences(&t.outbox().await), [refused, behind, kept]);
+    assert!(row(&t, kept).await.published_at.is_some());
+}
+
+// Were it delivered again, that would be after a later event of its key.
+#[on_every_backend]
+async fn an_event_that_is_not_kept_and_cannot_be_deleted_is_not_delivered_again(t: TestDb) {
+    let gone = write(&t, "shop.order", Some("a")).await;
+    let kept = write(&t, "billing.paid", Some("a")).await;
+    let (refuse, allow) = match t.backend {
             Backend::Postgres => (
                 "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not now'; END $$;
                  CREATE TRIGGER refuses BEFORE DELETE ON hare_outbox EXECUTE FUNCTION refuse()",
@@ -156,75 +196,103 @@ async fn until_left(t: &TestDb, clock: &TestClock, expected: &[i64]) {
                 "DROP TRIGGER refuses",
             ),
         };
-        t.execute(refuse).await;
-        let delivery = MemoryDelivery::new();
-        let (relay, clock) = relay_with_clock(&t.db, delivery.clone());
-        let relay = relay.retention(Retention::new().published(Duration::ZERO)).topic_retention("billing.*", Retention::new());
-        assert_eq!(relay.poll_once().await.unwrap().delivered, 2);
-        t.execute(allow).await;
-        clock.advance(MINUTE);
-        assert_eq!(relay.poll_once().await.unwrap().claimed, 0);
-        assert_eq!(sequences(&delivery.take()), [gone, kept]);
-        // The next cleanup makes up for it.
-        let handle = relay.start().unwrap();
-        until_left(&t, &clock, &[kept]).await;
-        within(handle.stop()).await;
-    }
+    t.execute(refuse).await;
+    let delivery = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(&t.db, delivery.clone());
+    let relay = relay
+        .retention(Retention::new().published(Duration::ZERO))
+        .topic_retention("billing.*", Retention::new());
+    assert_eq!(relay.poll_once().await.unwrap().delivered, 2);
+    t.execute(allow).await;
+    clock.advance(MINUTE);
+    assert_eq!(relay.poll_once().await.unwrap().claimed, 0);
+    assert_eq!(sequences(&delivery.take()), [gone, kept]);
+    // The next cleanup makes up for it.
+    let handle = relay.start().unwrap();
+    until_left(&t, &clock, &[kept]).await;
+    within(handle.stop()).await;
+}
 
-    #[on_every_backend]
-    async fn more_than_a_batch_is_deleted_at_once(t: TestDb) {
-        let message = |number: i32| OutboxMessage::new("a", &number).unwrap();
-        outbox::enqueue_many(&t.db, (0..1100).map(message).collect::<Vec<_>>()).await.unwrap();
-        t.execute(&format!("UPDATE hare_outbox SET published_at = {}", at(&t, -7200.0))).await;
-        let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
-        let handle = relay.retention(Retention::new().published(HOUR)).start().unwrap();
-        until_left(&t, &clock, &[]).await;
-        within(handle.stop()).await;
-    }
+#[on_every_backend]
+async fn more_than_a_batch_is_deleted_at_once(t: TestDb) {
+    let message = |number: i32| OutboxMessage::new("a", &number).unwrap();
+    outbox::enqueue_many(&t.db, (0..1100).map(message).collect::<Vec<_>>())
+        .await
+        .unwrap();
+    t.execute(&format!(
+        "UPDATE hare_outbox SET published_at = {}",
+        at(&t, -7200.0)
+    ))
+    .await;
+    let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
+    let handle = relay
+        .retention(Retention::new().published(HOUR))
+        .start()
+        .unwrap();
+    until_left(&t, &clock, &[]).await;
+    within(handle.stop()).await;
+}
 
-    #[on_every_backend]
-    async fn a_failure_is_logged_and_the_relay_goes_on(t: TestDb) {
-        logs::listen();
-        let [old, delivered] = write_keys(&t, [""; 2]).await;
-        set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
-        let mut db = t.another_pool(3).await;
-        let mut seen = Seen::watch(&mut db);
-        let delivery = MemoryDelivery::new();
-        let (relay, clock) = relay_with_clock(&db, delivery.clone());
-        let handle = relay.retention(Retention::new().published(HOUR)).start().unwrap();
-        within(delivery.wait_for(1)).await;
-        seen.wait_for("recording deliveries").await;
-        t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere").await;
-        clock.advance(MINUTE);
-        seen.wait_for("cleaning up").await;
-        t.execute("ALTER TABLE elsewhere RENAME TO hare_outbox").await;
-        until_left(&t, &clock, &[delivered]).await;
-        within(handle.stop()).await;
-        let logged = logs::about(&"hare_outbox");
-        assert!(logged.iter().any(|line| line.name == "hare.retention_failed"), "{logged:?}");
-    }
+#[on_every_backend]
+async fn a_failure_is_logged_and_the_relay_goes_on(t: TestDb) {
+    logs::listen();
+    let [old, delivered] = write_keys(&t, [""; 2]).await;
+    set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
+    let mut db = t.another_pool(3).await;
+    let mut seen = Seen::watch(&mut db);
+    let delivery = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(&db, delivery.clone());
+    let handle = relay
+        .retention(Retention::new().published(HOUR))
+        .start()
+        .unwrap();
+    within(delivery.wait_for(1)).await;
+    seen.wait_for("recording deliveries").await;
+    t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
+        .await;
+    clock.advance(MINUTE);
+    seen.wait_for("cleaning up").await;
+    t.execute("ALTER TABLE elsewhere RENAME TO hare_outbox")
+        .await;
+    until_left(&t, &clock, &[delivered]).await;
+    within(handle.stop()).await;
+    let logged = logs::about(&"hare_outbox");
+    assert!(
+        logged
+            .iter()
+            .any(|line| line.name == "hare.retention_failed"),
+        "{logged:?}"
+    );
+}
 
-    // Elsewhere a cleanup passes over rows that somebody holds.
-    #[on_backends(mariadb, mysql)]
-    async fn a_cleanup_that_hangs_holds_back_neither_delivery_nor_the_end(t: TestDb) {
-        let [old, first] = write_keys(&t, [""; 2]).await;
-        set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
-        let delivery = MemoryDelivery::new();
-        let (relay, clock) = relay_with_clock(&t.db, delivery.clone());
-        let relay = relay.poll_interval(Duration::from_millis(5)).retention(Retention::new().published(HOUR));
-        let handle = relay.start().unwrap();
-        within(delivery.wait_for(1)).await;
-        let holder = t.db.begin().await.unwrap();
-        holder.execute_unprepared(&format!("UPDATE hare_outbox SET claims = 1 WHERE sequence = {old}")).await.unwrap();
-        clock.advance(MINUTE);
-        until_someone_waits_for_a_lock(&t).await;
-        let second = write(&t, "a", None).await;
-        within(delivery.wait_for(2)).await;
-        within(handle.stop()).await;
-        holder.commit().await.unwrap();
-        // What was under way comes to its end.
-        until_left(&t, &clock, &[first, second]).await;
-    }
+// Elsewhere a cleanup passes over rows that somebody holds.
+#[on_backends(mariadb, mysql)]
+async fn a_cleanup_that_hangs_holds_back_neither_delivery_nor_the_end(t: TestDb) {
+    let [old, first] = write_keys(&t, [""; 2]).await;
+    set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
+    let delivery = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(&t.db, delivery.clone());
+    let relay = relay
+        .poll_interval(Duration::from_millis(5))
+        .retention(Retention::new().published(HOUR));
+    let handle = relay.start().unwrap();
+    within(delivery.wait_for(1)).await;
+    let holder = t.db.begin().await.unwrap();
+    holder
+        .execute_unprepared(&format!(
+            "UPDATE hare_outbox SET claims = 1 WHERE sequence = {old}"
+        ))
+        .await
+        .unwrap();
+    clock.advance(MINUTE);
+    until_someone_waits_for_a_lock(&t).await;
+    let second = write(&t, "a", None).await;
+    within(delivery.wait_for(2)).await;
+    within(handle.stop()).await;
+    holder.commit().await.unwrap();
+    // What was under way comes to its end.
+    until_left(&t, &clock, &[first, second]).await;
+}
 
 #[tokio::test]
 async fn bad_retentions_fail_the_start_with_everything_else() {

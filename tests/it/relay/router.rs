@@ -47,98 +47,164 @@ async fn reached<const N: usize>(
         .collect()
 }
 
-    #[on_every_backend]
-    async fn the_exact_topic_is_taken_first_then_the_first_pattern_then_the_default(t: TestDb) {
-        let topics = ["a.b", "a.c", "a", "z"];
-        assert_eq!(reached(&t, ["a.*", "a.b"], &topics).await, [vec!["a.c"], vec!["a.b"], vec!["a", "z"]]);
-        assert_eq!(reached(&t, ["a.?", "a*"], &topics).await, [vec!["a.b", "a.c"], vec!["a"], vec!["z"]]);
-        assert_eq!(reached(&t, ["a*", "a.?"], &topics).await, [vec!["a.b", "a.c", "a"], vec![], vec!["z"]]);
-    }
+#[on_every_backend]
+async fn the_exact_topic_is_taken_first_then_the_first_pattern_then_the_default(t: TestDb) {
+    let topics = ["a.b", "a.c", "a", "z"];
+    assert_eq!(
+        reached(&t, ["a.*", "a.b"], &topics).await,
+        [vec!["a.c"], vec!["a.b"], vec!["a", "z"]]
+    );
+    assert_eq!(
+        reached(&t, ["a.?", "a*"], &topics).await,
+        [vec!["a.b", "a.c"], vec!["a"], vec!["z"]]
+    );
+    assert_eq!(
+        reached(&t, ["a*", "a.?"], &topics).await,
+        [vec!["a.b", "a.c", "a"], vec![], vec!["z"]]
+    );
+}
 
-    #[on_every_backend]
-    async fn patterns_are_shell_globs_over_whole_topics_with_case(t: TestDb) {
-        let star = ["shop.order.line.added", "shop.order.", "Shop.order.x", "my.shop.order.x"];
-        assert_eq!(reached(&t, ["shop.order.*"], &star).await, [vec!["shop.order.line.added", "shop.order."], vec!["Shop.order.x", "my.shop.order.x"]]);
-        assert_eq!(reached(&t, ["v?.[ab]"], &["v1.a", "v1.c", "v.a", "v11.b"]).await, [vec!["v1.a"], vec!["v1.c", "v.a", "v11.b"]]);
-        assert_eq!(reached(&t, ["v[!ab]"], &["va", "vc", "v!", "vcc"]).await, [vec!["vc", "v!"], vec!["va", "vcc"]]);
-    }
+#[on_every_backend]
+async fn patterns_are_shell_globs_over_whole_topics_with_case(t: TestDb) {
+    let star = [
+        "shop.order.line.added",
+        "shop.order.",
+        "Shop.order.x",
+        "my.shop.order.x",
+    ];
+    assert_eq!(
+        reached(&t, ["shop.order.*"], &star).await,
+        [
+            vec!["shop.order.line.added", "shop.order."],
+            vec!["Shop.order.x", "my.shop.order.x"]
+        ]
+    );
+    assert_eq!(
+        reached(&t, ["v?.[ab]"], &["v1.a", "v1.c", "v.a", "v11.b"]).await,
+        [vec!["v1.a"], vec!["v1.c", "v.a", "v11.b"]]
+    );
+    assert_eq!(
+        reached(&t, ["v[!ab]"], &["va", "vc", "v!", "vcc"]).await,
+        [vec!["vc", "v!"], vec!["va", "vcc"]]
+    );
+}
 
-    #[on_every_backend]
-    async fn an_event_without_a_route_fails_naming_its_topic_and_becomes_a_dead_letter(t: TestDb) {
-        let lost = write(&t, "shop.lost", None).await;
-        let fine = write(&t, "shop.order", None).await;
+#[on_every_backend]
+async fn an_event_without_a_route_fails_naming_its_topic_and_becomes_a_dead_letter(t: TestDb) {
+    let lost = write(&t, "shop.lost", None).await;
+    let fine = write(&t, "shop.order", None).await;
+    let receiver = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(
+        &t.db,
+        TopicRouter::new().route("shop.order", receiver.clone()),
+    );
+    let relay = relay.max_delivery_attempts(2);
+    let outcome = relay.poll_once().await.unwrap();
+    assert_eq!(
+        (outcome.delivered, outcome.failed, outcome.dead_lettered),
+        (1, 1, 0)
+    );
+    assert_eq!(sequences(&receiver.take()), [fine]);
+    clock.advance(MINUTE);
+    assert_eq!(relay.poll_once().await.unwrap().dead_lettered, 1);
+    let lost = row(&t, lost).await;
+    assert!(lost.last_error.unwrap().contains("`shop.lost`"));
+    assert!(lost.published_at.is_none() && lost.dead_lettered_at.is_some());
+}
+
+#[on_every_backend]
+async fn a_batch_is_split_per_delivery_object_and_each_gets_one_batch(t: TestDb) {
+    for layout in Layout::ALL {
+        layout.reset(&t).await;
+        let mut all = Vec::new();
+        for topic in ["a.1", "b", "c", "a.2", "b", "x"] {
+            all.push(write(&t, topic, None).await);
+        }
+        let shared = Arc::new(Batches::refusing(&[all[3]]));
+        let other = Batches::refusing(&[all[2]]);
+        let seen = [Arc::clone(&shared.seen), Arc::clone(&other.seen)];
+        let function =
+            CallableDelivery::new(|_: Model| async { Err::<(), _>("the function refuses") });
+        let as_trait: Arc<dyn OutboxDelivery> = shared.clone();
+        let router = TopicRouter::new()
+            .route("a.*", shared.clone())
+            .route("c", other)
+            .route("b", as_trait)
+            .default_route(function);
+        let outcome = relay(&t.db, layout.apply(router))
+            .poll_once()
+            .await
+            .unwrap();
+        assert_eq!((outcome.delivered, outcome.failed), (3, 3));
+        assert_eq!(
+            *seen[0].lock().unwrap(),
+            [vec![all[0], all[1], all[3], all[4]]]
+        );
+        assert_eq!(*seen[1].lock().unwrap(), [vec![all[2]]]);
+        for (sequence, error) in all.into_iter().zip([
+            None,
+            None,
+            Some("refused"),
+            Some("refused"),
+            None,
+            Some("the function refuses"),
+        ]) {
+            assert_eq!(row(&t, sequence).await.last_error.as_deref(), error);
+        }
+    }
+}
+
+#[on_every_backend]
+async fn a_group_that_panics_or_miscounts_fails_only_its_own_events(t: TestDb) {
+    for layout in Layout::ALL {
+        layout.reset(&t).await;
+        let mut all = Vec::new();
+        for topic in ["panics", "miscounts", "fine", "panics"] {
+            all.push(write(&t, topic, None).await);
+        }
         let receiver = MemoryDelivery::new();
-        let (relay, clock) = relay_with_clock(&t.db, TopicRouter::new().route("shop.order", receiver.clone()));
-        let relay = relay.max_delivery_attempts(2);
-        let outcome = relay.poll_once().await.unwrap();
-        assert_eq!((outcome.delivered, outcome.failed, outcome.dead_lettered), (1, 1, 0));
-        assert_eq!(sequences(&receiver.take()), [fine]);
-        clock.advance(MINUTE);
-        assert_eq!(relay.poll_once().await.unwrap().dead_lettered, 1);
-        let lost = row(&t, lost).await;
-        assert!(lost.last_error.unwrap().contains("`shop.lost`"));
-        assert!(lost.published_at.is_none() && lost.dead_lettered_at.is_some());
-    }
-
-    #[on_every_backend]
-    async fn a_batch_is_split_per_delivery_object_and_each_gets_one_batch(t: TestDb) {
-        for layout in Layout::ALL {
-            layout.reset(&t).await;
-            let mut all = Vec::new();
-            for topic in ["a.1", "b", "c", "a.2", "b", "x"] {
-                all.push(write(&t, topic, None).await);
-            }
-            let shared = Arc::new(Batches::refusing(&[all[3]]));
-            let other = Batches::refusing(&[all[2]]);
-            let seen = [Arc::clone(&shared.seen), Arc::clone(&other.seen)];
-            let function = CallableDelivery::new(|_: Model| async { Err::<(), _>("the function refuses") });
-            let as_trait: Arc<dyn OutboxDelivery> = shared.clone();
-            let router = TopicRouter::new().route("a.*", shared.clone()).route("c", other).route("b", as_trait).default_route(function);
-            let outcome = relay(&t.db, layout.apply(router)).poll_once().await.unwrap();
-            assert_eq!((outcome.delivered, outcome.failed), (3, 3));
-            assert_eq!(*seen[0].lock().unwrap(), [vec![all[0], all[1], all[3], all[4]]]);
-            assert_eq!(*seen[1].lock().unwrap(), [vec![all[2]]]);
-            for (sequence, error) in all.into_iter().zip([None, None, Some("refused"), Some("refused"), None, Some("the function refuses")]) {
-                assert_eq!(row(&t, sequence).await.last_error.as_deref(), error);
-            }
+        let router = TopicRouter::new()
+            .route("panics", Batches::new(|_| panic!("out of cheese")))
+            .route("miscounts", Batches::new(|_| Vec::new()))
+            .default_route(receiver.clone());
+        let outcome = relay(&t.db, layout.apply(router))
+            .poll_once()
+            .await
+            .unwrap();
+        assert_eq!((outcome.delivered, outcome.failed), (1, 3));
+        assert_eq!(sequences(&receiver.take()), [all[2]]);
+        assert!(row(&t, all[2]).await.published_at.is_some());
+        for (sequence, part) in [
+            (all[0], "out of cheese"),
+            (all[1], "0 results for 1 events"),
+            (all[3], "out of cheese"),
+        ] {
+            let error = row(&t, sequence).await.last_error.unwrap();
+            assert!(error.contains(part), "{error}");
         }
     }
+}
 
-    #[on_every_backend]
-    async fn a_group_that_panics_or_miscounts_fails_only_its_own_events(t: TestDb) {
-        for layout in Layout::ALL {
-            layout.reset(&t).await;
-            let mut all = Vec::new();
-            for topic in ["panics", "miscounts", "fine", "panics"] {
-                all.push(write(&t, topic, None).await);
-            }
-            let receiver = MemoryDelivery::new();
-            let router = TopicRouter::new()
-                .route("panics", Batches::new(|_| panic!("out of cheese")))
-                .route("miscounts", Batches::new(|_| Vec::new()))
-                .default_route(receiver.clone());
-            let outcome = relay(&t.db, layout.apply(router)).poll_once().await.unwrap();
-            assert_eq!((outcome.delivered, outcome.failed), (1, 3));
-            assert_eq!(sequences(&receiver.take()), [all[2]]);
-            assert!(row(&t, all[2]).await.published_at.is_some());
-            for (sequence, part) in [(all[0], "out of cheese"), (all[1], "0 results for 1 events"), (all[3], "out of cheese")] {
-                let error = row(&t, sequence).await.last_error.unwrap();
-                assert!(error.contains(part), "{error}");
-            }
-        }
-    }
-
-    #[on_every_backend]
-    async fn a_group_that_hangs_fails_only_its_own_events(t: TestDb) {
-        let hangs = write(&t, "hangs", None).await;
-        let fine = write(&t, "fine", None).await;
-        let router = TopicRouter::new().route("hangs", Hanging).route("fine", MemoryDelivery::new());
-        let relay = relay(&t.db, Layout::SharedPipeline.apply(router)).delivery_timeout(Duration::from_millis(50));
-        let outcome = within(relay.poll_once()).await.unwrap();
-        assert_eq!((outcome.delivered, outcome.failed), (1, 1));
-        assert!(row(&t, fine).await.published_at.is_some());
-        assert!(row(&t, hangs).await.last_error.unwrap().contains("not delivered within"));
-    }
+#[on_every_backend]
+async fn a_group_that_hangs_fails_only_its_own_events(t: TestDb) {
+    let hangs = write(&t, "hangs", None).await;
+    let fine = write(&t, "fine", None).await;
+    let router = TopicRouter::new()
+        .route("hangs", Hanging)
+        .route("fine", MemoryDelivery::new());
+    let relay = relay(&t.db, Layout::SharedPipeline.apply(router))
+        .delivery_timeout(Duration::from_millis(50));
+    let outcome = within(relay.poll_once()).await.unwrap();
+    assert_eq!((outcome.delivered, outcome.failed), (1, 1));
+    assert!(row(&t, fine).await.published_at.is_some());
+    assert!(
+        row(&t, hangs)
+            .await
+            .last_error
+            .unwrap()
+            .contains("not delivered within")
+    );
+}
 
 /// Answers no batch, whatever it is limited to.
 struct Hanging;

@@ -43,174 +43,271 @@ impl OutboxDelivery for Aborting {
     }
 }
 
-    #[on_backends(sqlite)]
-    async fn the_circuit_stays_open_if_a_batch_is_aborted_after_an_outage(t: TestDb) {
-        for panics in [true, false] {
-            write_keys(&t, ["a"]).await;
-            let inner = MemoryDelivery::new();
-            inner.fail_next_with(DeliveryError::unavailable("refused").retry_after(MINUTE));
-            let (relay, clock) = relay_with_clock(&t.db, Aborting { inner, panics });
-            let relay = relay.delivery_timeout(Duration::from_millis(50));
-            assert_eq!(within(relay.poll_once()).await.unwrap().failed, 1, "panics: {panics}");
-            assert_eq!(relay.health().receivers[0].state, ReceiverState::Unavailable, "panics: {panics}");
-
-            write_keys(&t, ["b"]).await;
-            assert_eq!(relay.poll_once().await.unwrap().claimed, 0, "panics: {panics}");
-            clock.advance(2 * MINUTE);
-            assert_eq!(relay.flush(10).await.unwrap().delivered, 2, "panics: {panics}");
-        }
-    }
-
-    #[on_every_backend]
-    async fn an_unreachable_receiver_counts_nothing_and_is_asked_by_one_event_after_a_pause(t: TestDb) {
-        let all = write_keys(&t, ["a", "a", "b", ""]).await;
-        let receiver = MemoryDelivery::new();
-        receiver.fail_when(away);
-        let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-        let relay = relay.concurrency(1);
-        let outcome = relay.poll_once().await.unwrap();
-        assert_eq!((outcome.claimed, outcome.released, outcome.failed), (4, 4, 0));
-        for pause in [1, 2, 4, 8, 16, 32, 60, 60] {
-            clock.advance(Duration::from_secs(pause) - Duration::from_millis(500));
-            assert_eq!(relay.poll_once().await.unwrap().claimed, 0, "within {pause} s");
-            clock.advance(Duration::from_millis(501));
-            assert_eq!(relay.poll_once().await.unwrap().claimed, 1, "after {pause} s");
-        }
-        for sequence in all {
-            let row = row(&t, sequence).await;
-            assert_eq!((row.attempts, row.claims, row.last_error, row.lease_token), (0, 0, None, None));
-        }
-        receiver.recover();
-        clock.advance(MINUTE);
-        assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
-        assert_eq!(relay.poll_once().await.unwrap().delivered, 3);
-        let delivered = sequences(&receiver.take());
-        assert_eq!(delivered[0], all[0]);
-        assert_eq!(delivered.len(), 4);
-    }
-
-    #[on_every_backend]
-    async fn an_event_that_its_receiver_fails_at_holds_up_no_other(t: TestDb) {
-        let [deadly, behind, next] = write_keys(&t, ["a", "a", "b"]).await;
-        let receiver = MemoryDelivery::new();
-        receiver.fail_when(move |event: &Model| (event.sequence == deadly).then(|| DeliveryError::busy("502 Bad Gateway")));
-        let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-        let relay = relay.concurrency(1).retry_base(MINUTE);
-        // A later one is taken in the same call: the receiver is there.
-        let outcome = relay.poll_once().await.unwrap();
-        assert_eq!((outcome.delivered, outcome.failed, outcome.released), (1, 1, 1));
-        assert_eq!(sequences(&receiver.take()), [next]);
-        clock.advance(MINUTE + SECOND);
-        // Alone it tells nothing.
-        assert_eq!(relay.poll_once().await.unwrap().released, 2);
-        let [other] = write_keys(&t, ["c"]).await;
-        clock.advance(2 * SECOND);
-        assert_eq!(relay.poll_once().await.unwrap().delivered, 1, "another one asks");
-        assert_eq!(sequences(&receiver.take()), [other]);
-        assert_eq!((row(&t, deadly).await.attempts, row(&t, behind).await.attempts), (1, 0));
-    }
-
-    #[on_every_backend]
-    async fn where_there_is_no_other_the_event_that_found_its_receiver_busy_asks_again(t: TestDb) {
+#[on_backends(sqlite)]
+async fn the_circuit_stays_open_if_a_batch_is_aborted_after_an_outage(t: TestDb) {
+    for panics in [true, false] {
         write_keys(&t, ["a"]).await;
-        let receiver = MemoryDelivery::new();
-        receiver.fail_when(|_: &Model| Some(DeliveryError::busy("503").retry_after(MINUTE)));
-        let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-        relay.poll_once().await.unwrap();
-        clock.advance(MINUTE - SECOND);
-        assert_eq!(relay.poll_once().await.unwrap().claimed, 0, "for as long as it asked for");
-        clock.advance(2 * SECOND);
-        assert_eq!(relay.poll_once().await.unwrap().released, 1);
-        receiver.recover();
+        let inner = MemoryDelivery::new();
+        inner.fail_next_with(DeliveryError::unavailable("refused").retry_after(MINUTE));
+        let (relay, clock) = relay_with_clock(&t.db, Aborting { inner, panics });
+        let relay = relay.delivery_timeout(Duration::from_millis(50));
+        assert_eq!(
+            within(relay.poll_once()).await.unwrap().failed,
+            1,
+            "panics: {panics}"
+        );
+        assert_eq!(
+            relay.health().receivers[0].state,
+            ReceiverState::Unavailable,
+            "panics: {panics}"
+        );
+
+        write_keys(&t, ["b"]).await;
+        assert_eq!(
+            relay.poll_once().await.unwrap().claimed,
+            0,
+            "panics: {panics}"
+        );
         clock.advance(2 * MINUTE);
-        assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
+        assert_eq!(
+            relay.flush(10).await.unwrap().delivered,
+            2,
+            "panics: {panics}"
+        );
     }
+}
 
-    #[on_every_backend]
-    async fn the_log_says_why_and_no_more_than_is_kept(t: TestDb) {
-        logs::listen();
-        write_keys(&t, [""]).await;
-        let receiver = MemoryDelivery::new();
-        let mark = sea_orm::prelude::Uuid::now_v7().to_string();
-        let text = format!("{mark} {}", "é".repeat(10_000));
-        receiver.fail_when(move |_: &Model| Some(DeliveryError::unavailable(text.clone())));
-        relay_with_clock(&t.db, receiver).0.poll_once().await.unwrap();
-        let lines = logs::about(&mark);
-        assert_eq!((lines.len(), lines[0].name), (1, "hare.receiver_unavailable"));
-        assert_eq!(lines[0].fields["error"].chars().count(), 4000);
+#[on_every_backend]
+async fn an_unreachable_receiver_counts_nothing_and_is_asked_by_one_event_after_a_pause(t: TestDb) {
+    let all = write_keys(&t, ["a", "a", "b", ""]).await;
+    let receiver = MemoryDelivery::new();
+    receiver.fail_when(away);
+    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    let relay = relay.concurrency(1);
+    let outcome = relay.poll_once().await.unwrap();
+    assert_eq!(
+        (outcome.claimed, outcome.released, outcome.failed),
+        (4, 4, 0)
+    );
+    for pause in [1, 2, 4, 8, 16, 32, 60, 60] {
+        clock.advance(Duration::from_secs(pause) - Duration::from_millis(500));
+        assert_eq!(
+            relay.poll_once().await.unwrap().claimed,
+            0,
+            "within {pause} s"
+        );
+        clock.advance(Duration::from_millis(501));
+        assert_eq!(
+            relay.poll_once().await.unwrap().claimed,
+            1,
+            "after {pause} s"
+        );
     }
+    for sequence in all {
+        let row = row(&t, sequence).await;
+        assert_eq!(
+            (row.attempts, row.claims, row.last_error, row.lease_token),
+            (0, 0, None, None)
+        );
+    }
+    receiver.recover();
+    clock.advance(MINUTE);
+    assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
+    assert_eq!(relay.poll_once().await.unwrap().delivered, 3);
+    let delivered = sequences(&receiver.take());
+    assert_eq!(delivered[0], all[0]);
+    assert_eq!(delivered.len(), 4);
+}
 
-    #[on_every_backend]
-    async fn what_was_delivered_before_the_receiver_went_away_is_recorded(t: TestDb) {
-        let [first, second, third] = write_keys(&t, ["a", "a", "a"]).await;
-        let receiver = MemoryDelivery::new();
-        receiver.fail_when(move |event: &Model| (event.sequence >= second).then(|| DeliveryError::unavailable("away")));
-        let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-        let outcome = relay.flush(100).await.unwrap();
-        assert_eq!((outcome.claimed, outcome.delivered, outcome.released), (3, 1, 2));
-        assert!(row(&t, first).await.published_at.is_some());
-        assert_eq!(row(&t, third).await.claims, 0);
-        receiver.recover();
-        clock.advance(SECOND);
-        assert_eq!(relay.flush(100).await.unwrap().delivered, 2);
-    }
+#[on_every_backend]
+async fn an_event_that_its_receiver_fails_at_holds_up_no_other(t: TestDb) {
+    let [deadly, behind, next] = write_keys(&t, ["a", "a", "b"]).await;
+    let receiver = MemoryDelivery::new();
+    receiver.fail_when(move |event: &Model| {
+        (event.sequence == deadly).then(|| DeliveryError::busy("502 Bad Gateway"))
+    });
+    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    let relay = relay.concurrency(1).retry_base(MINUTE);
+    // A later one is taken in the same call: the receiver is there.
+    let outcome = relay.poll_once().await.unwrap();
+    assert_eq!(
+        (outcome.delivered, outcome.failed, outcome.released),
+        (1, 1, 1)
+    );
+    assert_eq!(sequences(&receiver.take()), [next]);
+    clock.advance(MINUTE + SECOND);
+    // Alone it tells nothing.
+    assert_eq!(relay.poll_once().await.unwrap().released, 2);
+    let [other] = write_keys(&t, ["c"]).await;
+    clock.advance(2 * SECOND);
+    assert_eq!(
+        relay.poll_once().await.unwrap().delivered,
+        1,
+        "another one asks"
+    );
+    assert_eq!(sequences(&receiver.take()), [other]);
+    assert_eq!(
+        (
+            row(&t, deadly).await.attempts,
+            row(&t, behind).await.attempts
+        ),
+        (1, 0)
+    );
+}
 
-    #[on_every_backend]
-    async fn an_event_that_waited_too_long_for_its_receiver_fails_like_any_other(t: TestDb) {
-        let [old, fresh, delayed] = write_keys(&t, ["", "", ""]).await;
-        set(&t, old, &format!("created_at = {}", at(&t, -7200.0))).await;
-        set(&t, delayed, &format!("created_at = {}, next_attempt_at = {}", at(&t, -7200.0), at(&t, -1.0))).await;
-        // If the events were sent one by one, the outage would stop the sends after the first.
-        let receiver = Batches::new(|events| events.iter().filter_map(away).map(Err).collect());
-        let (relay, clock) = relay_with_clock(&t.db, receiver);
-        let relay = relay.max_unavailable(60 * MINUTE);
-        let outcome = relay.poll_once().await.unwrap();
-        assert_eq!((outcome.failed, outcome.released), (1, 2));
-        let failed = row(&t, old).await;
-        assert_eq!((failed.attempts, failed.last_error.as_deref()), (1, Some("connection refused")));
-        for sequence in [fresh, delayed] {
-            assert_eq!(row(&t, sequence).await.attempts, 0);
-        }
-        assert_eq!(relay.poll_once().await.unwrap().claimed, 0, "the receiver is still away");
-        // Since its last failure it has not waited long.
-        clock.advance(MINUTE);
-        set(&t, fresh, &format!("published_at = {}", at(&t, 0.0))).await;
-        let outcome = relay.poll_once().await.unwrap();
-        assert_eq!((outcome.claimed, outcome.failed, outcome.released), (1, 0, 1));
-        assert_eq!(row(&t, old).await.attempts, 1);
-    }
+#[on_every_backend]
+async fn where_there_is_no_other_the_event_that_found_its_receiver_busy_asks_again(t: TestDb) {
+    write_keys(&t, ["a"]).await;
+    let receiver = MemoryDelivery::new();
+    receiver.fail_when(|_: &Model| Some(DeliveryError::busy("503").retry_after(MINUTE)));
+    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    relay.poll_once().await.unwrap();
+    clock.advance(MINUTE - SECOND);
+    assert_eq!(
+        relay.poll_once().await.unwrap().claimed,
+        0,
+        "for as long as it asked for"
+    );
+    clock.advance(2 * SECOND);
+    assert_eq!(relay.poll_once().await.unwrap().released, 1);
+    receiver.recover();
+    clock.advance(2 * MINUTE);
+    assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
+}
 
-    #[on_every_backend]
-    async fn a_dead_letter_that_is_retried_has_not_waited_yet_however_old_it_is(t: TestDb) {
-        let [dead] = write_keys(&t, [""]).await;
-        let (old, since) = (at(&t, -7200.0), at(&t, -3700.0));
-        set(&t, dead, &format!("created_at = {old}, dead_lettered_at = {since}, attempts = 5")).await;
-        let receiver = MemoryDelivery::new();
-        receiver.fail_when(away);
-        let relay = relay_with_clock(&t.db, receiver).0.max_unavailable(60 * MINUTE);
-        assert_eq!(relay.dead_letters().retry(&DeadLetterFilter::all()).await.unwrap(), 1);
-        let outcome = relay.poll_once().await.unwrap();
-        assert_eq!((outcome.claimed, outcome.failed, outcome.released), (1, 0, 1));
-        assert_eq!(row(&t, dead).await.attempts, 0);
-    }
+#[on_every_backend]
+async fn the_log_says_why_and_no_more_than_is_kept(t: TestDb) {
+    logs::listen();
+    write_keys(&t, [""]).await;
+    let receiver = MemoryDelivery::new();
+    let mark = sea_orm::prelude::Uuid::now_v7().to_string();
+    let text = format!("{mark} {}", "é".repeat(10_000));
+    receiver.fail_when(move |_: &Model| Some(DeliveryError::unavailable(text.clone())));
+    relay_with_clock(&t.db, receiver)
+        .0
+        .poll_once()
+        .await
+        .unwrap();
+    let lines = logs::about(&mark);
+    assert_eq!(
+        (lines.len(), lines[0].name),
+        (1, "hare.receiver_unavailable")
+    );
+    assert_eq!(lines[0].fields["error"].chars().count(), 4000);
+}
 
-    #[on_every_backend]
-    async fn a_started_relay_waits_out_the_pause_and_goes_on(t: TestDb) {
-        write_keys(&t, ["a", "a", "b"]).await;
-        let receiver = MemoryDelivery::new();
-        let asked = std::sync::Arc::new(tokio::sync::Semaphore::new(0));
-        let count = std::sync::Arc::clone(&asked);
-        receiver.fail_when(move |event| {
-            count.add_permits(1);
-            away(event)
-        });
-        let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-        let handle = relay.concurrency(1).start().unwrap();
-        within(asked.acquire()).await.unwrap().forget();
-        receiver.recover();
-        // The pause has begun when what was not sent is given back.
-        within(async { while t.count("hare_outbox WHERE lease_until IS NOT NULL").await > 0 {} }).await;
-        clock.advance(Duration::from_secs(1));
-        within(receiver.wait_for(3)).await;
-        within(handle.stop()).await;
+#[on_every_backend]
+async fn what_was_delivered_before_the_receiver_went_away_is_recorded(t: TestDb) {
+    let [first, second, third] = write_keys(&t, ["a", "a", "a"]).await;
+    let receiver = MemoryDelivery::new();
+    receiver.fail_when(move |event: &Model| {
+        (event.sequence >= second).then(|| DeliveryError::unavailable("away"))
+    });
+    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    let outcome = relay.flush(100).await.unwrap();
+    assert_eq!(
+        (outcome.claimed, outcome.delivered, outcome.released),
+        (3, 1, 2)
+    );
+    assert!(row(&t, first).await.published_at.is_some());
+    assert_eq!(row(&t, third).await.claims, 0);
+    receiver.recover();
+    clock.advance(SECOND);
+    assert_eq!(relay.flush(100).await.unwrap().delivered, 2);
+}
+
+#[on_every_backend]
+async fn an_event_that_waited_too_long_for_its_receiver_fails_like_any_other(t: TestDb) {
+    let [old, fresh, delayed] = write_keys(&t, ["", "", ""]).await;
+    set(&t, old, &format!("created_at = {}", at(&t, -7200.0))).await;
+    set(
+        &t,
+        delayed,
+        &format!(
+            "created_at = {}, next_attempt_at = {}",
+            at(&t, -7200.0),
+            at(&t, -1.0)
+        ),
+    )
+    .await;
+    // If the events were sent one by one, the outage would stop the sends after the first.
+    let receiver = Batches::new(|events| events.iter().filter_map(away).map(Err).collect());
+    let (relay, clock) = relay_with_clock(&t.db, receiver);
+    let relay = relay.max_unavailable(60 * MINUTE);
+    let outcome = relay.poll_once().await.unwrap();
+    assert_eq!((outcome.failed, outcome.released), (1, 2));
+    let failed = row(&t, old).await;
+    assert_eq!(
+        (failed.attempts, failed.last_error.as_deref()),
+        (1, Some("connection refused"))
+    );
+    for sequence in [fresh, delayed] {
+        assert_eq!(row(&t, sequence).await.attempts, 0);
     }
+    assert_eq!(
+        relay.poll_once().await.unwrap().claimed,
+        0,
+        "the receiver is still away"
+    );
+    // Since its last failure it has not waited long.
+    clock.advance(MINUTE);
+    set(&t, fresh, &format!("published_at = {}", at(&t, 0.0))).await;
+    let outcome = relay.poll_once().await.unwrap();
+    assert_eq!(
+        (outcome.claimed, outcome.failed, outcome.released),
+        (1, 0, 1)
+    );
+    assert_eq!(row(&t, old).await.attempts, 1);
+}
+
+#[on_every_backend]
+async fn a_dead_letter_that_is_retried_has_not_waited_yet_however_old_it_is(t: TestDb) {
+    let [dead] = write_keys(&t, [""]).await;
+    let (old, since) = (at(&t, -7200.0), at(&t, -3700.0));
+    set(
+        &t,
+        dead,
+        &format!("created_at = {old}, dead_lettered_at = {since}, attempts = 5"),
+    )
+    .await;
+    let receiver = MemoryDelivery::new();
+    receiver.fail_when(away);
+    let relay = relay_with_clock(&t.db, receiver)
+        .0
+        .max_unavailable(60 * MINUTE);
+    assert_eq!(
+        relay
+            .dead_letters()
+            .retry(&DeadLetterFilter::all())
+            .await
+            .unwrap(),
+        1
+    );
+    let outcome = relay.poll_once().await.unwrap();
+    assert_eq!(
+        (outcome.claimed, outcome.failed, outcome.released),
+        (1, 0, 1)
+    );
+    assert_eq!(row(&t, dead).await.attempts, 0);
+}
+
+#[on_every_backend]
+async fn a_started_relay_waits_out_the_pause_and_goes_on(t: TestDb) {
+    write_keys(&t, ["a", "a", "b"]).await;
+    let receiver = MemoryDelivery::new();
+    let asked = std::sync::Arc::new(tokio::sync::Semaphore::new(0));
+    let count = std::sync::Arc::clone(&asked);
+    receiver.fail_when(move |event| {
+        count.add_permits(1);
+        away(event)
+    });
+    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    let handle = relay.concurrency(1).start().unwrap();
+    within(asked.acquire()).await.unwrap().forget();
+    receiver.recover();
+    // The pause has begun when what was not sent is given back.
+    within(async { while t.count("hare_outbox WHERE lease_until IS NOT NULL").await > 0 {} }).await;
+    clock.advance(Duration::from_secs(1));
+    within(receiver.wait_for(3)).await;
+    within(handle.stop()).await;
+}

@@ -109,120 +109,168 @@ pub(super) fn backfilling(t: &TestDb, search: &MemoryDelivery) -> OutboxRelay {
     OutboxRelay::with_subscriptions(t.db.clone()).subscribe(subscription)
 }
 
-    #[on_every_backend]
-    async fn only_the_new_subscription_receives_one_complete_snapshot_per_row(t: Notebook) {
-        insert_uncaptured(&t, 3).await;
-        let feed = LiveFeed::new(t.db.clone()).without_wakeup().poll_interval(std::time::Duration::from_millis(10));
-        let mut listener = within(feed.listen().start()).await.unwrap();
-        let search = MemoryDelivery::new();
-        let mail = MemoryDelivery::new();
-        let relay = backfilling(&t, &search).subscribe(Subscription::new("mail", mail.clone()));
-        relay.flush(100).await.unwrap();
+#[on_every_backend]
+async fn only_the_new_subscription_receives_one_complete_snapshot_per_row(t: Notebook) {
+    insert_uncaptured(&t, 3).await;
+    let feed = LiveFeed::new(t.db.clone())
+        .without_wakeup()
+        .poll_interval(std::time::Duration::from_millis(10));
+    let mut listener = within(feed.listen().start()).await.unwrap();
+    let search = MemoryDelivery::new();
+    let mail = MemoryDelivery::new();
+    let relay = backfilling(&t, &search).subscribe(Subscription::new("mail", mail.clone()));
+    relay.flush(100).await.unwrap();
 
-        assert_eq!(search.topics(), ["notebook.note.snapshot"; 3]);
-        let mut keys = Vec::new();
-        for event in search.take() {
-            let payload: Json = event.payload.parse().unwrap();
-            assert_eq!(payload["after"]["text"], "secret");
-            keys.push(payload["pk"].as_i64().unwrap());
-        }
-        keys.sort_unstable();
-        assert_eq!(keys, [1, 2, 3]);
-        assert_eq!(t.count("hare_history").await, 0);
-
-        new_note(4, "new").insert(&t.db).await.unwrap();
-        relay.flush(100).await.unwrap();
-        assert_eq!(search.topics(), ["notebook.note.inserted"]);
-        assert_eq!(mail.topics(), ["notebook.note.inserted"]);
-        match within(listener.next()).await {
-            Some(FeedItem::Event(event)) => assert_eq!(event.event().topic, "notebook.note.inserted"),
-            other => panic!("expected the insert, found {other:?}"),
-        }
+    assert_eq!(search.topics(), ["notebook.note.snapshot"; 3]);
+    let mut keys = Vec::new();
+    for event in search.take() {
+        let payload: Json = event.payload.parse().unwrap();
+        assert_eq!(payload["after"]["text"], "secret");
+        keys.push(payload["pk"].as_i64().unwrap());
     }
+    keys.sort_unstable();
+    assert_eq!(keys, [1, 2, 3]);
+    assert_eq!(t.count("hare_history").await, 0);
 
-    #[on_every_backend]
-    async fn a_failed_backfill_is_retried(t: Notebook) {
-        insert_uncaptured(&t, 2).await;
-        t.execute("UPDATE notebook_note SET text = 'poison' WHERE id = 2").await;
-        let search = MemoryDelivery::new();
+    new_note(4, "new").insert(&t.db).await.unwrap();
+    relay.flush(100).await.unwrap();
+    assert_eq!(search.topics(), ["notebook.note.inserted"]);
+    assert_eq!(mail.topics(), ["notebook.note.inserted"]);
+    match within(listener.next()).await {
+        Some(FeedItem::Event(event)) => assert_eq!(event.event().topic, "notebook.note.inserted"),
+        other => panic!("expected the insert, found {other:?}"),
+    }
+}
+
+#[on_every_backend]
+async fn a_failed_backfill_is_retried(t: Notebook) {
+    insert_uncaptured(&t, 2).await;
+    t.execute("UPDATE notebook_note SET text = 'poison' WHERE id = 2")
+        .await;
+    let search = MemoryDelivery::new();
+    let relay = backfilling(&t, &search);
+    relay.flush(100).await.unwrap_err();
+    assert_eq!(t.count("hare_subscription WHERE is_started").await, 0);
+
+    t.execute("UPDATE notebook_note SET text = 'cured' WHERE id = 2")
+        .await;
+    relay.flush(100).await.unwrap();
+    assert_eq!(search.take().len(), 2);
+    assert_eq!(t.count("hare_subscription WHERE is_started").await, 1);
+}
+
+#[on_every_backend]
+async fn a_backfill_waits_until_one_of_its_tables_exists(t: Notebook) {
+    t.execute("DROP TABLE notebook_note").await;
+    let search = MemoryDelivery::new();
+    let relay = backfilling(&t, &search);
+    let error = relay.flush(100).await.unwrap_err();
+    assert!(
+        matches!(error, Error::Config(_)) && error.to_string().contains("`notebook_note`"),
+        "{error}"
+    );
+
+    t.create_table(note::Entity).await;
+    insert_uncaptured(&t, 2).await;
+    relay.flush(100).await.unwrap();
+    assert_eq!(search.take().len(), 2);
+}
+
+#[on_backends(postgres, mysql)]
+async fn a_stopped_backfill_resumes_after_its_last_batch(t: Notebook) {
+    // The first batch has 1,000 rows, and the second waits for this lock.
+    insert_uncaptured(&t, 1_001).await;
+    let writer = t.db.begin().await.unwrap();
+    writer
+        .execute_unprepared("UPDATE notebook_note SET text = 'locked' WHERE id = 1001")
+        .await
+        .unwrap();
+    let running = backfilling(&t, &MemoryDelivery::new()).start().unwrap();
+    until_someone_waits_for_a_lock(&t).await;
+    within(running.stop()).await;
+    writer.commit().await.unwrap();
+
+    backfilling(&t, &MemoryDelivery::new())
+        .poll_once()
+        .await
+        .unwrap();
+    assert_eq!(
+        t.count("hare_outbox WHERE ordering_key = 'notebook.Note:1000'")
+            .await,
+        1
+    );
+    assert_ne!(
+        t.count("hare_outbox WHERE ordering_key = 'notebook.Note:1001'")
+            .await,
+        0
+    );
+}
+
+#[on_backends(sqlite)]
+async fn an_unusable_position_restarts_the_backfill(t: Notebook) {
+    insert_uncaptured(&t, 3).await;
+    let search = MemoryDelivery::new();
+    let relay = backfilling(&t, &search);
+    relay.register_subscriptions().await.unwrap();
+    for position in [
+        "not JSON",
+        r#"{"finished":["other"],"current":["another",["2"]]}"#,
+    ] {
+        t.execute(&format!(
+            "UPDATE hare_subscription SET is_started = FALSE, start_position = '{position}'"
+        ))
+        .await;
         let relay = backfilling(&t, &search);
-        relay.flush(100).await.unwrap_err();
-        assert_eq!(t.count("hare_subscription WHERE is_started").await, 0);
-
-        t.execute("UPDATE notebook_note SET text = 'cured' WHERE id = 2").await;
         relay.flush(100).await.unwrap();
-        assert_eq!(search.take().len(), 2);
-        assert_eq!(t.count("hare_subscription WHERE is_started").await, 1);
+        assert_eq!(search.take().len(), 3, "{position}");
     }
+}
 
-    #[on_every_backend]
-    async fn a_backfill_waits_until_one_of_its_tables_exists(t: Notebook) {
-        t.execute("DROP TABLE notebook_note").await;
-        let search = MemoryDelivery::new();
-        let relay = backfilling(&t, &search);
-        let error = relay.flush(100).await.unwrap_err();
-        assert!(matches!(error, Error::Config(_)) && error.to_string().contains("`notebook_note`"), "{error}");
+#[on_backends(sqlite)]
+async fn a_resuming_listener_skips_the_snapshots(t: Notebook) {
+    insert_uncaptured(&t, 3).await;
+    let feed = LiveFeed::new(t.db.clone())
+        .without_wakeup()
+        .poll_interval(std::time::Duration::from_millis(10));
+    let mut listener = within(feed.listen().start()).await.unwrap();
+    outbox::enqueue(&t.db, OutboxMessage::new("first", &1).unwrap())
+        .await
+        .unwrap();
+    let Some(FeedItem::Event(first)) = within(listener.next()).await else {
+        panic!("expected an event")
+    };
+    backfilling(&t, &MemoryDelivery::new())
+        .flush(100)
+        .await
+        .unwrap();
+    outbox::enqueue(&t.db, OutboxMessage::new("second", &2).unwrap())
+        .await
+        .unwrap();
 
-        t.create_table(note::Entity).await;
-        insert_uncaptured(&t, 2).await;
-        relay.flush(100).await.unwrap();
-        assert_eq!(search.take().len(), 2);
+    let mut resumed = within(
+        feed.listen()
+            .resume_after(first.position().as_str())
+            .start(),
+    )
+    .await
+    .unwrap();
+    match within(resumed.next()).await {
+        Some(FeedItem::Event(event)) => assert_eq!(event.event().topic, "second"),
+        other => panic!("expected the second event, found {other:?}"),
     }
+}
 
-    #[on_backends(postgres, mysql)]
-    async fn a_stopped_backfill_resumes_after_its_last_batch(t: Notebook) {
-        // The first batch has 1,000 rows, and the second waits for this lock.
-        insert_uncaptured(&t, 1_001).await;
-        let writer = t.db.begin().await.unwrap();
-        writer.execute_unprepared("UPDATE notebook_note SET text = 'locked' WHERE id = 1001").await.unwrap();
-        let running = backfilling(&t, &MemoryDelivery::new()).start().unwrap();
-        until_someone_waits_for_a_lock(&t).await;
-        within(running.stop()).await;
-        writer.commit().await.unwrap();
-
-        backfilling(&t, &MemoryDelivery::new()).poll_once().await.unwrap();
-        assert_eq!(t.count("hare_outbox WHERE ordering_key = 'notebook.Note:1000'").await, 1);
-        assert_ne!(t.count("hare_outbox WHERE ordering_key = 'notebook.Note:1001'").await, 0);
-    }
-
-    #[on_backends(sqlite)]
-    async fn an_unusable_position_restarts_the_backfill(t: Notebook) {
-        insert_uncaptured(&t, 3).await;
-        let search = MemoryDelivery::new();
-        let relay = backfilling(&t, &search);
-        relay.register_subscriptions().await.unwrap();
-        for position in ["not JSON", r#"{"finished":["other"],"current":["another",["2"]]}"#] {
-            t.execute(&format!("UPDATE hare_subscription SET is_started = FALSE, start_position = '{position}'")).await;
-            let relay = backfilling(&t, &search);
-            relay.flush(100).await.unwrap();
-            assert_eq!(search.take().len(), 3, "{position}");
-        }
-    }
-
-    #[on_backends(sqlite)]
-    async fn a_resuming_listener_skips_the_snapshots(t: Notebook) {
-        insert_uncaptured(&t, 3).await;
-        let feed = LiveFeed::new(t.db.clone()).without_wakeup().poll_interval(std::time::Duration::from_millis(10));
-        let mut listener = within(feed.listen().start()).await.unwrap();
-        outbox::enqueue(&t.db, OutboxMessage::new("first", &1).unwrap()).await.unwrap();
-        let Some(FeedItem::Event(first)) = within(listener.next()).await else { panic!("expected an event") };
-        backfilling(&t, &MemoryDelivery::new()).flush(100).await.unwrap();
-        outbox::enqueue(&t.db, OutboxMessage::new("second", &2).unwrap()).await.unwrap();
-
-        let mut resumed = within(feed.listen().resume_after(first.position().as_str()).start()).await.unwrap();
-        match within(resumed.next()).await {
-            Some(FeedItem::Event(event)) => assert_eq!(event.event().topic, "second"),
-            other => panic!("expected the second event, found {other:?}"),
-        }
-    }
-
-    #[on_backends(sqlite)]
-    async fn topics_without_the_snapshot_operation_are_rejected(t: Notebook) {
-        // The built-in outbox has an entity with `topic_with`, which may match any topic.
-        let subscription = Subscription::new("search", MemoryDelivery::<billing::Model>::default())
-            .topics(["shop.widget.updated"])
-            .start_at(Start::Backfill);
-        let relay = OutboxRelay::with_subscriptions_for_outbox::<billing::Entity>(t.db.clone()).subscribe(subscription);
-        let error = relay.poll_once().await.unwrap_err().to_string();
-        assert!(error.contains("`snapshot` operation") && error.contains("`shop."), "{error}");
-    }
+#[on_backends(sqlite)]
+async fn topics_without_the_snapshot_operation_are_rejected(t: Notebook) {
+    // The built-in outbox has an entity with `topic_with`, which may match any topic.
+    let subscription = Subscription::new("search", MemoryDelivery::<billing::Model>::default())
+        .topics(["shop.widget.updated"])
+        .start_at(Start::Backfill);
+    let relay = OutboxRelay::with_subscriptions_for_outbox::<billing::Entity>(t.db.clone())
+        .subscribe(subscription);
+    let error = relay.poll_once().await.unwrap_err().to_string();
+    assert!(
+        error.contains("`snapshot` operation") && error.contains("`shop."),
+        "{error}"
+    );
+}

@@ -33,62 +33,93 @@ async fn events_with_secret(t: &TestDb) -> usize {
         .count()
 }
 
-    #[on_every_backend]
-    async fn an_erasure_waits_for_every_subscription_and_clears_their_errors(t: Notebook) {
-        let mail = MemoryDelivery::new();
-        mail.fail_next(1);
-        let relay = OutboxRelay::with_subscriptions(t.db.clone())
-            .subscribe(Subscription::new("mail", mail).max_delivery_attempts(1));
-        let admin = OutboxAdmin::new(t.db.clone());
-        new_note(1, "secret").insert(&t.db).await.unwrap();
-        relay.flush(100).await.unwrap();
-        assert_eq!(t.count("hare_outbox WHERE published_at IS NOT NULL").await, 1);
+#[on_every_backend]
+async fn an_erasure_waits_for_every_subscription_and_clears_their_errors(t: Notebook) {
+    let mail = MemoryDelivery::new();
+    mail.fail_next(1);
+    let relay = OutboxRelay::with_subscriptions(t.db.clone())
+        .subscribe(Subscription::new("mail", mail).max_delivery_attempts(1));
+    let admin = OutboxAdmin::new(t.db.clone());
+    new_note(1, "secret").insert(&t.db).await.unwrap();
+    relay.flush(100).await.unwrap();
+    assert_eq!(
+        t.count("hare_outbox WHERE published_at IS NOT NULL").await,
+        1
+    );
 
-        // The event is a dead letter in `mail`.
-        assert_refused(&t, "mail").await;
+    // The event is a dead letter in `mail`.
+    assert_refused(&t, "mail").await;
 
-        let handle = relay.subscription("mail").await.unwrap();
-        handle.dead_letters().retry(&DeadLetterFilter::all()).await.unwrap();
-        // The event is pending in `mail`.
-        assert_refused(&t, "mail").await;
-        relay.flush(100).await.unwrap();
+    let handle = relay.subscription("mail").await.unwrap();
+    handle
+        .dead_letters()
+        .retry(&DeadLetterFilter::all())
+        .await
+        .unwrap();
+    // The event is pending in `mail`.
+    assert_refused(&t, "mail").await;
+    relay.flush(100).await.unwrap();
 
-        admin.create_subscription("late").start_at(Start::Retained).await.unwrap();
-        assert_refused(&t, "late").await;
-        admin.remove_subscription("late").await.unwrap();
+    admin
+        .create_subscription("late")
+        .start_at(Start::Retained)
+        .await
+        .unwrap();
+    assert_refused(&t, "late").await;
+    admin.remove_subscription("late").await.unwrap();
 
-        t.execute("UPDATE hare_delivery SET last_error = 'rejected: secret' WHERE sequence > 0").await;
-        assert_eq!(t.count("hare_delivery WHERE last_error IS NOT NULL").await, 1);
-        erase(&t.db).await.unwrap();
-        assert_eq!(events_with_secret(&t).await, 0);
-        assert_eq!(t.count("hare_delivery WHERE last_error IS NOT NULL").await, 0);
-    }
+    t.execute("UPDATE hare_delivery SET last_error = 'rejected: secret' WHERE sequence > 0")
+        .await;
+    assert_eq!(
+        t.count("hare_delivery WHERE last_error IS NOT NULL").await,
+        1
+    );
+    erase(&t.db).await.unwrap();
+    assert_eq!(events_with_secret(&t).await, 0);
+    assert_eq!(
+        t.count("hare_delivery WHERE last_error IS NOT NULL").await,
+        0
+    );
+}
 
-    #[on_every_backend]
-    async fn an_erasure_covers_the_snapshots_that_the_history_does_not_list(t: Notebook) {
-        insert_uncaptured(&t, 2).await;
-        let relay = backfilling(&t, &MemoryDelivery::new());
-        relay.flush(100).await.unwrap();
-        let anonymous = note::ActiveModel { id: Unchanged(1), text: Set(String::new()), ..Default::default() };
-        anonymous.update(&t.db).await.unwrap();
-        relay.flush(100).await.unwrap();
-        assert_eq!(events_with_secret(&t).await, 3);
+#[on_every_backend]
+async fn an_erasure_covers_the_snapshots_that_the_history_does_not_list(t: Notebook) {
+    insert_uncaptured(&t, 2).await;
+    let relay = backfilling(&t, &MemoryDelivery::new());
+    relay.flush(100).await.unwrap();
+    let anonymous = note::ActiveModel {
+        id: Unchanged(1),
+        text: Set(String::new()),
+        ..Default::default()
+    };
+    anonymous.update(&t.db).await.unwrap();
+    relay.flush(100).await.unwrap();
+    assert_eq!(events_with_secret(&t).await, 3);
 
-        erase(&t.db).await.unwrap();
-        let events = t.events().await;
-        let kept = events.iter().filter(|event| event.text.contains("secret"));
-        assert_eq!(Vec::from_iter(kept.map(|event| event.payload["pk"].as_i64())), [Some(2)]);
-    }
+    erase(&t.db).await.unwrap();
+    let events = t.events().await;
+    let kept = events.iter().filter(|event| event.text.contains("secret"));
+    assert_eq!(
+        Vec::from_iter(kept.map(|event| event.payload["pk"].as_i64())),
+        [Some(2)]
+    );
+}
 
-    #[on_every_backend]
-    async fn an_erasure_commits_without_the_tables_of_subscriptions(t: Notebook) {
-        t.execute("DROP TABLE hare_subscription").await;
-        t.execute("DROP TABLE hare_delivery").await;
-        new_note(1, "secret").insert(&t.db).await.unwrap();
-        OutboxRelay::new(t.db.clone(), MemoryDelivery::new()).flush(100).await.unwrap();
+#[on_every_backend]
+async fn an_erasure_commits_without_the_tables_of_subscriptions(t: Notebook) {
+    t.execute("DROP TABLE hare_subscription").await;
+    t.execute("DROP TABLE hare_delivery").await;
+    new_note(1, "secret").insert(&t.db).await.unwrap();
+    OutboxRelay::new(t.db.clone(), MemoryDelivery::new())
+        .flush(100)
+        .await
+        .unwrap();
 
-        let transaction = t.db.begin().await.unwrap();
-        erase(&transaction).await.unwrap();
-        transaction.commit().await.unwrap();
-        assert_eq!((t.events().await.len(), events_with_secret(&t).await), (1, 0));
-    }
+    let transaction = t.db.begin().await.unwrap();
+    erase(&transaction).await.unwrap();
+    transaction.commit().await.unwrap();
+    assert_eq!(
+        (t.events().await.len(), events_with_secret(&t).await),
+        (1, 0)
+    );
+}

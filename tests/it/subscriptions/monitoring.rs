@@ -66,117 +66,209 @@ async fn create_unserved(t: &TestDb, name: &str) {
     .await;
 }
 
-    #[on_every_backend]
-    async fn the_admin_the_observer_and_the_log_show_each_subscription(t: Migrated) {
-        logs::listen();
-        let [first, second] = write_keys(&t, ["k", "k"]).await;
-        set(&t, first, &format!("created_at = {}", at(&t, -3600.0))).await;
-        let (relay, [_, partner, mail]) = relay_for(&t.db, ["search", "partner", "mail"]);
-        mail.fail_next_with(DeliveryError::failed("mailbox full"));
-        partner.fail_next_with(DeliveryError::failed("gone").permanent());
-        let reports = Reports::default();
-        let relay = relay.name("worker").observer(reports.clone());
-        flush(&relay).await;
+#[on_every_backend]
+async fn the_admin_the_observer_and_the_log_show_each_subscription(t: Migrated) {
+    logs::listen();
+    let [first, second] = write_keys(&t, ["k", "k"]).await;
+    set(&t, first, &format!("created_at = {}", at(&t, -3600.0))).await;
+    let (relay, [_, partner, mail]) = relay_for(&t.db, ["search", "partner", "mail"]);
+    mail.fail_next_with(DeliveryError::failed("mailbox full"));
+    partner.fail_next_with(DeliveryError::failed("gone").permanent());
+    let reports = Reports::default();
+    let relay = relay.name("worker").observer(reports.clone());
+    flush(&relay).await;
 
-        let expected = [
-            "dead-lettered in partner", "delivered in search", "delivered in search", "failed in mail", "released in mail", "released in partner",
-        ];
-        assert_eq!(reports.sorted(), expected);
-        let id = row(&t, first).await.id;
-        assert_eq!(logs::named("hare.delivery_failed", &id).await.fields["subscription"], "mail");
-        assert_eq!(logs::named("hare.dead_lettered", &id).await.fields["subscription"], "partner");
+    let expected = [
+        "dead-lettered in partner",
+        "delivered in search",
+        "delivered in search",
+        "failed in mail",
+        "released in mail",
+        "released in partner",
+    ];
+    assert_eq!(reports.sorted(), expected);
+    let id = row(&t, first).await.id;
+    assert_eq!(
+        logs::named("hare.delivery_failed", &id).await.fields["subscription"],
+        "mail"
+    );
+    assert_eq!(
+        logs::named("hare.dead_lettered", &id).await.fields["subscription"],
+        "partner"
+    );
 
-        let admin = admin(&t);
-        let listed = admin.subscriptions().await.unwrap();
-        let counts = Vec::from_iter(listed.iter().map(|status| (status.name.as_str(), status.pending, status.dead_lettered, status.lag.is_some())));
-        assert_eq!(counts, [("mail", 2, 0, true), ("partner", 1, 1, true), ("search", 0, 0, false)]);
-        assert!(listed[0].lag > Some(59 * MINUTE) && listed[1].lag < Some(MINUTE), "{listed:?}");
-        for status in &listed {
-            assert!(status.topics == ["*"] && status.start == Start::Now && status.is_started, "{status:?}");
-            assert!(status.served_at.is_some() && !status.is_unserved, "{status:?}");
-        }
-        let backlog = relay.backlog().await.unwrap();
-        assert_eq!((backlog.pending, backlog.dead_lettered), (3, 1));
-        assert_eq!(admin.status().await.unwrap().total.pending, 0, "both events have been dispatched");
-
-        let shown = admin.show(id).await.unwrap().unwrap();
-        let states = Vec::from_iter(
-            shown.subscriptions.iter().map(|state| (state.subscription.as_str(), state.status, state.attempts, state.last_error.as_deref())),
+    let admin = admin(&t);
+    let listed = admin.subscriptions().await.unwrap();
+    let counts = Vec::from_iter(listed.iter().map(|status| {
+        (
+            status.name.as_str(),
+            status.pending,
+            status.dead_lettered,
+            status.lag.is_some(),
+        )
+    }));
+    assert_eq!(
+        counts,
+        [
+            ("mail", 2, 0, true),
+            ("partner", 1, 1, true),
+            ("search", 0, 0, false)
+        ]
+    );
+    assert!(
+        listed[0].lag > Some(59 * MINUTE) && listed[1].lag < Some(MINUTE),
+        "{listed:?}"
+    );
+    for status in &listed {
+        assert!(
+            status.topics == ["*"] && status.start == Start::Now && status.is_started,
+            "{status:?}"
         );
-        let expected = [
-            ("mail", Status::Pending, 1, Some("mailbox full")),
-            ("partner", Status::DeadLettered, 1, Some("gone")),
-            ("search", Status::Published, 0, None),
-        ];
-        assert_eq!(states, expected);
-        assert!(shown.failed_attempts.is_empty(), "{shown:?}");
-
-        let of_mail = admin.subscription("mail").await.unwrap();
-        let counts = of_mail.status().await.unwrap().total;
-        assert_eq!((counts.pending, counts.retrying, counts.held_back, counts.dead_lettered), (2, 1, 1, 0));
-        let shown = of_mail.show(id).await.unwrap().unwrap();
-        assert!(matches!(shown.waits_for, Some(WaitsFor::Time { .. })), "{shown:?}");
-        assert!(matches!(&shown.failed_attempts[..], [attempt] if attempt.relay == "worker"), "{shown:?}");
-        let shown = of_mail.show(row(&t, second).await.id).await.unwrap().unwrap();
-        assert!(matches!(&shown.waits_for, Some(WaitsFor::Earlier { event, .. }) if event.sequence == first), "{shown:?}");
+        assert!(
+            status.served_at.is_some() && !status.is_unserved,
+            "{status:?}"
+        );
     }
+    let backlog = relay.backlog().await.unwrap();
+    assert_eq!((backlog.pending, backlog.dead_lettered), (3, 1));
+    assert_eq!(
+        admin.status().await.unwrap().total.pending,
+        0,
+        "both events have been dispatched"
+    );
 
-    #[on_every_backend]
-    async fn the_health_lists_served_subscriptions_and_those_that_no_relay_serves(t: Migrated) {
-        logs::listen();
-        let name = unique_name();
-        create_unserved(&t, &name).await;
-        assert!(status_of(&t, &name).await.is_unserved);
-        write_keys(&t, ["k", "k"]).await;
-        let (relay, [mail]) = relay_for(&t.db, ["mail"]);
-        mail.fail_next_with(DeliveryError::failed("gone").permanent());
-        let clock = TestClock::new();
-        let handle = relay.clock(clock.clone()).start().unwrap();
-        within(clock.until_idle()).await;
+    let shown = admin.show(id).await.unwrap().unwrap();
+    let states = Vec::from_iter(shown.subscriptions.iter().map(|state| {
+        (
+            state.subscription.as_str(),
+            state.status,
+            state.attempts,
+            state.last_error.as_deref(),
+        )
+    }));
+    let expected = [
+        ("mail", Status::Pending, 1, Some("mailbox full")),
+        ("partner", Status::DeadLettered, 1, Some("gone")),
+        ("search", Status::Published, 0, None),
+    ];
+    assert_eq!(states, expected);
+    assert!(shown.failed_attempts.is_empty(), "{shown:?}");
 
-        clock.advance(6 * SECOND);
-        assert_eq!(logs::named("hare.subscription_unserved", &name).await.level, tracing::Level::WARN);
-        let summary = |name: &str| health_of(handle.health(), name).map(|health| (health.state, health.pending, health.dead_lettered));
-        assert_eq!(summary(&name), Some((ReceiverState::Unserved, Some(2), Some(0))));
-        assert_eq!(summary("mail"), Some((ReceiverState::Idle, Some(1), Some(1))));
-        assert!(handle.health().is_healthy, "restarting this relay would not help");
+    let of_mail = admin.subscription("mail").await.unwrap();
+    let counts = of_mail.status().await.unwrap().total;
+    assert_eq!(
+        (
+            counts.pending,
+            counts.retrying,
+            counts.held_back,
+            counts.dead_lettered
+        ),
+        (2, 1, 1, 0)
+    );
+    let shown = of_mail.show(id).await.unwrap().unwrap();
+    assert!(
+        matches!(shown.waits_for, Some(WaitsFor::Time { .. })),
+        "{shown:?}"
+    );
+    assert!(
+        matches!(&shown.failed_attempts[..], [attempt] if attempt.relay == "worker"),
+        "{shown:?}"
+    );
+    let shown = of_mail
+        .show(row(&t, second).await.id)
+        .await
+        .unwrap()
+        .unwrap();
+    assert!(
+        matches!(&shown.waits_for, Some(WaitsFor::Earlier { event, .. }) if event.sequence == first),
+        "{shown:?}"
+    );
+}
 
-        let other = relay_for(&t.db, [name.as_str()]).0.clock(clock.clone());
-        assert_eq!(flush(&other).await.delivered, 2);
-        assert!(!status_of(&t, &name).await.is_unserved);
-        eventually(async || {
-            clock.advance(5 * SECOND);
-            flush(&other).await;
-            summary(&name).is_none()
-        })
+#[on_every_backend]
+async fn the_health_lists_served_subscriptions_and_those_that_no_relay_serves(t: Migrated) {
+    logs::listen();
+    let name = unique_name();
+    create_unserved(&t, &name).await;
+    assert!(status_of(&t, &name).await.is_unserved);
+    write_keys(&t, ["k", "k"]).await;
+    let (relay, [mail]) = relay_for(&t.db, ["mail"]);
+    mail.fail_next_with(DeliveryError::failed("gone").permanent());
+    let clock = TestClock::new();
+    let handle = relay.clock(clock.clone()).start().unwrap();
+    within(clock.until_idle()).await;
+
+    clock.advance(6 * SECOND);
+    assert_eq!(
+        logs::named("hare.subscription_unserved", &name).await.level,
+        tracing::Level::WARN
+    );
+    let summary = |name: &str| {
+        health_of(handle.health(), name)
+            .map(|health| (health.state, health.pending, health.dead_lettered))
+    };
+    assert_eq!(
+        summary(&name),
+        Some((ReceiverState::Unserved, Some(2), Some(0)))
+    );
+    assert_eq!(
+        summary("mail"),
+        Some((ReceiverState::Idle, Some(1), Some(1)))
+    );
+    assert!(
+        handle.health().is_healthy,
+        "restarting this relay would not help"
+    );
+
+    let other = relay_for(&t.db, [name.as_str()]).0.clock(clock.clone());
+    assert_eq!(flush(&other).await.delivered, 2);
+    assert!(!status_of(&t, &name).await.is_unserved);
+    eventually(async || {
+        clock.advance(5 * SECOND);
+        flush(&other).await;
+        summary(&name).is_none()
+    })
+    .await;
+    within(handle.stop()).await;
+}
+
+#[on_every_backend]
+async fn a_failed_dispatch_is_reported_and_retried(t: Migrated) {
+    logs::listen();
+    let (relay, [mail]) = relay_for(&t.db, ["mail"]);
+    let reports = Reports::default();
+    let wakeup = Arc::new(InProcessWakeup::new());
+    let clock = TestClock::new();
+    let handle = relay
+        .observer(reports.clone())
+        .wakeup(wakeup.clone())
+        .clock(clock.clone())
+        .start()
+        .unwrap();
+    within(clock.until_idle()).await;
+    assert!(handle.health().is_healthy);
+
+    t.execute("ALTER TABLE hare_delivery RENAME TO elsewhere")
         .await;
-        within(handle.stop()).await;
-    }
+    let written = write_and_wake(&t, [message("a")], &wakeup).await;
+    eventually(async || {
+        reports
+            .sorted()
+            .iter()
+            .any(|report| report == "poll failed in the outbox")
+    })
+    .await;
+    assert!(!handle.health().is_healthy);
+    assert_eq!(row(&t, written[0]).await.published_at, None);
+    logs::named("hare.dispatch_failed", &"hare_delivery").await;
 
-    #[on_every_backend]
-    async fn a_failed_dispatch_is_reported_and_retried(t: Migrated) {
-        logs::listen();
-        let (relay, [mail]) = relay_for(&t.db, ["mail"]);
-        let reports = Reports::default();
-        let wakeup = Arc::new(InProcessWakeup::new());
-        let clock = TestClock::new();
-        let handle = relay.observer(reports.clone()).wakeup(wakeup.clone()).clock(clock.clone()).start().unwrap();
-        within(clock.until_idle()).await;
-        assert!(handle.health().is_healthy);
-
-        t.execute("ALTER TABLE hare_delivery RENAME TO elsewhere").await;
-        let written = write_and_wake(&t, [message("a")], &wakeup).await;
-        eventually(async || reports.sorted().iter().any(|report| report == "poll failed in the outbox")).await;
-        assert!(!handle.health().is_healthy);
-        assert_eq!(row(&t, written[0]).await.published_at, None);
-        logs::named("hare.dispatch_failed", &"hare_delivery").await;
-
-        t.execute("ALTER TABLE elsewhere RENAME TO hare_delivery").await;
-        within(mail.wait_for(1)).await;
-        eventually(async || handle.health().is_healthy).await;
-        within(handle.stop()).await;
-        assert_eq!(taken(&mail), written);
-    }
+    t.execute("ALTER TABLE elsewhere RENAME TO hare_delivery")
+        .await;
+    within(mail.wait_for(1)).await;
+    eventually(async || handle.health().is_healthy).await;
+    within(handle.stop()).await;
+    assert_eq!(taken(&mail), written);
+}
 
 #[test]
 fn metrics_name_the_subscription() {

@@ -67,167 +67,406 @@ async fn assert_prints(t: &TestDb, arguments: &[&str], expected_code: i32, parts
     }
 }
 
-    #[on_every_backend]
-    async fn status_covers_every_subscription_and_reports_unserved_ones(t: TestDb) {
-        deliver_two_events(&t).await;
-        write(&t, "b", None).await;
-        t.execute(&format!("UPDATE hare_subscription SET served_at = {} WHERE name = 'sms'", at(&t, -120.0))).await;
-        let status = objects(&t.url, &["status"]).await;
-        assert_eq!(project(&status, &["pending", "retrying", "dead_lettered"]), json!([[2, 1, 4]]));
-        assert_eq!(status[0]["undispatched"]["pending"], 1);
-        assert_eq!(
-            project(status[0]["subscriptions"].as_array().unwrap(), &["name", "state", "pending", "dead_lettered"]),
-            json!([["mail", "served", 0, 2], ["partner", "served", 1, 0], ["search", "served", 0, 0], ["sms", "unserved", 0, 2]])
-        );
-        assert_prints(&t, &["status"], 0, &["(undispatched)", "unserved", "warning: no relay serves the subscription `sms`"]).await;
+#[on_every_backend]
+async fn status_covers_every_subscription_and_reports_unserved_ones(t: TestDb) {
+    deliver_two_events(&t).await;
+    write(&t, "b", None).await;
+    t.execute(&format!(
+        "UPDATE hare_subscription SET served_at = {} WHERE name = 'sms'",
+        at(&t, -120.0)
+    ))
+    .await;
+    let status = objects(&t.url, &["status"]).await;
+    assert_eq!(
+        project(&status, &["pending", "retrying", "dead_lettered"]),
+        json!([[2, 1, 4]])
+    );
+    assert_eq!(status[0]["undispatched"]["pending"], 1);
+    assert_eq!(
+        project(
+            status[0]["subscriptions"].as_array().unwrap(),
+            &["name", "state", "pending", "dead_lettered"]
+        ),
+        json!([
+            ["mail", "served", 0, 2],
+            ["partner", "served", 1, 0],
+            ["search", "served", 0, 0],
+            ["sms", "unserved", 0, 2]
+        ])
+    );
+    assert_prints(
+        &t,
+        &["status"],
+        0,
+        &[
+            "(undispatched)",
+            "unserved",
+            "warning: no relay serves the subscription `sms`",
+        ],
+    )
+    .await;
 
-        let counts = ["topic", "pending", "dead_lettered"];
-        assert_eq!(fields(&t, &["status", "--by-topic"], &counts).await, json!([["a", 1, 2], ["b", 1, 2], [null, 2, 4]]));
-        assert_eq!(fields(&t, &["status", "--topic", "a"], &counts).await, json!([[null, 1, 2]]));
-        // The undispatched event counts for `mail`, but `partner` does not subscribe to its topic.
-        assert_eq!(fields(&t, &["status", "--subscription", "mail"], &counts).await, json!([[null, 1, 2]]));
-        assert_eq!(fields(&t, &["status", "--subscription", "partner"], &counts).await, json!([[null, 1, 0]]));
+    let counts = ["topic", "pending", "dead_lettered"];
+    assert_eq!(
+        fields(&t, &["status", "--by-topic"], &counts).await,
+        json!([["a", 1, 2], ["b", 1, 2], [null, 2, 4]])
+    );
+    assert_eq!(
+        fields(&t, &["status", "--topic", "a"], &counts).await,
+        json!([[null, 1, 2]])
+    );
+    // The undispatched event counts for `mail`, but `partner` does not subscribe to its topic.
+    assert_eq!(
+        fields(&t, &["status", "--subscription", "mail"], &counts).await,
+        json!([[null, 1, 2]])
+    );
+    assert_eq!(
+        fields(&t, &["status", "--subscription", "partner"], &counts).await,
+        json!([[null, 1, 0]])
+    );
+}
+
+#[on_every_backend]
+async fn show_has_the_state_in_each_subscription(t: TestDb) {
+    let [a, b] = deliver_two_events(&t).await;
+    let shown = objects(&t.url, &["show", &a]).await;
+    let states = shown[0]["subscriptions"].as_array().unwrap();
+    assert_eq!(shown[0]["status"], "dispatched");
+    assert_eq!(
+        project(states, &["name", "attempts"]),
+        json!([["mail", 1], ["partner", 1], ["search", 0], ["sms", 1]])
+    );
+    assert_eq!(
+        (&states[1]["waits_for"]["kind"], &states[2]["status"]),
+        (&json!("time"), &json!("published"))
+    );
+    let retry =
+        format!("mail: dead letter: run `hare-outbox dead retry {a} --subscription 'mail'`");
+    assert_prints(
+        &t,
+        &["show", &a],
+        0,
+        &[
+            "Status:           dispatched",
+            "search: delivered at",
+            &retry,
+        ],
+    )
+    .await;
+    assert_prints(&t, &["show", &a, "--json"], 0, &["refused by"]).await;
+    assert_prints(
+        &t,
+        &["show", &a, "--subscription", "partner"],
+        0,
+        &["Status:           pending", "Failed attempt:   #1"],
+    )
+    .await;
+    assert_prints(
+        &t,
+        &["show", &b, "--subscription", "partner"],
+        1,
+        &["not found in the subscription `partner`"],
+    )
+    .await;
+
+    write(&t, "a", None).await;
+    let tail = objects(&t.url, &["tail", "--no-follow"]).await;
+    assert_eq!(
+        project(&tail, &["status"]),
+        json!([["dispatched"], ["dispatched"], ["pending"]])
+    );
+    assert_prints(
+        &t,
+        &["show", tail[2]["id"].as_str().unwrap()],
+        0,
+        &["waiting for a relay to dispatch it"],
+    )
+    .await;
+}
+
+#[on_every_backend]
+async fn dead_letters_and_retries_cover_all_subscriptions_or_the_selected_one(t: TestDb) {
+    let [a, b] = deliver_two_events(&t).await;
+    let columns = ["subscription", "topic"];
+    let page = objects(&t.url, &["dead", "list", "-n", "1"]).await;
+    assert_eq!(
+        project(&page, &columns),
+        json!([["mail", "a"], ["sms", "a"]]),
+        "a page does not split an event"
+    );
+    let after = page[1]["sequence"].to_string();
+    assert_eq!(
+        fields(&t, &["dead", "list", "--after", &after], &columns).await,
+        json!([["mail", "b"], ["sms", "b"]])
+    );
+    assert_prints(
+        &t,
+        &["dead", "list", "-n", "1"],
+        0,
+        &["SUBSCRIPTION", &format!("--after {after}")],
+    )
+    .await;
+    assert_eq!(
+        fields(&t, &["dead", "show", &a], &["subscription", "payload"]).await,
+        json!([["mail", "body"], ["sms", "body"]])
+    );
+
+    assert_eq!(
+        objects(&t.url, &["retry", "--subscription", "mail"]).await,
+        [json!({"retried": 0})]
+    );
+    assert_eq!(objects(&t.url, &["retry"]).await, [json!({"retried": 1})]);
+    assert_prints(
+        &t,
+        &["dead", "retry", &a, UNKNOWN_ID],
+        1,
+        &["Queued 2 dead letters", "is not a dead letter"],
+    )
+    .await;
+
+    assert_prints(&t, &["dead", "delete", &b], 2, &["add --subscription"]).await;
+    assert_eq!(
+        objects(&t.url, &["dead", "delete", &b, "--subscription", "mail"]).await,
+        [json!({"deleted": 1})]
+    );
+    assert_eq!(
+        fields(&t, &["dead", "list"], &columns).await,
+        json!([["sms", "b"]])
+    );
+    t.execute(&format!(
+        "UPDATE hare_delivery SET dead_lettered_at = {} WHERE dead_lettered_at IS NOT NULL",
+        at(&t, -7200.0)
+    ))
+    .await;
+    for (name, deleted) in [("mail", 0), ("sms", 1)] {
+        let cleanup = [
+            "cleanup",
+            "--dead-lettered",
+            "1h",
+            "--yes",
+            "--subscription",
+            name,
+        ];
+        assert_eq!(objects(&t.url, &cleanup).await[0]["dead_lettered"], deleted);
     }
+    assert_eq!(t.count("hare_outbox").await, 2);
+}
 
-    #[on_every_backend]
-    async fn show_has_the_state_in_each_subscription(t: TestDb) {
-        let [a, b] = deliver_two_events(&t).await;
-        let shown = objects(&t.url, &["show", &a]).await;
-        let states = shown[0]["subscriptions"].as_array().unwrap();
-        assert_eq!(shown[0]["status"], "dispatched");
-        assert_eq!(project(states, &["name", "attempts"]), json!([["mail", 1], ["partner", 1], ["search", 0], ["sms", 1]]));
-        assert_eq!((&states[1]["waits_for"]["kind"], &states[2]["status"]), (&json!("time"), &json!("published")));
-        let retry = format!("mail: dead letter: run `hare-outbox dead retry {a} --subscription 'mail'`");
-        assert_prints(&t, &["show", &a], 0, &["Status:           dispatched", "search: delivered at", &retry]).await;
-        assert_prints(&t, &["show", &a, "--json"], 0, &["refused by"]).await;
-        assert_prints(&t, &["show", &a, "--subscription", "partner"], 0, &["Status:           pending", "Failed attempt:   #1"]).await;
-        assert_prints(&t, &["show", &b, "--subscription", "partner"], 1, &["not found in the subscription `partner`"]).await;
-
-        write(&t, "a", None).await;
-        let tail = objects(&t.url, &["tail", "--no-follow"]).await;
-        assert_eq!(project(&tail, &["status"]), json!([["dispatched"], ["dispatched"], ["pending"]]));
-        assert_prints(&t, &["show", tail[2]["id"].as_str().unwrap()], 0, &["waiting for a relay to dispatch it"]).await;
+#[on_every_backend]
+async fn a_subscription_is_created_changed_and_removed(t: TestDb) {
+    migrate(&t).await;
+    let create = [
+        "subscriptions",
+        "create",
+        "mail",
+        "--topic",
+        "a",
+        "--topic",
+        "b",
+    ];
+    assert_prints(
+        &t,
+        &create,
+        0,
+        &["Created the subscription `mail`", "first subscription"],
+    )
+    .await;
+    assert_eq!(
+        objects(&t.url, &create).await,
+        [json!({"name": "mail", "created": false})]
+    );
+    assert_prints(&t, &create[..3], 2, &["`a`, `b`", "set-topics"]).await;
+    for topic in ["a", "b", "b"] {
+        write(&t, topic, None).await;
     }
+    // This dispatches the three events to `mail`.
+    objects(
+        &t.url,
+        &["subscriptions", "create", "audit", "--start-at", "retained"],
+    )
+    .await;
+    let list = ["subscriptions", "list"];
+    let columns = ["name", "state", "topics", "start_at", "pending"];
+    assert_eq!(
+        fields(&t, &list, &columns).await,
+        json!([
+            ["audit", "new", ["*"], "retained", 0],
+            ["mail", "new", ["a", "b"], "now", 3]
+        ])
+    );
+    assert_prints(&t, &list, 0, &["LAST-SERVED", "a, b"]).await;
 
-    #[on_every_backend]
-    async fn dead_letters_and_retries_cover_all_subscriptions_or_the_selected_one(t: TestDb) {
-        let [a, b] = deliver_two_events(&t).await;
-        let columns = ["subscription", "topic"];
-        let page = objects(&t.url, &["dead", "list", "-n", "1"]).await;
-        assert_eq!(project(&page, &columns), json!([["mail", "a"], ["sms", "a"]]), "a page does not split an event");
-        let after = page[1]["sequence"].to_string();
-        assert_eq!(fields(&t, &["dead", "list", "--after", &after], &columns).await, json!([["mail", "b"], ["sms", "b"]]));
-        assert_prints(&t, &["dead", "list", "-n", "1"], 0, &["SUBSCRIPTION", &format!("--after {after}")]).await;
-        assert_eq!(fields(&t, &["dead", "show", &a], &["subscription", "payload"]).await, json!([["mail", "body"], ["sms", "body"]]));
+    let set_topics = [
+        "subscriptions",
+        "set-topics",
+        "mail",
+        "--topic",
+        "a",
+        "--yes",
+    ];
+    let remove = ["subscriptions", "remove", "mail", "--yes"];
+    assert_prints(&t, &set_topics[..5], 2, &["add --yes"]).await;
+    assert_prints(&t, &remove[..3], 2, &["add --yes"]).await;
+    assert_eq!(
+        objects(&t.url, &set_topics).await,
+        [json!({"name": "mail", "discarded": 2})]
+    );
+    assert_eq!(
+        objects(&t.url, &remove).await,
+        [json!({"name": "mail", "discarded": 1})]
+    );
+    assert_eq!(fields(&t, &list, &["name"]).await, json!([["audit"]]));
+    assert_prints(&t, &remove, 2, &["`mail`: it does not exist"]).await;
+}
 
-        assert_eq!(objects(&t.url, &["retry", "--subscription", "mail"]).await, [json!({"retried": 0})]);
-        assert_eq!(objects(&t.url, &["retry"]).await, [json!({"retried": 1})]);
-        assert_prints(&t, &["dead", "retry", &a, UNKNOWN_ID], 1, &["Queued 2 dead letters", "is not a dead letter"]).await;
+#[on_backends(sqlite, postgres)]
+async fn a_pause_of_one_subscription_is_listed_and_resumed_with_its_name(t: TestDb) {
+    deliver_two_events(&t).await;
+    let resume = "`hare-outbox resume --subscription 'mail' 'a'`";
+    assert_prints(&t, &["pause", "a", "--subscription", "mail"], 0, &[resume]).await;
+    objects(&t.url, &["pause", "b"]).await;
+    let columns = ["topic", "subscription"];
+    assert_eq!(
+        fields(&t, &["paused"], &columns).await,
+        json!([["a", "mail"], ["b", null]])
+    );
+    assert_eq!(
+        fields(&t, &["paused", "--subscription", "sms"], &columns).await,
+        json!([["b", null]])
+    );
+    assert_prints(
+        &t,
+        &["status"],
+        0,
+        &["Paused: a in subscription mail since"],
+    )
+    .await;
+    assert_prints(&t, &["resume", "a"], 1, &[resume]).await;
+    assert_prints(
+        &t,
+        &["resume", "b", "--subscription", "mail"],
+        1,
+        &["`hare-outbox resume 'b'`"],
+    )
+    .await;
+    assert_prints(
+        &t,
+        &["resume", "a", "--subscription", "mail"],
+        0,
+        &["Resumed `a` in the subscription `mail`"],
+    )
+    .await;
+    assert_eq!(
+        fields(&t, &["paused"], &columns).await,
+        json!([["b", null]])
+    );
+}
 
-        assert_prints(&t, &["dead", "delete", &b], 2, &["add --subscription"]).await;
-        assert_eq!(objects(&t.url, &["dead", "delete", &b, "--subscription", "mail"]).await, [json!({"deleted": 1})]);
-        assert_eq!(fields(&t, &["dead", "list"], &columns).await, json!([["sms", "b"]]));
-        t.execute(&format!("UPDATE hare_delivery SET dead_lettered_at = {} WHERE dead_lettered_at IS NOT NULL", at(&t, -7200.0))).await;
-        for (name, deleted) in [("mail", 0), ("sms", 1)] {
-            let cleanup = ["cleanup", "--dead-lettered", "1h", "--yes", "--subscription", name];
-            assert_eq!(objects(&t.url, &cleanup).await[0]["dead_lettered"], deleted);
-        }
-        assert_eq!(t.count("hare_outbox").await, 2);
+#[on_backends(sqlite)]
+async fn a_replay_sends_only_what_the_subscription_has_received(t: TestDb) {
+    deliver_two_events(&t).await;
+    let redis = redis_url();
+    let stream = unique_name();
+    let replay = ["replay", "--to", &redis, "--destination", &stream];
+    for (name, replayed) in [("search", 2), ("mail", 0)] {
+        let arguments = [&replay[..], &["--subscription", name]].concat();
+        assert_eq!(objects(&t.url, &arguments).await[0]["replayed"], replayed);
     }
+    assert_prints(
+        &t,
+        &replay,
+        0,
+        &["Replayed 2 events", "all dispatched events"],
+    )
+    .await;
+    assert_prints(
+        &t,
+        &[&replay[..], &["--hold-new"]].concat(),
+        2,
+        &["add --subscription"],
+    )
+    .await;
+}
 
-    #[on_every_backend]
-    async fn a_subscription_is_created_changed_and_removed(t: TestDb) {
-        migrate(&t).await;
-        let create = ["subscriptions", "create", "mail", "--topic", "a", "--topic", "b"];
-        assert_prints(&t, &create, 0, &["Created the subscription `mail`", "first subscription"]).await;
-        assert_eq!(objects(&t.url, &create).await, [json!({"name": "mail", "created": false})]);
-        assert_prints(&t, &create[..3], 2, &["`a`, `b`", "set-topics"]).await;
-        for topic in ["a", "b", "b"] {
-            write(&t, topic, None).await;
-        }
-        // This dispatches the three events to `mail`.
-        objects(&t.url, &["subscriptions", "create", "audit", "--start-at", "retained"]).await;
-        let list = ["subscriptions", "list"];
-        let columns = ["name", "state", "topics", "start_at", "pending"];
-        assert_eq!(
-            fields(&t, &list, &columns).await,
-            json!([["audit", "new", ["*"], "retained", 0], ["mail", "new", ["a", "b"], "now", 3]])
-        );
-        assert_prints(&t, &list, 0, &["LAST-SERVED", "a, b"]).await;
-
-        let set_topics = ["subscriptions", "set-topics", "mail", "--topic", "a", "--yes"];
-        let remove = ["subscriptions", "remove", "mail", "--yes"];
-        assert_prints(&t, &set_topics[..5], 2, &["add --yes"]).await;
-        assert_prints(&t, &remove[..3], 2, &["add --yes"]).await;
-        assert_eq!(objects(&t.url, &set_topics).await, [json!({"name": "mail", "discarded": 2})]);
-        assert_eq!(objects(&t.url, &remove).await, [json!({"name": "mail", "discarded": 1})]);
-        assert_eq!(fields(&t, &list, &["name"]).await, json!([["audit"]]));
-        assert_prints(&t, &remove, 2, &["`mail`: it does not exist"]).await;
+#[on_backends(sqlite)]
+async fn discarding_events_asks_first(t: TestDb) {
+    deliver_two_events(&t).await;
+    let set_topics = ["subscriptions", "set-topics", "mail", "--topic", "a"];
+    let remove = ["subscriptions", "remove", "mail"];
+    for (arguments, answer, expected_code, count) in [
+        (&set_topics[..], "n\n", 1, "1 dead letter)"),
+        (&remove[..], "n\n", 1, "2 dead letters)"),
+        (&remove[..], "y\n", 0, "2 dead letters)"),
+    ] {
+        let (code, screen) = run_at_a_terminal(&t.url, arguments, answer).await;
+        assert!(code == expected_code && screen.contains(count), "{screen}");
     }
+    assert_eq!(
+        OutboxAdmin::new(t.db.clone())
+            .subscriptions()
+            .await
+            .unwrap()
+            .len(),
+        3
+    );
+}
 
-    #[on_backends(sqlite, postgres)]
-    async fn a_pause_of_one_subscription_is_listed_and_resumed_with_its_name(t: TestDb) {
-        deliver_two_events(&t).await;
-        let resume = "`hare-outbox resume --subscription 'mail' 'a'`";
-        assert_prints(&t, &["pause", "a", "--subscription", "mail"], 0, &[resume]).await;
-        objects(&t.url, &["pause", "b"]).await;
-        let columns = ["topic", "subscription"];
-        assert_eq!(fields(&t, &["paused"], &columns).await, json!([["a", "mail"], ["b", null]]));
-        assert_eq!(fields(&t, &["paused", "--subscription", "sms"], &columns).await, json!([["b", null]]));
-        assert_prints(&t, &["status"], 0, &["Paused: a in subscription mail since"]).await;
-        assert_prints(&t, &["resume", "a"], 1, &[resume]).await;
-        assert_prints(&t, &["resume", "b", "--subscription", "mail"], 1, &["`hare-outbox resume 'b'`"]).await;
-        assert_prints(&t, &["resume", "a", "--subscription", "mail"], 0, &["Resumed `a` in the subscription `mail`"]).await;
-        assert_eq!(fields(&t, &["paused"], &columns).await, json!([["b", null]]));
+#[on_backends(sqlite)]
+async fn the_option_is_rejected_where_it_cannot_apply(t: TestDb) {
+    assert_prints(
+        &t,
+        &["subscriptions", "list"],
+        0,
+        &["No subscriptions found"],
+    )
+    .await;
+    assert_prints(
+        &t,
+        &["subscriptions", "list", "--table", "nowhere"],
+        2,
+        &["`nowhere` is missing"],
+    )
+    .await;
+    assert_prints(
+        &t,
+        &["subscriptions", "create", "mail"],
+        2,
+        &["subscription_migrations"],
+    )
+    .await;
+    migrate(&t).await;
+    assert_eq!(
+        objects(&t.url, &["status"]).await[0].get("subscriptions"),
+        None
+    );
+    for command in [
+        &["tail", "--no-follow"][..],
+        &["check"],
+        &["serve", "--listen", "127.0.0.1:0"],
+        &["cleanup", "--published", "1h", "--yes"],
+        &["subscriptions", "list"],
+    ] {
+        assert_prints(
+            &t,
+            &[command, &["--subscription", "mail"]].concat(),
+            2,
+            &["cannot use --subscription"],
+        )
+        .await;
     }
-
-    #[on_backends(sqlite)]
-    async fn a_replay_sends_only_what_the_subscription_has_received(t: TestDb) {
-        deliver_two_events(&t).await;
-        let redis = redis_url();
-        let stream = unique_name();
-        let replay = ["replay", "--to", &redis, "--destination", &stream];
-        for (name, replayed) in [("search", 2), ("mail", 0)] {
-            let arguments = [&replay[..], &["--subscription", name]].concat();
-            assert_eq!(objects(&t.url, &arguments).await[0]["replayed"], replayed);
-        }
-        assert_prints(&t, &replay, 0, &["Replayed 2 events", "all dispatched events"]).await;
-        assert_prints(&t, &[&replay[..], &["--hold-new"]].concat(), 2, &["add --subscription"]).await;
+    for command in [
+        &["status"][..],
+        &["show", UNKNOWN_ID],
+        &["retry"],
+        &["pause", "a"],
+        &["dead", "list"],
+    ] {
+        assert_prints(
+            &t,
+            &[command, &["--subscription", "mail"]].concat(),
+            2,
+            &["`mail`: it does not exist"],
+        )
+        .await;
     }
-
-    #[on_backends(sqlite)]
-    async fn discarding_events_asks_first(t: TestDb) {
-        deliver_two_events(&t).await;
-        let set_topics = ["subscriptions", "set-topics", "mail", "--topic", "a"];
-        let remove = ["subscriptions", "remove", "mail"];
-        for (arguments, answer, expected_code, count) in [
-            (&set_topics[..], "n\n", 1, "1 dead letter)"),
-            (&remove[..], "n\n", 1, "2 dead letters)"),
-            (&remove[..], "y\n", 0, "2 dead letters)"),
-        ] {
-            let (code, screen) = run_at_a_terminal(&t.url, arguments, answer).await;
-            assert!(code == expected_code && screen.contains(count), "{screen}");
-        }
-        assert_eq!(OutboxAdmin::new(t.db.clone()).subscriptions().await.unwrap().len(), 3);
-    }
-
-    #[on_backends(sqlite)]
-    async fn the_option_is_rejected_where_it_cannot_apply(t: TestDb) {
-        assert_prints(&t, &["subscriptions", "list"], 0, &["No subscriptions found"]).await;
-        assert_prints(&t, &["subscriptions", "list", "--table", "nowhere"], 2, &["`nowhere` is missing"]).await;
-        assert_prints(&t, &["subscriptions", "create", "mail"], 2, &["subscription_migrations"]).await;
-        migrate(&t).await;
-        assert_eq!(objects(&t.url, &["status"]).await[0].get("subscriptions"), None);
-        for command in [
-            &["tail", "--no-follow"][..],
-            &["check"],
-            &["serve", "--listen", "127.0.0.1:0"],
-            &["cleanup", "--published", "1h", "--yes"],
-            &["subscriptions", "list"],
-        ] {
-            assert_prints(&t, &[command, &["--subscription", "mail"]].concat(), 2, &["cannot use --subscription"]).await;
-        }
-        for command in [&["status"][..], &["show", UNKNOWN_ID], &["retry"], &["pause", "a"], &["dead", "list"]] {
-            assert_prints(&t, &[command, &["--subscription", "mail"]].concat(), 2, &["`mail`: it does not exist"]).await;
-        }
-    }
+}

@@ -58,98 +58,142 @@ async fn statements_of_a_run(t: &TestDb) -> usize {
     until_idle + periodic.len() + statements.take_all().len()
 }
 
-    #[on_every_backend]
-    async fn a_running_relay_serves_a_subscription_from_its_creation_to_its_removal(t: Migrated) {
-        let (delivery, mut sends) = asking();
-        let delivery = Arc::new(delivery);
-        let definitions = Arc::new(AtomicUsize::new(0));
-        let counter = Arc::clone(&definitions);
-        let wakeup = Arc::new(InProcessWakeup::new());
-        let handle = empty_relay(&t.db)
-            .serve_subscriptions("customer-*", move |name| {
-                counter.fetch_add(1, Ordering::SeqCst);
-                Subscription::new(name, Arc::clone(&delivery))
-            })
-            .wakeup(wakeup.clone())
-            .start()
-            .unwrap();
-        // The first customer must not get this event.
-        write_and_wake(&t, [message("order")], &wakeup).await;
-        eventually(async || t.count(UNPUBLISHED).await == 0).await;
+#[on_every_backend]
+async fn a_running_relay_serves_a_subscription_from_its_creation_to_its_removal(t: Migrated) {
+    let (delivery, mut sends) = asking();
+    let delivery = Arc::new(delivery);
+    let definitions = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&definitions);
+    let wakeup = Arc::new(InProcessWakeup::new());
+    let handle = empty_relay(&t.db)
+        .serve_subscriptions("customer-*", move |name| {
+            counter.fetch_add(1, Ordering::SeqCst);
+            Subscription::new(name, Arc::clone(&delivery))
+        })
+        .wakeup(wakeup.clone())
+        .start()
+        .unwrap();
+    // The first customer must not get this event.
+    write_and_wake(&t, [message("order")], &wakeup).await;
+    eventually(async || t.count(UNPUBLISHED).await == 0).await;
 
-        let admin = admin(&t).wakeup(wakeup.clone());
-        for (name, topic) in [("customer-7", "order"), ("customer-8", "idle"), ("Customer-7", "order")] {
-            assert!(admin.create_subscription(name).topics([topic]).await.unwrap(), "{name}");
-        }
-        assert!(!admin.create_subscription("customer-7").topics(["order"]).await.unwrap());
-        let error = admin.create_subscription("customer-7").await.unwrap_err().to_string();
-        assert!(error.contains("already exists with the topics `order`"), "{error}");
-
-        for _ in 0..2 {
-            let written = write_and_wake(&t, [message("other"), message("order")], &wakeup).await;
-            let send = sends.next().await;
-            assert_eq!(send.event.sequence, written[1]);
-            send.answer.send(Ok(())).unwrap();
-        }
-        eventually(async || status_of(&t, "customer-7").await.pending == 0).await;
-        assert_eq!(status_of(&t, "Customer-7").await.pending, 2, "the pattern does not match it");
-        assert_eq!(definitions.load(Ordering::SeqCst), 1);
-
-        assert_eq!(admin.remove_subscription("customer-7").await.unwrap(), 0);
-        within(sends.closed.acquire()).await.unwrap().forget();
-        write_and_wake(&t, [message("order")], &wakeup).await;
-        eventually(async || t.count(UNPUBLISHED).await == 0).await;
-        within(handle.stop()).await;
-        assert!(sends.is_empty());
+    let admin = admin(&t).wakeup(wakeup.clone());
+    for (name, topic) in [
+        ("customer-7", "order"),
+        ("customer-8", "idle"),
+        ("Customer-7", "order"),
+    ] {
+        assert!(
+            admin
+                .create_subscription(name)
+                .topics([topic])
+                .await
+                .unwrap(),
+            "{name}"
+        );
     }
+    assert!(
+        !admin
+            .create_subscription("customer-7")
+            .topics(["order"])
+            .await
+            .unwrap()
+    );
+    let error = admin
+        .create_subscription("customer-7")
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(
+        error.contains("already exists with the topics `order`"),
+        "{error}"
+    );
 
-    #[on_every_backend]
-    async fn an_invalid_definition_keeps_its_events_and_delays_no_other_subscription(t: Migrated) {
-        logs::listen();
-        let name = unique_name();
-        admin(&t).create_subscription(name.as_str()).await.unwrap();
-        let customer = MemoryDelivery::new();
-        let shared = customer.clone();
-        let version = Arc::new(AtomicUsize::new(0));
-        let current = Arc::clone(&version);
-        // `search` matches the pattern too, but its declaration takes precedence.
-        let (relay, [search]) = relay_for(&t.db, ["search"]);
-        let relay = relay.serve_subscriptions("*", move |name| {
-            let subscription = Subscription::new(name, shared.clone());
-            match current.load(Ordering::SeqCst) {
-                0 => panic!("no such customer"),
-                1 => Subscription::new("another name", shared.clone()),
-                2 => subscription.topics(["order"]),
-                3 => subscription.concurrency(0),
-                _ => subscription,
-            }
-        });
-        let mut written = Vec::new();
-        for _ in 0..4 {
-            written.extend(write_keys(&t, ["k"]).await);
-            assert_eq!(flush(&relay).await.claimed, 1);
-            assert_eq!(health_of(relay.health(), &name).unwrap().state, ReceiverState::Unserved);
-            version.fetch_add(1, Ordering::SeqCst);
-        }
-        assert_eq!(taken(&search), written);
-        let line = logs::named("hare.subscription_invalid", &name).await;
-        assert!(line.fields["error"].contains("no such customer"), "{line:?}");
-
-        flush(&relay).await;
-        assert_eq!(taken(&customer), written);
-        assert_eq!(health_of(relay.health(), &name).unwrap().state, ReceiverState::Idle);
+    for _ in 0..2 {
+        let written = write_and_wake(&t, [message("other"), message("order")], &wakeup).await;
+        let send = sends.next().await;
+        assert_eq!(send.event.sequence, written[1]);
+        send.answer.send(Ok(())).unwrap();
     }
+    eventually(async || status_of(&t, "customer-7").await.pending == 0).await;
+    assert_eq!(
+        status_of(&t, "Customer-7").await.pending,
+        2,
+        "the pattern does not match it"
+    );
+    assert_eq!(definitions.load(Ordering::SeqCst), 1);
 
-    #[on_every_backend]
-    async fn a_thousand_idle_subscriptions_cost_about_as_many_statements_as_one(t: Migrated) {
-        admin(&t).create_subscription("busy").topics(["busy"]).await.unwrap();
-        let alone = statements_of_a_run(&t).await;
-        t.execute(&format!(
+    assert_eq!(admin.remove_subscription("customer-7").await.unwrap(), 0);
+    within(sends.closed.acquire()).await.unwrap().forget();
+    write_and_wake(&t, [message("order")], &wakeup).await;
+    eventually(async || t.count(UNPUBLISHED).await == 0).await;
+    within(handle.stop()).await;
+    assert!(sends.is_empty());
+}
+
+#[on_every_backend]
+async fn an_invalid_definition_keeps_its_events_and_delays_no_other_subscription(t: Migrated) {
+    logs::listen();
+    let name = unique_name();
+    admin(&t).create_subscription(name.as_str()).await.unwrap();
+    let customer = MemoryDelivery::new();
+    let shared = customer.clone();
+    let version = Arc::new(AtomicUsize::new(0));
+    let current = Arc::clone(&version);
+    // `search` matches the pattern too, but its declaration takes precedence.
+    let (relay, [search]) = relay_for(&t.db, ["search"]);
+    let relay = relay.serve_subscriptions("*", move |name| {
+        let subscription = Subscription::new(name, shared.clone());
+        match current.load(Ordering::SeqCst) {
+            0 => panic!("no such customer"),
+            1 => Subscription::new("another name", shared.clone()),
+            2 => subscription.topics(["order"]),
+            3 => subscription.concurrency(0),
+            _ => subscription,
+        }
+    });
+    let mut written = Vec::new();
+    for _ in 0..4 {
+        written.extend(write_keys(&t, ["k"]).await);
+        assert_eq!(flush(&relay).await.claimed, 1);
+        assert_eq!(
+            health_of(relay.health(), &name).unwrap().state,
+            ReceiverState::Unserved
+        );
+        version.fetch_add(1, Ordering::SeqCst);
+    }
+    assert_eq!(taken(&search), written);
+    let line = logs::named("hare.subscription_invalid", &name).await;
+    assert!(
+        line.fields["error"].contains("no such customer"),
+        "{line:?}"
+    );
+
+    flush(&relay).await;
+    assert_eq!(taken(&customer), written);
+    assert_eq!(
+        health_of(relay.health(), &name).unwrap().state,
+        ReceiverState::Idle
+    );
+}
+
+#[on_every_backend]
+async fn a_thousand_idle_subscriptions_cost_about_as_many_statements_as_one(t: Migrated) {
+    admin(&t)
+        .create_subscription("busy")
+        .topics(["busy"])
+        .await
+        .unwrap();
+    let alone = statements_of_a_run(&t).await;
+    t.execute(&format!(
             r#"INSERT INTO hare_subscription (outbox, name, topics, start_mode, is_started, revision, created_at)
                SELECT s.outbox, n, '["idle"]', s.start_mode, s.is_started, n, s.created_at FROM hare_subscription AS s, {}"#,
             numbers(1_000)
         ))
         .await;
-        let with_idle = statements_of_a_run(&t).await;
-        assert!(with_idle <= alone + 20, "{alone} statements alone, and {with_idle} with the idle subscriptions");
-    }
+    let with_idle = statements_of_a_run(&t).await;
+    assert!(
+        with_idle <= alone + 20,
+        "{alone} statements alone, and {with_idle} with the idle subscriptions"
+    );
+}

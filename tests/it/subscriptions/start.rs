@@ -38,112 +38,139 @@ fn retained_relay(db: &DatabaseConnection, name: &str, delivery: &MemoryDelivery
     empty_relay(db).subscribe(subscription).lease(MINUTE)
 }
 
-    #[on_every_backend]
-    async fn starting_now_skips_the_events_that_were_delivered_or_dispatched(t: Migrated) {
-        write_keys(&t, ["k"]).await;
-        assert_eq!(flush(&relay(&t.db, MemoryDelivery::new())).await.delivered, 1);
-        let [backlog] = write_keys(&t, ["k"]).await;
-        let (old, [first]) = relay_for(&t.db, ["first"]);
-        flush(&old).await;
-        assert_eq!(taken(&first), [backlog]);
+#[on_every_backend]
+async fn starting_now_skips_the_events_that_were_delivered_or_dispatched(t: Migrated) {
+    write_keys(&t, ["k"]).await;
+    assert_eq!(
+        flush(&relay(&t.db, MemoryDelivery::new())).await.delivered,
+        1
+    );
+    let [backlog] = write_keys(&t, ["k"]).await;
+    let (old, [first]) = relay_for(&t.db, ["first"]);
+    flush(&old).await;
+    assert_eq!(taken(&first), [backlog]);
 
-        let [undispatched] = write_keys(&t, ["k"]).await;
-        assert!(admin(&t).create_subscription("second").await.unwrap());
-        let [later] = write_keys(&t, ["k"]).await;
-        // The subscription is already stored, so its declared start has no effect.
-        let second = MemoryDelivery::new();
-        flush(&old.subscribe(Subscription::new("second", second.clone()).start_at(Start::Retained))).await;
-        assert_eq!(taken(&first), [undispatched, later]);
-        assert_eq!(taken(&second), [later]);
+    let [undispatched] = write_keys(&t, ["k"]).await;
+    assert!(admin(&t).create_subscription("second").await.unwrap());
+    let [later] = write_keys(&t, ["k"]).await;
+    // The subscription is already stored, so its declared start has no effect.
+    let second = MemoryDelivery::new();
+    flush(&old.subscribe(Subscription::new("second", second.clone()).start_at(Start::Retained)))
+        .await;
+    assert_eq!(taken(&first), [undispatched, later]);
+    assert_eq!(taken(&second), [later]);
+}
+
+#[on_every_backend]
+async fn retained_events_come_before_those_that_are_written_during_the_start(t: Migrated) {
+    logs::listen();
+    let mut written = write_history(&t).await;
+    let retained = written.len();
+    let wakeup = Arc::new(InProcessWakeup::new());
+    let (other, [search]) = relay_for(&t.db, ["search"]);
+    other.register_subscriptions().await.unwrap();
+    let name = unique_name();
+    let mail = MemoryDelivery::new();
+    let relays = [
+        other,
+        retained_relay(&t.another_pool(4).await, &name, &mail),
+    ];
+    let handles = relays.map(|relay| relay.wakeup(wakeup.clone()).start().unwrap());
+    for _ in 0..30 {
+        written.extend(write_and_wake(&t, [message("mail").ordering_key("k")], &wakeup).await);
     }
+    within(mail.wait_for(written.len())).await;
+    within(search.wait_for(30)).await;
+    for handle in handles {
+        within(handle.stop()).await;
+    }
+    assert_eq!(taken(&mail), written);
+    assert_eq!(taken(&search), written[retained..]);
+    assert!(status_of(&t, &name).await.is_started);
+    assert_eq!(
+        logs::named("hare.subscription_started", &name).await.fields["start"],
+        "retained"
+    );
+}
 
-    #[on_every_backend]
-    async fn retained_events_come_before_those_that_are_written_during_the_start(t: Migrated) {
-        logs::listen();
-        let mut written = write_history(&t).await;
-        let retained = written.len();
-        let wakeup = Arc::new(InProcessWakeup::new());
-        let (other, [search]) = relay_for(&t.db, ["search"]);
-        other.register_subscriptions().await.unwrap();
-        let name = unique_name();
-        let mail = MemoryDelivery::new();
-        let relays = [other, retained_relay(&t.another_pool(4).await, &name, &mail)];
-        let handles = relays.map(|relay| relay.wakeup(wakeup.clone()).start().unwrap());
-        for _ in 0..30 {
-            written.extend(write_and_wake(&t, [message("mail").ordering_key("k")], &wakeup).await);
+#[on_every_backend]
+async fn an_interrupted_start_keeps_all_events_until_another_relay_completes_it(t: Migrated) {
+    let mut written = write_history(&t).await;
+    let mail = MemoryDelivery::new();
+    let mut db = t.another_pool(2).await;
+    let mut seen = Seen::watch(&mut db);
+    let crashing = retained_relay(&db, "mail", &mail);
+    let second_page_read = async {
+        // The first page is read, locked except on SQLite, inserted and saved as the position.
+        let statements = if t.backend == Backend::Sqlite { 4 } else { 5 };
+        for _ in 0..statements {
+            seen.wait_for("copying retained events").await;
         }
-        within(mail.wait_for(written.len())).await;
-        within(search.wait_for(30)).await;
-        for handle in handles {
-            within(handle.stop()).await;
-        }
-        assert_eq!(taken(&mail), written);
-        assert_eq!(taken(&search), written[retained..]);
-        assert!(status_of(&t, &name).await.is_started);
-        assert_eq!(logs::named("hare.subscription_started", &name).await.fields["start"], "retained");
+    };
+    tokio::select! {
+        biased;
+        () = second_page_read => {}
+        outcome = crashing.poll_once() => panic!("the start was not interrupted: {outcome:?}"),
     }
+    assert_eq!(t.count("hare_delivery").await, 3);
 
-    #[on_every_backend]
-    async fn an_interrupted_start_keeps_all_events_until_another_relay_completes_it(t: Migrated) {
-        let mut written = write_history(&t).await;
-        let mail = MemoryDelivery::new();
-        let mut db = t.another_pool(2).await;
-        let mut seen = Seen::watch(&mut db);
-        let crashing = retained_relay(&db, "mail", &mail);
-        let second_page_read = async {
-            // The first page is read, locked except on SQLite, inserted and saved as the position.
-            let statements = if t.backend == Backend::Sqlite { 4 } else { 5 };
-            for _ in 0..statements {
-                seen.wait_for("copying retained events").await;
-            }
-        };
-        tokio::select! {
-            biased;
-            () = second_page_read => {}
-            outcome = crashing.poll_once() => panic!("the start was not interrupted: {outcome:?}"),
-        }
-        assert_eq!(t.count("hare_delivery").await, 3);
+    written.push(write(&t, "mail", Some("k")).await);
+    let clock = TestClock::new();
+    let relay = retained_relay(&t.db, "mail", &mail).clock(clock.clone());
+    assert_eq!(
+        flush(&relay).await.claimed,
+        0,
+        "the crashed relay still has the lease"
+    );
+    assert_eq!(
+        health_of(relay.health(), "mail").unwrap().state,
+        ReceiverState::Starting
+    );
+    assert_eq!(clean_up(&relay, &clock).await, 0);
 
-        written.push(write(&t, "mail", Some("k")).await);
-        let clock = TestClock::new();
-        let relay = retained_relay(&t.db, "mail", &mail).clock(clock.clone());
-        assert_eq!(flush(&relay).await.claimed, 0, "the crashed relay still has the lease");
-        assert_eq!(health_of(relay.health(), "mail").unwrap().state, ReceiverState::Starting);
-        assert_eq!(clean_up(&relay, &clock).await, 0);
+    clock.advance(2 * MINUTE);
+    flush(&relay).await;
+    assert_eq!(taken(&mail), written);
+    assert_eq!(clean_up(&relay, &clock).await, 1_107);
+}
 
-        clock.advance(2 * MINUTE);
-        flush(&relay).await;
-        assert_eq!(taken(&mail), written);
-        assert_eq!(clean_up(&relay, &clock).await, 1_107);
-    }
+#[on_every_backend]
+async fn a_removed_subscription_leaves_nothing_to_a_new_one_of_the_same_name(t: Migrated) {
+    logs::listen();
+    // The name sorts last, so the subscription has the highest id, which must not be reused.
+    let name = format!("z_{}", unique_name());
+    let (relay, [search, delivery]) = relay_for(&t.db, ["search", name.as_str()]);
+    let clock = TestClock::new();
+    let relay = relay.clock(clock.clone());
+    let [dead, blocked] = write_keys(&t, ["k", "k"]).await;
+    delivery.fail_next_with(DeliveryError::failed("refused").permanent());
+    assert_eq!(flush(&relay).await.dead_lettered, 1);
+    let admin = admin(&t);
+    admin
+        .subscription(&name)
+        .await
+        .unwrap()
+        .pause("*")
+        .await
+        .unwrap();
+    assert_eq!(clean_up(&relay, &clock).await, 0);
 
-    #[on_every_backend]
-    async fn a_removed_subscription_leaves_nothing_to_a_new_one_of_the_same_name(t: Migrated) {
-        logs::listen();
-        // The name sorts last, so the subscription has the highest id, which must not be reused.
-        let name = format!("z_{}", unique_name());
-        let (relay, [search, delivery]) = relay_for(&t.db, ["search", name.as_str()]);
-        let clock = TestClock::new();
-        let relay = relay.clock(clock.clone());
-        let [dead, blocked] = write_keys(&t, ["k", "k"]).await;
-        delivery.fail_next_with(DeliveryError::failed("refused").permanent());
-        assert_eq!(flush(&relay).await.dead_lettered, 1);
-        let admin = admin(&t);
-        admin.subscription(&name).await.unwrap().pause("*").await.unwrap();
-        assert_eq!(clean_up(&relay, &clock).await, 0);
+    assert_eq!(admin.remove_subscription(&name).await.unwrap(), 2);
+    let [between] = write_keys(&t, ["k"]).await;
+    flush(&relay).await;
+    logs::named("hare.subscription_removed", &name).await;
+    assert!(health_of(relay.health(), &name).is_none());
+    assert_eq!(
+        admin.subscriptions().await.unwrap().len(),
+        1,
+        "the relay does not create it again"
+    );
+    assert_eq!(clean_up(&relay, &clock).await, 3);
+    assert_eq!(t.count("hare_delivery").await, 0);
 
-        assert_eq!(admin.remove_subscription(&name).await.unwrap(), 2);
-        let [between] = write_keys(&t, ["k"]).await;
-        flush(&relay).await;
-        logs::named("hare.subscription_removed", &name).await;
-        assert!(health_of(relay.health(), &name).is_none());
-        assert_eq!(admin.subscriptions().await.unwrap().len(), 1, "the relay does not create it again");
-        assert_eq!(clean_up(&relay, &clock).await, 3);
-        assert_eq!(t.count("hare_delivery").await, 0);
-
-        assert!(admin.create_subscription(name.as_str()).await.unwrap());
-        let [after] = write_keys(&t, ["k"]).await;
-        flush(&relay).await;
-        assert_eq!(taken(&delivery), [after]);
-        assert_eq!(taken_by_key(&search), [dead, blocked, between, after]);
-    }
+    assert!(admin.create_subscription(name.as_str()).await.unwrap());
+    let [after] = write_keys(&t, ["k"]).await;
+    flush(&relay).await;
+    assert_eq!(taken(&delivery), [after]);
+    assert_eq!(taken_by_key(&search), [dead, blocked, between, after]);
+}

@@ -51,20 +51,23 @@ async fn shrink(
     (program, failure)
 }
 
-    #[on_every_backend]
-    async fn events_are_what_the_database_logged(t: TestDb) {
-        schema::create(&t).await;
-        let stage = Stage::new(&t).await;
-        let mut run = Run::on(format!("{:?}", t.backend), 100);
-        for seed in run.seeds.clone() {
-            vacuum(&t, seed).await;
-            let program = Program::from_seed(seed);
-            match check(&t, &stage, &program).await {
-                Ok(events) => run.passed(seed, events),
-                Err(failure) => {
-                    let (program, failure) = shrink(&t, &stage, program, failure).await;
-                    panic!("HARE_TEST_SEED={seed} on {:?}\n{program}\n{failure}", t.backend);
-                }
+#[on_every_backend]
+async fn events_are_what_the_database_logged(t: TestDb) {
+    schema::create(&t).await;
+    let stage = Stage::new(&t).await;
+    let mut run = Run::on(format!("{:?}", t.backend), 100);
+    for seed in run.seeds.clone() {
+        vacuum(&t, seed).await;
+        let program = Program::from_seed(seed);
+        match check(&t, &stage, &program).await {
+            Ok(events) => run.passed(seed, events),
+            Err(failure) => {
+                let (program, failure) = shrink(&t, &stage, program, failure).await;
+                panic!(
+                    "HARE_TEST_SEED={seed} on {:?}\n{program}\n{failure}",
+                    t.backend
+                );
             }
         }
     }
+}

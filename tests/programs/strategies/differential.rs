@@ -665,28 +665,34 @@ impl Side {
     }
 }
 
-    #[on_backends(postgres, postgres18)]
-    async fn both_strategies_tell_the_same(t: TestDb) {
-        let version = t.rows("SHOW server_version").await[0].try_get_by_index::<String>(0).unwrap();
-        let twin = Side::new(t.twin().await, &[]).await;
-        let settings = [
-            "SET TimeZone = 'Asia/Kathmandu'",
-            "SET DateStyle = 'SQL, DMY'",
-            "SET bytea_output = 'escape'",
-            "SET extra_float_digits = -3",
-        ];
-        let side = Side::new(t, &settings).await;
-        let mut run = Run::on(version, 100);
-        for seed in run.seeds.clone() {
-            vacuum(&side.t, seed).await;
-            vacuum(&twin.t, seed).await;
-            let program = Program::from_seed(seed);
-            let outcome = side.run(&program, false).await;
-            let expected = twin.run(&program, true).await;
-            assert!(outcome == expected, "HARE_TEST_SEED={seed}\n{program}\n{}", difference(&outcome, &expected));
-            run.passed(seed, outcome.events.values().map(Vec::len).sum());
-        }
+#[on_backends(postgres, postgres18)]
+async fn both_strategies_tell_the_same(t: TestDb) {
+    let version = t.rows("SHOW server_version").await[0]
+        .try_get_by_index::<String>(0)
+        .unwrap();
+    let twin = Side::new(t.twin().await, &[]).await;
+    let settings = [
+        "SET TimeZone = 'Asia/Kathmandu'",
+        "SET DateStyle = 'SQL, DMY'",
+        "SET bytea_output = 'escape'",
+        "SET extra_float_digits = -3",
+    ];
+    let side = Side::new(t, &settings).await;
+    let mut run = Run::on(version, 100);
+    for seed in run.seeds.clone() {
+        vacuum(&side.t, seed).await;
+        vacuum(&twin.t, seed).await;
+        let program = Program::from_seed(seed);
+        let outcome = side.run(&program, false).await;
+        let expected = twin.run(&program, true).await;
+        assert!(
+            outcome == expected,
+            "HARE_TEST_SEED={seed}\n{program}\n{}",
+            difference(&outcome, &expected)
+        );
+        run.passed(seed, outcome.events.values().map(Vec::len).sum());
     }
+}
 
 fn difference(outcome: &Outcome, expected: &Outcome) -> String {
     let lines = |outcome: &Outcome| -> Vec<String> {

@@ -131,19 +131,33 @@ async fn compare_programs(t: TestDb, kind: Kind) {
     }
 }
 
-    #[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
-    async fn plain_tables(t: TestDb) { compare_programs(t, Kind::Plain).await; }
-    #[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
-    async fn generated_columns(t: TestDb) { compare_programs(t, Kind::Generated).await; }
-    #[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
-    async fn triggers(t: TestDb) { compare_programs(t, Kind::Triggers).await; }
+#[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
+async fn plain_tables(t: TestDb) {
+    compare_programs(t, Kind::Plain).await;
+}
+#[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
+async fn generated_columns(t: TestDb) {
+    compare_programs(t, Kind::Generated).await;
+}
+#[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
+async fn triggers(t: TestDb) {
+    compare_programs(t, Kind::Triggers).await;
+}
 
-    #[on_backends(postgres, postgres18, mariadb, mysql)]
-    async fn views(t: TestDb) { compare_programs(t, Kind::View).await; }
-    #[on_backends(postgres, postgres18, mariadb, mysql)]
-    async fn partitions(t: TestDb) { compare_programs(t, Kind::Partitions).await; }
-    #[on_backends(postgres, postgres18, mariadb, mysql)]
-    async fn another_schema(t: TestDb) { compare_programs(t, Kind::Elsewhere).await; }
+#[on_backends(postgres, postgres18, mariadb, mysql)]
+async fn views(t: TestDb) {
+    compare_programs(t, Kind::View).await;
+}
+#[on_backends(postgres, postgres18, mariadb, mysql)]
+async fn partitions(t: TestDb) {
+    compare_programs(t, Kind::Partitions).await;
+}
+#[on_backends(postgres, postgres18, mariadb, mysql)]
+async fn another_schema(t: TestDb) {
+    compare_programs(t, Kind::Elsewhere).await;
+}
 
-    #[on_backends(postgres, postgres18)]
-    async fn rules(t: TestDb) { compare_programs(t, Kind::Rules).await; }
+#[on_backends(postgres, postgres18)]
+async fn rules(t: TestDb) {
+    compare_programs(t, Kind::Rules).await;
+}

@@ -50,128 +50,172 @@ impl RelayObserver for Outcomes {
     }
 }
 
-    #[on_every_broker]
-    async fn a_worker_executes_a_task_after_its_commit_and_never_after_a_rollback(broker: Broker, t: TestDb) {
-        let mut worker = Worker::start(&broker).await;
-        let relay = relay(&t, &broker).start().unwrap();
-        outbox::enqueue(&t.db, OutboxMessage::new("shop.order", &1).unwrap()).await.unwrap();
+#[on_every_broker]
+async fn a_worker_executes_a_task_after_its_commit_and_never_after_a_rollback(
+    broker: Broker,
+    t: TestDb,
+) {
+    let mut worker = Worker::start(&broker).await;
+    let relay = relay(&t, &broker).start().unwrap();
+    outbox::enqueue(&t.db, OutboxMessage::new("shop.order", &1).unwrap())
+        .await
+        .unwrap();
 
-        let txn = begin(&t.db).await.unwrap();
-        enqueue_task(&txn, Task::new("tell").arg("never")).await.unwrap();
-        txn.rollback().await.unwrap();
+    let txn = begin(&t.db).await.unwrap();
+    enqueue_task(&txn, Task::new("tell").arg("never"))
+        .await
+        .unwrap();
+    txn.rollback().await.unwrap();
 
-        let txn = begin(&t.db).await.unwrap();
-        let task = Task::new("tell")
-            .arg(1_u128 << 70)
-            .arg(["é", "\"\n"])
-            .kwarg("to", json!({"a": [null, 1.5]}))
-            .kwarg("yes", true)
-            .label("text", "é 5")
-            .label("whole", -5)
+    let txn = begin(&t.db).await.unwrap();
+    let task = Task::new("tell")
+        .arg(1_u128 << 70)
+        .arg(["é", "\"\n"])
+        .kwarg("to", json!({"a": [null, 1.5]}))
+        .kwarg("yes", true)
+        .label("text", "é 5")
+        .label("whole", -5)
+        .label("part", 1.5)
+        .label("yes", true)
+        .label("no", false)
+        .label_bytes("raw", [0, 255])
+        .label("other", [1, 2]);
+    let task_id = enqueue_task(&txn, task).await.unwrap().event.id;
+    txn.commit().await.unwrap();
+    let told = worker.next().await;
+    assert!(told.contains("[1180591620717411303424, "), "{told}");
+    let mut told: Value = serde_json::from_str(&told).unwrap();
+    told["args"][0].take();
+    let expected = json!({
+        "id": task_id,
+        "args": [null, ["é", "\"\n"]],
+        "kwargs": {"to": {"a": [null, 1.5]}, "yes": true},
+        "labels": {
+            "text": ["str", "é 5"], "whole": ["int", -5], "part": ["float", 1.5], "yes": ["bool", true], "no": ["bool", false],
+            "raw": ["bytes", [0, 255]], "other": ["str", "[1,2]"],
+        },
+    });
+    assert_eq!(told, expected);
+
+    // Outside of a transaction at once, and by the same key no second time.
+    for _ in 0..2 {
+        let message = Task::new("tell").arg("once").into_message().unwrap();
+        outbox::enqueue(&t.db, message.idempotency_key("once"))
+            .await
+            .unwrap();
+    }
+    enqueue_task(&t.db, Task::new("tell").arg("last"))
+        .await
+        .unwrap();
+    // They have no ordering key, so either can arrive first.
+    let mut executed =
+        [worker.told().await, worker.told().await].map(|task| task["args"].to_string());
+    executed.sort();
+    assert_eq!(executed, [r#"["last"]"#, r#"["once"]"#]);
+    relay.stop().await;
+    assert_eq!(
+        t.count("hare_outbox WHERE topic = 'taskiq' AND published_at IS NOT NULL")
+            .await,
+        3
+    );
+    assert_eq!(
+        t.count("hare_outbox WHERE topic <> 'taskiq' AND attempts = 0 AND published_at IS NULL")
+            .await,
+        1
+    );
+
+    // Headers become labels only with `forward_headers`, and never replace the task's own.
+    let task = with_mixed_headers(event(
+        TOPIC,
+        &json!({"name": "tell", "labels": {"user": 7}}),
+    ));
+    broker.delivery().deliver(&task).await.unwrap();
+    assert_eq!(worker.told().await["labels"], json!({"user": ["int", 7]}));
+    let forwarding = broker
+        .delivery()
+        .forward_headers(FORWARDED.into_iter().chain(["user"]));
+    forwarding.deliver(&task).await.unwrap();
+    let labels = json!({
+        "user": ["int", 7], "traceparent": ["str", "00-1"], "hare-outbox-replay": ["str", "true"],
+        "hare-outbox-event-id": ["str", task.id], "hare-outbox-topic": ["str", TOPIC],
+    });
+    assert_eq!(worker.told().await["labels"], labels);
+    assert_rejects_pattern(&forwarding.forward_headers(["trace*"]));
+}
+
+#[on_every_broker]
+async fn tasks_wait_for_a_broker_that_is_away_and_keep_their_order(broker: Broker, t: TestDb) {
+    let mut worker = Worker::start(&broker).await;
+    let (behind_line, mut line) = broker.behind_line();
+    let (outcomes, mut told) = unbounded_channel();
+    let relay = relay(&t, &behind_line)
+        .observer(Outcomes(outcomes))
+        .start()
+        .unwrap();
+    let mut until =
+        async |outcome| within(async { while told.recv().await.unwrap() != outcome {} }).await;
+    for round in 0..2 {
+        let numbers = round * 10..round * 10 + 10;
+        let message = |number| {
+            Task::new("tell")
+                .arg(number)
+                .into_message()
+                .unwrap()
+                .ordering_key("one")
+        };
+        let events = outbox::enqueue_many(&t.db, numbers.clone().map(message))
+            .await
+            .unwrap();
+        until((events[0].event.sequence, false)).await;
+        assert_eq!(
+            t.count("hare_outbox WHERE attempts > 0 AND published_at IS NULL")
+                .await,
+            0
+        );
+        line.open().await;
+        for number in numbers {
+            assert_eq!(worker.told().await["args"], json!([number]));
+        }
+        // Else the last one, whose confirmation would be lost, came again.
+        until((events[9].event.sequence, true)).await;
+        line.cut().await;
+    }
+    relay.stop().await;
+}
+
+#[on_every_broker]
+async fn a_message_is_the_one_that_taskiq_sends(broker: Broker, t: TestDb) {
+    let task = || {
+        Task::new("tell")
+            .arg(7)
+            .arg("é")
+            .kwarg("to", json!({"a": [null]}))
+            .label("text", "é")
+            .label("whole", 5)
             .label("part", 1.5)
             .label("yes", true)
             .label("no", false)
             .label_bytes("raw", [0, 255])
-            .label("other", [1, 2]);
-        let task_id = enqueue_task(&txn, task).await.unwrap().event.id;
-        txn.commit().await.unwrap();
-        let told = worker.next().await;
-        assert!(told.contains("[1180591620717411303424, "), "{told}");
-        let mut told: Value = serde_json::from_str(&told).unwrap();
-        told["args"][0].take();
-        let expected = json!({
-            "id": task_id,
-            "args": [null, ["é", "\"\n"]],
-            "kwargs": {"to": {"a": [null, 1.5]}, "yes": true},
-            "labels": {
-                "text": ["str", "é 5"], "whole": ["int", -5], "part": ["float", 1.5], "yes": ["bool", true], "no": ["bool", false],
-                "raw": ["bytes", [0, 255]], "other": ["str", "[1,2]"],
-            },
-        });
-        assert_eq!(told, expected);
+            .label("priority", 7)
+    };
+    let delivery = broker.delivery();
+    let event = enqueue_task(&t.db, task()).await.unwrap().event;
+    broker.kick(&[&event.id.to_string()]).await;
+    delivery.deliver(&event).await.unwrap();
+    same_twice(&waiting(&broker, &broker.queue).await);
 
-        // Outside of a transaction at once, and by the same key no second time.
-        for _ in 0..2 {
-            let message = Task::new("tell").arg("once").into_message().unwrap();
-            outbox::enqueue(&t.db, message.idempotency_key("once")).await.unwrap();
-        }
-        enqueue_task(&t.db, Task::new("tell").arg("last")).await.unwrap();
-        // They have no ordering key, so either can arrive first.
-        let mut executed = [worker.told().await, worker.told().await].map(|task| task["args"].to_string());
-        executed.sort();
-        assert_eq!(executed, [r#"["last"]"#, r#"["once"]"#]);
-        relay.stop().await;
-        assert_eq!(t.count("hare_outbox WHERE topic = 'taskiq' AND published_at IS NOT NULL").await, 3);
-        assert_eq!(t.count("hare_outbox WHERE topic <> 'taskiq' AND attempts = 0 AND published_at IS NULL").await, 1);
-
-        // Headers become labels only with `forward_headers`, and never replace the task's own.
-        let task = with_mixed_headers(event(TOPIC, &json!({"name": "tell", "labels": {"user": 7}})));
-        broker.delivery().deliver(&task).await.unwrap();
-        assert_eq!(worker.told().await["labels"], json!({"user": ["int", 7]}));
-        let forwarding = broker.delivery().forward_headers(FORWARDED.into_iter().chain(["user"]));
-        forwarding.deliver(&task).await.unwrap();
-        let labels = json!({
-            "user": ["int", 7], "traceparent": ["str", "00-1"], "hare-outbox-replay": ["str", "true"],
-            "hare-outbox-event-id": ["str", task.id], "hare-outbox-topic": ["str", TOPIC],
-        });
-        assert_eq!(worker.told().await["labels"], labels);
-        assert_rejects_pattern(&forwarding.forward_headers(["trace*"]));
-    }
-
-    #[on_every_broker]
-    async fn tasks_wait_for_a_broker_that_is_away_and_keep_their_order(broker: Broker, t: TestDb) {
-        let mut worker = Worker::start(&broker).await;
-        let (behind_line, mut line) = broker.behind_line();
-        let (outcomes, mut told) = unbounded_channel();
-        let relay = relay(&t, &behind_line).observer(Outcomes(outcomes)).start().unwrap();
-        let mut until = async |outcome| within(async { while told.recv().await.unwrap() != outcome {} }).await;
-        for round in 0..2 {
-            let numbers = round * 10..round * 10 + 10;
-            let message = |number| Task::new("tell").arg(number).into_message().unwrap().ordering_key("one");
-            let events = outbox::enqueue_many(&t.db, numbers.clone().map(message)).await.unwrap();
-            until((events[0].event.sequence, false)).await;
-            assert_eq!(t.count("hare_outbox WHERE attempts > 0 AND published_at IS NULL").await, 0);
-            line.open().await;
-            for number in numbers {
-                assert_eq!(worker.told().await["args"], json!([number]));
-            }
-            // Else the last one, whose confirmation would be lost, came again.
-            until((events[9].event.sequence, true)).await;
-            line.cut().await;
-        }
-        relay.stop().await;
-    }
-
-    #[on_every_broker]
-    async fn a_message_is_the_one_that_taskiq_sends(broker: Broker, t: TestDb) {
-        let task = || {
-            Task::new("tell")
-                .arg(7)
-                .arg("é")
-                .kwarg("to", json!({"a": [null]}))
-                .label("text", "é")
-                .label("whole", 5)
-                .label("part", 1.5)
-                .label("yes", true)
-                .label("no", false)
-                .label_bytes("raw", [0, 255])
-                .label("priority", 7)
-        };
-        let delivery = broker.delivery();
-        let event = enqueue_task(&t.db, task()).await.unwrap().event;
-        broker.kick(&[&event.id.to_string()]).await;
+    if broker.kind == Kind::RabbitMq {
+        let event = enqueue_task(&t.db, task().label("delay", 600.5))
+            .await
+            .unwrap()
+            .event;
+        broker.kick(&[&event.id.to_string(), "delayed"]).await;
         delivery.deliver(&event).await.unwrap();
-        same_twice(&waiting(&broker, &broker.queue).await);
-
-        if broker.kind == Kind::RabbitMq {
-            let event = enqueue_task(&t.db, task().label("delay", 600.5)).await.unwrap().event;
-            broker.kick(&[&event.id.to_string(), "delayed"]).await;
-            delivery.deliver(&event).await.unwrap();
-            let delayed = waiting(&broker, &format!("{}.delay", broker.queue)).await;
-            same_twice(&delayed);
-            assert!(delayed[0].contains("600500"), "{delayed:?}");
-        }
+        let delayed = waiting(&broker, &format!("{}.delay", broker.queue)).await;
+        same_twice(&delayed);
+        assert!(delayed[0].contains("600500"), "{delayed:?}");
     }
+}
 
 #[track_caller]
 fn same_twice(messages: &[String]) {

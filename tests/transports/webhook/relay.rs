@@ -46,72 +46,97 @@ async fn result_of(t: &TestDb, topic: &str) -> Value {
     event.result.unwrap()
 }
 
-    #[on_every_backend]
-    async fn each_attempt_leaves_what_came_of_it(t: TestDb) {
-        create(&t, &["taken", "refused", "nobody", "not-allowed"]).await;
-        let is_first = Arc::new(AtomicBool::new(true));
-        let asked = Arc::clone(&is_first);
-        let receiver = Receiver::answering(move |request| match request.path.as_str() {
-            "/refused" if asked.load(Ordering::SeqCst) => (500, format!("\0{}", "é".repeat(5000))),
-            _ => (200, "thank you".to_owned()),
-        })
-        .await;
-        let (url, closed) = (receiver.url("/"), ClosedPort::new());
-        let delivery = WebhookDelivery::with_target(move |event: noted::Model| {
-            let url = if event.topic == "nobody" { format!("http://{}/", closed.address) } else { format!("{url}{}", event.topic) };
-            async move { Ok::<_, std::io::Error>(Target::new(url)) }
-        })
-        .allows_url(|url: Url| async move { url.path() != "/not-allowed" })
-        .reports_to("result");
-        let relay = OutboxRelay::for_outbox::<noted::Entity>(t.db.clone(), delivery).retry_base(Duration::from_micros(1));
-        assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
+#[on_every_backend]
+async fn each_attempt_leaves_what_came_of_it(t: TestDb) {
+    create(&t, &["taken", "refused", "nobody", "not-allowed"]).await;
+    let is_first = Arc::new(AtomicBool::new(true));
+    let asked = Arc::clone(&is_first);
+    let receiver = Receiver::answering(move |request| match request.path.as_str() {
+        "/refused" if asked.load(Ordering::SeqCst) => (500, format!("\0{}", "é".repeat(5000))),
+        _ => (200, "thank you".to_owned()),
+    })
+    .await;
+    let (url, closed) = (receiver.url("/"), ClosedPort::new());
+    let delivery = WebhookDelivery::with_target(move |event: noted::Model| {
+        let url = if event.topic == "nobody" {
+            format!("http://{}/", closed.address)
+        } else {
+            format!("{url}{}", event.topic)
+        };
+        async move { Ok::<_, std::io::Error>(Target::new(url)) }
+    })
+    .allows_url(|url: Url| async move { url.path() != "/not-allowed" })
+    .reports_to("result");
+    let relay = OutboxRelay::for_outbox::<noted::Entity>(t.db.clone(), delivery)
+        .retry_base(Duration::from_micros(1));
+    assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
 
-        let taken = json!({"status_code": 200, "body": "thank you", "error": null});
-        assert_eq!(result_of(&t, "taken").await, taken);
-        let refused = result_of(&t, "refused").await;
-        assert_eq!(refused["status_code"], 500);
-        assert_eq!(refused["body"], format!("\u{fffd}{}", "é".repeat(3999)));
-        assert!(refused["error"].as_str().unwrap().contains("500"), "{refused}");
-        for topic in ["nobody", "not-allowed"] {
-            let result = result_of(&t, topic).await;
-            assert_eq!((&result["status_code"], &result["body"]), (&Value::Null, &Value::Null));
-            assert!(!result["error"].as_str().unwrap().is_empty());
+    let taken = json!({"status_code": 200, "body": "thank you", "error": null});
+    assert_eq!(result_of(&t, "taken").await, taken);
+    let refused = result_of(&t, "refused").await;
+    assert_eq!(refused["status_code"], 500);
+    assert_eq!(refused["body"], format!("\u{fffd}{}", "é".repeat(3999)));
+    assert!(
+        refused["error"].as_str().unwrap().contains("500"),
+        "{refused}"
+    );
+    for topic in ["nobody", "not-allowed"] {
+        let result = result_of(&t, topic).await;
+        assert_eq!(
+            (&result["status_code"], &result["body"]),
+            (&Value::Null, &Value::Null)
+        );
+        assert!(!result["error"].as_str().unwrap().is_empty());
+    }
+
+    is_first.store(false, Ordering::SeqCst);
+    assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
+    assert_eq!(result_of(&t, "refused").await, taken);
+}
+
+#[on_every_backend]
+async fn the_answer_of_a_receiver_that_refuses_is_in_the_last_error(t: TestDb) {
+    outbox::enqueue(&t.db, OutboxMessage::new("a", &1).unwrap())
+        .await
+        .unwrap();
+    let receiver =
+        Receiver::answering(|_| (422, "no such customer,\n asked by s3cret-token".to_owned()))
+            .await;
+    let target = Target::new(receiver.url("/")).header("authorization", "Bearer s3cret-token");
+    OutboxRelay::new(t.db.clone(), WebhookDelivery::new(target))
+        .poll_once()
+        .await
+        .unwrap();
+    let error = t.outbox().await.remove(0).last_error.unwrap();
+    assert!(
+        error.ends_with("422 Unprocessable Entity: no such customer, asked by [redacted]"),
+        "{error}"
+    );
+}
+
+#[on_every_backend]
+async fn a_column_that_is_gone_undoes_no_delivery(t: TestDb) {
+    create(&t, &["a"]).await;
+    let receiver = Receiver::new().await;
+    let (url, db) = (receiver.url("/"), t.db.clone());
+    let delivery = WebhookDelivery::with_target(move |_: noted::Model| {
+        let (url, db) = (url.clone(), db.clone());
+        async move {
+            use sea_orm::ConnectionTrait;
+            // The relay has claimed the event, and is delivering it.
+            db.execute_unprepared("ALTER TABLE noted_outbox DROP COLUMN result")
+                .await?;
+            Ok::<_, sea_orm::DbErr>(Target::new(url))
         }
-
-        is_first.store(false, Ordering::SeqCst);
-        assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
-        assert_eq!(result_of(&t, "refused").await, taken);
-    }
-
-    #[on_every_backend]
-    async fn the_answer_of_a_receiver_that_refuses_is_in_the_last_error(t: TestDb) {
-        outbox::enqueue(&t.db, OutboxMessage::new("a", &1).unwrap()).await.unwrap();
-        let receiver = Receiver::answering(|_| (422, "no such customer,\n asked by s3cret-token".to_owned())).await;
-        let target = Target::new(receiver.url("/")).header("authorization", "Bearer s3cret-token");
-        OutboxRelay::new(t.db.clone(), WebhookDelivery::new(target)).poll_once().await.unwrap();
-        let error = t.outbox().await.remove(0).last_error.unwrap();
-        assert!(error.ends_with("422 Unprocessable Entity: no such customer, asked by [redacted]"), "{error}");
-    }
-
-    #[on_every_backend]
-    async fn a_column_that_is_gone_undoes_no_delivery(t: TestDb) {
-        create(&t, &["a"]).await;
-        let receiver = Receiver::new().await;
-        let (url, db) = (receiver.url("/"), t.db.clone());
-        let delivery = WebhookDelivery::with_target(move |_: noted::Model| {
-            let (url, db) = (url.clone(), db.clone());
-            async move {
-                use sea_orm::ConnectionTrait;
-                // The relay has claimed the event, and is delivering it.
-                db.execute_unprepared("ALTER TABLE noted_outbox DROP COLUMN result").await?;
-                Ok::<_, sea_orm::DbErr>(Target::new(url))
-            }
-        })
-        .reports_to("result");
-        let relay = OutboxRelay::for_outbox::<noted::Entity>(t.db.clone(), delivery);
-        assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
-        assert_eq!(t.count("noted_outbox WHERE published_at IS NOT NULL").await, 1);
-    }
+    })
+    .reports_to("result");
+    let relay = OutboxRelay::for_outbox::<noted::Entity>(t.db.clone(), delivery);
+    assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
+    assert_eq!(
+        t.count("noted_outbox WHERE published_at IS NOT NULL").await,
+        1
+    );
+}
 
 #[tokio::test]
 async fn a_relay_does_not_start_without_the_column_for_reports() {

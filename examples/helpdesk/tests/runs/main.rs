@@ -21,23 +21,29 @@ use program::Helpdesk;
 /// The example imports twelve tickets and closes one. The test opens and closes another.
 const CHANGES: usize = 15;
 
-    #[on_backends(postgres, mysql, sqlite)]
-    async fn each_consumer_gets_every_change_independently(t: Empty) {
-        // The outage outlasts this run, so none of the checks can depend on the partner.
-        let settings = [("DATABASE_URL", t.url.as_str()), ("PARTNER_OUTAGE_SECS", "600")];
-        let mut desk = Helpdesk::start(&settings).await;
-        change_a_ticket_and_resume_the_feed(&desk).await;
-        check_audit_log(&desk).await;
-        check_search(&mut desk).await;
-        check_health_and_dashboard(&desk, &t).await;
-        desk.wait_for("mail: ", CHANGES).await;
-        desk.stop().await;
-        check_mail(&desk, &t).await;
-        assert_eq!(desk.messages("partner: "), ["down for 600s"]);
+#[on_backends(postgres, mysql, sqlite)]
+async fn each_consumer_gets_every_change_independently(t: Empty) {
+    // The outage outlasts this run, so none of the checks can depend on the partner.
+    let settings = [
+        ("DATABASE_URL", t.url.as_str()),
+        ("PARTNER_OUTAGE_SECS", "600"),
+    ];
+    let mut desk = Helpdesk::start(&settings).await;
+    change_a_ticket_and_resume_the_feed(&desk).await;
+    check_audit_log(&desk).await;
+    check_search(&mut desk).await;
+    check_health_and_dashboard(&desk, &t).await;
+    desk.wait_for("mail: ", CHANGES).await;
+    desk.stop().await;
+    check_mail(&desk, &t).await;
+    assert_eq!(desk.messages("partner: "), ["down for 600s"]);
 
-        let settings = [("DATABASE_URL", t.url.as_str()), ("PARTNER_OUTAGE_SECS", "1")];
-        check_partner(Helpdesk::start(&settings).await).await;
-    }
+    let settings = [
+        ("DATABASE_URL", t.url.as_str()),
+        ("PARTNER_OUTAGE_SECS", "1"),
+    ];
+    check_partner(Helpdesk::start(&settings).await).await;
+}
 
 async fn change_a_ticket_and_resume_the_feed(desk: &Helpdesk) {
     let position = desk.events("").await.next_field("id").await;

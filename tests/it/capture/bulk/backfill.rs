@@ -49,136 +49,177 @@ async fn stored(t: &TestDb) -> BTreeMap<i64, Json> {
         .collect()
 }
 
-    #[on_every_backend]
-    async fn each_row_is_told_as_it_is_in_the_order_of_keys(t: Shop) {
-        there_are(&t, 5).await;
-        let mut progress = Vec::new();
-        let told = backfill::<Entity>(&t.db)
-            .batch_size(2)
-            .on_progress(|so_far| progress.push((so_far.rows(), so_far.last())))
-            .await;
-        assert_eq!(told.unwrap(), 5);
-        assert_eq!(progress, [(2, 2), (4, 4), (5, 5)]);
-        let events = t.take_events().await;
-        assert_eq!(keys(&events), [1, 2, 3, 4, 5].map(Json::from));
-        assert_eq!(followed(&events), stored(&t).await);
-        assert_eq!((events[0].topic.as_str(), events[0].operation()), ("shop.widget.snapshot", "snapshot"));
-        assert_eq!((&events[0].payload["before"], &events[0].payload["changed"]), (&Json::Null, &Json::Null));
+#[on_every_backend]
+async fn each_row_is_told_as_it_is_in_the_order_of_keys(t: Shop) {
+    there_are(&t, 5).await;
+    let mut progress = Vec::new();
+    let told = backfill::<Entity>(&t.db)
+        .batch_size(2)
+        .on_progress(|so_far| progress.push((so_far.rows(), so_far.last())))
+        .await;
+    assert_eq!(told.unwrap(), 5);
+    assert_eq!(progress, [(2, 2), (4, 4), (5, 5)]);
+    let events = t.take_events().await;
+    assert_eq!(keys(&events), [1, 2, 3, 4, 5].map(Json::from));
+    assert_eq!(followed(&events), stored(&t).await);
+    assert_eq!(
+        (events[0].topic.as_str(), events[0].operation()),
+        ("shop.widget.snapshot", "snapshot")
+    );
+    assert_eq!(
+        (&events[0].payload["before"], &events[0].payload["changed"]),
+        (&Json::Null, &Json::Null)
+    );
 
-        let change: ReceivedChange<Json> = serde_json::from_str(&events[0].text).unwrap();
-        assert_eq!((change.operation, change.is_snapshot, change.pk::<i32>().unwrap()), (Operation::Insert, true, 1));
+    let change: ReceivedChange<Json> = serde_json::from_str(&events[0].text).unwrap();
+    assert_eq!(
+        (
+            change.operation,
+            change.is_snapshot,
+            change.pk::<i32>().unwrap()
+        ),
+        (Operation::Insert, true, 1)
+    );
 
-        // With the key of the row's other events.
-        let grown = widget::both::ActiveModel { id: Unchanged(1), size: Set(9), ..Default::default() };
-        grown.update(&t.db).await.unwrap();
-        assert_eq!(t.event().await.ordering_key, events[0].ordering_key);
-    }
+    // With the key of the row's other events.
+    let grown = widget::both::ActiveModel {
+        id: Unchanged(1),
+        size: Set(9),
+        ..Default::default()
+    };
+    grown.update(&t.db).await.unwrap();
+    assert_eq!(t.event().await.ordering_key, events[0].ordering_key);
+}
 
-    #[on_every_backend]
-    async fn some_rows_are_told_to_one_receiver_from_where_it_ended(t: Shop) {
-        there_are(&t, 9).await;
-        let told = backfill::<widget::keys::Entity>(&t.db)
-            .filter(widget::keys::Column::Size.gt(2))
-            .filter(widget::keys::Column::Size.ne(6))
-            .topic("search.widget")
-            .after(4)
-            .rows_per_second(100_000)
-            .await;
-        assert_eq!(told.unwrap(), 4);
-        let events = t.take_events().await;
-        assert_eq!(keys(&events), [5, 7, 8, 9].map(Json::from));
-        assert!(events.iter().all(|event| event.topic == "search.widget" && event.payload.get("after").is_none()));
-    }
+#[on_every_backend]
+async fn some_rows_are_told_to_one_receiver_from_where_it_ended(t: Shop) {
+    there_are(&t, 9).await;
+    let told = backfill::<widget::keys::Entity>(&t.db)
+        .filter(widget::keys::Column::Size.gt(2))
+        .filter(widget::keys::Column::Size.ne(6))
+        .topic("search.widget")
+        .after(4)
+        .rows_per_second(100_000)
+        .await;
+    assert_eq!(told.unwrap(), 4);
+    let events = t.take_events().await;
+    assert_eq!(keys(&events), [5, 7, 8, 9].map(Json::from));
+    assert!(
+        events
+            .iter()
+            .all(|event| event.topic == "search.widget" && event.payload.get("after").is_none())
+    );
+}
 
-    #[on_every_backend]
-    async fn keys_of_several_columns_are_gone_through_in_order(t: Shop) {
-        let lines = [(1, 1), (1, 2), (1, 3), (2, 1), (2, 2), (3, 1)];
-        let new = lines.map(|(order_id, number)| new_line(order_id, number, "nut"));
-        sea_orm::Insert::many(new).exec_without_returning(&t.db).await.unwrap();
-        let mut last = None;
-        let told = backfill::<line::Entity>(&t.db).batch_size(2).after((1, 1)).on_progress(|so_far| last = Some(so_far.last()));
-        assert_eq!(told.await.unwrap(), 5);
-        assert_eq!(last, Some((3, 1)));
-        let events = t.take_events().await;
-        let expected = lines[1..].iter().map(|(order_id, number)| json!({"order_id": order_id, "number": number}));
-        assert_eq!(keys(&events), expected.collect::<Vec<_>>());
-    }
+#[on_every_backend]
+async fn keys_of_several_columns_are_gone_through_in_order(t: Shop) {
+    let lines = [(1, 1), (1, 2), (1, 3), (2, 1), (2, 2), (3, 1)];
+    let new = lines.map(|(order_id, number)| new_line(order_id, number, "nut"));
+    sea_orm::Insert::many(new)
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap();
+    let mut last = None;
+    let told = backfill::<line::Entity>(&t.db)
+        .batch_size(2)
+        .after((1, 1))
+        .on_progress(|so_far| last = Some(so_far.last()));
+    assert_eq!(told.await.unwrap(), 5);
+    assert_eq!(last, Some((3, 1)));
+    let events = t.take_events().await;
+    let expected = lines[1..]
+        .iter()
+        .map(|(order_id, number)| json!({"order_id": order_id, "number": number}));
+    assert_eq!(keys(&events), expected.collect::<Vec<_>>());
+}
 
-    #[on_every_backend]
-    async fn who_follows_the_events_has_the_stored_rows_whatever_is_written_meanwhile(t: Shop) {
-        there_are(&t, 40).await;
-        let db = t.another_pool(4).await;
-        let write = async |from: i32| {
-            for round in 0..40 {
-                let id = (from + round * 7) % 40 + 1;
-                let grown = Entity::update_many().col_expr(Column::Size, Expr::val(100 * from + round)).filter(Column::Id.eq(id));
-                grown.exec(&db).await.unwrap();
-                if round % 5 == from {
-                    Entity::delete_by_id(id).exec(&db).await.unwrap();
-                    new_widget("new", round).insert(&db).await.unwrap();
-                }
+#[on_every_backend]
+async fn who_follows_the_events_has_the_stored_rows_whatever_is_written_meanwhile(t: Shop) {
+    there_are(&t, 40).await;
+    let db = t.another_pool(4).await;
+    let write = async |from: i32| {
+        for round in 0..40 {
+            let id = (from + round * 7) % 40 + 1;
+            let grown = Entity::update_many()
+                .col_expr(Column::Size, Expr::val(100 * from + round))
+                .filter(Column::Id.eq(id));
+            grown.exec(&db).await.unwrap();
+            if round % 5 == from {
+                Entity::delete_by_id(id).exec(&db).await.unwrap();
+                new_widget("new", round).insert(&db).await.unwrap();
             }
-        };
-        let fill = async {
-            backfill::<Entity>(&db).batch_size(3).await.unwrap();
-        };
-        tokio::join!(write(0), write(1), fill);
-        assert_eq!(followed(&t.events().await), stored(&t).await);
-    }
+        }
+    };
+    let fill = async {
+        backfill::<Entity>(&db).batch_size(3).await.unwrap();
+    };
+    tokio::join!(write(0), write(1), fill);
+    assert_eq!(followed(&t.events().await), stored(&t).await);
+}
 
-    #[on_every_backend]
-    async fn in_a_transaction_it_is_refused(t: Shop) {
-        there_are(&t, 1).await;
-        let plain = t.db.begin().await.unwrap();
-        let error = backfill::<Entity>(&plain).await.unwrap_err().to_string();
-        assert!(error.contains("a backfill of `shop.Widget` in a transaction") && error.contains("pass the pool instead"), "{error}");
-        plain.rollback().await.unwrap();
-        let ours = hare_seaorm::begin(&t.db).await.unwrap();
-        backfill::<Entity>(&ours).await.unwrap_err();
-        ours.rollback().await.unwrap();
-        let too_long = backfill::<Entity>(&t.db).topic("t".repeat(256)).await.unwrap_err().to_string();
-        assert!(too_long.contains("the topic"), "{too_long}");
-        assert_eq!(t.events().await, []);
-    }
+#[on_every_backend]
+async fn in_a_transaction_it_is_refused(t: Shop) {
+    there_are(&t, 1).await;
+    let plain = t.db.begin().await.unwrap();
+    let error = backfill::<Entity>(&plain).await.unwrap_err().to_string();
+    assert!(
+        error.contains("a backfill of `shop.Widget` in a transaction")
+            && error.contains("pass the pool instead"),
+        "{error}"
+    );
+    plain.rollback().await.unwrap();
+    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+    backfill::<Entity>(&ours).await.unwrap_err();
+    ours.rollback().await.unwrap();
+    let too_long = backfill::<Entity>(&t.db)
+        .topic("t".repeat(256))
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(too_long.contains("the topic"), "{too_long}");
+    assert_eq!(t.events().await, []);
+}
 
-    // SQLite locks no rows.
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn it_waits_for_a_row_while_it_holds_no_other(t: Shop) {
-        there_are(&t, 3).await;
-        let other = t.db.begin().await.unwrap();
-        let set = |id: i32| sea_orm::Update::many(Entity).col_expr(Column::Note, Expr::val("theirs")).filter(Column::Id.eq(id));
-        set(2).exec(&other).await.unwrap();
-        let (told, ()) = tokio::join!(
-            async { backfill::<Entity>(&t.db).await.unwrap() },
-            async {
-                until_someone_waits_for_a_lock(&t).await;
-                // Held by the fill, these would make a deadlock.
-                set(1).exec(&other).await.unwrap();
-                set(3).exec(&other).await.unwrap();
-                other.commit().await.unwrap();
-            },
-        );
-        assert_eq!(told, 3);
-        let events = t.take_events().await;
-        assert_eq!(keys(&events), [1, 3, 2].map(Json::from));
-        assert_eq!(events[2].payload["after"]["note"], "theirs");
-    }
+// SQLite locks no rows.
+#[on_backends(postgres, mariadb, mysql)]
+async fn it_waits_for_a_row_while_it_holds_no_other(t: Shop) {
+    there_are(&t, 3).await;
+    let other = t.db.begin().await.unwrap();
+    let set = |id: i32| {
+        sea_orm::Update::many(Entity)
+            .col_expr(Column::Note, Expr::val("theirs"))
+            .filter(Column::Id.eq(id))
+    };
+    set(2).exec(&other).await.unwrap();
+    let (told, ()) = tokio::join!(async { backfill::<Entity>(&t.db).await.unwrap() }, async {
+        until_someone_waits_for_a_lock(&t).await;
+        // Held by the fill, these would make a deadlock.
+        set(1).exec(&other).await.unwrap();
+        set(3).exec(&other).await.unwrap();
+        other.commit().await.unwrap();
+    },);
+    assert_eq!(told, 3);
+    let events = t.take_events().await;
+    assert_eq!(keys(&events), [1, 3, 2].map(Json::from));
+    assert_eq!(events[2].payload["after"]["note"], "theirs");
+}
 
-    #[on_backends(postgres, mariadb, mysql)]
-    async fn a_row_that_is_gone_when_its_turn_comes_is_not_told(t: Shop) {
-        there_are(&t, 2).await;
-        let other = t.db.begin().await.unwrap();
-        sea_orm::Delete::many(Entity).filter(Column::Id.eq(1)).exec(&other).await.unwrap();
-        let (told, ()) = tokio::join!(
-            async { backfill::<Entity>(&t.db).await.unwrap() },
-            async {
-                until_someone_waits_for_a_lock(&t).await;
-                other.commit().await.unwrap();
-            },
-        );
-        assert_eq!(told, 1);
-        assert_eq!(keys(&t.take_events().await), [json!(2)]);
-    }
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_row_that_is_gone_when_its_turn_comes_is_not_told(t: Shop) {
+    there_are(&t, 2).await;
+    let other = t.db.begin().await.unwrap();
+    sea_orm::Delete::many(Entity)
+        .filter(Column::Id.eq(1))
+        .exec(&other)
+        .await
+        .unwrap();
+    let (told, ()) = tokio::join!(async { backfill::<Entity>(&t.db).await.unwrap() }, async {
+        until_someone_waits_for_a_lock(&t).await;
+        other.commit().await.unwrap();
+    },);
+    assert_eq!(told, 1);
+    assert_eq!(keys(&t.take_events().await), [json!(2)]);
+}
 
 mod berth {
     use hare_seaorm::ChangeCapture;
@@ -207,18 +248,39 @@ mod berth {
     pub enum Relation {}
 }
 
-    // MariaDB sorts them by their declaration, and compares them as text.
-    #[on_every_backend]
-    async fn a_key_with_an_enumeration_is_gone_through_to_its_end(t: Shop) {
-        let schema = Schema::new(t.db.get_database_backend());
-        for kind in schema.create_enum_from_entity(berth::Entity) {
-            t.db.execute(&kind).await.unwrap();
-        }
-        t.db.execute(&schema.create_table_from_entity(berth::Entity)).await.unwrap();
-        let berths = [berth::Kind::Pending, berth::Kind::Active].into_iter().flat_map(|kind| (1..=3).map(move |number| (kind, number)));
-        let new = berths.map(|(kind, number)| berth::ActiveModel { kind: Set(kind), number: Set(number) });
-        sea_orm::Insert::many(new).exec_without_returning(&t.db).await.unwrap();
-        assert_eq!(backfill::<berth::Entity>(&t.db).batch_size(2).await.unwrap(), 6);
-        let told: std::collections::BTreeSet<String> = t.take_events().await.iter().map(|event| event.payload["pk"].to_string()).collect();
-        assert_eq!(told.len(), 6);
+// MariaDB sorts them by their declaration, and compares them as text.
+#[on_every_backend]
+async fn a_key_with_an_enumeration_is_gone_through_to_its_end(t: Shop) {
+    let schema = Schema::new(t.db.get_database_backend());
+    for kind in schema.create_enum_from_entity(berth::Entity) {
+        t.db.execute(&kind).await.unwrap();
     }
+    t.db.execute(&schema.create_table_from_entity(berth::Entity))
+        .await
+        .unwrap();
+    let berths = [berth::Kind::Pending, berth::Kind::Active]
+        .into_iter()
+        .flat_map(|kind| (1..=3).map(move |number| (kind, number)));
+    let new = berths.map(|(kind, number)| berth::ActiveModel {
+        kind: Set(kind),
+        number: Set(number),
+    });
+    sea_orm::Insert::many(new)
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(
+        backfill::<berth::Entity>(&t.db)
+            .batch_size(2)
+            .await
+            .unwrap(),
+        6
+    );
+    let told: std::collections::BTreeSet<String> = t
+        .take_events()
+        .await
+        .iter()
+        .map(|event| event.payload["pk"].to_string())
+        .collect();
+    assert_eq!(told.len(), 6);
+}

@@ -46,177 +46,288 @@ async fn keys_told(t: &TestDb) -> Vec<i64> {
         .collect()
 }
 
-    #[on_every_backend]
-    async fn an_update_goes_by_keys_and_tells_each_row_once(t: Shop) {
-        filled(&t).await;
-        let mut db = t.another_pool(1).await;
-        let statements = Statements::watch(&mut db);
-        for module in ["both", "after", "keys"] {
-            macro_rules! update {
-                ($module:ident) => {
-                    widget::$module::Entity::update_many()
-                        .col_expr(widget::$module::Column::Size, Expr::col(widget::$module::Column::Size).add(100_000))
-                        .filter(widget::$module::Column::Size.gt(44))
-                        .exec(&db).await.unwrap().rows_affected
-                };
-            }
-            let affected = match module { "both" => update!(both), "after" => update!(after), _ => update!(keys) };
-            assert_eq!(affected, 12_300);
-            // Its keys, 5,000 at a time or on MariaDB the rest at once; for each chunk the rows
-            // before, the update, the rows after, and two INSERTs of events. MariaDB and MySQL also
-            // read `max_allowed_packet` for each chunk.
-            let expected = match (t.backend, module) {
-                (Backend::Postgres, _) => 1,
-                (Backend::MariaDb | Backend::MySql, "both") => 19,
-                (Backend::MariaDb | Backend::MySql, "after") => 16,
-                (Backend::MariaDb | Backend::MySql, _) => 13,
-                (Backend::Sqlite, "both") => 14,
-                // The update itself, which met too many rows, and then by keys.
-                (Backend::Sqlite, _) => 12,
+#[on_every_backend]
+async fn an_update_goes_by_keys_and_tells_each_row_once(t: Shop) {
+    filled(&t).await;
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    for module in ["both", "after", "keys"] {
+        macro_rules! update {
+            ($module:ident) => {
+                widget::$module::Entity::update_many()
+                    .col_expr(
+                        widget::$module::Column::Size,
+                        Expr::col(widget::$module::Column::Size).add(100_000),
+                    )
+                    .filter(widget::$module::Column::Size.gt(44))
+                    .exec(&db)
+                    .await
+                    .unwrap()
+                    .rows_affected
             };
-            let sql = statements.take();
-            assert_eq!(sql.len(), expected, "{module}");
-            let told = keys_told(&t).await;
-            assert_eq!(told.len(), 12_300);
-            assert_eq!(told.iter().collect::<BTreeSet<_>>().len(), 12_300);
-            if module == "both" {
-                let events = t.events().await;
-                assert!(events.iter().all(|event| {
-                    let size = |image: &str| event.payload[image]["size"].as_i64().unwrap();
-                    size("before") + 100_000 == size("after")
-                }));
-            }
-            outbox::Entity::delete_many().exec(&t.db).await.unwrap();
         }
-    }
-
-    #[on_every_backend]
-    async fn a_thousand_rows_are_one_write_and_one_insert_of_events(t: Shop) {
-        t.execute(&format!("INSERT INTO widget (name, size) VALUES ('nut', 1){}", ", ('nut', 1)".repeat(999))).await;
-        let mut db = t.another_pool(1).await;
-        let statements = Statements::watch(&mut db);
-        let update = widget::both::Entity::update_many().col_expr(widget::both::Column::Size, 2.into());
-        assert_eq!(update.exec(&db).await.unwrap().rows_affected, 1_000);
-        let expected = match t.backend {
-            Backend::Postgres => 1,
-            Backend::MariaDb | Backend::MySql => 4,
-            Backend::Sqlite => 3,
+        let affected = match module {
+            "both" => update!(both),
+            "after" => update!(after),
+            _ => update!(keys),
+        };
+        assert_eq!(affected, 12_300);
+        // Its keys, 5,000 at a time or on MariaDB the rest at once; for each chunk the rows
+        // before, the update, the rows after, and two INSERTs of events. MariaDB and MySQL also
+        // read `max_allowed_packet` for each chunk.
+        let expected = match (t.backend, module) {
+            (Backend::Postgres, _) => 1,
+            (Backend::MariaDb | Backend::MySql, "both") => 19,
+            (Backend::MariaDb | Backend::MySql, "after") => 16,
+            (Backend::MariaDb | Backend::MySql, _) => 13,
+            (Backend::Sqlite, "both") => 14,
+            // The update itself, which met too many rows, and then by keys.
+            (Backend::Sqlite, _) => 12,
         };
         let sql = statements.take();
-        assert_eq!(sql.len(), expected, "{sql:#?}");
-        assert_eq!(keys_told(&t).await.len(), 1_000);
-    }
-
-    // What SeaORM's own builders are answered is the result of one statement.
-    #[on_every_backend]
-    async fn a_statement_by_path_tells_each_row_once_too(t: Shop) {
-        t.create_table(part::Entity).await;
-        for start in [0, 3_000] {
-            let rows: Vec<_> = (start..start + 3_000).map(|code| format!("('{code}', 1)")).collect();
-            t.execute(&format!("INSERT INTO part (code, stock) VALUES {}", rows.join(", "))).await;
-        }
-        let db = Connection::new(t.db.clone());
-        let update = Update::many(part::Entity).col_expr(part::Column::Stock, 2.into()).filter(part::Column::Stock.eq(1));
-        assert_eq!(update.exec(&db).await.unwrap().rows_affected, 6_000);
-        let events = t.take_events().await;
-        assert!(events.iter().all(|event| event.payload["before"]["stock"] == 1 && event.payload["after"]["stock"] == 2));
-        let distinct = |events: &[hare_seaorm_tests::Event]| events.iter().map(|event| event.payload["pk"].as_i64()).collect::<BTreeSet<_>>().len();
-        assert_eq!((events.len(), distinct(&events)), (6_000, 6_000));
-        assert_eq!(Delete::many(part::Entity).exec(&db).await.unwrap().rows_affected, 6_000);
-        let events = t.take_events().await;
-        assert_eq!((events.len(), distinct(&events)), (6_000, 6_000));
-    }
-
-    #[on_every_backend]
-    async fn a_delete_goes_by_keys_and_tells_each_row_once(t: Shop) {
-        filled(&t).await;
-        let result = widget::after::Entity::delete_many().filter(widget::after::Column::Size.gt(44)).exec(&t.db).await.unwrap();
-        assert_eq!(result.rows_affected, 12_300);
+        assert_eq!(sql.len(), expected, "{module}");
         let told = keys_told(&t).await;
-        assert_eq!(told.iter().collect::<BTreeSet<_>>().len(), 12_300);
         assert_eq!(told.len(), 12_300);
-        assert_eq!(t.count("widget").await, 45);
-    }
-
-    #[on_every_backend]
-    async fn a_composite_key_goes_by_its_parts(t: Shop) {
-        for start in (0..ROWS).step_by(1_000) {
-            let rows: Vec<_> = (start..Ord::min(ROWS, start + 1_000)).map(|at| format!("({}, {}, 'nut', 1)", at / 100, at % 100)).collect();
-            t.execute(&format!("INSERT INTO order_line (order_id, number, product, quantity) VALUES {}", rows.join(", "))).await;
+        assert_eq!(told.iter().collect::<BTreeSet<_>>().len(), 12_300);
+        if module == "both" {
+            let events = t.events().await;
+            assert!(events.iter().all(|event| {
+                let size = |image: &str| event.payload[image]["size"].as_i64().unwrap();
+                size("before") + 100_000 == size("after")
+            }));
         }
-        let update = line::Entity::update_many().col_expr(line::Column::Quantity, Expr::val(2));
-        assert_eq!(update.exec(&t.db).await.unwrap().rows_affected, u64::try_from(ROWS).unwrap());
-        let events = t.take_events().await;
-        let told: BTreeSet<_> = events.iter().map(|event| event.payload["pk"].to_string()).collect();
-        assert_eq!((events.len(), told.len()), (12_345, 12_345));
-        assert!(events.iter().all(|event| event.payload["before"]["quantity"] == 1 && event.payload["after"]["quantity"] == 2));
+        outbox::Entity::delete_many().exec(&t.db).await.unwrap();
     }
+}
 
-    #[on_every_backend]
-    async fn as_many_rows_as_seaorm_inserts_at_once_are_captured(t: Shop) {
-        let most = most_lines(&t);
-        let rows = |order, count| (0..count).map(move |number| new_line(order, number, "nut"));
-        Insert::many(rows(1, most + 1)).exec_without_returning(&t.db).await.unwrap_err();
-        Insert::many(rows(1, most)).exec_without_returning(&t.db).await.unwrap();
-        assert_eq!(t.events().await, []);
-        let count = line::Entity::insert_many(rows(2, most)).exec_without_returning(&t.db).await.unwrap();
-        assert_eq!(count, u64::try_from(most).unwrap());
-        assert_eq!(outbox::Entity::find().count(&t.db).await.unwrap(), count);
-        let events = t.take_events().await;
-        let numbers: Vec<_> = events.iter().map(|event| event.payload["pk"]["number"].as_i64().unwrap()).collect();
-        assert!(numbers.is_sorted());
+#[on_every_backend]
+async fn a_thousand_rows_are_one_write_and_one_insert_of_events(t: Shop) {
+    t.execute(&format!(
+        "INSERT INTO widget (name, size) VALUES ('nut', 1){}",
+        ", ('nut', 1)".repeat(999)
+    ))
+    .await;
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    let update = widget::both::Entity::update_many().col_expr(widget::both::Column::Size, 2.into());
+    assert_eq!(update.exec(&db).await.unwrap().rows_affected, 1_000);
+    let expected = match t.backend {
+        Backend::Postgres => 1,
+        Backend::MariaDb | Backend::MySql => 4,
+        Backend::Sqlite => 3,
+    };
+    let sql = statements.take();
+    assert_eq!(sql.len(), expected, "{sql:#?}");
+    assert_eq!(keys_told(&t).await.len(), 1_000);
+}
+
+// What SeaORM's own builders are answered is the result of one statement.
+#[on_every_backend]
+async fn a_statement_by_path_tells_each_row_once_too(t: Shop) {
+    t.create_table(part::Entity).await;
+    for start in [0, 3_000] {
+        let rows: Vec<_> = (start..start + 3_000)
+            .map(|code| format!("('{code}', 1)"))
+            .collect();
+        t.execute(&format!(
+            "INSERT INTO part (code, stock) VALUES {}",
+            rows.join(", ")
+        ))
+        .await;
     }
+    let db = Connection::new(t.db.clone());
+    let update = Update::many(part::Entity)
+        .col_expr(part::Column::Stock, 2.into())
+        .filter(part::Column::Stock.eq(1));
+    assert_eq!(update.exec(&db).await.unwrap().rows_affected, 6_000);
+    let events = t.take_events().await;
+    assert!(
+        events
+            .iter()
+            .all(|event| event.payload["before"]["stock"] == 1
+                && event.payload["after"]["stock"] == 2)
+    );
+    let distinct = |events: &[hare_seaorm_tests::Event]| {
+        events
+            .iter()
+            .map(|event| event.payload["pk"].as_i64())
+            .collect::<BTreeSet<_>>()
+            .len()
+    };
+    assert_eq!((events.len(), distinct(&events)), (6_000, 6_000));
+    assert_eq!(
+        Delete::many(part::Entity)
+            .exec(&db)
+            .await
+            .unwrap()
+            .rows_affected,
+        6_000
+    );
+    let events = t.take_events().await;
+    assert_eq!((events.len(), distinct(&events)), (6_000, 6_000));
+}
 
-    #[on_every_backend]
-    async fn as_many_rows_as_seaorm_upserts_at_once_are_captured(t: Shop) {
-        let most = most_lines(&t);
-        Insert::many((1..most).map(|number| new_line(1, number, "nut"))).exec_without_returning(&t.db).await.unwrap();
-        let replaced = OnConflict::columns([line::Column::OrderId, line::Column::Number]).update_column(line::Column::Product).to_owned();
-        let upsert = line::Entity::insert_many((0..most).map(|number| new_line(1, number, "bolt"))).on_conflict(replaced);
-        upsert.exec_without_returning(&t.db).await.unwrap();
-        let events = t.take_events().await;
-        assert_eq!(events.len(), usize::try_from(most).unwrap());
-        assert_eq!((events[0].operation(), &events[0].payload["pk"]["number"]), ("insert", &0.into()));
-        assert!(events[1..].iter().all(|event| event.payload["before"]["product"] == "nut" && event.payload["after"]["product"] == "bolt"));
+#[on_every_backend]
+async fn a_delete_goes_by_keys_and_tells_each_row_once(t: Shop) {
+    filled(&t).await;
+    let result = widget::after::Entity::delete_many()
+        .filter(widget::after::Column::Size.gt(44))
+        .exec(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(result.rows_affected, 12_300);
+    let told = keys_told(&t).await;
+    assert_eq!(told.iter().collect::<BTreeSet<_>>().len(), 12_300);
+    assert_eq!(told.len(), 12_300);
+    assert_eq!(t.count("widget").await, 45);
+}
+
+#[on_every_backend]
+async fn a_composite_key_goes_by_its_parts(t: Shop) {
+    for start in (0..ROWS).step_by(1_000) {
+        let rows: Vec<_> = (start..Ord::min(ROWS, start + 1_000))
+            .map(|at| format!("({}, {}, 'nut', 1)", at / 100, at % 100))
+            .collect();
+        t.execute(&format!(
+            "INSERT INTO order_line (order_id, number, product, quantity) VALUES {}",
+            rows.join(", ")
+        ))
+        .await;
     }
+    let update = line::Entity::update_many().col_expr(line::Column::Quantity, Expr::val(2));
+    assert_eq!(
+        update.exec(&t.db).await.unwrap().rows_affected,
+        u64::try_from(ROWS).unwrap()
+    );
+    let events = t.take_events().await;
+    let told: BTreeSet<_> = events
+        .iter()
+        .map(|event| event.payload["pk"].to_string())
+        .collect();
+    assert_eq!((events.len(), told.len()), (12_345, 12_345));
+    assert!(
+        events
+            .iter()
+            .all(|event| event.payload["before"]["quantity"] == 1
+                && event.payload["after"]["quantity"] == 2)
+    );
+}
 
-    // The statement's own failure leaves nothing, however far it came.
-    #[on_every_backend]
-    async fn one_row_that_fails_undoes_all(t: Shop) {
-        filled(&t).await;
-        t.execute(if t.backend == Backend::Sqlite {
+#[on_every_backend]
+async fn as_many_rows_as_seaorm_inserts_at_once_are_captured(t: Shop) {
+    let most = most_lines(&t);
+    let rows = |order, count| (0..count).map(move |number| new_line(order, number, "nut"));
+    Insert::many(rows(1, most + 1))
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap_err();
+    Insert::many(rows(1, most))
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(t.events().await, []);
+    let count = line::Entity::insert_many(rows(2, most))
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap();
+    assert_eq!(count, u64::try_from(most).unwrap());
+    assert_eq!(outbox::Entity::find().count(&t.db).await.unwrap(), count);
+    let events = t.take_events().await;
+    let numbers: Vec<_> = events
+        .iter()
+        .map(|event| event.payload["pk"]["number"].as_i64().unwrap())
+        .collect();
+    assert!(numbers.is_sorted());
+}
+
+#[on_every_backend]
+async fn as_many_rows_as_seaorm_upserts_at_once_are_captured(t: Shop) {
+    let most = most_lines(&t);
+    Insert::many((1..most).map(|number| new_line(1, number, "nut")))
+        .exec_without_returning(&t.db)
+        .await
+        .unwrap();
+    let replaced = OnConflict::columns([line::Column::OrderId, line::Column::Number])
+        .update_column(line::Column::Product)
+        .to_owned();
+    let upsert = line::Entity::insert_many((0..most).map(|number| new_line(1, number, "bolt")))
+        .on_conflict(replaced);
+    upsert.exec_without_returning(&t.db).await.unwrap();
+    let events = t.take_events().await;
+    assert_eq!(events.len(), usize::try_from(most).unwrap());
+    assert_eq!(
+        (events[0].operation(), &events[0].payload["pk"]["number"]),
+        ("insert", &0.into())
+    );
+    assert!(
+        events[1..]
+            .iter()
+            .all(|event| event.payload["before"]["product"] == "nut"
+                && event.payload["after"]["product"] == "bolt")
+    );
+}
+
+// The statement's own failure leaves nothing, however far it came.
+#[on_every_backend]
+async fn one_row_that_fails_undoes_all(t: Shop) {
+    filled(&t).await;
+    t.execute(if t.backend == Backend::Sqlite {
             "CREATE TRIGGER small BEFORE UPDATE ON widget WHEN NEW.size >= 112000 BEGIN SELECT RAISE(ABORT, 'small'); END"
         } else {
             "ALTER TABLE widget ADD CONSTRAINT small CHECK (size < 112000)"
         }).await;
-        let update = widget::both::Entity::update_many()
-            .col_expr(widget::both::Column::Size, Expr::col(widget::both::Column::Size).add(100_000));
-        update.exec(&t.db).await.unwrap_err();
-        assert_eq!(t.take_events().await, []);
-        assert_eq!(t.rows("SELECT id FROM widget WHERE size >= 100000").await.len(), 0);
-    }
+    let update = widget::both::Entity::update_many().col_expr(
+        widget::both::Column::Size,
+        Expr::col(widget::both::Column::Size).add(100_000),
+    );
+    update.exec(&t.db).await.unwrap_err();
+    assert_eq!(t.take_events().await, []);
+    assert_eq!(
+        t.rows("SELECT id FROM widget WHERE size >= 100000")
+            .await
+            .len(),
+        0
+    );
+}
 
 // There the statement writes the events too, for which it binds more than the caller's.
-    #[on_backends(postgres, postgres18)]
-    async fn as_many_keys_as_seaorm_names_at_once_are_captured(t: Shop) {
-        use widget::both::{Column, Entity};
-        t.execute("INSERT INTO widget (name, size) VALUES ('nut', 1), ('bolt', 1)").await;
-        let update = Entity::update_many().col_expr(Column::Size, 2.into()).filter(Column::Id.is_in(1..=65_534));
-        assert_eq!(update.exec(&t.db).await.unwrap().rows_affected, 2);
-        let txn = t.db.begin().await.unwrap();
-        let delete = Entity::delete_many().filter(Column::Id.is_in(1..=65_535));
-        assert_eq!(delete.exec(&txn).await.unwrap().rows_affected, 2);
-        txn.commit().await.unwrap();
-        assert_eq!(operations(&t.take_events().await), ["update", "update", "delete", "delete"]);
-    }
+#[on_backends(postgres, postgres18)]
+async fn as_many_keys_as_seaorm_names_at_once_are_captured(t: Shop) {
+    use widget::both::{Column, Entity};
+    t.execute("INSERT INTO widget (name, size) VALUES ('nut', 1), ('bolt', 1)")
+        .await;
+    let update = Entity::update_many()
+        .col_expr(Column::Size, 2.into())
+        .filter(Column::Id.is_in(1..=65_534));
+    assert_eq!(update.exec(&t.db).await.unwrap().rows_affected, 2);
+    let txn = t.db.begin().await.unwrap();
+    let delete = Entity::delete_many().filter(Column::Id.is_in(1..=65_535));
+    assert_eq!(delete.exec(&txn).await.unwrap().rows_affected, 2);
+    txn.commit().await.unwrap();
+    assert_eq!(
+        operations(&t.take_events().await),
+        ["update", "update", "delete", "delete"]
+    );
+}
 
-    #[on_every_backend]
-    async fn as_many_keys_as_a_statement_binds_may_name_more_rows_than_are_held_at_once(t: Shop) {
-        use widget::both::{Column, Entity};
-        let rows: Vec<String> = (1..=5_001).map(|size| format!("('nut', {size})")).collect();
-        t.execute(&format!("INSERT INTO widget (name, size) VALUES {}", rows.join(", "))).await;
-        let most = if t.backend == Backend::Sqlite { 32_766 } else { 65_535 };
-        let delete = Entity::delete_many().filter(Column::Id.is_in(1..=most));
-        assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 5_001);
-        assert_eq!((t.count("widget").await, t.count("hare_outbox").await), (0, 5_001));
-    }
+#[on_every_backend]
+async fn as_many_keys_as_a_statement_binds_may_name_more_rows_than_are_held_at_once(t: Shop) {
+    use widget::both::{Column, Entity};
+    let rows: Vec<String> = (1..=5_001).map(|size| format!("('nut', {size})")).collect();
+    t.execute(&format!(
+        "INSERT INTO widget (name, size) VALUES {}",
+        rows.join(", ")
+    ))
+    .await;
+    let most = if t.backend == Backend::Sqlite {
+        32_766
+    } else {
+        65_535
+    };
+    let delete = Entity::delete_many().filter(Column::Id.is_in(1..=most));
+    assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 5_001);
+    assert_eq!(
+        (t.count("widget").await, t.count("hare_outbox").await),
+        (0, 5_001)
+    );
+}

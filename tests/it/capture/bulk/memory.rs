@@ -27,39 +27,48 @@ async fn filled(t: &TestDb, rows: i64) {
     }
 }
 
-    // `scripts/soak memory` does it with 1,000,000 rows.
-    #[on_every_backend]
-    async fn an_update_of_very_many_rows_stays_under_300_mb(t: Shop) {
-        let rows = std::env::var("HARE_TEST_ROWS").map_or(50_000, |rows| rows.parse().unwrap());
-        filled(&t, rows).await;
-        let update = widget::both::Entity::update_many().col_expr(widget::both::Column::Size, Expr::val(2));
-        let affected = update.exec(&t.db).await.unwrap().rows_affected;
-        assert_eq!(i64::try_from(affected).unwrap(), t.count("widget").await);
-        assert_eq!(t.count("hare_outbox").await, t.count("widget").await);
-        // Only Linux tells.
-        if let Some(peak) = peak() {
-            println!("{affected} rows: {} MB", peak / 1024);
-            assert!(peak < 300 * 1024, "{affected} rows took {} MB", peak / 1024);
-        }
+// `scripts/soak memory` does it with 1,000,000 rows.
+#[on_every_backend]
+async fn an_update_of_very_many_rows_stays_under_300_mb(t: Shop) {
+    let rows = std::env::var("HARE_TEST_ROWS").map_or(50_000, |rows| rows.parse().unwrap());
+    filled(&t, rows).await;
+    let update =
+        widget::both::Entity::update_many().col_expr(widget::both::Column::Size, Expr::val(2));
+    let affected = update.exec(&t.db).await.unwrap().rows_affected;
+    assert_eq!(i64::try_from(affected).unwrap(), t.count("widget").await);
+    assert_eq!(t.count("hare_outbox").await, t.count("widget").await);
+    // Only Linux tells.
+    if let Some(peak) = peak() {
+        println!("{affected} rows: {} MB", peak / 1024);
+        assert!(peak < 300 * 1024, "{affected} rows took {} MB", peak / 1024);
     }
+}
 
-    // Set `HARE_TEST_LARGE_ROWS` to 1000 to measure a full page of keys.
-    #[on_every_backend]
-    async fn a_backfill_of_large_rows_stays_under_300_mb(t: Documents) {
-        let rows: usize = std::env::var("HARE_TEST_LARGE_ROWS").map_or(16, |rows| rows.parse().unwrap());
-        let body = match t.backend {
-            Backend::Sqlite => "hex(zeroblob(550000))",
-            _ => "REPEAT('x', 1100000)",
-        };
-        t.execute(&format!("INSERT INTO budget_document (id, body) SELECT n, {body} FROM {}", numbers(rows))).await;
-        let mut batches = 0_usize;
-        let emitted = backfill::<document::Entity>(&t.db).on_progress(|_| batches += 1).await.unwrap();
-        assert_eq!(emitted, rows as u64);
-        assert_eq!(t.count("hare_outbox").await, rows as i64);
-        // The default budget holds 15 of these rows.
-        assert!(batches >= rows.div_ceil(15), "{batches} batches");
-        if let Some(peak) = peak() {
-            println!("{rows} rows: {} MB", peak / 1024);
-            assert!(peak < 300 * 1024, "{rows} rows took {} MB", peak / 1024);
-        }
+// Set `HARE_TEST_LARGE_ROWS` to 1000 to measure a full page of keys.
+#[on_every_backend]
+async fn a_backfill_of_large_rows_stays_under_300_mb(t: Documents) {
+    let rows: usize =
+        std::env::var("HARE_TEST_LARGE_ROWS").map_or(16, |rows| rows.parse().unwrap());
+    let body = match t.backend {
+        Backend::Sqlite => "hex(zeroblob(550000))",
+        _ => "REPEAT('x', 1100000)",
+    };
+    t.execute(&format!(
+        "INSERT INTO budget_document (id, body) SELECT n, {body} FROM {}",
+        numbers(rows)
+    ))
+    .await;
+    let mut batches = 0_usize;
+    let emitted = backfill::<document::Entity>(&t.db)
+        .on_progress(|_| batches += 1)
+        .await
+        .unwrap();
+    assert_eq!(emitted, rows as u64);
+    assert_eq!(t.count("hare_outbox").await, rows as i64);
+    // The default budget holds 15 of these rows.
+    assert!(batches >= rows.div_ceil(15), "{batches} batches");
+    if let Some(peak) = peak() {
+        println!("{rows} rows: {} MB", peak / 1024);
+        assert!(peak < 300 * 1024, "{rows} rows took {} MB", peak / 1024);
     }
+}

@@ -40,21 +40,45 @@ where
     Ok(())
 }
 
-    #[on_every_backend]
-    async fn on_a_plain_connection_they_pass_by_and_are_told(t: Shop) {
-        let mut db = t.another_pool(2).await;
-        let detector = BypassDetector::new();
-        detector.install(&mut db);
-        let new = || widget::both::ActiveModel { name: Set("nut".to_owned()), ..Default::default() };
-        write_all_ways::<widget::both::Entity, _, _>(&db, new(), widget::both::Column::Size).await.unwrap();
-        let txn = db.begin().await.unwrap();
-        write_all_ways::<widget::both::Entity, _, _>(&txn, new(), widget::both::Column::Size).await.unwrap();
-        txn.commit().await.unwrap();
+#[on_every_backend]
+async fn on_a_plain_connection_they_pass_by_and_are_told(t: Shop) {
+    let mut db = t.another_pool(2).await;
+    let detector = BypassDetector::new();
+    detector.install(&mut db);
+    let new = || widget::both::ActiveModel {
+        name: Set("nut".to_owned()),
+        ..Default::default()
+    };
+    write_all_ways::<widget::both::Entity, _, _>(&db, new(), widget::both::Column::Size)
+        .await
+        .unwrap();
+    let txn = db.begin().await.unwrap();
+    write_all_ways::<widget::both::Entity, _, _>(&txn, new(), widget::both::Column::Size)
+        .await
+        .unwrap();
+    txn.commit().await.unwrap();
 
-        assert_eq!(t.take_events().await, []);
-        let found = detector.found();
-        let kinds: Vec<_> = found.iter().map(|bypass| (bypass.kind, bypass.times)).collect();
-        use BypassKind::{Delete, Insert, Update};
-        assert_eq!(kinds, [(Insert, 2), (Insert, 2), (Update, 2), (Update, 2), (Delete, 2), (Delete, 2)], "{found:#?}");
-        assert!(found.iter().all(|bypass| bypass.table == "widget"), "{found:#?}");
-    }
+    assert_eq!(t.take_events().await, []);
+    let found = detector.found();
+    let kinds: Vec<_> = found
+        .iter()
+        .map(|bypass| (bypass.kind, bypass.times))
+        .collect();
+    use BypassKind::{Delete, Insert, Update};
+    assert_eq!(
+        kinds,
+        [
+            (Insert, 2),
+            (Insert, 2),
+            (Update, 2),
+            (Update, 2),
+            (Delete, 2),
+            (Delete, 2)
+        ],
+        "{found:#?}"
+    );
+    assert!(
+        found.iter().all(|bypass| bypass.table == "widget"),
+        "{found:#?}"
+    );
+}

@@ -135,28 +135,32 @@ where
     }
 }
 
-    #[on_backends(postgres, postgres18)]
-    async fn on_a_pool(t: Shop) {
-        let (one, gate) = t.gated_pool(1).await;
-        for write in WRITES {
-            at_every_await(&t, write, async |polls| {
-                let ended = drop_after(&gate, polls, write.run(&one)).await.is_some();
-                own("after").insert(&one).await.unwrap();
-                assert_eq!(t.count("plain").await, 1, "{write:?} dropped after {polls} polls");
-                ended
-            })
-            .await;
-        }
+#[on_backends(postgres, postgres18)]
+async fn on_a_pool(t: Shop) {
+    let (one, gate) = t.gated_pool(1).await;
+    for write in WRITES {
+        at_every_await(&t, write, async |polls| {
+            let ended = drop_after(&gate, polls, write.run(&one)).await.is_some();
+            own("after").insert(&one).await.unwrap();
+            assert_eq!(
+                t.count("plain").await,
+                1,
+                "{write:?} dropped after {polls} polls"
+            );
+            ended
+        })
+        .await;
     }
+}
 
-    #[on_backends(postgres, postgres18)]
-    async fn in_a_transaction_of_ours(t: Shop) {
-        let (db, gate) = t.gated_pool(2).await;
-        in_a_transaction(&t, &gate, async || hare_seaorm::begin(&db).await.unwrap()).await;
-    }
+#[on_backends(postgres, postgres18)]
+async fn in_a_transaction_of_ours(t: Shop) {
+    let (db, gate) = t.gated_pool(2).await;
+    in_a_transaction(&t, &gate, async || hare_seaorm::begin(&db).await.unwrap()).await;
+}
 
-    #[on_backends(postgres, postgres18)]
-    async fn in_a_plain_transaction(t: Shop) {
-        let (db, gate) = t.gated_pool(2).await;
-        in_a_transaction(&t, &gate, async || db.begin().await.unwrap()).await;
-    }
+#[on_backends(postgres, postgres18)]
+async fn in_a_plain_transaction(t: Shop) {
+    let (db, gate) = t.gated_pool(2).await;
+    in_a_transaction(&t, &gate, async || db.begin().await.unwrap()).await;
+}

@@ -28,56 +28,106 @@ fn grow() -> hare_seaorm::capture::builders::UpdateMany<Entity> {
         .filter(Column::Name.eq("nut"))
 }
 
-    #[on_backends(postgres, postgres18)]
-    async fn before_is_what_another_session_left(t: Shop) {
-        t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 100), (2, 'nut', 100)").await;
-        let db = t.db.clone();
-        let change = ActiveModel { id: Unchanged(1), note: Set(Some("x".to_owned())), ..Default::default() };
-        behind(&t, "UPDATE widget SET size = 500 WHERE id = 1", async move { change.update(&db).await.unwrap() }).await;
-        let event = t.event().await;
-        assert_eq!((&event.payload["before"]["size"], &event.payload["after"]["size"]), (&500.into(), &500.into()));
+#[on_backends(postgres, postgres18)]
+async fn before_is_what_another_session_left(t: Shop) {
+    t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 100), (2, 'nut', 100)")
+        .await;
+    let db = t.db.clone();
+    let change = ActiveModel {
+        id: Unchanged(1),
+        note: Set(Some("x".to_owned())),
+        ..Default::default()
+    };
+    behind(
+        &t,
+        "UPDATE widget SET size = 500 WHERE id = 1",
+        async move { change.update(&db).await.unwrap() },
+    )
+    .await;
+    let event = t.event().await;
+    assert_eq!(
+        (
+            &event.payload["before"]["size"],
+            &event.payload["after"]["size"]
+        ),
+        (&500.into(), &500.into())
+    );
 
-        let db = t.db.clone();
-        let grown = behind(&t, "UPDATE widget SET size = 700 WHERE id = 1", async move { grow().exec(&db).await.unwrap() }).await;
-        assert_eq!(grown.rows_affected, 2);
-        let events = t.take_events().await;
-        let of_1 = events.iter().find(|event| event.payload["pk"] == 1).unwrap();
-        assert_eq!((&of_1.payload["before"]["size"], &of_1.payload["after"]["size"]), (&700.into(), &701.into()));
-    }
+    let db = t.db.clone();
+    let grown = behind(
+        &t,
+        "UPDATE widget SET size = 700 WHERE id = 1",
+        async move { grow().exec(&db).await.unwrap() },
+    )
+    .await;
+    assert_eq!(grown.rows_affected, 2);
+    let events = t.take_events().await;
+    let of_1 = events
+        .iter()
+        .find(|event| event.payload["pk"] == 1)
+        .unwrap();
+    assert_eq!(
+        (
+            &of_1.payload["before"]["size"],
+            &of_1.payload["after"]["size"]
+        ),
+        (&700.into(), &701.into())
+    );
+}
 
-    #[on_backends(postgres, postgres18)]
-    async fn a_row_that_gets_another_key_meanwhile_is_not_missed(t: Shop) {
-        t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1), (2, 'nut', 1)").await;
-        let db = t.db.clone();
-        let grown = behind(&t, "UPDATE widget SET id = 9 WHERE id = 1", async move { grow().exec(&db).await.unwrap() }).await;
-        assert_eq!(grown.rows_affected, 2);
-        let mut keys: Vec<_> = t.take_events().await.iter().map(|event| event.payload["pk"].as_i64()).collect();
-        keys.sort();
-        assert_eq!(keys, [Some(2), Some(9)]);
-        assert_eq!(t.rows("SELECT id FROM widget WHERE size = 2").await.len(), 2);
-    }
+#[on_backends(postgres, postgres18)]
+async fn a_row_that_gets_another_key_meanwhile_is_not_missed(t: Shop) {
+    t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1), (2, 'nut', 1)")
+        .await;
+    let db = t.db.clone();
+    let grown = behind(&t, "UPDATE widget SET id = 9 WHERE id = 1", async move {
+        grow().exec(&db).await.unwrap()
+    })
+    .await;
+    assert_eq!(grown.rows_affected, 2);
+    let mut keys: Vec<_> = t
+        .take_events()
+        .await
+        .iter()
+        .map(|event| event.payload["pk"].as_i64())
+        .collect();
+    keys.sort();
+    assert_eq!(keys, [Some(2), Some(9)]);
+    assert_eq!(
+        t.rows("SELECT id FROM widget WHERE size = 2").await.len(),
+        2
+    );
+}
 
-    #[on_backends(postgres, postgres18)]
-    async fn a_row_that_stops_matching_meanwhile_is_left_alone(t: Shop) {
-        t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1)").await;
-        let db = t.db.clone();
-        let grown = behind(&t, "UPDATE widget SET name = 'bolt'", async move { grow().exec(&db).await.unwrap() }).await;
-        assert_eq!(grown.rows_affected, 0);
-        assert_eq!(t.events().await, []);
-    }
+#[on_backends(postgres, postgres18)]
+async fn a_row_that_stops_matching_meanwhile_is_left_alone(t: Shop) {
+    t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1)")
+        .await;
+    let db = t.db.clone();
+    let grown = behind(&t, "UPDATE widget SET name = 'bolt'", async move {
+        grow().exec(&db).await.unwrap()
+    })
+    .await;
+    assert_eq!(grown.rows_affected, 0);
+    assert_eq!(t.events().await, []);
+}
 
 // Also on the newest, whose version nobody knows there.
-    #[on_backends(postgres, postgres18)]
-    async fn in_a_plain_transaction_such_a_row_is_an_error_to_try_again(t: Shop) {
-        t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1)").await;
-        let db = t.db.clone();
-        let grown = behind(&t, "UPDATE widget SET id = 9", async move {
-            let txn = db.begin().await.unwrap();
-            let grown = grow().exec(&txn).await;
-            txn.rollback().await.unwrap();
-            grown
-        });
-        let error = grown.await.unwrap_err();
-        assert!(Error::find(&error).is_some_and(Error::is_retryable), "{error:?}");
-        assert_eq!(t.events().await, []);
-    }
+#[on_backends(postgres, postgres18)]
+async fn in_a_plain_transaction_such_a_row_is_an_error_to_try_again(t: Shop) {
+    t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1)")
+        .await;
+    let db = t.db.clone();
+    let grown = behind(&t, "UPDATE widget SET id = 9", async move {
+        let txn = db.begin().await.unwrap();
+        let grown = grow().exec(&txn).await;
+        txn.rollback().await.unwrap();
+        grown
+    });
+    let error = grown.await.unwrap_err();
+    assert!(
+        Error::find(&error).is_some_and(Error::is_retryable),
+        "{error:?}"
+    );
+    assert_eq!(t.events().await, []);
+}

@@ -19,13 +19,27 @@ mod quay {
     pub enum Relation {}
 }
 
-    #[on_backends(postgres)]
-    async fn the_write_still_happens(t: TestDb) {
-        t.execute("CREATE TABLE quay (id INT PRIMARY KEY)").await;
-        // The first write caches that no foreign key refers to the table.
-        quay::ActiveModel { id: Set(1) }.insert(&t.db).await.unwrap();
-        t.execute("CREATE TABLE crane (quay INT REFERENCES quay ON DELETE CASCADE)").await;
-        let db = pool_interrupted_by(&t, "DELETE FROM", "DROP TABLE crane").await;
-        assert_eq!(quay::Entity::delete_many().exec(&db).await.unwrap().rows_affected, 1);
-        assert_eq!((t.count("quay").await, t.count("hare_outbox").await), (0, 2));
-    }
+#[on_backends(postgres)]
+async fn the_write_still_happens(t: TestDb) {
+    t.execute("CREATE TABLE quay (id INT PRIMARY KEY)").await;
+    // The first write caches that no foreign key refers to the table.
+    quay::ActiveModel { id: Set(1) }
+        .insert(&t.db)
+        .await
+        .unwrap();
+    t.execute("CREATE TABLE crane (quay INT REFERENCES quay ON DELETE CASCADE)")
+        .await;
+    let db = pool_interrupted_by(&t, "DELETE FROM", "DROP TABLE crane").await;
+    assert_eq!(
+        quay::Entity::delete_many()
+            .exec(&db)
+            .await
+            .unwrap()
+            .rows_affected,
+        1
+    );
+    assert_eq!(
+        (t.count("quay").await, t.count("hare_outbox").await),
+        (0, 2)
+    );
+}

@@ -63,90 +63,121 @@ async fn write_all(db: &impl ConnectionTrait) -> usize {
     1 + 2 + 1 + 1 + 3 + 1 + 1 + 2
 }
 
-    #[on_backends(postgres, postgres18)]
-    async fn every_write_is_one(t: Shop) {
-        let mut one = t.another_pool(1).await;
-        let statements = Statements::watch(&mut one);
-        let events = write_all(&one).await;
-        let ran = statements.take();
-        assert_eq!(ran.len(), 8, "{ran:#?}");
-        assert!(ran.iter().all(|sql| sql.starts_with("WITH \"hare_")), "{ran:#?}");
-        // Rows are read before an update as they are locked, also where RETURNING would give them:
-        // see `Server::returns_old`.
-        assert!(ran.iter().any(|sql| sql.contains("FOR NO KEY UPDATE")));
-        assert_eq!(t.take_events().await.len(), events);
+#[on_backends(postgres, postgres18)]
+async fn every_write_is_one(t: Shop) {
+    let mut one = t.another_pool(1).await;
+    let statements = Statements::watch(&mut one);
+    let events = write_all(&one).await;
+    let ran = statements.take();
+    assert_eq!(ran.len(), 8, "{ran:#?}");
+    assert!(
+        ran.iter().all(|sql| sql.starts_with("WITH \"hare_")),
+        "{ran:#?}"
+    );
+    // Rows are read before an update as they are locked, also where RETURNING would give them:
+    // see `Server::returns_old`.
+    assert!(ran.iter().any(|sql| sql.contains("FOR NO KEY UPDATE")));
+    assert_eq!(t.take_events().await.len(), events);
 
-        let txn = one.begin().await.unwrap();
-        let events = write_all(&txn).await;
-        txn.commit().await.unwrap();
-        let ran = statements.take();
-        assert_eq!(ran.len(), 8, "{ran:#?}");
-        assert_eq!(t.take_events().await.len(), events);
-    }
+    let txn = one.begin().await.unwrap();
+    let events = write_all(&txn).await;
+    txn.commit().await.unwrap();
+    let ran = statements.take();
+    assert_eq!(ran.len(), 8, "{ran:#?}");
+    assert_eq!(t.take_events().await.len(), events);
+}
 
-    #[on_backends(postgres, postgres18)]
-    async fn an_event_that_fails_leaves_no_row_on_a_pool(t: Shop) {
-        let row = new("nut").insert(&t.db).await.unwrap();
-        t.execute("ALTER TABLE hare_outbox ADD CHECK (topic = 'none') NOT VALID").await;
-        for broken in [false, true] {
-            if broken {
-                t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere").await;
-            }
-            let failures = [
-                new("nut").insert(&t.db).await.unwrap_err(),
-                Entity::update_many().col_expr(Column::Size, 4.into()).exec(&t.db).await.unwrap_err(),
-                row.clone().delete(&t.db).await.unwrap_err(),
-            ];
-            for error in failures {
-                let ours = Error::find(&error);
-                assert!(matches!(ours, Some(Error::Config(_) | Error::Integrity { .. })), "{error:?}");
-                assert_eq!(error.sql_err(), None, "it is not the caller's own table that has a rule");
-            }
+#[on_backends(postgres, postgres18)]
+async fn an_event_that_fails_leaves_no_row_on_a_pool(t: Shop) {
+    let row = new("nut").insert(&t.db).await.unwrap();
+    t.execute("ALTER TABLE hare_outbox ADD CHECK (topic = 'none') NOT VALID")
+        .await;
+    for broken in [false, true] {
+        if broken {
+            t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
+                .await;
         }
-        assert_eq!(Entity::find().all(&t.db).await.unwrap(), [row]);
+        let failures = [
+            new("nut").insert(&t.db).await.unwrap_err(),
+            Entity::update_many()
+                .col_expr(Column::Size, 4.into())
+                .exec(&t.db)
+                .await
+                .unwrap_err(),
+            row.clone().delete(&t.db).await.unwrap_err(),
+        ];
+        for error in failures {
+            let ours = Error::find(&error);
+            assert!(
+                matches!(ours, Some(Error::Config(_) | Error::Integrity { .. })),
+                "{error:?}"
+            );
+            assert_eq!(
+                error.sql_err(),
+                None,
+                "it is not the caller's own table that has a rule"
+            );
+        }
     }
+    assert_eq!(Entity::find().all(&t.db).await.unwrap(), [row]);
+}
 
-    #[on_backends(postgres, postgres18)]
-    async fn an_error_of_the_callers_own_table_is_seaorms(t: Shop) {
-        let row = new("nut").insert(&t.db).await.unwrap();
-        let twin = Widget { id: Set(row.id), ..new("twin") };
-        let error = twin.insert(&t.db).await.unwrap_err();
-        assert!(matches!(error.sql_err(), Some(sea_orm::SqlErr::UniqueConstraintViolation(_))), "{error:?}");
-        assert!(Error::find(&error).is_none());
-    }
+#[on_backends(postgres, postgres18)]
+async fn an_error_of_the_callers_own_table_is_seaorms(t: Shop) {
+    let row = new("nut").insert(&t.db).await.unwrap();
+    let twin = Widget {
+        id: Set(row.id),
+        ..new("twin")
+    };
+    let error = twin.insert(&t.db).await.unwrap_err();
+    assert!(
+        matches!(
+            error.sql_err(),
+            Some(sea_orm::SqlErr::UniqueConstraintViolation(_))
+        ),
+        "{error:?}"
+    );
+    assert!(Error::find(&error).is_none());
+}
 
-    #[on_backends(postgres, postgres18)]
-    async fn after_a_failure_a_transaction_keeps_nothing(t: Shop) {
-        t.execute("ALTER TABLE hare_outbox ADD CHECK (topic = 'none')").await;
-        let txn = t.db.begin().await.unwrap();
-        own().insert(&txn).await.unwrap();
-        new("nut").insert(&txn).await.unwrap_err();
-        own().insert(&txn).await.unwrap_err();
-        txn.commit().await.unwrap();
-        assert_eq!((t.count("plain").await, t.count("widget").await), (0, 0));
+#[on_backends(postgres, postgres18)]
+async fn after_a_failure_a_transaction_keeps_nothing(t: Shop) {
+    t.execute("ALTER TABLE hare_outbox ADD CHECK (topic = 'none')")
+        .await;
+    let txn = t.db.begin().await.unwrap();
+    own().insert(&txn).await.unwrap();
+    new("nut").insert(&txn).await.unwrap_err();
+    own().insert(&txn).await.unwrap_err();
+    txn.commit().await.unwrap();
+    assert_eq!((t.count("plain").await, t.count("widget").await), (0, 0));
 
-        // One around it does.
-        let txn = t.db.begin().await.unwrap();
-        own().insert(&txn).await.unwrap();
-        let inner = txn.begin().await.unwrap();
-        new("nut").insert(&inner).await.unwrap_err();
-        inner.rollback().await.unwrap();
-        txn.commit().await.unwrap();
-        assert_eq!((t.count("plain").await, t.count("widget").await), (1, 0));
-    }
+    // One around it does.
+    let txn = t.db.begin().await.unwrap();
+    own().insert(&txn).await.unwrap();
+    let inner = txn.begin().await.unwrap();
+    new("nut").insert(&inner).await.unwrap_err();
+    inner.rollback().await.unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!((t.count("plain").await, t.count("widget").await), (1, 0));
+}
 
-    #[on_backends(postgres)]
-    async fn in_a_plain_transaction_it_notifies_too(t: Shop) {
-        let mut one = t.another_pool(1).await;
-        let _notifying = Notifying::through(Arc::new(ListenNotifyWakeup::new(&t.db))).await;
-        let mut listener = sea_orm::sqlx::postgres::PgListener::connect(&t.url).await.unwrap();
-        listener.listen("hare_outbox").await.unwrap();
-        let statements = Statements::watch(&mut one);
-        let txn = one.begin().await.unwrap();
-        let new = widget::notified::ActiveModel { name: Set("nut".to_owned()), ..Default::default() };
-        new.insert(&txn).await.unwrap();
-        txn.commit().await.unwrap();
-        assert_eq!(statements.take().len(), 1);
-        let notification = listener.recv().await.unwrap();
-        assert_eq!(notification.payload(), "shop.widget.inserted");
-    }
+#[on_backends(postgres)]
+async fn in_a_plain_transaction_it_notifies_too(t: Shop) {
+    let mut one = t.another_pool(1).await;
+    let _notifying = Notifying::through(Arc::new(ListenNotifyWakeup::new(&t.db))).await;
+    let mut listener = sea_orm::sqlx::postgres::PgListener::connect(&t.url)
+        .await
+        .unwrap();
+    listener.listen("hare_outbox").await.unwrap();
+    let statements = Statements::watch(&mut one);
+    let txn = one.begin().await.unwrap();
+    let new = widget::notified::ActiveModel {
+        name: Set("nut".to_owned()),
+        ..Default::default()
+    };
+    new.insert(&txn).await.unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(statements.take().len(), 1);
+    let notification = listener.recv().await.unwrap();
+    assert_eq!(notification.payload(), "shop.widget.inserted");
+}
