@@ -17,14 +17,14 @@ use sea_orm::{
 type Widget = widget::portable::ActiveModel;
 
 /// What SQLite is slow at.
-const SLOW: [(&str, &str); 4] = [
+const SLOW_WRITES: [(&str, &str); 4] = [
     ("widget", "INSERT"),
     ("widget", "UPDATE"),
     ("widget", "DELETE"),
     ("hare_outbox", "INSERT"),
 ];
 
-fn own(name: &str) -> plain::ActiveModel {
+fn plain_row(name: &str) -> plain::ActiveModel {
     plain::ActiveModel {
         name: Set(name.to_owned()),
         ..Default::default()
@@ -66,17 +66,17 @@ impl Write {
             name: Set("changed".to_owned()),
             ..Default::default()
         };
-        let gone = || Widget {
+        let to_delete = || Widget {
             id: Unchanged(id),
             ..Default::default()
         };
         match self {
             Self::Insert => new().insert(db).await.map(drop),
             Self::Update => changed().update(db).await.map(drop),
-            Self::Delete => gone().delete(db).await.map(drop),
+            Self::Delete => to_delete().delete(db).await.map(drop),
             Self::GenericInsert => ActiveModelTrait::insert(new(), db).await.map(drop),
             Self::GenericUpdate => ActiveModelTrait::update(changed(), db).await.map(drop),
-            Self::GenericDelete => ActiveModelTrait::delete(gone(), db).await.map(drop),
+            Self::GenericDelete => ActiveModelTrait::delete(to_delete(), db).await.map(drop),
         }
     }
 
@@ -112,7 +112,7 @@ impl Write {
 }
 
 /// Row and event are there or neither is.
-async fn assert_whole(write: Write, cut: impl Debug, t: &TestDb) {
+async fn assert_atomic(write: Write, cut: impl Debug, t: &TestDb) {
     let events = t.events().await;
     assert_eq!(
         events.len(),
@@ -146,30 +146,30 @@ where
 }
 
 #[on_every_backend]
-async fn on_the_pool_it_is_whole_and_the_connection_clean(t: Shop) {
-    slow_down(&t, &SLOW).await;
+async fn a_cancelled_write_on_a_pool_is_atomic_and_leaves_the_connection_clean(t: Shop) {
+    slow_down(&t, &SLOW_WRITES).await;
     let mut one = t.another_pool(1).await;
-    let mut ended_statements = Statements::count(&mut one);
+    let mut completed_statements = Statements::count(&mut one);
     for write in WRITES {
         for statements in 0.. {
             write.prepare(&t).await;
-            ended_statements.mark_unchanged();
-            let start = *ended_statements.borrow();
-            let ended = tokio::select! {
+            completed_statements.mark_unchanged();
+            let start = *completed_statements.borrow();
+            let completed = tokio::select! {
                 biased;
-                _ = ended_statements.wait_for(|count| count - start >= statements) => false,
+                _ = completed_statements.wait_for(|count| count - start >= statements) => false,
                 result = write.run(&one, 1) => { result.unwrap(); true }
             };
             // The pool's only connection: a transaction left open in it would swallow this
             // write.
-            own("after").insert(&one).await.unwrap();
+            plain_row("after").insert(&one).await.unwrap();
             assert_eq!(
                 t.count("plain").await,
                 1,
                 "{write:?} dropped after {statements} statements"
             );
-            assert_whole(write, statements, &t).await;
-            if ended {
+            assert_atomic(write, statements, &t).await;
+            if completed {
                 assert!(
                     statements >= 2,
                     "{write:?} was dropped after {statements} statements at most"
@@ -181,20 +181,20 @@ async fn on_the_pool_it_is_whole_and_the_connection_clean(t: Shop) {
 }
 
 #[on_every_backend]
-async fn on_the_pool_it_is_whole_at_every_await_of_the_caller(t: Shop) {
+async fn a_write_on_a_pool_is_atomic_when_cancelled_at_any_await(t: Shop) {
     let (one, gate) = t.gated_pool(1).await;
     for write in WRITES {
         for polls in 0.. {
             write.prepare(&t).await;
-            let ended = drop_after(&gate, polls, write.run(&one, 1)).await.is_some();
-            own("after").insert(&one).await.unwrap();
+            let completed = drop_after(&gate, polls, write.run(&one, 1)).await.is_some();
+            plain_row("after").insert(&one).await.unwrap();
             assert_eq!(
                 t.count("plain").await,
                 1,
                 "{write:?} dropped after {polls} polls"
             );
-            assert_whole(write, polls, &t).await;
-            if ended {
+            assert_atomic(write, polls, &t).await;
+            if completed {
                 break;
             }
         }
@@ -202,15 +202,15 @@ async fn on_the_pool_it_is_whole_at_every_await_of_the_caller(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_transaction_of_ours_does_not_commit_after_it(t: Shop) {
+async fn a_cancelled_write_makes_a_capturing_transaction_rollback_only(t: Shop) {
     let (db, gate) = t.gated_pool(5).await;
     for write in ALL_WRITES {
         let mut refused = 0;
         at_every_await(write, &t, async |cut| {
             let txn = hare_seaorm::begin(&db).await.unwrap();
-            own("before").insert(&txn).await.unwrap();
-            let ended = drop_after(&gate, cut, write.run(&txn, 1)).await.is_some();
-            let after = own("after").insert(&txn).await;
+            plain_row("before").insert(&txn).await.unwrap();
+            let completed = drop_after(&gate, cut, write.run(&txn, 1)).await.is_some();
+            let after = plain_row("after").insert(&txn).await;
             let committed = txn.commit().await;
             if let Err(error) = &committed {
                 refused += 1;
@@ -220,7 +220,7 @@ async fn a_transaction_of_ours_does_not_commit_after_it(t: Shop) {
                     after.is_err() || is_generic,
                     "a spoiled transaction takes no further write"
                 );
-                assert!(!ended);
+                assert!(!completed);
                 assert!(
                     Error::find(error).is_some_and(Error::is_retryable),
                     "{error:?}"
@@ -232,8 +232,8 @@ async fn a_transaction_of_ours_does_not_commit_after_it(t: Shop) {
                 kept,
                 "{write:?} dropped at {cut:?}: {committed:?}"
             );
-            assert_whole(write, cut, &t).await;
-            ended
+            assert_atomic(write, cut, &t).await;
+            completed
         })
         .await;
         assert!(
@@ -244,7 +244,7 @@ async fn a_transaction_of_ours_does_not_commit_after_it(t: Shop) {
 }
 
 #[on_every_backend]
-async fn neither_does_one_whose_inner_transaction_was_passed_on(t: Shop) {
+async fn a_write_cancelled_on_the_inner_seaorm_transaction_also_prevents_the_commit(t: Shop) {
     async fn service(write: Write, txn: &DatabaseTransaction) -> Result<(), DbErr> {
         write.run(txn, 1).await
     }
@@ -260,8 +260,8 @@ async fn neither_does_one_whose_inner_transaction_was_passed_on(t: Shop) {
         let mut refused = 0;
         at_every_await(write, &t, async |cut| {
             let txn = hare_seaorm::begin(&db).await.unwrap();
-            own("before").insert(&txn).await.unwrap();
-            let ended = drop_after(&gate, cut, service(write, &txn)).await.is_some();
+            plain_row("before").insert(&txn).await.unwrap();
+            let completed = drop_after(&gate, cut, service(write, &txn)).await.is_some();
             let committed = txn.commit().await;
             refused += usize::from(committed.is_err());
             assert_eq!(
@@ -269,8 +269,8 @@ async fn neither_does_one_whose_inner_transaction_was_passed_on(t: Shop) {
                 i64::from(committed.is_ok()),
                 "{write:?} dropped at {cut:?}"
             );
-            assert_whole(write, cut, &t).await;
-            ended
+            assert_atomic(write, cut, &t).await;
+            completed
         })
         .await;
         assert!(
@@ -281,17 +281,17 @@ async fn neither_does_one_whose_inner_transaction_was_passed_on(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_nested_transaction_of_ours_is_lost_alone(t: Shop) {
+async fn a_cancelled_write_rolls_back_only_its_nested_transaction(t: Shop) {
     let (db, gate) = t.gated_pool(5).await;
     for write in ALL_WRITES {
         at_every_await(write, &t, async |cut| {
             let outer = hare_seaorm::begin(&db).await.unwrap();
-            own("before").insert(&outer).await.unwrap();
+            plain_row("before").insert(&outer).await.unwrap();
             let inner = outer.begin().await.unwrap();
-            own("inside").insert(&inner).await.unwrap();
-            let ended = drop_after(&gate, cut, write.run(&inner, 1)).await.is_some();
+            plain_row("inside").insert(&inner).await.unwrap();
+            let completed = drop_after(&gate, cut, write.run(&inner, 1)).await.is_some();
             let committed = inner.commit().await;
-            own("after").insert(&outer).await.unwrap();
+            plain_row("after").insert(&outer).await.unwrap();
             outer.commit().await.unwrap();
             let kept = if committed.is_ok() { 3 } else { 2 };
             assert_eq!(
@@ -299,8 +299,8 @@ async fn a_nested_transaction_of_ours_is_lost_alone(t: Shop) {
                 kept,
                 "{write:?} dropped at {cut:?}: {committed:?}"
             );
-            assert_whole(write, cut, &t).await;
-            ended
+            assert_atomic(write, cut, &t).await;
+            completed
         })
         .await;
     }
@@ -312,8 +312,8 @@ async fn a_rolled_back_transaction_keeps_nothing(t: Shop) {
     for write in ALL_WRITES {
         at_every_await(write, &t, async |cut| {
             let txn = hare_seaorm::begin(&db).await.unwrap();
-            own("before").insert(&txn).await.unwrap();
-            let ended = drop_after(&gate, cut, write.run(&txn, 1)).await.is_some();
+            plain_row("before").insert(&txn).await.unwrap();
+            let completed = drop_after(&gate, cut, write.run(&txn, 1)).await.is_some();
             txn.rollback().await.unwrap();
             assert_eq!(t.count("plain").await, 0, "{write:?} dropped at {cut:?}");
             assert_eq!(
@@ -323,9 +323,9 @@ async fn a_rolled_back_transaction_keeps_nothing(t: Shop) {
 
             if !t.backend.is_mysql_family() {
                 let plain = db.begin().await.unwrap();
-                own("before").insert(&plain).await.unwrap();
+                plain_row("before").insert(&plain).await.unwrap();
                 let _ = drop_after(&gate, cut, write.run(&plain, 1)).await;
-                own("after").insert(&plain).await.unwrap();
+                plain_row("after").insert(&plain).await.unwrap();
                 plain.rollback().await.unwrap();
             }
             assert_eq!(t.count("plain").await, 0, "{write:?} dropped at {cut:?}");
@@ -333,24 +333,24 @@ async fn a_rolled_back_transaction_keeps_nothing(t: Shop) {
                 (write.happened(&t).await, t.events().await),
                 (false, vec![])
             );
-            ended
+            completed
         })
         .await;
     }
 }
 
 #[on_every_backend]
-async fn a_nested_begin_that_is_dropped_leaves_the_outer_transaction_whole(t: Shop) {
+async fn a_cancelled_nested_begin_leaves_the_outer_transaction_intact(t: Shop) {
     let (db, gate) = t.gated_pool(5).await;
     for polls in 0.. {
         t.execute("DELETE FROM plain").await;
         let txn = hare_seaorm::begin(&db).await.unwrap();
-        own("before").insert(&txn).await.unwrap();
-        let ended = drop_after(&gate, polls, txn.begin()).await.is_some();
-        own("after").insert(&txn).await.unwrap();
+        plain_row("before").insert(&txn).await.unwrap();
+        let completed = drop_after(&gate, polls, txn.begin()).await.is_some();
+        plain_row("after").insert(&txn).await.unwrap();
         txn.commit().await.unwrap();
         assert_eq!(t.count("plain").await, 2, "dropped after {polls} polls");
-        if ended {
+        if completed {
             assert!(polls > 0);
             break;
         }
@@ -358,14 +358,14 @@ async fn a_nested_begin_that_is_dropped_leaves_the_outer_transaction_whole(t: Sh
 }
 
 #[on_every_backend]
-async fn what_was_dropped_before_it_had_a_connection_does_not_begin(t: Shop) {
+async fn a_write_cancelled_while_waiting_for_a_connection_never_starts(t: Shop) {
     let mut one = t.another_pool(1).await;
     let statements = Statements::watch(&mut one);
     let busy = one.begin().await.unwrap();
     let waiting = drop_after(&Gate::unused(), 0, Write::Insert.run(&one, 1)).await;
     assert!(waiting.is_none());
     busy.rollback().await.unwrap();
-    own("after").insert(&one).await.unwrap();
+    plain_row("after").insert(&one).await.unwrap();
     let statements = statements.take();
     assert!(
         statements
@@ -376,13 +376,13 @@ async fn what_was_dropped_before_it_had_a_connection_does_not_begin(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_begin_that_is_dropped_leaves_the_pool_clean(t: Shop) {
+async fn a_cancelled_begin_leaves_the_pool_clean(t: Shop) {
     let (one, gate) = t.gated_pool(1).await;
     for polls in 0..10 {
         let began = drop_after(&gate, polls, hare_seaorm::begin(&one)).await;
         drop(began);
         t.execute("DELETE FROM plain").await;
-        own("after").insert(&one).await.unwrap();
+        plain_row("after").insert(&one).await.unwrap();
         assert_eq!(t.count("plain").await, 1, "dropped after {polls} polls");
     }
 }
@@ -398,9 +398,9 @@ async fn a_plain_transaction_that_commits_keeps_the_callers_other_writes(t: Shop
     for write in ALL_WRITES {
         at_every_await(write, &t, async |cut| {
             let txn = db.begin().await.unwrap();
-            own("before").insert(&txn).await.unwrap();
-            let ended = drop_after(&gate, cut, write.run(&txn, 1)).await.is_some();
-            own("after").insert(&txn).await.unwrap();
+            plain_row("before").insert(&txn).await.unwrap();
+            let completed = drop_after(&gate, cut, write.run(&txn, 1)).await.is_some();
+            plain_row("after").insert(&txn).await.unwrap();
             txn.commit().await.unwrap();
             assert_eq!(t.count("plain").await, 2, "{write:?} dropped at {cut:?}");
             let events = t.events().await.len();
@@ -408,7 +408,7 @@ async fn a_plain_transaction_that_commits_keeps_the_callers_other_writes(t: Shop
                 events <= usize::from(write.happened(&t).await),
                 "an event without its row"
             );
-            ended
+            completed
         })
         .await;
     }

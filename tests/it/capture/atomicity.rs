@@ -18,7 +18,7 @@ fn new() -> Widget {
     }
 }
 
-fn own() -> plain::ActiveModel {
+fn plain_row() -> plain::ActiveModel {
     plain::ActiveModel {
         name: Set("own".to_owned()),
         ..Default::default()
@@ -82,11 +82,11 @@ async fn on_the_pool_a_failing_event_undoes_the_row(t: Shop) {
 }
 
 #[on_every_backend]
-async fn in_a_transaction_a_failing_event_undoes_the_row_and_no_more(t: Shop) {
+async fn in_a_plain_transaction_a_failing_event_undoes_only_its_row(t: Shop) {
     let row = new().insert(&t.db).await.unwrap();
     break_the_outbox(&t).await;
     let txn = t.db.begin().await.unwrap();
-    own().insert(&txn).await.unwrap();
+    plain_row().insert(&txn).await.unwrap();
     new().insert(&txn).await.unwrap_err();
     Widget {
         id: Unchanged(row.id),
@@ -97,21 +97,21 @@ async fn in_a_transaction_a_failing_event_undoes_the_row_and_no_more(t: Shop) {
     .await
     .unwrap_err();
     row.clone().delete(&txn).await.unwrap_err();
-    own().insert(&txn).await.unwrap();
+    plain_row().insert(&txn).await.unwrap();
     txn.commit().await.unwrap();
     assert_eq!(rows(&t).await, [row]);
     assert_eq!(t.count("plain").await, 2);
 }
 
 #[on_every_backend]
-async fn in_a_transaction_of_ours_too(t: Shop) {
+async fn in_a_capturing_transaction_a_failing_event_undoes_only_its_row(t: Shop) {
     break_the_outbox(&t).await;
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
-    own().insert(&txn).await.unwrap();
+    plain_row().insert(&txn).await.unwrap();
     new().insert(&txn).await.unwrap_err();
     let nested = txn.begin().await.unwrap();
     new().insert(&nested).await.unwrap_err();
-    own().insert(&nested).await.unwrap();
+    plain_row().insert(&nested).await.unwrap();
     nested.commit().await.unwrap();
     txn.commit().await.unwrap();
     assert_eq!(rows(&t).await, []);
@@ -119,11 +119,11 @@ async fn in_a_transaction_of_ours_too(t: Shop) {
 }
 
 #[on_every_backend]
-async fn in_generic_code_too(t: Shop) {
+async fn in_a_generic_write_a_failing_event_undoes_only_its_row(t: Shop) {
     let row = new().insert(&t.db).await.unwrap();
     break_the_outbox(&t).await;
     let txn = t.db.begin().await.unwrap();
-    own().insert(&txn).await.unwrap();
+    plain_row().insert(&txn).await.unwrap();
     ActiveModelTrait::insert(new(), &txn).await.unwrap_err();
     let change = Widget {
         id: Unchanged(row.id),
@@ -132,7 +132,7 @@ async fn in_generic_code_too(t: Shop) {
     };
     ActiveModelTrait::update(change, &txn).await.unwrap_err();
     ModelTrait::delete(row.clone(), &txn).await.unwrap_err();
-    own().insert(&txn).await.unwrap();
+    plain_row().insert(&txn).await.unwrap();
     txn.commit().await.unwrap();
     assert_eq!(rows(&t).await, [row]);
     assert_eq!(t.count("plain").await, 2);
@@ -163,10 +163,10 @@ async fn a_topic_too_long_for_the_table_leaves_no_row(t: Shop) {
         ..Default::default()
     };
     new().insert(&t.db).await.unwrap_err();
-    for ours in [false, true] {
+    for is_inherent in [false, true] {
         let txn = t.db.begin().await.unwrap();
-        own().insert(&txn).await.unwrap();
-        let error = if ours {
+        plain_row().insert(&txn).await.unwrap();
+        let error = if is_inherent {
             new().insert(&txn).await
         } else {
             ActiveModelTrait::insert(new(), &txn).await
@@ -186,14 +186,14 @@ async fn a_dropped_outbox_table_leaves_no_row(t: Shop) {
     let txn = t.db.begin().await.unwrap();
     new().insert(&txn).await.unwrap_err();
     ActiveModelTrait::insert(new(), &txn).await.unwrap_err();
-    own().insert(&txn).await.unwrap();
+    plain_row().insert(&txn).await.unwrap();
     txn.commit().await.unwrap();
     assert_eq!(rows(&t).await, []);
     assert_eq!(t.count("plain").await, 1);
 }
 
 #[on_every_backend]
-async fn a_rollback_leaves_neither(t: Shop) {
+async fn a_rollback_discards_the_row_and_its_event(t: Shop) {
     let txn = t.db.begin().await.unwrap();
     new().insert(&txn).await.unwrap();
     txn.rollback().await.unwrap();
@@ -214,12 +214,12 @@ async fn a_failing_write_between_good_ones_leaves_the_good_ones(t: Shop) {
     let txn = t.db.begin().await.unwrap();
     let row = new().insert(&txn).await.unwrap();
     // Our savepoint undoes the failed statement, on PostgreSQL too.
-    let twin = Widget {
+    let duplicate = Widget {
         id: Set(row.id),
         name: Set("twin".to_owned()),
         ..Default::default()
     };
-    let error = twin.insert(&txn).await.unwrap_err();
+    let error = duplicate.insert(&txn).await.unwrap_err();
     assert!(
         matches!(
             error.sql_err(),

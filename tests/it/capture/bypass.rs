@@ -118,7 +118,7 @@ async fn raw(db: &impl ConnectionTrait, sql: &str) {
     db.execute_raw(statement).await.unwrap();
 }
 
-fn told(found: Vec<Bypass>) -> Vec<(BypassKind, String, usize)> {
+fn bypass_summaries(found: Vec<Bypass>) -> Vec<(BypassKind, String, usize)> {
     found
         .into_iter()
         .map(|bypass| (bypass.kind, bypass.table, bypass.times))
@@ -126,7 +126,7 @@ fn told(found: Vec<Bypass>) -> Vec<(BypassKind, String, usize)> {
 }
 
 /// Each method of the entities themselves.
-async fn methods(db: &impl ConnectionTrait) {
+async fn write_with_inherent_methods(db: &impl ConnectionTrait) {
     let row = new("nut").insert(db).await.unwrap();
     let mut change = row.into_active_model();
     change.size = Set(8);
@@ -176,7 +176,7 @@ async fn methods(db: &impl ConnectionTrait) {
 }
 
 /// The same by code that knows no entity.
-async fn generic(db: &impl ConnectionTrait) {
+async fn write_with_generic_code(db: &impl ConnectionTrait) {
     let row = insert(db, new("nut")).await.unwrap();
     let row = update(
         db,
@@ -214,22 +214,22 @@ async fn generic(db: &impl ConnectionTrait) {
 #[on_every_backend]
 async fn no_captured_write_is_reported(t: Shop) {
     let (db, detector) = watched(&t).await;
-    methods(&db).await;
+    write_with_inherent_methods(&db).await;
     let plain = db.begin().await.unwrap();
-    methods(&plain).await;
-    generic(&plain).await;
+    write_with_inherent_methods(&plain).await;
+    write_with_generic_code(&plain).await;
     let nested = plain.begin().await.unwrap();
-    generic(&nested).await;
+    write_with_generic_code(&nested).await;
     nested.commit().await.unwrap();
     plain.commit().await.unwrap();
-    let ours = hare_seaorm::begin(&db).await.unwrap();
-    methods(&ours).await;
-    generic(&ours).await;
-    let nested = ours.begin().await.unwrap();
-    methods(&nested).await;
-    generic(&nested).await;
+    let capturing = hare_seaorm::begin(&db).await.unwrap();
+    write_with_inherent_methods(&capturing).await;
+    write_with_generic_code(&capturing).await;
+    let nested = capturing.begin().await.unwrap();
+    write_with_inherent_methods(&nested).await;
+    write_with_generic_code(&nested).await;
     nested.commit().await.unwrap();
-    ours.commit().await.unwrap();
+    capturing.commit().await.unwrap();
 
     let accepted = widget::non_atomic::ActiveModel {
         name: Set("nut".to_owned()),
@@ -247,22 +247,22 @@ async fn no_captured_write_is_reported(t: Shop) {
 async fn no_captured_write_that_fails_or_is_refused_is_reported(t: Shop) {
     let (db, detector) = watched(&t).await;
     let row = new("nut").insert(&db).await.unwrap();
-    let twin = || Widget {
+    let duplicate = || Widget {
         id: Set(row.id),
         ..new("twin")
     };
-    twin().insert(&db).await.unwrap_err();
+    duplicate().insert(&db).await.unwrap_err();
     insert(&db, new("refused")).await.unwrap_err();
     for _ in 0..2 {
         let txn = hare_seaorm::begin(&db).await.unwrap();
-        insert(&txn, twin()).await.unwrap_err();
+        insert(&txn, duplicate()).await.unwrap_err();
         txn.rollback().await.unwrap();
     }
     detector.assert_none();
 }
 
 #[on_every_backend]
-async fn no_captured_write_beside_others_is_reported(t: Shop) {
+async fn concurrent_captured_writes_are_not_reported(t: Shop) {
     let (db, detector) = watched(&t).await;
     let write = |name: &'static str| {
         let db = db.clone();
@@ -296,7 +296,7 @@ async fn every_other_write_is_reported(t: Shop) {
     let widgets: Vec<_> = [(Inserted, 1), (Updated, 1), (Delete, 2)]
         .map(|(kind, times)| (kind, "widget".to_owned(), times))
         .into();
-    assert_eq!(told(found.clone()), widgets);
+    assert_eq!(bypass_summaries(found.clone()), widgets);
     assert!(
         found[0].entities.contains(&"shop.Widget".to_owned()),
         "{found:?}"
@@ -316,14 +316,14 @@ async fn every_other_write_is_reported(t: Shop) {
         .await
         .unwrap();
     txn.commit().await.unwrap();
-    let ours = hare_seaorm::begin(&db).await.unwrap();
+    let capturing = hare_seaorm::begin(&db).await.unwrap();
     sea_orm::Delete::many(widget::both::Entity)
         .filter(widget::both::Column::Size.eq(4))
-        .exec(&*ours)
+        .exec(&*capturing)
         .await
         .unwrap();
-    line::Entity::delete_many().exec(&*ours).await.unwrap();
-    ours.commit().await.unwrap();
+    line::Entity::delete_many().exec(&*capturing).await.unwrap();
+    capturing.commit().await.unwrap();
     let found = detector.take();
     assert!(!format!("{found:?}").contains("secret"), "{found:?}");
     let tables: Vec<_> = found
@@ -344,7 +344,7 @@ async fn every_other_write_is_reported(t: Shop) {
 }
 
 #[on_every_backend]
-async fn what_touches_no_captured_table_is_not_reported(t: Shop) {
+async fn a_statement_that_needs_no_event_is_not_reported(t: Shop) {
     t.create_table(parcel::Entity).await;
     let (db, detector) = watched(&t).await;
     plain::ActiveModel {
@@ -373,19 +373,19 @@ async fn what_touches_no_captured_table_is_not_reported(t: Shop) {
     detector.assert_none();
     raw(&db, "DELETE FROM parcel").await;
     assert_eq!(
-        told(detector.take()),
+        bypass_summaries(detector.take()),
         [(BypassKind::Delete, "parcel".to_owned(), 1)]
     );
 }
 
 #[on_every_backend]
-async fn an_upsert_or_a_replacement_is_reported_for_what_it_may_do(t: Shop) {
+async fn an_upsert_or_replace_is_reported_only_if_it_may_run_a_captured_operation(t: Shop) {
     t.create_table(parcel::Entity).await;
     let (db, detector) = watched(&t).await;
     if t.backend != Backend::Postgres {
         raw(&db, "REPLACE INTO parcel (name) VALUES ('nut')").await;
         assert_eq!(
-            told(detector.take()),
+            bypass_summaries(detector.take()),
             [(BypassKind::Replace, "parcel".to_owned(), 1)]
         );
     }
@@ -400,31 +400,31 @@ async fn an_upsert_or_a_replacement_is_reported_for_what_it_may_do(t: Shop) {
 
 // Between SeaORM's hooks exactly its own statement is expected.
 #[on_every_backend]
-async fn a_write_beside_a_generic_one_is_reported(t: Shop) {
+async fn a_bypass_concurrent_with_a_generic_write_is_reported(t: Shop) {
     let (db, detector) = watched(&t).await;
     let txn = db.begin().await.unwrap();
     // On another connection, in the same task, to the letter the same.
-    let beside = async { Insert::one(new("nut")).exec_without_returning(&db).await };
+    let concurrent = async { Insert::one(new("nut")).exec_without_returning(&db).await };
     if t.backend == Backend::Sqlite {
         // One writer at a time there.
         insert(&txn, new("nut")).await.unwrap();
         txn.commit().await.unwrap();
-        beside.await.unwrap();
+        concurrent.await.unwrap();
     } else {
-        let (inserted, beside) = tokio::join!(insert(&txn, new("nut")), beside);
+        let (inserted, concurrent) = tokio::join!(insert(&txn, new("nut")), concurrent);
         inserted.unwrap();
-        beside.unwrap();
+        concurrent.unwrap();
         txn.commit().await.unwrap();
     }
     assert_eq!(
-        told(detector.take()),
+        bypass_summaries(detector.take()),
         [(BypassKind::Insert, "widget".to_owned(), 1)]
     );
 }
 
 // What was not seen to come is not waited for any longer.
 #[on_every_backend]
-async fn a_generic_write_elsewhere_leaves_nothing_expected(t: Shop) {
+async fn a_generic_write_on_another_pool_hides_no_later_bypass(t: Shop) {
     let (db, detector) = watched(&t).await;
     let txn = t.db.begin().await.unwrap();
     let row = insert(&txn, new("nut")).await.unwrap();
@@ -445,7 +445,7 @@ async fn a_generic_write_elsewhere_leaves_nothing_expected(t: Shop) {
 // A write that is dropped between the hook and its statement leaves that one statement
 // expected, of its own task.
 #[on_every_backend]
-async fn a_generic_write_that_was_dropped_hides_no_other(t: Shop) {
+async fn a_cancelled_generic_write_hides_only_its_own_statement(t: Shop) {
     let (db, detector) = watched(&t).await;
     let txn = db.begin().await.unwrap();
     let dropped = ActiveModelBehavior::before_save(new("nut"), &txn, true)
@@ -463,7 +463,7 @@ async fn a_generic_write_that_was_dropped_hides_no_other(t: Shop) {
         .unwrap()
         .unwrap();
     assert_eq!(
-        told(detector.take()),
+        bypass_summaries(detector.take()),
         [(BypassKind::Insert, "widget".to_owned(), 2)]
     );
     Insert::one(dropped.clone())
@@ -476,13 +476,13 @@ async fn a_generic_write_that_was_dropped_hides_no_other(t: Shop) {
         .await
         .unwrap();
     assert_eq!(
-        told(detector.take()),
+        bypass_summaries(detector.take()),
         [(BypassKind::Insert, "widget".to_owned(), 1)]
     );
 }
 
 #[on_every_backend]
-async fn what_a_users_hook_writes_is_reported(t: Shop) {
+async fn an_uncaptured_write_in_a_hook_is_reported(t: Shop) {
     t.create_table(sneaky::Entity).await;
     let (db, detector) = watched(&t).await;
     let new = || sneaky::ActiveModel {
@@ -493,11 +493,14 @@ async fn what_a_users_hook_writes_is_reported(t: Shop) {
     insert(&db, new()).await.unwrap();
     let found = detector.take();
     assert_eq!(found[0].entities, ["shop.Sneaky"]);
-    assert_eq!(told(found), [(BypassKind::Update, "sneaky".to_owned(), 2)]);
+    assert_eq!(
+        bypass_summaries(found),
+        [(BypassKind::Update, "sneaky".to_owned(), 2)]
+    );
 }
 
 #[on_every_backend]
-async fn a_callback_of_the_users_own_is_called_too(t: Shop) {
+async fn chained_metric_callbacks_are_called(t: Shop) {
     t.create_table(parcel::Entity).await;
     let mut db = t.another_pool(1).await;
     let seen = Arc::new(AtomicUsize::new(0));
@@ -525,7 +528,7 @@ async fn a_callback_of_the_users_own_is_called_too(t: Shop) {
 }
 
 #[on_every_backend]
-async fn what_was_found_is_logged_once(t: Shop) {
+async fn a_repeated_bypass_is_logged_once(t: Shop) {
     logs::listen();
     let (db, _detector) = watched(&t).await;
     let marker = format!("of_{:?}", t.backend).to_lowercase();
@@ -546,7 +549,7 @@ async fn what_was_found_is_logged_once(t: Shop) {
 }
 
 #[on_backends(postgres, sqlite)]
-async fn a_statement_that_gives_rows_back_is_reported(t: Shop) {
+async fn a_statement_that_returns_rows_is_reported(t: Shop) {
     use sea_orm::StreamTrait;
     let (db, detector) = watched(&t).await;
     let statement = |sql: &str| Statement::from_string(db.get_database_backend(), sql);
@@ -600,7 +603,7 @@ mod depot {
 }
 
 #[on_backends(postgres)]
-async fn a_table_is_told_by_its_schema_and_its_case(t: Shop) {
+async fn tables_are_matched_by_schema_and_case(t: Shop) {
     for schema in ["north", "south", "west"] {
         t.execute(&format!("CREATE SCHEMA {schema}")).await;
         t.execute(&format!(

@@ -153,7 +153,7 @@ impl<E: CapturedEntity> ChangeSink<E> for Tally {
     }
 }
 
-const HALT: &str = "CREATE TABLE halt (id INT PRIMARY KEY, station_code INT NOT NULL, \
+const CREATE_HALT: &str = "CREATE TABLE halt (id INT PRIMARY KEY, station_code INT NOT NULL, \
                     FOREIGN KEY (station_code) REFERENCES station (code) ON UPDATE CASCADE)";
 
 /// A station with the code 10 and, where it may, a halt that refers to it.
@@ -162,7 +162,7 @@ pub(super) async fn build_station(t: &TestDb, has_halt: bool) {
         .await;
     t.execute("INSERT INTO station VALUES (1, 10)").await;
     if has_halt {
-        t.execute(HALT).await;
+        t.execute(CREATE_HALT).await;
         t.execute("INSERT INTO halt VALUES (1, 10)").await;
     }
 }
@@ -174,7 +174,7 @@ async fn recode(t: &TestDb, code: i32) -> Vec<String> {
         code: Set(code),
     };
     assert_eq!(recoded.update(&t.db).await.unwrap().code, code);
-    told(&t.take_events().await)
+    event_summaries(&t.take_events().await)
 }
 
 const TABLES: [&str; 10] = [
@@ -220,8 +220,8 @@ impl Market {
 }
 
 /// `delete Item 111`, in sequence order; those of one kind side by side by their keys.
-pub(super) fn told(events: &[Event]) -> Vec<String> {
-    let mut told: Vec<String> = events
+pub(super) fn event_summaries(events: &[Event]) -> Vec<String> {
+    let mut summaries: Vec<String> = events
         .iter()
         .map(|event| {
             let model = event.payload["model"]
@@ -232,13 +232,13 @@ pub(super) fn told(events: &[Event]) -> Vec<String> {
         })
         .collect();
     let kind = |text: &String| text.rsplit_once(' ').unwrap().0.to_owned();
-    for alike in told.chunk_by_mut(|one, next| kind(one) == kind(next)) {
-        alike.sort();
+    for group in summaries.chunk_by_mut(|one, next| kind(one) == kind(next)) {
+        group.sort();
     }
-    told
+    summaries
 }
 
-const GONE_WITH_BUYER_1: [&str; 9] = [
+const BUYER_1_DELETE_EVENTS: [&str; 9] = [
     "delete Item 111",
     "delete Item 112",
     "delete Item 121",
@@ -250,32 +250,36 @@ const GONE_WITH_BUYER_1: [&str; 9] = [
     "delete Buyer 1",
 ];
 
-fn sorted(mut told: Vec<String>) -> Vec<String> {
-    told.sort();
-    told
+fn sorted(mut summaries: Vec<String>) -> Vec<String> {
+    summaries.sort();
+    summaries
 }
 
-fn assert_buyer_1_is_told(events: &[Event]) {
-    let told = told(events);
-    let mut expected: Vec<String> = GONE_WITH_BUYER_1.map(str::to_owned).to_vec();
-    assert_eq!(told.last(), expected.last(), "{told:?}");
-    let place = |text: &str| told.iter().position(|told| told.as_str() == text);
+fn assert_buyer_1_delete_events(events: &[Event]) {
+    let summaries = event_summaries(events);
+    let mut expected: Vec<String> = BUYER_1_DELETE_EVENTS.map(str::to_owned).to_vec();
+    assert_eq!(summaries.last(), expected.last(), "{summaries:?}");
+    let position_of = |text: &str| {
+        summaries
+            .iter()
+            .position(|summary| summary.as_str() == text)
+    };
     // What depends on another comes before it.
     assert!(
-        place("delete Item 111") < place("delete Purchase 11"),
-        "{told:?}"
+        position_of("delete Item 111") < position_of("delete Purchase 11"),
+        "{summaries:?}"
     );
     expected.sort();
-    assert_eq!(sorted(told), expected);
+    assert_eq!(sorted(summaries), expected);
 }
 
-fn of<'e>(events: &'e [Event], operation: &str, model: &str, key: i32) -> &'e Json {
-    let is_it = |event: &&Event| {
+fn payload_of<'e>(events: &'e [Event], operation: &str, model: &str, key: i32) -> &'e Json {
+    let is_match = |event: &&Event| {
         event.operation() == operation
             && event.payload["model"] == model
             && event.payload["pk"] == key
     };
-    &events.iter().find(is_it).expect("it is told").payload
+    &events.iter().find(is_match).expect("it is told").payload
 }
 
 async fn folders(db: &impl ConnectionTrait) -> u64 {
@@ -283,7 +287,7 @@ async fn folders(db: &impl ConnectionTrait) -> u64 {
 }
 
 #[on_every_backend]
-async fn what_goes_with_a_row_is_told_before_it_at_every_depth(t: Market) {
+async fn cascaded_deletes_are_emitted_before_their_parent_at_every_depth(t: Market) {
     let one = buyer::Entity::find_by_id(1)
         .one(&t.db)
         .await
@@ -298,12 +302,12 @@ async fn what_goes_with_a_row_is_told_before_it_at_every_depth(t: Market) {
         1
     );
     let events = t.take_events().await;
-    assert_buyer_1_is_told(&events);
+    assert_buyer_1_delete_events(&events);
     assert_eq!(
-        of(&events, "delete", "shop.Purchase", 11)["before"],
+        payload_of(&events, "delete", "shop.Purchase", 11)["before"],
         json!({"id": 11, "buyer_id": 1})
     );
-    let remark = of(&events, "update", "shop.Remark", 1);
+    let remark = payload_of(&events, "update", "shop.Remark", 1);
     assert_eq!(remark["changed"], json!(["buyer_id", "buyer_code"]));
     assert_eq!(
         remark["before"],
@@ -317,7 +321,7 @@ async fn what_goes_with_a_row_is_told_before_it_at_every_depth(t: Market) {
 }
 
 #[on_every_backend]
-async fn it_is_the_same_through_every_captured_way(t: Market) {
+async fn every_captured_delete_path_emits_the_cascade(t: Market) {
     let txn = t.db.begin().await.unwrap();
     buyer::Entity::delete_many()
         .filter(buyer::Column::Code.eq(10))
@@ -329,7 +333,7 @@ async fn it_is_the_same_through_every_captured_way(t: Market) {
     let txn = t.db.begin().await.unwrap();
     buyer::Entity::delete_by_id(1).exec(&txn).await.unwrap();
     txn.commit().await.unwrap();
-    assert_buyer_1_is_told(&t.take_events().await);
+    assert_buyer_1_delete_events(&t.take_events().await);
 
     let db = Connection::new(t.db.clone());
     assert_eq!(
@@ -341,7 +345,7 @@ async fn it_is_the_same_through_every_captured_way(t: Market) {
         1
     );
     assert_eq!(
-        sorted(told(&t.take_events().await)),
+        sorted(event_summaries(&t.take_events().await)),
         [
             "delete Buyer 2",
             "delete Item 211",
@@ -353,7 +357,7 @@ async fn it_is_the_same_through_every_captured_way(t: Market) {
 }
 
 #[on_every_backend]
-async fn a_changed_key_is_told_of_the_rows_that_follow_it(t: Market) {
+async fn a_key_update_emits_events_for_the_dependent_rows(t: Market) {
     let moved = buyer::Entity::update_many()
         .col_expr(buyer::Column::Id, Expr::val(3))
         .filter(buyer::Column::Id.eq(2));
@@ -362,10 +366,10 @@ async fn a_changed_key_is_told_of_the_rows_that_follow_it(t: Market) {
     assert_eq!(moved.exec(&t.db).await.unwrap().rows_affected, 1);
     let events = t.take_events().await;
     assert_eq!(
-        sorted(told(&events)),
+        sorted(event_summaries(&events)),
         ["update Buyer 3", "update Purchase 21", "update Remark 2"]
     );
-    let purchase = of(&events, "update", "shop.Purchase", 21);
+    let purchase = payload_of(&events, "update", "shop.Purchase", 21);
     assert_eq!(
         (&purchase["changed"], &purchase["after"]["buyer_id"]),
         (&json!(["buyer_id"]), &json!(3))
@@ -378,9 +382,12 @@ async fn a_changed_key_is_told_of_the_rows_that_follow_it(t: Market) {
     };
     recoded.update(&t.db).await.unwrap();
     let events = t.take_events().await;
-    assert_eq!(told(&events), ["update Remark 2", "update Buyer 3"]);
     assert_eq!(
-        of(&events, "update", "shop.Remark", 2)["after"]["buyer_code"],
+        event_summaries(&events),
+        ["update Remark 2", "update Buyer 3"]
+    );
+    assert_eq!(
+        payload_of(&events, "update", "shop.Remark", 2)["after"]["buyer_code"],
         json!(30)
     );
     // Set to what it is, nothing follows.
@@ -391,18 +398,18 @@ async fn a_changed_key_is_told_of_the_rows_that_follow_it(t: Market) {
     .update(&t.db)
     .await
     .unwrap();
-    assert_eq!(told(&t.take_events().await), ["update Buyer 3"]);
+    assert_eq!(event_summaries(&t.take_events().await), ["update Buyer 3"]);
 }
 
 #[on_every_backend]
-async fn a_tree_in_one_table_goes_whole_and_each_row_once(t: Market) {
+async fn deleting_a_self_referencing_tree_emits_each_row_once(t: Market) {
     folder::Entity::delete_many()
         .filter(folder::Column::Id.lte(2))
         .exec(&t.db)
         .await
         .unwrap();
     assert_eq!(
-        sorted(told(&t.take_events().await)),
+        sorted(event_summaries(&t.take_events().await)),
         [
             "delete Folder 1",
             "delete Folder 2",
@@ -414,7 +421,7 @@ async fn a_tree_in_one_table_goes_whole_and_each_row_once(t: Market) {
     t.execute("UPDATE folder SET parent_id = 5 WHERE id = 5")
         .await;
     folder::Entity::delete_by_id(5).exec(&t.db).await.unwrap();
-    assert_eq!(told(&t.take_events().await), ["delete Folder 5"]);
+    assert_eq!(event_summaries(&t.take_events().await), ["delete Folder 5"]);
     assert_eq!(folders(&t.db).await, 0);
 }
 
@@ -443,15 +450,15 @@ async fn a_row_that_refers_to_itself_follows_its_own_key(t: Market) {
         .unwrap();
     assert_eq!(last.payload["after"]["parent_id"], 1, "{}", last.text);
     assert_eq!(last.payload["changed"], json!(["id", "parent_id"]));
-    let child = of(&events, "update", "shop.Nest", 5);
+    let child = payload_of(&events, "update", "shop.Nest", 5);
     assert_eq!(child["after"]["parent_id"], 1);
 }
 
 #[on_every_backend]
-async fn a_parent_without_events_of_its_own_takes_part(t: Market) {
+async fn a_parent_without_captured_operations_emits_its_dependent_rows(t: Market) {
     shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["delete Volume 1", "delete Volume 2"]
     );
     let other = shelf::Entity::find_by_id(2)
@@ -460,18 +467,18 @@ async fn a_parent_without_events_of_its_own_takes_part(t: Market) {
         .unwrap()
         .unwrap();
     other.into_active_model().delete(&t.db).await.unwrap();
-    assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
+    assert_eq!(event_summaries(&t.take_events().await), ["delete Volume 3"]);
 }
 
 #[on_every_backend]
-async fn a_capturing_connection_also_takes_writes_of_tables_that_nobody_captures(t: Market) {
+async fn a_capturing_connection_captures_cascades_from_uncaptured_tables(t: Market) {
     let db = Connection::new(t.db.clone());
     let delete = sea_orm::sea_query::Query::delete()
         .from_table("wagon")
         .and_where(Expr::cust("id = 1"))
         .take();
     assert_eq!(db.execute(&delete).await.unwrap().rows_affected(), 1);
-    assert_eq!(told(&t.take_events().await), ["delete Seal 1"]);
+    assert_eq!(event_summaries(&t.take_events().await), ["delete Seal 1"]);
     let txn = db.begin().await.unwrap();
     txn.execute(
         &sea_orm::sea_query::Query::delete()
@@ -481,11 +488,11 @@ async fn a_capturing_connection_also_takes_writes_of_tables_that_nobody_captures
     .await
     .unwrap();
     txn.commit().await.unwrap();
-    assert_eq!(told(&t.take_events().await), ["delete Seal 2"]);
+    assert_eq!(event_summaries(&t.take_events().await), ["delete Seal 2"]);
 }
 
 #[on_every_backend]
-async fn a_generic_delete_that_takes_others_along_is_refused_where_it_cannot_tell_them(t: Market) {
+async fn a_cascading_generic_delete_is_refused_on_a_plain_transaction(t: Market) {
     async fn remove<A: ActiveModelTrait + sea_orm::ActiveModelBehavior + Send>(
         db: &impl ConnectionTrait,
         row: A,
@@ -514,17 +521,17 @@ async fn a_generic_delete_that_takes_others_along_is_refused_where_it_cannot_tel
             .unwrap(),
         1
     );
-    assert_buyer_1_is_told(&t.take_events().await);
+    assert_buyer_1_delete_events(&t.take_events().await);
     // Nothing refers to it: nothing is lost.
     t.execute("INSERT INTO buyer VALUES (4, 40)").await;
     let txn = t.db.begin().await.unwrap();
     assert_eq!(remove(&txn, row(4)).await.unwrap(), 1);
     txn.commit().await.unwrap();
-    assert_eq!(told(&t.take_events().await), ["delete Buyer 4"]);
+    assert_eq!(event_summaries(&t.take_events().await), ["delete Buyer 4"]);
 }
 
 #[on_every_backend]
-async fn an_event_that_cannot_be_written_brings_everything_back(t: Market) {
+async fn a_failing_event_rolls_back_the_whole_cascade(t: Market) {
     t.execute("ALTER TABLE hare_outbox RENAME TO gone").await;
     let txn = t.db.begin().await.unwrap();
     buyer::Entity::delete_by_id(1).exec(&txn).await.unwrap_err();
@@ -533,7 +540,7 @@ async fn an_event_that_cannot_be_written_brings_everything_back(t: Market) {
 }
 
 #[on_every_backend]
-async fn a_foreign_key_of_two_columns_is_followed_whole(t: Market) {
+async fn a_composite_foreign_key_is_matched_on_all_its_columns(t: Market) {
     let quote = if t.backend.is_mysql_family() {
         "`"
     } else {
@@ -558,7 +565,7 @@ async fn a_foreign_key_of_two_columns_is_followed_whole(t: Market) {
     moved.exec(&t.db).await.unwrap();
     let events = t.take_events().await;
     assert_eq!(
-        told(&events),
+        event_summaries(&events),
         ["update Ticket 2", "update Seat {\"number\":7,\"row\":1}"]
     );
     assert_eq!(events[0].payload["changed"], json!(["number"]));
@@ -568,7 +575,7 @@ async fn a_foreign_key_of_two_columns_is_followed_whole(t: Market) {
         .unwrap();
     let events = t.take_events().await;
     assert_eq!(
-        told(&events),
+        event_summaries(&events),
         ["update Ticket 1", "delete Seat {\"number\":1,\"row\":1}"]
     );
     assert_eq!(
@@ -578,7 +585,7 @@ async fn a_foreign_key_of_two_columns_is_followed_whole(t: Market) {
 }
 
 #[on_every_backend]
-async fn a_primary_key_that_follows_another_is_told_as_it_becomes(t: TestDb) {
+async fn a_cascade_to_a_primary_key_emits_the_new_key(t: TestDb) {
     // MariaDB wants both columns to be of one type.
     let wide = if t.backend.is_mysql_family() {
         "INT"
@@ -608,7 +615,7 @@ async fn a_primary_key_that_follows_another_is_told_as_it_becomes(t: TestDb) {
     assert_eq!(moved.unwrap().rows_affected, 1);
     let events = t.take_events().await;
     assert_eq!(
-        told(&events),
+        event_summaries(&events),
         [
             "update Cabin {\"number\":1,\"voyage_id\":20}",
             "update Voyage 20"
@@ -623,7 +630,7 @@ async fn a_primary_key_that_follows_another_is_told_as_it_becomes(t: TestDb) {
     assert_eq!(both.exec(&t.db).await.unwrap().rows_affected, 1);
     let events = t.take_events().await;
     assert_eq!(
-        sorted(told(&events)),
+        sorted(event_summaries(&events)),
         [
             "update Cabin {\"number\":1,\"voyage_id\":30}",
             "update Trunk 1",
@@ -641,7 +648,7 @@ async fn a_primary_key_that_follows_another_is_told_as_it_becomes(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_tree_that_nobody_captures_takes_captured_rows_along(t: TestDb) {
+async fn deleting_an_uncaptured_tree_emits_its_captured_dependent_rows(t: TestDb) {
     for sql in [
         "CREATE TABLE category (id INT PRIMARY KEY, parent_id INT, FOREIGN KEY (parent_id) REFERENCES category (id) ON DELETE CASCADE)",
         "CREATE TABLE product (id INT PRIMARY KEY, category_id INT NOT NULL, \
@@ -658,7 +665,7 @@ async fn a_tree_that_nobody_captures_takes_captured_rows_along(t: TestDb) {
         .take();
     db.execute(&delete).await.unwrap();
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         [
             "delete Product 11",
             "delete Product 21",
@@ -672,7 +679,7 @@ async fn a_tree_that_nobody_captures_takes_captured_rows_along(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_tree_of_more_rows_than_are_held_at_once_goes_by_any_statement(t: Market) {
+async fn deleting_a_tree_larger_than_a_chunk_emits_every_row(t: Market) {
     let leaves: Vec<String> = (101..=5_100).map(|id| format!("({id}, 1)")).collect();
     t.execute(&format!("INSERT INTO folder VALUES {}", leaves.join(", ")))
         .await;
@@ -692,10 +699,10 @@ async fn a_tree_of_more_rows_than_are_held_at_once_goes_by_any_statement(t: Mark
 }
 
 #[on_every_backend]
-async fn foreign_keys_are_asked_for_where_one_may_be_set_off(t: Market) {
+async fn foreign_keys_are_queried_only_if_a_write_may_trigger_one(t: Market) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
-    let asked = || {
+    let lookups = || {
         statements
             .take_all()
             .iter()
@@ -710,7 +717,7 @@ async fn foreign_keys_are_asked_for_where_one_may_be_set_off(t: Market) {
     .update(&db)
     .await
     .unwrap();
-    assert!(asked() > 0);
+    assert!(lookups() > 0);
     // An update of what is no key looks for itself where it is one statement. Elsewhere the
     // table's indexes tell, and MariaDB has one.
     folder::ActiveModel {
@@ -720,12 +727,12 @@ async fn foreign_keys_are_asked_for_where_one_may_be_set_off(t: Market) {
     .update(&db)
     .await
     .unwrap();
-    let most = match t.backend {
+    let max_lookups = match t.backend {
         Backend::Postgres => 0,
         Backend::MariaDb | Backend::MySql => 7,
         Backend::Sqlite => 1,
     };
-    assert!(asked() <= most);
+    assert!(lookups() <= max_lookups);
     folder::Entity::delete_by_id(3).exec(&db).await.unwrap();
     // Other tests change tables on the same MariaDB, which are then read anew: the version, two
     // lists with their warnings, the version again; or the lists alone. MySQL has no version:
@@ -736,14 +743,14 @@ async fn foreign_keys_are_asked_for_where_one_may_be_set_off(t: Market) {
         Backend::MySql => &[3, 5],
         _ => &[1],
     };
-    let asked = asked();
-    assert!(expected.contains(&asked), "{asked}");
+    let lookups = lookups();
+    assert!(expected.contains(&lookups), "{lookups}");
 }
 
 #[on_every_backend]
-async fn a_foreign_key_that_comes_later_is_known_at_once(t: Market) {
+async fn a_new_foreign_key_takes_effect_immediately(t: Market) {
     shelf::Entity::delete_by_id(2).exec(&t.db).await.unwrap();
-    assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
+    assert_eq!(event_summaries(&t.take_events().await), ["delete Volume 3"]);
     t.execute("DROP TABLE volume").await;
     t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT, FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE SET NULL)").await;
     t.execute("INSERT INTO volume VALUES (7, 1)").await;
@@ -757,7 +764,7 @@ async fn a_foreign_key_that_comes_later_is_known_at_once(t: Market) {
 }
 
 #[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
-async fn what_refers_to_a_column_is_found_in_each_database_and_at_once(t: TestDb) {
+async fn references_to_a_column_are_tracked_per_database_and_stay_current(t: TestDb) {
     let twin = t.twin().await;
     build_station(&t, false).await;
     build_station(&twin, true).await;
@@ -766,7 +773,7 @@ async fn what_refers_to_a_column_is_found_in_each_database_and_at_once(t: TestDb
         recode(&twin, 20).await,
         ["update Halt 1", "update Station 1"]
     );
-    t.execute(HALT).await;
+    t.execute(CREATE_HALT).await;
     t.execute("INSERT INTO halt VALUES (1, 20)").await;
     assert_eq!(recode(&t, 30).await, ["update Halt 1", "update Station 1"]);
     t.execute("DROP TABLE halt").await;
@@ -774,32 +781,32 @@ async fn what_refers_to_a_column_is_found_in_each_database_and_at_once(t: TestDb
 }
 
 #[on_backends(postgres, postgres18, mariadb, mysql, sqlite)]
-async fn a_column_that_others_refer_to_is_known_to_every_update(t: TestDb) {
+async fn every_update_path_detects_a_referenced_column(t: TestDb) {
     build_station(&t, true).await;
     let both = ["update Halt 1", "update Station 1"];
     let txn = t.db.begin().await.unwrap();
     let many = station::Entity::update_many().col_expr(station::Column::Code, 20.into());
     assert_eq!(many.exec(&txn).await.unwrap().rows_affected, 1);
     txn.commit().await.unwrap();
-    assert_eq!(told(&t.take_events().await), both);
+    assert_eq!(event_summaries(&t.take_events().await), both);
     let portable = portable_station::ActiveModel {
         id: Set(1),
         code: Set(30),
     };
     portable.update_without_returning(&t.db).await.unwrap();
-    assert_eq!(told(&t.take_events().await), both);
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+    assert_eq!(event_summaries(&t.take_events().await), both);
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
     ActiveModelTrait::update(
         station::ActiveModel {
             id: Set(1),
             code: Set(40),
         },
-        &ours,
+        &capturing,
     )
     .await
     .unwrap();
-    ours.commit().await.unwrap();
-    assert_eq!(told(&t.take_events().await), both);
+    capturing.commit().await.unwrap();
+    assert_eq!(event_summaries(&t.take_events().await), both);
 
     let conflict = OnConflict::column(station::Column::Id)
         .update_column(station::Column::Code)
@@ -825,7 +832,7 @@ async fn a_column_that_others_refer_to_is_known_to_every_update(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_declarations_code_is_called_once_for_a_statement_and_entity(t: TestDb) {
+async fn a_callback_is_called_once_per_statement_and_entity(t: TestDb) {
     for sql in [
         "CREATE TABLE team (id INT PRIMARY KEY, size INT NOT NULL)",
         "CREATE TABLE player (id INT PRIMARY KEY, team_id INT NOT NULL, rival_id INT, \
@@ -851,7 +858,7 @@ async fn a_declarations_code_is_called_once_for_a_statement_and_entity(t: TestDb
     assert_eq!(calls(&events), 2);
     assert_eq!(events.last().unwrap().payload["model"], "shop.Team");
     assert_eq!(
-        sorted(told(&events)),
+        sorted(event_summaries(&events)),
         [
             "delete Player 1",
             "delete Player 2",
@@ -869,7 +876,7 @@ async fn a_declarations_code_is_called_once_for_a_statement_and_entity(t: TestDb
 }
 
 #[on_every_backend]
-async fn for_a_tree_in_one_table_too(t: TestDb) {
+async fn a_callback_is_called_once_for_a_self_referencing_tree(t: TestDb) {
     for table in ["branch", "leaf"] {
         let key = format!("FOREIGN KEY (parent_id) REFERENCES {table} (id) ON DELETE CASCADE");
         t.execute(&format!(
@@ -885,7 +892,7 @@ async fn for_a_tree_in_one_table_too(t: TestDb) {
     let events = t.take_events().await;
     assert_eq!(calls(&events), 1);
     assert_eq!(
-        told(&events),
+        event_summaries(&events),
         [
             "delete Branch 1",
             "delete Branch 2",
@@ -911,7 +918,7 @@ async fn for_a_tree_in_one_table_too(t: TestDb) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_child_cannot_come_unseen_while_its_parent_goes(t: Market) {
+async fn a_child_inserted_while_its_parent_is_deleted_is_not_missed(t: Market) {
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     buyer::Entity::delete_by_id(1).exec(&txn).await.unwrap();
     let db = t.db.clone();
@@ -926,7 +933,7 @@ async fn a_child_cannot_come_unseen_while_its_parent_goes(t: Market) {
     until_someone_waits_for_a_lock(&t).await;
     txn.commit().await.unwrap();
     late.await.unwrap().unwrap_err();
-    assert_buyer_1_is_told(&t.take_events().await);
+    assert_buyer_1_delete_events(&t.take_events().await);
 
     // The other way round: the delete waits, and tells the new one.
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
@@ -942,13 +949,16 @@ async fn a_child_cannot_come_unseen_while_its_parent_goes(t: Market) {
     until_someone_waits_for_a_lock(&t).await;
     txn.commit().await.unwrap();
     delete.await.unwrap().unwrap();
-    let told = told(&t.take_events().await);
-    assert_eq!(told[0], "insert Purchase 22");
-    assert!(told.contains(&"delete Purchase 22".to_owned()), "{told:?}");
+    let summaries = event_summaries(&t.take_events().await);
+    assert_eq!(summaries[0], "insert Purchase 22");
+    assert!(
+        summaries.contains(&"delete Purchase 22".to_owned()),
+        "{summaries:?}"
+    );
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn what_is_not_enforced_is_not_invented(t: Market) {
+async fn disabled_foreign_key_checks_emit_no_cascade_events(t: Market) {
     let txn = t.db.begin().await.unwrap();
     txn.execute_unprepared(match t.backend {
         Backend::Postgres => "SET LOCAL session_replication_role = replica",
@@ -968,19 +978,19 @@ async fn what_is_not_enforced_is_not_invented(t: Market) {
 
 // InnoDB refuses such a table.
 #[on_backends(postgres, sqlite)]
-async fn a_row_that_gets_its_default_is_told(t: Market) {
+async fn set_default_emits_an_update_event(t: Market) {
     t.execute("INSERT INTO shelf VALUES (0, 0)").await;
     t.execute("DROP TABLE volume").await;
     t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL DEFAULT 0 REFERENCES shelf (id) ON DELETE SET DEFAULT)").await;
     t.execute("INSERT INTO volume VALUES (1, 1), (2, 2)").await;
     shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
     let events = t.take_events().await;
-    assert_eq!(told(&events), ["update Volume 1"]);
+    assert_eq!(event_summaries(&events), ["update Volume 1"]);
     assert_eq!(events[0].payload["after"]["shelf_id"], json!(0));
 }
 
 #[on_backends(postgres)]
-async fn a_foreign_key_reaches_from_schema_to_schema(t: Market) {
+async fn a_cascade_is_followed_across_schemas(t: Market) {
     t.execute("CREATE SCHEMA venues").await;
     t.execute("CREATE TABLE venues.hall (id INT PRIMARY KEY)")
         .await;
@@ -991,20 +1001,23 @@ async fn a_foreign_key_reaches_from_schema_to_schema(t: Market) {
     t.execute("INSERT INTO show VALUES (5, 1)").await;
     hall::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["delete Show 5", "delete Hall 1"]
     );
 }
 
 #[on_backends(postgres18)]
-async fn a_foreign_key_that_is_not_enforced_reaches_nothing(t: Market) {
+async fn a_not_enforced_foreign_key_emits_no_cascade_events(t: Market) {
     t.execute("DROP TABLE volume").await;
     t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL REFERENCES shelf (id) ON DELETE CASCADE NOT ENFORCED)").await;
     t.execute("INSERT INTO volume VALUES (1, 1)").await;
     // Nobody captures the shelf, so its rows go in steps.
     shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
     assert_eq!(
-        (told(&t.take_events().await), t.count("volume").await),
+        (
+            event_summaries(&t.take_events().await),
+            t.count("volume").await
+        ),
         (vec![], 1)
     );
 }

@@ -51,20 +51,20 @@ checked!(inserted, "checked_child", operations(insert));
 checked!(one, "checked_shared",);
 checked!(other, "checked_shared",);
 
-async fn of(t: &TestDb, label: &str) -> Report {
+async fn report_for(t: &TestDb, label: &str) -> Report {
     check_only(&t.db, |known| known == label).await.unwrap()
 }
 
 /// What one more report says than another.
-fn news(before: &mut Report, after: Report) -> Vec<String> {
+fn new_findings(before: &mut Report, after: Report) -> Vec<String> {
     let all = |report: &Report| [report.problems(), report.warnings()].concat();
     let known = all(before);
-    let news = all(&after)
+    let findings = all(&after)
         .into_iter()
         .filter(|finding| !known.contains(finding))
         .collect();
     *before = after;
-    news
+    findings
 }
 
 async fn drop_index(t: &TestDb, index: &str) {
@@ -77,7 +77,7 @@ async fn drop_index(t: &TestDb, index: &str) {
 }
 
 #[on_every_backend]
-async fn nothing_is_wrong_with_a_database_that_was_migrated(t: Shop) {
+async fn a_migrated_database_has_no_problems_or_warnings(t: Shop) {
     t.create_outboxes().await;
     t.create_table(tenant::Entity).await;
     for label in [
@@ -87,7 +87,7 @@ async fn nothing_is_wrong_with_a_database_that_was_migrated(t: Shop) {
         "shop.Hooked",
         "checked.Tenant",
     ] {
-        let report = of(&t, label).await;
+        let report = report_for(&t, label).await;
         assert_eq!(
             (report.problems(), report.warnings()),
             ([].as_slice(), [].as_slice()),
@@ -110,8 +110,8 @@ async fn nothing_is_wrong_with_a_database_that_was_migrated(t: Shop) {
         .unwrap()
         .into_result()
         .unwrap();
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
-    let report = check_only(&ours, |label| label == "shop.Order")
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
+    let report = check_only(&capturing, |label| label == "shop.Order")
         .await
         .unwrap();
     assert_eq!(
@@ -123,8 +123,8 @@ async fn nothing_is_wrong_with_a_database_that_was_migrated(t: Shop) {
 }
 
 #[on_every_backend]
-async fn missing_tables_are_problems_and_all_are_told(t: Empty) {
-    let report = of(&t, "shop.Customer").await;
+async fn every_missing_table_is_reported_as_a_problem(t: Empty) {
+    let report = report_for(&t, "shop.Customer").await;
     assert_eq!(report.problems().len(), 2, "{report}");
     assert!(
         report.problems()[0].contains("`hare_outbox`, used by `shop.Customer`, is missing"),
@@ -166,7 +166,7 @@ async fn missing_columns_are_problems(t: Shop) {
     t.execute("ALTER TABLE hare_outbox DROP COLUMN last_error")
         .await;
     t.execute("ALTER TABLE customer DROP COLUMN name").await;
-    let report = of(&t, "shop.Customer").await;
+    let report = report_for(&t, "shop.Customer").await;
     assert_eq!(report.warnings(), [] as [String; 0], "{report}");
     assert_eq!(report.problems().len(), 2, "{report}");
     assert!(
@@ -182,17 +182,17 @@ async fn missing_columns_are_problems(t: Shop) {
 
 #[on_every_backend]
 async fn a_missing_unique_key_is_a_problem_and_a_missing_index_a_warning(t: Shop) {
-    let mut report = of(&t, "shop.Customer").await;
+    let mut report = report_for(&t, "shop.Customer").await;
     let unique = [("id", "`id`"), ("idempotency_key", "`idempotency_key`")];
     for (suffix, columns) in unique {
         drop_index(&t, &format!("hare_outbox_{suffix}")).await;
-        let news = news(&mut report, of(&t, "shop.Customer").await);
-        assert_eq!(news.len(), 1, "{news:?}");
+        let findings = new_findings(&mut report, report_for(&t, "shop.Customer").await);
+        assert_eq!(findings.len(), 1, "{findings:?}");
         assert!(
-            news[0].contains(&format!("no unique key on {columns}:")),
-            "{news:?}"
+            findings[0].contains(&format!("no unique key on {columns}:")),
+            "{findings:?}"
         );
-        assert!(report.problems().contains(&news[0]));
+        assert!(report.problems().contains(&findings[0]));
     }
     let plain: &[(&str, &str)] = if t.backend.is_mysql_family() {
         &[
@@ -218,10 +218,10 @@ async fn a_missing_unique_key_is_a_problem_and_a_missing_index_a_warning(t: Shop
     };
     for (suffix, missing) in plain {
         drop_index(&t, &format!("hare_outbox_{suffix}")).await;
-        let news = news(&mut report, of(&t, "shop.Customer").await);
-        assert_eq!(news.len(), 1, "{news:?}");
-        assert!(news[0].contains(missing), "{news:?}");
-        assert!(report.warnings().contains(&news[0]));
+        let findings = new_findings(&mut report, report_for(&t, "shop.Customer").await);
+        assert_eq!(findings.len(), 1, "{findings:?}");
+        assert!(findings[0].contains(missing), "{findings:?}");
+        assert!(report.warnings().contains(&findings[0]));
     }
     assert_eq!(report.problems().len(), 2);
 
@@ -230,7 +230,10 @@ async fn a_missing_unique_key_is_a_problem_and_a_missing_index_a_warning(t: Shop
     t.execute("CREATE UNIQUE INDEX a ON hare_outbox (id, sequence)")
         .await;
     t.execute("CREATE INDEX b ON hare_outbox (id)").await;
-    assert_eq!(of(&t, "shop.Customer").await.problems(), report.problems());
+    assert_eq!(
+        report_for(&t, "shop.Customer").await.problems(),
+        report.problems()
+    );
     t.execute("CREATE UNIQUE INDEX c ON hare_outbox (id)").await;
     let lane = match t.backend {
         Backend::MariaDb | Backend::MySql => "(ordering_key, published_at, sequence, id)",
@@ -238,7 +241,7 @@ async fn a_missing_unique_key_is_a_problem_and_a_missing_index_a_warning(t: Shop
     };
     t.execute(&format!("CREATE INDEX d ON hare_outbox {lane}"))
         .await;
-    let better = of(&t, "shop.Customer").await;
+    let better = report_for(&t, "shop.Customer").await;
     assert_eq!(
         (better.problems().len(), better.warnings().len()),
         (1, report.warnings().len() - 1),
@@ -247,7 +250,7 @@ async fn a_missing_unique_key_is_a_problem_and_a_missing_index_a_warning(t: Shop
 }
 
 #[on_every_backend]
-async fn an_outbox_of_ones_own_has_its_own_unique_key(t: Shop) {
+async fn a_custom_outbox_is_checked_for_its_own_unique_key(t: Shop) {
     t.create_table(tenant::Entity).await;
     let table = OutboxTable::new("tenants_outbox").column(
         sea_orm_migration::prelude::ColumnDef::new("tenant")
@@ -255,7 +258,7 @@ async fn an_outbox_of_ones_own_has_its_own_unique_key(t: Shop) {
             .not_null(),
     );
     table.create(&SchemaManager::new(&t.db)).await.unwrap();
-    let report = of(&t, "checked.Tenant").await;
+    let report = report_for(&t, "checked.Tenant").await;
     assert_eq!(report.problems().len(), 1, "{report}");
     assert!(
         report.problems()[0]
@@ -265,9 +268,9 @@ async fn an_outbox_of_ones_own_has_its_own_unique_key(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_wakeup_that_does_not_fit_is_a_problem(t: Shop) {
+async fn an_incompatible_wakeup_is_a_problem(t: Shop) {
     t.create_table(refused::Entity).await;
-    let report = of(&t, "checked.Refused").await;
+    let report = report_for(&t, "checked.Refused").await;
     assert_eq!(
         report.problems(),
         [
@@ -277,10 +280,10 @@ async fn a_wakeup_that_does_not_fit_is_a_problem(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_declaration_that_cannot_be_followed_is_a_problem(t: Shop) {
+async fn an_invalid_declaration_is_a_problem(t: Shop) {
     t.execute("CREATE TABLE account (iban varchar(40) PRIMARY KEY, owner varchar(40) NOT NULL)")
         .await;
-    let report = of(&t, "shop.Expanded").await;
+    let report = report_for(&t, "shop.Expanded").await;
     assert_eq!(report.problems().len(), 1, "{report}");
     let problem = &report.problems()[0];
     assert!(problem.starts_with("cannot capture `shop.Expanded`: cannot mark `iban` of the table `account` as `sensitive`"), "{report}");
@@ -289,7 +292,10 @@ async fn a_declaration_that_cannot_be_followed_is_a_problem(t: Shop) {
 #[on_every_backend]
 async fn two_entities_of_one_table_are_a_warning(t: Shop) {
     t.create_table(one::Entity).await;
-    assert_eq!(of(&t, "checked.One").await.warnings(), [] as [String; 0]);
+    assert_eq!(
+        report_for(&t, "checked.One").await.warnings(),
+        [] as [String; 0]
+    );
     let both = check_only(&t.db, |label| {
         matches!(label, "checked.One" | "checked.Other")
     })
@@ -305,7 +311,7 @@ async fn two_entities_of_one_table_are_a_warning(t: Shop) {
 }
 
 #[on_every_backend]
-async fn foreign_keys_to_tables_that_nobody_captures_are_warnings(t: Shop) {
+async fn foreign_keys_to_uncaptured_tables_are_warnings(t: Shop) {
     t.execute("CREATE TABLE checked_parent (id INT PRIMARY KEY, code INT UNIQUE)")
         .await;
     t.execute(
@@ -315,13 +321,13 @@ async fn foreign_keys_to_tables_that_nobody_captures_are_warnings(t: Shop) {
              CONSTRAINT checked_c FOREIGN KEY (other) REFERENCES checked_parent (id))",
         )
         .await;
-    let report = of(&t, "checked.Child").await;
+    let report = report_for(&t, "checked.Child").await;
     assert_eq!(
         (report.problems().len(), report.warnings().len()),
         (0, 3),
         "{report}"
     );
-    for does in [
+    for effect in [
         "deletes rows of `checked.Child` when rows of `checked_parent` are deleted (ON DELETE CASCADE)",
         "changes rows of `checked.Child` when rows of `checked_parent` are deleted (ON DELETE SET NULL)",
         "changes rows of `checked.Child` when a key of `checked_parent` is changed (ON UPDATE CASCADE)",
@@ -330,24 +336,24 @@ async fn foreign_keys_to_tables_that_nobody_captures_are_warnings(t: Shop) {
             report
                 .warnings()
                 .iter()
-                .filter(|warning| warning.contains(does))
+                .filter(|warning| warning.contains(effect))
                 .count(),
             1,
-            "{does}: {report}"
+            "{effect}: {report}"
         );
     }
     // What is not captured is not missed.
     assert_eq!(
-        of(&t, "checked.Inserted").await.warnings(),
+        report_for(&t, "checked.Inserted").await.warnings(),
         [] as [String; 0]
     );
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_table_is_looked_for_in_its_schema(t: Empty) {
+async fn a_table_is_looked_up_in_its_schema(t: Empty) {
     // On MariaDB a schema is a database, which would be every test's.
     if t.backend.is_mysql_family() {
-        let report = of(&t, "checked.Accounted").await;
+        let report = report_for(&t, "checked.Accounted").await;
         assert!(
             report.problems()[0].contains("`accounts.outbox`"),
             "{report}"
@@ -360,7 +366,7 @@ async fn a_table_is_looked_for_in_its_schema(t: Empty) {
         .await
         .unwrap();
     t.execute("CREATE SCHEMA accounts").await;
-    let report = of(&t, "checked.Accounted").await;
+    let report = report_for(&t, "checked.Accounted").await;
     assert!(
         report.problems()[0].contains("`accounts.outbox`, used by `checked.Accounted`, is missing"),
         "{report}"
@@ -370,7 +376,10 @@ async fn a_table_is_looked_for_in_its_schema(t: Empty) {
         .create(&SchemaManager::new(&t.db))
         .await
         .unwrap();
-    of(&t, "checked.Accounted").await.into_result().unwrap();
+    report_for(&t, "checked.Accounted")
+        .await
+        .into_result()
+        .unwrap();
 }
 
 #[on_backends(sqlite)]
@@ -396,7 +405,7 @@ async fn foreign_keys_that_are_not_enforced_are_a_warning(t: Shop) {
 }
 
 #[on_backends(postgres)]
-async fn a_partial_unique_key_is_none(t: Shop) {
+async fn a_partial_unique_index_does_not_count_as_a_unique_key(t: Shop) {
     drop_index(&t, "hare_outbox_id").await;
     t.execute("CREATE UNIQUE INDEX a ON hare_outbox (id) WHERE published_at IS NULL")
         .await;
@@ -404,10 +413,10 @@ async fn a_partial_unique_key_is_none(t: Shop) {
         .await;
     t.execute("CREATE UNIQUE INDEX c ON hare_outbox (topic) INCLUDE (id)")
         .await;
-    assert_eq!(of(&t, "shop.Customer").await.problems().len(), 1);
+    assert_eq!(report_for(&t, "shop.Customer").await.problems().len(), 1);
     t.execute("CREATE UNIQUE INDEX d ON hare_outbox (id) INCLUDE (topic)")
         .await;
-    of(&t, "shop.Customer").await.into_result().unwrap();
+    report_for(&t, "shop.Customer").await.into_result().unwrap();
 }
 
 #[tokio::test]

@@ -24,11 +24,11 @@ widget!(
     name = "Widget",
     payload = "keys",
     envelope = "cloudevents",
-    extend = super::give_id
+    extend = super::set_id
 );
 widget!(by_profile, profile = super::Profile);
 
-async fn give_id<C: ConnectionTrait>(
+async fn set_id<C: ConnectionTrait>(
     _: &C,
     _: CapturedChange<by_attribute::Entity>,
 ) -> Result<Option<Extension>, Error> {
@@ -88,7 +88,7 @@ async fn the_envelope_is_the_data_of_a_cloud_event(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_composite_key_is_its_subject_and_one_that_nests_too_deep_is_refused(t: Shop) {
+async fn a_composite_key_is_the_subject_and_excessive_nesting_is_refused(t: Shop) {
     t.create_table(document::Entity).await;
     let new = |depth| document::ActiveModel {
         name: Set("a".to_owned()),

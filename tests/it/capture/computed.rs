@@ -94,7 +94,7 @@ async fn images(t: &TestDb) -> Vec<(Json, Json)> {
 }
 
 #[on_every_backend]
-async fn writes_of_one_row_tell_what_is_stored(t: Shop) {
+async fn single_row_writes_emit_the_stored_values(t: Shop) {
     create(&t).await;
     let row = new(1, "a", 3).insert(&t.db).await.unwrap();
     assert_eq!(row.postage, Some(6));
@@ -130,7 +130,7 @@ async fn writes_of_one_row_tell_what_is_stored(t: Shop) {
 }
 
 #[on_every_backend]
-async fn statements_over_many_rows_tell_what_is_stored(t: Shop) {
+async fn bulk_writes_emit_the_stored_values(t: Shop) {
     create(&t).await;
     let null = Json::Null;
     Entity::insert_many([new(1, "a", 1), new(2, "b", 2)])
@@ -164,10 +164,10 @@ async fn statements_over_many_rows_tell_what_is_stored(t: Shop) {
         .to_owned();
     let many = Entity::insert_many([new(2, "y", 7), new(3, "c", 3)]).on_conflict(upsert);
     many.exec_without_returning(&t.db).await.unwrap();
-    let mut told = images(&t).await;
-    told.sort_by_key(|(_, after)| after["id"].to_string());
+    let mut upserted = images(&t).await;
+    upserted.sort_by_key(|(_, after)| after["id"].to_string());
     assert_eq!(
-        told,
+        upserted,
         [
             (stored(&t, 2, "z", 12), stored(&t, 2, "y", 7)),
             (null.clone(), stored(&t, 3, "c", 3))

@@ -13,17 +13,18 @@ use sea_orm::{
 use serde_json::json;
 
 /// An update to a size, in a transaction or by itself, until its commit.
-type Way = fn(
+type UpdatePath = fn(
     DatabaseConnection,
     widget::both::ActiveModel,
 ) -> Pin<Box<dyn Future<Output = Result<(), DbErr>> + Send>>;
 
-const ON_THE_POOL: Way = |db, change| Box::pin(async move { change.update(&db).await.map(drop) });
+const ON_THE_POOL: UpdatePath =
+    |db, change| Box::pin(async move { change.update(&db).await.map(drop) });
 
-const ON_THE_POOL_WITHOUT_RETURNING: Way =
+const ON_THE_POOL_WITHOUT_RETURNING: UpdatePath =
     |db, change| Box::pin(async move { change.update_without_returning(&db).await.map(drop) });
 
-const IN_A_PLAIN_TRANSACTION: Way = |db, change| {
+const IN_A_PLAIN_TRANSACTION: UpdatePath = |db, change| {
     Box::pin(async move {
         let txn = db.begin().await?;
         change.update(&txn).await?;
@@ -31,7 +32,7 @@ const IN_A_PLAIN_TRANSACTION: Way = |db, change| {
     })
 };
 
-const IN_A_TRANSACTION_OF_OURS: Way = |db, change| {
+const IN_A_CAPTURING_TRANSACTION: UpdatePath = |db, change| {
     Box::pin(async move {
         let txn = hare_seaorm::begin(&db).await?;
         change.update(&txn).await?;
@@ -39,7 +40,7 @@ const IN_A_TRANSACTION_OF_OURS: Way = |db, change| {
     })
 };
 
-const BY_GENERIC_CODE: Way = |db, change| {
+const BY_GENERIC_CODE: UpdatePath = |db, change| {
     Box::pin(async move {
         let txn = db.begin().await?;
         ActiveModelTrait::update(change, &txn).await?;
@@ -47,7 +48,7 @@ const BY_GENERIC_CODE: Way = |db, change| {
     })
 };
 
-async fn a_row(t: &TestDb) -> i32 {
+async fn insert_row(t: &TestDb) -> i32 {
     let new = widget::both::ActiveModel {
         name: Set("nut".to_owned()),
         size: Set(0),
@@ -59,9 +60,9 @@ async fn a_row(t: &TestDb) -> i32 {
 }
 
 /// Each of so many tasks sets the row's size to a number of its own.
-async fn update_at_once(t: &TestDb, ways: &[Way]) {
+async fn update_concurrently(t: &TestDb, paths: &[UpdatePath]) {
     const TASKS: usize = 40;
-    let id = a_row(t).await;
+    let id = insert_row(t).await;
     let tasks: Vec<_> = (1..=TASKS)
         .map(|task| {
             let change = widget::both::ActiveModel {
@@ -69,7 +70,7 @@ async fn update_at_once(t: &TestDb, ways: &[Way]) {
                 size: Set(i32::try_from(task).unwrap()),
                 ..Default::default()
             };
-            tokio::spawn(ways[task % ways.len()](t.db.clone(), change))
+            tokio::spawn(paths[task % paths.len()](t.db.clone(), change))
         })
         .collect();
     let mut failed = Vec::new();
@@ -105,15 +106,15 @@ async fn update_at_once(t: &TestDb, ways: &[Way]) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn an_update_tells_what_another_committed_while_it_waited(t: Shop) {
-    for way in [
+async fn the_before_image_includes_a_change_committed_while_the_update_waited(t: Shop) {
+    for path in [
         ON_THE_POOL,
         ON_THE_POOL_WITHOUT_RETURNING,
         IN_A_PLAIN_TRANSACTION,
-        IN_A_TRANSACTION_OF_OURS,
+        IN_A_CAPTURING_TRANSACTION,
         BY_GENERIC_CODE,
     ] {
-        let id = a_row(&t).await;
+        let id = insert_row(&t).await;
         let other = t.db.begin().await.unwrap();
         other
             .execute_unprepared(&format!("UPDATE widget SET size = 500 WHERE id = {id}"))
@@ -124,7 +125,7 @@ async fn an_update_tells_what_another_committed_while_it_waited(t: Shop) {
             size: Set(501),
             ..Default::default()
         };
-        let updating = tokio::spawn(way(t.db.clone(), change));
+        let updating = tokio::spawn(path(t.db.clone(), change));
         until_someone_waits_for_a_lock(&t).await;
         other.commit().await.unwrap();
         updating.await.unwrap().unwrap();
@@ -169,7 +170,7 @@ fn insert_after_the_read(db: &mut DatabaseConnection, t: &TestDb, id: i32) {
 }
 
 #[on_backends(postgres)]
-async fn a_row_that_is_inserted_after_it_was_looked_for_is_not_updated(t: Shop) {
+async fn a_row_inserted_after_the_read_is_not_updated(t: Shop) {
     // By the strategy that reads first.
     let change = |id| widget::portable::ActiveModel {
         id: Unchanged(id),
@@ -201,7 +202,7 @@ async fn a_row_that_is_inserted_after_it_was_looked_for_is_not_updated(t: Shop) 
 }
 
 #[on_backends(postgres)]
-async fn a_row_that_refers_to_an_updated_one_need_not_wait(t: Shop) {
+async fn an_update_does_not_block_inserting_a_row_that_refers_to_it(t: Shop) {
     t.execute("ALTER TABLE order_line ADD FOREIGN KEY (order_id) REFERENCES \"order\" (id)")
         .await;
     let customer = customer::ActiveModel {
@@ -255,25 +256,25 @@ async fn a_row_that_refers_to_an_updated_one_need_not_wait(t: Shop) {
 
 // A transaction that begins deferred and reads before it writes cannot write once another has.
 #[on_backends(sqlite)]
-async fn plain_transactions_that_update_at_once_all_succeed(t: Shop) {
-    update_at_once(&t, &[IN_A_PLAIN_TRANSACTION]).await;
-    update_at_once(&t, &[BY_GENERIC_CODE]).await;
+async fn concurrent_updates_in_plain_transactions_all_succeed(t: Shop) {
+    update_concurrently(&t, &[IN_A_PLAIN_TRANSACTION]).await;
+    update_concurrently(&t, &[BY_GENERIC_CODE]).await;
 }
 
 #[on_backends(sqlite)]
-async fn transactions_of_ours_that_update_at_once_all_succeed(t: Shop) {
-    update_at_once(&t, &[ON_THE_POOL]).await;
-    update_at_once(&t, &[ON_THE_POOL_WITHOUT_RETURNING]).await;
-    update_at_once(&t, &[IN_A_TRANSACTION_OF_OURS]).await;
+async fn concurrent_updates_in_capturing_transactions_all_succeed(t: Shop) {
+    update_concurrently(&t, &[ON_THE_POOL]).await;
+    update_concurrently(&t, &[ON_THE_POOL_WITHOUT_RETURNING]).await;
+    update_concurrently(&t, &[IN_A_CAPTURING_TRANSACTION]).await;
 }
 
 #[on_every_backend]
-async fn updates_at_once_tell_each_what_the_one_before_left(t: Shop) {
-    let ways = [
+async fn concurrent_updates_emit_a_consistent_chain_of_images(t: Shop) {
+    let paths = [
         ON_THE_POOL,
         IN_A_PLAIN_TRANSACTION,
-        IN_A_TRANSACTION_OF_OURS,
+        IN_A_CAPTURING_TRANSACTION,
         BY_GENERIC_CODE,
     ];
-    update_at_once(&t, &ways).await;
+    update_concurrently(&t, &paths).await;
 }

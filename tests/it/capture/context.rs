@@ -63,7 +63,7 @@ async fn headers(t: &TestDb) -> Vec<String> {
 }
 
 #[on_every_backend]
-async fn every_event_inside_has_its_headers(t: Shop) {
+async fn every_event_in_a_context_has_its_headers(t: Shop) {
     let work = async {
         let row = new().insert(&t.db).await.unwrap();
         let mut change = row.into_active_model();
@@ -75,10 +75,10 @@ async fn every_event_inside_has_its_headers(t: Shop) {
         generic(&txn, new()).await.unwrap();
         outbox::enqueue(&txn, message()).await.unwrap();
         txn.commit().await.unwrap();
-        let ours = hare_seaorm::begin(&t.db).await.unwrap();
-        new().insert(&ours).await.unwrap();
-        generic(&ours, new()).await.unwrap();
-        ours.commit().await.unwrap();
+        let capturing = hare_seaorm::begin(&t.db).await.unwrap();
+        new().insert(&capturing).await.unwrap();
+        generic(&capturing, new()).await.unwrap();
+        capturing.commit().await.unwrap();
         outbox::enqueue(&t.db, message()).await.unwrap();
         outbox::enqueue_many(&t.db, [message(), message()])
             .await
@@ -141,7 +141,7 @@ async fn a_header_of_the_event_itself_wins(t: Shop) {
 }
 
 #[on_every_backend]
-async fn the_spans_trace_is_in_the_headers_and_counts_least(t: Shop) {
+async fn the_trace_context_is_added_to_the_headers_with_the_lowest_precedence(t: Shop) {
     logs::listen();
     let state = TraceState::from_key_value([("vendor", "1")]).unwrap();
     let parent = SpanContext::new(
@@ -198,7 +198,7 @@ async fn a_nul_is_refused_before_it_is_written(t: Shop) {
 }
 
 #[test]
-fn names_and_values_are_checked_as_those_of_a_message() {
+fn context_headers_are_validated_like_message_headers() {
     let empty = ContextHeaders::new().header("", &1).unwrap_err();
     assert!(matches!(empty, Error::Validation { what, .. } if what == "a header's name"));
     let nan = ContextHeaders::new().header("load", &f64::NAN).unwrap_err();

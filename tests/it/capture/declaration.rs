@@ -21,7 +21,7 @@ macro_rules! new_widget {
 }
 
 #[on_every_backend]
-async fn the_default_is_every_operation_with_the_row_after(t: Shop) {
+async fn the_default_captures_every_operation_with_the_after_image(t: Shop) {
     let row = new_widget!(after).insert(&t.db).await.unwrap();
     let mut changed = row.clone().into_active_model();
     changed.size = Set(8);
@@ -71,12 +71,12 @@ async fn operations_that_are_not_captured_keep_their_sql(t: Shop) {
     let mut change = row.clone().into_active_model();
     change.size = Set(8);
     let row = change.update(&db).await.unwrap();
-    let by_us: Vec<_> = statements
+    let by_capture: Vec<_> = statements
         .take()
         .iter()
         .map(|sql| sql.replace("widget", "plain"))
         .collect();
-    assert_eq!(by_us, by_seaorm);
+    assert_eq!(by_capture, by_seaorm);
     assert_eq!(t.take_events().await, []);
 
     row.delete(&db).await.unwrap();
@@ -88,7 +88,7 @@ async fn operations_that_are_not_captured_keep_their_sql(t: Shop) {
 }
 
 #[on_every_backend]
-async fn fields_are_held_in_their_order_and_once(t: Shop) {
+async fn fields_are_emitted_once_in_the_declared_order(t: Shop) {
     let row = new_widget!(fields).insert(&t.db).await.unwrap();
     let event = t.event().await;
     assert!(
@@ -101,7 +101,7 @@ async fn fields_are_held_in_their_order_and_once(t: Shop) {
 }
 
 #[on_every_backend]
-async fn sensitive_columns_are_held_only_when_named(t: Shop) {
+async fn sensitive_columns_are_emitted_only_when_named(t: Shop) {
     let new = customer::ActiveModel {
         name: Set("Ada".to_owned()),
         email: Set(None),
@@ -141,7 +141,7 @@ async fn excluded_columns_are_left_out(t: Shop) {
 }
 
 #[on_every_backend]
-async fn templates_know_their_names(t: Shop) {
+async fn templates_expand_their_placeholders(t: Shop) {
     let row = new_widget!(templates).insert(&t.db).await.unwrap();
     let event = t.event().await;
     assert_eq!(event.topic, "shop/widget/widget/inserted");
@@ -175,7 +175,7 @@ async fn a_long_key_from_a_template_is_shortened(t: Shop) {
 }
 
 #[on_every_backend]
-async fn before_and_after_needs_nothing_of_the_entity(t: Shop) {
+async fn before_and_after_emits_both_images_without_extra_entity_code(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     let mut change = row.into_active_model();
     change.name = Set("bolt".to_owned());
@@ -213,7 +213,7 @@ async fn an_entity_without_the_derive_runs_seaorms_statements(t: Shop) {
 }
 
 #[on_every_backend]
-async fn every_format_is_captured_under_its_own_name(t: Shop) {
+async fn every_entity_format_is_captured_under_its_own_name(t: Shop) {
     let customer = customer::ActiveModel {
         name: Set("Ada".to_owned()),
         email: Set(None),
@@ -305,28 +305,31 @@ async fn a_value_without_a_json_form_is_an_error_that_names_its_column(t: Shop) 
         body: Set(nested(depth)),
         ..Default::default()
     };
-    let refuses = |error: DbErr| {
-        let ours = Error::find(&error).expect("an error of ours");
+    let assert_refused = |error: DbErr| {
+        let hare_error = Error::find(&error).expect("an error of ours");
         assert!(
-            matches!(ours, Error::Validation { what, .. } if what == "the column `body`"),
-            "{ours:?}"
+            matches!(hare_error, Error::Validation { what, .. } if what == "the column `body`"),
+            "{hare_error:?}"
         );
-        assert!(ours.to_string().contains("deeper than"), "{ours}");
+        assert!(
+            hare_error.to_string().contains("deeper than"),
+            "{hare_error}"
+        );
         for text in [error.to_string(), format!("{error:?}")] {
             assert!(!text.contains("secret") && !text.contains("[["), "{text}");
         }
     };
-    refuses(new(126).insert(&t.db).await.unwrap_err());
+    assert_refused(new(126).insert(&t.db).await.unwrap_err());
     let row = new(125).insert(&t.db).await.unwrap();
     let change = || document::ActiveModel {
         id: Unchanged(row.id),
         body: Set(nested(126)),
     };
-    refuses(change().update(&t.db).await.unwrap_err());
-    refuses(change().update_without_returning(&t.db).await.unwrap_err());
+    assert_refused(change().update(&t.db).await.unwrap_err());
+    assert_refused(change().update_without_returning(&t.db).await.unwrap_err());
     let txn = t.db.begin().await.unwrap();
-    refuses(new(126).insert(&txn).await.unwrap_err());
-    refuses(change().update(&txn).await.unwrap_err());
+    assert_refused(new(126).insert(&txn).await.unwrap_err());
+    assert_refused(change().update(&txn).await.unwrap_err());
     txn.commit().await.unwrap();
     assert_eq!(document::Entity::find().all(&t.db).await.unwrap(), [row]);
     assert_eq!(t.event().await.operation(), "insert");
@@ -469,11 +472,13 @@ async fn a_sensitive_primary_key_that_the_derive_cannot_see_is_refused(t: Shop) 
             .await
             .unwrap_err(),
     ] {
-        let ours = Error::find(&error).expect("an error of ours");
+        let hare_error = Error::find(&error).expect("an error of ours");
         assert!(
-            matches!(ours, Error::Config(_))
-                && ours.to_string().contains("`iban` of the table `account`"),
-            "{ours}"
+            matches!(hare_error, Error::Config(_))
+                && hare_error
+                    .to_string()
+                    .contains("`iban` of the table `account`"),
+            "{hare_error}"
         );
     }
     assert_eq!(

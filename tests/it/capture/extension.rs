@@ -24,11 +24,11 @@ widget!(
     app = "shop",
     name = "Widget",
     payload = "before_and_after",
-    extend = super::see
+    extend = super::record_change
 );
 
 /// What a query sees, and what it is told.
-async fn see<C: ConnectionTrait>(
+async fn record_change<C: ConnectionTrait>(
     db: &C,
     change: CapturedChange<seen::Entity>,
 ) -> Result<Option<Extension>, DbErr> {
@@ -46,9 +46,13 @@ async fn see<C: ConnectionTrait>(
 }
 
 // It does not mind whether its own write succeeds.
-widget!(careless, app = "shop", extend = super::count_beside);
+widget!(
+    careless,
+    app = "shop",
+    extend = super::write_ignoring_errors
+);
 
-async fn count_beside<C: ConnectionTrait>(
+async fn write_ignoring_errors<C: ConnectionTrait>(
     db: &C,
     _: CapturedChange<careless::Entity>,
 ) -> Result<Option<Extension>, DbErr> {
@@ -95,10 +99,10 @@ widget!(
     of_tenant,
     app = "shop",
     outbox = super::tenants::Entity,
-    extend = super::of_its_tenant
+    extend = super::set_tenant
 );
 
-async fn of_its_tenant<C: ConnectionTrait>(
+async fn set_tenant<C: ConnectionTrait>(
     _: &C,
     change: CapturedChange<of_tenant::Entity>,
 ) -> Result<Option<Extension<tenants::Entity>>, DbErr> {
@@ -124,15 +128,15 @@ async fn refuse<C: ConnectionTrait>(
     for change in changes {
         assert_eq!((change.before(), change.after()), (None, None));
         let row = refused::Entity::find_by_id(change.pk()).one(db).await?;
-        let wish = row.and_then(|row| row.note).unwrap_or_default();
+        let scenario = row.and_then(|row| row.note).unwrap_or_default();
         let extension = Extension::new();
-        let extension = match wish.split_once(' ') {
+        let extension = match scenario.split_once(' ') {
             Some(("key", name)) => extension.envelope(name, &1)?,
             Some(("column", "topic")) => extension.set(outbox::Column::Topic, "t"),
             Some(("column", "id")) => extension.set(outbox::Column::Id, Uuid::now_v7()),
             Some(("column", "attempts")) => extension.set(outbox::Column::Attempts, 1),
             Some(("id", "4")) => extension.id("e28e3b3b-a4c9-4f52-8a59-c4a4b7a8d0c1".parse()?),
-            Some(("id", _)) => extension.id(GIVEN),
+            Some(("id", _)) => extension.id(CUSTOM_ID),
             Some(("nan", _)) => extension.envelope("deep", &[[f64::NAN]])?,
             Some(("header", _)) => extension.header("", &1)?,
             Some(("nul", "key")) => extension.envelope("nul", "a\0b")?,
@@ -148,12 +152,12 @@ async fn refuse<C: ConnectionTrait>(
                 extension
             }
             Some(("sql", _)) => {
-                let twin = refused::ActiveModel {
+                let duplicate = refused::ActiveModel {
                     id: Set(change.pk()),
                     name: Set(String::new()),
                     ..Default::default()
                 };
-                refused::Entity::insert(twin).exec(db).await?;
+                refused::Entity::insert(duplicate).exec(db).await?;
                 extension
             }
             Some(("count", "fewer")) => continue,
@@ -168,11 +172,11 @@ async fn refuse<C: ConnectionTrait>(
     Ok(extensions)
 }
 
-const GIVEN: Uuid = Uuid::from_u128(0x0198_0000_0000_7000_8000_0000_0000_0001);
+const CUSTOM_ID: Uuid = Uuid::from_u128(0x0198_0000_0000_7000_8000_0000_0000_0001);
 
-fn wish(wish: &str) -> refused::ActiveModel {
+fn row_with_scenario(scenario: &str) -> refused::ActiveModel {
     refused::ActiveModel {
-        note: Set(Some(wish.to_owned())),
+        note: Set(Some(scenario.to_owned())),
         ..new_widget!(refused)
     }
 }
@@ -217,10 +221,10 @@ async fn write_more<C: ConnectionTrait>(
     }
     .insert(db)
     .await?;
-    let row = captured_too(change.pk() + 1000).insert(db).await?;
-    generic_insert(db, captured_too(change.pk() + 2000)).await?;
+    let row = captured_row(change.pk() + 1000).insert(db).await?;
+    generic_insert(db, captured_row(change.pk() + 2000)).await?;
     // One that fails leaves nothing, and the rest goes on.
-    let failing = wish("own x").insert(db).await;
+    let failing = row_with_scenario("own x").insert(db).await;
     assert!(failing.is_err());
     let message = |topic: &str| OutboxMessage::new(topic, &change.pk());
     outbox::enqueue(db, message("one")?).await?;
@@ -232,7 +236,7 @@ async fn write_more<C: ConnectionTrait>(
     }
 }
 
-fn captured_too(id: i32) -> functions::ActiveModel {
+fn captured_row(id: i32) -> functions::ActiveModel {
     functions::ActiveModel {
         id: Set(id),
         ..new_widget!(functions)
@@ -334,7 +338,7 @@ async fn double<C: ConnectionTrait>(
 }
 
 #[on_every_backend]
-async fn it_sees_the_uncommitted_row_and_typed_images(t: Shop) {
+async fn extend_sees_the_uncommitted_row_and_typed_images(t: Shop) {
     let row = new_widget!(seen).insert(&t.db).await.unwrap();
     let txn = t.db.begin().await.unwrap();
     let row = seen::ActiveModel {
@@ -346,10 +350,10 @@ async fn it_sees_the_uncommitted_row_and_typed_images(t: Shop) {
     .await
     .unwrap();
     txn.commit().await.unwrap();
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
-    row.delete(&ours).await.unwrap();
-    ours.commit().await.unwrap();
-    let told: Vec<_> = t
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
+    row.delete(&capturing).await.unwrap();
+    capturing.commit().await.unwrap();
+    let extensions: Vec<_> = t
         .take_events()
         .await
         .into_iter()
@@ -361,7 +365,7 @@ async fn it_sees_the_uncommitted_row_and_typed_images(t: Shop) {
         })
         .collect();
     assert_eq!(
-        told,
+        extensions,
         [
             (json!([null, 7]), json!(null)),
             (json!([7, 8]), json!(["size"])),
@@ -388,7 +392,7 @@ async fn a_model_need_not_be_sync_and_keeps_its_types(t: Shop) {
 }
 
 #[on_every_backend]
-async fn it_adds_keys_headers_and_columns(t: Shop) {
+async fn extend_adds_envelope_keys_headers_and_columns(t: Shop) {
     t.create_outboxes().await;
     let ada = customer::ActiveModel {
         name: Set("Ada".into()),
@@ -434,7 +438,7 @@ async fn it_adds_keys_headers_and_columns(t: Shop) {
 }
 
 #[on_every_backend]
-async fn it_takes_the_tenant_from_the_row(t: Shop) {
+async fn extend_can_set_the_tenant_from_the_row(t: Shop) {
     t.create_outboxes().await;
     new_widget!(of_tenant).insert(&t.db).await.unwrap();
     let events = tenants::Entity::find().all(&t.db).await.unwrap();
@@ -448,8 +452,8 @@ async fn it_takes_the_tenant_from_the_row(t: Shop) {
 }
 
 #[on_every_backend]
-async fn what_it_may_not_add_is_refused_and_the_write_is_undone(t: Shop) {
-    let mut wishes: Vec<_> = [
+async fn an_invalid_extension_is_refused_and_the_write_is_undone(t: Shop) {
+    let mut scenarios: Vec<_> = [
         "model",
         "operation",
         "pk",
@@ -460,7 +464,7 @@ async fn what_it_may_not_add_is_refused_and_the_write_is_undone(t: Shop) {
     ]
     .map(|key| format!("key {key}"))
     .into();
-    wishes.extend(
+    scenarios.extend(
         [
             "column topic",
             "column id",
@@ -472,16 +476,16 @@ async fn what_it_may_not_add_is_refused_and_the_write_is_undone(t: Shop) {
         .map(str::to_owned),
     );
     if t.is(sea_orm::DbBackend::Postgres) {
-        wishes.extend(["nul key", "nul header"].map(str::to_owned));
+        scenarios.extend(["nul key", "nul header"].map(str::to_owned));
     }
-    for refused in &wishes {
-        let error = wish(refused).insert(&t.db).await.unwrap_err();
+    for refused in &scenarios {
+        let error = row_with_scenario(refused).insert(&t.db).await.unwrap_err();
         assert!(
             matches!(Error::find(&error), Some(Error::Validation { .. })),
             "{refused}: {error:?}"
         );
         let txn = t.db.begin().await.unwrap();
-        wish(refused).insert(&txn).await.unwrap_err();
+        row_with_scenario(refused).insert(&txn).await.unwrap_err();
         txn.commit().await.unwrap();
     }
     assert_eq!(
@@ -489,22 +493,22 @@ async fn what_it_may_not_add_is_refused_and_the_write_is_undone(t: Shop) {
         (0, 0)
     );
 
-    wish("id 7").insert(&t.db).await.unwrap();
+    row_with_scenario("id 7").insert(&t.db).await.unwrap();
     assert_eq!(
         t.outbox()
             .await
             .iter()
             .map(|event| event.id)
             .collect::<Vec<_>>(),
-        [GIVEN]
+        [CUSTOM_ID]
     );
 }
 
 #[on_every_backend]
-async fn its_error_undoes_the_write_and_reaches_the_caller(t: Shop) {
-    let error = wish("own x").insert(&t.db).await.unwrap_err();
+async fn a_callback_error_undoes_the_write_and_reaches_the_caller(t: Shop) {
+    let error = row_with_scenario("own x").insert(&t.db).await.unwrap_err();
     let Some(
-        ours @ Error::Validation {
+        hare_error @ Error::Validation {
             source: Some(source),
             ..
         },
@@ -513,28 +517,28 @@ async fn its_error_undoes_the_write_and_reaches_the_caller(t: Shop) {
         panic!("{error:?}")
     };
     assert_eq!(
-        ours.to_string(),
+        hare_error.to_string(),
         "a change of `shop.Refused` is not valid: the entity's `extend_many` returned an error"
     );
     assert_eq!(source.to_string(), "no row of this kind");
     assert_eq!(t.count("widget").await, 0);
 
     // SeaORM's own error is given back as it is.
-    let error = wish("sql x").insert(&t.db).await.unwrap_err();
+    let error = row_with_scenario("sql x").insert(&t.db).await.unwrap_err();
     assert!(error.sql_err().is_some(), "{error:?}");
 
-    for ours in [false, true] {
+    for is_capturing in [false, true] {
         let plain = || plain::ActiveModel {
             name: Set("own".to_owned()),
             ..Default::default()
         };
-        if ours {
+        if is_capturing {
             let txn = hare_seaorm::begin(&t.db).await.unwrap();
             plain().insert(&txn).await.unwrap();
-            wish("sql x").insert(&txn).await.unwrap_err();
-            wish("own x").insert(&txn).await.unwrap_err();
+            row_with_scenario("sql x").insert(&txn).await.unwrap_err();
+            row_with_scenario("own x").insert(&txn).await.unwrap_err();
             assert_eq!(
-                wish("missing x").insert(&txn).await,
+                row_with_scenario("missing x").insert(&txn).await,
                 Err(DbErr::RecordNotUpdated)
             );
             plain().insert(&txn).await.unwrap();
@@ -542,13 +546,15 @@ async fn its_error_undoes_the_write_and_reaches_the_caller(t: Shop) {
         } else {
             let txn = t.db.begin().await.unwrap();
             plain().insert(&txn).await.unwrap();
-            wish("sql x").insert(&txn).await.unwrap_err();
-            wish("own x").insert(&txn).await.unwrap_err();
+            row_with_scenario("sql x").insert(&txn).await.unwrap_err();
+            row_with_scenario("own x").insert(&txn).await.unwrap_err();
             assert_eq!(
-                wish("missing x").insert(&txn).await,
+                row_with_scenario("missing x").insert(&txn).await,
                 Err(DbErr::RecordNotUpdated)
             );
-            generic_insert(&txn, wish("own x")).await.unwrap_err();
+            generic_insert(&txn, row_with_scenario("own x"))
+                .await
+                .unwrap_err();
             plain().insert(&txn).await.unwrap();
             txn.commit().await.unwrap();
         }
@@ -564,9 +570,9 @@ async fn its_error_undoes_the_write_and_reaches_the_caller(t: Shop) {
 }
 
 #[on_every_backend]
-async fn another_number_of_answers_undoes_the_write(t: Shop) {
+async fn a_wrong_number_of_extensions_undoes_the_write(t: Shop) {
     for count in ["count fewer", "count more"] {
-        let error = wish(count).insert(&t.db).await.unwrap_err();
+        let error = row_with_scenario(count).insert(&t.db).await.unwrap_err();
         let Some(Error::Validation { reason, .. }) = Error::find(&error) else {
             panic!("{error:?}")
         };
@@ -583,7 +589,7 @@ async fn another_number_of_answers_undoes_the_write(t: Shop) {
 }
 
 #[on_every_backend]
-async fn functions_of_the_change_give_topic_and_key(t: Shop) {
+async fn topic_with_and_ordering_key_with_set_the_topic_and_key(t: Shop) {
     let row = new_widget!(functions).insert(&t.db).await.unwrap();
     let row = functions::ActiveModel {
         id: Unchanged(row.id),
@@ -594,7 +600,7 @@ async fn functions_of_the_change_give_topic_and_key(t: Shop) {
     .await
     .unwrap();
     row.delete(&t.db).await.unwrap();
-    let told: Vec<_> = t
+    let topics_and_keys: Vec<_> = t
         .take_events()
         .await
         .into_iter()
@@ -602,7 +608,7 @@ async fn functions_of_the_change_give_topic_and_key(t: Shop) {
         .collect();
     let nut = Some("nut".to_owned());
     assert_eq!(
-        told,
+        topics_and_keys,
         [
             ("rows.insert".to_owned(), nut),
             ("rows.update".to_owned(), None),
@@ -612,7 +618,7 @@ async fn functions_of_the_change_give_topic_and_key(t: Shop) {
 }
 
 #[on_every_backend]
-async fn what_a_function_gives_is_not_shortened(t: Shop) {
+async fn an_invalid_topic_or_key_from_a_function_is_refused_not_shortened(t: Shop) {
     let new = |note: &str| functions::ActiveModel {
         note: Set(Some(note.to_owned())),
         ..new_widget!(functions)
@@ -626,10 +632,10 @@ async fn what_a_function_gives_is_not_shortened(t: Shop) {
     if t.is(sea_orm::DbBackend::Postgres) {
         notes.push(("nul topic", "the topic"));
     }
-    for (note, place) in notes {
+    for (note, field) in notes {
         let error = new(note).insert(&t.db).await.unwrap_err();
         assert!(
-            matches!(Error::find(&error), Some(Error::Validation { what, .. }) if what == place),
+            matches!(Error::find(&error), Some(Error::Validation { what, .. }) if what == field),
             "{note}: {error:?}"
         );
         assert!(error.to_string().len() < 400, "{error}");
@@ -643,7 +649,7 @@ async fn what_a_function_gives_is_not_shortened(t: Shop) {
 }
 
 #[on_every_backend]
-async fn it_may_write_captured_rows_and_events_of_its_own(t: Shop) {
+async fn extend_may_write_captured_rows_and_enqueue_events(t: Shop) {
     let topics = [
         "rows.insert",
         "rows.insert",
@@ -653,7 +659,7 @@ async fn it_may_write_captured_rows_and_events_of_its_own(t: Shop) {
         "rows.delete",
         "shop.writing.inserted",
     ];
-    let told = async || {
+    let take_topics = async || {
         t.take_events()
             .await
             .into_iter()
@@ -661,27 +667,29 @@ async fn it_may_write_captured_rows_and_events_of_its_own(t: Shop) {
             .collect::<Vec<_>>()
     };
     new_widget!(writing).insert(&t.db).await.unwrap();
-    assert_eq!(told().await, topics);
+    assert_eq!(take_topics().await, topics);
     let txn = t.db.begin().await.unwrap();
     new_widget!(writing).insert(&txn).await.unwrap();
     generic_insert(&txn, new_widget!(writing)).await.unwrap();
     txn.commit().await.unwrap();
-    assert_eq!(told().await, [topics, topics].concat());
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
-    new_widget!(writing).insert(&ours).await.unwrap();
-    generic_insert(&ours, new_widget!(writing)).await.unwrap();
-    ours.commit().await.unwrap();
-    assert_eq!(told().await, [topics, topics].concat());
+    assert_eq!(take_topics().await, [topics, topics].concat());
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
+    new_widget!(writing).insert(&capturing).await.unwrap();
+    generic_insert(&capturing, new_widget!(writing))
+        .await
+        .unwrap();
+    capturing.commit().await.unwrap();
+    assert_eq!(take_topics().await, [topics, topics].concat());
     assert_eq!((t.count("widget").await, t.count("plain").await), (10, 5));
 }
 
 #[on_every_backend]
-async fn what_it_wrote_is_undone_with_the_write(t: Shop) {
+async fn the_writes_of_a_failing_callback_are_undone_with_the_write(t: Shop) {
     let failing = || writing::ActiveModel {
         note: Set(Some("fail".to_owned())),
         ..new_widget!(writing)
     };
-    let own = || plain::ActiveModel {
+    let plain_row = || plain::ActiveModel {
         name: Set("own".to_owned()),
         ..Default::default()
     };
@@ -690,15 +698,15 @@ async fn what_it_wrote_is_undone_with_the_write(t: Shop) {
         Err(DbErr::Custom("after all that".to_owned()))
     );
     let txn = t.db.begin().await.unwrap();
-    own().insert(&txn).await.unwrap();
+    plain_row().insert(&txn).await.unwrap();
     failing().insert(&txn).await.unwrap_err();
-    own().insert(&txn).await.unwrap();
+    plain_row().insert(&txn).await.unwrap();
     txn.commit().await.unwrap();
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
-    own().insert(&ours).await.unwrap();
-    failing().insert(&ours).await.unwrap_err();
-    own().insert(&ours).await.unwrap();
-    ours.commit().await.unwrap();
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
+    plain_row().insert(&capturing).await.unwrap();
+    failing().insert(&capturing).await.unwrap_err();
+    plain_row().insert(&capturing).await.unwrap();
+    capturing.commit().await.unwrap();
     assert_eq!(
         (
             t.count("widget").await,
@@ -710,7 +718,7 @@ async fn what_it_wrote_is_undone_with_the_write(t: Shop) {
 }
 
 #[on_every_backend]
-async fn only_what_is_captured_reaches_it(t: Shop) {
+async fn a_callback_receives_only_captured_operations(t: Shop) {
     let row = new_widget!(deletes).insert(&t.db).await.unwrap();
     assert_eq!(CALLS.load(Ordering::SeqCst) / 1000, 0);
     row.delete(&t.db).await.unwrap();
@@ -739,7 +747,7 @@ async fn count_deletes<C: ConnectionTrait>(
 }
 
 #[test]
-fn a_declaration_without_code_shows_no_change() {
+fn a_declaration_reports_whether_it_has_a_callback() {
     use hare_seaorm::capture::Code;
     assert_eq!(customer::Entity::declaration().code, Code::None);
     assert_eq!(functions::Entity::declaration().code, Code::None);
@@ -747,7 +755,7 @@ fn a_declaration_without_code_shows_no_change() {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_deadlock_that_it_does_not_mind_undoes_the_write_all_the_same(t: Shop) {
+async fn a_deadlock_that_the_callback_ignores_still_undoes_the_write(t: Shop) {
     let row = new_widget!(careless).insert(&t.db).await.unwrap();
     t.take_events().await;
     // The database ends the one of two that has written less.

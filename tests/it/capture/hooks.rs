@@ -80,14 +80,14 @@ fn new_busy() -> busy::ActiveModel {
 }
 
 /// An insert, an update and a delete by the entity's own methods.
-async fn be_busy(db: &impl ConnectionTrait) {
+async fn write_busy(db: &impl ConnectionTrait) {
     let mut row = new_busy().insert(db).await.unwrap().into_active_model();
     row.name = Set("wasp".to_owned());
     row.update(db).await.unwrap().delete(db).await.unwrap();
 }
 
 /// The same by SeaORM's, as generic code does it.
-async fn be_busy_by_trait(db: &impl ConnectionTrait) {
+async fn write_busy_by_trait(db: &impl ConnectionTrait) {
     let row = ActiveModelTrait::insert(new_busy(), db).await.unwrap();
     let mut row = row.into_active_model();
     row.name = Set("wasp".to_owned());
@@ -98,7 +98,7 @@ async fn be_busy_by_trait(db: &impl ConnectionTrait) {
 }
 
 /// Every write is told, in the order in which they were done.
-async fn assert_busy(t: &TestDb) {
+async fn assert_busy_events(t: &TestDb) {
     let events = t.take_events().await;
     let name = |event: &hare_seaorm_tests::Event| {
         let image = if event.operation() == "delete" {
@@ -108,7 +108,7 @@ async fn assert_busy(t: &TestDb) {
         };
         event.payload[image]["name"].as_str().unwrap().to_owned()
     };
-    let told: Vec<_> = events
+    let summaries: Vec<_> = events
         .iter()
         .map(|event| format!("{} {}", event.operation(), name(event)))
         .collect();
@@ -127,7 +127,7 @@ async fn assert_busy(t: &TestDb) {
         ],
         &["insert before", "delete wasp", "insert after"],
     ];
-    assert_eq!(told, expected.concat());
+    assert_eq!(summaries, expected.concat());
 }
 
 fn new(name: &str) -> hooked::ActiveModel {
@@ -138,7 +138,7 @@ fn new(name: &str) -> hooked::ActiveModel {
 }
 
 #[on_every_backend]
-async fn they_run_once_each_and_may_change_the_model(t: Shop) {
+async fn hooks_run_once_each_and_may_change_the_model(t: Shop) {
     let (row, ran) = hooks_of(new("  nut ").insert(&t.db)).await;
     let row = row.unwrap();
     assert_eq!(row.name, "nut");
@@ -166,7 +166,7 @@ async fn they_run_once_each_and_may_change_the_model(t: Shop) {
 }
 
 #[on_every_backend]
-async fn they_run_as_often_in_generic_code(t: Shop) {
+async fn hooks_run_once_each_in_generic_code(t: Shop) {
     let txn = t.db.begin().await.unwrap();
     let (row, ran) = hooks_of(ActiveModelTrait::insert(new(" nut"), &txn)).await;
     assert_eq!(ran, ["before_save true", "after_save true nut"]);
@@ -191,37 +191,37 @@ async fn they_run_as_often_in_generic_code(t: Shop) {
 }
 
 #[on_every_backend]
-async fn what_they_write_is_captured_too(t: Shop) {
+async fn writes_in_hooks_are_captured(t: Shop) {
     t.create_table(busy::Entity).await;
-    be_busy(&t.db).await;
-    assert_busy(&t).await;
+    write_busy(&t.db).await;
+    assert_busy_events(&t).await;
     let txn = t.db.begin().await.unwrap();
-    be_busy(&txn).await;
+    write_busy(&txn).await;
     txn.commit().await.unwrap();
-    assert_busy(&t).await;
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
-    be_busy(&ours).await;
-    ours.commit().await.unwrap();
-    assert_busy(&t).await;
+    assert_busy_events(&t).await;
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
+    write_busy(&capturing).await;
+    capturing.commit().await.unwrap();
+    assert_busy_events(&t).await;
     let undone = t.db.begin().await.unwrap();
-    be_busy(&undone).await;
+    write_busy(&undone).await;
     undone.rollback().await.unwrap();
     assert_eq!(t.take_events().await, []);
 }
 
 #[on_every_backend]
-async fn what_they_write_is_captured_in_generic_code_too(t: Shop) {
+async fn writes_in_hooks_are_captured_in_generic_code(t: Shop) {
     t.create_table(busy::Entity).await;
     let txn = t.db.begin().await.unwrap();
-    be_busy_by_trait(&txn).await;
+    write_busy_by_trait(&txn).await;
     txn.commit().await.unwrap();
-    assert_busy(&t).await;
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
-    be_busy_by_trait(&ours).await;
-    ours.commit().await.unwrap();
-    assert_busy(&t).await;
-    be_busy_by_trait(&hare_seaorm::Connection::new(t.db.clone())).await;
-    assert_busy(&t).await;
+    assert_busy_events(&t).await;
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
+    write_busy_by_trait(&capturing).await;
+    capturing.commit().await.unwrap();
+    assert_busy_events(&t).await;
+    write_busy_by_trait(&hare_seaorm::Connection::new(t.db.clone())).await;
+    assert_busy_events(&t).await;
 }
 
 // An error in `after_save` leaves the row, as it does in SeaORM, and then the event too.
@@ -238,6 +238,6 @@ async fn an_error_after_the_write_leaves_row_and_event(t: Shop) {
 }
 
 #[test]
-fn new_is_the_users_own() {
+fn a_custom_new_is_preserved() {
     assert_eq!(hooked::ActiveModel::new(), new("fresh"));
 }

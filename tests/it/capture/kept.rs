@@ -9,7 +9,7 @@ use sea_orm::{
 };
 use serde_json::json;
 
-use super::cascade::told;
+use super::cascade::event_summaries;
 
 // Nobody captures the regions that they are in.
 mod estate {
@@ -88,11 +88,11 @@ impl Estates {
 }
 
 /// Has a trigger keep a row of this table from being deleted.
-async fn keep(t: &TestDb, table: &str, id: i32) {
-    keep_from(t, "DELETE", table, id).await;
+async fn skip_delete(t: &TestDb, table: &str, id: i32) {
+    skip_operation(t, "DELETE", table, id).await;
 }
 
-async fn keep_from(t: &TestDb, operation: &str, table: &str, id: i32) {
+async fn skip_operation(t: &TestDb, operation: &str, table: &str, id: i32) {
     let body = if t.backend == Backend::Sqlite {
         "BEGIN SELECT RAISE(IGNORE); END"
     } else {
@@ -130,8 +130,8 @@ fn house(id: i32) -> house::ActiveModel {
 }
 
 #[on_backends(postgres, postgres18, sqlite)]
-async fn what_refers_to_a_row_that_stays_stays_too(t: Estates) {
-    keep(&t, "estate", 1).await;
+async fn a_skipped_delete_emits_no_events_for_dependent_rows(t: Estates) {
+    skip_delete(&t, "estate", 1).await;
     assert_eq!(
         estate::Entity::delete_by_id(1)
             .exec(&t.db)
@@ -150,7 +150,7 @@ async fn what_refers_to_a_row_that_stays_stays_too(t: Estates) {
         1
     );
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["delete House 21", "delete Estate 2"]
     );
     let db = Connection::new(t.db.clone());
@@ -166,8 +166,8 @@ async fn what_refers_to_a_row_that_stays_stays_too(t: Estates) {
 }
 
 #[on_backends(postgres, postgres18, sqlite)]
-async fn a_parent_that_nobody_captures_may_stay(t: Estates) {
-    keep(&t, "region", 1).await;
+async fn a_skipped_delete_of_an_uncaptured_parent_emits_no_cascade_events(t: Estates) {
+    skip_delete(&t, "region", 1).await;
     let delete = Query::delete().from_table("region").take();
     let deleted = Connection::new(t.db.clone())
         .execute(&delete)
@@ -175,14 +175,14 @@ async fn a_parent_that_nobody_captures_may_stay(t: Estates) {
         .unwrap();
     assert_eq!(deleted.rows_affected(), 1);
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["delete House 21", "delete Estate 2"]
     );
 }
 
 #[on_backends(postgres, postgres18, sqlite)]
-async fn a_row_that_nothing_refers_to_may_stay(t: Estates) {
-    keep(&t, "house", 11).await;
+async fn a_skipped_delete_of_an_unreferenced_row_emits_no_event(t: Estates) {
+    skip_delete(&t, "house", 11).await;
     let delete = || sea_orm::Delete::many(house::Entity).filter(house::Column::Id.lte(12));
     assert_eq!(
         delete()
@@ -192,7 +192,7 @@ async fn a_row_that_nothing_refers_to_may_stay(t: Estates) {
             .rows_affected,
         1
     );
-    assert_eq!(told(&t.take_events().await), ["delete House 12"]);
+    assert_eq!(event_summaries(&t.take_events().await), ["delete House 12"]);
     assert_eq!(
         house::Entity::delete_by_id(11)
             .exec(&t.db)
@@ -205,19 +205,19 @@ async fn a_row_that_nothing_refers_to_may_stay(t: Estates) {
 }
 
 #[on_backends(postgres, postgres18, sqlite)]
-async fn a_generic_delete_tells_no_row_that_stays(t: Estates) {
-    keep(&t, "house", 11).await;
+async fn a_skipped_generic_delete_emits_no_event(t: Estates) {
+    skip_delete(&t, "house", 11).await;
     let txn = t.db.begin().await.unwrap();
     assert_eq!(remove(&txn, house(11)).await.unwrap(), 0);
     assert_eq!(remove(&txn, house(12)).await.unwrap(), 1);
     txn.commit().await.unwrap();
-    assert_eq!(told(&t.take_events().await), ["delete House 12"]);
+    assert_eq!(event_summaries(&t.take_events().await), ["delete House 12"]);
 }
 
 #[on_backends(postgres, postgres18, sqlite)]
-async fn a_row_that_is_not_updated_is_not_told(t: Estates) {
+async fn a_skipped_update_emits_no_event(t: Estates) {
     for (table, id) in [("estate", 1), ("house", 11), ("tent", 1)] {
-        keep_from(&t, "UPDATE", table, id).await;
+        skip_operation(&t, "UPDATE", table, id).await;
     }
     let db = Connection::new(t.db.clone());
     // The last row of each table has the value already, and is told.
@@ -225,47 +225,47 @@ async fn a_row_that_is_not_updated_is_not_told(t: Estates) {
         set_all::<estate::Entity>(&db, estate::Column::RegionId, 2).await,
         1
     );
-    assert_eq!(told(&t.take_events().await), ["update Estate 2"]);
+    assert_eq!(event_summaries(&t.take_events().await), ["update Estate 2"]);
     assert_eq!(
         set_all::<house::Entity>(&db, house::Column::EstateId, 2).await,
         2
     );
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["update House 12", "update House 21"]
     );
     assert_eq!(set_all::<tent::Entity>(&db, tent::Column::Beds, 4).await, 2);
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["update Tent 2", "update Tent 3"]
     );
-    let own = tent::Entity::update_many().col_expr(tent::Column::Beds, 5.into());
-    assert_eq!(own.exec(&t.db).await.unwrap().rows_affected, 2);
+    let inherent = tent::Entity::update_many().col_expr(tent::Column::Beds, 5.into());
+    assert_eq!(inherent.exec(&t.db).await.unwrap().rows_affected, 2);
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["update Tent 2", "update Tent 3"]
     );
 
-    let kept = sea_orm::Update::many(house::Entity)
+    let skipped = sea_orm::Update::many(house::Entity)
         .col_expr(house::Column::EstateId, 2.into())
         .filter(house::Column::Id.eq(11));
-    assert_eq!(kept.exec(&db).await.unwrap().rows_affected, 0);
-    let kept = tent::ActiveModel {
+    assert_eq!(skipped.exec(&db).await.unwrap().rows_affected, 0);
+    let skipped = tent::ActiveModel {
         id: Set(1),
         beds: Set(5),
     }
     .update(&t.db)
     .await;
-    assert_eq!(kept, Err(DbErr::RecordNotUpdated));
+    assert_eq!(skipped, Err(DbErr::RecordNotUpdated));
     assert_eq!(t.events().await, []);
 }
 
 #[on_backends(postgres, postgres18, sqlite)]
-async fn nor_is_one_of_more_than_are_held_at_once(t: Estates) {
+async fn a_skipped_update_emits_no_event_in_a_write_larger_than_a_chunk(t: Estates) {
     let more: Vec<String> = (1_001..=7_000).map(|id| format!("({id}, 2)")).collect();
     t.execute(&format!("INSERT INTO tent VALUES {}", more.join(", ")))
         .await;
-    keep_from(&t, "UPDATE", "tent", 1).await;
+    skip_operation(&t, "UPDATE", "tent", 1).await;
     assert_eq!(
         set_all::<tent::Entity>(&Connection::new(t.db.clone()), tent::Column::Beds, 4).await,
         6_002
@@ -280,8 +280,8 @@ async fn nor_is_one_of_more_than_are_held_at_once(t: Estates) {
 }
 
 #[on_backends(postgres, postgres18, sqlite)]
-async fn another_row_may_get_the_key_that_was_meant_for_one_that_stays(t: Estates) {
-    keep_from(&t, "UPDATE", "tent", 2).await;
+async fn another_row_may_take_the_new_key_of_a_skipped_row(t: Estates) {
+    skip_operation(&t, "UPDATE", "tent", 2).await;
     let moved = tent::Entity::update_many()
         .col_expr(tent::Column::Id, 70.into())
         .filter(tent::Column::Id.lte(2));
@@ -298,8 +298,8 @@ async fn another_row_may_get_the_key_that_was_meant_for_one_that_stays(t: Estate
 
 // The database then has a row that refers to nothing. SQLite refuses the delete.
 #[on_backends(postgres, postgres18)]
-async fn a_row_may_stay_though_its_parent_goes(t: Estates) {
-    keep(&t, "house", 11).await;
+async fn a_skipped_cascaded_delete_emits_no_event(t: Estates) {
+    skip_delete(&t, "house", 11).await;
     assert_eq!(
         estate::Entity::delete_by_id(1)
             .exec(&t.db)
@@ -309,13 +309,13 @@ async fn a_row_may_stay_though_its_parent_goes(t: Estates) {
         1
     );
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["delete House 12", "delete Estate 1"]
     );
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_delete_may_bind_nearly_as_many_values_as_the_server_takes(t: Estates) {
+async fn a_delete_may_bind_nearly_the_maximum_number_of_parameters(t: Estates) {
     let more: Vec<String> = (1_001..=2_000).map(|id| format!("({id}, 1)")).collect();
     t.execute(&format!("INSERT INTO house VALUES {}", more.join(", ")))
         .await;

@@ -50,7 +50,7 @@ keyed!(
 );
 
 /// An insert, an update of each kind and a delete, each with the key as its caller writes it.
-macro_rules! a_life {
+macro_rules! lifecycle {
     ($t:expr, $($entity:ident)::+, $inserted:expr, $updated:expr, $deleted:expr) => {{
         use $($entity)::+::ActiveModel;
 
@@ -58,14 +58,14 @@ macro_rules! a_life {
         let change = |size| ActiveModel { key: Unchanged($updated), size: Set(size) };
         change(2).update(&$t.db).await.unwrap();
         change(3).update_without_returning(&$t.db).await.unwrap();
-        let gone = ActiveModel { key: Set($deleted), ..Default::default() };
-        assert_eq!(gone.delete(&$t.db).await.unwrap().rows_affected, 1);
-        has_one_key(&$t, stringify!($($entity)::+)).await
+        let to_delete = ActiveModel { key: Set($deleted), ..Default::default() };
+        assert_eq!(to_delete.delete(&$t.db).await.unwrap().rows_affected, 1);
+        assert_same_key(&$t, stringify!($($entity)::+)).await
     }};
 }
 
 /// The key in all events so far.
-async fn has_one_key(t: &TestDb, entity: &str) -> Json {
+async fn assert_same_key(t: &TestDb, entity: &str) -> Json {
     let events = t.take_events().await;
     let operations: Vec<_> = events.iter().map(|event| event.operation()).collect();
     assert_eq!(
@@ -92,7 +92,7 @@ async fn has_one_key(t: &TestDb, entity: &str) -> Json {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_key_that_is_equal_in_another_case_is_told_as_it_is_stored(t: TestDb) {
+async fn a_case_insensitive_key_is_emitted_as_stored(t: TestDb) {
     t.create_table(text::keys::Entity).await;
     for column in ["varchar(20)", "char(20)"] {
         t.execute(&format!(
@@ -101,22 +101,22 @@ async fn a_key_that_is_equal_in_another_case_is_told_as_it_is_stored(t: TestDb) 
             .await;
         let [abc, lower, upper] = ["Abc", "abc", "ABC"].map(|key| move || key.to_owned());
         assert_eq!(
-            a_life!(t, text::keys, abc(), lower(), upper()),
+            lifecycle!(t, text::keys, abc(), lower(), upper()),
             json!("Abc")
         );
         assert_eq!(
-            a_life!(t, text::after, abc(), lower(), upper()),
+            lifecycle!(t, text::after, abc(), lower(), upper()),
             json!("Abc")
         );
         assert_eq!(
-            a_life!(t, text::both, abc(), lower(), upper()),
+            lifecycle!(t, text::both, abc(), lower(), upper()),
             json!("Abc")
         );
     }
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_row_whose_new_key_is_stored_in_another_form_is_told(t: TestDb) {
+async fn an_updated_key_is_emitted_in_its_stored_form(t: TestDb) {
     t.create_table(text::after::Entity).await;
     t.execute("ALTER TABLE text_keyed MODIFY `key` char(20) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL").await;
     text::after::ActiveModel {
@@ -153,19 +153,19 @@ async fn a_row_whose_new_key_is_stored_in_another_form_is_told(t: TestDb) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_decimal_key_is_told_with_the_scale_it_is_stored_with(t: TestDb) {
+async fn a_decimal_key_is_emitted_with_its_stored_scale(t: TestDb) {
     t.create_table(decimal::keys::Entity).await;
     let short = || Decimal::new(15, 1);
     assert_eq!(
-        a_life!(t, decimal::keys, short(), short(), short()),
+        lifecycle!(t, decimal::keys, short(), short(), short()),
         json!("1.5000")
     );
     assert_eq!(
-        a_life!(t, decimal::after, short(), short(), short()),
+        lifecycle!(t, decimal::after, short(), short(), short()),
         json!("1.5000")
     );
     assert_eq!(
-        a_life!(t, decimal::both, short(), short(), short()),
+        lifecycle!(t, decimal::both, short(), short(), short()),
         json!("1.5000")
     );
 }

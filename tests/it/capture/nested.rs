@@ -238,7 +238,7 @@ impl Library {
 }
 
 /// Operation, entity and key of every event, which are then gone.
-async fn told(t: &TestDb) -> Vec<String> {
+async fn take_summaries(t: &TestDb) -> Vec<String> {
     let events = t.take_events().await;
     let word = |event: &hare_seaorm_tests::Event, part: &str| {
         event.payload[part].to_string().replace('"', "")
@@ -269,7 +269,7 @@ fn new_genre(name: &str) -> genre::ActiveModelEx {
 }
 
 #[on_every_backend]
-async fn every_row_of_a_tree_is_told(t: Library) {
+async fn every_row_of_a_tree_emits_an_event(t: Library) {
     let drama = new_genre("drama").save(&t.db).await.unwrap();
     let new = new_author("Ibsen")
         .set_portrait(portrait::ActiveModel::builder().set_file("ibsen.png"))
@@ -280,7 +280,7 @@ async fn every_row_of_a_tree_is_told(t: Library) {
         );
     let ibsen = new.insert(&t.db).await.unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         [
             "insert library.Genre 1",
             "insert library.Author 1",
@@ -302,12 +302,12 @@ async fn every_row_of_a_tree_is_told(t: Library) {
     let mut same = book.clone().into_active_model();
     same.title = Set("Brand, a play".to_owned());
     same.save(&t.db).await.unwrap();
-    assert_eq!(told(&t).await, ["update library.Book 1"]);
+    assert_eq!(take_summaries(&t).await, ["update library.Book 1"]);
     let mut other = book.into_active_model();
     other.genres = ActiveHasMany::Replace(vec![drama, new_genre("tragedy")]);
     other.save(&t.db).await.unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         [
             "insert library.Genre 3",
             "delete library.BookGenre {book_id:1,genre_id:2}",
@@ -317,44 +317,44 @@ async fn every_row_of_a_tree_is_told(t: Library) {
 
     // Children first, links too.
     ibsen.delete(&t.db).await.unwrap();
-    let gone = told(&t).await;
-    assert_eq!(gone.len(), 5, "{gone:?}");
-    assert_eq!(gone[4], "delete library.Author 1");
+    let deleted = take_summaries(&t).await;
+    assert_eq!(deleted.len(), 5, "{deleted:?}");
+    assert_eq!(deleted[4], "delete library.Author 1");
 }
 
 #[on_every_backend]
-async fn links_of_an_entity_with_itself_are_told(t: Library) {
+async fn self_referencing_links_emit_events(t: Library) {
     let shaw = new_author("Shaw").save(&t.db).await.unwrap();
     let mut ibsen = new_author("Ibsen").save(&t.db).await.unwrap();
-    told(&t).await;
+    take_summaries(&t).await;
     ibsen.influenced.push(shaw.clone());
     ibsen.save(&t.db).await.unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         ["insert library.Influence {author_id:2,influenced_id:1}"]
     );
     let mut shaw = shaw;
     shaw.influences = ActiveHasMany::Replace(vec![]);
     shaw.save(&t.db).await.unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         ["delete library.Influence {author_id:2,influenced_id:1}"]
     );
 }
 
 #[on_every_backend]
-async fn what_is_replaced_goes_and_is_told(t: Library) {
+async fn replaced_children_emit_delete_events(t: Library) {
     let portrait = |file: &str| portrait::ActiveModel::builder().set_file(file);
     let new = new_author("Ibsen")
         .set_portrait(portrait("young.png"))
         .add_book(new_book("Brand").add_genre(new_genre("verse")));
     let ibsen = new.insert(&t.db).await.unwrap();
-    told(&t).await;
+    take_summaries(&t).await;
     let mut ibsen = ibsen.into_active_model().set_portrait(portrait("old.png"));
     ibsen.books = ActiveHasMany::Replace(vec![new_book("Ghosts")]);
     let mut ibsen = ibsen.save(&t.db).await.unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         [
             "delete library.Portrait 1",
             "insert library.Portrait 2",
@@ -367,7 +367,7 @@ async fn what_is_replaced_goes_and_is_told(t: Library) {
     ibsen.name = Set("Henrik Ibsen".to_owned());
     ibsen.clear_portrait().update(&t.db).await.unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         [
             "update library.Author 1",
             "delete library.Portrait 2",
@@ -377,7 +377,7 @@ async fn what_is_replaced_goes_and_is_told(t: Library) {
 }
 
 #[on_every_backend]
-async fn children_that_stay_without_their_parent_are_told_as_updated(t: Library) {
+async fn detached_children_emit_update_events(t: Library) {
     let reader = |name: &str| reader::ActiveModel::builder().set_name(name);
     let group = group::ActiveModel::builder()
         .set_name("Tuesdays")
@@ -385,7 +385,7 @@ async fn children_that_stay_without_their_parent_are_told_as_updated(t: Library)
         .add_reader(reader("Bea"));
     let group = group.insert(&t.db).await.unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         [
             "insert library.Group 1",
             "insert library.Reader 1",
@@ -401,7 +401,7 @@ async fn children_that_stay_without_their_parent_are_told_as_updated(t: Library)
                 && event.payload["changed"] == serde_json::json!(["group_id"]))
     );
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         [
             "update library.Reader 1",
             "update library.Reader 2",
@@ -411,7 +411,7 @@ async fn children_that_stay_without_their_parent_are_told_as_updated(t: Library)
 }
 
 #[on_every_backend]
-async fn children_in_the_same_table_are_told(t: Library) {
+async fn children_in_the_same_table_emit_events(t: Library) {
     let reader = |name: &str| reader::ActiveModel::builder().set_name(name);
     let mentor = reader("Ann")
         .add_pupil(reader("Bea"))
@@ -420,7 +420,7 @@ async fn children_in_the_same_table_are_told(t: Library) {
         .await
         .unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         [
             "insert library.Reader 1",
             "insert library.Reader 2",
@@ -438,17 +438,17 @@ async fn children_in_the_same_table_are_told(t: Library) {
             .into_ex(),
     ]);
     fewer.update(&t.db).await.unwrap();
-    assert_eq!(told(&t).await, ["update library.Reader 2"]);
+    assert_eq!(take_summaries(&t).await, ["update library.Reader 2"]);
     mentor.delete(&t.db).await.unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         ["update library.Reader 3", "delete library.Reader 1"]
     );
 }
 
 // SeaORM deletes the links of such an entity with a statement on the junction.
 #[on_every_backend]
-async fn links_of_an_entity_that_nobody_captures_go_untold_but_on_a_connection(t: Library) {
+async fn deleting_an_uncaptured_entity_emits_its_links_only_on_a_capturing_connection(t: Library) {
     let mut db = t.another_pool(2).await;
     let detector = BypassDetector::new();
     detector.install(&mut db);
@@ -460,7 +460,7 @@ async fn links_of_an_entity_that_nobody_captures_go_untold_but_on_a_connection(t
     };
     let club = new(["verse", "prose"]).insert(&db).await.unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         [
             "insert library.Genre 1",
             "insert library.Genre 2",
@@ -477,12 +477,12 @@ async fn links_of_an_entity_that_nobody_captures_go_untold_but_on_a_connection(t
     club.genres = ActiveHasMany::Replace(vec![verse.into_active_model().into_ex()]);
     let club = club.save(&db).await.unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         ["delete library.ClubGenre {club_id:1,genre_id:2}"]
     );
     detector.assert_none();
     club.delete(&db).await.unwrap();
-    assert_eq!(told(&t).await, Vec::<String>::new());
+    assert_eq!(take_summaries(&t).await, Vec::<String>::new());
     let found: Vec<_> = detector
         .take()
         .into_iter()
@@ -491,12 +491,12 @@ async fn links_of_an_entity_that_nobody_captures_go_untold_but_on_a_connection(t
     assert_eq!(found, [(BypassKind::Delete, "club_genre".to_owned(), 1)]);
 
     let club = new(["drama", "tragedy"]).insert(&db).await.unwrap();
-    told(&t).await;
+    take_summaries(&t).await;
     club.delete(&hare_seaorm::Connection::new(db))
         .await
         .unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         [
             "delete library.ClubGenre {club_id:2,genre_id:3}",
             "delete library.ClubGenre {club_id:2,genre_id:4}"
@@ -507,7 +507,7 @@ async fn links_of_an_entity_that_nobody_captures_go_untold_but_on_a_connection(t
 
 // There SeaORM runs the before-hooks of all links, its own statement, and then all after-hooks.
 #[on_every_backend]
-async fn links_that_generic_code_adds_in_a_plain_transaction_are_told(t: Library) {
+async fn links_added_by_generic_code_in_a_plain_transaction_emit_events(t: Library) {
     let ibsen = new_author("Ibsen")
         .add_book(new_book("Brand"))
         .insert(&t.db)
@@ -531,38 +531,38 @@ async fn links_that_generic_code_adds_in_a_plain_transaction_are_told(t: Library
             .unwrap(),
         );
     }
-    told(&t).await;
+    take_summaries(&t).await;
     let txn = t.db.begin().await.unwrap();
     ActiveModelTrait::establish_links(&book, book_genre::Entity, &genres, false, &txn)
         .await
         .unwrap();
     txn.commit().await.unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         [1, 2, 3].map(|genre| format!("insert library.BookGenre {{book_id:1,genre_id:{genre}}}"))
     );
     ibsen.delete(&t.db).await.unwrap();
 }
 
 #[on_every_backend]
-async fn a_tree_is_written_whole_or_not_at_all(t: Library) {
+async fn a_tree_is_written_atomically(t: Library) {
     let broken = new_author("Ibsen")
         .set_portrait(portrait::ActiveModel::builder().set_file("a"))
         .add_book(new_book("Brand").add_genre(new_genre("verse")));
     t.execute("ALTER TABLE book_genre RENAME TO gone").await;
     broken.insert(&t.db).await.unwrap_err();
-    assert_eq!(told(&t).await, Vec::<String>::new());
+    assert_eq!(take_summaries(&t).await, Vec::<String>::new());
     assert_eq!(author::Entity::find().count(&t.db).await.unwrap(), 0);
 }
 
 #[on_every_backend]
-async fn it_works_in_a_transaction_of_a_connection_too(t: Library) {
+async fn nested_writes_are_captured_in_a_capturing_transaction(t: Library) {
     let db = hare_seaorm::Connection::new(t.db.clone());
     let txn = db.begin().await.unwrap();
     let new = new_author("Ibsen").add_book(new_book("Brand").add_genre(new_genre("verse")));
     let ibsen = new.insert(&txn).await.unwrap();
     txn.commit().await.unwrap();
-    assert_eq!(told(&t).await.len(), 4);
+    assert_eq!(take_summaries(&t).await.len(), 4);
     let ibsen = author::Entity::find_by_id(ibsen.id)
         .one(&db)
         .await
@@ -570,7 +570,7 @@ async fn it_works_in_a_transaction_of_a_connection_too(t: Library) {
         .unwrap();
     ibsen.cascade_delete(&db).await.unwrap();
     assert_eq!(
-        told(&t).await,
+        take_summaries(&t).await,
         [
             "delete library.BookGenre {book_id:1,genre_id:1}",
             "delete library.Book 1",

@@ -110,7 +110,7 @@ async fn nothing<C: ConnectionTrait>(
 }
 
 #[test]
-fn a_profile_without_functions_is_code_free_and_has_the_defaults() {
+fn a_profile_without_functions_has_no_callback_and_uses_the_defaults() {
     let declaration = bare::Entity::declaration();
     assert_eq!(declaration.label(), "hare-seaorm-tests.Bare");
     assert_eq!(
@@ -131,7 +131,7 @@ fn a_profile_without_functions_is_code_free_and_has_the_defaults() {
 }
 
 #[test]
-fn what_an_entity_says_itself_counts_more() {
+fn entity_options_override_the_profile() {
     let declaration = nut::Entity::declaration();
     assert_eq!(
         (declaration.on_pool, declaration.strategy),
@@ -153,7 +153,7 @@ fn what_an_entity_says_itself_counts_more() {
 }
 
 #[on_every_backend]
-async fn entities_of_a_profile_differ_in_their_names_alone(t: Shop) {
+async fn entities_of_a_profile_differ_only_in_their_names(t: Shop) {
     t.create_outboxes().await;
     let row = new_widget!(nut).insert(&t.db).await.unwrap();
     let mut change = row.into_active_model();
@@ -167,12 +167,12 @@ async fn entities_of_a_profile_differ_in_their_names_alone(t: Shop) {
         .unwrap();
     new_widget!(bolt).insert(&t.db).await.unwrap();
     let events = audit::Entity::find().all(&t.db).await.unwrap();
-    let told: Vec<_> = events
+    let topics_and_keys: Vec<_> = events
         .iter()
         .map(|event| (event.topic.as_str(), event.ordering_key.as_deref()))
         .collect();
     assert_eq!(
-        told,
+        topics_and_keys,
         [
             ("{consts}/nut/widget/inserted", None),
             ("{consts}/nut/widget/deleted", None),
@@ -187,7 +187,7 @@ async fn entities_of_a_profile_differ_in_their_names_alone(t: Shop) {
 }
 
 #[on_every_backend]
-async fn each_option_can_be_said_by_the_entity(t: Shop) {
+async fn entity_overrides_take_effect_in_the_events(t: Shop) {
     let row = new_widget!(own).insert(&t.db).await.unwrap();
     let event = t.event().await;
     assert_eq!(
@@ -216,7 +216,7 @@ async fn each_option_can_be_said_by_the_entity(t: Shop) {
 }
 
 #[on_every_backend]
-async fn its_functions_are_every_entitys(t: Shop) {
+async fn profile_functions_apply_to_its_entities(t: Shop) {
     let row = new_widget!(with).insert(&t.db).await.unwrap();
     let event = t.event().await;
     assert_eq!(

@@ -49,7 +49,7 @@ fn assert_denied<T: std::fmt::Debug>(outcome: Result<T, DbErr>) {
 }
 
 #[on_every_backend]
-async fn what_a_user_may_write_is_captured_and_nothing_else_is_written(t: Shop) {
+async fn permitted_writes_are_captured_and_the_others_are_denied(t: Shop) {
     restrict(&t.db).await.unwrap();
     let db = Connection::new(t.db.clone());
     let (clerk, guest) = (
@@ -68,13 +68,13 @@ async fn what_a_user_may_write_is_captured_and_nothing_else_is_written(t: Shop) 
         .await
         .unwrap_err();
     txn.commit().await.unwrap();
-    let told: Vec<_> = t
+    let operations: Vec<_> = t
         .take_events()
         .await
         .iter()
         .map(|event| event.operation().to_owned())
         .collect();
-    assert_eq!(told, ["insert", "update"]);
+    assert_eq!(operations, ["insert", "update"]);
 
     assert_eq!(
         widget::both::Entity::find()

@@ -14,12 +14,12 @@ use sea_orm::{
 use tokio::runtime::Handle;
 use tokio::task::{JoinHandle, block_in_place};
 
-use super::cascade::{Market, build_station, folder, shelf, station, told};
+use super::cascade::{Market, build_station, event_summaries, folder, shelf, station};
 use super::computed::{self, bale};
 use crate::relay::logs;
 
 #[on_backends(postgres)]
-async fn a_foreign_key_that_came_while_keys_were_read_is_forgotten_when_it_goes(t: Market) {
+async fn a_foreign_key_added_during_a_lookup_is_not_cached_after_it_is_dropped(t: Market) {
     t.execute("ALTER TABLE volume DROP CONSTRAINT volume_shelf_id_fkey")
         .await;
     let (mut db, other, once) = (
@@ -40,7 +40,10 @@ async fn a_foreign_key_that_came_while_keys_were_read_is_forgotten_when_it_goes(
     t.execute("ALTER TABLE volume DROP CONSTRAINT late").await;
     shelf::Entity::delete_by_id(1).exec(&db).await.unwrap();
     assert_eq!(
-        (told(&t.take_events().await), t.count("volume").await),
+        (
+            event_summaries(&t.take_events().await),
+            t.count("volume").await
+        ),
         (vec![], 3)
     );
 }
@@ -89,9 +92,9 @@ async fn a_delete_that_waits_for_the_transaction_of_a_new_foreign_key_follows_it
                     Connection::new(db).execute(&delete).await?.rows_affected()
                 }
                 4 => {
-                    let ours = hare_seaorm::begin(&db).await?;
-                    let deleted = shelf::Entity::delete_by_id(4).exec(&ours).await?;
-                    ours.commit().await?;
+                    let capturing = hare_seaorm::begin(&db).await?;
+                    let deleted = shelf::Entity::delete_by_id(4).exec(&capturing).await?;
+                    capturing.commit().await?;
                     deleted.rows_affected
                 }
                 _ => {
@@ -109,7 +112,7 @@ async fn a_delete_that_waits_for_the_transaction_of_a_new_foreign_key_follows_it
         until_someone_waits_for_a_lock(&t).await;
         adding.commit().await.unwrap();
         assert_eq!(within(deleting).await.unwrap().unwrap(), 1);
-        assert_eq!(told(&t.take_events().await), expected);
+        assert_eq!(event_summaries(&t.take_events().await), expected);
         t.execute("ALTER TABLE volume DROP CONSTRAINT late").await;
     }
 }
@@ -117,11 +120,11 @@ async fn a_delete_that_waits_for_the_transaction_of_a_new_foreign_key_follows_it
 #[on_backends(mariadb, mysql)]
 async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
     // Of an entity without events of its own, and of one with them.
-    for (parent, told_of_it) in [("shelf", None), ("folder", Some("delete Folder 5"))] {
+    for (parent, parent_event) in [("shelf", None), ("folder", Some("delete Folder 5"))] {
         t.execute("DROP TABLE IF EXISTS volume").await;
         t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)")
             .await;
-        t.execute(if told_of_it.is_some() {
+        t.execute(if parent_event.is_some() {
             "INSERT INTO volume VALUES (1, 5)"
         } else {
             "INSERT INTO volume VALUES (1, 1)"
@@ -159,7 +162,7 @@ async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
         until_so_many_wait_for_a_lock(&t, waiting).await;
         let db = t.another_pool(1).await;
         let deleting = tokio::spawn(async move {
-            match told_of_it {
+            match parent_event {
                 None => shelf::Entity::delete_by_id(1).exec(&db).await,
                 Some(_) => folder::Entity::delete_by_id(5).exec(&db).await,
             }
@@ -169,45 +172,45 @@ async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
         writing.commit().await.unwrap();
         within(adding).await.unwrap().unwrap();
         assert_eq!(within(deleting).await.unwrap().unwrap().rows_affected, 1);
-        let expected: Vec<&str> = ["delete Volume 1"].into_iter().chain(told_of_it).collect();
-        assert_eq!(told(&t.take_events().await), expected);
+        let expected: Vec<&str> = ["delete Volume 1"]
+            .into_iter()
+            .chain(parent_event)
+            .collect();
+        assert_eq!(event_summaries(&t.take_events().await), expected);
     }
 }
 
 /// A statement of MariaDB that has a table to itself, as every `ALTER TABLE` has for a moment, and
 /// changes nothing of it.
-struct Changing {
-    in_its_way: DatabaseTransaction,
+struct PendingDdl {
+    blocker: DatabaseTransaction,
     statement: JoinHandle<Result<ExecResult, DbErr>>,
 }
 
-impl Changing {
+impl PendingDdl {
     async fn begin(t: &TestDb, table: &str) -> Self {
         logs::listen();
         // Tables are locked in the order of their names, so this is the last.
         t.execute("CREATE TABLE zz (id INT)").await;
         let db = t.another_pool(2).await;
-        let in_its_way = db.begin().await.unwrap();
-        in_its_way
+        let blocker = db.begin().await.unwrap();
+        blocker
             .execute_unprepared("SELECT * FROM zz")
             .await
             .unwrap();
         let rename = format!("RENAME TABLE {table} TO aside, aside TO {table}, zz TO zzz");
         let statement = tokio::spawn(async move { db.execute_unprepared(&rename).await });
         until_someone_waits_for_a_lock(t).await;
-        Self {
-            in_its_way,
-            statement,
-        }
+        Self { blocker, statement }
     }
 
     async fn end(self) {
-        self.in_its_way.commit().await.unwrap();
+        self.blocker.commit().await.unwrap();
         within(self.statement).await.unwrap().unwrap();
     }
 
     /// Runs a write, and ends as soon as that waits for the table, in the library or in the server.
-    async fn beside<T>(self, t: &TestDb, write: impl Future<Output = T>) -> T {
+    async fn run_blocked<T>(self, t: &TestDb, write: impl Future<Output = T>) -> T {
         let (_, database) = t.url.rsplit_once('/').unwrap();
         let database = format!("'{database}'");
         tokio::pin!(write);
@@ -222,7 +225,7 @@ impl Changing {
 }
 
 /// A transaction that has used a table: the catalogue does not make it wait.
-async fn under_way(t: &TestDb) -> DatabaseTransaction {
+async fn active_transaction(t: &TestDb) -> DatabaseTransaction {
     let txn = t.db.begin().await.unwrap();
     txn.execute_unprepared("UPDATE wagon SET id = id")
         .await
@@ -231,29 +234,31 @@ async fn under_way(t: &TestDb) -> DatabaseTransaction {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_delete_follows_the_foreign_key_of_a_table_that_is_being_changed(t: Market) {
-    let changing = Changing::begin(&t, "volume").await;
-    changing
-        .beside(&t, shelf::Entity::delete_by_id(1).exec(&t.db))
+async fn a_delete_follows_the_foreign_key_of_a_table_locked_by_ddl(t: Market) {
+    let ddl = PendingDdl::begin(&t, "volume").await;
+    ddl.run_blocked(&t, shelf::Entity::delete_by_id(1).exec(&t.db))
         .await
         .unwrap();
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["delete Volume 1", "delete Volume 2"]
     );
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_delete_waits_for_the_table_also_beside_other_statements_of_its_transaction(t: Market) {
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+async fn a_delete_waits_for_ddl_while_its_transaction_runs_other_statements(t: Market) {
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
     let reads = async {
         for _ in 0..50 {
-            ours.execute_unprepared("SELECT * FROM wagon").await?;
+            capturing.execute_unprepared("SELECT * FROM wagon").await?;
         }
         Ok(())
     };
-    let both = async { tokio::try_join!(shelf::Entity::delete_by_id(2).exec(&ours), reads) };
-    let deleted = Changing::begin(&t, "volume").await.beside(&t, both).await;
+    let both = async { tokio::try_join!(shelf::Entity::delete_by_id(2).exec(&capturing), reads) };
+    let deleted = PendingDdl::begin(&t, "volume")
+        .await
+        .run_blocked(&t, both)
+        .await;
     if t.backend == Backend::MySql {
         // MySQL's DDL also locks the parent table, which this transaction has locked for its
         // rows.
@@ -262,7 +267,7 @@ async fn a_delete_waits_for_the_table_also_beside_other_statements_of_its_transa
             Error::find(&error).is_some_and(Error::is_retryable),
             "{error:?}"
         );
-        ours.commit().await.unwrap_err();
+        capturing.commit().await.unwrap_err();
         assert_eq!(
             (t.count("volume").await, t.count("hare_outbox").await),
             (3, 0)
@@ -270,13 +275,13 @@ async fn a_delete_waits_for_the_table_also_beside_other_statements_of_its_transa
         return;
     }
     deleted.unwrap();
-    ours.commit().await.unwrap();
-    assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
+    capturing.commit().await.unwrap();
+    assert_eq!(event_summaries(&t.take_events().await), ["delete Volume 3"]);
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_delete_can_be_tried_again_if_a_table_stays_locked(t: Market) {
-    let changing = Changing::begin(&t, "volume").await;
+async fn a_delete_can_be_retried_if_a_table_stays_locked(t: Market) {
+    let ddl = PendingDdl::begin(&t, "volume").await;
     let db = t.another_pool(1).await;
     db.execute_unprepared("SET lock_wait_timeout = 1")
         .await
@@ -294,31 +299,31 @@ async fn a_delete_can_be_tried_again_if_a_table_stays_locked(t: Market) {
         );
         assert!(error.to_string().contains("'volume'"), "{error}");
     }
-    changing.end().await;
+    ddl.end().await;
     shelf::Entity::delete_by_id(2).exec(&t.db).await.unwrap();
-    assert_eq!(told(&t.take_events().await), ["delete Volume 3"]);
+    assert_eq!(event_summaries(&t.take_events().await), ["delete Volume 3"]);
 }
 
 #[on_backends(mariadb, mysql)]
-async fn an_update_of_a_table_that_is_being_changed_tells_the_rows_that_follow(t: Market) {
+async fn an_update_of_a_table_locked_by_ddl_emits_its_dependent_rows(t: Market) {
     build_station(&t, true).await;
-    let txn = under_way(&t).await;
+    let txn = active_transaction(&t).await;
     let update = station::Entity::update_many().col_expr(station::Column::Code, 20.into());
-    Changing::begin(&t, "station")
+    PendingDdl::begin(&t, "station")
         .await
-        .beside(&t, update.exec(&txn))
+        .run_blocked(&t, update.exec(&txn))
         .await
         .unwrap();
     txn.commit().await.unwrap();
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["update Halt 1", "update Station 1"]
     );
 }
 
 #[on_backends(mariadb, mysql)]
-async fn an_upsert_knows_the_unique_keys_of_a_table_that_is_being_changed(t: Market) {
-    let txn = under_way(&t).await;
+async fn an_upsert_finds_the_unique_keys_of_a_table_locked_by_ddl(t: Market) {
+    let txn = active_transaction(&t).await;
     let rows = [1, 2].map(|parent| folder::ActiveModel {
         id: Set(9),
         parent_id: Set(Some(parent)),
@@ -329,24 +334,24 @@ async fn an_upsert_knows_the_unique_keys_of_a_table_that_is_being_changed(t: Mar
     let upsert = folder::Entity::insert_many(rows)
         .on_conflict(conflict)
         .exec_without_returning(&txn);
-    Changing::begin(&t, "folder")
+    PendingDdl::begin(&t, "folder")
         .await
-        .beside(&t, upsert)
+        .run_blocked(&t, upsert)
         .await
         .unwrap();
     txn.commit().await.unwrap();
-    assert_eq!(told(&t.take_events().await), ["insert Folder 9"]);
+    assert_eq!(event_summaries(&t.take_events().await), ["insert Folder 9"]);
 }
 
 #[on_backends(mariadb, mysql)]
-async fn an_idempotency_key_is_taken_by_an_outbox_that_is_being_changed(t: Market) {
-    let txn = under_way(&t).await;
+async fn an_outbox_locked_by_ddl_accepts_an_idempotency_key(t: Market) {
+    let txn = active_transaction(&t).await;
     let message = OutboxMessage::new("paid", &1)
         .unwrap()
         .idempotency_key("once");
-    Changing::begin(&t, "hare_outbox")
+    PendingDdl::begin(&t, "hare_outbox")
         .await
-        .beside(&t, outbox::enqueue(&txn, message))
+        .run_blocked(&t, outbox::enqueue(&txn, message))
         .await
         .unwrap();
     txn.commit().await.unwrap();
@@ -354,16 +359,16 @@ async fn an_idempotency_key_is_taken_by_an_outbox_that_is_being_changed(t: Marke
 }
 
 #[on_backends(mariadb, mysql)]
-async fn changes_are_found_by_their_header_in_an_outbox_that_is_being_changed(t: Market) {
+async fn changes_are_found_by_header_in_an_outbox_locked_by_ddl(t: Market) {
     let request = ContextHeaders::new().header("request", "one").unwrap();
     with_context(request, folder::Entity::delete_by_id(5).exec(&t.db))
         .await
         .unwrap();
-    let txn = under_way(&t).await;
+    let txn = active_transaction(&t).await;
     let reading = history::with_header("request", "one", &txn);
-    let changes = Changing::begin(&t, "hare_outbox")
+    let changes = PendingDdl::begin(&t, "hare_outbox")
         .await
-        .beside(&t, reading)
+        .run_blocked(&t, reading)
         .await
         .unwrap();
     txn.commit().await.unwrap();
@@ -371,7 +376,7 @@ async fn changes_are_found_by_their_header_in_an_outbox_that_is_being_changed(t:
 }
 
 #[on_backends(mariadb, mysql)]
-async fn an_undo_knows_the_generated_columns_of_a_table_that_is_being_changed(t: Market) {
+async fn an_undo_finds_the_generated_columns_of_a_table_locked_by_ddl(t: Market) {
     computed::create(&t).await;
     t.execute("INSERT INTO bale (id, label, weight) VALUES (1, 'HAY', 3)")
         .await;
@@ -380,15 +385,15 @@ async fn an_undo_knows_the_generated_columns_of_a_table_that_is_being_changed(t:
         .await
         .unwrap()
         .changes;
-    let txn = under_way(&t).await;
-    Changing::begin(&t, "bale")
+    let txn = active_transaction(&t).await;
+    PendingDdl::begin(&t, "bale")
         .await
-        .beside(&t, history::undo(&changes, &txn))
+        .run_blocked(&t, history::undo(&changes, &txn))
         .await
         .unwrap();
     txn.commit().await.unwrap();
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["delete Bale 1", "insert Bale 1"]
     );
 }

@@ -8,7 +8,7 @@ use sea_orm::sea_query::OnConflict;
 use sea_orm::{ActiveModelTrait, ConnectionTrait, Set, TransactionTrait};
 use tokio::sync::oneshot;
 
-use super::cascade::{Market, build_station, shelf, station, told, volume};
+use super::cascade::{Market, build_station, event_summaries, shelf, station, volume};
 
 // Only one test may use this entity, because a fired guard is remembered for the whole process.
 mod jetty {
@@ -212,7 +212,7 @@ async fn a_generic_update_looks_up_foreign_keys_once(t: Market) {
     sent.retain(|sql| sql.contains("pragma_foreign_key_list"));
     assert_eq!(sent.len(), 1);
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["update Halt 1", "update Station 1"]
     );
 }
@@ -237,7 +237,7 @@ async fn an_upsert_reads_the_indexes_of_its_table_once(t: Market) {
     sent.retain(|sql| sql.starts_with("SHOW CREATE TABLE"));
     assert_eq!(sent, ["SHOW CREATE TABLE `volume`"]);
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         ["insert Volume 1", "insert Volume 2"]
     );
 }

@@ -15,14 +15,14 @@ fn new(name: &str) -> Widget {
     }
 }
 
-fn own() -> plain::ActiveModel {
+fn plain_row() -> plain::ActiveModel {
     plain::ActiveModel {
         name: Set("own".to_owned()),
         ..Default::default()
     }
 }
 
-fn of_nothing() -> Widget {
+fn missing_row() -> Widget {
     Widget {
         id: Unchanged(999),
         size: Set(1),
@@ -31,17 +31,17 @@ fn of_nothing() -> Widget {
 }
 
 #[on_every_backend]
-async fn captured_writes_beside_each_other_are_all_kept(t: Shop) {
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+async fn concurrent_captured_writes_are_all_committed(t: Shop) {
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
     let (a, b, c) = tokio::join!(
-        new("a").insert(&ours),
-        new("b").insert(&ours),
-        new("c").insert(&ours)
+        new("a").insert(&capturing),
+        new("b").insert(&capturing),
+        new("c").insert(&capturing)
     );
     for written in [a, b, c] {
         written.unwrap();
     }
-    ours.commit().await.unwrap();
+    capturing.commit().await.unwrap();
 
     let plain = t.db.begin().await.unwrap();
     let (a, b) = tokio::join!(new("a").insert(&plain), new("b").insert(&plain));
@@ -56,24 +56,24 @@ async fn captured_writes_beside_each_other_are_all_kept(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_captured_write_that_fails_undoes_nothing_of_its_neighbours(t: Shop) {
+async fn a_failing_captured_write_does_not_undo_concurrent_writes(t: Shop) {
     let existing = new("existing").insert(&t.db).await.unwrap();
     // In a savepoint, on every database.
-    let twin = || widget::portable::ActiveModel {
+    let duplicate = || widget::portable::ActiveModel {
         id: Set(existing.id),
         name: Set("twin".to_owned()),
         ..Default::default()
     };
     for _ in 0..10 {
         let txn = hare_seaorm::begin(&t.db).await.unwrap();
-        let (missing, twin, plain, good) = tokio::join!(
-            of_nothing().update(&txn),
-            twin().insert(&txn),
-            own().insert(&txn),
+        let (missing, duplicate, plain, good) = tokio::join!(
+            missing_row().update(&txn),
+            duplicate().insert(&txn),
+            plain_row().insert(&txn),
             new("good").insert(&txn),
         );
         assert_eq!(missing, Err(DbErr::RecordNotUpdated));
-        assert!(twin.unwrap_err().sql_err().is_some());
+        assert!(duplicate.unwrap_err().sql_err().is_some());
         plain.unwrap();
         good.unwrap();
         txn.commit().await.unwrap();
@@ -86,10 +86,10 @@ async fn a_captured_write_that_fails_undoes_nothing_of_its_neighbours(t: Shop) {
 }
 
 #[on_every_backend]
-async fn an_update_of_nothing_undoes_nothing_in_a_plain_transaction(t: Shop) {
+async fn an_update_of_a_missing_row_undoes_nothing_in_a_plain_transaction(t: Shop) {
     for _ in 0..10 {
         let txn = t.db.begin().await.unwrap();
-        let (missing, plain) = tokio::join!(of_nothing().update(&txn), own().insert(&txn));
+        let (missing, plain) = tokio::join!(missing_row().update(&txn), plain_row().insert(&txn));
         assert_eq!(missing, Err(DbErr::RecordNotUpdated));
         plain.unwrap();
         txn.commit().await.unwrap();
@@ -98,7 +98,7 @@ async fn an_update_of_nothing_undoes_nothing_in_a_plain_transaction(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_write_beside_an_unfinished_generic_one_is_refused(t: Shop) {
+async fn a_write_during_an_unfinished_generic_write_is_refused(t: Shop) {
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     let (generic, second, third) = tokio::join!(
         ActiveModelTrait::insert(new("a"), &txn),
@@ -123,27 +123,27 @@ async fn a_write_beside_an_unfinished_generic_one_is_refused(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_generic_write_that_cannot_be_undone_alone_forbids_the_commit(t: Shop) {
+async fn a_generic_write_that_cannot_be_undone_alone_prevents_the_commit(t: Shop) {
     t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
         .await;
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
-    let beside = async {
+    let concurrent = async {
         // In its turn between the two hooks, or before or after both.
-        own().insert(&txn).await
+        plain_row().insert(&txn).await
     };
-    let (generic, beside) = tokio::join!(ActiveModelTrait::insert(new("a"), &txn), beside);
+    let (generic, concurrent) = tokio::join!(ActiveModelTrait::insert(new("a"), &txn), concurrent);
     generic.unwrap_err();
     let committed = txn.commit().await;
     let kept = t.count("plain").await;
     assert_eq!(t.count("widget").await, 0);
-    match (beside, committed) {
+    match (concurrent, committed) {
         (Ok(_), Ok(())) => assert_eq!(kept, 1, "what was answered with Ok and committed is there"),
         _ => assert_eq!(kept, 0),
     }
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_deadlock_of_a_statement_whose_caller_is_gone_forbids_the_commit_too(t: Shop) {
+async fn a_deadlock_in_a_cancelled_statement_prevents_the_commit(t: Shop) {
     let (a, b) = (
         new("a").insert(&t.db).await.unwrap(),
         new("b").insert(&t.db).await.unwrap(),
@@ -152,7 +152,7 @@ async fn a_deadlock_of_a_statement_whose_caller_is_gone_forbids_the_commit_too(t
     // The database ends the one of two that has written less.
     let heavy = t.db.begin().await.unwrap();
     for _ in 0..10 {
-        own().insert(&heavy).await.unwrap();
+        plain_row().insert(&heavy).await.unwrap();
     }
     heavy.execute_unprepared(&touch(b.id, 2)).await.unwrap();
     let light = hare_seaorm::begin(&t.db).await.unwrap();
@@ -175,7 +175,7 @@ async fn a_deadlock_of_a_statement_whose_caller_is_gone_forbids_the_commit_too(t
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_deadlock_of_any_statement_forbids_the_commit(t: Shop) {
+async fn a_deadlock_in_any_statement_prevents_the_commit(t: Shop) {
     let (a, b) = (
         new("a").insert(&t.db).await.unwrap(),
         new("b").insert(&t.db).await.unwrap(),
@@ -185,7 +185,7 @@ async fn a_deadlock_of_any_statement_forbids_the_commit(t: Shop) {
 
     let heavy = t.db.begin().await.unwrap();
     for _ in 0..5 {
-        own().insert(&heavy).await.unwrap();
+        plain_row().insert(&heavy).await.unwrap();
     }
     heavy.execute_unprepared(&touch(b.id, 2)).await.unwrap();
     let light = hare_seaorm::begin(&t.db).await.unwrap();

@@ -20,7 +20,7 @@ macro_rules! new_widget {
     };
 }
 
-fn names_in(event: &Event) -> Vec<String> {
+fn envelope_keys(event: &Event) -> Vec<String> {
     // serde_json sorts the keys of an object; the text keeps them as they were written.
     let mut positions: Vec<_> = event
         .payload
@@ -39,7 +39,7 @@ fn names_in(event: &Event) -> Vec<String> {
 }
 
 #[on_every_backend]
-async fn an_envelope_is_this_to_the_letter(t: Shop) {
+async fn an_envelope_matches_the_expected_json_byte_for_byte(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     let event = t.event().await;
     let occurred_at = event.payload["occurred_at"].as_str().unwrap();
@@ -51,7 +51,7 @@ async fn an_envelope_is_this_to_the_letter(t: Shop) {
 }
 
 #[on_every_backend]
-async fn each_mode_holds_its_images(t: Shop) {
+async fn each_payload_mode_emits_its_images(t: Shop) {
     macro_rules! insert_update_delete {
         ($module:ident) => {{
             let row = new_widget!($module).insert(&t.db).await.unwrap();
@@ -76,7 +76,7 @@ async fn each_mode_holds_its_images(t: Shop) {
     let (id, events) = insert_update_delete!(keys);
     for event in &events {
         assert_eq!(
-            names_in(event),
+            envelope_keys(event),
             ["model", "operation", "pk", "changed", "occurred_at"]
         );
         assert_eq!(event.payload["pk"], json!(id));
@@ -100,7 +100,7 @@ async fn each_mode_holds_its_images(t: Shop) {
             (image(id, 8), json!(null))
         ]
     );
-    assert!(events.iter().all(|event| names_in(event) == all));
+    assert!(events.iter().all(|event| envelope_keys(event) == all));
 
     let (id, events) = insert_update_delete!(both);
     let images: Vec<_> = events
@@ -120,7 +120,7 @@ async fn each_mode_holds_its_images(t: Shop) {
             (image(id, 8), json!(null))
         ]
     );
-    assert!(events.iter().all(|event| names_in(event) == all));
+    assert!(events.iter().all(|event| envelope_keys(event) == all));
 }
 
 #[on_every_backend]
@@ -149,7 +149,7 @@ async fn a_composite_key_is_an_object_and_joined_by_colons(t: Shop) {
 }
 
 #[on_every_backend]
-async fn occurred_at_is_a_moment_with_an_offset(t: Shop) {
+async fn occurred_at_is_a_timestamp_with_an_offset(t: Shop) {
     let before = chrono::Utc::now();
     new_widget!(after).insert(&t.db).await.unwrap();
     let event = t.event().await;
@@ -160,7 +160,7 @@ async fn occurred_at_is_a_moment_with_an_offset(t: Shop) {
 }
 
 #[on_every_backend]
-async fn changed_is_what_the_caller_named(t: Shop) {
+async fn changed_lists_the_columns_that_the_caller_set(t: Shop) {
     let row = new_widget!(after).insert(&t.db).await.unwrap();
     let mut change = row.into_active_model();
     change.note = Set(Some("x".to_owned()));
@@ -198,7 +198,7 @@ async fn a_rows_events_share_a_key_in_order(t: Shop) {
 }
 
 #[on_every_backend]
-async fn an_insert_tells_generated_keys_and_defaults(t: Shop) {
+async fn an_insert_emits_generated_keys_and_defaults(t: Shop) {
     let row = new_widget!(after).insert(&t.db).await.unwrap();
     assert_eq!((row.id, row.size), (1, 7));
     let event = t.event().await;
@@ -207,7 +207,7 @@ async fn an_insert_tells_generated_keys_and_defaults(t: Shop) {
 }
 
 #[on_every_backend]
-async fn an_update_tells_the_row_as_it_was_left(t: Shop) {
+async fn an_update_emits_the_stored_row(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     t.take_events().await;
     t.execute("UPDATE widget SET note = 'by another'").await;
@@ -231,7 +231,7 @@ async fn an_update_tells_the_row_as_it_was_left(t: Shop) {
 }
 
 #[on_every_backend]
-async fn an_update_to_the_value_that_is_there_is_told_with_the_stored_row(t: Shop) {
+async fn an_update_to_the_same_value_emits_the_stored_row(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     t.take_events().await;
     let txn = t.db.begin().await.unwrap();
@@ -271,7 +271,7 @@ async fn an_update_to_the_value_that_is_there_is_told_with_the_stored_row(t: Sho
 }
 
 #[on_every_backend]
-async fn a_full_save_tells_the_true_row_before(t: Shop) {
+async fn a_full_save_emits_the_stored_before_image(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     t.take_events().await;
     t.execute("UPDATE widget SET name = 'by another'").await;
@@ -286,27 +286,31 @@ async fn a_full_save_tells_the_true_row_before(t: Shop) {
 }
 
 #[on_every_backend]
-async fn an_update_of_nothing_is_no_event(t: Shop) {
+async fn an_update_that_writes_no_row_emits_no_event(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     t.take_events().await;
 
-    let gone = widget::both::ActiveModel {
+    let missing = widget::both::ActiveModel {
         id: Unchanged(999),
         size: Set(1),
         ..Default::default()
     };
     assert_eq!(
-        gone.clone().update(&t.db).await,
+        missing.clone().update(&t.db).await,
         Err(DbErr::RecordNotUpdated)
     );
     assert_eq!(
-        gone.clone()
+        missing
+            .clone()
             .update_without_returning(&t.db)
             .await
             .unwrap_err(),
         DbErr::RecordNotUpdated
     );
-    assert_eq!(gone.save(&t.db).await.unwrap_err(), DbErr::RecordNotUpdated);
+    assert_eq!(
+        missing.save(&t.db).await.unwrap_err(),
+        DbErr::RecordNotUpdated
+    );
 
     // Nothing set: SeaORM sends no UPDATE.
     assert_eq!(
@@ -333,7 +337,7 @@ async fn an_update_of_nothing_is_no_event(t: Shop) {
 }
 
 #[on_every_backend]
-async fn find_or_insert_tells_what_it_did(t: Shop) {
+async fn find_or_insert_emits_the_operation_that_ran(t: Shop) {
     for round in 0..2 {
         let found = widget::after::Entity::find_by_id(1)
             .one(&t.db)
@@ -352,7 +356,7 @@ async fn find_or_insert_tells_what_it_did(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_delete_tells_the_stored_row_and_a_missing_one_nothing(t: Shop) {
+async fn a_delete_emits_the_stored_row_and_nothing_for_a_missing_row(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     t.take_events().await;
     let mut unsaved = row.clone().into_active_model();
@@ -388,7 +392,7 @@ async fn save_inserts_without_a_key_and_updates_with_one(t: Shop) {
 }
 
 #[on_every_backend]
-async fn update_without_returning_counts_and_tells(t: Shop) {
+async fn update_without_returning_counts_rows_and_emits_an_event(t: Shop) {
     let row = new_widget!(keys).insert(&t.db).await.unwrap();
     t.take_events().await;
     let change = || widget::keys::ActiveModel {
@@ -428,7 +432,7 @@ async fn update_without_returning_counts_and_tells(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_unique_violation_of_the_users_table_stays_seaorms(t: Shop) {
+async fn a_unique_violation_on_the_captured_table_is_returned_as_seaorms_error(t: Shop) {
     let new = || customer::ActiveModel {
         name: Set("Ada".to_owned()),
         email: Set(Some("ada@example.org".to_owned())),
@@ -448,7 +452,7 @@ async fn a_unique_violation_of_the_users_table_stays_seaorms(t: Shop) {
 }
 
 #[on_every_backend]
-async fn an_enum_and_a_decimal_travel_in_their_own_forms(t: Shop) {
+async fn an_enum_and_a_decimal_are_emitted_as_strings(t: Shop) {
     let customer = customer::ActiveModel {
         name: Set("Ada".to_owned()),
         password: Set("secret".to_owned()),

@@ -53,17 +53,17 @@ async fn trail(t: &hare_seaorm_tests::TestDb) -> Vec<(String, Json)> {
         .all(&t.db)
         .await
         .unwrap();
-    let told = |row: plain::Model| {
+    let to_entry = |row: plain::Model| {
         (
             row.name,
             serde_json::from_str(&row.note.unwrap_or_default()).unwrap_or_default(),
         )
     };
-    rows.into_iter().map(told).collect()
+    rows.into_iter().map(to_entry).collect()
 }
 
 #[on_every_backend]
-async fn a_sink_takes_the_changes_in_place_of_the_outbox(t: Shop) {
+async fn a_sink_receives_the_changes_instead_of_the_outbox(t: Shop) {
     // It needs no outbox at all.
     t.execute("DROP TABLE hare_outbox").await;
     let row = new_widget!(audited).insert(&t.db).await.unwrap();
@@ -72,10 +72,10 @@ async fn a_sink_takes_the_changes_in_place_of_the_outbox(t: Shop) {
     change.size = Set(8);
     let row = change.update(&txn).await.unwrap();
     txn.commit().await.unwrap();
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
     let id = row.id;
-    row.delete(&ours).await.unwrap();
-    ours.commit().await.unwrap();
+    row.delete(&capturing).await.unwrap();
+    capturing.commit().await.unwrap();
 
     let trail = trail(&t).await;
     let names: Vec<_> = trail.iter().map(|(name, _)| name.as_str()).collect();
@@ -98,7 +98,7 @@ async fn a_sink_takes_the_changes_in_place_of_the_outbox(t: Shop) {
 }
 
 #[on_every_backend]
-async fn its_error_undoes_the_write(t: Shop) {
+async fn a_sink_error_undoes_the_write(t: Shop) {
     let refused = || audited::ActiveModel {
         name: Set("refused".to_owned()),
         ..Default::default()

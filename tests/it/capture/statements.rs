@@ -22,7 +22,7 @@ fn new(code: &str) -> part::ActiveModel {
 }
 
 /// Operation and key of every event, which are then gone.
-async fn told(t: &TestDb) -> Vec<(String, serde_json::Value)> {
+async fn take_changes(t: &TestDb) -> Vec<(String, serde_json::Value)> {
     let events = t.take_events().await;
     events
         .iter()
@@ -30,7 +30,7 @@ async fn told(t: &TestDb) -> Vec<(String, serde_json::Value)> {
         .collect()
 }
 
-fn of(operations: &[(&str, i32)]) -> Vec<(String, serde_json::Value)> {
+fn expected_changes(operations: &[(&str, i32)]) -> Vec<(String, serde_json::Value)> {
     operations
         .iter()
         .map(|(operation, key)| ((*operation).to_owned(), json!(key)))
@@ -52,7 +52,7 @@ where
 }
 
 /// Every way to write that goes around an entity's own methods.
-async fn write_by_path<C: ConnectionTrait>(db: &C, t: &TestDb) {
+async fn write_with_builders<C: ConnectionTrait>(db: &C, t: &TestDb) {
     let last = Insert::one(new("a")).exec(db).await.unwrap().last_insert_id;
     assert_eq!(last, 1);
     let row = Insert::one(new("b")).exec_with_returning(db).await.unwrap();
@@ -74,8 +74,8 @@ async fn write_by_path<C: ConnectionTrait>(db: &C, t: &TestDb) {
         "{skipped:?}"
     );
     assert_eq!(
-        told(t).await,
-        of(&[
+        take_changes(t).await,
+        expected_changes(&[
             ("insert", 1),
             ("insert", 2),
             ("insert", 3),
@@ -103,9 +103,12 @@ async fn write_by_path<C: ConnectionTrait>(db: &C, t: &TestDb) {
     );
     upsert.exec_without_returning(db).await.unwrap();
     // Rows of one statement are told in its order, which is the database's own.
-    let mut updated = told(t).await;
+    let mut updated = take_changes(t).await;
     updated.sort_by_key(|(_, key)| key.as_i64());
-    assert_eq!(updated, of(&[1, 1, 2, 2, 3, 4, 5].map(|id| ("update", id))));
+    assert_eq!(
+        updated,
+        expected_changes(&[1, 1, 2, 2, 3, 4, 5].map(|id| ("update", id)))
+    );
 
     assert_eq!(
         sea_orm::Delete::one(row.into_active_model())
@@ -122,9 +125,12 @@ async fn write_by_path<C: ConnectionTrait>(db: &C, t: &TestDb) {
         .await
         .unwrap();
     assert_eq!(rest.rows_affected, 3);
-    let mut deleted = told(t).await;
+    let mut deleted = take_changes(t).await;
     deleted.sort_by_key(|(_, key)| key.as_i64());
-    assert_eq!(deleted, of(&[1, 2, 3, 4, 5].map(|id| ("delete", id))));
+    assert_eq!(
+        deleted,
+        expected_changes(&[1, 2, 3, 4, 5].map(|id| ("delete", id)))
+    );
 }
 
 async fn generic_cycle<A, C>(db: &C, new: A, column: <A::Entity as EntityTrait>::Column)
@@ -161,7 +167,7 @@ async fn operations(t: &TestDb) -> Vec<String> {
 
 /// Runs each call on a plain pool, where nobody tells of it, and on a capturing one: it answers the
 /// same there, and is told.
-macro_rules! answers_alike {
+macro_rules! assert_same_results {
     ($t:ident, $db:ident => [$($call:expr),* $(,)?]) => {
         $({
             prepare(&$t).await;
@@ -186,13 +192,13 @@ async fn prepare(t: &TestDb) {
 }
 
 #[on_every_backend]
-async fn whatever_is_written_through_a_connection_is_captured(t: Shop) {
+async fn every_typed_write_on_a_capturing_connection_is_captured(t: Shop) {
     t.create_table(part::Entity).await;
-    write_by_path(&Connection::new(t.db.clone()), &t).await;
+    write_with_builders(&Connection::new(t.db.clone()), &t).await;
 }
 
 #[on_every_backend]
-async fn every_call_by_path_answers_as_on_a_plain_connection(t: Shop) {
+async fn every_builder_returns_the_same_result_as_on_a_plain_connection(t: Shop) {
     use part::{Column, Entity};
     t.create_table(part::Entity).await;
     let row = |id: i32, code: &str| part::ActiveModel {
@@ -206,7 +212,7 @@ async fn every_call_by_path_answers_as_on_a_plain_connection(t: Shop) {
         stock: Set(3),
         ..Default::default()
     };
-    let gone = || part::ActiveModel {
+    let to_delete = || part::ActiveModel {
         id: Unchanged(2),
         ..Default::default()
     };
@@ -216,7 +222,7 @@ async fn every_call_by_path_answers_as_on_a_plain_connection(t: Shop) {
             .filter(Column::Id.gt(1))
     };
     let some = || sea_orm::Delete::many(Entity).filter(Column::Id.eq(1));
-    answers_alike!(t, db => [
+    assert_same_results!(t, db => [
         Insert::one(row(7, "g")).exec(db),
         Insert::one(row(7, "g")).exec_without_returning(db),
         Insert::one(row(7, "g")).exec_with_returning(db),
@@ -235,8 +241,8 @@ async fn every_call_by_path_answers_as_on_a_plain_connection(t: Shop) {
         Update::one(raised()).exec_without_returning(db),
         raise().exec(db),
         raise().exec_with_returning(db),
-        sea_orm::Delete::one(gone()).exec(db),
-        sea_orm::Delete::one(gone()).exec_with_returning(db),
+        sea_orm::Delete::one(to_delete()).exec(db),
+        sea_orm::Delete::one(to_delete()).exec_with_returning(db),
         some().exec(db),
         some().exec_with_returning(db),
         <Entity as EntityTrait>::delete_by_id(1).exec(db),
@@ -276,7 +282,7 @@ async fn generic_code_is_captured_once_on_a_connection_and_may_insert_and_delete
 }
 
 #[on_every_backend]
-async fn a_transaction_of_a_connection_captures_too_and_takes_its_events_back(t: Shop) {
+async fn a_capturing_transaction_captures_writes_and_rolls_back_their_events(t: Shop) {
     t.create_table(part::Entity).await;
     let db = Connection::new(t.db.clone());
     let kept = db.transaction::<_, _, DbErr>(|txn| {
@@ -289,9 +295,9 @@ async fn a_transaction_of_a_connection_captures_too_and_takes_its_events_back(t:
         })
     });
     kept.await.unwrap();
-    let mut told = vec!["insert"];
-    told.extend(CYCLE);
-    assert_eq!(operations(&t).await, told);
+    let mut expected = vec!["insert"];
+    expected.extend(CYCLE);
+    assert_eq!(operations(&t).await, expected);
     let undone = db.transaction::<_, (), DbErr>(|txn| {
         Box::pin(async move {
             Insert::one(new("d")).exec(txn).await?;
@@ -351,7 +357,7 @@ async fn a_delete_by_a_unique_column_is_captured(t: Shop) {
 }
 
 #[on_every_backend]
-async fn what_is_not_captured_runs_as_it_is(t: Shop) {
+async fn statements_on_uncaptured_tables_run_unchanged(t: Shop) {
     async fn write<C: ConnectionTrait>(db: &C, statements: &Statements) -> Vec<String> {
         let new = plain::ActiveModel {
             name: Set("nut".to_owned()),
@@ -379,7 +385,7 @@ async fn what_is_not_captured_runs_as_it_is(t: Shop) {
 }
 
 #[on_every_backend]
-async fn what_cannot_be_told_is_refused_before_it_is_run(t: Shop) {
+async fn an_uncapturable_statement_is_refused_before_it_runs(t: Shop) {
     t.create_table(part::Entity).await;
     let db = Connection::new(t.db.clone());
     new("a").insert(&db).await.unwrap();
@@ -418,11 +424,14 @@ async fn what_cannot_be_told_is_refused_before_it_is_run(t: Shop) {
         "streaming the rows",
     );
     if !t.backend.is_mysql_family() {
-        let own = Query::delete()
+        let custom_returning = Query::delete()
             .from_table(part::Entity)
             .returning(Query::returning().expr(Expr::val(1)))
             .take();
-        refused(db.query_all(&own).await.unwrap_err(), "a custom RETURNING");
+        refused(
+            db.query_all(&custom_returning).await.unwrap_err(),
+            "a custom RETURNING",
+        );
     }
     if t.backend != Backend::Postgres {
         let mut replace = part::Entity::insert(new("a"));
@@ -444,7 +453,7 @@ async fn what_cannot_be_told_is_refused_before_it_is_run(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_composite_key_is_known_by_its_table(t: Shop) {
+async fn a_composite_key_is_resolved_from_the_table_name(t: Shop) {
     let db = Connection::new(t.db.clone());
     let new = line::ActiveModel {
         order_id: Set(1),
@@ -464,7 +473,7 @@ async fn a_composite_key_is_known_by_its_table(t: Shop) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_table_is_known_with_its_schema_and_not_taken_for_that_of_another(t: Shop) {
+async fn a_qualified_table_is_matched_only_in_its_own_schema(t: Shop) {
     t.create_table(part::Entity).await;
     let db = Connection::new(t.db.clone());
     new("a").insert(&db).await.unwrap();
@@ -487,7 +496,13 @@ async fn a_table_is_known_with_its_schema_and_not_taken_for_that_of_another(t: S
         Backend::Postgres => "SELECT current_schema()::text",
         _ => "SELECT DATABASE()",
     };
-    let own: String = t.rows(current).await[0].try_get_by_index(0).unwrap();
-    assert_eq!(db.execute(&delete(&own)).await.unwrap().rows_affected(), 1);
+    let own_schema: String = t.rows(current).await[0].try_get_by_index(0).unwrap();
+    assert_eq!(
+        db.execute(&delete(&own_schema))
+            .await
+            .unwrap()
+            .rows_affected(),
+        1
+    );
     assert_eq!(operations(&t).await, ["delete"]);
 }

@@ -8,7 +8,7 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::{Expr, OnConflict, Order, Query};
 use sea_orm::{ConnectionTrait, DbErr, EntityTrait, Set};
 
-use super::cascade::told;
+use super::cascade::event_summaries;
 
 mod shift {
     use hare_seaorm::ChangeCapture;
@@ -47,14 +47,14 @@ mod weighing {
     pub enum Relation {}
 }
 
-const SHIFT: &str = "CREATE TABLE shift (began_at DATETIME PRIMARY KEY, number INT NOT NULL UNIQUE, staff INT NOT NULL)";
+const CREATE_SHIFT: &str = "CREATE TABLE shift (began_at DATETIME PRIMARY KEY, number INT NOT NULL UNIQUE, staff INT NOT NULL)";
 
-const WEIGHING: &str = "CREATE TABLE weighing (shift DATETIME REFERENCES shift (began_at) ON DELETE CASCADE, scale INT, PRIMARY KEY (shift, scale))";
+const CREATE_WEIGHING: &str = "CREATE TABLE weighing (shift DATETIME REFERENCES shift (began_at) ON DELETE CASCADE, scale INT, PRIMARY KEY (shift, scale))";
 
 /// Five shifts: as seconds, as a Julian day, twice as `CURRENT_TIMESTAMP` writes a time, and as
 /// SeaORM does.
-async fn shifts(t: &TestDb) {
-    t.execute(SHIFT).await;
+async fn create_shifts(t: &TestDb) {
+    t.execute(CREATE_SHIFT).await;
     t.execute(
         "INSERT INTO shift VALUES (unixepoch('2026-03-01 06:00'), 1, 1), (julianday('2026-03-01'), 2, 1), ('2026-03-01 08:00:00', 3, 1), \
          ('2026-03-01 09:00:00', 4, 1), ('2026-03-01T10:00:00+00:00', 5, 1)",
@@ -66,7 +66,7 @@ fn at(hour: u32) -> DateTimeUtc {
     format!("2026-03-01T{hour:02}:00:00Z").parse().unwrap()
 }
 
-async fn staff_all(t: &TestDb) -> Result<u64, DbErr> {
+async fn update_all_staff(t: &TestDb) -> Result<u64, DbErr> {
     let update = shift::Entity::update_many().col_expr(shift::Column::Staff, Expr::val(2));
     Ok(update.exec(&t.db).await?.rows_affected)
 }
@@ -88,8 +88,8 @@ fn assert_refused(result: Result<u64, DbErr>, words: &str) {
 
 #[on_backends(sqlite)]
 async fn rows_are_updated_and_deleted_whatever_form_their_keys_have(t: TestDb) {
-    shifts(&t).await;
-    assert_eq!(staff_all(&t).await.unwrap(), 5);
+    create_shifts(&t).await;
+    assert_eq!(update_all_staff(&t).await.unwrap(), 5);
     let events = t.take_events().await;
     assert_eq!(events.len(), 5);
     for event in events {
@@ -111,14 +111,14 @@ async fn rows_are_updated_and_deleted_whatever_form_their_keys_have(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn more_of_them_than_are_held_at_once_are_updated(t: TestDb) {
-    t.execute(SHIFT).await;
+async fn an_update_larger_than_a_chunk_handles_noncanonical_keys(t: TestDb) {
+    t.execute(CREATE_SHIFT).await;
     t.execute(
             "WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 5100)
              INSERT INTO shift SELECT datetime('2026-03-01', n || ' seconds'), n, 1 FROM numbers",
         )
         .await;
-    assert_eq!(staff_all(&t).await.unwrap(), 5_100);
+    assert_eq!(update_all_staff(&t).await.unwrap(), 5_100);
     assert_eq!(
         (
             t.count("shift WHERE staff = 2").await,
@@ -129,8 +129,8 @@ async fn more_of_them_than_are_held_at_once_are_updated(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn an_upsert_that_meets_one_tells_an_update(t: TestDb) {
-    shifts(&t).await;
+async fn an_upsert_that_conflicts_with_a_noncanonical_key_emits_an_update(t: TestDb) {
+    create_shifts(&t).await;
     let row = shift::ActiveModel {
         began_at: Set(at(20)),
         number: Set(3),
@@ -150,13 +150,13 @@ async fn an_upsert_that_meets_one_tells_an_update(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn what_refers_to_them_is_told_with_them(t: TestDb) {
-    shifts(&t).await;
-    t.execute(WEIGHING).await;
+async fn a_cascade_from_noncanonical_keys_emits_the_dependent_rows(t: TestDb) {
+    create_shifts(&t).await;
+    t.execute(CREATE_WEIGHING).await;
     let weigh = "INSERT INTO weighing SELECT began_at, 1 FROM shift";
     t.execute(weigh).await;
     assert_eq!(delete_all::<weighing::Entity>(&t).await, 5);
-    let alone = told(&t.take_events().await);
+    let alone = event_summaries(&t.take_events().await);
     t.execute(weigh).await;
     assert_eq!(
         shift::Entity::delete_many()
@@ -166,13 +166,13 @@ async fn what_refers_to_them_is_told_with_them(t: TestDb) {
             .rows_affected,
         5
     );
-    let with_parents = told(&t.take_events().await);
+    let with_parents = event_summaries(&t.take_events().await);
     assert_eq!((with_parents.len(), &with_parents[..5]), (10, &alone[..]));
 }
 
 #[on_backends(sqlite)]
-async fn a_backfill_tells_them_all_and_goes_on_where_it_was(t: TestDb) {
-    shifts(&t).await;
+async fn a_backfill_emits_every_row_and_resumes_after_a_noncanonical_key(t: TestDb) {
+    create_shifts(&t).await;
     let fill = || backfill::<shift::Entity>(&t.db).batch_size(1);
     assert_eq!(fill().await.unwrap(), 5);
     assert_eq!(fill().after(at(8)).await.unwrap(), 2);
@@ -192,20 +192,20 @@ async fn a_backfill_tells_them_all_and_goes_on_where_it_was(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn a_backfill_skips_no_row_after_the_only_key_of_another_form_is_gone(t: TestDb) {
-    t.execute(SHIFT).await;
+async fn a_backfill_skips_no_row_after_the_only_noncanonical_key_is_deleted(t: TestDb) {
+    t.execute(CREATE_SHIFT).await;
     // A blank sorts before a `T`, so the later shift is the first row.
     t.execute("INSERT INTO shift VALUES ('2026-03-01 09:00:00', 1, 1), ('2026-03-01T08:00:00+00:00', 2, 1)").await;
-    let go_on = || backfill::<shift::Entity>(&t.db).after(at(9));
-    assert_eq!(go_on().await.unwrap(), 1);
+    let resume = || backfill::<shift::Entity>(&t.db).after(at(9));
+    assert_eq!(resume().await.unwrap(), 1);
     t.execute("DELETE FROM shift WHERE number = 1").await;
-    assert_eq!(go_on().await.unwrap(), 1);
+    assert_eq!(resume().await.unwrap(), 1);
 }
 
 #[on_backends(sqlite)]
-async fn a_change_of_one_is_undone(t: TestDb) {
-    shifts(&t).await;
-    staff_all(&t).await.unwrap();
+async fn an_update_of_a_row_with_a_noncanonical_key_can_be_undone(t: TestDb) {
+    create_shifts(&t).await;
+    update_all_staff(&t).await.unwrap();
     let row = shift::Model {
         began_at: at(8),
         number: 3,
@@ -223,9 +223,9 @@ async fn a_change_of_one_is_undone(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn its_history_is_told_though_its_table_cannot_be_read(t: TestDb) {
-    shifts(&t).await;
-    staff_all(&t).await.unwrap();
+async fn history_is_returned_even_if_the_captured_table_cannot_be_read(t: TestDb) {
+    create_shifts(&t).await;
+    update_all_staff(&t).await.unwrap();
     t.execute("DROP TABLE shift").await;
     let row = shift::Model {
         began_at: at(8),
@@ -236,10 +236,10 @@ async fn its_history_is_told_though_its_table_cannot_be_read(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn its_insert_is_not_undone_while_rows_of_others_refer_to_it(t: TestDb) {
-    t.execute(&SHIFT.replace("PRIMARY KEY", "PRIMARY KEY DEFAULT CURRENT_TIMESTAMP"))
+async fn an_insert_is_not_undone_while_other_rows_refer_to_its_noncanonical_key(t: TestDb) {
+    t.execute(&CREATE_SHIFT.replace("PRIMARY KEY", "PRIMARY KEY DEFAULT CURRENT_TIMESTAMP"))
         .await;
-    t.execute(WEIGHING).await;
+    t.execute(CREATE_WEIGHING).await;
     let row = shift::ActiveModel {
         number: Set(1),
         staff: Set(1),
@@ -261,11 +261,11 @@ async fn its_insert_is_not_undone_while_rows_of_others_refer_to_it(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn two_rows_that_events_could_not_tell_apart_are_refused(t: TestDb) {
-    shifts(&t).await;
+async fn two_rows_with_the_same_key_in_different_formats_are_refused(t: TestDb) {
+    create_shifts(&t).await;
     t.execute("INSERT INTO shift VALUES ('2026-03-01T08:00:00+00:00', 6, 1)")
         .await;
-    assert_refused(staff_all(&t).await, "two formats");
+    assert_refused(update_all_staff(&t).await, "two formats");
     assert_eq!(
         (
             t.count("shift WHERE staff = 2").await,
@@ -276,8 +276,8 @@ async fn two_rows_that_events_could_not_tell_apart_are_refused(t: TestDb) {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_key_that_is_no_date_is_refused(t: TestDb) {
-    t.execute(SHIFT).await;
+async fn a_zero_date_key_is_refused(t: TestDb) {
+    t.execute(CREATE_SHIFT).await;
     t.execute("INSERT IGNORE INTO shift VALUES ('0000-00-00', 1, 1)")
         .await;
     let deleted = <shift::Entity as EntityTrait>::delete_many()
@@ -292,7 +292,7 @@ async fn a_key_that_is_no_date_is_refused(t: TestDb) {
 
 #[on_backends(mariadb, mysql)]
 async fn rows_are_deleted_in_the_callers_order_and_not_in_that_of_their_keys(t: TestDb) {
-    t.execute(SHIFT).await;
+    t.execute(CREATE_SHIFT).await;
     t.execute(
         "ALTER TABLE shift ADD follows INT, ADD FOREIGN KEY (follows) REFERENCES shift (number)",
     )

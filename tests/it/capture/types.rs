@@ -158,7 +158,7 @@ async fn after(t: &TestDb) -> String {
 }
 
 #[on_every_backend]
-async fn an_entity_of_every_common_type_is_this_to_the_letter(t: TestDb) {
+async fn every_common_type_matches_the_expected_json_byte_for_byte(t: TestDb) {
     t.create_table(common::Entity).await;
     let day = chrono::NaiveDate::from_ymd_opt(2026, 12, 1).unwrap();
     let new = common::ActiveModel {
@@ -199,7 +199,7 @@ async fn an_entity_of_every_common_type_is_this_to_the_letter(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn an_entity_of_150_columns_is_told_whole(t: TestDb) {
+async fn an_entity_with_150_columns_emits_all_of_them(t: TestDb) {
     t.create_table(wide::Entity).await;
     let mut new = <wide::ActiveModel as ActiveModelTrait>::default();
     for (column, value) in wide::Column::iter().zip(0_i32..) {
@@ -227,7 +227,7 @@ async fn an_entity_of_150_columns_is_told_whole(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn the_time_crate_gives_the_same_text(t: TestDb) {
+async fn time_crate_types_serialize_like_chrono_types(t: TestDb) {
     t.create_table(timed::Entity).await;
     let date = TimeDate::from_calendar_date(2026, time::Month::December, 1).unwrap();
     let new = timed::ActiveModel {
@@ -248,7 +248,7 @@ async fn the_time_crate_gives_the_same_text(t: TestDb) {
 }
 
 #[on_backends(postgres)]
-async fn arrays_networks_and_what_is_no_number(t: TestDb) {
+async fn arrays_network_types_and_non_finite_floats_are_serialized(t: TestDb) {
     t.create_table(postgres_only::Entity).await;
     let offset = chrono::DateTime::parse_from_rfc3339("2026-12-01T14:00:00.000005+02:00").unwrap();
     let new = postgres_only::ActiveModel {
@@ -343,7 +343,7 @@ mod named_money {
 }
 
 #[on_every_backend]
-async fn a_column_may_have_a_json_form_of_its_own(t: TestDb) {
+async fn json_with_sets_a_custom_json_form_for_a_column(t: TestDb) {
     t.create_table(money::Entity).await;
     money::ActiveModel {
         price: Set(1250),
@@ -369,7 +369,7 @@ async fn a_column_may_have_a_json_form_of_its_own(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_value_that_has_no_form_fails_the_write(t: TestDb) {
+async fn a_value_without_a_json_form_fails_the_write(t: TestDb) {
     t.create_table(money::Entity).await;
     let row = named_money::ActiveModel {
         price: Set(1),
@@ -377,10 +377,10 @@ async fn a_value_that_has_no_form_fails_the_write(t: TestDb) {
         ..Default::default()
     };
     let error = row.insert(&t.db).await.unwrap_err();
-    let ours = hare_seaorm::Error::find(&error).expect("an error of ours");
+    let hare_error = hare_seaorm::Error::find(&error).expect("an error of ours");
     assert!(
-        matches!(ours, hare_seaorm::Error::Validation { what, .. } if what == "the column `type`"),
-        "{ours:?}"
+        matches!(hare_error, hare_seaorm::Error::Validation { what, .. } if what == "the column `type`"),
+        "{hare_error:?}"
     );
     assert_eq!(
         (t.count("money").await, t.count("hare_outbox").await),
@@ -425,7 +425,7 @@ fn grams(weight: &i32) -> String {
 }
 
 #[on_every_backend]
-async fn the_caller_of_a_macro_names_the_function_of_a_column(t: TestDb) {
+async fn json_with_accepts_a_path_passed_through_a_macro(t: TestDb) {
     t.create_table(luggage::Entity).await;
     luggage::ActiveModel {
         weight: Set(5),
@@ -510,7 +510,7 @@ mod seats {
 }
 
 #[on_every_backend]
-async fn lists_of_structs_and_generated_columns_have_the_form_of_what_they_hold(t: TestDb) {
+async fn lists_of_structs_and_generated_columns_are_serialized_by_value(t: TestDb) {
     let (key, json) = match t.backend {
         Backend::Postgres => ("serial PRIMARY KEY", "json"),
         Backend::MariaDb | Backend::MySql => ("int AUTO_INCREMENT PRIMARY KEY", "json"),
@@ -537,7 +537,7 @@ async fn lists_of_structs_and_generated_columns_have_the_form_of_what_they_hold(
 }
 
 #[on_backends(postgres)]
-async fn a_range_has_the_form_that_its_function_gives(t: TestDb) {
+async fn a_range_is_serialized_by_its_json_with_function(t: TestDb) {
     t.execute("CREATE TABLE seats (id serial PRIMARY KEY, taken int4range NOT NULL)")
         .await;
     seats::ActiveModel {

@@ -60,8 +60,11 @@ async fn write_typed(db: &impl ConnectionTrait) {
     let update = Query::update().table(Entity).value(Column::Stock, 2).take();
     assert_eq!(db.execute(&update).await.unwrap().rows_affected(), 4);
     let delete = |code: &str| {
-        let is_it = Expr::col(Column::Code).eq(code);
-        Query::delete().from_table(Entity).and_where(is_it).take()
+        let has_code = Expr::col(Column::Code).eq(code);
+        Query::delete()
+            .from_table(Entity)
+            .and_where(has_code)
+            .take()
     };
     assert_eq!(
         Deleter::new(delete("c"))
@@ -136,7 +139,7 @@ const RAW: [BypassKind; 6] = [
 ];
 
 /// An update that says how many rows there were, by code that knows no entity.
-async fn update_quietly<A, C>(db: &C, change: A) -> Result<UpdateResult, DbErr>
+async fn generic_update_without_returning<A, C>(db: &C, change: A) -> Result<UpdateResult, DbErr>
 where
     A: ActiveModelTrait + ActiveModelBehavior + Send,
     <A::Entity as EntityTrait>::Model: IntoActiveModel<A>,
@@ -146,7 +149,7 @@ where
 }
 
 #[on_every_backend]
-async fn a_nested_write_by_its_action_is_captured(t: Shop) {
+async fn a_nested_write_through_action_is_captured(t: Shop) {
     async fn act(db: &impl TransactionTrait) {
         let new = customer::ActiveModel::builder()
             .set_name("Ann")
@@ -183,7 +186,7 @@ async fn typed_statements_are_captured_on_a_capturing_connection(t: Shop) {
 }
 
 #[on_every_backend]
-async fn raw_statements_pass_by_on_every_connection(t: Shop) {
+async fn raw_statements_bypass_capture_on_every_connection(t: Shop) {
     let (db, detector) = watched(&t).await;
     let plain = db.begin().await.unwrap();
     write_raw(&plain, t.backend).await;
@@ -200,7 +203,7 @@ async fn raw_statements_pass_by_on_every_connection(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_generic_update_that_gives_no_row_is_captured_and_counts_none(t: Shop) {
+async fn a_generic_update_without_returning_is_captured_but_counts_no_row_on_a_pool(t: Shop) {
     let (db, detector) = watched(&t).await;
     let change = Part {
         id: Unchanged(1),
@@ -208,7 +211,7 @@ async fn a_generic_update_that_gives_no_row_is_captured_and_counts_none(t: Shop)
         ..Default::default()
     };
     assert_eq!(
-        update_quietly(&db, change.clone())
+        generic_update_without_returning(&db, change.clone())
             .await
             .unwrap()
             .rows_affected,
@@ -217,7 +220,7 @@ async fn a_generic_update_that_gives_no_row_is_captured_and_counts_none(t: Shop)
     assert_eq!(operations(&t).await, ["update"]);
     let capturing = Connection::new(db);
     assert_eq!(
-        update_quietly(&capturing, change)
+        generic_update_without_returning(&capturing, change)
             .await
             .unwrap()
             .rows_affected,

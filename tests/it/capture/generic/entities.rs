@@ -11,7 +11,7 @@ use sea_orm::{
 };
 
 /// Every way that an entity alone has to write, on any connection.
-async fn write_all_ways<E, A, C>(db: &C, new: A, column: E::Column) -> Result<(), DbErr>
+async fn write_with_every_method<E, A, C>(db: &C, new: A, column: E::Column) -> Result<(), DbErr>
 where
     E: EntityTrait,
     E::Model: IntoActiveModel<A>,
@@ -41,7 +41,7 @@ where
 }
 
 #[on_every_backend]
-async fn on_a_plain_connection_they_pass_by_and_are_told(t: Shop) {
+async fn generic_entity_writes_on_a_plain_connection_are_reported_as_bypasses(t: Shop) {
     let mut db = t.another_pool(2).await;
     let detector = BypassDetector::new();
     detector.install(&mut db);
@@ -49,11 +49,11 @@ async fn on_a_plain_connection_they_pass_by_and_are_told(t: Shop) {
         name: Set("nut".to_owned()),
         ..Default::default()
     };
-    write_all_ways::<widget::both::Entity, _, _>(&db, new(), widget::both::Column::Size)
+    write_with_every_method::<widget::both::Entity, _, _>(&db, new(), widget::both::Column::Size)
         .await
         .unwrap();
     let txn = db.begin().await.unwrap();
-    write_all_ways::<widget::both::Entity, _, _>(&txn, new(), widget::both::Column::Size)
+    write_with_every_method::<widget::both::Entity, _, _>(&txn, new(), widget::both::Column::Size)
         .await
         .unwrap();
     txn.commit().await.unwrap();

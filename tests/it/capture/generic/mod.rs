@@ -47,7 +47,7 @@ fn new() -> widget::both::ActiveModel {
 }
 
 #[on_every_backend]
-async fn it_is_captured_once_in_a_transaction(t: Shop) {
+async fn a_generic_write_is_captured_once_in_a_plain_transaction(t: Shop) {
     let plain = t.db.begin().await.unwrap();
     let row = insert(&plain, new()).await.unwrap();
     let mut change = row.into_active_model();
@@ -58,12 +58,12 @@ async fn it_is_captured_once_in_a_transaction(t: Shop) {
     plain.commit().await.unwrap();
 
     let events = t.take_events().await;
-    let told: Vec<_> = events
+    let changes: Vec<_> = events
         .iter()
         .map(|event| (event.operation(), event.payload["changed"].clone()))
         .collect();
     assert_eq!(
-        told,
+        changes,
         [
             ("insert", json!(null)),
             ("update", json!(["size"])),
@@ -75,13 +75,13 @@ async fn it_is_captured_once_in_a_transaction(t: Shop) {
 }
 
 #[on_every_backend]
-async fn it_is_captured_once_in_a_transaction_of_ours(t: Shop) {
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
-    let row = insert(&ours, new()).await.unwrap();
-    let nested = ours.begin().await.unwrap();
+async fn a_generic_write_is_captured_once_in_a_capturing_transaction(t: Shop) {
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
+    let row = insert(&capturing, new()).await.unwrap();
+    let nested = capturing.begin().await.unwrap();
     delete(&nested, row).await.unwrap();
     nested.commit().await.unwrap();
-    ours.commit().await.unwrap();
+    capturing.commit().await.unwrap();
     let operations: Vec<_> = t
         .take_events()
         .await
@@ -92,7 +92,7 @@ async fn it_is_captured_once_in_a_transaction_of_ours(t: Shop) {
 }
 
 #[on_every_backend]
-async fn what_it_does_not_find_makes_no_event(t: Shop) {
+async fn a_generic_write_to_a_missing_row_emits_no_event(t: Shop) {
     let txn = t.db.begin().await.unwrap();
     let row = insert(&txn, new()).await.unwrap();
     delete(&txn, row.clone()).await.unwrap();
@@ -146,7 +146,7 @@ async fn an_insert_and_a_delete_on_the_pool_are_refused_before_anything_is_writt
 }
 
 #[on_every_backend]
-async fn a_declaration_may_accept_the_pool(t: Shop) {
+async fn on_pool_non_atomic_allows_generic_writes_on_a_pool(t: Shop) {
     let new = widget::non_atomic::ActiveModel {
         name: Set("nut".to_owned()),
         ..Default::default()
@@ -158,7 +158,7 @@ async fn a_declaration_may_accept_the_pool(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_composite_key_is_captured_too(t: Shop) {
+async fn a_generic_write_captures_a_composite_key(t: Shop) {
     let new = line::ActiveModel {
         order_id: Set(1),
         number: Set(2),

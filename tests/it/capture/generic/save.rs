@@ -38,7 +38,7 @@ fn new() -> widget::both::ActiveModel {
 }
 
 #[on_every_backend]
-async fn a_save_is_captured_as_what_it_comes_to(t: Shop) {
+async fn a_save_is_captured_as_an_insert_or_an_update(t: Shop) {
     let plain = t.db.begin().await.unwrap();
     let saved = save_twice(&plain, new(), |saved| saved.size = Set(8))
         .await
@@ -46,13 +46,13 @@ async fn a_save_is_captured_as_what_it_comes_to(t: Shop) {
     // There is nothing to save.
     save(&plain, saved).await.unwrap();
     plain.commit().await.unwrap();
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
-    save_twice(&ours, new(), |saved| saved.size = Set(9))
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
+    save_twice(&capturing, new(), |saved| saved.size = Set(9))
         .await
         .unwrap();
-    ours.commit().await.unwrap();
+    capturing.commit().await.unwrap();
 
-    let told: Vec<_> = t
+    let changes: Vec<_> = t
         .take_events()
         .await
         .into_iter()
@@ -63,12 +63,12 @@ async fn a_save_is_captured_as_what_it_comes_to(t: Shop) {
             )
         })
         .collect();
-    let told: Vec<_> = told
+    let changes: Vec<_> = changes
         .iter()
         .map(|(operation, size)| (operation.as_str(), size))
         .collect();
     assert_eq!(
-        told,
+        changes,
         [
             ("insert", &json!(7)),
             ("update", &json!(8)),
@@ -79,11 +79,11 @@ async fn a_save_is_captured_as_what_it_comes_to(t: Shop) {
 }
 
 #[on_every_backend]
-async fn on_the_pool_it_is_captured_or_refused_as_that_is(t: Shop) {
+async fn a_save_on_a_pool_follows_the_rules_of_its_insert_or_update(t: Shop) {
     let error = save(&t.db, new()).await.unwrap_err();
-    let ours = Error::find(&error);
+    let hare_error = Error::find(&error);
     assert!(
-        matches!(ours, Some(Error::Unsupported { what, .. }) if what == "a generic insert of `shop.Widget` on a pool"),
+        matches!(hare_error, Some(Error::Unsupported { what, .. }) if what == "a generic insert of `shop.Widget` on a pool"),
         "{error}"
     );
     assert!(
@@ -126,7 +126,7 @@ async fn on_the_pool_it_is_captured_or_refused_as_that_is(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_rollback_takes_row_and_event(t: Shop) {
+async fn a_rollback_discards_the_row_and_its_events(t: Shop) {
     let plain = t.db.begin().await.unwrap();
     save_twice(&plain, new(), |saved| saved.size = Set(8))
         .await

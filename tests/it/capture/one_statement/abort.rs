@@ -39,7 +39,7 @@ fn widget(id: ActiveValue<i32>, name: &str) -> Widget {
     }
 }
 
-fn own(name: &str) -> plain::ActiveModel {
+fn plain_row(name: &str) -> plain::ActiveModel {
     plain::ActiveModel {
         name: Set(name.to_owned()),
         ..Default::default()
@@ -104,9 +104,9 @@ where
     let mut seen = BTreeSet::new();
     for polls in 0.. {
         prepare(t).await;
-        let ended = case(polls).await;
+        let completed = case(polls).await;
         seen.insert(happened(t, &format!("{write:?} dropped after {polls} polls")).await);
-        if ended {
+        if completed {
             break;
         }
     }
@@ -120,47 +120,47 @@ where
     for write in WRITES {
         at_every_await(t, write, async |polls| {
             let txn = begin().await;
-            own("before").insert(&txn).await.unwrap();
-            let ended = drop_after(gate, polls, write.run(&txn)).await.is_some();
-            own("after").insert(&txn).await.unwrap();
+            plain_row("before").insert(&txn).await.unwrap();
+            let completed = drop_after(gate, polls, write.run(&txn)).await.is_some();
+            plain_row("after").insert(&txn).await.unwrap();
             txn.commit().await.unwrap();
             assert_eq!(
                 t.count("plain").await,
                 2,
                 "{write:?} dropped after {polls} polls"
             );
-            ended
+            completed
         })
         .await;
     }
 }
 
 #[on_backends(postgres, postgres18)]
-async fn on_a_pool(t: Shop) {
+async fn a_cancelled_write_is_atomic_on_a_pool(t: Shop) {
     let (one, gate) = t.gated_pool(1).await;
     for write in WRITES {
         at_every_await(&t, write, async |polls| {
-            let ended = drop_after(&gate, polls, write.run(&one)).await.is_some();
-            own("after").insert(&one).await.unwrap();
+            let completed = drop_after(&gate, polls, write.run(&one)).await.is_some();
+            plain_row("after").insert(&one).await.unwrap();
             assert_eq!(
                 t.count("plain").await,
                 1,
                 "{write:?} dropped after {polls} polls"
             );
-            ended
+            completed
         })
         .await;
     }
 }
 
 #[on_backends(postgres, postgres18)]
-async fn in_a_transaction_of_ours(t: Shop) {
+async fn a_cancelled_write_is_atomic_in_a_capturing_transaction(t: Shop) {
     let (db, gate) = t.gated_pool(2).await;
     in_a_transaction(&t, &gate, async || hare_seaorm::begin(&db).await.unwrap()).await;
 }
 
 #[on_backends(postgres, postgres18)]
-async fn in_a_plain_transaction(t: Shop) {
+async fn a_cancelled_write_is_atomic_in_a_plain_transaction(t: Shop) {
     let (db, gate) = t.gated_pool(2).await;
     in_a_transaction(&t, &gate, async || db.begin().await.unwrap()).await;
 }

@@ -9,7 +9,7 @@ use sea_orm::sea_query::{Expr, ExprTrait};
 use sea_orm::{Set, TransactionTrait, Unchanged};
 
 /// Runs `write` while another session has changed the row and not yet committed.
-async fn behind<T: Send + 'static>(
+async fn blocked_by<T: Send + 'static>(
     t: &TestDb,
     change: &str,
     write: impl Future<Output = T> + Send + 'static,
@@ -29,7 +29,7 @@ fn grow() -> hare_seaorm::capture::builders::UpdateMany<Entity> {
 }
 
 #[on_backends(postgres, postgres18)]
-async fn before_is_what_another_session_left(t: Shop) {
+async fn the_before_image_includes_another_sessions_committed_change(t: Shop) {
     t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 100), (2, 'nut', 100)")
         .await;
     let db = t.db.clone();
@@ -38,7 +38,7 @@ async fn before_is_what_another_session_left(t: Shop) {
         note: Set(Some("x".to_owned())),
         ..Default::default()
     };
-    behind(
+    blocked_by(
         &t,
         "UPDATE widget SET size = 500 WHERE id = 1",
         async move { change.update(&db).await.unwrap() },
@@ -54,7 +54,7 @@ async fn before_is_what_another_session_left(t: Shop) {
     );
 
     let db = t.db.clone();
-    let grown = behind(
+    let grown = blocked_by(
         &t,
         "UPDATE widget SET size = 700 WHERE id = 1",
         async move { grow().exec(&db).await.unwrap() },
@@ -62,25 +62,25 @@ async fn before_is_what_another_session_left(t: Shop) {
     .await;
     assert_eq!(grown.rows_affected, 2);
     let events = t.take_events().await;
-    let of_1 = events
+    let row_1_event = events
         .iter()
         .find(|event| event.payload["pk"] == 1)
         .unwrap();
     assert_eq!(
         (
-            &of_1.payload["before"]["size"],
-            &of_1.payload["after"]["size"]
+            &row_1_event.payload["before"]["size"],
+            &row_1_event.payload["after"]["size"]
         ),
         (&700.into(), &701.into())
     );
 }
 
 #[on_backends(postgres, postgres18)]
-async fn a_row_that_gets_another_key_meanwhile_is_not_missed(t: Shop) {
+async fn a_row_whose_key_changes_concurrently_is_not_missed(t: Shop) {
     t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1), (2, 'nut', 1)")
         .await;
     let db = t.db.clone();
-    let grown = behind(&t, "UPDATE widget SET id = 9 WHERE id = 1", async move {
+    let grown = blocked_by(&t, "UPDATE widget SET id = 9 WHERE id = 1", async move {
         grow().exec(&db).await.unwrap()
     })
     .await;
@@ -104,7 +104,7 @@ async fn a_row_that_stops_matching_meanwhile_is_left_alone(t: Shop) {
     t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1)")
         .await;
     let db = t.db.clone();
-    let grown = behind(&t, "UPDATE widget SET name = 'bolt'", async move {
+    let grown = blocked_by(&t, "UPDATE widget SET name = 'bolt'", async move {
         grow().exec(&db).await.unwrap()
     })
     .await;
@@ -114,11 +114,11 @@ async fn a_row_that_stops_matching_meanwhile_is_left_alone(t: Shop) {
 
 // Also on the newest, whose version nobody knows there.
 #[on_backends(postgres, postgres18)]
-async fn in_a_plain_transaction_such_a_row_is_an_error_to_try_again(t: Shop) {
+async fn a_concurrent_key_change_is_a_retryable_error_in_a_plain_transaction(t: Shop) {
     t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1)")
         .await;
     let db = t.db.clone();
-    let grown = behind(&t, "UPDATE widget SET id = 9", async move {
+    let grown = blocked_by(&t, "UPDATE widget SET id = 9", async move {
         let txn = db.begin().await.unwrap();
         let grown = grow().exec(&txn).await;
         txn.rollback().await.unwrap();

@@ -20,7 +20,7 @@ fn new(name: &str) -> Widget {
     }
 }
 
-fn own() -> plain::ActiveModel {
+fn plain_row() -> plain::ActiveModel {
     plain::ActiveModel {
         name: Set("own".to_owned()),
         ..Default::default()
@@ -46,11 +46,11 @@ async fn write_all(db: &impl ConnectionTrait) -> usize {
     let conflict = OnConflict::column(Column::Id)
         .update_column(Column::Name)
         .to_owned();
-    let twin = Widget {
+    let duplicate = Widget {
         id: Set(row.id),
         ..new("twin")
     };
-    Entity::insert(twin)
+    Entity::insert(duplicate)
         .on_conflict(conflict)
         .exec(db)
         .await
@@ -64,7 +64,7 @@ async fn write_all(db: &impl ConnectionTrait) -> usize {
 }
 
 #[on_backends(postgres, postgres18)]
-async fn every_write_is_one(t: Shop) {
+async fn every_write_is_one_statement(t: Shop) {
     let mut one = t.another_pool(1).await;
     let statements = Statements::watch(&mut one);
     let events = write_all(&one).await;
@@ -107,9 +107,9 @@ async fn an_event_that_fails_leaves_no_row_on_a_pool(t: Shop) {
             row.clone().delete(&t.db).await.unwrap_err(),
         ];
         for error in failures {
-            let ours = Error::find(&error);
+            let hare_error = Error::find(&error);
             assert!(
-                matches!(ours, Some(Error::Config(_) | Error::Integrity { .. })),
+                matches!(hare_error, Some(Error::Config(_) | Error::Integrity { .. })),
                 "{error:?}"
             );
             assert_eq!(
@@ -123,13 +123,13 @@ async fn an_event_that_fails_leaves_no_row_on_a_pool(t: Shop) {
 }
 
 #[on_backends(postgres, postgres18)]
-async fn an_error_of_the_callers_own_table_is_seaorms(t: Shop) {
+async fn an_error_on_the_captured_table_is_returned_as_seaorms_error(t: Shop) {
     let row = new("nut").insert(&t.db).await.unwrap();
-    let twin = Widget {
+    let duplicate = Widget {
         id: Set(row.id),
         ..new("twin")
     };
-    let error = twin.insert(&t.db).await.unwrap_err();
+    let error = duplicate.insert(&t.db).await.unwrap_err();
     assert!(
         matches!(
             error.sql_err(),
@@ -145,15 +145,15 @@ async fn after_a_failure_a_transaction_keeps_nothing(t: Shop) {
     t.execute("ALTER TABLE hare_outbox ADD CHECK (topic = 'none')")
         .await;
     let txn = t.db.begin().await.unwrap();
-    own().insert(&txn).await.unwrap();
+    plain_row().insert(&txn).await.unwrap();
     new("nut").insert(&txn).await.unwrap_err();
-    own().insert(&txn).await.unwrap_err();
+    plain_row().insert(&txn).await.unwrap_err();
     txn.commit().await.unwrap();
     assert_eq!((t.count("plain").await, t.count("widget").await), (0, 0));
 
     // One around it does.
     let txn = t.db.begin().await.unwrap();
-    own().insert(&txn).await.unwrap();
+    plain_row().insert(&txn).await.unwrap();
     let inner = txn.begin().await.unwrap();
     new("nut").insert(&inner).await.unwrap_err();
     inner.rollback().await.unwrap();
@@ -162,7 +162,7 @@ async fn after_a_failure_a_transaction_keeps_nothing(t: Shop) {
 }
 
 #[on_backends(postgres)]
-async fn in_a_plain_transaction_it_notifies_too(t: Shop) {
+async fn a_write_in_a_plain_transaction_notifies_in_the_same_statement(t: Shop) {
     let mut one = t.another_pool(1).await;
     let _notifying = Notifying::through(Arc::new(ListenNotifyWakeup::new(&t.db))).await;
     let mut listener = sea_orm::sqlx::postgres::PgListener::connect(&t.url)
