@@ -1,6 +1,6 @@
-//! A captured write that is dropped at any await point: never a row without its event or the
-//! reverse, and the caller's other writes fare as the transaction does. By the strategy of every
-//! database; `one_statement/abort.rs` is about PostgreSQL's own.
+//! Cancelling a captured write at any await point never leaves a row without its event, or the
+//! reverse. The caller's other writes commit or roll back with the transaction. These tests cover
+//! the multi-statement strategy; `one_statement/abort.rs` covers the single-statement strategy.
 
 use std::fmt::Debug;
 
@@ -16,7 +16,7 @@ use sea_orm::{
 
 type Widget = widget::portable::ActiveModel;
 
-/// What SQLite is slow at.
+/// The writes that are slowed down on SQLite.
 const SLOW_WRITES: [(&str, &str); 4] = [
     ("widget", "INSERT"),
     ("widget", "UPDATE"),
@@ -31,7 +31,7 @@ fn plain_row(name: &str) -> plain::ActiveModel {
     }
 }
 
-/// The writes whose halves could part.
+/// The writes in which a cancellation could separate the row from its event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Write {
     Insert,
@@ -44,7 +44,7 @@ enum Write {
 
 const WRITES: [Write; 3] = [Write::Insert, Write::Update, Write::Delete];
 
-/// In a transaction, where generic code may insert and delete too.
+/// The writes to test in a transaction, where generic inserts and deletes are also allowed.
 const ALL_WRITES: [Write; 6] = [
     Write::Insert,
     Write::Update,
@@ -80,7 +80,7 @@ impl Write {
         }
     }
 
-    /// The row before the write, and no event.
+    /// Resets the tables to their state before the write, with an empty outbox.
     async fn prepare(self, t: &TestDb) -> i32 {
         t.execute("DELETE FROM plain").await;
         t.execute("DELETE FROM widget").await;
@@ -105,13 +105,15 @@ impl Write {
             .unwrap();
         match self {
             Self::Insert | Self::GenericInsert => row.is_some(),
-            Self::Update | Self::GenericUpdate => row.expect("the row stays").name == "changed",
+            Self::Update | Self::GenericUpdate => {
+                row.expect("the row still exists").name == "changed"
+            }
             Self::Delete | Self::GenericDelete => row.is_none(),
         }
     }
 }
 
-/// Row and event are there or neither is.
+/// Asserts that the row change and its event either both exist or are both missing.
 async fn assert_atomic(write: Write, cut: impl Debug, t: &TestDb) {
     let events = t.events().await;
     assert_eq!(
@@ -121,8 +123,8 @@ async fn assert_atomic(write: Write, cut: impl Debug, t: &TestDb) {
     );
 }
 
-/// Runs `case`, which says whether the write ended by itself, with a cut between the row and its
-/// event and then at every await.
+/// Runs `case` with a cancellation between the row and its event, and then with one at every await
+/// point. `case` returns whether the write completed before it was cancelled.
 async fn at_every_await<F>(write: Write, t: &TestDb, mut case: F)
 where
     F: AsyncFnMut(Cut) -> bool,
@@ -130,7 +132,7 @@ where
     write.prepare(t).await;
     assert!(
         !case(Cut::AfterWrite).await,
-        "{write:?} has nothing between its row and its event"
+        "{write:?} has no await point between its row and its event"
     );
     let mut awaits = 0;
     loop {
@@ -139,7 +141,7 @@ where
             break;
         }
         awaits += 1;
-        assert!(awaits < 500, "{write:?} never ends");
+        assert!(awaits < 500, "{write:?} never completes");
     }
     // A savepoint, at least one write, the event, the release.
     assert!(awaits >= 4, "{write:?} was dropped at only {awaits} points");
@@ -160,8 +162,8 @@ async fn a_cancelled_write_on_a_pool_is_atomic_and_leaves_the_connection_clean(t
                 _ = completed_statements.wait_for(|count| count - start >= statements) => false,
                 result = write.run(&one, 1) => { result.unwrap(); true }
             };
-            // The pool's only connection: a transaction left open in it would swallow this
-            // write.
+            // This is the pool's only connection, so a transaction left open on it would swallow
+            // this write.
             plain_row("after").insert(&one).await.unwrap();
             assert_eq!(
                 t.count("plain").await,
@@ -214,11 +216,11 @@ async fn a_cancelled_write_makes_a_capturing_transaction_rollback_only(t: Shop) 
             let committed = txn.commit().await;
             if let Err(error) = &committed {
                 refused += 1;
-                // Between two hooks, a further write cannot be told from SeaORM's own.
+                // Between two hooks, another write is indistinguishable from SeaORM's own.
                 let is_generic = !WRITES.contains(&write);
                 assert!(
                     after.is_err() || is_generic,
-                    "a spoiled transaction takes no further write"
+                    "a rollback-only transaction refuses further writes"
                 );
                 assert!(!completed);
                 assert!(
@@ -238,7 +240,7 @@ async fn a_cancelled_write_makes_a_capturing_transaction_rollback_only(t: Shop) 
         .await;
         assert!(
             refused > 0,
-            "{write:?} was never cut between its row and its event"
+            "{write:?} was never cancelled between its row and its event"
         );
     }
 }
@@ -249,8 +251,8 @@ async fn a_write_cancelled_on_the_inner_seaorm_transaction_also_prevents_the_com
         write.run(txn, 1).await
     }
     let (db, gate) = t.gated_pool(5).await;
-    // SeaORM's own statement of a generic write is not ours to bring to its end there, which
-    // MariaDB needs.
+    // MySQL and MariaDB need a cancelled statement to run to completion. On the inner transaction,
+    // the library cannot do that for the statement that SeaORM runs in a generic write.
     let writes = if t.backend.is_mysql_family() {
         &WRITES[..]
     } else {
@@ -275,7 +277,7 @@ async fn a_write_cancelled_on_the_inner_seaorm_transaction_also_prevents_the_com
         .await;
         assert!(
             refused > 0,
-            "{write:?} was never cut between its row and its event"
+            "{write:?} was never cancelled between its row and its event"
         );
     }
 }
@@ -387,14 +389,13 @@ async fn a_cancelled_begin_leaves_the_pool_clean(t: Shop) {
     }
 }
 
-// Not on MariaDB: sqlx's MySQL connection takes one statement's answer for another's once a
-// statement on it was dropped, whoever wrote it. A transaction of ours ends such a connection; a
-// plain one cannot be watched.
+// Not on MySQL or MariaDB: after any statement is cancelled, sqlx's MySQL connection mistakes one
+// statement's response for another's. A capturing transaction closes such a connection, but the
+// library cannot monitor a plain transaction.
 #[on_backends(postgres, sqlite)]
 async fn a_plain_transaction_that_commits_keeps_the_callers_other_writes(t: Shop) {
     let (db, gate) = t.gated_pool(5).await;
-    // Named exception: here the row itself may be left without its event, which nothing can
-    // prevent.
+    // Known limitation: here the row may be left without its event, and nothing can prevent that.
     for write in ALL_WRITES {
         at_every_await(write, &t, async |cut| {
             let txn = db.begin().await.unwrap();

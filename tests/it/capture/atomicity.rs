@@ -1,5 +1,4 @@
-//! A row and its event are written together or not at all: by the strategy that works the same on
-//! every database.
+//! With the multi-statement strategy, a row and its event are written together or not at all.
 
 use hare_seaorm::Error;
 use hare_seaorm_tests::shop::{plain, widget};
@@ -25,7 +24,7 @@ fn plain_row() -> plain::ActiveModel {
     }
 }
 
-/// Makes every event fail, from now on, while the outbox can still be read.
+/// Makes every later insert of an event fail, without dropping the outbox table.
 async fn break_the_outbox(t: &TestDb) {
     match t.backend {
         Backend::Postgres | Backend::Sqlite => {
@@ -149,7 +148,7 @@ async fn a_topic_too_long_for_the_table_leaves_no_row(t: Shop) {
             t.execute("ALTER TABLE hare_outbox MODIFY topic varchar(30) NOT NULL")
                 .await
         }
-        // SQLite keeps no length: a trigger stands in for it.
+        // SQLite does not enforce column lengths, so a trigger does it instead.
         Backend::Sqlite => {
             t.execute(
                     "CREATE TRIGGER short_topics BEFORE INSERT ON hare_outbox WHEN length(NEW.topic) > 30 \
@@ -213,7 +212,7 @@ async fn a_rollback_discards_the_row_and_its_event(t: Shop) {
 async fn a_failing_write_between_good_ones_leaves_the_good_ones(t: Shop) {
     let txn = t.db.begin().await.unwrap();
     let row = new().insert(&txn).await.unwrap();
-    // Our savepoint undoes the failed statement, on PostgreSQL too.
+    // The write's savepoint undoes the failed statement, even on PostgreSQL.
     let duplicate = Widget {
         id: Set(row.id),
         name: Set("twin".to_owned()),

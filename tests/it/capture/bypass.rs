@@ -1,5 +1,4 @@
-//! The detector of uncaptured writes: silent on every captured one, and on nothing else that
-//! changes a captured table.
+//! `BypassDetector` reports every uncaptured write to a captured table, and no captured write.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -39,7 +38,7 @@ mod parcel {
     pub enum Relation {}
 }
 
-/// Its hook writes behind the back of the capture.
+/// An entity whose hook makes an uncaptured write.
 mod sneaky {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -125,7 +124,7 @@ fn bypass_summaries(found: Vec<Bypass>) -> Vec<(BypassKind, String, usize)> {
         .collect()
 }
 
-/// Each method of the entities themselves.
+/// Writes with each of the entities' inherent methods.
 async fn write_with_inherent_methods(db: &impl ConnectionTrait) {
     let row = new("nut").insert(db).await.unwrap();
     let mut change = row.into_active_model();
@@ -137,7 +136,7 @@ async fn write_with_inherent_methods(db: &impl ConnectionTrait) {
         ..Default::default()
     };
     change.clone().update_without_returning(db).await.unwrap();
-    // To the values that are there.
+    // Sets the values that the row already has.
     change.update(db).await.unwrap();
     row.delete(db).await.unwrap();
     Widget {
@@ -175,7 +174,7 @@ async fn write_with_inherent_methods(db: &impl ConnectionTrait) {
     .unwrap();
 }
 
-/// The same by code that knows no entity.
+/// Writes with code that is generic over the entity.
 async fn write_with_generic_code(db: &impl ConnectionTrait) {
     let row = insert(db, new("nut")).await.unwrap();
     let row = update(
@@ -274,7 +273,7 @@ async fn concurrent_captured_writes_are_not_reported(t: Shop) {
             txn.commit().await.unwrap();
         }
     };
-    // In one task, and each in its own; two are alike to the letter.
+    // First in one task, then in a task each. Two of the writes are identical.
     tokio::join!(write("a"), write("b"), write("b"));
     let tasks = ["a", "b", "b"].map(|name| tokio::spawn(write(name)));
     for task in tasks {
@@ -361,7 +360,7 @@ async fn a_statement_that_needs_no_event_is_not_reported(t: Shop) {
     )
     .await;
     outbox::Entity::delete_many().exec(&db).await.unwrap();
-    // The declaration leaves these out.
+    // The declaration does not capture inserts or updates.
     parcel::ActiveModel {
         name: Set("nut".to_owned()),
         ..Default::default()
@@ -398,15 +397,15 @@ async fn an_upsert_or_replace_is_reported_only_if_it_may_run_a_captured_operatio
     detector.assert_none();
 }
 
-// Between SeaORM's hooks exactly its own statement is expected.
+// Between SeaORM's hooks, the detector expects only SeaORM's own statement.
 #[on_every_backend]
 async fn a_bypass_concurrent_with_a_generic_write_is_reported(t: Shop) {
     let (db, detector) = watched(&t).await;
     let txn = db.begin().await.unwrap();
-    // On another connection, in the same task, to the letter the same.
+    // An identical statement, in the same task but on another connection.
     let concurrent = async { Insert::one(new("nut")).exec_without_returning(&db).await };
     if t.backend == Backend::Sqlite {
-        // One writer at a time there.
+        // SQLite allows only one writer at a time.
         insert(&txn, new("nut")).await.unwrap();
         txn.commit().await.unwrap();
         concurrent.await.unwrap();
@@ -422,7 +421,7 @@ async fn a_bypass_concurrent_with_a_generic_write_is_reported(t: Shop) {
     );
 }
 
-// What was not seen to come is not waited for any longer.
+// The detector stops expecting a statement when its write ends, even if it never saw the statement.
 #[on_every_backend]
 async fn a_generic_write_on_another_pool_hides_no_later_bypass(t: Shop) {
     let (db, detector) = watched(&t).await;
@@ -442,8 +441,8 @@ async fn a_generic_write_on_another_pool_hides_no_later_bypass(t: Shop) {
     assert_eq!(kinds, [BypassKind::Insert, BypassKind::Delete]);
 }
 
-// A write that is dropped between the hook and its statement leaves that one statement
-// expected, of its own task.
+// If a write is cancelled between the hook and its statement, the detector still expects that one
+// statement, but only from the same task.
 #[on_every_backend]
 async fn a_cancelled_generic_write_hides_only_its_own_statement(t: Shop) {
     let (db, detector) = watched(&t).await;
@@ -577,7 +576,7 @@ async fn a_statement_that_returns_rows_is_reported(t: Shop) {
     );
 }
 
-/// A table with an entity of its own in each of two schemas, and a third that nobody declared.
+/// A table that exists in three schemas. Two of them have a captured entity.
 mod depot {
     macro_rules! depot {
         ($module:ident, $($table:tt)*) => {

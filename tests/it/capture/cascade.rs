@@ -1,4 +1,4 @@
-//! What the database's own foreign keys delete and change is told as if it had been written.
+//! Rows that a foreign key action deletes or updates emit the same events as a direct write.
 
 use std::collections::BTreeSet;
 
@@ -15,8 +15,8 @@ use sea_orm::{
 };
 use serde_json::{Value as Json, json};
 
-/// An entity with a key `id`, and its table as SQL: SeaORM's schema does not say all that is wanted
-/// here.
+/// Declares an entity with the primary key `id`. The tests create its table with SQL, because
+/// SeaORM's schema builder cannot express everything they need.
 macro_rules! entity {
     ($module:ident, $table:literal, [$($capture:tt)*], $($field:ident: $type:ty),*) => {
         pub(super) mod $module {
@@ -43,13 +43,13 @@ entity!(purchase, "purchase", [payload = "before_and_after"], buyer_id: i32);
 entity!(item, "item", [payload = "keys"], purchase_id: i32);
 entity!(remark, "remark", [payload = "before_and_after"], buyer_id: Option<i32>, buyer_code: Option<i32>);
 entity!(folder, "folder", [payload = "after"], parent_id: Option<i32>);
-// Takes part without events of its own.
+// Emits no events itself, but its cascades are captured.
 entity!(shelf, "shelf", [operations()], room: i32);
 entity!(volume, "volume", [payload = "after"], shelf_id: i32);
-// Nobody captures what is between it and `buyer`.
+// The tables between this one and `buyer` are not captured.
 entity!(seal, "seal", [payload = "after"], parcel_id: i32);
 
-// With a key of two columns, which others refer to.
+// Has a composite primary key that another table refers to.
 mod seat {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -68,7 +68,7 @@ mod seat {
     pub enum Relation {}
 }
 entity!(ticket, "ticket", [payload = "after"], row: Option<i32>, number: Option<i32>);
-// In a schema of its own, and referred to from another.
+// Is in a separate schema, and is referred to from the default one.
 mod hall {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -88,13 +88,13 @@ entity!(show, "show", [payload = "after"], hall_id: i32);
 
 entity!(nest, "nest", [payload = "before_and_after"], parent_id: Option<i32>);
 
-// Only the database knows that its codes are unique.
+// `code` is unique in the database, but the entity does not declare that.
 entity!(station, "station", [payload = "after"], code: i32);
 entity!(portable_station, "station", [name = "Station", payload = "after", strategy = "portable"], code: i32);
 entity!(halt, "halt", [payload = "after"], station_code: i32);
 
 entity!(voyage, "voyage", [payload = "after"], code: i32);
-// Its key begins with that of its voyage, in another type.
+// Its primary key starts with the key of its voyage, but with a different type.
 mod cabin {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -114,10 +114,10 @@ mod cabin {
     pub enum Relation {}
 }
 entity!(trunk, "trunk", [payload = "after"], cabin_code: i32);
-// Its parents are in a tree that nobody captures.
+// Its parents form a tree in an uncaptured table.
 entity!(product, "product", [payload = "after"], category_id: i32);
 
-// Their code marks the events of a call.
+// Their callbacks reveal which changes were passed in the same call.
 entity!(team, "team", [extend_many = super::mark], size: i32);
 entity!(player, "player", [extend_many = super::mark], team_id: i32, rival_id: Option<i32>);
 entity!(branch, "branch", [extend_many = super::mark], parent_id: Option<i32>);
@@ -132,15 +132,17 @@ async fn mark<E: CapturedEntity, C: ConnectionTrait>(
     changes.iter().map(mark).collect()
 }
 
-/// How many calls marked these events.
+/// Returns the number of calls to `mark` that produced these events.
 fn calls(events: &[Event]) -> usize {
-    let calls = events
-        .iter()
-        .map(|event| event.payload["call"].as_str().expect("a mark"));
+    let calls = events.iter().map(|event| {
+        event.payload["call"]
+            .as_str()
+            .expect("the callback marked the event")
+    });
     calls.collect::<BTreeSet<_>>().len()
 }
 
-/// Tells how many changes came at once.
+/// A sink that enqueues the number of changes in each call.
 pub(super) struct Tally;
 
 impl<E: CapturedEntity> ChangeSink<E> for Tally {
@@ -156,7 +158,7 @@ impl<E: CapturedEntity> ChangeSink<E> for Tally {
 const CREATE_HALT: &str = "CREATE TABLE halt (id INT PRIMARY KEY, station_code INT NOT NULL, \
                     FOREIGN KEY (station_code) REFERENCES station (code) ON UPDATE CASCADE)";
 
-/// A station with the code 10 and, where it may, a halt that refers to it.
+/// Creates a station with the code 10 and, if `has_halt`, a halt that refers to it.
 pub(super) async fn build_station(t: &TestDb, has_halt: bool) {
     t.execute("CREATE TABLE station (id INT PRIMARY KEY, code INT NOT NULL UNIQUE)")
         .await;
@@ -167,7 +169,7 @@ pub(super) async fn build_station(t: &TestDb, has_halt: bool) {
     }
 }
 
-/// Gives the station another code, and tells what was told.
+/// Changes the station's code, and returns the summaries of the emitted events.
 async fn recode(t: &TestDb, code: i32) -> Vec<String> {
     let recoded = station::ActiveModel {
         id: Set(1),
@@ -219,7 +221,8 @@ impl Market {
     }
 }
 
-/// `delete Item 111`, in sequence order; those of one kind side by side by their keys.
+/// Summarizes each event as, for example, `delete Item 111`, in sequence order. Consecutive events
+/// with the same operation and entity are sorted by key.
 pub(super) fn event_summaries(events: &[Event]) -> Vec<String> {
     let mut summaries: Vec<String> = events
         .iter()
@@ -264,7 +267,7 @@ fn assert_buyer_1_delete_events(events: &[Event]) {
             .iter()
             .position(|summary| summary.as_str() == text)
     };
-    // What depends on another comes before it.
+    // A dependent row comes before its parent.
     assert!(
         position_of("delete Item 111") < position_of("delete Purchase 11"),
         "{summaries:?}"
@@ -279,7 +282,11 @@ fn payload_of<'e>(events: &'e [Event], operation: &str, model: &str, key: i32) -
             && event.payload["model"] == model
             && event.payload["pk"] == key
     };
-    &events.iter().find(is_match).expect("it is told").payload
+    &events
+        .iter()
+        .find(is_match)
+        .expect("the event was emitted")
+        .payload
 }
 
 async fn folders(db: &impl ConnectionTrait) -> u64 {
@@ -361,7 +368,7 @@ async fn a_key_update_emits_events_for_the_dependent_rows(t: Market) {
     let moved = buyer::Entity::update_many()
         .col_expr(buyer::Column::Id, Expr::val(3))
         .filter(buyer::Column::Id.eq(2));
-    // It has no ON UPDATE, and would refuse.
+    // The foreign key of `wagon` has no ON UPDATE action, so it would reject the update.
     t.execute("DELETE FROM wagon WHERE id = 2").await;
     assert_eq!(moved.exec(&t.db).await.unwrap().rows_affected, 1);
     let events = t.take_events().await;
@@ -375,7 +382,7 @@ async fn a_key_update_emits_events_for_the_dependent_rows(t: Market) {
         (&json!(["buyer_id"]), &json!(3))
     );
 
-    // A unique column that is no primary key, of a single row.
+    // A single-row update of a unique column that is not the primary key.
     let recoded = buyer::ActiveModel {
         id: Set(3),
         code: Set(30),
@@ -390,7 +397,7 @@ async fn a_key_update_emits_events_for_the_dependent_rows(t: Market) {
         payload_of(&events, "update", "shop.Remark", 2)["after"]["buyer_code"],
         json!(30)
     );
-    // Set to what it is, nothing follows.
+    // Setting the same value does not cascade.
     buyer::ActiveModel {
         id: Set(3),
         code: Set(30),
@@ -428,7 +435,9 @@ async fn deleting_a_self_referencing_tree_emits_each_row_once(t: Market) {
 #[on_every_backend]
 async fn a_row_that_refers_to_itself_follows_its_own_key(t: Market) {
     if t.backend.is_mysql_family() {
-        return; // InnoDB refuses it (https://dev.mysql.com/doc/refman/8.4/en/create-table-foreign-keys.html).
+        // InnoDB refuses this update:
+        // https://dev.mysql.com/doc/refman/8.4/en/create-table-foreign-keys.html
+        return;
     }
     t.execute(
         "CREATE TABLE nest (id INT PRIMARY KEY, parent_id INT, \
@@ -522,7 +531,7 @@ async fn a_cascading_generic_delete_is_refused_on_a_plain_transaction(t: Market)
         1
     );
     assert_buyer_1_delete_events(&t.take_events().await);
-    // Nothing refers to it: nothing is lost.
+    // No row refers to this buyer, so no event can be lost.
     t.execute("INSERT INTO buyer VALUES (4, 40)").await;
     let txn = t.db.begin().await.unwrap();
     assert_eq!(remove(&txn, row(4)).await.unwrap(), 1);
@@ -586,7 +595,7 @@ async fn a_composite_foreign_key_is_matched_on_all_its_columns(t: Market) {
 
 #[on_every_backend]
 async fn a_cascade_to_a_primary_key_emits_the_new_key(t: TestDb) {
-    // MariaDB wants both columns to be of one type.
+    // MySQL and MariaDB require both columns to have the same type.
     let wide = if t.backend.is_mysql_family() {
         "INT"
     } else {
@@ -623,7 +632,7 @@ async fn a_cascade_to_a_primary_key_emits_the_new_key(t: TestDb) {
     );
     assert_eq!(events[0].payload["changed"], json!(["voyage_id"]));
 
-    // Two foreign keys change a row at once, and others refer to one of its columns.
+    // Two foreign keys update the same row, and another table refers to one of its columns.
     let both = update(20)
         .col_expr(voyage::Column::Id, Expr::val(30))
         .col_expr(voyage::Column::Code, Expr::val(300));
@@ -693,7 +702,7 @@ async fn deleting_a_tree_larger_than_a_chunk_emits_every_row(t: Market) {
         (0, 5_005)
     );
     if t.backend == Backend::Postgres {
-        // As PostgreSQL counts: foreign keys act after the statement.
+        // PostgreSQL counts every row, because foreign key actions run after the statement.
         assert_eq!(deleted.rows_affected, 5_005);
     }
 }
@@ -718,8 +727,8 @@ async fn foreign_keys_are_queried_only_if_a_write_may_trigger_one(t: Market) {
     .await
     .unwrap();
     assert!(lookups() > 0);
-    // An update of what is no key looks for itself where it is one statement. Elsewhere the
-    // table's indexes tell, and MariaDB has one.
+    // A single-statement update of a non-key column checks for foreign keys itself. Otherwise the
+    // table's indexes decide whether a lookup is needed, and MariaDB has an index on this column.
     folder::ActiveModel {
         id: Set(2),
         parent_id: Set(Some(1)),
@@ -734,10 +743,10 @@ async fn foreign_keys_are_queried_only_if_a_write_may_trigger_one(t: Market) {
     };
     assert!(lookups() <= max_lookups);
     folder::Entity::delete_by_id(3).exec(&db).await.unwrap();
-    // Other tests change tables on the same MariaDB, which are then read anew: the version, two
-    // lists with their warnings, the version again; or the lists alone. MySQL has no version:
-    // it checks for referrers, then reads the two lists. Versions that can prepare it add
-    // `SHOW WARNINGS`.
+    // Other tests change tables on the same MariaDB server, which forces a reload: the version, two
+    // lists with their warnings, and the version again; or only the lists. MySQL has no version: it
+    // checks for referrers, then reads the two lists. Versions that can prepare it add `SHOW
+    // WARNINGS`.
     let expected: &[usize] = match t.backend {
         Backend::MariaDb => &[1, 4, 5, 6],
         Backend::MySql => &[3, 5],
@@ -755,7 +764,7 @@ async fn a_new_foreign_key_takes_effect_immediately(t: Market) {
     t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT, FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE SET NULL)").await;
     t.execute("INSERT INTO volume VALUES (7, 1)").await;
     let nullable = shelf::Entity::delete_by_id(1).exec(&t.db).await;
-    // The entity says that it cannot be null: the read fails, and nothing is lost.
+    // The entity declares the column as not nullable, so the read fails and no event is lost.
     nullable.unwrap_err();
     assert_eq!(
         (t.count("shelf").await, t.count("hare_outbox").await),
@@ -907,7 +916,7 @@ async fn a_callback_is_called_once_for_a_self_referencing_tree(t: TestDb) {
     assert_eq!(
         keys[2..],
         [Some(2), Some(1)],
-        "what depends on another comes before it"
+        "a dependent row comes before its parent"
     );
     leaf::Entity::delete_many()
         .filter(leaf::Column::Id.eq(1))
@@ -935,7 +944,7 @@ async fn a_child_inserted_while_its_parent_is_deleted_is_not_missed(t: Market) {
     late.await.unwrap().unwrap_err();
     assert_buyer_1_delete_events(&t.take_events().await);
 
-    // The other way round: the delete waits, and tells the new one.
+    // In the opposite order, the delete waits and then emits an event for the new child.
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     purchase::ActiveModel {
         id: Set(22),
@@ -1011,7 +1020,7 @@ async fn a_not_enforced_foreign_key_emits_no_cascade_events(t: Market) {
     t.execute("DROP TABLE volume").await;
     t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL REFERENCES shelf (id) ON DELETE CASCADE NOT ENFORCED)").await;
     t.execute("INSERT INTO volume VALUES (1, 1)").await;
-    // Nobody captures the shelf, so its rows go in steps.
+    // Deletes of `shelf` are not captured, so this uses the multi-statement strategy.
     shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
     assert_eq!(
         (

@@ -1,4 +1,4 @@
-//! The check at start-up, against databases that lack one thing or another.
+//! The startup check, run against databases with missing tables, columns or indexes.
 
 use std::sync::Arc;
 
@@ -55,7 +55,7 @@ async fn report_for(t: &TestDb, label: &str) -> Report {
     check_only(&t.db, |known| known == label).await.unwrap()
 }
 
-/// What one more report says than another.
+/// Returns the findings in `after` that are not in `before`, and replaces `before` with `after`.
 fn new_findings(before: &mut Report, after: Report) -> Vec<String> {
     let all = |report: &Report| [report.problems(), report.warnings()].concat();
     let known = all(before);
@@ -117,7 +117,7 @@ async fn a_migrated_database_has_no_problems_or_warnings(t: Shop) {
     assert_eq!(
         report.notes(),
         [] as [String; 0],
-        "all that is written here is captured"
+        "a capturing transaction captures every write"
     );
     report.into_result().unwrap();
 }
@@ -148,7 +148,7 @@ async fn every_missing_table_is_reported_as_a_problem(t: Empty) {
     };
     assert_eq!(error.problems, report.problems());
     let _wakeup = Notifying::through(Arc::new(InProcessWakeup::new())).await;
-    // Every entity of this program, each problem once.
+    // Checks every entity in this binary. Each problem is reported once.
     let all = check(&t.db).await.unwrap();
     for table in ["customer", "order", "checked_tenant", "tenants_outbox"] {
         let named = all
@@ -225,8 +225,8 @@ async fn a_missing_unique_key_is_a_problem_and_a_missing_index_a_warning(t: Shop
     }
     assert_eq!(report.problems().len(), 2);
 
-    // What is unique by more, or not unique, or an index by more, and then what is right under
-    // another name.
+    // A unique index with extra columns, or a non-unique index, does not count as the unique key.
+    // The right index under another name does, and a lane index may have extra columns.
     t.execute("CREATE UNIQUE INDEX a ON hare_outbox (id, sequence)")
         .await;
     t.execute("CREATE INDEX b ON hare_outbox (id)").await;
@@ -342,7 +342,7 @@ async fn foreign_keys_to_uncaptured_tables_are_warnings(t: Shop) {
             "{effect}: {report}"
         );
     }
-    // What is not captured is not missed.
+    // There is no warning about operations that the entity does not capture.
     assert_eq!(
         report_for(&t, "checked.Inserted").await.warnings(),
         [] as [String; 0]
@@ -351,7 +351,7 @@ async fn foreign_keys_to_uncaptured_tables_are_warnings(t: Shop) {
 
 #[on_backends(postgres, mariadb, mysql)]
 async fn a_table_is_looked_up_in_its_schema(t: Empty) {
-    // On MariaDB a schema is a database, which would be every test's.
+    // On MySQL and MariaDB a schema is a database, which all tests would share.
     if t.backend.is_mysql_family() {
         let report = report_for(&t, "checked.Accounted").await;
         assert!(

@@ -1,4 +1,4 @@
-//! Captured writes of one row by many at once.
+//! Concurrent captured writes to the same row.
 
 use std::pin::Pin;
 
@@ -12,7 +12,7 @@ use sea_orm::{
 };
 use serde_json::json;
 
-/// An update to a size, in a transaction or by itself, until its commit.
+/// Runs an update and commits it, with or without an explicit transaction.
 type UpdatePath = fn(
     DatabaseConnection,
     widget::both::ActiveModel,
@@ -59,7 +59,7 @@ async fn insert_row(t: &TestDb) -> i32 {
     row.id
 }
 
-/// Each of so many tasks sets the row's size to a number of its own.
+/// Spawns tasks that each set the row's size to a different number.
 async fn update_concurrently(t: &TestDb, paths: &[UpdatePath]) {
     const TASKS: usize = 40;
     let id = insert_row(t).await;
@@ -90,7 +90,7 @@ async fn update_concurrently(t: &TestDb, paths: &[UpdatePath]) {
     for event in events {
         assert_eq!(
             event.payload["before"]["size"], size,
-            "each tells what the one before it left"
+            "each before image equals the previous after image"
         );
         size = event.payload["after"]["size"].clone();
     }
@@ -101,7 +101,7 @@ async fn update_concurrently(t: &TestDb, paths: &[UpdatePath]) {
     assert_eq!(
         json!(stored.unwrap().size),
         size,
-        "the last tells what is stored"
+        "the last after image equals the stored row"
     );
 }
 
@@ -140,7 +140,7 @@ async fn the_before_image_includes_a_change_committed_while_the_update_waited(t:
     }
 }
 
-/// Inserts a row the first time that the pool has read one.
+/// Inserts a row from another session, right after the pool first reads `widget`.
 fn insert_after_the_read(db: &mut DatabaseConnection, t: &TestDb, id: i32) {
     let url = t.url.clone();
     let once = std::sync::Once::new();
@@ -151,7 +151,7 @@ fn insert_after_the_read(db: &mut DatabaseConnection, t: &TestDb, id: i32) {
         }
         once.call_once(|| {
             let url = url.clone();
-            // A runtime of its own, because the callback keeps the test's waiting.
+            // This needs a separate runtime, because the callback blocks the test's runtime.
             let inserting = std::thread::spawn(move || {
                 let runtime = tokio::runtime::Builder::new_current_thread()
                     .enable_all()
@@ -171,7 +171,7 @@ fn insert_after_the_read(db: &mut DatabaseConnection, t: &TestDb, id: i32) {
 
 #[on_backends(postgres)]
 async fn a_row_inserted_after_the_read_is_not_updated(t: Shop) {
-    // By the strategy that reads first.
+    // The multi-statement strategy reads the row before it updates it.
     let change = |id| widget::portable::ActiveModel {
         id: Unchanged(id),
         size: Set(2),
@@ -220,7 +220,7 @@ async fn an_update_does_not_block_inserting_a_row_that_refers_to_it(t: Shop) {
     };
     let order = order.insert(&t.db).await.unwrap();
 
-    // `order` is locked before it is updated, `customer` by its update alone.
+    // `order` is locked before it is updated. `customer` is locked only by the update itself.
     let updating = t.db.begin().await.unwrap();
     let paid = order::ActiveModel {
         id: Unchanged(order.id),
@@ -254,7 +254,7 @@ async fn an_update_does_not_block_inserting_a_row_that_refers_to_it(t: Shop) {
     assert_eq!(models.len(), 4);
 }
 
-// A transaction that begins deferred and reads before it writes cannot write once another has.
+// A deferred transaction that reads first cannot write after another transaction has written.
 #[on_backends(sqlite)]
 async fn concurrent_updates_in_plain_transactions_all_succeed(t: Shop) {
     update_concurrently(&t, &[IN_A_PLAIN_TRANSACTION]).await;

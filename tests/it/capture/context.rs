@@ -1,4 +1,4 @@
-//! Headers set around a piece of work, in the events written inside it.
+//! `with_context` adds headers to every event that its future writes.
 
 use hare_seaorm::capture::{CapturedChange, ContextHeaders, Extension, with_context};
 use hare_seaorm::{Error, OutboxMessage, outbox};
@@ -92,7 +92,7 @@ async fn every_event_in_a_context_has_its_headers(t: Shop) {
     assert_eq!(
         headers(&t).await,
         ["{}", "{}"],
-        "nothing is left of it outside"
+        "the headers do not leak out of the context"
     );
 }
 

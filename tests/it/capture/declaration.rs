@@ -1,4 +1,4 @@
-//! What a declaration says, seen in the events.
+//! How the options of a declaration affect its events.
 
 use hare_seaorm::Error;
 use hare_seaorm_tests::shop::{customer, line, order, plain, widget};
@@ -294,11 +294,11 @@ async fn a_topic_that_does_not_fit_is_shortened_and_one_that_fits_is_not(t: Shop
 async fn a_value_without_a_json_form_is_an_error_that_names_its_column(t: Shop) {
     t.create_table(document::Entity).await;
     if t.backend.is_mysql_family() {
-        // Its own check of a JSON column nests 32 deep at most.
+        // MariaDB's check on a JSON column allows at most 32 levels of nesting.
         t.execute("ALTER TABLE document MODIFY body longtext NOT NULL")
             .await;
     }
-    // As deep as a driver still reads it, and deeper than receivers parse it inside an
+    // Shallow enough for the driver to read, but too deep for receivers to parse inside an
     // envelope.
     let nested = |depth| (0..depth).fold(json!("a secret"), |inner, _| json!([inner]));
     let new = |depth| document::ActiveModel {
@@ -306,7 +306,7 @@ async fn a_value_without_a_json_form_is_an_error_that_names_its_column(t: Shop) 
         ..Default::default()
     };
     let assert_refused = |error: DbErr| {
-        let hare_error = Error::find(&error).expect("an error of ours");
+        let hare_error = Error::find(&error).expect("a hare-seaorm error");
         assert!(
             matches!(hare_error, Error::Validation { what, .. } if what == "the column `body`"),
             "{hare_error:?}"
@@ -394,7 +394,7 @@ mod text_key {
     pub enum Relation {}
 }
 
-/// In the expanded format, where only the entity itself knows its key.
+/// An entity in the expanded format, where the derive cannot see the primary key.
 mod expanded {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -448,7 +448,7 @@ mod expanded {
 
     impl RelationTrait for Relation {
         fn def(&self) -> RelationDef {
-            unreachable!("there is none")
+            unreachable!("the entity has no relations")
         }
     }
 }
@@ -472,7 +472,7 @@ async fn a_sensitive_primary_key_that_the_derive_cannot_see_is_refused(t: Shop) 
             .await
             .unwrap_err(),
     ] {
-        let hare_error = Error::find(&error).expect("an error of ours");
+        let hare_error = Error::find(&error).expect("a hare-seaorm error");
         assert!(
             matches!(hare_error, Error::Config(_))
                 && hare_error

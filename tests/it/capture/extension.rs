@@ -1,4 +1,4 @@
-//! Code of a declaration that runs per change: what it sees, what it adds, and that its errors undo
+//! Callbacks that run for each change: their input, the data they add, and how their errors undo
 //! the write.
 
 use std::cell::Cell;
@@ -27,7 +27,7 @@ widget!(
     extend = super::record_change
 );
 
-/// What a query sees, and what it is told.
+/// Checks that a query sees the changed row, and copies parts of the change into the envelope.
 async fn record_change<C: ConnectionTrait>(
     db: &C,
     change: CapturedChange<seen::Entity>,
@@ -45,7 +45,7 @@ async fn record_change<C: ConnectionTrait>(
     Ok(Some(extension))
 }
 
-// It does not mind whether its own write succeeds.
+// Its callback ignores the result of its own write.
 widget!(
     careless,
     app = "shop",
@@ -112,7 +112,7 @@ async fn set_tenant<C: ConnectionTrait>(
     ))
 }
 
-// What the name of the row asks for is refused, each in its own way.
+// The row's `note` selects a scenario in which the callback fails or returns something invalid.
 widget!(
     refused,
     app = "shop",
@@ -208,7 +208,7 @@ fn key_of(change: &CapturedChange<functions::Entity>) -> Option<String> {
     }
 }
 
-// Its code writes, too.
+// Its callback also writes to the database.
 widget!(writing, app = "shop", extend = super::write_more);
 
 async fn write_more<C: ConnectionTrait>(
@@ -223,7 +223,7 @@ async fn write_more<C: ConnectionTrait>(
     .await?;
     let row = captured_row(change.pk() + 1000).insert(db).await?;
     generic_insert(db, captured_row(change.pk() + 2000)).await?;
-    // One that fails leaves nothing, and the rest goes on.
+    // A failed write leaves nothing behind, and the callback can continue.
     let failing = row_with_scenario("own x").insert(db).await;
     assert!(failing.is_err());
     let message = |topic: &str| OutboxMessage::new(topic, &change.pk());
@@ -252,7 +252,7 @@ where
     new.insert(db).await
 }
 
-/// A column type that is not `Sync`, and neither is a model with it.
+/// A column type that is not `Sync`, so a model that contains it is not `Sync` either.
 #[derive(Clone, Debug, PartialEq)]
 struct Unshared(Cell<i32>);
 
@@ -425,7 +425,7 @@ async fn extend_adds_envelope_keys_headers_and_columns(t: Shop) {
         "{}",
         events[0].payload.as_str()
     );
-    // Nothing is added to the other, whose columns have their defaults.
+    // The delete event has no extension, so its columns have their defaults.
     assert_eq!(
         (
             events[1].customer_id,
@@ -523,7 +523,7 @@ async fn a_callback_error_undoes_the_write_and_reaches_the_caller(t: Shop) {
     assert_eq!(source.to_string(), "no row of this kind");
     assert_eq!(t.count("widget").await, 0);
 
-    // SeaORM's own error is given back as it is.
+    // A SeaORM error is returned unchanged.
     let error = row_with_scenario("sql x").insert(&t.db).await.unwrap_err();
     assert!(error.sql_err().is_some(), "{error:?}");
 
@@ -758,7 +758,7 @@ fn a_declaration_reports_whether_it_has_a_callback() {
 async fn a_deadlock_that_the_callback_ignores_still_undoes_the_write(t: Shop) {
     let row = new_widget!(careless).insert(&t.db).await.unwrap();
     t.take_events().await;
-    // The database ends the one of two that has written less.
+    // The database picks the transaction that has written less as the deadlock victim.
     let heavy = t.db.begin().await.unwrap();
     for _ in 0..10 {
         plain::ActiveModel {

@@ -1,4 +1,4 @@
-//! The user's own hooks: the same four, as often as under SeaORM, around the captured write.
+//! An entity's four hooks run around a captured write, as often as they do in plain SeaORM.
 
 use hare_seaorm_tests::shop::hooked::{self, hooks_of};
 use hare_seaorm_tests::{Shop, TestDb, on_every_backend};
@@ -79,14 +79,14 @@ fn new_busy() -> busy::ActiveModel {
     }
 }
 
-/// An insert, an update and a delete by the entity's own methods.
+/// Runs an insert, an update and a delete with the entity's inherent methods.
 async fn write_busy(db: &impl ConnectionTrait) {
     let mut row = new_busy().insert(db).await.unwrap().into_active_model();
     row.name = Set("wasp".to_owned());
     row.update(db).await.unwrap().delete(db).await.unwrap();
 }
 
-/// The same by SeaORM's, as generic code does it.
+/// Runs the same writes with SeaORM's trait methods, as generic code does.
 async fn write_busy_by_trait(db: &impl ConnectionTrait) {
     let row = ActiveModelTrait::insert(new_busy(), db).await.unwrap();
     let mut row = row.into_active_model();
@@ -97,7 +97,7 @@ async fn write_busy_by_trait(db: &impl ConnectionTrait) {
         .unwrap();
 }
 
-/// Every write is told, in the order in which they were done.
+/// Asserts that every write emitted an event, in the order of the writes.
 async fn assert_busy_events(t: &TestDb) {
     let events = t.take_events().await;
     let name = |event: &hare_seaorm_tests::Event| {
@@ -224,7 +224,7 @@ async fn writes_in_hooks_are_captured_in_generic_code(t: Shop) {
     assert_busy_events(&t).await;
 }
 
-// An error in `after_save` leaves the row, as it does in SeaORM, and then the event too.
+// An error in `after_save` does not undo the row in SeaORM, so the event is also kept.
 #[on_every_backend]
 async fn an_error_after_the_write_leaves_row_and_event(t: Shop) {
     let txn = t.db.begin().await.unwrap();

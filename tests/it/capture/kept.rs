@@ -1,4 +1,5 @@
-//! A row that a trigger keeps from being deleted or updated is not told, nor is what refers to it.
+//! If a trigger skips the delete or update of a row, neither that row nor its dependent rows emit
+//! an event.
 
 use hare_seaorm::Connection;
 use hare_seaorm_tests::{Backend, TestDb, on_backends};
@@ -11,7 +12,7 @@ use serde_json::json;
 
 use super::cascade::event_summaries;
 
-// Nobody captures the regions that they are in.
+// Its parent table, `region`, is not captured.
 mod estate {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -46,7 +47,7 @@ mod house {
     pub enum Relation {}
 }
 
-// Also on PostgreSQL its rows are read before they are updated.
+// Its rows are read before they are updated, even on PostgreSQL.
 mod tent {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -87,7 +88,7 @@ impl Estates {
     }
 }
 
-/// Has a trigger keep a row of this table from being deleted.
+/// Creates a trigger that skips the delete of one row.
 async fn skip_delete(t: &TestDb, table: &str, id: i32) {
     skip_operation(t, "DELETE", table, id).await;
 }
@@ -108,7 +109,7 @@ async fn skip_operation(t: &TestDb, operation: &str, table: &str, id: i32) {
     .await;
 }
 
-/// As a function does that knows no entity.
+/// Deletes a row from generic code.
 async fn remove<A>(db: &impl ConnectionTrait, row: A) -> Result<u64, DbErr>
 where
     A: ActiveModelTrait + ActiveModelBehavior + Send,
@@ -116,7 +117,7 @@ where
     Ok(row.delete(db).await?.rows_affected)
 }
 
-/// Sets a column of every row, by SeaORM's own builder. Tells how many rows there were.
+/// Sets a column in every row with SeaORM's builder. Returns the number of affected rows.
 async fn set_all<E: EntityTrait>(db: &Connection, column: E::Column, value: i32) -> u64 {
     let update = E::update_many().col_expr(column, value.into());
     update.exec(db).await.unwrap().rows_affected
@@ -220,7 +221,7 @@ async fn a_skipped_update_emits_no_event(t: Estates) {
         skip_operation(&t, "UPDATE", table, id).await;
     }
     let db = Connection::new(t.db.clone());
-    // The last row of each table has the value already, and is told.
+    // The last row of each table already has the value, but still emits an event.
     assert_eq!(
         set_all::<estate::Entity>(&db, estate::Column::RegionId, 2).await,
         1
@@ -296,7 +297,7 @@ async fn another_row_may_take_the_new_key_of_a_skipped_row(t: Estates) {
     );
 }
 
-// The database then has a row that refers to nothing. SQLite refuses the delete.
+// This leaves an orphaned row in PostgreSQL. SQLite refuses the delete.
 #[on_backends(postgres, postgres18)]
 async fn a_skipped_cascaded_delete_emits_no_event(t: Estates) {
     skip_delete(&t, "house", 11).await;

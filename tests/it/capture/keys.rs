@@ -1,11 +1,11 @@
-//! One row has one key in all its events, however a caller writes it: the one that is stored.
+//! Every event of a row has the stored key, however the caller spells it.
 
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::prelude::Decimal;
 use sea_orm::{Set, Unchanged};
 use serde_json::{Value as Json, json};
 
-/// One table, an entity per payload.
+/// Declares one entity per payload mode for the same table.
 macro_rules! keyed {
     ($module:ident, $name:literal, $table:literal, $key:ty, $column_type:literal) => {
         mod $module {
@@ -49,7 +49,7 @@ keyed!(
     "Decimal(Some((16, 4)))"
 );
 
-/// An insert, an update of each kind and a delete, each with the key as its caller writes it.
+/// Runs an insert, both kinds of update and a delete, each with the given spelling of the key.
 macro_rules! lifecycle {
     ($t:expr, $($entity:ident)::+, $inserted:expr, $updated:expr, $deleted:expr) => {{
         use $($entity)::+::ActiveModel;
@@ -64,7 +64,7 @@ macro_rules! lifecycle {
     }};
 }
 
-/// The key in all events so far.
+/// Asserts that all events so far have the same key, and returns it.
 async fn assert_same_key(t: &TestDb, entity: &str) -> Json {
     let events = t.take_events().await;
     let operations: Vec<_> = events.iter().map(|event| event.operation()).collect();
@@ -131,7 +131,7 @@ async fn an_updated_key_is_emitted_in_its_stored_form(t: TestDb) {
         text::after::Entity::update_many().col_expr(text::after::Column::Key, "new  ".into());
     assert_eq!(moved.exec(&t.db).await.unwrap().rows_affected, 1);
     assert_eq!(t.event().await.payload["pk"], json!("new"));
-    // Also with the row as it was.
+    // The same with a before image.
     let moved =
         |key: &str| text::both::Entity::update_many().col_expr(text::both::Column::Key, key.into());
     assert_eq!(moved("newer  ").exec(&t.db).await.unwrap().rows_affected, 1);
@@ -143,7 +143,7 @@ async fn an_updated_key_is_emitted_in_its_stored_form(t: TestDb) {
         ),
         (&json!("new"), &json!("newer"))
     );
-    // What a trigger makes of it is not found.
+    // The row cannot be found if a trigger changes its new key.
     t.execute("CREATE TRIGGER marks BEFORE UPDATE ON text_keyed FOR EACH ROW SET NEW.`key` = CONCAT(NEW.`key`, '!')").await;
     let error = moved("newest").exec(&t.db).await.unwrap_err();
     assert!(

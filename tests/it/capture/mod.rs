@@ -1,4 +1,4 @@
-/// The widget's table seen through an entity of a test's own, whose code is in the test.
+/// Declares an entity on the `widget` table, with capture options that are specific to a test.
 macro_rules! widget {
     ($module:ident, $($capture:tt)*) => {
         mod $module {
@@ -23,7 +23,7 @@ macro_rules! widget {
     };
 }
 
-/// A new row of it.
+/// Returns a new row for an entity declared with `widget!`.
 macro_rules! new_widget {
     ($module:ident) => {
         $module::ActiveModel {

@@ -1,5 +1,5 @@
-//! Nested writes: SeaORM saves and deletes a tree of models, links included, and every row of it is
-//! told.
+//! Nested writes: when SeaORM saves or deletes a tree of models, every row emits an event,
+//! including the links.
 
 use hare_seaorm::capture::{BypassDetector, BypassKind};
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
@@ -107,7 +107,7 @@ mod book_genre {
     }
 }
 
-/// Who influenced whom.
+/// Links an author to the authors they influenced.
 mod influence {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -133,7 +133,7 @@ mod influence {
     }
 }
 
-/// Whoever belongs to it stays when it goes.
+/// Deleting a group keeps its readers.
 mod group {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -180,7 +180,7 @@ mod reader {
     }
 }
 
-/// Nobody captures it, but what links it to genres.
+/// Not captured, although its links to genres are.
 mod club {
     use sea_orm::entity::prelude::*;
 
@@ -237,7 +237,7 @@ impl Library {
     }
 }
 
-/// Operation, entity and key of every event, which are then gone.
+/// Returns the operation, entity and key of each event, and empties the outbox.
 async fn take_summaries(t: &TestDb) -> Vec<String> {
     let events = t.take_events().await;
     let word = |event: &hare_seaorm_tests::Event, part: &str| {
@@ -292,7 +292,7 @@ async fn every_row_of_a_tree_emits_an_event(t: Library) {
         ]
     );
 
-    // A link that is there already makes no event, one that is replaced makes two.
+    // An existing link emits no event. A replaced link emits two.
     let book = book::Entity::load()
         .with(genre::Entity)
         .one(&t.db)
@@ -315,7 +315,7 @@ async fn every_row_of_a_tree_emits_an_event(t: Library) {
         ]
     );
 
-    // Children first, links too.
+    // Children and links are deleted before their parent.
     ibsen.delete(&t.db).await.unwrap();
     let deleted = take_summaries(&t).await;
     assert_eq!(deleted.len(), 5, "{deleted:?}");
@@ -446,7 +446,7 @@ async fn children_in_the_same_table_emit_events(t: Library) {
     );
 }
 
-// SeaORM deletes the links of such an entity with a statement on the junction.
+// SeaORM deletes the links of an uncaptured entity with a statement on the junction table.
 #[on_every_backend]
 async fn deleting_an_uncaptured_entity_emits_its_links_only_on_a_capturing_connection(t: Library) {
     let mut db = t.another_pool(2).await;
@@ -505,7 +505,8 @@ async fn deleting_an_uncaptured_entity_emits_its_links_only_on_a_capturing_conne
     detector.assert_none();
 }
 
-// There SeaORM runs the before-hooks of all links, its own statement, and then all after-hooks.
+// In a plain transaction, SeaORM runs the before-hooks of all links, then its own statement, and
+// then all after-hooks.
 #[on_every_backend]
 async fn links_added_by_generic_code_in_a_plain_transaction_emit_events(t: Library) {
     let ibsen = new_author("Ibsen")

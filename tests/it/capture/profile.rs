@@ -1,4 +1,4 @@
-//! One declaration for many entities, and what they say themselves.
+//! Profiles share capture options between entities, and each entity can override them.
 
 use hare_seaorm::capture::{
     BoxError, CaptureProfile, CapturedChange, CapturedEntity, Code, EnvelopeForm, Extension,
@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::sink::Trail;
 
-/// Nothing but what has to be said.
+/// Sets only the required items.
 pub struct Bare;
 
 impl CaptureProfile for Bare {
@@ -20,7 +20,7 @@ impl CaptureProfile for Bare {
     type Functions = ();
 }
 
-/// Everything but functions.
+/// Sets options, but no functions.
 pub struct Consts;
 
 impl CaptureProfile for Consts {
@@ -39,7 +39,7 @@ impl CaptureProfile for Consts {
     const STRATEGY: Strategy = Strategy::Portable;
 }
 
-/// With functions, for the built-in outbox.
+/// Has functions, and uses the built-in outbox.
 pub struct Functions;
 
 impl CaptureProfile for Functions {

@@ -1,4 +1,4 @@
-//! Writes of a user whom SeaORM's role-based access control restricts.
+//! Writes by users who are restricted by SeaORM's role-based access control.
 
 use hare_seaorm::Connection;
 use hare_seaorm_tests::shop::{plain, widget};
@@ -56,7 +56,7 @@ async fn permitted_writes_are_captured_and_the_others_are_denied(t: Shop) {
         db.restricted_for(CLERK).unwrap(),
         db.restricted_for(GUEST).unwrap(),
     );
-    // Without a permission for the outbox.
+    // The clerk needs no permission on the outbox table.
     let row = new().insert(&clerk).await.unwrap();
     let txn = clerk.begin().await.unwrap();
     let mut change = row.clone().into_active_model();

@@ -27,7 +27,7 @@ async fn a_foreign_key_added_during_a_lookup_is_not_cached_after_it_is_dropped(t
         t.another_pool(1).await,
         Once::new(),
     );
-    // Between the question for the catalogue's version and that for its keys.
+    // Adds the foreign key between the query for the catalog version and the query for the keys.
     db.set_metric_callback(move |info| {
             if info.statement.sql.contains("pg_postmaster_start_time") {
                 let add = "ALTER TABLE volume ADD CONSTRAINT late FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE CASCADE";
@@ -83,7 +83,7 @@ async fn a_delete_that_waits_for_the_transaction_of_a_new_foreign_key_follows_it
                         .await?
                         .rows_affected
                 }
-                // Of code that knows nothing of captures.
+                // A statement from code that is unaware of capture.
                 3 => {
                     let delete = sea_orm::sea_query::Query::delete()
                         .from_table("shelf")
@@ -119,7 +119,7 @@ async fn a_delete_that_waits_for_the_transaction_of_a_new_foreign_key_follows_it
 
 #[on_backends(mariadb, mysql)]
 async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
-    // Of an entity without events of its own, and of one with them.
+    // First a parent that emits no events itself, then one that does.
     for (parent, parent_event) in [("shelf", None), ("folder", Some("delete Folder 5"))] {
         t.execute("DROP TABLE IF EXISTS volume").await;
         t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL)")
@@ -180,8 +180,8 @@ async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
     }
 }
 
-/// A statement of MariaDB that has a table to itself, as every `ALTER TABLE` has for a moment, and
-/// changes nothing of it.
+/// A DDL statement on MySQL or MariaDB that holds an exclusive lock on a table, as every `ALTER
+/// TABLE` briefly does, but leaves the table unchanged.
 struct PendingDdl {
     blocker: DatabaseTransaction,
     statement: JoinHandle<Result<ExecResult, DbErr>>,
@@ -190,7 +190,7 @@ struct PendingDdl {
 impl PendingDdl {
     async fn begin(t: &TestDb, table: &str) -> Self {
         logs::listen();
-        // Tables are locked in the order of their names, so this is the last.
+        // Tables are locked in name order, so this one is locked last.
         t.execute("CREATE TABLE zz (id INT)").await;
         let db = t.another_pool(2).await;
         let blocker = db.begin().await.unwrap();
@@ -209,13 +209,14 @@ impl PendingDdl {
         within(self.statement).await.unwrap().unwrap();
     }
 
-    /// Runs a write, and ends as soon as that waits for the table, in the library or in the server.
+    /// Runs `write`, and lets the DDL finish as soon as the write waits for the table, either in
+    /// the library or in the server.
     async fn run_blocked<T>(self, t: &TestDb, write: impl Future<Output = T>) -> T {
         let (_, database) = t.url.rsplit_once('/').unwrap();
         let database = format!("'{database}'");
         tokio::pin!(write);
         tokio::select! {
-            _ = &mut write => panic!("it did not wait for the table"),
+            _ = &mut write => panic!("the write did not wait for the table"),
             _ = logs::named("hare.schema_changing", &database) => {}
             () = until_so_many_wait_for_a_lock(t, 2) => {}
         }
@@ -224,7 +225,7 @@ impl PendingDdl {
     }
 }
 
-/// A transaction that has used a table: the catalogue does not make it wait.
+/// Returns a transaction that has already used a table, so its catalog queries do not wait for DDL.
 async fn active_transaction(t: &TestDb) -> DatabaseTransaction {
     let txn = t.db.begin().await.unwrap();
     txn.execute_unprepared("UPDATE wagon SET id = id")
@@ -260,8 +261,7 @@ async fn a_delete_waits_for_ddl_while_its_transaction_runs_other_statements(t: M
         .run_blocked(&t, both)
         .await;
     if t.backend == Backend::MySql {
-        // MySQL's DDL also locks the parent table, which this transaction has locked for its
-        // rows.
+        // MySQL's DDL also locks the parent table, which this transaction has locked for its rows.
         let error = deleted.unwrap_err();
         assert!(
             Error::find(&error).is_some_and(Error::is_retryable),

@@ -1,4 +1,4 @@
-//! Several writes at once in one transaction: none undoes another.
+//! Concurrent writes in one transaction do not undo each other.
 
 use hare_seaorm::Error;
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
@@ -58,7 +58,7 @@ async fn concurrent_captured_writes_are_all_committed(t: Shop) {
 #[on_every_backend]
 async fn a_failing_captured_write_does_not_undo_concurrent_writes(t: Shop) {
     let existing = new("existing").insert(&t.db).await.unwrap();
-    // In a savepoint, on every database.
+    // The multi-statement strategy uses a savepoint on every database.
     let duplicate = || widget::portable::ActiveModel {
         id: Set(existing.id),
         name: Set("twin".to_owned()),
@@ -107,7 +107,7 @@ async fn a_write_during_an_unfinished_generic_write_is_refused(t: Shop) {
     );
     generic.unwrap();
     for refused in [second, third] {
-        // Whoever comes after the first has ended is not refused.
+        // A write that starts after the first one has finished is not refused.
         if let Err(error) = refused {
             assert!(
                 matches!(Error::find(&error), Some(Error::Unsupported { .. })),
@@ -128,7 +128,7 @@ async fn a_generic_write_that_cannot_be_undone_alone_prevents_the_commit(t: Shop
         .await;
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     let concurrent = async {
-        // In its turn between the two hooks, or before or after both.
+        // Acquires the session lock between the two hooks, or before or after both.
         plain_row().insert(&txn).await
     };
     let (generic, concurrent) = tokio::join!(ActiveModelTrait::insert(new("a"), &txn), concurrent);
@@ -137,7 +137,7 @@ async fn a_generic_write_that_cannot_be_undone_alone_prevents_the_commit(t: Shop
     let kept = t.count("plain").await;
     assert_eq!(t.count("widget").await, 0);
     match (concurrent, committed) {
-        (Ok(_), Ok(())) => assert_eq!(kept, 1, "what was answered with Ok and committed is there"),
+        (Ok(_), Ok(())) => assert_eq!(kept, 1, "a successful, committed write is stored"),
         _ => assert_eq!(kept, 0),
     }
 }
@@ -149,7 +149,7 @@ async fn a_deadlock_in_a_cancelled_statement_prevents_the_commit(t: Shop) {
         new("b").insert(&t.db).await.unwrap(),
     );
     let touch = |id: i32, size: i32| format!("UPDATE widget SET size = {size} WHERE id = {id}");
-    // The database ends the one of two that has written less.
+    // The database picks the transaction that has written less as the deadlock victim.
     let heavy = t.db.begin().await.unwrap();
     for _ in 0..10 {
         plain_row().insert(&heavy).await.unwrap();
@@ -159,7 +159,7 @@ async fn a_deadlock_in_a_cancelled_statement_prevents_the_commit(t: Shop) {
     light.execute_unprepared(&touch(a.id, 3)).await.unwrap();
     let last = touch(b.id, 3);
     tokio::select! {
-        ended = light.execute_unprepared(&last) => panic!("it waits for the other: {ended:?}"),
+        ended = light.execute_unprepared(&last) => panic!("the statement should be blocked: {ended:?}"),
         () = until_someone_waits_for_a_lock(&t) => {}
     }
     let (committed, ()) = tokio::join!(light.commit(), async {
@@ -199,7 +199,7 @@ async fn a_deadlock_in_any_statement_prevents_the_commit(t: Shop) {
     light.execute_unprepared(&touch(b.id, 3)).await.unwrap_err();
     heavy.await.unwrap();
 
-    // What came next would be committed by itself.
+    // After the rollback, any further statement would be committed on its own.
     let error = new("c").insert(&light).await.unwrap_err();
     assert!(
         error

@@ -1,4 +1,4 @@
-//! Single-row writes and the events they make.
+//! Single-row writes and the events they emit.
 
 use hare_seaorm_tests::database::isolates_snapshots;
 use hare_seaorm_tests::shop::{customer, line, order, widget};
@@ -235,7 +235,7 @@ async fn an_update_to_the_same_value_emits_the_stored_row(t: Shop) {
     let row = new_widget!(both).insert(&t.db).await.unwrap();
     t.take_events().await;
     let txn = t.db.begin().await.unwrap();
-    // On MariaDB this reads, and so fixes what plain reads see in this transaction.
+    // On MySQL and MariaDB, this read fixes the transaction's snapshot for non-locking reads.
     widget::both::Entity::find_by_id(row.id)
         .one(&txn)
         .await
@@ -249,7 +249,7 @@ async fn an_update_to_the_same_value_emits_the_stored_row(t: Shop) {
         ..Default::default()
     };
     if t.backend.is_mysql_family() && isolates_snapshots() {
-        // As it does uncaptured.
+        // The update fails, as it would without capture.
         let error = change.update(&txn).await.unwrap_err();
         assert!(
             hare_seaorm::Error::find(&error).unwrap().is_retryable(),
@@ -478,7 +478,7 @@ async fn an_enum_and_a_decimal_are_emitted_as_strings(t: Shop) {
     assert!(total.starts_with("12.5"), "{total}");
 }
 
-// On PostgreSQL it is one statement: `one_statement/statements.rs`.
+// On PostgreSQL each write is one statement. See `one_statement/statements.rs`.
 #[on_backends(mariadb, mysql, sqlite)]
 async fn each_mode_reads_no_more_than_it_needs(t: Shop) {
     let mut db = t.another_pool(1).await;

@@ -1,4 +1,4 @@
-//! Changes that go elsewhere than to an outbox.
+//! Sinks, which receive changes instead of an outbox.
 
 use hare_seaorm::Error;
 use hare_seaorm::capture::{BoxError, CapturedChange, CapturedEntity, ChangeSink};
@@ -64,7 +64,7 @@ async fn trail(t: &hare_seaorm_tests::TestDb) -> Vec<(String, Json)> {
 
 #[on_every_backend]
 async fn a_sink_receives_the_changes_instead_of_the_outbox(t: Shop) {
-    // It needs no outbox at all.
+    // A sink does not need the outbox table.
     t.execute("DROP TABLE hare_outbox").await;
     let row = new_widget!(audited).insert(&t.db).await.unwrap();
     let txn = t.db.begin().await.unwrap();

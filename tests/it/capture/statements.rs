@@ -1,4 +1,5 @@
-//! Connections that capture every typed statement on a captured table, whoever built it.
+//! A capturing connection captures every typed statement on a captured table, regardless of how it
+//! was built.
 
 use hare_seaorm::{Connection, Error};
 use hare_seaorm_tests::shop::{customer, line, plain, widget};
@@ -21,7 +22,7 @@ fn new(code: &str) -> part::ActiveModel {
     }
 }
 
-/// Operation and key of every event, which are then gone.
+/// Returns the operation and key of each event, and empties the outbox.
 async fn take_changes(t: &TestDb) -> Vec<(String, serde_json::Value)> {
     let events = t.take_events().await;
     events
@@ -37,7 +38,7 @@ fn expected_changes(operations: &[(&str, i32)]) -> Vec<(String, serde_json::Valu
         .collect()
 }
 
-/// Code that knows its entity only by a trait.
+/// Increments a column from code that is generic over `EntityTrait`.
 async fn restock<E, C>(db: &C, column: E::Column) -> Result<u64, DbErr>
 where
     E: EntityTrait,
@@ -51,7 +52,7 @@ where
         .rows_affected)
 }
 
-/// Every way to write that goes around an entity's own methods.
+/// Writes with each of SeaORM's builders, instead of the entity's inherent methods.
 async fn write_with_builders<C: ConnectionTrait>(db: &C, t: &TestDb) {
     let last = Insert::one(new("a")).exec(db).await.unwrap().last_insert_id;
     assert_eq!(last, 1);
@@ -102,7 +103,7 @@ async fn write_with_builders<C: ConnectionTrait>(db: &C, t: &TestDb) {
             .to_owned(),
     );
     upsert.exec_without_returning(db).await.unwrap();
-    // Rows of one statement are told in its order, which is the database's own.
+    // The database decides the order of the events within one statement.
     let mut updated = take_changes(t).await;
     updated.sort_by_key(|(_, key)| key.as_i64());
     assert_eq!(
@@ -165,8 +166,8 @@ async fn operations(t: &TestDb) -> Vec<String> {
         .collect()
 }
 
-/// Runs each call on a plain pool, where nobody tells of it, and on a capturing one: it answers the
-/// same there, and is told.
+/// Runs each call on a plain pool, where it emits no event, and on a capturing connection, where it
+/// must return the same result and emit events.
 macro_rules! assert_same_results {
     ($t:ident, $db:ident => [$($call:expr),* $(,)?]) => {
         $({
@@ -184,7 +185,7 @@ macro_rules! assert_same_results {
     };
 }
 
-/// Two parts, `a` and `b`.
+/// Resets the table to the two parts `a` and `b`.
 async fn prepare(t: &TestDb) {
     t.execute("DELETE FROM part").await;
     t.execute("INSERT INTO part (id, code, stock) VALUES (1, 'a', 1), (2, 'b', 1)")
@@ -255,7 +256,7 @@ async fn generic_code_is_captured_once_on_a_connection_and_may_insert_and_delete
     let db = Connection::new(t.db.clone());
     generic_cycle(&db, new("a"), part::Column::Stock).await;
     assert_eq!(operations(&t).await, CYCLE);
-    // A table that several entities are declared on: the hooks know which one it is.
+    // Several entities are declared on this table, and the hooks identify the right one.
     let widget = widget::both::ActiveModel {
         name: Set("nut".to_owned()),
         ..Default::default()
@@ -375,7 +376,7 @@ async fn statements_on_uncaptured_tables_run_unchanged(t: Shop) {
     let mut pool = t.another_pool(1).await;
     let statements = Statements::watch(&mut pool);
     let plain = write(&pool, &statements).await;
-    // But for a look at the foreign keys, once in a while.
+    // The statements are the same, apart from an occasional lookup of foreign keys.
     assert_eq!(
         write(&Connection::new(pool.clone()), &statements).await,
         plain
@@ -441,7 +442,7 @@ async fn an_uncapturable_statement_is_refused_before_it_runs(t: Shop) {
             "a REPLACE",
         );
     }
-    // Several entities, and nobody says which.
+    // Several entities capture this table, and the statement does not identify one.
     refused(
         restock::<widget::both::Entity, _>(&db, widget::both::Column::Size)
             .await

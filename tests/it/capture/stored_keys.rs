@@ -1,5 +1,5 @@
-//! Rows whose keys the database has in another form than SeaORM would write them in are written and
-//! told like all others.
+//! A key is *noncanonical* if it is stored in a different format than SeaORM would write. Rows with
+//! such keys are written and emit events like any other.
 
 use hare_seaorm::capture::backfill;
 use hare_seaorm::{Connection, Error, history};
@@ -51,8 +51,8 @@ const CREATE_SHIFT: &str = "CREATE TABLE shift (began_at DATETIME PRIMARY KEY, n
 
 const CREATE_WEIGHING: &str = "CREATE TABLE weighing (shift DATETIME REFERENCES shift (began_at) ON DELETE CASCADE, scale INT, PRIMARY KEY (shift, scale))";
 
-/// Five shifts: as seconds, as a Julian day, twice as `CURRENT_TIMESTAMP` writes a time, and as
-/// SeaORM does.
+/// Creates five shifts. Their keys are a Unix time, a Julian day, two times in the format of
+/// `CURRENT_TIMESTAMP`, and one in SeaORM's format.
 async fn create_shifts(t: &TestDb) {
     t.execute(CREATE_SHIFT).await;
     t.execute(
@@ -71,7 +71,7 @@ async fn update_all_staff(t: &TestDb) -> Result<u64, DbErr> {
     Ok(update.exec(&t.db).await?.rows_affected)
 }
 
-/// By SeaORM's own builder.
+/// Deletes every row with SeaORM's builder.
 async fn delete_all<E: EntityTrait>(t: &TestDb) -> u64 {
     let db = Connection::new(t.db.clone());
     E::delete_many().exec(&db).await.unwrap().rows_affected
@@ -180,21 +180,21 @@ async fn a_backfill_emits_every_row_and_resumes_after_a_noncanonical_key(t: Test
     assert_eq!(
         fill().after(at(8)).await.unwrap(),
         4,
-        "where that row stood is not known"
+        "the position of the deleted row is unknown"
     );
     t.execute("UPDATE shift SET began_at = strftime('%Y-%m-%dT%H:%M:%S+00:00', began_at, 'auto')")
         .await;
     assert_eq!(
         fill().after(at(8)).await.unwrap(),
         4,
-        "nor do the forms of the other keys tell"
+        "the formats of the other keys do not reveal the position either"
     );
 }
 
 #[on_backends(sqlite)]
 async fn a_backfill_skips_no_row_after_the_only_noncanonical_key_is_deleted(t: TestDb) {
     t.execute(CREATE_SHIFT).await;
-    // A blank sorts before a `T`, so the later shift is the first row.
+    // A space sorts before a `T`, so the later shift is the first row.
     t.execute("INSERT INTO shift VALUES ('2026-03-01 09:00:00', 1, 1), ('2026-03-01T08:00:00+00:00', 2, 1)").await;
     let resume = || backfill::<shift::Entity>(&t.db).after(at(9));
     assert_eq!(resume().await.unwrap(), 1);

@@ -1,5 +1,5 @@
-//! A `WITH` can write where no statement seems to: on a capturing connection it is refused if
-//! events would be missing.
+//! A `WITH` clause can hide a write in any statement. A capturing connection refuses the statement
+//! if events would be lost.
 
 use hare_seaorm::{Connection, Error};
 use hare_seaorm_tests::on_backends;
@@ -31,7 +31,7 @@ fn is_refused<T>(result: Result<T, DbErr>) -> bool {
 async fn a_with_that_deletes_captured_rows_is_refused_before_any_statement(t: Market) {
     let db = Connection::new(t.db.clone());
     t.execute("CREATE TABLE diary (id INT)").await;
-    // Nobody captures wagons, but their seals go with them.
+    // `wagon` is not captured, but its deletes cascade to `seal`.
     for table in ["seal", "wagon"] {
         let deleting = || with(Query::delete().from_table(table).take());
         let one = || Query::select().expr(Expr::cust("1")).take();

@@ -1,5 +1,5 @@
-//! The calls of the table of writes in `docs/capturing.md` that no other test makes: captured, or
-//! passing by where the table says so.
+//! Covers the entries in the table of writes in `docs/capturing.md` that no other test does. Each
+//! call is captured or bypasses capture, as the table says.
 
 use futures_util::TryStreamExt;
 use hare_seaorm::Connection;
@@ -22,7 +22,7 @@ fn new(code: &str) -> Part {
     }
 }
 
-/// A pool that is watched, and the table of parts with `a` and `b` in it.
+/// Creates the parts `a` and `b`, and returns a pool with a bypass detector.
 async fn watched(t: &TestDb) -> (DatabaseConnection, BypassDetector) {
     t.create_table(Entity).await;
     t.execute("INSERT INTO part (code) VALUES ('a'), ('b')")
@@ -49,7 +49,7 @@ fn kinds(detector: &BypassDetector) -> Vec<BypassKind> {
         .collect()
 }
 
-/// Statements that sea-query knows, run in every way that SeaORM has for them.
+/// Runs sea-query statements through each of SeaORM's execution methods.
 async fn write_typed(db: &impl ConnectionTrait) {
     let insert = |code: &str| Insert::one(new(code)).into_query();
     let inserted = Inserter::<Part>::new(None, insert("c"))
@@ -88,7 +88,7 @@ const TYPED: [&str; 9] = [
     "insert", "insert", "update", "update", "update", "update", "delete", "delete", "delete",
 ];
 
-/// Statements that are texts, run in every way that SeaORM has for them.
+/// Runs raw SQL through each of SeaORM's execution methods.
 async fn write_raw<C: ConnectionTrait + StreamTrait>(db: &C, backend: Backend) {
     let sql = |sql: &str| Statement::from_string(ConnectionTrait::get_database_backend(db), sql);
     db.execute_raw(sql("UPDATE part SET stock = 3"))
@@ -125,7 +125,7 @@ async fn write_raw<C: ConnectionTrait + StreamTrait>(db: &C, backend: Backend) {
     assert_eq!(rows.len(), returned);
     let rows = db.stream_raw(delete("d")).await.unwrap();
     assert_eq!(rows.try_collect::<Vec<_>>().await.unwrap().len(), returned);
-    // This one no detector sees either.
+    // The detector cannot see unprepared statements.
     db.execute_unprepared("DELETE FROM part").await.unwrap();
 }
 
@@ -138,7 +138,7 @@ const RAW: [BypassKind; 6] = [
     BypassKind::Delete,
 ];
 
-/// An update that says how many rows there were, by code that knows no entity.
+/// Runs an update that returns only a row count, from generic code.
 async fn generic_update_without_returning<A, C>(db: &C, change: A) -> Result<UpdateResult, DbErr>
 where
     A: ActiveModelTrait + ActiveModelBehavior + Send,
@@ -230,7 +230,7 @@ async fn a_generic_update_without_returning_is_captured_but_counts_no_row_on_a_p
     detector.assert_none();
 }
 
-// Before PostgreSQL 18, with images of the rows before.
+// With before images, only PostgreSQL 18 and later support an update with a join.
 #[on_every_backend]
 async fn an_update_from_another_table_is_refused(t: Shop) {
     let (db, _detector) = watched(&t).await;

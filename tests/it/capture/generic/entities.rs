@@ -1,5 +1,5 @@
-//! Code that is generic over `EntityTrait`: on a plain connection its statements run no hook, so
-//! they pass by, and the detector tells.
+//! Code that is generic over `EntityTrait` runs no hooks. On a plain connection its statements
+//! bypass capture, and the detector reports them.
 
 use hare_seaorm::capture::{BypassDetector, BypassKind};
 use hare_seaorm_tests::shop::widget;
@@ -10,7 +10,7 @@ use sea_orm::{
     PrimaryKeyToColumn, QueryFilter, Set, TransactionTrait,
 };
 
-/// Every way that an entity alone has to write, on any connection.
+/// Calls every write method of `EntityTrait`, on any connection.
 async fn write_with_every_method<E, A, C>(db: &C, new: A, column: E::Column) -> Result<(), DbErr>
 where
     E: EntityTrait,
@@ -26,7 +26,7 @@ where
         .col_expr(column, Expr::val(8))
         .exec(db)
         .await?;
-    let row = E::find().one(db).await?.expect("there are three");
+    let row = E::find().one(db).await?.expect("three rows were inserted");
     let mut change = row.clone().into_active_model();
     change.set(column, 9.into());
     E::update(change).exec(db).await?;

@@ -135,7 +135,7 @@ async fn an_insert_and_a_delete_on_the_pool_are_refused_before_anything_is_writt
     );
     t.take_events().await;
 
-    // An update is one transaction of its own.
+    // An update runs in its own transaction.
     let change = widget::both::ActiveModel {
         id: Unchanged(row.id),
         size: Set(9),
@@ -174,8 +174,8 @@ async fn a_generic_write_captures_a_composite_key(t: Shop) {
     }
 }
 
-// A statement of SeaORM's that fails between the hooks leaves a usable transaction where the
-// database does.
+// If SeaORM's statement fails between the hooks, the transaction stays usable on the databases that
+// allow it.
 #[on_every_backend]
 async fn a_failing_statement_between_the_hooks_leaves_no_event(t: Shop) {
     let existing = new().insert(&t.db).await.unwrap();

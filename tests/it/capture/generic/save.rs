@@ -1,4 +1,4 @@
-//! `save` by code that knows no entity: an insert or an update, whichever it comes to.
+//! `save` in generic code, which runs either an insert or an update.
 
 use hare_seaorm::Error;
 use hare_seaorm_tests::shop::widget;
@@ -18,7 +18,7 @@ where
     model.save(db).await
 }
 
-/// Both halves of `save`, on any connection.
+/// Saves a row twice, first as an insert and then as an update.
 async fn save_twice<A, C>(db: &C, new: A, change: impl FnOnce(&mut A)) -> Result<A, DbErr>
 where
     A: ActiveModelTrait + ActiveModelBehavior + Send,
@@ -95,7 +95,7 @@ async fn a_save_on_a_pool_follows_the_rules_of_its_insert_or_update(t: Shop) {
         (0, 0)
     );
 
-    // An update is one transaction of its own.
+    // An update runs in its own transaction.
     let mut saved = new().insert(&t.db).await.unwrap().into_active_model();
     saved.size = Set(8);
     save(&t.db, saved).await.unwrap();

@@ -1,5 +1,5 @@
-//! One statement cannot be cut in two: dropped at any moment, in any transaction, a row is there
-//! with its event or neither is, and the caller's other writes commit.
+//! A single-statement write is atomic. If it is cancelled at any point, in any transaction, the row
+//! and its event either both exist or are both missing, and the caller's other writes commit.
 
 use std::collections::BTreeSet;
 
@@ -59,7 +59,7 @@ impl Write {
                     .await
                     .map(drop)
             }
-            // With before-images it is one only from PostgreSQL 18 on.
+            // With before images, an upsert is a single statement only on PostgreSQL 18 and later.
             Self::Upsert => {
                 use widget::after::{ActiveModel, Column, Entity};
                 let row = ActiveModel {
@@ -81,14 +81,14 @@ impl Write {
     }
 }
 
-/// One old row and no event.
+/// Resets the tables to one old row and no events.
 async fn prepare(t: &TestDb) {
     t.execute("TRUNCATE widget, plain, hare_outbox").await;
     t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'old', 1)")
         .await;
 }
 
-/// Whether the write happened, with its event.
+/// Returns whether the write took effect, and asserts that it has an event exactly if it did.
 async fn happened(t: &TestDb, case: &str) -> bool {
     let rows = Entity::find().all(&t.db).await.unwrap();
     let happened = !matches!(rows.as_slice(), [row] if row.name == "old");
@@ -96,7 +96,8 @@ async fn happened(t: &TestDb, case: &str) -> bool {
     happened
 }
 
-/// Drops the write at every point where it waits. Tells whether it was there then, each time.
+/// Cancels the write at every await point, and checks the row and its event each time. `case`
+/// returns whether the write completed before it was cancelled.
 async fn at_every_await<F>(t: &TestDb, write: Write, case: F)
 where
     F: AsyncFn(usize) -> bool,
@@ -110,7 +111,7 @@ where
             break;
         }
     }
-    assert!(seen.contains(&true), "{write:?} does nothing");
+    assert!(seen.contains(&true), "{write:?} never took effect");
 }
 
 async fn in_a_transaction<X>(t: &TestDb, gate: &Gate, begin: impl AsyncFn() -> X)

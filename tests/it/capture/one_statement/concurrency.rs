@@ -1,4 +1,4 @@
-//! Two sessions: what an event says a row was before is what it was, and no row is missed.
+//! With two concurrent sessions, before images are accurate and no row is missed.
 
 use hare_seaorm::Error;
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
@@ -112,7 +112,7 @@ async fn a_row_that_stops_matching_meanwhile_is_left_alone(t: Shop) {
     assert_eq!(t.events().await, []);
 }
 
-// Also on the newest, whose version nobody knows there.
+// This includes PostgreSQL 18, because the server version is unknown in a plain transaction.
 #[on_backends(postgres, postgres18)]
 async fn a_concurrent_key_change_is_a_retryable_error_in_a_plain_transaction(t: Shop) {
     t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'nut', 1)")

@@ -1,4 +1,4 @@
-//! How many statements there are, what is in them, and what is left after one that failed.
+//! The number and content of the statements, and the state after one fails.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ fn plain_row() -> plain::ActiveModel {
     }
 }
 
-/// Each write of a widget; tells how many events they make.
+/// Runs every kind of write on `widget`. Returns the expected number of events.
 async fn write_all(db: &impl ConnectionTrait) -> usize {
     let row = new("nut").insert(db).await.unwrap();
     Entity::insert_many([new("a"), new("b")])
@@ -74,8 +74,8 @@ async fn every_write_is_one_statement(t: Shop) {
         ran.iter().all(|sql| sql.starts_with("WITH \"hare_")),
         "{ran:#?}"
     );
-    // Rows are read before an update as they are locked, also where RETURNING would give them:
-    // see `Server::returns_old`.
+    // An update reads its before images while it locks the rows, even on servers that support
+    // `RETURNING old.*`. See `rewrite_update`.
     assert!(ran.iter().any(|sql| sql.contains("FOR NO KEY UPDATE")));
     assert_eq!(t.take_events().await.len(), events);
 
@@ -115,7 +115,7 @@ async fn an_event_that_fails_leaves_no_row_on_a_pool(t: Shop) {
             assert_eq!(
                 error.sql_err(),
                 None,
-                "it is not the caller's own table that has a rule"
+                "the violated constraint is not on the caller's table"
             );
         }
     }
@@ -151,7 +151,7 @@ async fn after_a_failure_a_transaction_keeps_nothing(t: Shop) {
     txn.commit().await.unwrap();
     assert_eq!((t.count("plain").await, t.count("widget").await), (0, 0));
 
-    // One around it does.
+    // An enclosing transaction keeps its writes.
     let txn = t.db.begin().await.unwrap();
     plain_row().insert(&txn).await.unwrap();
     let inner = txn.begin().await.unwrap();
