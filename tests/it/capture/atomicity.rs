@@ -151,10 +151,11 @@ async fn a_topic_too_long_for_the_table_leaves_no_row(t: Shop) {
         // SQLite does not enforce column lengths, so a trigger does it instead.
         Backend::Sqlite => {
             t.execute(
-                    "CREATE TRIGGER short_topics BEFORE INSERT ON hare_outbox WHEN length(NEW.topic) > 30 \
-                     BEGIN SELECT RAISE(ABORT, 'topic too long'); END",
-                )
-                .await;
+                "CREATE TRIGGER short_topics BEFORE INSERT ON hare_outbox \
+                 WHEN length(NEW.topic) > 30 \
+                 BEGIN SELECT RAISE(ABORT, 'topic too long'); END",
+            )
+            .await;
         }
     }
     let new = || widget::long_topic::ActiveModel {

@@ -628,7 +628,12 @@ async fn tables_are_matched_by_schema_and_case(t: Shop) {
     detector.assert_none();
     raw(&db, r#"DELETE FROM ONLY "south"."Depot" USING widget"#).await;
     raw(&db, "TRUNCATE widget, plain").await;
-    raw(&db, "WITH gone AS (DELETE FROM hooked RETURNING *) INSERT INTO plain (name) SELECT name FROM gone").await;
+    raw(
+        &db,
+        "WITH gone AS (DELETE FROM hooked RETURNING *) \
+         INSERT INTO plain (name) SELECT name FROM gone",
+    )
+    .await;
     let tables: Vec<_> = detector
         .take()
         .into_iter()

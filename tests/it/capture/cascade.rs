@@ -41,7 +41,10 @@ macro_rules! entity {
 entity!(buyer, "buyer", [payload = "before_and_after"], code: i32);
 entity!(purchase, "purchase", [payload = "before_and_after"], buyer_id: i32);
 entity!(item, "item", [payload = "keys"], purchase_id: i32);
-entity!(remark, "remark", [payload = "before_and_after"], buyer_id: Option<i32>, buyer_code: Option<i32>);
+entity!(
+    remark, "remark", [payload = "before_and_after"],
+    buyer_id: Option<i32>, buyer_code: Option<i32>
+);
 entity!(folder, "folder", [payload = "after"], parent_id: Option<i32>);
 // Emits no events itself, but its cascades are captured.
 entity!(shelf, "shelf", [operations()], room: i32);
@@ -90,7 +93,10 @@ entity!(nest, "nest", [payload = "before_and_after"], parent_id: Option<i32>);
 
 // `code` is unique in the database, but the entity does not declare that.
 entity!(station, "station", [payload = "after"], code: i32);
-entity!(portable_station, "station", [name = "Station", payload = "after", strategy = "portable"], code: i32);
+entity!(
+    portable_station, "station", [name = "Station", payload = "after", strategy = "portable"],
+    code: i32
+);
 entity!(halt, "halt", [payload = "after"], station_code: i32);
 
 entity!(voyage, "voyage", [payload = "after"], code: i32);
@@ -183,16 +189,22 @@ const TABLES: [&str; 10] = [
     "CREATE TABLE buyer (id INT PRIMARY KEY, code INT NOT NULL UNIQUE)",
     "CREATE TABLE purchase (id INT PRIMARY KEY, buyer_id INT NOT NULL, \
      FOREIGN KEY (buyer_id) REFERENCES buyer (id) ON DELETE CASCADE ON UPDATE CASCADE)",
-    "CREATE TABLE item (id INT PRIMARY KEY, purchase_id INT NOT NULL, FOREIGN KEY (purchase_id) REFERENCES purchase (id) ON DELETE CASCADE)",
+    "CREATE TABLE item (id INT PRIMARY KEY, purchase_id INT NOT NULL, \
+     FOREIGN KEY (purchase_id) REFERENCES purchase (id) ON DELETE CASCADE)",
     "CREATE TABLE remark (id INT PRIMARY KEY, buyer_id INT, buyer_code INT, \
      FOREIGN KEY (buyer_id) REFERENCES buyer (id) ON DELETE SET NULL ON UPDATE CASCADE, \
      FOREIGN KEY (buyer_code) REFERENCES buyer (code) ON DELETE SET NULL ON UPDATE CASCADE)",
-    "CREATE TABLE folder (id INT PRIMARY KEY, parent_id INT, FOREIGN KEY (parent_id) REFERENCES folder (id) ON DELETE CASCADE)",
+    "CREATE TABLE folder (id INT PRIMARY KEY, parent_id INT, \
+     FOREIGN KEY (parent_id) REFERENCES folder (id) ON DELETE CASCADE)",
     "CREATE TABLE shelf (id INT PRIMARY KEY, room INT NOT NULL)",
-    "CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL, FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE CASCADE)",
-    "CREATE TABLE wagon (id INT PRIMARY KEY, buyer_id INT NOT NULL, FOREIGN KEY (buyer_id) REFERENCES buyer (id) ON DELETE CASCADE)",
-    "CREATE TABLE parcel_box (id INT PRIMARY KEY, wagon_id INT NOT NULL, FOREIGN KEY (wagon_id) REFERENCES wagon (id) ON DELETE CASCADE)",
-    "CREATE TABLE seal (id INT PRIMARY KEY, parcel_id INT NOT NULL, FOREIGN KEY (parcel_id) REFERENCES parcel_box (id) ON DELETE CASCADE)",
+    "CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL, \
+     FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE CASCADE)",
+    "CREATE TABLE wagon (id INT PRIMARY KEY, buyer_id INT NOT NULL, \
+     FOREIGN KEY (buyer_id) REFERENCES buyer (id) ON DELETE CASCADE)",
+    "CREATE TABLE parcel_box (id INT PRIMARY KEY, wagon_id INT NOT NULL, \
+     FOREIGN KEY (wagon_id) REFERENCES wagon (id) ON DELETE CASCADE)",
+    "CREATE TABLE seal (id INT PRIMARY KEY, parcel_id INT NOT NULL, \
+     FOREIGN KEY (parcel_id) REFERENCES parcel_box (id) ON DELETE CASCADE)",
 ];
 
 pub(super) struct Market;
@@ -561,9 +573,11 @@ async fn a_composite_foreign_key_is_matched_on_all_its_columns(t: Market) {
     ))
     .await;
     t.execute(&format!(
-            "CREATE TABLE ticket (id INT PRIMARY KEY, {row} INT, number INT, \
-             FOREIGN KEY ({row}, number) REFERENCES seat ({row}, number) ON DELETE SET NULL ON UPDATE CASCADE)"
-        )).await;
+        "CREATE TABLE ticket (id INT PRIMARY KEY, {row} INT, number INT, \
+         FOREIGN KEY ({row}, number) \
+         REFERENCES seat ({row}, number) ON DELETE SET NULL ON UPDATE CASCADE)"
+    ))
+    .await;
     t.execute("INSERT INTO seat VALUES (1, 1), (1, 2), (2, 1)")
         .await;
     t.execute("INSERT INTO ticket VALUES (1, 1, 1), (2, 1, 2), (3, 2, 1), (4, NULL, 1)")
@@ -604,9 +618,10 @@ async fn a_cascade_to_a_primary_key_emits_the_new_key(t: TestDb) {
     for sql in [
         "CREATE TABLE voyage (id INT PRIMARY KEY, code INT NOT NULL UNIQUE)",
         &format!(
-            "CREATE TABLE cabin (voyage_id {wide} NOT NULL, number INT NOT NULL, voyage_code INT NOT NULL UNIQUE, \
-                 PRIMARY KEY (voyage_id, number), FOREIGN KEY (voyage_id) REFERENCES voyage (id) ON UPDATE CASCADE, \
-                 FOREIGN KEY (voyage_code) REFERENCES voyage (code) ON UPDATE CASCADE)"
+            "CREATE TABLE cabin (voyage_id {wide} NOT NULL, number INT NOT NULL, \
+             voyage_code INT NOT NULL UNIQUE, PRIMARY KEY (voyage_id, number), \
+             FOREIGN KEY (voyage_id) REFERENCES voyage (id) ON UPDATE CASCADE, \
+             FOREIGN KEY (voyage_code) REFERENCES voyage (code) ON UPDATE CASCADE)"
         ),
         "CREATE TABLE trunk (id INT PRIMARY KEY, cabin_code INT NOT NULL, \
              FOREIGN KEY (cabin_code) REFERENCES cabin (voyage_code) ON UPDATE CASCADE)",
@@ -659,7 +674,8 @@ async fn a_cascade_to_a_primary_key_emits_the_new_key(t: TestDb) {
 #[on_every_backend]
 async fn deleting_an_uncaptured_tree_emits_its_captured_dependent_rows(t: TestDb) {
     for sql in [
-        "CREATE TABLE category (id INT PRIMARY KEY, parent_id INT, FOREIGN KEY (parent_id) REFERENCES category (id) ON DELETE CASCADE)",
+        "CREATE TABLE category (id INT PRIMARY KEY, parent_id INT, \
+         FOREIGN KEY (parent_id) REFERENCES category (id) ON DELETE CASCADE)",
         "CREATE TABLE product (id INT PRIMARY KEY, category_id INT NOT NULL, \
              FOREIGN KEY (category_id) REFERENCES category (id) ON DELETE CASCADE)",
         "INSERT INTO category VALUES (1, NULL), (2, 1), (3, 2), (4, NULL)",
@@ -761,7 +777,11 @@ async fn a_new_foreign_key_takes_effect_immediately(t: Market) {
     shelf::Entity::delete_by_id(2).exec(&t.db).await.unwrap();
     assert_eq!(event_summaries(&t.take_events().await), ["delete Volume 3"]);
     t.execute("DROP TABLE volume").await;
-    t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT, FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE SET NULL)").await;
+    t.execute(
+        "CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT, \
+         FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE SET NULL)",
+    )
+    .await;
     t.execute("INSERT INTO volume VALUES (7, 1)").await;
     let nullable = shelf::Entity::delete_by_id(1).exec(&t.db).await;
     // The entity declares the column as not nullable, so the read fails and no event is lost.
@@ -845,7 +865,8 @@ async fn a_callback_is_called_once_per_statement_and_entity(t: TestDb) {
     for sql in [
         "CREATE TABLE team (id INT PRIMARY KEY, size INT NOT NULL)",
         "CREATE TABLE player (id INT PRIMARY KEY, team_id INT NOT NULL, rival_id INT, \
-             FOREIGN KEY (team_id) REFERENCES team (id) ON DELETE CASCADE, FOREIGN KEY (rival_id) REFERENCES team (id) ON DELETE SET NULL)",
+         FOREIGN KEY (team_id) REFERENCES team (id) ON DELETE CASCADE, \
+         FOREIGN KEY (rival_id) REFERENCES team (id) ON DELETE SET NULL)",
         "INSERT INTO team VALUES (1, 2), (2, 2)",
         "INSERT INTO player VALUES (1, 1, NULL), (2, 1, 2), (3, 2, 1), (4, 2, NULL)",
     ] {
@@ -990,7 +1011,11 @@ async fn disabled_foreign_key_checks_emit_no_cascade_events(t: Market) {
 async fn set_default_emits_an_update_event(t: Market) {
     t.execute("INSERT INTO shelf VALUES (0, 0)").await;
     t.execute("DROP TABLE volume").await;
-    t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL DEFAULT 0 REFERENCES shelf (id) ON DELETE SET DEFAULT)").await;
+    t.execute(
+        "CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL DEFAULT 0 \
+         REFERENCES shelf (id) ON DELETE SET DEFAULT)",
+    )
+    .await;
     t.execute("INSERT INTO volume VALUES (1, 1), (2, 2)").await;
     shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
     let events = t.take_events().await;
@@ -1004,8 +1029,16 @@ async fn a_cascade_is_followed_across_schemas(t: Market) {
     t.execute("CREATE TABLE venues.hall (id INT PRIMARY KEY)")
         .await;
     t.execute("CREATE TABLE hall (id INT PRIMARY KEY)").await;
-    t.execute("CREATE TABLE show (id INT PRIMARY KEY, hall_id INT NOT NULL REFERENCES venues.hall (id) ON DELETE CASCADE)").await;
-    t.execute("CREATE TABLE venues.show (id INT PRIMARY KEY, hall_id INT NOT NULL REFERENCES hall (id) ON DELETE CASCADE)").await;
+    t.execute(
+        "CREATE TABLE show (id INT PRIMARY KEY, hall_id INT NOT NULL \
+         REFERENCES venues.hall (id) ON DELETE CASCADE)",
+    )
+    .await;
+    t.execute(
+        "CREATE TABLE venues.show (id INT PRIMARY KEY, hall_id INT NOT NULL \
+         REFERENCES hall (id) ON DELETE CASCADE)",
+    )
+    .await;
     t.execute("INSERT INTO venues.hall VALUES (1)").await;
     t.execute("INSERT INTO show VALUES (5, 1)").await;
     hall::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
@@ -1018,7 +1051,11 @@ async fn a_cascade_is_followed_across_schemas(t: Market) {
 #[on_backends(postgres18)]
 async fn a_not_enforced_foreign_key_emits_no_cascade_events(t: Market) {
     t.execute("DROP TABLE volume").await;
-    t.execute("CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL REFERENCES shelf (id) ON DELETE CASCADE NOT ENFORCED)").await;
+    t.execute(
+        "CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT NOT NULL \
+         REFERENCES shelf (id) ON DELETE CASCADE NOT ENFORCED)",
+    )
+    .await;
     t.execute("INSERT INTO volume VALUES (1, 1)").await;
     // Deletes of `shelf` are not captured, so this uses the multi-statement strategy.
     shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();

@@ -274,7 +274,8 @@ async fn an_incompatible_wakeup_is_a_problem(t: Shop) {
     assert_eq!(
         report.problems(),
         [
-            "the wakeup of the outbox `hare_outbox` cannot be used with this database: this database is refused"
+            "the wakeup of the outbox `hare_outbox` cannot be used with this database: \
+             this database is refused"
         ]
     );
 }
@@ -286,7 +287,13 @@ async fn an_invalid_declaration_is_a_problem(t: Shop) {
     let report = report_for(&t, "shop.Expanded").await;
     assert_eq!(report.problems().len(), 1, "{report}");
     let problem = &report.problems()[0];
-    assert!(problem.starts_with("cannot capture `shop.Expanded`: cannot mark `iban` of the table `account` as `sensitive`"), "{report}");
+    assert!(
+        problem.starts_with(
+            "cannot capture `shop.Expanded`: \
+             cannot mark `iban` of the table `account` as `sensitive`"
+        ),
+        "{report}"
+    );
 }
 
 #[on_every_backend]
@@ -315,12 +322,15 @@ async fn foreign_keys_to_uncaptured_tables_are_warnings(t: Shop) {
     t.execute("CREATE TABLE checked_parent (id INT PRIMARY KEY, code INT UNIQUE)")
         .await;
     t.execute(
-            "CREATE TABLE checked_child (id INT PRIMARY KEY, name VARCHAR(9) NOT NULL, parent_id INT, code INT, other INT, \
-             CONSTRAINT checked_a FOREIGN KEY (parent_id) REFERENCES checked_parent (id) ON DELETE CASCADE ON UPDATE RESTRICT, \
-             CONSTRAINT checked_b FOREIGN KEY (code) REFERENCES checked_parent (code) ON DELETE SET NULL ON UPDATE CASCADE, \
-             CONSTRAINT checked_c FOREIGN KEY (other) REFERENCES checked_parent (id))",
-        )
-        .await;
+        "CREATE TABLE checked_child (id INT PRIMARY KEY, name VARCHAR(9) NOT NULL, \
+         parent_id INT, code INT, other INT, \
+         CONSTRAINT checked_a FOREIGN KEY (parent_id) \
+         REFERENCES checked_parent (id) ON DELETE CASCADE ON UPDATE RESTRICT, \
+         CONSTRAINT checked_b FOREIGN KEY (code) \
+         REFERENCES checked_parent (code) ON DELETE SET NULL ON UPDATE CASCADE, \
+         CONSTRAINT checked_c FOREIGN KEY (other) REFERENCES checked_parent (id))",
+    )
+    .await;
     let report = report_for(&t, "checked.Child").await;
     assert_eq!(
         (report.problems().len(), report.warnings().len()),
@@ -328,9 +338,12 @@ async fn foreign_keys_to_uncaptured_tables_are_warnings(t: Shop) {
         "{report}"
     );
     for effect in [
-        "deletes rows of `checked.Child` when rows of `checked_parent` are deleted (ON DELETE CASCADE)",
-        "changes rows of `checked.Child` when rows of `checked_parent` are deleted (ON DELETE SET NULL)",
-        "changes rows of `checked.Child` when a key of `checked_parent` is changed (ON UPDATE CASCADE)",
+        "deletes rows of `checked.Child` when rows of `checked_parent` are deleted \
+         (ON DELETE CASCADE)",
+        "changes rows of `checked.Child` when rows of `checked_parent` are deleted \
+         (ON DELETE SET NULL)",
+        "changes rows of `checked.Child` when a key of `checked_parent` is changed \
+         (ON UPDATE CASCADE)",
     ] {
         assert_eq!(
             report

@@ -69,7 +69,15 @@ async fn the_envelope_is_the_data_of_a_cloud_event(t: Shop) {
     assert_eq!(
         event.text,
         format!(
-            r#"{{"specversion":"1.0","id":"{ID}","source":"/shop/Widget","type":"shop.widget.inserted","subject":"{id}","time":"{time}","datacontenttype":"application/json","data":{{"model":"shop.Widget","operation":"insert","pk":{id},"changed":null,"occurred_at":"{time}","actor":17}}}}"#,
+            concat!(
+                r#"{{"specversion":"1.0","id":"{ID}","source":"/shop/Widget","#,
+                r#""type":"shop.widget.inserted","subject":"{id}","time":"{time}","#,
+                r#""datacontenttype":"application/json","data":{{"#,
+                r#""model":"shop.Widget","operation":"insert","pk":{id},"changed":null,"#,
+                r#""occurred_at":"{time}","actor":17}}}}"#,
+            ),
+            ID = ID,
+            time = time,
             id = row.id,
         )
     );
@@ -97,7 +105,10 @@ async fn a_composite_key_is_the_subject_and_excessive_nesting_is_refused(t: Shop
     };
     let error = new(125).insert(&t.db).await.unwrap_err();
     assert!(
-        matches!(Error::find(&error), Some(Error::Validation { what, .. }) if what == "the CloudEvent"),
+        matches!(
+            Error::find(&error),
+            Some(Error::Validation { what, .. }) if what == "the CloudEvent"
+        ),
         "{error:?}"
     );
     new(124).insert(&t.db).await.unwrap();

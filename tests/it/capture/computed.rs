@@ -45,14 +45,16 @@ pub(super) async fn create(t: &TestDb) {
             )
             .await;
             t.execute(
-                "CREATE TRIGGER shout BEFORE INSERT OR UPDATE ON bale FOR EACH ROW EXECUTE FUNCTION shout()",
+                "CREATE TRIGGER shout BEFORE INSERT OR UPDATE ON bale \
+                 FOR EACH ROW EXECUTE FUNCTION shout()",
             )
             .await;
         }
         Backend::MariaDb | Backend::MySql => {
             for event in ["INSERT", "UPDATE"] {
                 t.execute(&format!(
-                    "CREATE TRIGGER shout_{event} BEFORE {event} ON bale FOR EACH ROW SET NEW.label = UPPER(NEW.label)"
+                    "CREATE TRIGGER shout_{event} BEFORE {event} ON bale \
+                     FOR EACH ROW SET NEW.label = UPPER(NEW.label)"
                 ))
                 .await;
             }

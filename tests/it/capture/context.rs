@@ -184,13 +184,20 @@ async fn the_trace_context_is_added_to_the_headers_with_the_lowest_precedence(t:
 async fn a_nul_is_refused_before_it_is_written(t: Shop) {
     let nul = ContextHeaders::new().header("actor", "a\0b").unwrap();
     with_context(nul, async {
-            let txn = t.db.begin().await.unwrap();
-            let error = new().insert(&txn).await.unwrap_err();
-            assert!(matches!(Error::find(&error), Some(Error::Validation { what, .. }) if what == "a header"), "{error:?}");
-            let error = outbox::enqueue(&txn, message()).await.unwrap_err();
-            assert!(matches!(error, Error::Validation { .. }), "{error:?}");
-            txn.commit().await.unwrap();
-        }).await;
+        let txn = t.db.begin().await.unwrap();
+        let error = new().insert(&txn).await.unwrap_err();
+        assert!(
+            matches!(
+                Error::find(&error),
+                Some(Error::Validation { what, .. }) if what == "a header"
+            ),
+            "{error:?}"
+        );
+        let error = outbox::enqueue(&txn, message()).await.unwrap_err();
+        assert!(matches!(error, Error::Validation { .. }), "{error:?}");
+        txn.commit().await.unwrap();
+    })
+    .await;
     assert_eq!(
         (t.count("widget").await, t.count("hare_outbox").await),
         (0, 0)

@@ -98,13 +98,15 @@ async fn skip_operation(t: &TestDb, operation: &str, table: &str, id: i32) {
         "BEGIN SELECT RAISE(IGNORE); END"
     } else {
         t.execute(
-            "CREATE OR REPLACE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'",
+            "CREATE OR REPLACE FUNCTION keep() RETURNS trigger \
+             LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'",
         )
         .await;
         "EXECUTE FUNCTION keep()"
     };
     t.execute(&format!(
-        "CREATE TRIGGER keeps_{table} BEFORE {operation} ON {table} FOR EACH ROW WHEN (OLD.id = {id}) {body}"
+        "CREATE TRIGGER keeps_{table} BEFORE {operation} ON {table} \
+         FOR EACH ROW WHEN (OLD.id = {id}) {body}"
     ))
     .await;
 }

@@ -14,7 +14,10 @@ macro_rules! keyed {
             keyed!(@ both, "before_and_after", $name, $table, $key, $column_type);
         }
     };
-    (@ $module:ident, $payload:literal, $name:literal, $table:literal, $key:ty, $column_type:literal) => {
+    (
+        @ $module:ident, $payload:literal, $name:literal, $table:literal, $key:ty,
+        $column_type:literal
+    ) => {
         pub mod $module {
             use hare_seaorm::ChangeCapture;
             use sea_orm::entity::prelude::*;
@@ -96,9 +99,10 @@ async fn a_case_insensitive_key_is_emitted_as_stored(t: TestDb) {
     t.create_table(text::keys::Entity).await;
     for column in ["varchar(20)", "char(20)"] {
         t.execute(&format!(
-                "ALTER TABLE text_keyed MODIFY `key` {column} CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL"
-            ))
-            .await;
+            "ALTER TABLE text_keyed MODIFY `key` {column} \
+             CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL"
+        ))
+        .await;
         let [abc, lower, upper] = ["Abc", "abc", "ABC"].map(|key| move || key.to_owned());
         assert_eq!(
             lifecycle!(t, text::keys, abc(), lower(), upper()),
@@ -118,7 +122,11 @@ async fn a_case_insensitive_key_is_emitted_as_stored(t: TestDb) {
 #[on_backends(mariadb, mysql)]
 async fn an_updated_key_is_emitted_in_its_stored_form(t: TestDb) {
     t.create_table(text::after::Entity).await;
-    t.execute("ALTER TABLE text_keyed MODIFY `key` char(20) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL").await;
+    t.execute(
+        "ALTER TABLE text_keyed MODIFY `key` char(20) \
+         CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL",
+    )
+    .await;
     text::after::ActiveModel {
         key: Set("old".to_owned()),
         size: Set(1),
@@ -144,7 +152,11 @@ async fn an_updated_key_is_emitted_in_its_stored_form(t: TestDb) {
         (&json!("new"), &json!("newer"))
     );
     // The row cannot be found if a trigger changes its new key.
-    t.execute("CREATE TRIGGER marks BEFORE UPDATE ON text_keyed FOR EACH ROW SET NEW.`key` = CONCAT(NEW.`key`, '!')").await;
+    t.execute(
+        "CREATE TRIGGER marks BEFORE UPDATE ON text_keyed \
+         FOR EACH ROW SET NEW.`key` = CONCAT(NEW.`key`, '!')",
+    )
+    .await;
     let error = moved("newest").exec(&t.db).await.unwrap_err();
     assert!(
         error.to_string().contains("stored in a different format"),

@@ -29,13 +29,15 @@ async fn a_foreign_key_added_during_a_lookup_is_not_cached_after_it_is_dropped(t
     );
     // Adds the foreign key between the query for the catalog version and the query for the keys.
     db.set_metric_callback(move |info| {
-            if info.statement.sql.contains("pg_postmaster_start_time") {
-                let add = "ALTER TABLE volume ADD CONSTRAINT late FOREIGN KEY (shelf_id) REFERENCES shelf (id) ON DELETE CASCADE";
-                once.call_once(|| {
-                    block_in_place(|| Handle::current().block_on(other.execute_unprepared(add))).unwrap();
-                });
-            }
-        });
+        if info.statement.sql.contains("pg_postmaster_start_time") {
+            let add = "ALTER TABLE volume ADD CONSTRAINT late FOREIGN KEY (shelf_id) \
+                REFERENCES shelf (id) ON DELETE CASCADE";
+            once.call_once(|| {
+                block_in_place(|| Handle::current().block_on(other.execute_unprepared(add)))
+                    .unwrap();
+            });
+        }
+    });
     folder::Entity::delete_by_id(-1).exec(&db).await.unwrap();
     t.execute("ALTER TABLE volume DROP CONSTRAINT late").await;
     shelf::Entity::delete_by_id(1).exec(&db).await.unwrap();
@@ -65,7 +67,8 @@ async fn a_delete_that_waits_for_the_transaction_of_a_new_foreign_key_follows_it
             .await;
         let adding = t.db.begin().await.unwrap();
         let add = format!(
-            "ALTER TABLE volume ADD CONSTRAINT late FOREIGN KEY (shelf_id) REFERENCES {parent} (id) ON DELETE CASCADE"
+            "ALTER TABLE volume ADD CONSTRAINT late FOREIGN KEY (shelf_id) \
+             REFERENCES {parent} (id) ON DELETE CASCADE"
         );
         adding.execute_unprepared(&add).await.unwrap();
         let db = t.another_pool(1).await;
@@ -133,7 +136,8 @@ async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
         let (db, add) = (
             t.another_pool(1).await,
             format!(
-                "ALTER TABLE volume ADD FOREIGN KEY (shelf_id) REFERENCES {parent} (id) ON DELETE CASCADE"
+                "ALTER TABLE volume ADD FOREIGN KEY (shelf_id) \
+                 REFERENCES {parent} (id) ON DELETE CASCADE"
             ),
         );
         let writing = t.db.begin().await.unwrap();

@@ -159,7 +159,7 @@ async fn a_deadlock_in_a_cancelled_statement_prevents_the_commit(t: Shop) {
     light.execute_unprepared(&touch(a.id, 3)).await.unwrap();
     let last = touch(b.id, 3);
     tokio::select! {
-        ended = light.execute_unprepared(&last) => panic!("the statement should be blocked: {ended:?}"),
+        ended = light.execute_unprepared(&last) => panic!("it was not blocked: {ended:?}"),
         () = until_someone_waits_for_a_lock(&t) => {}
     }
     let (committed, ()) = tokio::join!(light.commit(), async {

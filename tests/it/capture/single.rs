@@ -44,7 +44,12 @@ async fn an_envelope_matches_the_expected_json_byte_for_byte(t: Shop) {
     let event = t.event().await;
     let occurred_at = event.payload["occurred_at"].as_str().unwrap();
     let expected = format!(
-        r#"{{"model":"shop.Widget","operation":"insert","pk":{id},"changed":null,"before":null,"after":{{"id":{id},"name":"nut","size":7,"note":null}},"occurred_at":"{occurred_at}"}}"#,
+        concat!(
+            r#"{{"model":"shop.Widget","operation":"insert","pk":{id},"changed":null,"#,
+            r#""before":null,"after":{{"id":{id},"name":"nut","size":7,"note":null}},"#,
+            r#""occurred_at":"{occurred_at}"}}"#,
+        ),
+        occurred_at = occurred_at,
         id = row.id,
     );
     assert_eq!(event.text, expected);

@@ -180,7 +180,12 @@ macro_rules! assert_same_results {
             let captured = format!("{:?}", $call.await);
             assert_eq!(captured, plain, "{}", stringify!($call));
             let writes = plain.starts_with("Ok(") && !plain.contains("Conflicted");
-            assert_eq!($t.take_events().await.is_empty(), !writes, "{}: {captured}", stringify!($call));
+            assert_eq!(
+                $t.take_events().await.is_empty(),
+                !writes,
+                "{}: {captured}",
+                stringify!($call)
+            );
         })*
     };
 }

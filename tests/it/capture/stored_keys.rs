@@ -47,16 +47,19 @@ mod weighing {
     pub enum Relation {}
 }
 
-const CREATE_SHIFT: &str = "CREATE TABLE shift (began_at DATETIME PRIMARY KEY, number INT NOT NULL UNIQUE, staff INT NOT NULL)";
+const CREATE_SHIFT: &str = "CREATE TABLE shift (began_at DATETIME PRIMARY KEY, \
+    number INT NOT NULL UNIQUE, staff INT NOT NULL)";
 
-const CREATE_WEIGHING: &str = "CREATE TABLE weighing (shift DATETIME REFERENCES shift (began_at) ON DELETE CASCADE, scale INT, PRIMARY KEY (shift, scale))";
+const CREATE_WEIGHING: &str = "CREATE TABLE weighing (shift DATETIME \
+    REFERENCES shift (began_at) ON DELETE CASCADE, scale INT, PRIMARY KEY (shift, scale))";
 
 /// Creates five shifts. Their keys are a Unix time, a Julian day, two times in the format of
 /// `CURRENT_TIMESTAMP`, and one in SeaORM's format.
 async fn create_shifts(t: &TestDb) {
     t.execute(CREATE_SHIFT).await;
     t.execute(
-        "INSERT INTO shift VALUES (unixepoch('2026-03-01 06:00'), 1, 1), (julianday('2026-03-01'), 2, 1), ('2026-03-01 08:00:00', 3, 1), \
+        "INSERT INTO shift VALUES (unixepoch('2026-03-01 06:00'), 1, 1), \
+         (julianday('2026-03-01'), 2, 1), ('2026-03-01 08:00:00', 3, 1), \
          ('2026-03-01 09:00:00', 4, 1), ('2026-03-01T10:00:00+00:00', 5, 1)",
     )
     .await;
@@ -114,10 +117,11 @@ async fn rows_are_updated_and_deleted_whatever_form_their_keys_have(t: TestDb) {
 async fn an_update_larger_than_a_chunk_handles_noncanonical_keys(t: TestDb) {
     t.execute(CREATE_SHIFT).await;
     t.execute(
-            "WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 5100)
+        "WITH RECURSIVE numbers (n) AS (SELECT 1 \
+             UNION ALL SELECT n + 1 FROM numbers WHERE n < 5100)
              INSERT INTO shift SELECT datetime('2026-03-01', n || ' seconds'), n, 1 FROM numbers",
-        )
-        .await;
+    )
+    .await;
     assert_eq!(update_all_staff(&t).await.unwrap(), 5_100);
     assert_eq!(
         (
@@ -195,7 +199,11 @@ async fn a_backfill_emits_every_row_and_resumes_after_a_noncanonical_key(t: Test
 async fn a_backfill_skips_no_row_after_the_only_noncanonical_key_is_deleted(t: TestDb) {
     t.execute(CREATE_SHIFT).await;
     // A space sorts before a `T`, so the later shift is the first row.
-    t.execute("INSERT INTO shift VALUES ('2026-03-01 09:00:00', 1, 1), ('2026-03-01T08:00:00+00:00', 2, 1)").await;
+    t.execute(
+        "INSERT INTO shift VALUES ('2026-03-01 09:00:00', 1, 1), \
+         ('2026-03-01T08:00:00+00:00', 2, 1)",
+    )
+    .await;
     let resume = || backfill::<shift::Entity>(&t.db).after(at(9));
     assert_eq!(resume().await.unwrap(), 1);
     t.execute("DELETE FROM shift WHERE number = 1").await;
@@ -297,7 +305,11 @@ async fn rows_are_deleted_in_the_callers_order_and_not_in_that_of_their_keys(t: 
         "ALTER TABLE shift ADD follows INT, ADD FOREIGN KEY (follows) REFERENCES shift (number)",
     )
     .await;
-    t.execute("INSERT INTO shift VALUES ('2026-03-01', 1, 1, NULL), ('2026-03-02', 2, 1, 1), ('2026-03-03', 3, 1, 2)").await;
+    t.execute(
+        "INSERT INTO shift VALUES ('2026-03-01', 1, 1, NULL), ('2026-03-02', 2, 1, 1), \
+         ('2026-03-03', 3, 1, 2)",
+    )
+    .await;
     let delete = Query::delete()
         .from_table(shift::Entity)
         .order_by(shift::Column::Number, Order::Desc)

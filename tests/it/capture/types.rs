@@ -192,7 +192,15 @@ async fn every_common_type_matches_the_expected_json_byte_for_byte(t: TestDb) {
         "12.5000"
     };
     let expected = format!(
-        r#"{{"id":9007199254740993,"flag":true,"small":-7,"text":"Grüße \"zitiert\"\n","single":0.1,"double":1.5e+300,"price":"{price}","bytes":"AAH/","document":{{"a":[1,null,"x"]}},"address":{{"lines":["A"],"postCode":"1010"}},"level":3,"colour":"red","uuid":"0190163d-8694-739b-aea5-966c26f8ad91","date":"2026-12-01","time":"01:02:03","naive":"2026-12-01T12:00:00","aware":"2026-12-01T12:00:00+00:00","nothing":null}}"#
+        concat!(
+            r#"{{"id":9007199254740993,"flag":true,"small":-7,"text":"Grüße \"zitiert\"\n","#,
+            r#""single":0.1,"double":1.5e+300,"price":"{price}","bytes":"AAH/","#,
+            r#""document":{{"a":[1,null,"x"]}},"address":{{"lines":["A"],"postCode":"1010"}},"#,
+            r#""level":3,"colour":"red","uuid":"0190163d-8694-739b-aea5-966c26f8ad91","#,
+            r#""date":"2026-12-01","time":"01:02:03","naive":"2026-12-01T12:00:00","#,
+            r#""aware":"2026-12-01T12:00:00+00:00","nothing":null}}"#,
+        ),
+        price = price
     );
     let found = after(&t).await;
     assert_eq!(found, expected);
@@ -243,7 +251,10 @@ async fn time_crate_types_serialize_like_chrono_types(t: TestDb) {
     new.insert(&t.db).await.unwrap();
     assert_eq!(
         after(&t).await,
-        r#"{"id":1,"date":"2026-12-01","time":"01:02:03","naive":"2026-12-01T12:00:00","aware":"2026-12-01T12:00:00+00:00"}"#
+        concat!(
+            r#"{"id":1,"date":"2026-12-01","time":"01:02:03","naive":"2026-12-01T12:00:00","#,
+            r#""aware":"2026-12-01T12:00:00+00:00"}"#,
+        )
     );
 }
 
@@ -267,7 +278,13 @@ async fn arrays_network_types_and_non_finite_floats_are_serialized(t: TestDb) {
     new.insert(&t.db).await.unwrap();
     assert_eq!(
         after(&t).await,
-        r#"{"id":1,"doubles":[1.0,"NaN","-Infinity"],"texts":["a\"b"],"uuids":["00000000-0000-0000-0000-000000000000"],"prices":["1.500","-0.500"],"network":"10.0.0.0/8","card":"08:00:2b:ab:cd:ef","offset":"2026-12-01T12:00:00.000005+00:00","not_a_number":"NaN","infinite":"Infinity","big":"12345678901234567890.1230"}"#
+        concat!(
+            r#"{"id":1,"doubles":[1.0,"NaN","-Infinity"],"texts":["a\"b"],"#,
+            r#""uuids":["00000000-0000-0000-0000-000000000000"],"prices":["1.500","-0.500"],"#,
+            r#""network":"10.0.0.0/8","card":"08:00:2b:ab:cd:ef","#,
+            r#""offset":"2026-12-01T12:00:00.000005+00:00","not_a_number":"NaN","#,
+            r#""infinite":"Infinity","big":"12345678901234567890.1230"}"#,
+        )
     );
 }
 
@@ -379,7 +396,10 @@ async fn a_value_without_a_json_form_fails_the_write(t: TestDb) {
     let error = row.insert(&t.db).await.unwrap_err();
     let hare_error = hare_seaorm::Error::find(&error).expect("a hare-seaorm error");
     assert!(
-        matches!(hare_error, hare_seaorm::Error::Validation { what, .. } if what == "the column `type`"),
+        matches!(
+            hare_error,
+            hare_seaorm::Error::Validation { what, .. } if what == "the column `type`"
+        ),
         "{hare_error:?}"
     );
     assert_eq!(
@@ -517,8 +537,10 @@ async fn lists_of_structs_and_generated_columns_are_serialized_by_value(t: TestD
         Backend::Sqlite => ("integer PRIMARY KEY", "json_text"),
     };
     t.execute(&format!(
-            "CREATE TABLE nested (id {key}, price int NOT NULL, parts {json} NOT NULL, gross int GENERATED ALWAYS AS (price * 2) STORED)"
-        )).await;
+        "CREATE TABLE nested (id {key}, price int NOT NULL, parts {json} NOT NULL, \
+         gross int GENERATED ALWAYS AS (price * 2) STORED)"
+    ))
+    .await;
     let part = |number| nested::Part {
         number,
         tags: ("new".to_owned(), true),

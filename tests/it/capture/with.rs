@@ -65,7 +65,11 @@ async fn a_with_that_deletes_captured_rows_is_refused_before_any_statement(t: Ma
 async fn a_with_may_update_an_uncaptured_parent_but_not_a_referenced_column(t: Market) {
     t.execute("CREATE TABLE category (id INT PRIMARY KEY, size INT)")
         .await;
-    t.execute("CREATE TABLE product (id INT PRIMARY KEY, category_id INT NOT NULL REFERENCES category (id) ON UPDATE CASCADE)").await;
+    t.execute(
+        "CREATE TABLE product (id INT PRIMARY KEY, category_id INT NOT NULL \
+         REFERENCES category (id) ON UPDATE CASCADE)",
+    )
+    .await;
     t.execute("INSERT INTO category VALUES (1, 1)").await;
     t.execute("INSERT INTO product VALUES (1, 1)").await;
     let db = Connection::new(t.db.clone());

@@ -83,7 +83,11 @@ async fn a_save_on_a_pool_follows_the_rules_of_its_insert_or_update(t: Shop) {
     let error = save(&t.db, new()).await.unwrap_err();
     let hare_error = Error::find(&error);
     assert!(
-        matches!(hare_error, Some(Error::Unsupported { what, .. }) if what == "a generic insert of `shop.Widget` on a pool"),
+        matches!(
+            hare_error,
+            Some(Error::Unsupported { what, .. })
+                if what == "a generic insert of `shop.Widget` on a pool"
+        ),
         "{error}"
     );
     assert!(
