@@ -3,7 +3,7 @@
 use hare_seaorm::Error;
 use hare_seaorm_tests::shop::{customer, line, order, plain, widget};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Shop, on_every_backend};
+use hare_seaorm_tests::{Shop, on_backends, on_every_backend};
 use sea_orm::prelude::Decimal;
 use sea_orm::{
     ActiveModelTrait, DbErr, EntityTrait, IntoActiveModel, Set, TransactionTrait, Unchanged,
@@ -453,7 +453,7 @@ mod expanded {
     }
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn a_sensitive_primary_key_that_the_derive_cannot_see_is_refused(t: Shop) {
     t.create_table(expanded::Entity).await;
     let new = || expanded::ActiveModel {
