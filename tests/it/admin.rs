@@ -1,4 +1,4 @@
-//! What an operator's tool is given.
+//! `OutboxAdmin`: status, show, tail, dead letters and check.
 
 use std::time::Duration;
 
@@ -12,11 +12,11 @@ use sea_orm::TransactionTrait;
 
 use crate::relay::bench::{SECOND, at, foreign_token, set, write, write_keys};
 
-fn told(events: &[ListedEvent]) -> Vec<i64> {
+fn sequences(events: &[ListedEvent]) -> Vec<i64> {
     events.iter().map(|event| event.sequence).collect()
 }
 
-async fn checked(t: &TestDb, table: &str) -> Report {
+async fn check_table(t: &TestDb, table: &str) -> Report {
     OutboxAdmin::new(t.db.clone())
         .table(table)
         .check()
@@ -24,8 +24,8 @@ async fn checked(t: &TestDb, table: &str) -> Report {
         .unwrap()
 }
 
-/// Pending, leased, waiting, dead.
-fn numbers(counts: &Counts) -> [u64; 4] {
+/// Returns the pending, leased, waiting and dead-lettered counts.
+fn state_counts(counts: &Counts) -> [u64; 4] {
     [
         counts.pending,
         counts.leased,
@@ -38,7 +38,7 @@ fn numbers(counts: &Counts) -> [u64; 4] {
 async fn the_status_counts_each_state_by_topic(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
     assert_eq!(admin.status().await.unwrap(), Default::default());
-    let [published, dead, leased, ended, failed, fresh] = write_keys(&t, [""; 6]).await;
+    let [published, dead, leased, expired, failed, fresh] = write_keys(&t, [""; 6]).await;
     let other = write(&t, "other", None).await;
     let only_dead = write(&t, "only.dead", None).await;
     set(
@@ -68,7 +68,7 @@ async fn the_status_counts_each_state_by_topic(t: TestDb) {
         &format!("{}, created_at = {}", lease(60.0), at(&t, -100.0)),
     )
     .await;
-    set(&t, ended, &lease(-60.0)).await;
+    set(&t, expired, &lease(-60.0)).await;
     set(
         &t,
         failed,
@@ -78,11 +78,11 @@ async fn the_status_counts_each_state_by_topic(t: TestDb) {
     set(&t, fresh, &format!("created_at = {}", at(&t, -7000.0))).await;
     set(&t, other, &format!("created_at = {}", at(&t, -5000.0))).await;
     let status = admin.status().await.unwrap();
-    assert_eq!(numbers(&status.total), [5, 1, 1, 2]);
+    assert_eq!(state_counts(&status.total), [5, 1, 1, 2]);
     let topics: Vec<(&str, [u64; 4])> = status
         .topics
         .iter()
-        .map(|(topic, counts)| (topic.as_str(), numbers(counts)))
+        .map(|(topic, counts)| (topic.as_str(), state_counts(counts)))
         .collect();
     assert_eq!(
         topics,
@@ -96,16 +96,16 @@ async fn the_status_counts_each_state_by_topic(t: TestDb) {
     assert_eq!(
         age(&status.total),
         Some(100),
-        "of the lowest pending sequence"
+        "the age is that of the pending event with the lowest sequence"
     );
     assert_eq!(age(&status.topics["other"]), Some(5000));
     assert_eq!(age(&status.topics["only.dead"]), None);
-    let own = admin.topics(["o*"]).status().await.unwrap();
-    assert_eq!(numbers(&own.total), [1, 0, 0, 1]);
+    let filtered = admin.topics(["o*"]).status().await.unwrap();
+    assert_eq!(state_counts(&filtered.total), [1, 0, 0, 1]);
 }
 
 #[on_every_backend]
-async fn an_event_is_shown_with_what_it_waits_for(t: TestDb) {
+async fn show_reports_why_an_event_is_waiting(t: TestDb) {
     let keys = [
         "dead", "dead", "later", "later", "", "", "", "skipped", "skipped",
     ];
@@ -191,10 +191,10 @@ async fn an_event_is_shown_with_what_it_waits_for(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_tail_tells_the_last_events_and_then_each_new_one_once(t: TestDb) {
+async fn a_tail_returns_the_last_events_and_then_each_new_event_once(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
-    let mut from_nothing = admin.tail(10);
-    assert!(from_nothing.next().await.unwrap().is_empty());
+    let mut from_empty = admin.tail(10);
+    assert!(from_empty.next().await.unwrap().is_empty());
     let [first, second, third] = write_keys(&t, ["", "a", ""]).await;
     set(
         &t,
@@ -207,12 +207,12 @@ async fn a_tail_tells_the_last_events_and_then_each_new_one_once(t: TestDb) {
     .await;
     set(&t, third, &format!("published_at = {}", at(&t, 0.0))).await;
     assert_eq!(
-        told(&from_nothing.next().await.unwrap()),
+        sequences(&from_empty.next().await.unwrap()),
         [first, second, third]
     );
     let mut tail = admin.tail(2).with_payload();
     let events = tail.next().await.unwrap();
-    assert_eq!(told(&events), [second, third]);
+    assert_eq!(sequences(&events), [second, third]);
     assert_eq!(events[0].status, Status::DeadLettered);
     assert_eq!(
         (events[0].attempts, events[0].last_error.as_deref()),
@@ -231,10 +231,10 @@ async fn a_tail_tells_the_last_events_and_then_each_new_one_once(t: TestDb) {
     );
     assert!(tail.next().await.unwrap().is_empty());
     let fourth = write(&t, "other", None).await;
-    for tail in [&mut from_nothing, &mut tail] {
+    for tail in [&mut from_empty, &mut tail] {
         let events = tail.next().await.unwrap();
         assert_eq!(
-            (told(&events), events[0].status),
+            (sequences(&events), events[0].status),
             (vec![fourth], Status::Pending)
         );
         assert!(tail.next().await.unwrap().is_empty());
@@ -246,27 +246,27 @@ async fn a_tail_tells_the_last_events_and_then_each_new_one_once(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_tail_may_be_of_some_topics(t: TestDb) {
-    let mut of_some = Vec::new();
+async fn a_tail_can_be_filtered_by_topic(t: TestDb) {
+    let mut matching = Vec::new();
     let admin = OutboxAdmin::new(t.db.clone()).topics(["exact", "begins.*"]);
     for topic in [
         "begins.a", "other", "exact", "exactly", "Exact", "begins.b", "other",
     ] {
         let sequence = write(&t, topic, None).await;
         if ["begins.a", "exact", "begins.b"].contains(&topic) {
-            of_some.push(sequence);
+            matching.push(sequence);
         }
     }
     let mut tail = admin.tail(2);
-    assert_eq!(told(&tail.next().await.unwrap()), of_some[1..]);
+    assert_eq!(sequences(&tail.next().await.unwrap()), matching[1..]);
     write(&t, "other", None).await;
     assert!(tail.next().await.unwrap().is_empty());
     let new = write(&t, "exact", None).await;
-    assert_eq!(told(&tail.next().await.unwrap()), [new]);
+    assert_eq!(sequences(&tail.next().await.unwrap()), [new]);
 }
 
 #[on_every_backend]
-async fn an_outbox_of_ones_own_is_named_by_its_table(t: TestDb) {
+async fn a_custom_outbox_is_selected_by_its_table_name(t: TestDb) {
     t.create_outboxes().await;
     let admin = || OutboxAdmin::new(t.db.clone()).table("tenants_outbox");
     let tenant = ("tenant", "'acme'".to_owned());
@@ -281,7 +281,10 @@ async fn an_outbox_of_ones_own_is_named_by_its_table(t: TestDb) {
     }
     write(&t, "of.the.built.in.one", None).await;
     let admin = admin();
-    assert_eq!(numbers(&admin.status().await.unwrap().total), [1, 0, 0, 3]);
+    assert_eq!(
+        state_counts(&admin.status().await.unwrap().total),
+        [1, 0, 0, 3]
+    );
     assert_eq!(admin.tail(10).next().await.unwrap().len(), 4);
     let letters = admin.dead_letters();
     let listed = letters
@@ -308,10 +311,13 @@ async fn an_outbox_of_ones_own_is_named_by_its_table(t: TestDb) {
     );
     assert_eq!(admin.cleanup_dead_lettered(SECOND).await.unwrap(), 1);
     assert_eq!(admin.cleanup_published(Duration::ZERO).await.unwrap(), 0);
-    assert_eq!(numbers(&admin.status().await.unwrap().total), [2, 0, 0, 0]);
+    assert_eq!(
+        state_counts(&admin.status().await.unwrap().total),
+        [2, 0, 0, 0]
+    );
     assert_eq!(t.count("hare_outbox").await, 1);
     for table in ["tenants_outbox", "billing_outbox", "hare_outbox"] {
-        let report = checked(&t, table).await;
+        let report = check_table(&t, table).await;
         assert!(
             report.problems().is_empty() && report.warnings().is_empty(),
             "{report}"
@@ -320,8 +326,8 @@ async fn an_outbox_of_ones_own_is_named_by_its_table(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_check_names_what_the_table_lacks(t: TestDb) {
-    let missing = checked(&t, "no_such_outbox").await;
+async fn check_reports_missing_tables_columns_and_indexes(t: TestDb) {
+    let missing = check_table(&t, "no_such_outbox").await;
     assert!(
         missing.problems()[0].starts_with("the outbox table `no_such_outbox` is missing: run"),
         "{missing}"
@@ -336,7 +342,7 @@ async fn a_check_names_what_the_table_lacks(t: TestDb) {
     t.execute(&format!("DROP INDEX hare_outbox_lane{on}")).await;
     t.execute("ALTER TABLE hare_outbox DROP COLUMN claims")
         .await;
-    let report = checked(&t, "hare_outbox").await;
+    let report = check_table(&t, "hare_outbox").await;
     assert_eq!(
         (report.problems().len(), report.warnings().len()),
         (2, 1),
@@ -352,7 +358,7 @@ async fn a_check_names_what_the_table_lacks(t: TestDb) {
     );
     t.execute("ALTER TABLE hare_outbox RENAME TO own_outbox")
         .await;
-    let report = checked(&t, "own_outbox").await;
+    let report = check_table(&t, "own_outbox").await;
     assert_eq!(
         (report.problems().len(), report.warnings().len()),
         (1, 2),
@@ -365,7 +371,7 @@ async fn a_check_names_what_the_table_lacks(t: TestDb) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_tail_misses_no_event_whose_commit_was_overtaken(t: TestDb) {
+async fn a_tail_returns_an_event_that_commits_late(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
     let (mut early, mut late) = (admin.tail(0), admin.tail(10));
     assert!(early.next().await.unwrap().is_empty());
@@ -374,20 +380,20 @@ async fn a_tail_misses_no_event_whose_commit_was_overtaken(t: TestDb) {
         .await
         .unwrap();
     let overtaken = overtaken.event.sequence;
-    let quick = write(&t, "a", None).await;
-    assert!(overtaken < quick);
+    let fast = write(&t, "a", None).await;
+    assert!(overtaken < fast);
     for tail in [&mut early, &mut late] {
-        assert_eq!(told(&tail.next().await.unwrap()), [quick]);
+        assert_eq!(sequences(&tail.next().await.unwrap()), [fast]);
     }
     slow.commit().await.unwrap();
     for tail in [&mut early, &mut late] {
-        assert_eq!(told(&tail.next().await.unwrap()), [overtaken]);
+        assert_eq!(sequences(&tail.next().await.unwrap()), [overtaken]);
         assert!(tail.next().await.unwrap().is_empty());
     }
 }
 
 #[on_backends(postgres)]
-async fn a_table_may_be_in_a_schema_of_its_own(t: TestDb) {
+async fn the_outbox_table_can_be_in_another_schema(t: TestDb) {
     t.execute("CREATE SCHEMA accounts").await;
     t.execute("ALTER TABLE hare_outbox SET SCHEMA accounts")
         .await;
@@ -423,13 +429,13 @@ async fn insert_from(t: &TestDb, first: i64, events: i64) -> Vec<i64> {
 
 /// Returns the sequences of all events that the tail has not returned yet.
 async fn drain(tail: &mut hare_seaorm::admin::Tail<'_>) -> Vec<i64> {
-    let mut sequences = Vec::new();
+    let mut drained = Vec::new();
     loop {
         let events = tail.next().await.unwrap();
         if events.is_empty() {
-            return sequences;
+            return drained;
         }
-        sequences.extend(told(&events));
+        drained.extend(sequences(&events));
     }
 }
 
@@ -444,8 +450,8 @@ async fn a_tail_returns_new_events_that_reuse_sequences(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
     let mut tail = admin.tail(1);
     assert_eq!(drain(&mut tail).await, [2000]);
-    // A restore far back, then failovers with fewer, as many and more new events than were
-    // lost.
+    // Simulates a restore of an old backup, then failovers that are followed by fewer, as many and
+    // more new events than were lost.
     for (survivors, events) in [(100, 1000), (1090, 3), (1090, 3), (1090, 20), (0, 2)] {
         t.execute(&format!(
             "DELETE FROM hare_outbox WHERE sequence > {survivors}"

@@ -1,4 +1,4 @@
-//! Which connections a captured write takes, and which it refuses.
+//! The connection types that a captured write accepts and rejects.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -49,22 +49,25 @@ macro_rules! wrapper {
     };
 }
 
-wrapper!(Stranger, DatabaseConnection);
-wrapper!(KnownPool, DatabaseConnection);
-wrapper!(KnownTransaction, DatabaseTransaction);
+wrapper!(UnregisteredPool, DatabaseConnection);
+wrapper!(RegisteredPool, DatabaseConnection);
+wrapper!(RegisteredTransaction, DatabaseTransaction);
 
 #[expect(unsafe_code, reason = "neither type has a lifetime parameter")]
 fn register_wrappers() {
     // SAFETY: neither type has a lifetime parameter.
     unsafe {
-        register::<KnownPool>(|known| ConnectionRef::Pool(&known.0));
-        register::<KnownTransaction>(|_| ConnectionRef::Transaction);
+        register::<RegisteredPool>(|pool| ConnectionRef::Pool(&pool.0));
+        register::<RegisteredTransaction>(|_| ConnectionRef::Transaction);
     }
 }
 
 #[on_every_backend]
-async fn a_type_that_nobody_registered_is_refused(t: Shop) {
-    let error = new().insert(&Stranger(t.db.clone())).await.unwrap_err();
+async fn an_unregistered_connection_type_is_rejected(t: Shop) {
+    let error = new()
+        .insert(&UnregisteredPool(t.db.clone()))
+        .await
+        .unwrap_err();
     let found = Error::find(&error);
     assert!(
         matches!(found, Some(Error::Unsupported { .. })),
@@ -72,16 +75,16 @@ async fn a_type_that_nobody_registered_is_refused(t: Shop) {
     );
     let text = error.to_string();
     assert!(
-        text.contains("Stranger") && text.contains("hare_seaorm::connection::register"),
+        text.contains("UnregisteredPool") && text.contains("hare_seaorm::connection::register"),
         "{text}"
     );
     assert_eq!(widget::after::Entity::find().all(&t.db).await.unwrap(), []);
     let message = hare_seaorm::OutboxMessage::new("t", &1).unwrap();
-    hare_seaorm::outbox::enqueue(&Stranger(t.db.clone()), message)
+    hare_seaorm::outbox::enqueue(&UnregisteredPool(t.db.clone()), message)
         .await
         .unwrap_err();
 
-    // Updates that are not captured have to be all or none as well.
+    // `update_each` must be atomic even if its updates are not captured.
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     let named = widget::deletes::ActiveModel {
@@ -89,7 +92,7 @@ async fn a_type_that_nobody_registered_is_refused(t: Shop) {
         name: Set("bolt".to_owned()),
         ..Default::default()
     };
-    let error = hare_seaorm::capture::update_each(&Stranger(db), [named])
+    let error = hare_seaorm::capture::update_each(&UnregisteredPool(db), [named])
         .await
         .unwrap_err();
     assert!(
@@ -100,7 +103,7 @@ async fn a_type_that_nobody_registered_is_refused(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_capturing_pool_is_asked_watched_and_closed_as_seaorms(t: Shop) {
+async fn a_capturing_pool_forwards_ping_metric_callbacks_and_close(t: Shop) {
     let mut db = Connection::new(t.another_pool(1).await);
     db.ping().await.unwrap();
     let count = Arc::new(AtomicUsize::new(0));
@@ -115,17 +118,17 @@ async fn a_capturing_pool_is_asked_watched_and_closed_as_seaorms(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_registered_type_is_what_it_was_said_to_be(t: Shop) {
+async fn registered_pool_and_transaction_types_are_captured(t: Shop) {
     register_wrappers();
-    new().insert(&KnownPool(t.db.clone())).await.unwrap();
-    let txn = KnownTransaction(t.db.begin().await.unwrap());
+    new().insert(&RegisteredPool(t.db.clone())).await.unwrap();
+    let txn = RegisteredTransaction(t.db.begin().await.unwrap());
     new().insert(&txn).await.unwrap();
     txn.0.commit().await.unwrap();
     assert_eq!(t.take_events().await.len(), 2);
 }
 
 #[on_every_backend]
-async fn executors_are_looked_into(t: Shop) {
+async fn an_executor_is_treated_as_the_connection_that_it_wraps(t: Shop) {
     new().insert(&DatabaseExecutor::from(&t.db)).await.unwrap();
     let txn = t.db.begin().await.unwrap();
     new().insert(&DatabaseExecutor::from(&txn)).await.unwrap();
@@ -141,12 +144,12 @@ async fn executors_are_looked_into(t: Shop) {
 }
 
 #[on_every_backend]
-async fn closures_of_transactions_take_captured_writes(t: Shop) {
+async fn writes_in_transaction_closures_are_captured(t: Shop) {
     let done =
         t.db.transaction::<_, _, DbErr>(|txn| Box::pin(async move { new().insert(txn).await }));
     done.await.unwrap();
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
-    let failed: Result<(), TransactionError<DbErr>> = ours
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
+    let failed: Result<(), TransactionError<DbErr>> = capturing
         .transaction(|txn| {
             Box::pin(async move {
                 new().insert(txn).await?;
@@ -155,16 +158,17 @@ async fn closures_of_transactions_take_captured_writes(t: Shop) {
         })
         .await;
     assert!(matches!(failed, Err(TransactionError::Transaction(_))));
-    ours.transaction::<_, _, DbErr>(|txn| Box::pin(async move { new().insert(txn).await }))
+    capturing
+        .transaction::<_, _, DbErr>(|txn| Box::pin(async move { new().insert(txn).await }))
         .await
         .unwrap();
-    ours.commit().await.unwrap();
+    capturing.commit().await.unwrap();
     assert_eq!(t.take_events().await.len(), 2);
 }
 
-// SeaORM's mock keeps exactly the statements it would have without capture.
+// SeaORM's mock logs exactly the statements that it would log without capture.
 #[tokio::test]
-async fn on_a_mock_connection_capture_is_off() {
+async fn capture_is_off_on_a_mock_connection() {
     let row = widget::after::Model {
         id: 1,
         name: "nut".to_owned(),
@@ -197,7 +201,7 @@ async fn on_a_mock_connection_capture_is_off() {
 }
 
 #[tokio::test]
-async fn in_a_transaction_of_ours_on_a_mock_connection_it_is_off_too() {
+async fn capture_is_off_in_a_capturing_transaction_on_a_mock_connection() {
     let row = widget::after::Model {
         id: 1,
         name: "nut".to_owned(),

@@ -1,4 +1,4 @@
-//! The errors of ours inside SeaORM's.
+//! The library's errors, wrapped in SeaORM's `DbErr`.
 
 use hare_seaorm::{Error, OutboxMessage, outbox};
 use hare_seaorm_tests::shop::{plain, widget};
@@ -8,8 +8,8 @@ use sea_orm::{
 };
 
 #[on_every_backend]
-async fn a_conflict_in_the_outbox_is_not_taken_for_one_of_the_users(t: Shop) {
-    // The next event meets an existing sequence.
+async fn a_conflict_in_the_outbox_is_not_reported_as_a_conflict_in_the_captured_table(t: Shop) {
+    // Makes the second event conflict with the first.
     t.execute("CREATE UNIQUE INDEX one_topic ON hare_outbox (topic)")
         .await;
     let new = || widget::after::ActiveModel {
@@ -19,22 +19,29 @@ async fn a_conflict_in_the_outbox_is_not_taken_for_one_of_the_users(t: Shop) {
     new().insert(&t.db).await.unwrap();
     let error = new().insert(&t.db).await.unwrap_err();
     assert_eq!(error.sql_err(), None);
-    let ours = Error::find(&error).expect("an error of ours");
+    let library_error = Error::find(&error).expect("a hare-seaorm error");
     assert!(
         matches!(
-            ours,
+            library_error,
             Error::Integrity {
                 source: Some(_),
                 ..
             }
         ),
-        "{ours:?}"
+        "{library_error:?}"
     );
-    assert!(!ours.is_retryable());
+    assert!(!library_error.is_retryable());
     // A report has the message without SeaORM's prefix, then the database's error, each once.
     let report = Error::report(&error).to_string();
-    assert!(report.starts_with(&format!("{ours}: ")), "{report}");
-    assert_eq!(report.matches(&ours.to_string()).count(), 1, "{report}");
+    assert!(
+        report.starts_with(&format!("{library_error}: ")),
+        "{report}"
+    );
+    assert_eq!(
+        report.matches(&library_error.to_string()).count(),
+        1,
+        "{report}"
+    );
     assert_eq!(
         report
             .to_lowercase()
@@ -51,7 +58,7 @@ async fn a_conflict_in_the_outbox_is_not_taken_for_one_of_the_users(t: Shop) {
             .len(),
         1
     );
-    // An event of one's own says the same, through the same type.
+    // A custom event fails with the same error variant.
     let message = OutboxMessage::new("shop.widget.inserted", &1).unwrap();
     let error = outbox::enqueue(&t.db, message).await.unwrap_err();
     assert!(
@@ -67,7 +74,7 @@ async fn a_conflict_in_the_outbox_is_not_taken_for_one_of_the_users(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_conflict_of_the_users_is_not_taken_for_one_in_the_outbox(t: Shop) {
+async fn a_conflict_in_the_captured_table_is_not_reported_as_a_conflict_in_the_outbox(t: Shop) {
     t.execute(if t.is(sea_orm::DbBackend::MySql) {
         "CREATE UNIQUE INDEX one_name ON widget (name(50))"
     } else {
@@ -106,7 +113,7 @@ async fn a_conflict_of_the_users_is_not_taken_for_one_in_the_outbox(t: Shop) {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_deadlock_says_that_the_transaction_is_gone_and_forbids_the_commit(t: Shop) {
+async fn a_deadlock_reports_the_rollback_and_fails_the_commit(t: Shop) {
     let new = |name: &str| widget::both::ActiveModel {
         name: Set(name.to_owned()),
         ..Default::default()
@@ -123,7 +130,7 @@ async fn a_deadlock_says_that_the_transaction_is_gone_and_forbids_the_commit(t: 
     };
 
     let heavy = t.db.begin().await.unwrap();
-    // More changes make it the one that the database keeps.
+    // InnoDB rolls back the transaction that has written less, so this one survives.
     for _ in 0..5 {
         plain::ActiveModel {
             name: Set("weight".to_owned()),
@@ -153,13 +160,13 @@ async fn a_deadlock_says_that_the_transaction_is_gone_and_forbids_the_commit(t: 
     hare_seaorm_tests::database::until_someone_waits_for_a_lock(&t).await;
     let error = change(b.id).update(&light).await.unwrap_err();
     heavy.await.unwrap();
-    let ours = Error::find(&error).expect("an error of ours");
+    let library_error = Error::find(&error).expect("a hare-seaorm error");
     assert!(
-        matches!(ours, Error::Retryable { .. })
-            && ours
+        matches!(library_error, Error::Retryable { .. })
+            && library_error
                 .to_string()
                 .contains("rolled back the whole transaction"),
-        "{ours}"
+        "{library_error}"
     );
 
     assert!(matches!(

@@ -103,7 +103,7 @@ fn with_many_gaps() -> Vec<i64> {
 }
 
 #[on_every_backend]
-async fn a_signal_brings_new_events_to_each_matching_listener(t: Shop) {
+async fn a_signal_delivers_new_events_to_each_matching_listener(t: Shop) {
     write(&t, "mail.before", None).await;
     let wakeup = Arc::new(InProcessWakeup::new());
     let feed = on_demand(&t).wakeup(wakeup.clone());

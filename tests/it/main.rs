@@ -3,7 +3,7 @@
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::print_stdout,
-    reason = "a test may panic, and tell figures"
+    reason = "tests may panic and print measurements"
 )]
 
 mod admin;

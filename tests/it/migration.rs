@@ -8,13 +8,13 @@ use sea_orm::{DatabaseConnection, DbErr, TransactionTrait};
 use sea_orm_migration::MigratorTrait;
 use sea_orm_migration::prelude::{ColumnDef, SchemaManager};
 
-/// Inserts an event as raw SQL: `columns` and their literals.
+/// Inserts an event with raw SQL. `columns` pairs column names with SQL literals.
 async fn insert(t: &TestDb, columns: &[(&str, String)]) -> Result<(), DbErr> {
     t.insert_event("hare_outbox", columns).await
 }
 
-/// What changes a schema uses one connection: SQLite's others know a column that is gone until they
-/// next read the table.
+/// Returns a single connection for schema changes. On SQLite, other connections still see a dropped
+/// column until they next read the table.
 async fn one_connection(t: &TestDb) -> DatabaseConnection {
     t.another_pool(1).await
 }
@@ -70,7 +70,7 @@ async fn an_idempotency_key_is_unique_and_nulls_are_not(t: TestDb) {
     insert(&t, &[("idempotency_key", text("k"))])
         .await
         .unwrap_err();
-    // Other letters, other accents, a trailing space: other keys.
+    // Keys that differ in case, accents or trailing spaces are distinct.
     for other in ["K", "k ", "ķ"] {
         insert(&t, &[("idempotency_key", text(other))])
             .await
@@ -80,7 +80,7 @@ async fn an_idempotency_key_is_unique_and_nulls_are_not(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn relays_find_room_for_what_they_write(t: TestDb) {
+async fn the_fillfactor_leaves_room_for_relay_updates(t: TestDb) {
     if t.backend == Backend::Postgres {
         let options = t
             .rows("SELECT reloptions FROM pg_class WHERE oid = 'hare_outbox'::regclass")
@@ -105,7 +105,7 @@ async fn relays_find_room_for_what_they_write(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn the_index_on_topics_can_go_and_come_back(t: Empty) {
+async fn the_topic_index_can_be_dropped_and_recreated(t: Empty) {
     let db = one_connection(&t).await;
     let (table, manager) = (OutboxTable::new("own"), SchemaManager::new(&db));
     let has_index = async || manager.has_index("own", "own_topic").await.unwrap();
@@ -126,14 +126,14 @@ async fn the_index_on_topics_can_go_and_come_back(t: Empty) {
 }
 
 #[on_every_backend]
-async fn a_fresh_row_is_untouched(t: TestDb) {
+async fn a_new_row_has_the_default_delivery_state(t: TestDb) {
     let before = chrono::Utc::now();
     insert(&t, &[]).await.unwrap();
     let row = t.outbox().await.remove(0);
     let age = row.created_at - before;
     assert!(
         age.num_seconds().abs() < 5,
-        "created_at is now, in UTC: {} beside {before}",
+        "created_at must be the current UTC time: {}, compared with {before}",
         row.created_at
     );
     assert_eq!(
@@ -156,7 +156,7 @@ async fn a_fresh_row_is_untouched(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn the_indexes_are_there(t: TestDb) {
+async fn the_migrations_create_the_expected_indexes(t: TestDb) {
     let sql = match t.backend {
         Backend::Postgres => {
             "SELECT indexname || ' ' || indexdef FROM pg_indexes WHERE tablename = 'hare_outbox'"
@@ -219,8 +219,8 @@ async fn the_indexes_are_there(t: TestDb) {
             ),
         ]
     };
-    let of_topics = |index: &&String| index.starts_with("hare_outbox_topic");
-    assert_eq!(indexes.iter().find(of_topics), None);
+    let is_topic_index = |index: &&String| index.starts_with("hare_outbox_topic");
+    assert_eq!(indexes.iter().find(is_topic_index), None);
     for (name, parts) in expected {
         let index = indexes.iter().find(|index| index.starts_with(name));
         let index = index.unwrap_or_else(|| panic!("no index {name}among {indexes:#?}"));
@@ -231,7 +231,7 @@ async fn the_indexes_are_there(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn times_compare_at_whole_seconds_and_between(t: TestDb) {
+async fn timestamps_compare_correctly_with_and_without_fractional_seconds(t: TestDb) {
     let due = |seconds: &str| match t.backend {
         Backend::Postgres => {
             format!("timestamptz '2026-12-01 00:00:00+00' + interval '{seconds} seconds'")
@@ -270,7 +270,7 @@ async fn times_compare_at_whole_seconds_and_between(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn down_takes_the_table_away_and_up_brings_it_back(t: Empty) {
+async fn down_drops_the_table_and_up_recreates_it(t: Empty) {
     Migrator::up(&t.db, None).await.unwrap();
     insert(&t, &[]).await.unwrap();
     Migrator::down(&t.db, None).await.unwrap();
@@ -316,12 +316,12 @@ async fn a_table_with_events_gets_an_idempotency_key(t: Empty) {
         3
     );
 
-    // As an outbox that had the column from the start.
+    // The column is the same as in an outbox that was created with it.
     OutboxTable::new("fresh_outbox")
         .create(&manager)
         .await
         .unwrap();
-    let shape = |table: &'static str| {
+    let column_definition = |table: &'static str| {
         let (t, sql) = (
             &t,
             match t.backend {
@@ -340,7 +340,10 @@ async fn a_table_with_events_gets_an_idempotency_key(t: Empty) {
         );
         async move { t.rows(&sql).await[0].try_get_by_index::<String>(0).unwrap() }
     };
-    assert_eq!(shape(LEGACY).await, shape("fresh_outbox").await);
+    assert_eq!(
+        column_definition(LEGACY).await,
+        column_definition("fresh_outbox").await
+    );
     assert!(
         manager
             .has_index(LEGACY, "legacy_outbox_idempotency_key")
@@ -378,7 +381,8 @@ async fn a_table_with_events_gets_a_key_per_tenant(t: Empty) {
     t.insert_event("legacy_outbox", &[("tenant", text("acme"))])
         .await
         .unwrap();
-    // On MariaDB what is left of the key would be the tenants alone, which are not unique.
+    // On MariaDB, dropping only the column would leave a unique key on `tenant`, whose values are
+    // not unique.
     table.drop_idempotency_key(&manager).await.unwrap();
     table.add_idempotency_key(&manager).await.unwrap();
     let event = |tenant: &str| [("tenant", text(tenant)), ("idempotency_key", text("k"))];
@@ -409,19 +413,19 @@ async fn an_outbox_without_keys_has_the_column_and_no_unique_key(t: Empty) {
 }
 
 #[on_every_backend]
-async fn what_is_wrong_with_a_table_is_told_before_anything_is_done(t: Empty) {
+async fn an_invalid_table_definition_is_rejected_before_any_statement(t: Empty) {
     let db = one_connection(&t).await;
     let manager = SchemaManager::new(&db);
     let column = |name: &'static str| ColumnDef::new(name).integer().not_null().take();
-    let wrong = OutboxTable::new("own")
+    let invalid = OutboxTable::new("own")
         .column(column("Topic"))
         .column(column("tenant"))
         .column(column("TENANT"))
         .column(ColumnDef::new("number").integer().primary_key())
         .column(ColumnDef::new("region").integer())
         .conflict(["tenant", "tenant", "region", "topic"]);
-    let DbErr::Migration(told) = wrong.create(&manager).await.unwrap_err() else {
-        panic!("a mistake of the migration");
+    let DbErr::Migration(message) = invalid.create(&manager).await.unwrap_err() else {
+        panic!("expected a migration error");
     };
     for problem in [
         "extra column `topic` has the name of a standard outbox column",
@@ -432,7 +436,7 @@ async fn what_is_wrong_with_a_table_is_told_before_anything_is_done(t: Empty) {
         "`conflict` lists `topic`, which is not an extra column",
         "`conflict` must include `idempotency_key`, or be empty",
     ] {
-        assert!(told.contains(problem), "{told}");
+        assert!(message.contains(problem), "{message}");
     }
     assert!(!manager.has_table("own").await.unwrap());
 
@@ -463,7 +467,7 @@ async fn what_is_wrong_with_a_table_is_told_before_anything_is_done(t: Empty) {
 }
 
 #[on_every_backend]
-async fn tables_with_long_names_have_indexes_of_their_own(t: Empty) {
+async fn tables_with_long_names_get_distinct_index_names(t: Empty) {
     let db = one_connection(&t).await;
     let manager = SchemaManager::new(&db);
     let names = ["billing", "refunds"]
@@ -493,7 +497,7 @@ async fn tables_with_long_names_have_indexes_of_their_own(t: Empty) {
 }
 
 #[on_every_backend]
-async fn a_table_in_a_schema(t: Empty) {
+async fn a_table_can_be_in_a_schema_except_on_sqlite(t: Empty) {
     let db = one_connection(&t).await;
     let manager = SchemaManager::new(&db);
     let schema = match t.backend {
@@ -501,7 +505,7 @@ async fn a_table_in_a_schema(t: Empty) {
             t.execute("CREATE SCHEMA billing").await;
             "billing".to_owned()
         }
-        // A schema is a database there: this one, from the outside.
+        // On MariaDB and MySQL a schema is a database, so use the test database's name.
         Backend::MariaDb | Backend::MySql => t.rows("SELECT DATABASE()").await[0]
             .try_get_by_index(0)
             .unwrap(),
@@ -549,14 +553,14 @@ async fn a_table_in_a_schema(t: Empty) {
 }
 
 #[test]
-fn every_migration_says_hare_in_its_name() {
+fn every_migration_name_contains_hare() {
     for migration in migrations().into_iter().chain(subscription_migrations()) {
         assert!(migration.name().contains("hare"), "{}", migration.name());
     }
 }
 
 #[on_backends(postgres)]
-async fn nobody_waits_until_the_index_on_topics_is_gone(t: TestDb) {
+async fn dropping_the_topic_index_does_not_block_writers(t: TestDb) {
     let name = "m20261222_000005_hare_drop_topic_index";
     let migration = migrations()
         .into_iter()
@@ -568,9 +572,9 @@ async fn nobody_waits_until_the_index_on_topics_is_gone(t: TestDb) {
     outbox::enqueue(&early, OutboxMessage::new("a", &1).unwrap())
         .await
         .unwrap();
-    let going = tokio::spawn(async move { migration.up(&SchemaManager::new(&db)).await });
+    let dropping = tokio::spawn(async move { migration.up(&SchemaManager::new(&db)).await });
     within(until_someone_waits_for_a_lock(&t)).await;
     within(insert(&t, &[])).await.unwrap();
     early.commit().await.unwrap();
-    within(going).await.unwrap().unwrap();
+    within(dropping).await.unwrap().unwrap();
 }

@@ -49,7 +49,7 @@ async fn drop_index(t: &TestDb, db: &impl ConnectionTrait, index: &str) {
         .unwrap();
 }
 
-fn own() -> OutboxTable {
+fn custom_outbox() -> OutboxTable {
     OutboxTable::new("own")
         .column(
             ColumnDef::new("tenant")
@@ -108,7 +108,7 @@ async fn unrecorded_migrations_are_rerun_and_keep_the_events(t: TestDb) {
 async fn create_adds_the_missing_indexes(t: Empty) {
     let db = t.another_pool(1).await;
     let manager = SchemaManager::new(&db);
-    own().create(&manager).await.unwrap();
+    custom_outbox().create(&manager).await.unwrap();
     let expected = schema(&t).await;
     let indexes = [
         "id",
@@ -128,7 +128,7 @@ async fn create_adds_the_missing_indexes(t: Empty) {
         for suffix in &indexes[created..] {
             drop_index(&t, &db, &format!("own_{suffix}")).await;
         }
-        own().create(&manager).await.unwrap();
+        custom_outbox().create(&manager).await.unwrap();
         assert_eq!(schema(&t).await, expected, "after {created} indexes");
     }
 }
@@ -137,7 +137,10 @@ async fn create_adds_the_missing_indexes(t: Empty) {
 async fn the_tables_of_subscriptions_are_completed_from_any_point(t: Empty) {
     let db = t.another_pool(1).await;
     let manager = SchemaManager::new(&db);
-    own().create_subscription_tables(&manager).await.unwrap();
+    custom_outbox()
+        .create_subscription_tables(&manager)
+        .await
+        .unwrap();
     let expected = schema(&t).await;
     let on = |table: &str| {
         if t.backend.is_mysql_family() {
@@ -155,7 +158,10 @@ async fn the_tables_of_subscriptions_are_completed_from_any_point(t: Empty) {
         format!("DROP INDEX hare_delivery_lane{}", on("hare_delivery")),
     ] {
         db.execute_unprepared(&undo).await.unwrap();
-        own().create_subscription_tables(&manager).await.unwrap();
+        custom_outbox()
+            .create_subscription_tables(&manager)
+            .await
+            .unwrap();
         assert_eq!(schema(&t).await, expected, "after {undo}");
     }
 }
@@ -165,9 +171,11 @@ async fn a_migration_of_several_steps_can_be_rerun_from_the_start(t: Empty) {
     let db = t.another_pool(1).await;
     let manager = SchemaManager::new(&db);
     let table = match t.backend {
-        Backend::Postgres => own().schema("public"),
-        Backend::MariaDb | Backend::MySql => own().schema(t.url.rsplit_once('/').unwrap().1),
-        Backend::Sqlite => own(),
+        Backend::Postgres => custom_outbox().schema("public"),
+        Backend::MariaDb | Backend::MySql => {
+            custom_outbox().schema(t.url.rsplit_once('/').unwrap().1)
+        }
+        Backend::Sqlite => custom_outbox(),
     };
     let mut schemas = Vec::new();
     for _ in 0..2 {
@@ -198,22 +206,31 @@ async fn a_migration_of_several_steps_can_be_rerun_from_the_start(t: Empty) {
 async fn the_idempotency_key_is_added_and_dropped_from_any_point(t: Empty) {
     let db = t.another_pool(1).await;
     let manager = SchemaManager::new(&db);
-    own().create(&manager).await.unwrap();
-    own().drop_idempotency_key(&manager).await.unwrap();
+    custom_outbox().create(&manager).await.unwrap();
+    custom_outbox()
+        .drop_idempotency_key(&manager)
+        .await
+        .unwrap();
     let without = schema(&t).await;
-    own().drop_idempotency_key(&manager).await.unwrap();
+    custom_outbox()
+        .drop_idempotency_key(&manager)
+        .await
+        .unwrap();
     assert_eq!(schema(&t).await, without);
-    own().add_idempotency_key(&manager).await.unwrap();
+    custom_outbox().add_idempotency_key(&manager).await.unwrap();
     let with = schema(&t).await;
-    own().add_idempotency_key(&manager).await.unwrap();
+    custom_outbox().add_idempotency_key(&manager).await.unwrap();
     assert_eq!(schema(&t).await, with);
     // MariaDB changes the column and the index in one statement.
     if !t.backend.is_mysql_family() {
         drop_index(&t, &db, "own_idempotency_key").await;
-        own().add_idempotency_key(&manager).await.unwrap();
+        custom_outbox().add_idempotency_key(&manager).await.unwrap();
         assert_eq!(schema(&t).await, with);
         drop_index(&t, &db, "own_idempotency_key").await;
-        own().drop_idempotency_key(&manager).await.unwrap();
+        custom_outbox()
+            .drop_idempotency_key(&manager)
+            .await
+            .unwrap();
         assert_eq!(schema(&t).await, without);
     }
 }
@@ -235,14 +252,14 @@ async fn another_table_or_key_of_the_same_name_is_refused(t: Empty) {
         "{error}"
     );
 
-    own()
+    custom_outbox()
         .conflict(["idempotency_key"])
         .create(&manager)
         .await
         .unwrap();
     for refused in [
-        own().create(&manager).await,
-        own().add_idempotency_key(&manager).await,
+        custom_outbox().create(&manager).await,
+        custom_outbox().add_idempotency_key(&manager).await,
     ] {
         let error = refused.unwrap_err().to_string();
         assert!(
@@ -261,21 +278,26 @@ async fn another_table_or_key_of_the_same_name_is_refused(t: Empty) {
 async fn the_indexes_of_a_renamed_table_do_not_count(t: Empty) {
     let db = t.another_pool(1).await;
     let manager = SchemaManager::new(&db);
-    own().create(&manager).await.unwrap();
+    custom_outbox().create(&manager).await.unwrap();
     db.execute_unprepared("ALTER TABLE own RENAME TO archive")
         .await
         .unwrap();
-    let error = own().create(&manager).await.unwrap_err().to_string();
+    let error = custom_outbox()
+        .create(&manager)
+        .await
+        .unwrap_err()
+        .to_string();
     assert!(error.contains("own_id"), "{error}");
 }
 
 #[on_backends(postgres)]
 async fn an_invalid_index_does_not_count_as_existing(t: Empty) {
     let manager = SchemaManager::new(&t.db);
-    own().create(&manager).await.unwrap();
-    own().index_previous(&manager).await.unwrap();
+    custom_outbox().create(&manager).await.unwrap();
+    custom_outbox().index_previous(&manager).await.unwrap();
     let expected = schema(&t).await;
-    // What an interrupted `CREATE INDEX CONCURRENTLY` or `DROP INDEX CONCURRENTLY` leaves.
+    // An interrupted `CREATE INDEX CONCURRENTLY` or `DROP INDEX CONCURRENTLY` leaves an invalid
+    // index.
     let invalidate = async |index: &str| {
         t.execute(&format!(
             "UPDATE pg_index SET indisvalid = false WHERE indexrelid = '{index}'::regclass"
@@ -283,36 +305,42 @@ async fn an_invalid_index_does_not_count_as_existing(t: Empty) {
         .await;
     };
     invalidate("own_previous").await;
-    own().index_previous(&manager).await.unwrap();
+    custom_outbox().index_previous(&manager).await.unwrap();
     invalidate("own_topic").await;
-    own().index_topic(&manager).await.unwrap();
+    custom_outbox().index_topic(&manager).await.unwrap();
     invalidate("own_idempotency_key").await;
-    own().add_idempotency_key(&manager).await.unwrap();
+    custom_outbox().add_idempotency_key(&manager).await.unwrap();
     assert_eq!(schema(&t).await, expected);
     invalidate("own_lane").await;
-    own().create(&manager).await.unwrap();
+    custom_outbox().create(&manager).await.unwrap();
     assert_eq!(schema(&t).await, expected);
 
     invalidate("own_topic").await;
-    own().drop_topic_index(&manager).await.unwrap();
+    custom_outbox().drop_topic_index(&manager).await.unwrap();
     assert!(!manager.has_index("own", "own_topic").await.unwrap());
 }
 
 #[on_backends(postgres)]
 async fn a_rerun_leaves_a_table_later_in_the_search_path_alone(t: Empty) {
-    own().create(&SchemaManager::new(&t.db)).await.unwrap();
+    custom_outbox()
+        .create(&SchemaManager::new(&t.db))
+        .await
+        .unwrap();
     let public = schema(&t).await;
     let db = t.another_pool(1).await;
     db.execute_unprepared("CREATE SCHEMA tenant; SET search_path = tenant, public")
         .await
         .unwrap();
     let manager = SchemaManager::new(&db);
-    own().create(&manager).await.unwrap();
+    custom_outbox().create(&manager).await.unwrap();
     assert_eq!(t.count("tenant.own").await, 0);
     for _ in 0..2 {
-        own().drop_topic_index(&manager).await.unwrap();
-        own().drop_idempotency_key(&manager).await.unwrap();
-        own().drop(&manager).await.unwrap();
+        custom_outbox().drop_topic_index(&manager).await.unwrap();
+        custom_outbox()
+            .drop_idempotency_key(&manager)
+            .await
+            .unwrap();
+        custom_outbox().drop(&manager).await.unwrap();
     }
     assert_eq!(schema(&t).await, public);
 }

@@ -1,4 +1,4 @@
-//! The program `hare-outbox`, started as people and scripts start it.
+//! The `hare-outbox` program, run as a child process from a terminal or a script.
 
 use std::process::{Output, Stdio};
 
@@ -23,7 +23,7 @@ fn program(url: &str, arguments: &[&str]) -> Command {
     program
 }
 
-/// Its exit code, what it printed, and what it said beside that.
+/// Runs the program, and returns its exit code, standard output and standard error.
 pub(crate) async fn run(url: &str, arguments: &[&str]) -> (i32, String, String) {
     let Output {
         status,
@@ -49,24 +49,25 @@ fn start_at_a_terminal(url: &str, arguments: &[&str]) -> tokio::process::Child {
         .stdout(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
-        .expect("`script`, of util-linux, makes a terminal")
+        .expect("`script` from util-linux is needed to create a pseudo-terminal")
 }
 
-/// The same for a person who types this at a terminal: its exit code, and what is to be read there.
+/// Runs the program in a pseudo-terminal with `typed` as its input. Returns the exit code and the
+/// terminal's output.
 pub(crate) async fn run_at_a_terminal(url: &str, arguments: &[&str], typed: &str) -> (i32, String) {
     let mut terminal = start_at_a_terminal(url, arguments);
-    // Open until the end: else the terminal would hang up.
+    // Keep the input open until the program exits, or the terminal would hang up.
     let mut keyboard = terminal.stdin.take().unwrap();
     keyboard.write_all(typed.as_bytes()).await.unwrap();
-    let ended = within(terminal.wait_with_output()).await.unwrap();
+    let finished = within(terminal.wait_with_output()).await.unwrap();
     drop(keyboard);
     (
-        ended.status.code().unwrap(),
-        String::from_utf8(ended.stdout).unwrap(),
+        finished.status.code().unwrap(),
+        String::from_utf8(finished.stdout).unwrap(),
     )
 }
 
-/// The objects that it printed, one a line.
+/// Runs the program with `--json`, and parses each line of its output.
 pub(crate) async fn objects(url: &str, arguments: &[&str]) -> Vec<Json> {
     let (code, output, errors) = run(url, &[arguments, &["--json"]].concat()).await;
     assert_eq!(code, 0, "{output}{errors}");
@@ -100,7 +101,7 @@ async fn dead(t: &TestDb, topic: &str) -> i64 {
 }
 
 #[on_every_backend]
-async fn status_counts_for_people_and_for_programs(t: TestDb) {
+async fn status_prints_counts_as_a_table_and_as_json(t: TestDb) {
     write(&t, "a", None).await;
     write(&t, "b", None).await;
     dead(&t, "b").await;
@@ -264,12 +265,12 @@ async fn every_command_warns_about_an_unknown_topic(t: TestDb) {
     assert_eq!(
         objects(&t.url, &["paused"]).await[0]["topic"],
         "Mail.*",
-        "it is paused all the same"
+        "the topic is paused despite the warning"
     );
 }
 
 #[on_every_backend]
-async fn a_pause_says_when_it_ends(t: TestDb) {
+async fn pause_prints_when_the_pause_ends(t: TestDb) {
     write(&t, "mail.sent", None).await;
     let (_, output, errors) = run(&t.url, &["pause", "mail.sent", "--for", "2h"]).await;
     let paused = objects(&t.url, &["paused"]).await;
@@ -314,14 +315,14 @@ async fn a_pause_says_when_it_ends(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn the_dashboard_is_served_to_this_machine(t: TestDb) {
+async fn the_dashboard_is_served_on_loopback_and_rejects_other_host_names(t: TestDb) {
     write(&t, "mail.sent", None).await;
-    let mut served = program(&t.url, &["serve", "--listen", "127.0.0.1:0"])
+    let mut server = program(&t.url, &["serve", "--listen", "127.0.0.1:0"])
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut said = BufReader::new(served.stderr.take().unwrap()).lines();
-    let line = within(said.next_line()).await.unwrap().unwrap();
+    let mut stderr = BufReader::new(server.stderr.take().unwrap()).lines();
+    let line = within(stderr.next_line()).await.unwrap().unwrap();
     let url = line.strip_prefix("Serving the dashboard on ").unwrap();
     let page = within(reqwest::get(url)).await.unwrap();
     assert_eq!(page.status(), 200);
@@ -330,12 +331,12 @@ async fn the_dashboard_is_served_to_this_machine(t: TestDb) {
         page.contains("mail.sent") && page.contains("read-only"),
         "{page}"
     );
-    let by_another_name = reqwest::Client::new()
+    let with_other_host = reqwest::Client::new()
         .get(url)
         .header("host", "shop.example")
         .send();
-    assert_eq!(within(by_another_name).await.unwrap().status(), 403);
-    served.kill().await.unwrap();
+    assert_eq!(within(with_other_host).await.unwrap().status(), 403);
+    server.kill().await.unwrap();
 }
 
 #[on_every_backend]
@@ -352,7 +353,7 @@ async fn tail_follows_until_it_is_stopped(t: TestDb) {
         (&first["sequence"], &first["ordering_key"], &first["status"]),
         (&json!(last), &json!("key"), &json!("pending"))
     );
-    assert_eq!(first.get("payload"), None, "only where it is asked for");
+    assert_eq!(first.get("payload"), None, "the payload needs `--payload`");
     let new = write(&t, "new", None).await;
     let next: Json =
         serde_json::from_str(&within(lines.next_line()).await.unwrap().unwrap()).unwrap();
@@ -375,7 +376,7 @@ async fn tail_follows_until_it_is_stopped(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn show_says_why_an_event_does_not_go_out(t: TestDb) {
+async fn show_explains_why_an_event_is_not_delivered(t: TestDb) {
     let [first, _] = write_keys(&t, ["key", "key"]).await;
     set(
         &t,
@@ -384,8 +385,8 @@ async fn show_says_why_an_event_does_not_go_out(t: TestDb) {
     )
     .await;
     let events = t.outbox().await;
-    let (dead, behind) = (events[0].id.to_string(), events[1].id.to_string());
-    let (code, output, errors) = run(&t.url, &["show", &behind]).await;
+    let (dead, blocked) = (events[0].id.to_string(), events[1].id.to_string());
+    let (code, output, errors) = run(&t.url, &["show", &blocked]).await;
     assert_eq!((code, errors.as_str()), (0, ""));
     for part in [
         "Status:           pending",
@@ -396,7 +397,7 @@ async fn show_says_why_an_event_does_not_go_out(t: TestDb) {
     ] {
         assert!(output.contains(part), "{part} is missing in\n{output}");
     }
-    let shown = objects(&t.url, &["show", &behind]).await;
+    let shown = objects(&t.url, &["show", &blocked]).await;
     assert_eq!(
         (&shown[0]["payload"], &shown[0]["waits_for"]["kind"]),
         (&json!("body"), &json!("earlier_event"))
@@ -424,7 +425,7 @@ async fn show_says_why_an_event_does_not_go_out(t: TestDb) {
         ),
     )
     .await;
-    let (_, output, _) = run(&t.url, &["show", &behind]).await;
+    let (_, output, _) = run(&t.url, &["show", &blocked]).await;
     for part in [
         format!("blocked by event {dead} with the same ordering key (last error: refused)"),
         "after 3 failed attempts; to retry now, run `hare-outbox retry`".to_owned(),
@@ -434,7 +435,7 @@ async fn show_says_why_an_event_does_not_go_out(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn show_has_each_attempt_that_failed(t: TestDb) {
+async fn show_lists_failed_attempts(t: TestDb) {
     write(&t, "mail.sent", None).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_next(1);
@@ -676,7 +677,11 @@ async fn dead_letters_are_listed_shown_retried_and_deleted(t: TestDb) {
     let (code, output, errors) = run(&t.url, &["dead", "delete", "--all"]).await;
     assert_eq!((code, output.as_str()), (2, ""));
     assert!(errors.contains("add --yes"), "{errors}");
-    assert_eq!(t.count("hare_outbox").await, 4, "nobody agreed to it");
+    assert_eq!(
+        t.count("hare_outbox").await,
+        4,
+        "the deletion was not confirmed"
+    );
     assert_eq!(
         objects(
             &t.url,
@@ -709,7 +714,7 @@ async fn a_dead_letter_that_is_named_twice_counts_once(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn cleanup_deletes_only_when_someone_agrees(t: TestDb) {
+async fn cleanup_deletes_only_after_confirmation(t: TestDb) {
     let [old, recent] = write_keys(&t, [""; 2]).await;
     set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
     set(&t, recent, &format!("published_at = {}", at(&t, -60.0))).await;
@@ -737,7 +742,7 @@ async fn cleanup_deletes_only_when_someone_agrees(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn at_a_terminal_a_cleanup_asks_first_and_shows_how_far_it_is(t: TestDb) {
+async fn cleanup_asks_for_confirmation_and_shows_progress_at_a_terminal(t: TestDb) {
     let [old] = write_keys(&t, [""]).await;
     set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
     let cleanup = ["cleanup", "--published", "1h"];
@@ -791,7 +796,7 @@ async fn a_suggested_command_quotes_its_topic_for_the_shell(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn check_ends_with_1_if_something_is_missing(t: TestDb) {
+async fn check_exits_with_1_if_a_column_is_missing(t: TestDb) {
     t.create_outboxes().await;
     for table in ["hare_outbox", "audit_outbox"] {
         let (code, output, _) = run(&t.url, &["check", "--table", table]).await;
@@ -828,7 +833,7 @@ async fn a_retry_wakes_relays_that_listen(t: TestDb) {
         .wakeup(std::sync::Arc::new(ListenNotifyWakeup::new(&t.db)))
         .poll_interval(1000 * MINUTE);
     let handle = relay.start().unwrap();
-    // It listens.
+    // Wait for a first delivery, so that the relay is listening.
     write(&t, "b", None).await;
     within(delivery.wait_for(1)).await;
     assert_eq!(run(&t.url, &["dead", "retry", "--all"]).await.0, 0);
@@ -863,14 +868,14 @@ async fn no_password_is_ever_shown() {
 }
 
 #[tokio::test]
-async fn what_is_missing_is_said() {
+async fn missing_or_invalid_arguments_exit_with_2() {
     let mut without = program("", &["status"]);
-    let ended = within(without.env_remove("DATABASE_URL").output())
+    let finished = within(without.env_remove("DATABASE_URL").output())
         .await
         .unwrap();
-    assert_eq!(ended.status.code(), Some(2));
+    assert_eq!(finished.status.code(), Some(2));
     assert!(
-        String::from_utf8(ended.stderr)
+        String::from_utf8(finished.stderr)
             .unwrap()
             .contains("set DATABASE_URL or pass --database-url")
     );
@@ -901,12 +906,12 @@ async fn no_command_shows_a_password_in_the_error_of_a_delivery(t: TestDb) {
         .await
         .unwrap();
     let events = t.outbox().await;
-    let [dead, behind] = [0, 1].map(|place| events[place].id.to_string());
+    let [dead, blocked] = [0, 1].map(|index| events[index].id.to_string());
     let commands = [
         &["dead", "list"][..],
         &["dead", "show", &dead],
         &["show", &dead],
-        &["show", &behind],
+        &["show", &blocked],
     ];
     let commands = commands
         .iter()
@@ -1095,7 +1100,7 @@ async fn a_closed_output_pipe_does_not_change_the_exit_status(t: TestDb) {
         (&["dead", "retry", UNKNOWN], 1),
         (&["dead", "delete", UNKNOWN], 1),
         (&["status"], 0),
-        // It stops following.
+        // `tail` stops following when its output is closed.
         (&["tail"], 0),
         (&["dead", "delete", "--all", "--yes"], 0),
     ] {

@@ -38,7 +38,7 @@ fn assert_rolled_back(outcome: Result<(), DbErr>) {
 }
 
 /// Asserts that nothing was committed, and that the pool's connection is still usable.
-async fn assert_nothing_is_left(t: &TestDb) {
+async fn assert_nothing_committed(t: &TestDb) {
     assert_eq!(
         (t.count("work").await, t.count("hare_outbox").await),
         (0, 0)
@@ -51,16 +51,16 @@ async fn assert_nothing_is_left(t: &TestDb) {
     assert_eq!(deleted.rows_affected(), 1);
 }
 
-struct Careless;
+struct ErrorIgnoringSink;
 
-impl<E: CapturedEntity> ChangeSink<E> for Careless {
+impl<E: CapturedEntity> ChangeSink<E> for ErrorIgnoringSink {
     async fn write<C: ConnectionTrait>(db: &C, _: Vec<CapturedChange<E>>) -> Result<(), BoxError> {
         rollback::provoke(db).await;
         Ok(())
     }
 }
 
-async fn careless<C: ConnectionTrait>(
+async fn ignore_error<C: ConnectionTrait>(
     db: &C,
     _: CapturedChange<extended::Entity>,
 ) -> Result<Option<Extension>, DbErr> {
@@ -87,17 +87,17 @@ macro_rules! work {
     };
 }
 
-work!(sunk, name = "Sunk", sink = super::Careless);
-work!(extended, name = "Extended", extend = super::careless);
+work!(with_sink, name = "Sunk", sink = super::ErrorIgnoringSink);
+work!(extended, name = "Extended", extend = super::ignore_error);
 
-async fn unchanged<C: ConnectionTrait>(
+async fn add_nothing<C: ConnectionTrait>(
     _: &C,
-    _: CapturedChange<careful::Entity>,
+    _: CapturedChange<harmless::Entity>,
 ) -> Result<Option<Extension>, DbErr> {
     Ok(None)
 }
 
-work!(careful, name = "Careful", extend = super::unchanged);
+work!(harmless, name = "Careful", extend = super::add_nothing);
 
 #[on_every_backend]
 async fn an_extension_leaves_the_savepoint_of_the_inbox_in_place(t: OneConnection) {
@@ -110,7 +110,7 @@ async fn an_extension_leaves_the_savepoint_of_the_inbox_in_place(t: OneConnectio
     let txn = t.db.begin().await.unwrap();
     let inbox = hare_seaorm::inbox::Inbox::new("billing");
     let failed = inbox.process_once(&txn, "event", async |txn| {
-        careful::ActiveModel { id: Set(1) }.insert(txn).await?;
+        harmless::ActiveModel { id: Set(1) }.insert(txn).await?;
         Err::<(), _>(DbErr::Custom("refused".to_owned()))
     });
     assert_eq!(
@@ -130,12 +130,12 @@ async fn commit_fails_and_later_statements_are_not_kept(t: OneConnection) {
     let committed = txn.commit().await;
     let error = committed.clone().unwrap_err();
     assert_rolled_back(committed);
-    // A unique violation would recur, a lock wait timeout need not.
+    // A unique violation would recur on a retry, but a lock wait timeout might not.
     assert_eq!(
         Error::find(&error).unwrap().is_retryable(),
         t.backend.is_mysql_family()
     );
-    assert_nothing_is_left(&t).await;
+    assert_nothing_committed(&t).await;
 }
 
 #[on_every_backend]
@@ -152,17 +152,17 @@ async fn a_closure_that_ignores_the_error_does_not_succeed(t: OneConnection) {
         panic!("the commit must fail")
     };
     assert_rolled_back(Err(error));
-    assert_nothing_is_left(&t).await;
+    assert_nothing_committed(&t).await;
 }
 
 #[on_every_backend]
-async fn a_failure_on_the_seaorm_transaction_inside_is_noticed(t: OneConnection) {
+async fn a_failure_on_the_inner_seaorm_transaction_fails_the_commit(t: OneConnection) {
     let txn = begin(&t.db).await.unwrap();
-    let inside: &DatabaseTransaction = &txn;
+    let inner: &DatabaseTransaction = &txn;
     write(&txn, 1).await.unwrap();
-    rollback::provoke(inside).await;
+    rollback::provoke(inner).await;
     assert_rolled_back(txn.commit().await);
-    assert_nothing_is_left(&t).await;
+    assert_nothing_committed(&t).await;
 }
 
 #[on_every_backend]
@@ -174,14 +174,14 @@ async fn a_nested_commit_fails_too(t: OneConnection) {
     assert_rolled_back(nested.commit().await);
     // Only PostgreSQL keeps the outer transaction.
     assert_eq!(outer.commit().await.is_ok(), t.backend == Backend::Postgres);
-    assert_nothing_is_left(&t).await;
+    assert_nothing_committed(&t).await;
 }
 
 #[on_every_backend]
 async fn a_failure_that_leaves_the_transaction_open_does_not_prevent_the_commit(t: OneConnection) {
     let txn = begin(&t.db).await.unwrap();
-    let inside: &DatabaseTransaction = &txn;
-    write(inside, 1).await.unwrap();
+    let inner: &DatabaseTransaction = &txn;
+    write(inner, 1).await.unwrap();
     let nested = txn.begin().await.unwrap();
     write(&nested, 1).await.unwrap_err();
     nested
@@ -196,11 +196,11 @@ async fn a_failure_that_leaves_the_transaction_open_does_not_prevent_the_commit(
 
 #[on_every_backend]
 async fn a_sink_that_ignores_the_error_fails_the_write(t: OneConnection) {
-    sunk::ActiveModel { id: Set(1) }
+    with_sink::ActiveModel { id: Set(1) }
         .insert(&t.db)
         .await
         .unwrap_err();
-    assert_nothing_is_left(&t).await;
+    assert_nothing_committed(&t).await;
 }
 
 #[on_every_backend]
@@ -209,7 +209,7 @@ async fn an_extension_that_ignores_the_error_leaves_no_event(t: OneConnection) {
         .insert(&t.db)
         .await
         .unwrap_err();
-    assert_nothing_is_left(&t).await;
+    assert_nothing_committed(&t).await;
 }
 
 #[on_backends(mariadb, mysql)]

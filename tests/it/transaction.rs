@@ -1,4 +1,4 @@
-//! The transaction that carries signals.
+//! `Transaction` collects signals and sends them after the commit.
 
 use std::sync::Arc;
 
@@ -10,36 +10,36 @@ use sea_orm::{ConnectionTrait, Database, DatabaseConnection, StreamTrait, Transa
 use serde_json::json;
 use tokio::process::Command;
 
-const SILENT: Vec<Vec<String>> = Vec::new();
+const NO_SIGNALS: Vec<Vec<String>> = Vec::new();
 const URL: &str = "HARE_TEST_DATABASE_URL";
 
-/// Runs an ignored test in a process of its own: the built-in outbox has one wakeup for as long as
-/// a process lives.
+/// Runs an ignored test in a child process, because the built-in outbox keeps one wakeup for the
+/// lifetime of a process.
 pub(crate) async fn in_another_process(t: &TestDb, test: &str) {
-    let ended = Command::new(std::env::current_exe().unwrap())
+    let process = Command::new(std::env::current_exe().unwrap())
         .args([test, "--exact", "--ignored", "--nocapture"])
         .env(URL, &t.url)
         .output()
         .await
         .unwrap();
-    let output = String::from_utf8_lossy(&ended.stdout);
-    let errors = String::from_utf8_lossy(&ended.stderr);
+    let output = String::from_utf8_lossy(&process.stdout);
+    let errors = String::from_utf8_lossy(&process.stderr);
     assert!(
-        ended.status.success() && output.contains("1 passed"),
+        process.status.success() && output.contains("1 passed"),
         "{output}{errors}"
     );
 }
 
-/// The database of the test that runs this process, if one does.
-pub(crate) async fn given_database() -> Option<DatabaseConnection> {
+/// Connects to the database of the test that started this process, if there is one.
+pub(crate) async fn parent_database() -> Option<DatabaseConnection> {
     let url = std::env::var(URL).ok()?;
     Some(Database::connect(url).await.unwrap())
 }
 
 #[tokio::test]
-#[ignore = "run by the test below, in a process of its own"]
-async fn signalling_by_hand() {
-    let Some(db) = given_database().await else {
+#[ignore = "run by the test below, in a child process"]
+async fn manual_signals() {
+    let Some(db) = parent_database().await else {
         return;
     };
     let wakeup = RecordingWakeup::default();
@@ -52,77 +52,78 @@ async fn signalling_by_hand() {
     enqueue(&txn, OutboxMessage::new("c", &1).unwrap())
         .await
         .unwrap();
-    assert_eq!(wakeup.take(), SILENT);
+    assert_eq!(wakeup.take(), NO_SIGNALS);
     txn.commit().await.unwrap();
     assert_eq!(wakeup.take(), [["a", "c"]]);
 
     let txn = hare_seaorm::begin(&db).await.unwrap();
     signal_after_commit(&txn, ["a"]).await.unwrap();
     txn.rollback().await.unwrap();
-    // Nobody sees a plain one's commit but its owner, who signals afterwards.
+    // The library cannot observe a plain transaction's commit, so the caller must signal
+    // afterwards.
     let plain = db.begin().await.unwrap();
     signal_after_commit(&plain, ["a"]).await.unwrap();
     plain.commit().await.unwrap();
-    assert_eq!(wakeup.take(), SILENT);
+    assert_eq!(wakeup.take(), NO_SIGNALS);
 }
 
-fn told(topic: &str, wakeup: &RecordingWakeup) -> OutboxMessage {
+fn message(topic: &str, wakeup: &RecordingWakeup) -> OutboxMessage {
     OutboxMessage::new(topic, &json!(1))
         .unwrap()
         .wakeup(Arc::new(wakeup.clone()))
 }
 
 #[on_every_backend]
-async fn a_signal_by_hand_is_sent_at_once_or_with_the_transaction(t: TestDb) {
-    in_another_process(&t, "transaction::signalling_by_hand").await;
+async fn a_manual_signal_is_sent_immediately_or_after_the_commit(t: TestDb) {
+    in_another_process(&t, "transaction::manual_signals").await;
 }
 
 #[on_every_backend]
-async fn signals_are_joined_per_topic_and_kept_per_savepoint(t: TestDb) {
+async fn signals_are_merged_by_topic_and_discarded_with_their_savepoint(t: TestDb) {
     let recorded = RecordingWakeup::default();
     let shared: Arc<dyn hare_seaorm::OutboxWakeup> = Arc::new(recorded.clone());
-    let told = |topic: &str| {
+    let shared_message = |topic: &str| {
         OutboxMessage::new(topic, &1)
             .unwrap()
             .wakeup(Arc::clone(&shared))
     };
 
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
-    enqueue(&txn, told("a")).await.unwrap();
+    enqueue(&txn, shared_message("a")).await.unwrap();
     let undone = txn.begin().await.unwrap();
-    enqueue(&undone, told("b")).await.unwrap();
+    enqueue(&undone, shared_message("b")).await.unwrap();
     undone.rollback().await.unwrap();
     let kept = txn.begin().await.unwrap();
-    enqueue(&kept, told("c")).await.unwrap();
-    enqueue(&kept, told("a")).await.unwrap();
+    enqueue(&kept, shared_message("c")).await.unwrap();
+    enqueue(&kept, shared_message("a")).await.unwrap();
     kept.commit().await.unwrap();
-    assert_eq!(recorded.take(), SILENT);
+    assert_eq!(recorded.take(), NO_SIGNALS);
     txn.commit().await.unwrap();
     assert_eq!(recorded.take(), [["a", "c"]]);
 }
 
 #[on_every_backend]
-async fn dropped_or_rolled_back_it_signals_nothing(t: TestDb) {
+async fn a_dropped_or_rolled_back_transaction_sends_no_signal(t: TestDb) {
     let wakeup = RecordingWakeup::default();
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
-    enqueue(&txn, told("a", &wakeup)).await.unwrap();
+    enqueue(&txn, message("a", &wakeup)).await.unwrap();
     drop(txn);
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
-    enqueue(&txn, told("a", &wakeup)).await.unwrap();
+    enqueue(&txn, message("a", &wakeup)).await.unwrap();
     let nested = txn.begin().await.unwrap();
-    enqueue(&nested, told("b", &wakeup)).await.unwrap();
+    enqueue(&nested, message("b", &wakeup)).await.unwrap();
     drop(nested);
     txn.rollback().await.unwrap();
-    // A plain transaction does not tell of its commit.
+    // A plain transaction sends no signal when it commits.
     let plain = t.db.begin().await.unwrap();
-    enqueue(&plain, told("a", &wakeup)).await.unwrap();
+    enqueue(&plain, message("a", &wakeup)).await.unwrap();
     plain.commit().await.unwrap();
-    assert_eq!(wakeup.take(), SILENT);
+    assert_eq!(wakeup.take(), NO_SIGNALS);
     assert_eq!(t.take_events().await.len(), 1);
 }
 
 #[on_every_backend]
-async fn it_is_a_transaction_like_seaorms(t: TestDb) {
+async fn a_capturing_transaction_implements_seaorms_transaction_traits(t: TestDb) {
     use futures_util::TryStreamExt;
     use sea_orm::{EntityTrait, TransactionSession};
 
@@ -150,7 +151,7 @@ async fn it_is_a_transaction_like_seaorms(t: TestDb) {
 }
 
 #[on_backends(postgres)]
-async fn it_does_not_go_on_without_one_after_a_nested_one_did_not_begin(t: TestDb) {
+async fn a_failed_nested_begin_does_not_leave_the_outer_transaction_in_autocommit(t: TestDb) {
     t.execute("CREATE TABLE thing (id INT)").await;
     let outer = hare_seaorm::begin(&t.db).await.unwrap();
     outer
@@ -162,10 +163,11 @@ async fn it_does_not_go_on_without_one_after_a_nested_one_did_not_begin(t: TestD
         .execute_unprepared("INSERT INTO nothing VALUES (1)")
         .await
         .unwrap_err();
-    // PostgreSQL takes nothing but a rollback now. SeaORM rolls back both, and tells neither.
+    // PostgreSQL now accepts only a rollback. SeaORM rolls back both transactions without updating
+    // either handle.
     inner.begin().await.unwrap_err();
     inner.rollback().await.unwrap();
-    // It would be committed at once.
+    // This statement would otherwise run in autocommit mode.
     outer
         .execute_unprepared("INSERT INTO thing VALUES (2)")
         .await

@@ -1,4 +1,4 @@
-//! Wakeups as captured writes use them.
+//! How captured writes and custom events signal a wakeup.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use sea_orm::{
 use crate::relay::bench::relay;
 use crate::relay::logs;
 
-const SILENT: Vec<Vec<String>> = Vec::new();
+const NO_SIGNALS: Vec<Vec<String>> = Vec::new();
 
 fn new() -> recorded::ActiveModel {
     recorded::ActiveModel {
@@ -26,7 +26,7 @@ fn new() -> recorded::ActiveModel {
     }
 }
 
-fn refuses<T: std::fmt::Debug>(outcome: Result<T, DbErr>) {
+fn assert_refused<T: std::fmt::Debug>(outcome: Result<T, DbErr>) {
     let error = outcome.unwrap_err();
     assert!(
         matches!(Error::find(&error), Some(Error::Config(_))),
@@ -39,7 +39,7 @@ fn refuses<T: std::fmt::Debug>(outcome: Result<T, DbErr>) {
 }
 
 #[on_every_backend]
-async fn a_failing_signal_changes_nothing(t: TestDb) {
+async fn a_failing_signal_is_logged_and_does_not_fail_the_write(t: TestDb) {
     logs::listen();
     let fails = RecordingWakeup {
         fails: true,
@@ -49,7 +49,7 @@ async fn a_failing_signal_changes_nothing(t: TestDb) {
         panics: true,
         ..Default::default()
     };
-    for (wakeup, said) in [(fails, "told to fail"), (panics, "the wakeup panicked")] {
+    for (wakeup, expected) in [(fails, "told to fail"), (panics, "the wakeup panicked")] {
         let topic = Uuid::now_v7().to_string();
         let message = || {
             OutboxMessage::new(&*topic, &1)
@@ -63,11 +63,11 @@ async fn a_failing_signal_changes_nothing(t: TestDb) {
         assert_eq!(wakeup.take().len(), 2);
         assert_eq!(t.take_events().await.len(), 2);
         let logged = logs::about(&topic);
-        let is_told = |line: &logs::Line| {
-            line.name == "hare.signal_failed" && line.fields["error"].contains(said)
+        let reports_failure = |line: &logs::Line| {
+            line.name == "hare.signal_failed" && line.fields["error"].contains(expected)
         };
         assert!(
-            logged.len() == 2 && logged.iter().all(is_told),
+            logged.len() == 2 && logged.iter().all(reports_failure),
             "{logged:?}"
         );
     }
@@ -88,27 +88,27 @@ async fn a_wakeup_may_refuse_the_database_before_anything_is_written(t: TestDb) 
         "{error:?}"
     );
     assert_eq!(t.events().await, []);
-    assert_eq!(wakeup.take(), SILENT);
+    assert_eq!(wakeup.take(), NO_SIGNALS);
 }
 
 #[on_every_backend]
 async fn a_captured_write_on_the_pool_signals_once_after_its_commit(t: Shop) {
-    let heard = Heard::from_now_on().await;
+    let signals = Heard::from_now_on().await;
     let row = new().insert(&t.db).await.unwrap();
-    assert_eq!(heard.take(), [["shop.widget.inserted"]]);
+    assert_eq!(signals.take(), [["shop.widget.inserted"]]);
     let change = |size| recorded::ActiveModel {
         id: Unchanged(row.id),
         size: Set(size),
         ..Default::default()
     };
     change(1).update(&t.db).await.unwrap();
-    assert_eq!(heard.take(), [["shop.widget.updated"]]);
+    assert_eq!(signals.take(), [["shop.widget.updated"]]);
     change(2).update_without_returning(&t.db).await.unwrap();
-    assert_eq!(heard.take(), [["shop.widget.updated"]]);
+    assert_eq!(signals.take(), [["shop.widget.updated"]]);
     ActiveModelTrait::update(change(3), &t.db).await.unwrap();
-    assert_eq!(heard.take(), [["shop.widget.updated"]]);
+    assert_eq!(signals.take(), [["shop.widget.updated"]]);
     row.clone().delete(&t.db).await.unwrap();
-    assert_eq!(heard.take(), [["shop.widget.deleted"]]);
+    assert_eq!(signals.take(), [["shop.widget.deleted"]]);
     assert_eq!(t.take_events().await.len(), 5);
 
     // No event, no signal.
@@ -116,22 +116,22 @@ async fn a_captured_write_on_the_pool_signals_once_after_its_commit(t: Shop) {
     row.delete(&t.db).await.unwrap();
     t.execute("DROP TABLE hare_outbox").await;
     new().insert(&t.db).await.unwrap_err();
-    assert_eq!(heard.take(), SILENT);
+    assert_eq!(signals.take(), NO_SIGNALS);
 }
 
 #[on_every_backend]
 async fn captured_writes_in_a_transaction_signal_together_after_its_commit(t: Shop) {
-    let heard = Heard::from_now_on().await;
+    let signals = Heard::from_now_on().await;
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     let row = new().insert(&txn).await.unwrap();
     ActiveModelTrait::insert(new(), &txn).await.unwrap();
     let nested = txn.begin().await.unwrap();
     row.delete(&nested).await.unwrap();
     nested.commit().await.unwrap();
-    assert_eq!(heard.take(), SILENT);
+    assert_eq!(signals.take(), NO_SIGNALS);
     txn.commit().await.unwrap();
     assert_eq!(
-        heard.take(),
+        signals.take(),
         [["shop.widget.deleted", "shop.widget.inserted"]]
     );
     assert_eq!(t.take_events().await.len(), 3);
@@ -139,12 +139,12 @@ async fn captured_writes_in_a_transaction_signal_together_after_its_commit(t: Sh
 
 #[on_every_backend]
 async fn captured_writes_that_are_rolled_back_signal_nothing(t: Shop) {
-    let heard = Heard::from_now_on().await;
+    let signals = Heard::from_now_on().await;
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     new().insert(&txn).await.unwrap();
     ActiveModelTrait::insert(new(), &txn).await.unwrap();
     txn.rollback().await.unwrap();
-    assert_eq!(heard.take(), SILENT);
+    assert_eq!(signals.take(), NO_SIGNALS);
 
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     let row = new().insert(&txn).await.unwrap();
@@ -153,13 +153,13 @@ async fn captured_writes_that_are_rolled_back_signal_nothing(t: Shop) {
     undone.rollback().await.unwrap();
     drop(txn.begin().await.unwrap());
     txn.commit().await.unwrap();
-    assert_eq!(heard.take(), [["shop.widget.inserted"]]);
+    assert_eq!(signals.take(), [["shop.widget.inserted"]]);
     assert_eq!(t.take_events().await.len(), 1);
 }
 
 #[on_every_backend]
 async fn captured_writes_in_a_plain_transaction_signal_nothing(t: Shop) {
-    let heard = Heard::from_now_on().await;
+    let signals = Heard::from_now_on().await;
     let txn = t.db.begin().await.unwrap();
     let row = new().insert(&txn).await.unwrap();
     ActiveModelTrait::insert(new(), &txn).await.unwrap();
@@ -167,13 +167,13 @@ async fn captured_writes_in_a_plain_transaction_signal_nothing(t: Shop) {
     change.size = Set(8);
     change.update(&txn).await.unwrap();
     txn.commit().await.unwrap();
-    assert_eq!(heard.take(), SILENT);
+    assert_eq!(signals.take(), NO_SIGNALS);
     assert_eq!(t.take_events().await.len(), 3);
 }
 
-// Its interval is a day.
+// The relay's poll interval is a day, so a regular poll cannot find the events.
 #[on_every_backend]
-async fn a_relay_of_this_process_finds_what_was_committed_in_a_plain_transaction(t: Shop) {
+async fn an_in_process_relay_finds_events_committed_in_a_plain_transaction(t: Shop) {
     let wakeup = Arc::new(InProcessWakeup::new());
     let _notifying = Notifying::through(wakeup.clone()).await;
     let receiver = MemoryDelivery::new();
@@ -230,26 +230,26 @@ async fn a_wakeup_may_refuse_the_database_before_a_captured_write(t: Shop) {
         ..Default::default()
     };
 
-    refuses(new().insert(&t.db).await);
-    refuses(new().save(&t.db).await);
-    refuses(change().update(&t.db).await);
-    refuses(change().save(&t.db).await);
-    refuses(change().update_without_returning(&t.db).await);
-    refuses(row.clone().into_active_model().delete(&t.db).await);
-    refuses(row.clone().delete(&t.db).await);
-    refuses(ActiveModelTrait::insert(new(), &t.db).await);
-    refuses(ActiveModelTrait::update(change(), &t.db).await);
-    refuses(ModelTrait::delete(row.clone(), &t.db).await);
+    assert_refused(new().insert(&t.db).await);
+    assert_refused(new().save(&t.db).await);
+    assert_refused(change().update(&t.db).await);
+    assert_refused(change().save(&t.db).await);
+    assert_refused(change().update_without_returning(&t.db).await);
+    assert_refused(row.clone().into_active_model().delete(&t.db).await);
+    assert_refused(row.clone().delete(&t.db).await);
+    assert_refused(ActiveModelTrait::insert(new(), &t.db).await);
+    assert_refused(ActiveModelTrait::update(change(), &t.db).await);
+    assert_refused(ModelTrait::delete(row.clone(), &t.db).await);
 
     macro_rules! in_transaction {
         ($txn:expr) => {{
             let txn = $txn;
-            refuses(new().insert(&txn).await);
-            refuses(change().update(&txn).await);
-            refuses(row.clone().delete(&txn).await);
-            refuses(ActiveModelTrait::insert(new(), &txn).await);
-            refuses(ActiveModelTrait::update(change(), &txn).await);
-            refuses(ModelTrait::delete(row.clone(), &txn).await);
+            assert_refused(new().insert(&txn).await);
+            assert_refused(change().update(&txn).await);
+            assert_refused(row.clone().delete(&txn).await);
+            assert_refused(ActiveModelTrait::insert(new(), &txn).await);
+            assert_refused(ActiveModelTrait::update(change(), &txn).await);
+            assert_refused(ModelTrait::delete(row.clone(), &txn).await);
             txn.commit().await.unwrap();
         }};
     }

@@ -1,5 +1,5 @@
-//! PostgreSQL's LISTEN and NOTIFY. No relay here polls in time: what arrives, a notification
-//! brought.
+//! PostgreSQL's LISTEN and NOTIFY. The relays' poll interval is longer than any test, so a delivery
+//! proves that a notification arrived.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, within};
 use sea_orm::sqlx::postgres::PgListener;
 use sea_orm::{DatabaseConnection, DbErr, Set, TransactionTrait};
 
-use crate::transaction::{given_database, in_another_process};
+use crate::transaction::{in_another_process, parent_database};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 
@@ -34,7 +34,7 @@ fn message(topic: &str, wakeup: &Arc<dyn OutboxWakeup>) -> OutboxMessage {
         .wakeup(Arc::clone(wakeup))
 }
 
-/// Writes an event that notifies nobody.
+/// Writes an event without sending a notification.
 async fn write_silently(t: &TestDb, topic: &str) {
     let silent: Arc<dyn OutboxWakeup> = Arc::new(RecordingWakeup::default());
     enqueue(&t.db, message(topic, &silent)).await.unwrap();
@@ -47,36 +47,36 @@ fn new() -> notified::ActiveModel {
     }
 }
 
-/// A listener of the test's own.
-struct Ears<'t> {
+/// A connection on which a test receives notifications directly.
+struct TestListener<'t> {
     t: &'t TestDb,
-    listener: PgListener,
+    inner: PgListener,
 }
 
-impl<'t> Ears<'t> {
+impl<'t> TestListener<'t> {
     async fn on(t: &'t TestDb, channel: &str) -> Self {
         let mut listener = PgListener::connect(&t.url).await.unwrap();
         listener.listen(channel).await.unwrap();
         listener.listen("until here").await.unwrap();
-        Self { t, listener }
+        Self { t, inner: listener }
     }
 
-    /// The payloads that were notified before now.
-    async fn heard(&mut self) -> Vec<String> {
+    /// Returns the sorted payloads of all notifications sent since the last call.
+    async fn payloads(&mut self) -> Vec<String> {
         self.t.execute(r#"NOTIFY "until here""#).await;
-        let mut heard = Vec::new();
+        let mut payloads = Vec::new();
         loop {
-            let notification = within(self.listener.recv()).await.unwrap();
+            let notification = within(self.inner.recv()).await.unwrap();
             if notification.channel() == "until here" {
-                heard.sort();
-                return heard;
+                payloads.sort();
+                return payloads;
             }
-            heard.push(notification.payload().to_owned());
+            payloads.push(notification.payload().to_owned());
         }
     }
 }
 
-/// The sessions of this database that listen for a relay.
+/// Returns the process ids of this database's sessions that listen for a relay.
 async fn listening(t: &TestDb) -> BTreeSet<i32> {
     listeners(
         t,
@@ -85,7 +85,7 @@ async fn listening(t: &TestDb) -> BTreeSet<i32> {
     .await
 }
 
-/// The sessions of this database that were opened to listen, and are as told.
+/// Returns the process ids of this database's listener sessions that match `condition`.
 async fn listeners(t: &TestDb, condition: &str) -> BTreeSet<i32> {
     let sql = format!(
         "SELECT pid FROM pg_stat_activity WHERE datname = current_database() \
@@ -97,7 +97,7 @@ async fn listeners(t: &TestDb, condition: &str) -> BTreeSet<i32> {
         .collect()
 }
 
-/// Waits until the server says that they are as told.
+/// Waits until the set of listening sessions satisfies `wanted`, and returns it.
 async fn until_listening(t: &TestDb, wanted: impl Fn(&BTreeSet<i32>) -> bool) -> BTreeSet<i32> {
     within(async {
         loop {
@@ -111,7 +111,7 @@ async fn until_listening(t: &TestDb, wanted: impl Fn(&BTreeSet<i32>) -> bool) ->
     .await
 }
 
-/// A relay of this pool that only a wakeup can make poll again.
+/// Returns a relay that polls again only when it is woken.
 fn relay(
     db: &DatabaseConnection,
     wakeup: &Arc<dyn OutboxWakeup>,
@@ -122,14 +122,14 @@ fn relay(
         .poll_interval(HOUR)
 }
 
-/// Starts a relay and waits until it listens and has looked once: an event that nobody told of was
-/// seen.
-async fn started(t: &TestDb, relay: OutboxRelay, receiver: &MemoryDelivery) -> RelayHandle {
+/// Starts a relay, and waits until it listens and has delivered an event that was written without a
+/// notification.
+async fn start_listening(t: &TestDb, relay: OutboxRelay, receiver: &MemoryDelivery) -> RelayHandle {
     let before = listening(t).await;
     let handle = relay.start().unwrap();
     until_listening(t, |now| now.len() > before.len()).await;
     write_silently(t, "first").await;
-    // Its first poll, or the one after it began to listen, or else this, brings it.
+    // The relay finds the event in its first poll, in the poll after LISTEN, or after this NOTIFY.
     t.execute("NOTIFY hare_outbox").await;
     within(receiver.wait_for(1)).await;
     receiver.take();
@@ -153,9 +153,9 @@ impl OutboxWakeup for ListensElsewhere {
 }
 
 #[tokio::test]
-#[ignore = "run by a test below, in a process of its own"]
-async fn notifying_by_hand() {
-    let Some(db) = given_database().await else {
+#[ignore = "run by a test below, in a child process"]
+async fn manual_notifications() {
+    let Some(db) = parent_database().await else {
         return;
     };
     outbox::set_wakeup(ListenNotifyWakeup::new(&db)).unwrap();
@@ -166,17 +166,17 @@ async fn notifying_by_hand() {
     let plain = db.begin().await.unwrap();
     signal_after_commit(&plain, ["undone"]).await.unwrap();
     plain.rollback().await.unwrap();
-    let ours = hare_seaorm::begin(&db).await.unwrap();
-    signal_after_commit(&ours, ["ours"]).await.unwrap();
-    ours.commit().await.unwrap();
+    let capturing = hare_seaorm::begin(&db).await.unwrap();
+    signal_after_commit(&capturing, ["ours"]).await.unwrap();
+    capturing.commit().await.unwrap();
     outbox::Entity::wakeup().unwrap().close().await;
 }
 
 #[on_backends(postgres)]
-async fn in_a_plain_transaction_each_topic_is_heard_once_when_it_commits(t: Shop) {
+async fn a_plain_transaction_notifies_each_topic_once_on_commit(t: Shop) {
     let wakeup = wakeup(&t.db);
     let _notifying = Notifying::through(wakeup.clone()).await;
-    let mut ears = Ears::on(&t, "hare_outbox").await;
+    let mut listener = TestListener::on(&t, "hare_outbox").await;
     let odd = r#"it's "odd" \ $1 %s é"#;
     let txn = t.db.begin().await.unwrap();
     for topic in [odd, "b", odd, "b"] {
@@ -185,9 +185,12 @@ async fn in_a_plain_transaction_each_topic_is_heard_once_when_it_commits(t: Shop
     new().insert(&txn).await.unwrap();
     new().insert(&txn).await.unwrap();
     wakeup.close().await;
-    assert_eq!(ears.heard().await, [""; 0]);
+    assert_eq!(listener.payloads().await, [""; 0]);
     txn.commit().await.unwrap();
-    assert_eq!(ears.heard().await, ["b", odd, "shop.widget.inserted"]);
+    assert_eq!(
+        listener.payloads().await,
+        ["b", odd, "shop.widget.inserted"]
+    );
 
     let txn = t.db.begin().await.unwrap();
     enqueue(&txn, message("a", &wakeup)).await.unwrap();
@@ -200,24 +203,24 @@ async fn in_a_plain_transaction_each_topic_is_heard_once_when_it_commits(t: Shop
     enqueue(&txn, message("kept", &wakeup)).await.unwrap();
     txn.commit().await.unwrap();
     wakeup.close().await;
-    assert_eq!(ears.heard().await, ["kept"]);
+    assert_eq!(listener.payloads().await, ["kept"]);
 }
 
 #[on_backends(postgres)]
-async fn a_signal_by_hand_is_heard_after_the_commit_of_any_transaction(t: TestDb) {
-    let mut ears = Ears::on(&t, "hare_outbox").await;
-    in_another_process(&t, "wakeup_postgres::notifying_by_hand").await;
-    assert_eq!(ears.heard().await, ["ours", "plain", "pool"]);
+async fn a_manual_signal_notifies_after_the_commit_of_any_transaction(t: TestDb) {
+    let mut listener = TestListener::on(&t, "hare_outbox").await;
+    in_another_process(&t, "wakeup_postgres::manual_notifications").await;
+    assert_eq!(listener.payloads().await, ["ours", "plain", "pool"]);
 }
 
 #[on_backends(postgres)]
-async fn a_transaction_of_ours_notifies_after_its_commit_with_one_statement(t: Shop) {
+async fn a_capturing_transaction_notifies_after_its_commit_with_one_statement(t: Shop) {
     let mut db = t.another_pool(3).await;
     let statements = Statements::watch(&mut db);
     let wakeup = wakeup(&db);
     let _notifying = Notifying::through(wakeup.clone()).await;
-    let mut ears = Ears::on(&t, "hare_outbox").await;
-    let notifying = || {
+    let mut listener = TestListener::on(&t, "hare_outbox").await;
+    let notify_count = || {
         statements
             .take()
             .iter()
@@ -234,11 +237,14 @@ async fn a_transaction_of_ours_notifies_after_its_commit_with_one_statement(t: S
     enqueue(&txn, message("a", &wakeup)).await.unwrap();
     new().insert(&txn).await.unwrap();
     wakeup.close().await;
-    assert_eq!((notifying(), ears.heard().await), (0, vec![]));
+    assert_eq!((notify_count(), listener.payloads().await), (0, vec![]));
     txn.commit().await.unwrap();
     wakeup.close().await;
-    assert_eq!(ears.heard().await, ["a", "c", "shop.widget.inserted"]);
-    assert_eq!(notifying(), 1);
+    assert_eq!(
+        listener.payloads().await,
+        ["a", "c", "shop.widget.inserted"]
+    );
+    assert_eq!(notify_count(), 1);
 
     let txn = hare_seaorm::begin(&db).await.unwrap();
     enqueue(&txn, message("a", &wakeup)).await.unwrap();
@@ -247,21 +253,21 @@ async fn a_transaction_of_ours_notifies_after_its_commit_with_one_statement(t: S
     enqueue(&txn, message("a", &wakeup)).await.unwrap();
     drop(txn);
     wakeup.close().await;
-    assert_eq!((notifying(), ears.heard().await), (0, vec![]));
+    assert_eq!((notify_count(), listener.payloads().await), (0, vec![]));
 }
 
 #[on_backends(postgres)]
-async fn on_a_pool_it_notifies_after_the_commit(t: Shop) {
+async fn a_write_on_a_pool_notifies_after_the_commit(t: Shop) {
     let wakeup = wakeup(&t.db);
     let _notifying = Notifying::through(wakeup.clone()).await;
-    let mut ears = Ears::on(&t, "hare_outbox").await;
+    let mut listener = TestListener::on(&t, "hare_outbox").await;
     enqueue(&t.db, message("a", &wakeup)).await.unwrap();
     new().insert(&t.db).await.unwrap();
-    // No event can have such topics: they must not fail the others.
+    // No event can have these topics. They must not fail the notification of the other topics.
     let odd = ["a\0b".to_owned(), "x".repeat(8_000)];
     wakeup.signal(&odd).await.unwrap();
     wakeup.close().await;
-    assert_eq!(ears.heard().await, ["a", "shop.widget.inserted"]);
+    assert_eq!(listener.payloads().await, ["a", "shop.widget.inserted"]);
     assert!(
         wakeup
             .in_transaction(sea_orm::DbBackend::Postgres, &odd)
@@ -269,15 +275,15 @@ async fn on_a_pool_it_notifies_after_the_commit(t: Shop) {
     );
     wakeup.signal(&[]).await.unwrap();
     wakeup.close().await;
-    assert_eq!(ears.heard().await, [""]);
-    // Without `close` they are sent as well, soon.
+    assert_eq!(listener.payloads().await, [""]);
+    // Notifications are also sent promptly without `close`.
     wakeup.signal(&["soon".to_owned()]).await.unwrap();
-    let notification = within(ears.listener.recv()).await.unwrap();
+    let notification = within(listener.inner.recv()).await.unwrap();
     assert_eq!(notification.payload(), "soon");
 }
 
 #[on_backends(postgres)]
-async fn a_notification_that_fails_harms_no_writer(t: TestDb) {
+async fn a_failed_notification_does_not_fail_the_write(t: TestDb) {
     let closed = t.another_pool(1).await;
     let wakeup = wakeup(&closed);
     closed.close().await.unwrap();
@@ -290,12 +296,12 @@ async fn a_notification_that_fails_harms_no_writer(t: TestDb) {
 }
 
 #[on_backends(postgres)]
-async fn relays_of_two_processes_are_woken_by_their_topics_or_by_none(t: TestDb) {
+async fn separate_relays_are_woken_by_their_topics_or_by_an_empty_payload(t: TestDb) {
     let receivers = [MemoryDelivery::new(), MemoryDelivery::new()];
     let mut handles = Vec::new();
     let mut pools = Vec::new();
     for (receiver, topic) in receivers.iter().zip(["one", "two"]) {
-        // A pool of one connection is enough: listening takes none of it.
+        // A pool of one connection is enough, because the listener connects outside the pool.
         let db = t.another_pool(1).await;
         write_silently(&t, topic).await;
         let handle = relay(&db, &wakeup(&db), receiver)
@@ -307,7 +313,7 @@ async fn relays_of_two_processes_are_woken_by_their_topics_or_by_none(t: TestDb)
         pools.push(db);
     }
     until_listening(&t, |now| now.len() == 2).await;
-    // What they missed until they listened, they look for: these are for later.
+    // A relay polls once it listens, to find the events that it missed. These events come later.
     for db in &pools {
         let writer = wakeup(db);
         let txn = db.begin().await.unwrap();
@@ -330,18 +336,21 @@ async fn relays_of_two_processes_are_woken_by_their_topics_or_by_none(t: TestDb)
 }
 
 #[on_backends(postgres)]
-async fn a_channel_of_its_own_is_heard_by_its_relays_only(t: TestDb) {
+async fn a_custom_channel_notifies_only_its_own_listeners(t: TestDb) {
     let name = r#"My "own" channel"#;
     let wakeup: Arc<dyn OutboxWakeup> = Arc::new(ListenNotifyWakeup::new(&t.db).channel(name));
-    let (mut ears, mut others) = (Ears::on(&t, name).await, Ears::on(&t, "hare_outbox").await);
+    let (mut listener, mut default_listener) = (
+        TestListener::on(&t, name).await,
+        TestListener::on(&t, "hare_outbox").await,
+    );
     let receiver = MemoryDelivery::new();
     let handle = relay(&t.db, &wakeup, &receiver).start().unwrap();
     until_listening(&t, |now| now.len() == 1).await;
     enqueue(&t.db, message("a", &wakeup)).await.unwrap();
     within(receiver.wait_for(1)).await;
     wakeup.close().await;
-    assert_eq!(ears.heard().await, ["a"]);
-    assert_eq!(others.heard().await, [""; 0]);
+    assert_eq!(listener.payloads().await, ["a"]);
+    assert_eq!(default_listener.payloads().await, [""; 0]);
     within(handle.stop()).await;
 }
 
@@ -349,14 +358,14 @@ async fn a_channel_of_its_own_is_heard_by_its_relays_only(t: TestDb) {
 async fn a_terminated_listener_listens_again_and_misses_nothing(t: TestDb) {
     let wakeup = wakeup(&t.db);
     let receiver = MemoryDelivery::new();
-    let handle = started(&t, relay(&t.db, &wakeup, &receiver), &receiver).await;
+    let handle = start_listening(&t, relay(&t.db, &wakeup, &receiver), &receiver).await;
     for round in 1..=2 {
         let before = listening(&t).await;
         for pid in &before {
             t.execute(&format!("SELECT pg_terminate_backend({pid})"))
                 .await;
         }
-        // Nobody is told of this one.
+        // No notification is sent for this event.
         write_silently(&t, "in between").await;
         within(receiver.wait_for(2 * round)).await;
         until_listening(&t, |now| now.len() == 1 && now.is_disjoint(&before)).await;
@@ -367,7 +376,7 @@ async fn a_terminated_listener_listens_again_and_misses_nothing(t: TestDb) {
 }
 
 #[on_backends(postgres)]
-async fn what_is_written_before_it_listens_is_found_once_it_does(t: TestDb) {
+async fn events_written_before_a_relay_listens_are_found_once_it_does(t: TestDb) {
     let (gated, gate) = t.gated_pool(1).await;
     gate.close();
     let late: Arc<dyn OutboxWakeup> =
@@ -379,7 +388,7 @@ async fn what_is_written_before_it_listens_is_found_once_it_does(t: TestDb) {
         .clock(clock.clone())
         .start()
         .unwrap();
-    // It has delivered the first event, and now waits for a day.
+    // The relay has delivered the first event, and now waits for its next poll.
     within(clock.until_idle()).await;
     enqueue(&t.db, message("unheard", &late)).await.unwrap();
     late.close().await;
@@ -395,7 +404,7 @@ async fn what_is_written_before_it_listens_is_found_once_it_does(t: TestDb) {
 #[on_backends(postgres)]
 async fn no_signal_is_lost_between_many_writers(t: TestDb) {
     let wakeup = wakeup(&t.db);
-    let mut ears = Ears::on(&t, "hare_outbox").await;
+    let mut listener = TestListener::on(&t, "hare_outbox").await;
     let writers: Vec<_> = (0..4)
         .map(|writer| {
             let wakeup = Arc::clone(&wakeup);
@@ -415,27 +424,28 @@ async fn no_signal_is_lost_between_many_writers(t: TestDb) {
     for writer in writers {
         writer.await.unwrap();
     }
-    // Without `close`: whoever sends must see what came while it did.
-    let mut heard = BTreeSet::new();
-    while heard.len() < 400 {
-        let notification = within(ears.listener.recv()).await.unwrap();
+    // Without `close`, the sender must pick up the signals that arrive while it sends.
+    let mut received = BTreeSet::new();
+    while received.len() < 400 {
+        let notification = within(listener.inner.recv()).await.unwrap();
         assert!(
-            heard.insert(notification.payload().to_owned()),
-            "each is sent once"
+            received.insert(notification.payload().to_owned()),
+            "each topic is sent once"
         );
     }
 }
 
 #[on_backends(postgres)]
-async fn a_listener_that_gives_no_sign_of_life_is_replaced(t: TestDb) {
+async fn an_unresponsive_listener_is_replaced(t: TestDb) {
     let (gated, gate) = t.gated_pool(2).await;
     let listening_through: Arc<dyn OutboxWakeup> =
         Arc::new(ListenNotifyWakeup::new(&t.db).health_check(Duration::from_millis(100)));
     let receiver = MemoryDelivery::new();
-    let handle = started(&t, relay(&gated, &listening_through, &receiver), &receiver).await;
+    let handle = start_listening(&t, relay(&gated, &listening_through, &receiver), &receiver).await;
     let before = listening(&t).await;
     gate.close();
-    // The server sees another come, though its answer does not pass: the first was given up.
+    // A new session appears, although the gate blocks its responses. This shows that the first
+    // listener was abandoned.
     within(async {
         while listeners(&t, "true").await.is_subset(&before) {
             tokio::time::sleep(Duration::from_millis(2)).await;
@@ -476,17 +486,17 @@ async fn a_listener_on_a_demoted_primary_is_replaced(t: TestDb) {
 }
 
 #[on_backends(postgres)]
-async fn a_relay_that_ends_leaves_no_connection_behind(t: TestDb) {
+async fn a_stopped_or_dropped_relay_closes_its_listener_connection(t: TestDb) {
     let wakeup = wakeup(&t.db);
     let receiver = MemoryDelivery::new();
-    let stopped = started(&t, relay(&t.db, &wakeup, &receiver), &receiver).await;
+    let stopped = start_listening(&t, relay(&t.db, &wakeup, &receiver), &receiver).await;
     within(stopped.stop()).await;
     until_listening(&t, BTreeSet::is_empty).await;
     let dropped = relay(&t.db, &wakeup, &receiver).start().unwrap();
     until_listening(&t, |now| now.len() == 1).await;
     drop(dropped);
     until_listening(&t, BTreeSet::is_empty).await;
-    // The other goes on.
+    // Stopping one relay does not affect the other.
     let [first, second] = [0, 1].map(|_| relay(&t.db, &wakeup, &receiver).start().unwrap());
     until_listening(&t, |now| now.len() == 2).await;
     within(first.stop()).await;
@@ -498,26 +508,27 @@ async fn a_relay_that_ends_leaves_no_connection_behind(t: TestDb) {
 }
 
 #[on_backends(mariadb, mysql, sqlite)]
-async fn on_another_database_nothing_is_written_and_no_relay_starts(t: Shop) {
+async fn other_databases_reject_writes_and_relays_that_use_listen_notify(t: Shop) {
     let wakeup = wakeup(&t.db);
     let _notifying = Notifying::through(wakeup.clone()).await;
-    let refused = |error: &Error| {
+    let assert_rejected = |error: &Error| {
         let text = error.to_string();
         assert!(
             matches!(error, Error::Config(_)) && text.contains("needs PostgreSQL"),
             "{text}"
         );
     };
-    let inside = |error: DbErr| refused(Error::find(&error).expect("an error of ours"));
-    refused(&enqueue(&t.db, message("a", &wakeup)).await.unwrap_err());
-    inside(new().insert(&t.db).await.unwrap_err());
+    let assert_wrapped =
+        |error: DbErr| assert_rejected(Error::find(&error).expect("a hare-seaorm error"));
+    assert_rejected(&enqueue(&t.db, message("a", &wakeup)).await.unwrap_err());
+    assert_wrapped(new().insert(&t.db).await.unwrap_err());
     let txn = t.db.begin().await.unwrap();
-    refused(&enqueue(&txn, message("a", &wakeup)).await.unwrap_err());
-    inside(new().insert(&txn).await.unwrap_err());
+    assert_rejected(&enqueue(&txn, message("a", &wakeup)).await.unwrap_err());
+    assert_wrapped(new().insert(&txn).await.unwrap_err());
     txn.commit().await.unwrap();
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
-    refused(&enqueue(&txn, message("a", &wakeup)).await.unwrap_err());
-    inside(new().insert(&txn).await.unwrap_err());
+    assert_rejected(&enqueue(&txn, message("a", &wakeup)).await.unwrap_err());
+    assert_wrapped(new().insert(&txn).await.unwrap_err());
     txn.commit().await.unwrap();
     assert_eq!((t.events().await.len(), t.count("widget").await), (0, 0));
     let error = relay(&t.db, &wakeup, &MemoryDelivery::new())
@@ -527,7 +538,7 @@ async fn on_another_database_nothing_is_written_and_no_relay_starts(t: Shop) {
 }
 
 #[tokio::test]
-async fn options_that_cannot_work_are_named_before_an_event_is_written() {
+async fn invalid_options_are_reported_before_an_event_is_written() {
     let t = TestDb::new(Backend::Postgres).await;
     let with = |wakeup: ListenNotifyWakeup| Arc::new(wakeup) as Arc<dyn OutboxWakeup>;
     let on = |channel: &str| with(ListenNotifyWakeup::new(&t.db).channel(channel));
@@ -548,7 +559,7 @@ async fn options_that_cannot_work_are_named_before_an_event_is_written() {
         let Err(Error::Config(ConfigError { problems, .. })) =
             enqueue(&t.db, message("a", &wakeup)).await
         else {
-            panic!("{part}: it is refused");
+            panic!("{part}: expected a configuration error");
         };
         assert!(
             problems.len() == 1 && problems[0].contains(part),
@@ -579,8 +590,8 @@ async fn a_thousand_signals_are_one_statement() {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     let wakeup = wakeup(&db);
-    let mut ears = Ears::on(&t, "hare_outbox").await;
-    // Nothing else runs on this thread meanwhile.
+    let mut listener = TestListener::on(&t, "hare_outbox").await;
+    // The sender cannot run during this loop, because the runtime has one thread.
     for number in 0..1000 {
         wakeup
             .signal(&[format!("topic {}", number % 3)])
@@ -589,13 +600,13 @@ async fn a_thousand_signals_are_one_statement() {
     }
     wakeup.close().await;
     assert_eq!(statements.take().len(), 1);
-    assert_eq!(ears.heard().await, ["topic 0", "topic 1", "topic 2"]);
-    // Of very many topics none is named: that wakes every relay.
+    assert_eq!(listener.payloads().await, ["topic 0", "topic 1", "topic 2"]);
+    // With too many topics, the payload is empty, which wakes every relay.
     for number in 0..1001 {
         wakeup.signal(&[format!("topic {number}")]).await.unwrap();
     }
     wakeup.close().await;
-    assert_eq!(ears.heard().await, [""]);
+    assert_eq!(listener.payloads().await, [""]);
 }
 
 #[test]
@@ -610,7 +621,7 @@ fn a_runtime_that_shuts_down_loses_no_later_signal() {
     let _entered = lasting.enter();
     let t = lasting.block_on(TestDb::new(Backend::Postgres));
     let wakeup = lasting.block_on(async { wakeup(&t.another_pool(1).await) });
-    let mut ears = lasting.block_on(Ears::on(&t, "hare_outbox"));
+    let mut listener = lasting.block_on(TestListener::on(&t, "hare_outbox"));
     let ending = runtime();
     ending
         .block_on(wakeup.signal(&["before".to_owned()]))
@@ -620,7 +631,7 @@ fn a_runtime_that_shuts_down_loses_no_later_signal() {
         wakeup.signal(&["after".to_owned()]).await.unwrap();
         for expected in ["after", "before"] {
             assert_eq!(
-                within(ears.listener.recv()).await.unwrap().payload(),
+                within(listener.inner.recv()).await.unwrap().payload(),
                 expected
             );
         }
@@ -651,7 +662,7 @@ fn relays_of_two_runtimes_share_a_wakeup_whichever_stops_first() {
         let (a, a_receiver) = start(&first);
         let (b, b_receiver) = start(&second);
         own.block_on(until_listening(&t, |now| now.len() == 2));
-        let (stopping, going_on, receiver) = if first_stops_first {
+        let (stopping, remaining, receiver) = if first_stops_first {
             (a, b, b_receiver)
         } else {
             (b, a, a_receiver)
@@ -661,14 +672,14 @@ fn relays_of_two_runtimes_share_a_wakeup_whichever_stops_first() {
             until_listening(&t, |now| now.len() == 1).await;
             enqueue(&t.db, message("a", &wakeup)).await.unwrap();
             within(receiver.wait_for(1)).await;
-            within(going_on.stop()).await;
+            within(remaining.stop()).await;
             until_listening(&t, BTreeSet::is_empty).await;
         });
     }
 }
 
 #[test]
-fn a_relay_may_be_dropped_where_there_is_no_runtime() {
+fn a_relay_can_be_dropped_outside_a_runtime() {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()
@@ -679,7 +690,7 @@ fn a_relay_may_be_dropped_where_there_is_no_runtime() {
     let mut running = Box::pin(relay.run_until(std::future::pending()));
     runtime.block_on(async {
         tokio::select! {
-            result = &mut running => panic!("it runs for ever: {result:?}"),
+            result = &mut running => panic!("the relay stopped unexpectedly: {result:?}"),
             _ = until_listening(&t, |now| now.len() == 1) => {}
         }
     });

@@ -1,5 +1,5 @@
-//! Own events whose writing is dropped at any await point: of several all or none, and the caller's
-//! other writes fare as the transaction does.
+//! Cancelling `enqueue` or `enqueue_many` at any await point writes all of the events or none. The
+//! caller's other writes commit or roll back with the transaction.
 
 use hare_seaorm::outbox::{enqueue, enqueue_many};
 use hare_seaorm::{Error, OutboxMessage};
@@ -9,9 +9,10 @@ use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::{Shop, TestDb, on_every_backend};
 use sea_orm::{ActiveModelTrait, ConnectionTrait, Set, TransactionTrait};
 
-/// Three statements: a key that is new, one without, one that is taken. Each round has names of its
-/// own, because work on a pool that was dropped may end later.
-fn several(round: usize) -> Vec<OutboxMessage> {
+/// Returns messages that need three statements: some have a new idempotency key, one has none, and
+/// one has a key that is in use. Each round uses different names, because a cancelled call on a
+/// pool may finish later.
+fn messages(round: usize) -> Vec<OutboxMessage> {
     let message = |name: &str| OutboxMessage::new(format!("{round}:{name}"), &1).unwrap();
     vec![
         message("a").idempotency_key(format!("{round}:a")),
@@ -21,8 +22,8 @@ fn several(round: usize) -> Vec<OutboxMessage> {
     ]
 }
 
-/// How many of them are new.
-const NEW: i64 = 3;
+/// The number of new events among [`messages`].
+const NEW_EVENTS: i64 = 3;
 
 async fn prepare(t: &TestDb) {
     t.execute("DELETE FROM plain").await;
@@ -45,63 +46,71 @@ async fn insert<C: ConnectionTrait>(db: &C, name: &str) -> Result<plain::Model, 
     row.insert(db).await
 }
 
-/// Runs `case`, which says whether the work ended by itself, with a cut between its statements and
-/// then at every await, each in a round.
+/// Runs `case` once with a cancellation between its statements, and then once for each await point.
+/// `case` returns true if the call completed without being cancelled.
 async fn at_every_await(t: &TestDb, mut case: impl AsyncFnMut(usize, Cut) -> bool) {
     prepare(t).await;
-    assert!(!case(0, Cut::AfterWrite).await, "it is one statement");
+    assert!(
+        !case(0, Cut::AfterWrite).await,
+        "the call must need more than one statement"
+    );
     for round in 1.. {
         prepare(t).await;
         if case(round, Cut::AfterAwaits(round - 1)).await {
-            assert!(round >= 5, "it was dropped at only {} points", round - 1);
+            assert!(
+                round >= 5,
+                "the call was cancelled at only {} points",
+                round - 1
+            );
             break;
         }
-        assert!(round < 500, "it never ends");
+        assert!(round < 500, "the call never completes");
     }
 }
 
-/// How many of a round's are there.
+/// Returns the number of stored events of a round.
 async fn written(t: &TestDb, round: usize) -> i64 {
     t.count(&format!("hare_outbox WHERE topic LIKE '{round}:%'"))
         .await
 }
 
-async fn dropped<C: ConnectionTrait>(gate: &Gate, round: usize, cut: Cut, db: &C) -> bool {
-    drop_after(gate, cut, enqueue_many(db, several(round)))
+async fn is_cancelled<C: ConnectionTrait>(gate: &Gate, round: usize, cut: Cut, db: &C) -> bool {
+    drop_after(gate, cut, enqueue_many(db, messages(round)))
         .await
         .is_none()
 }
 
 #[on_every_backend]
-async fn on_the_pool_all_or_none_is_written_and_the_connection_clean(t: Shop) {
+async fn a_cancelled_call_on_a_pool_is_atomic_and_leaves_no_open_transaction(t: Shop) {
     slow_down(&t, &[("hare_outbox", "INSERT")]).await;
-    let mut one = t.another_pool(1).await;
-    let mut ended_statements = Statements::count(&mut one);
+    let mut pool = t.another_pool(1).await;
+    let mut finished_statements = Statements::count(&mut pool);
     for statements in 0.. {
         prepare(&t).await;
-        ended_statements.mark_unchanged();
-        let start = *ended_statements.borrow();
-        let ended = tokio::select! {
+        finished_statements.mark_unchanged();
+        let start = *finished_statements.borrow();
+        let completed = tokio::select! {
             biased;
-            _ = ended_statements.wait_for(|count| count - start >= statements) => false,
-            result = enqueue_many(&one, several(statements)) => { result.unwrap(); true }
+            _ = finished_statements.wait_for(|count| count - start >= statements) => false,
+            result = enqueue_many(&pool, messages(statements)) => { result.unwrap(); true }
         };
-        // The pool's only connection: a transaction left open in it would swallow this write.
-        insert(&one, "after").await.unwrap();
+        // The pool has one connection. If a transaction were left open on it, this write would not
+        // be committed.
+        insert(&pool, "after").await.unwrap();
         assert_eq!(
             t.count("plain").await,
             1,
-            "dropped after {statements} statements"
+            "cancelled after {statements} statements"
         );
         let written = written(&t, statements).await;
         assert!(
-            written == NEW || !ended && written == 0,
+            written == NEW_EVENTS || !completed && written == 0,
             "{written} after {statements} statements"
         );
-        if ended {
+        if completed {
             assert!(
                 statements >= 4,
-                "it was dropped after {statements} statements at most"
+                "the call completed after only {statements} statements"
             );
             break;
         }
@@ -109,17 +118,17 @@ async fn on_the_pool_all_or_none_is_written_and_the_connection_clean(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_transaction_of_ours_commits_all_or_nothing(t: Shop) {
+async fn a_capturing_transaction_commits_all_events_or_none(t: Shop) {
     let (db, gate) = t.gated_pool(5).await;
     let mut refused = 0;
     at_every_await(&t, async |round, cut| {
         let txn = hare_seaorm::begin(&db).await.unwrap();
         insert(&txn, "before").await.unwrap();
-        let was_dropped = dropped(&gate, round, cut, &txn).await;
+        let was_cancelled = is_cancelled(&gate, round, cut, &txn).await;
         let committed = txn.commit().await;
         if let Err(error) = &committed {
             refused += 1;
-            assert!(was_dropped);
+            assert!(was_cancelled);
             assert!(
                 Error::find(error).is_some_and(Error::is_retryable),
                 "{error:?}"
@@ -128,48 +137,51 @@ async fn a_transaction_of_ours_commits_all_or_nothing(t: Shop) {
         assert_eq!(
             t.count("plain").await,
             i64::from(committed.is_ok()),
-            "dropped at {cut:?}"
+            "cancelled at {cut:?}"
         );
         let written = written(&t, round).await;
         assert!(
-            written == NEW && committed.is_ok() || written == 0,
+            written == NEW_EVENTS && committed.is_ok() || written == 0,
             "{written} at {cut:?}"
         );
-        !was_dropped
+        !was_cancelled
     })
     .await;
-    assert!(refused > 0, "it was never cut between its statements");
+    assert!(
+        refused > 0,
+        "the call was never cancelled between its statements"
+    );
 }
 
 #[on_every_backend]
-async fn a_nested_transaction_of_ours_is_lost_alone(t: Shop) {
+async fn cancellation_in_a_nested_transaction_leaves_the_outer_one_usable(t: Shop) {
     let (db, gate) = t.gated_pool(5).await;
     at_every_await(&t, async |round, cut| {
         let outer = hare_seaorm::begin(&db).await.unwrap();
         insert(&outer, "before").await.unwrap();
         let inner = outer.begin().await.unwrap();
-        let was_dropped = dropped(&gate, round, cut, &inner).await;
+        let was_cancelled = is_cancelled(&gate, round, cut, &inner).await;
         let committed = inner.commit().await;
         insert(&outer, "after").await.unwrap();
         outer.commit().await.unwrap();
         assert_eq!(
             t.count("plain").await,
             2,
-            "dropped at {cut:?}: {committed:?}"
+            "cancelled at {cut:?}: {committed:?}"
         );
         let written = written(&t, round).await;
         assert!(
-            written == NEW && committed.is_ok() || written == 0,
+            written == NEW_EVENTS && committed.is_ok() || written == 0,
             "{written} at {cut:?}"
         );
-        !was_dropped
+        !was_cancelled
     })
     .await;
 }
 
 #[on_every_backend]
-async fn one_event_on_the_pool_is_there_or_not_and_its_key_with_it(t: Shop) {
-    let (one, gate) = t.gated_pool(1).await;
+async fn a_cancelled_enqueue_on_a_pool_stores_the_event_and_its_key_or_neither(t: Shop) {
+    let (pool, gate) = t.gated_pool(1).await;
     for polls in 0.. {
         prepare(&t).await;
         let message = || {
@@ -177,18 +189,18 @@ async fn one_event_on_the_pool_is_there_or_not_and_its_key_with_it(t: Shop) {
                 .unwrap()
                 .idempotency_key(format!("{polls}:a"))
         };
-        let ended = drop_after(&gate, polls, enqueue(&one, message()))
+        let completed = drop_after(&gate, polls, enqueue(&pool, message()))
             .await
             .is_some();
-        insert(&one, "after").await.unwrap();
-        let again = enqueue(&one, message()).await.unwrap();
-        assert!(!(ended && again.is_new));
+        insert(&pool, "after").await.unwrap();
+        let again = enqueue(&pool, message()).await.unwrap();
+        assert!(!(completed && again.is_new));
         assert_eq!(
             (t.count("plain").await, written(&t, polls).await),
             (1, 1),
-            "dropped after {polls} polls"
+            "cancelled after {polls} polls"
         );
-        if ended {
+        if completed {
             break;
         }
     }

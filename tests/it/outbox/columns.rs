@@ -1,4 +1,4 @@
-//! Events of one's own in an outbox with columns of its own.
+//! Custom events in an outbox with custom columns.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -13,7 +13,7 @@ use sea_orm::prelude::Decimal;
 use sea_orm::{ColumnTrait, EntityTrait, IdenStatic, Iterable, QueryFilter, Set, TransactionTrait};
 use sea_orm_migration::prelude::{ColumnDef, SchemaManager};
 
-/// An outbox whose entity has hooks of the user's own.
+/// An outbox whose entity has user-defined hooks.
 mod hooked {
     use sea_orm::entity::prelude::*;
 
@@ -46,7 +46,7 @@ mod keyless {
     pub struct Model {}
 }
 
-/// Its keys are unique by columns of which the database and Rust have several types.
+/// An outbox whose unique key has columns that can be represented by several SQL and Rust types.
 mod graded {
     use sea_orm::entity::prelude::*;
 
@@ -81,7 +81,7 @@ fn of_tenant(tenant: &str, key: &str) -> OutboxMessage<tenants::Entity> {
 }
 
 #[on_every_backend]
-async fn own_columns_are_filled_with_a_key_and_without(t: Shop) {
+async fn custom_columns_are_set_with_and_without_an_idempotency_key(t: Shop) {
     t.create_outboxes().await;
     let ada = customer::ActiveModel {
         name: Set("Ada".into()),
@@ -91,18 +91,18 @@ async fn own_columns_are_filled_with_a_key_and_without(t: Shop) {
         ..Default::default()
     };
     let ada = ada.insert(&t.db).await.unwrap();
-    let whole = bill("whole")
+    let unkeyed = bill("whole")
         .set(billing::Column::CustomerId, ada.id)
         .set(billing::Column::Origin, "web");
     let keyed = bill("keyed")
         .idempotency_key("k")
         .set(billing::Column::Origin, "phone")
         .set(billing::Column::Origin, "mail");
-    let whole = enqueue(&t.db, whole).await.unwrap().event;
+    let unkeyed = enqueue(&t.db, unkeyed).await.unwrap().event;
     let keyed = enqueue(&t.db, keyed).await.unwrap().event;
     let default = enqueue(&t.db, bill("default")).await.unwrap().event;
     assert_eq!(
-        (whole.customer_id, whole.origin.as_str()),
+        (unkeyed.customer_id, unkeyed.origin.as_str()),
         (Some(ada.id), "web")
     );
     assert_eq!((keyed.customer_id, keyed.origin.as_str()), (None, "mail"));
@@ -115,7 +115,7 @@ async fn own_columns_are_filled_with_a_key_and_without(t: Shop) {
         .all(&t.db)
         .await
         .unwrap();
-    assert_eq!(stored, [whole]);
+    assert_eq!(stored, [unkeyed]);
 
     let receiver = MemoryDelivery::<billing::Model>::default();
     OutboxRelay::for_outbox::<billing::Entity>(t.db.clone(), receiver.clone())
@@ -133,7 +133,7 @@ async fn own_columns_are_filled_with_a_key_and_without(t: Shop) {
     assert_eq!(
         t.outbox().await.len(),
         1,
-        "the built-in outbox has the captured customer alone"
+        "the built-in outbox has only the event of the captured customer"
     );
 }
 
@@ -142,7 +142,7 @@ async fn a_required_column_that_is_not_set_is_refused(t: Shop) {
     t.create_outboxes().await;
     let unset: OutboxMessage<tenants::Entity> = OutboxMessage::for_outbox("t", &1).unwrap();
     let error = enqueue(&t.db, unset.clone()).await.unwrap_err();
-    // MariaDB's code for it is not one of broken rules.
+    // MariaDB's error code for a missing value is not that of a constraint violation.
     assert!(
         matches!(error, Error::Integrity { .. } | Error::Database { .. }),
         "{error:?}"
@@ -154,7 +154,7 @@ async fn a_required_column_that_is_not_set_is_refused(t: Shop) {
 }
 
 #[on_every_backend]
-async fn the_librarys_columns_cannot_be_set_not_even_to_null(t: Shop) {
+async fn built_in_columns_cannot_be_set_even_to_null(t: Shop) {
     t.create_outboxes().await;
     let library = outbox::Column::iter().map(|column| column.as_str());
     for name in library {
@@ -176,7 +176,7 @@ async fn the_librarys_columns_cannot_be_set_not_even_to_null(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_conflict_on_an_own_column_is_not_deduplicated(t: Shop) {
+async fn a_conflict_on_a_custom_column_is_not_deduplicated(t: Shop) {
     t.create_outboxes().await;
     let on = if t.is(sea_orm::DbBackend::MySql) {
         "origin(50)"
@@ -204,7 +204,7 @@ async fn a_conflict_on_an_own_column_is_not_deduplicated(t: Shop) {
         ) && !error.is_retryable(),
         "{error:?}"
     );
-    // The key first: the same message again is no conflict at all.
+    // The idempotency key takes precedence, so repeating the first message is not a conflict.
     let again = enqueue(&t.db, from("k1")).await.unwrap();
     assert_eq!((again.is_new, again.event), (false, first.event));
     let error = enqueue_many(&t.db, [bill("t").idempotency_key("k3"), from("k4")])
@@ -224,7 +224,7 @@ async fn a_conflict_on_an_own_column_is_not_deduplicated(t: Shop) {
 }
 
 #[on_every_backend]
-async fn an_outbox_that_declares_no_key_takes_no_keyed_message(t: Shop) {
+async fn an_outbox_without_a_unique_key_rejects_idempotency_keys(t: Shop) {
     t.create_outboxes().await;
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
@@ -248,7 +248,7 @@ async fn an_outbox_that_declares_no_key_takes_no_keyed_message(t: Shop) {
 }
 
 #[on_every_backend]
-async fn many_keys_of_a_tenant_that_are_taken_give_their_events(t: Shop) {
+async fn many_duplicate_keys_of_a_tenant_return_the_existing_events(t: Shop) {
     t.create_outboxes().await;
     let messages = || (0..1_500).map(|n| of_tenant("acme", &n.to_string()));
     let first = enqueue_many(&t.db, messages()).await.unwrap();
@@ -270,7 +270,7 @@ async fn a_key_is_used_once_per_tenant(t: Shop) {
     assert!(acme.is_new && other.is_new);
     let again = enqueue(&t.db, of_tenant("acme", "k")).await.unwrap();
     assert_eq!((again.is_new, again.event), (false, acme.event.clone()));
-    // The tenant to the letter, too.
+    // The tenant is case-sensitive too.
     assert!(enqueue(&t.db, of_tenant("Acme", "k")).await.unwrap().is_new);
     let many = [
         of_tenant("other", "k"),
@@ -340,9 +340,10 @@ async fn another_tenants_key_is_refused_and_not_shown_where_keys_are_unique_acro
 }
 
 #[on_every_backend]
-async fn a_unique_key_of_other_columns_does_not_do(t: Shop) {
+async fn a_unique_key_on_other_columns_is_a_configuration_error(t: Shop) {
     t.create_outboxes().await;
-    // The table's key is (tenant, idempotency_key), the entity says idempotency_key alone.
+    // The table's unique key is (tenant, idempotency_key), but the entity declares only
+    // idempotency_key.
     mod narrow {
         #[hare_seaorm::outbox_event(table_name = "tenants_outbox")]
         pub struct Model {
@@ -374,12 +375,12 @@ async fn writing_an_event_runs_no_hooks_of_its_entity(t: Shop) {
 }
 
 #[on_every_backend]
-async fn the_connection_that_is_passed_is_the_one_that_is_written_on(t: Shop) {
+async fn an_event_is_written_on_the_connection_that_is_passed(t: Shop) {
     t.create_outboxes().await;
     let txn = t.db.begin().await.unwrap();
     let elsewhere = t.another_pool(1).await;
     if t.is(sea_orm::DbBackend::Sqlite) {
-        // One writer: the other connection writes before the transaction does.
+        // SQLite allows one writer at a time, so the other connection must write first.
         enqueue(&elsewhere, bill("elsewhere")).await.unwrap();
     }
     enqueue(
@@ -402,7 +403,7 @@ async fn the_connection_that_is_passed_is_the_one_that_is_written_on(t: Shop) {
 }
 
 #[on_every_backend]
-async fn messages_are_alike_if_they_set_the_same_columns_in_any_order(t: Shop) {
+async fn messages_that_set_the_same_columns_in_any_order_share_an_insert(t: Shop) {
     t.create_outboxes().await;
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
@@ -415,12 +416,12 @@ async fn messages_are_alike_if_they_set_the_same_columns_in_any_order(t: Shop) {
     let other = other
         .set(billing::Column::Origin, b)
         .set(billing::Column::CustomerId, none);
-    // A null of another width, which the statement is prepared with.
+    // Prepares the statement with a NULL of a different integer width.
     enqueue(&db, bill("x").set(billing::Column::CustomerId, None::<i64>))
         .await
         .unwrap();
     statements.take();
-    // The same number of columns, but others.
+    // These two set the same number of columns, but different ones.
     let customer = bill("c").set(billing::Column::CustomerId, 5);
     let origin = bill("d").set(billing::Column::Origin, "d");
     let enqueued = enqueue_many(&db, [one, other, customer, origin])
@@ -441,7 +442,7 @@ async fn messages_are_alike_if_they_set_the_same_columns_in_any_order(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_key_holds_whatever_type_its_columns_values_are_given_in(t: Shop) {
+async fn a_key_is_deduplicated_whatever_the_integer_type_of_its_column_values(t: Shop) {
     let grade = if t.is(sea_orm::DbBackend::Postgres) {
         t.execute("CREATE TYPE grade AS ENUM ('high', 'low')").await;
         "grade"
@@ -460,7 +461,7 @@ async fn a_key_holds_whatever_type_its_columns_values_are_given_in(t: Shop) {
             .set(graded::Column::Grade, grade)
             .idempotency_key("k")
     };
-    // One connection, which prepares each statement once.
+    // Use one connection, so that each statement is prepared only once.
     let one = t.another_pool(1).await;
     let first = enqueue(&one, of(7_i32.into(), graded::Grade::High))
         .await
@@ -487,7 +488,7 @@ async fn a_key_holds_whatever_type_its_columns_values_are_given_in(t: Shop) {
     ];
     let many = enqueue_many(&one, many).await.unwrap();
     assert_eq!(
-        [0, 1, 2].map(|place| many[place].is_new),
+        [0, 1, 2].map(|index| many[index].is_new),
         [true, false, false]
     );
     assert_eq!(
@@ -498,7 +499,7 @@ async fn a_key_holds_whatever_type_its_columns_values_are_given_in(t: Shop) {
 }
 
 #[on_backends(postgres)]
-async fn a_nul_in_an_own_column_is_refused_before_the_statement(t: Shop) {
+async fn a_nul_in_a_custom_column_is_refused_before_the_statement(t: Shop) {
     t.create_outboxes().await;
     let txn = t.db.begin().await.unwrap();
     let error = enqueue(&txn, bill("t").set(billing::Column::Origin, "a\0b"))
@@ -513,7 +514,7 @@ async fn a_nul_in_an_own_column_is_refused_before_the_statement(t: Shop) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_tenants_key_is_not_answered_with_that_of_one_written_differently(t: Shop) {
+async fn a_case_insensitive_tenant_column_does_not_return_another_tenants_event(t: Shop) {
     t.create_outboxes().await;
     if t.backend.is_mysql_family() {
         t.execute("ALTER TABLE tenants_outbox MODIFY tenant VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL").await;

@@ -1,4 +1,4 @@
-//! Events that wait for their time, and events with a number of attempts of their own.
+//! Delayed events, and events with their own attempt limit.
 
 use std::time::{Duration, SystemTime};
 
@@ -32,10 +32,13 @@ async fn an_event_is_not_delivered_before_its_time_and_holds_its_key(t: TestDb) 
     .await
     .unwrap()
     .event;
-    let off = (delayed.next_attempt_at.expect("a time") - in_an_hour)
+    let difference = (delayed.next_attempt_at.expect("a due time") - in_an_hour)
         .num_microseconds()
         .unwrap();
-    assert!(off.abs() <= 1, "kept to the microsecond: {off}");
+    assert!(
+        difference.abs() <= 1,
+        "the time must be stored with microsecond precision: {difference}"
+    );
     enqueue(&t.db, message("behind it").ordering_key("k"))
         .await
         .unwrap();
@@ -49,7 +52,7 @@ async fn an_event_is_not_delivered_before_its_time_and_holds_its_key(t: TestDb) 
 }
 
 #[on_every_backend]
-async fn a_time_may_be_given_in_any_zone_and_precision(t: TestDb) {
+async fn not_before_accepts_any_time_zone_and_precision(t: TestDb) {
     let zoned: DateTime<chrono::FixedOffset> = "2020-02-29T01:02:03.5+05:30".parse().unwrap();
     let past = SystemTime::UNIX_EPOCH;
     let far: DateTime<Utc> = "9999-12-31T23:59:59Z".parse().unwrap();
@@ -69,7 +72,7 @@ async fn a_time_may_be_given_in_any_zone_and_precision(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_time_that_no_database_holds_is_refused(t: TestDb) {
+async fn an_out_of_range_not_before_is_rejected(t: TestDb) {
     for time in ["0999-12-31T23:59:59Z", "+10000-01-01T00:00:00Z"] {
         let time: DateTime<Utc> = time.parse().unwrap();
         let error = enqueue(&t.db, message("t").not_before(time))
@@ -84,7 +87,7 @@ async fn a_time_that_no_database_holds_is_refused(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn an_events_own_number_of_attempts_beats_the_relays(t: TestDb) {
+async fn an_events_max_attempts_overrides_the_relays_limit(t: TestDb) {
     let (relay, delivery, clock) = relay(&t);
     let relay = relay.max_delivery_attempts(2);
     enqueue_many(
@@ -133,7 +136,7 @@ async fn an_events_own_number_of_attempts_beats_the_relays(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn ordering_keys_are_compared_to_the_letter(t: TestDb) {
+async fn ordering_keys_are_compared_byte_for_byte(t: TestDb) {
     let keys = [
         "Order-1",
         "order-1",
@@ -150,7 +153,7 @@ async fn ordering_keys_are_compared_to_the_letter(t: TestDb) {
             .unwrap();
     }
     let (relay, delivery, _) = relay(&t);
-    // Each is the head of a key of its own: the first fails and holds back nobody else.
+    // Each key is distinct, so the failure of the first event blocks no other key.
     delivery.fail_next(1);
     let outcome = relay.poll_once().await.unwrap();
     assert_eq!(
@@ -168,7 +171,7 @@ async fn ordering_keys_are_compared_to_the_letter(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn a_time_is_text_of_one_width(t: TestDb) {
+async fn sqlite_stores_timestamps_as_fixed_width_text(t: TestDb) {
     for time in [
         "2026-12-01T12:00:00Z",
         "2026-12-01T12:00:00.5Z",

@@ -1,4 +1,4 @@
-//! Events of one's own.
+//! Custom events, written with `enqueue`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ fn message(topic: &str) -> OutboxMessage {
 }
 
 #[on_every_backend]
-async fn an_event_shares_the_fate_of_its_transaction(t: TestDb) {
+async fn an_event_commits_or_rolls_back_with_its_transaction(t: TestDb) {
     let txn = t.db.begin().await.unwrap();
     enqueue(&txn, message("undone")).await.unwrap();
     txn.rollback().await.unwrap();
@@ -42,7 +42,7 @@ async fn an_event_shares_the_fate_of_its_transaction(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn it_returns_the_event_as_stored(t: TestDb) {
+async fn enqueue_returns_the_event_as_stored(t: TestDb) {
     let message = message("t")
         .ordering_key("k")
         .header("author", &"ä")
@@ -54,20 +54,20 @@ async fn it_returns_the_event_as_stored(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn it_signals_its_topic_after_the_commit_and_never_after_a_rollback(t: TestDb) {
+async fn enqueue_signals_the_topic_after_a_commit_and_never_after_a_rollback(t: TestDb) {
     let wakeup = RecordingWakeup::default();
-    let told = |topic| message(topic).wakeup(Arc::new(wakeup.clone()));
-    enqueue(&t.db, told("at once")).await.unwrap();
+    let with_wakeup = |topic| message(topic).wakeup(Arc::new(wakeup.clone()));
+    enqueue(&t.db, with_wakeup("at once")).await.unwrap();
     assert_eq!(wakeup.take(), [["at once"]]);
 
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
-    enqueue(&txn, told("later")).await.unwrap();
+    enqueue(&txn, with_wakeup("later")).await.unwrap();
     assert_eq!(wakeup.take(), Vec::<Vec<String>>::new());
     txn.commit().await.unwrap();
     assert_eq!(wakeup.take(), [["later"]]);
 
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
-    enqueue(&txn, told("never")).await.unwrap();
+    enqueue(&txn, with_wakeup("never")).await.unwrap();
     txn.rollback().await.unwrap();
     assert_eq!(wakeup.take(), Vec::<Vec<String>>::new());
 }
@@ -87,12 +87,18 @@ async fn an_id_has_version_7_and_is_used_once(t: TestDb) {
     );
     assert_eq!(t.count("hare_outbox").await, 1);
 
-    let own = Uuid::now_v7();
+    let custom_id = Uuid::now_v7();
     assert_eq!(
-        enqueue(&t.db, message("t").id(own)).await.unwrap().event.id,
-        own
+        enqueue(&t.db, message("t").id(custom_id))
+            .await
+            .unwrap()
+            .event
+            .id,
+        custom_id
     );
-    let refused = enqueue(&t.db, message("t").id(own)).await.unwrap_err();
+    let refused = enqueue(&t.db, message("t").id(custom_id))
+        .await
+        .unwrap_err();
     assert!(matches!(refused, Error::Integrity { .. }), "{refused:?}");
     assert_eq!(t.count("hare_outbox").await, 2);
 }
@@ -124,7 +130,7 @@ async fn topic_and_key_are_neither_empty_nor_longer_than_255_characters(t: TestD
 }
 
 #[on_every_backend]
-async fn every_kind_of_payload_comes_back_as_it_was(t: TestDb) {
+async fn every_kind_of_payload_is_stored_unchanged(t: TestDb) {
     for payload in [
         json!({"a": [1, null]}),
         json!([1, 2]),
@@ -211,7 +217,7 @@ async fn no_digit_is_lost(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn what_json_cannot_say_is_refused_before_anything_is_written(t: TestDb) {
+async fn values_that_json_cannot_represent_are_rejected_before_any_write(t: TestDb) {
     let nan = OutboxMessage::new("t", &json!([1]))
         .unwrap()
         .header("rate", &[Some(f64::INFINITY)]);
@@ -243,9 +249,9 @@ async fn a_refused_event_leaves_the_transaction_usable(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_message_sets_its_own_columns_and_none_of_the_relays(t: TestDb) {
-    // The builder has no way to name another column, so what the relay keeps starts as the
-    // table has it.
+async fn a_message_leaves_the_delivery_state_columns_at_their_defaults(t: TestDb) {
+    // The builder cannot set any other column, so the columns that a relay maintains start with the
+    // table's defaults.
     let event = enqueue(
         &t.db,
         message("t").ordering_key("k").header("h", &1).unwrap(),

@@ -19,14 +19,14 @@ fn message(topic: &str, key: &str) -> OutboxMessage {
         .idempotency_key(key)
 }
 
-/// The key of another table's row that is unique too, for a conflict that is not the key's.
+/// Adds a second unique index, to cause conflicts that do not involve the idempotency key.
 async fn make_topics_unique(t: &TestDb) {
     t.execute("CREATE UNIQUE INDEX one_topic ON hare_outbox (topic)")
         .await;
 }
 
 #[on_every_backend]
-async fn a_key_has_one_event_ever(t: TestDb) {
+async fn a_key_has_at_most_one_event(t: TestDb) {
     let wakeup = Arc::new(RecordingWakeup::default());
     let first = enqueue(&t.db, message("first", "k").wakeup(wakeup.clone()))
         .await
@@ -48,7 +48,7 @@ async fn a_key_has_one_event_ever(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_repetition_leaves_the_transaction_usable(t: Shop) {
+async fn a_duplicate_leaves_the_transaction_usable(t: Shop) {
     use hare_seaorm_tests::shop::plain;
 
     let txn = t.db.begin().await.unwrap();
@@ -109,7 +109,7 @@ async fn cleaning_up_frees_the_key(t: TestDb) {
     let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
     relay.flush(10).await.unwrap();
     assert!(!enqueue(&t.db, message("t", "k")).await.unwrap().is_new);
-    // By the database's clock, which on SQLite has milliseconds.
+    // Repeat until the database's clock has advanced. On SQLite, its resolution is a millisecond.
     while relay
         .cleanup_published(std::time::Duration::ZERO)
         .await
@@ -157,7 +157,7 @@ async fn only_the_key_is_deduplicated(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn what_another_rule_refuses_is_not_answered_with_a_later_event_of_its_key(t: TestDb) {
+async fn a_constraint_violation_is_not_hidden_by_a_later_message_with_the_same_key(t: TestDb) {
     make_topics_unique(&t).await;
     enqueue(&t.db, message("taken", "k0")).await.unwrap();
     let error = enqueue_many(&t.db, [message("taken", "k1"), message("free", "k1")])
@@ -177,23 +177,23 @@ async fn what_another_rule_refuses_is_not_answered_with_a_later_event_of_its_key
 }
 
 #[on_every_backend]
-async fn the_insert_itself_tells_whether_it_is_new(t: TestDb) {
+async fn the_insert_result_determines_whether_an_event_is_new(t: TestDb) {
     let wakeup = Arc::new(RecordingWakeup::default());
     let id = Uuid::now_v7();
     for is_new in [true, false] {
         let same = message("t", "k").id(id).wakeup(wakeup.clone());
         let Enqueued {
             event,
-            is_new: told,
+            is_new: reported_new,
             ..
         } = enqueue(&t.db, same).await.unwrap();
-        assert_eq!((event.id, told), (id, is_new));
+        assert_eq!((event.id, reported_new), (id, is_new));
     }
     assert_eq!(wakeup.take(), [["t"]]);
 }
 
 #[on_every_backend]
-async fn a_table_that_keeps_no_key_unique_is_refused(t: TestDb) {
+async fn a_table_without_a_unique_index_on_the_key_is_rejected(t: TestDb) {
     let drop = match t.backend {
         Backend::MariaDb | Backend::MySql => {
             "DROP INDEX hare_outbox_idempotency_key ON hare_outbox"
@@ -201,8 +201,7 @@ async fn a_table_that_keeps_no_key_unique_is_refused(t: TestDb) {
         Backend::Postgres | Backend::Sqlite => "DROP INDEX hare_outbox_idempotency_key",
     };
     t.execute(drop).await;
-    // A key that is not unique, one that covers more, and one that covers the beginning only,
-    // do not help.
+    // A non-unique index, an index with more columns and a prefix index are all insufficient.
     t.execute("CREATE INDEX plain ON hare_outbox (idempotency_key)")
         .await;
     t.execute("CREATE UNIQUE INDEX more ON hare_outbox (idempotency_key, sequence)")
@@ -228,7 +227,7 @@ async fn a_table_that_keeps_no_key_unique_is_refused(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn keys_are_compared_to_the_letter(t: TestDb) {
+async fn keys_are_compared_byte_for_byte(t: TestDb) {
     let keys = [
         "Order-1",
         "order-1",
@@ -281,15 +280,16 @@ async fn a_key_is_neither_empty_nor_longer_than_255_characters(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_key_that_another_transaction_writes_is_waited_for(t: TestDb) {
+async fn enqueue_waits_for_a_transaction_that_writes_the_same_key(t: TestDb) {
     for ends_in_commit in [true, false] {
         let first = t.db.begin().await.unwrap();
-        let ours = enqueue(&first, message("first", "k")).await.unwrap().event;
+        let original = enqueue(&first, message("first", "k")).await.unwrap().event;
         let second = tokio::spawn({
             let db = t.db.clone();
             async move {
                 let second = db.begin().await.unwrap();
-                // Its snapshot is from before the first one's commit, where it may be.
+                // Start the snapshot before the first transaction commits, if the database allows
+                // that.
                 if db.get_database_backend() != sea_orm::DbBackend::Sqlite && !isolates_snapshots()
                 {
                     assert_eq!(outbox::Entity::find().all(&second).await.unwrap(), []);
@@ -299,7 +299,7 @@ async fn a_key_that_another_transaction_writes_is_waited_for(t: TestDb) {
                 enqueued
             }
         });
-        // SQLite does not tell who waits; what comes out is the same.
+        // SQLite does not report lock waits, but the outcome is the same.
         if t.backend != Backend::Sqlite {
             until_someone_waits_for_a_lock(&t).await;
             assert!(!second.is_finished());
@@ -307,7 +307,7 @@ async fn a_key_that_another_transaction_writes_is_waited_for(t: TestDb) {
         if ends_in_commit {
             first.commit().await.unwrap();
             let second = second.await.unwrap();
-            assert_eq!((second.is_new, second.event), (false, ours));
+            assert_eq!((second.is_new, second.event), (false, original));
         } else {
             first.rollback().await.unwrap();
             let second = second.await.unwrap();
@@ -321,7 +321,7 @@ async fn a_key_that_another_transaction_writes_is_waited_for(t: TestDb) {
 }
 
 #[on_backends(postgres)]
-async fn a_key_that_the_snapshot_does_not_show_is_refused_and_can_be_tried_again(t: TestDb) {
+async fn a_key_that_is_invisible_to_the_snapshot_is_a_retryable_error(t: TestDb) {
     for level in [IsolationLevel::RepeatableRead, IsolationLevel::Serializable] {
         let txn = t.db.begin_with_config(Some(level), None).await.unwrap();
         assert_eq!(outbox::Entity::find().all(&txn).await.unwrap(), []);
@@ -362,7 +362,7 @@ async fn a_nul_in_a_key_is_refused_before_the_statement(t: TestDb) {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_key_committed_after_the_snapshot_is_found_all_the_same(t: TestDb) {
+async fn a_key_committed_after_the_snapshot_is_still_found(t: TestDb) {
     let txn =
         t.db.begin_with_config(Some(IsolationLevel::RepeatableRead), None)
             .await
@@ -381,7 +381,7 @@ async fn a_key_committed_after_the_snapshot_is_found_all_the_same(t: TestDb) {
 
 // MySQL has no `innodb_snapshot_isolation`.
 #[on_backends(mariadb)]
-async fn a_key_that_an_isolated_snapshot_does_not_show_leaves_the_transaction_whole(t: TestDb) {
+async fn a_key_hidden_by_snapshot_isolation_leaves_the_transaction_usable(t: TestDb) {
     let txn =
         t.db.begin_with_config(Some(IsolationLevel::RepeatableRead), None)
             .await
@@ -397,7 +397,7 @@ async fn a_key_that_an_isolated_snapshot_does_not_show_leaves_the_transaction_wh
     let hidden = enqueue(&t.db, message("t", "k")).await.unwrap().event;
     let error = enqueue(&txn, message("t", "k")).await.unwrap_err();
     assert!(error.is_retryable(), "{error:?}");
-    // The id is taken, not the key.
+    // This conflict is on the id, not on the key.
     let error = enqueue(&txn, message("t", "another").id(hidden.id))
         .await
         .unwrap_err();
@@ -411,7 +411,7 @@ async fn a_key_that_an_isolated_snapshot_does_not_show_leaves_the_transaction_wh
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn an_event_is_not_lost_to_one_whose_key_only_compares_as_equal(t: TestDb) {
+async fn keys_that_are_equal_only_by_collation_are_not_deduplicated(t: TestDb) {
     match t.backend {
         Backend::MariaDb | Backend::MySql => {
             t.execute("ALTER TABLE hare_outbox MODIFY idempotency_key VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NULL").await;
@@ -448,7 +448,7 @@ async fn an_event_is_not_lost_to_one_whose_key_only_compares_as_equal(t: TestDb)
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_wait_that_the_database_ends_can_be_tried_again(t: TestDb) {
+async fn a_lock_timeout_is_retryable(t: TestDb) {
     let first = t.db.begin().await.unwrap();
     enqueue(&first, message("first", "k")).await.unwrap();
     let second = t.db.begin().await.unwrap();
@@ -466,7 +466,7 @@ async fn a_wait_that_the_database_ends_can_be_tried_again(t: TestDb) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_deadlock_forbids_the_commit_of_a_transaction_of_ours(t: TestDb) {
+async fn a_deadlock_prevents_the_commit_of_a_capturing_transaction(t: TestDb) {
     let both_hold_one = Arc::new(tokio::sync::Barrier::new(2));
     let call = |first: &'static str, second: &'static str| {
         let (db, barrier) = (t.db.clone(), Arc::clone(&both_hold_one));
@@ -478,19 +478,19 @@ async fn a_deadlock_forbids_the_commit_of_a_transaction_of_ours(t: TestDb) {
                 txn.commit().await.unwrap();
                 return None;
             };
-            // The transaction's statements are refused, rather than run in one that has ended.
+            // Later statements must fail, instead of running after the transaction has ended.
             let after = enqueue(&txn, message("after", "after")).await.unwrap_err();
             let committed = txn.commit().await;
             Some((error, after, committed))
         })
     };
     let (one, other) = (call("a", "b"), call("b", "a"));
-    let mut gave_way: Vec<_> = [one.await.unwrap(), other.await.unwrap()]
+    let mut victims: Vec<_> = [one.await.unwrap(), other.await.unwrap()]
         .into_iter()
         .flatten()
         .collect();
-    assert_eq!(gave_way.len(), 1);
-    let (error, after, committed) = gave_way.remove(0);
+    assert_eq!(victims.len(), 1);
+    let (error, after, committed) = victims.remove(0);
     assert!(matches!(error, Error::Retryable { .. }), "{error:?}");
     if t.backend.is_mysql_family() {
         assert!(
@@ -513,7 +513,7 @@ async fn an_event_that_cannot_be_read_back_is_not_left_behind(t: TestDb) {
             pub number: i32,
         }
     }
-    // The entity says that it is never null.
+    // The entity declares this column as not nullable.
     t.execute("ALTER TABLE hare_outbox ADD number INT NULL")
         .await;
     let message = OutboxMessage::for_outbox::<numbered::Entity>("t", &1).unwrap();
@@ -523,7 +523,7 @@ async fn an_event_that_cannot_be_read_back_is_not_left_behind(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn a_transaction_that_has_read_before_another_wrote_is_told_to_try_again(t: TestDb) {
+async fn a_transaction_with_a_stale_snapshot_gets_a_retryable_error(t: TestDb) {
     let txn = t.db.begin().await.unwrap();
     assert_eq!(outbox::Entity::find().all(&txn).await.unwrap(), []);
     enqueue(&t.db, message("t", "k")).await.unwrap();

@@ -1,4 +1,4 @@
-//! Several events of one's own at once.
+//! Batches of custom events, written with `enqueue_many`.
 
 use std::sync::{Arc, Mutex};
 
@@ -20,39 +20,41 @@ fn message(topic: impl Into<String>) -> OutboxMessage {
     OutboxMessage::new(topic, &1).unwrap()
 }
 
-/// A message under each key; `""` is none. The topic tells the place.
+/// Returns one message per idempotency key, where `""` means no key. The topic is the message's
+/// index.
 fn keyed(keys: &[&str]) -> Vec<OutboxMessage> {
     keys.iter()
         .enumerate()
-        .map(|(place, key)| match *key {
-            "" => message(place.to_string()),
-            key => message(place.to_string()).idempotency_key(key),
+        .map(|(index, key)| match *key {
+            "" => message(index.to_string()),
+            key => message(index.to_string()).idempotency_key(key),
         })
         .collect()
 }
 
-fn inserts(statements: &Statements) -> (usize, usize) {
+/// Returns the number of INSERTs and of idempotency key lookups since the last call.
+fn inserts_and_lookups(statements: &Statements) -> (usize, usize) {
     let seen = statements.take();
     let count = |word| seen.iter().filter(|sql| sql.starts_with(word)).count();
-    // What MySQL reads back of its own rows, and its look at the unique keys, are not searches for
-    // a key.
-    let searches = |sql: &&String| {
+    // On MySQL, reading back the inserted rows and inspecting the unique indexes do not count as
+    // key lookups.
+    let is_key_lookup = |sql: &&String| {
         sql.starts_with("SELECT") && sql.contains("WHERE") && sql.contains("idempotency_key") && {
             let condition = sql.split("WHERE").last().unwrap();
             condition.contains("idempotency_key")
         }
     };
-    (count("INSERT"), seen.iter().filter(searches).count())
+    (count("INSERT"), seen.iter().filter(is_key_lookup).count())
 }
 
-/// Notes how many events another connection sees when it is signalled.
-struct Looking {
+/// Records how many events another connection can see at each signal.
+struct CountingWakeup {
     elsewhere: DatabaseConnection,
     seen: Mutex<Vec<u64>>,
 }
 
 #[async_trait::async_trait]
-impl OutboxWakeup for Looking {
+impl OutboxWakeup for CountingWakeup {
     async fn signal(&self, _topics: &[String]) -> Result<(), WakeupError> {
         let events = outbox::Entity::find().count(&self.elsewhere).await.unwrap();
         self.seen.lock().unwrap().push(events);
@@ -69,7 +71,7 @@ impl OutboxWakeup for Looking {
 }
 
 #[on_every_backend]
-async fn events_come_back_in_the_order_of_the_messages(t: TestDb) {
+async fn events_are_returned_in_the_order_of_the_messages(t: TestDb) {
     let messages =
         (0..1000).map(|n| message(format!("topic {n}")).ordering_key(format!("key {}", n % 7)));
     let enqueued = enqueue_many(&t.db, messages).await.unwrap();
@@ -89,7 +91,7 @@ async fn events_come_back_in_the_order_of_the_messages(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn no_messages_are_no_statement_and_no_signal(t: TestDb) {
+async fn an_empty_batch_runs_no_statement(t: TestDb) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     let none: [OutboxMessage; 0] = [];
@@ -98,7 +100,7 @@ async fn no_messages_are_no_statement_and_no_signal(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn all_or_none_is_written_and_the_transaction_goes_on(t: Shop) {
+async fn a_failed_batch_writes_nothing_and_leaves_the_transaction_usable(t: Shop) {
     t.execute("CREATE UNIQUE INDEX one_topic ON hare_outbox (topic)")
         .await;
     enqueue(&t.db, message("2")).await.unwrap();
@@ -146,7 +148,7 @@ async fn all_or_none_is_written_and_the_transaction_goes_on(t: Shop) {
 }
 
 #[on_every_backend]
-async fn runs_of_either_kind_keep_the_order_of_their_key(t: TestDb) {
+async fn messages_with_and_without_idempotency_keys_are_delivered_in_order(t: TestDb) {
     let messages = keyed(&["d", "b", "", "", "c", "", "a", ""])
         .into_iter()
         .map(|message| message.ordering_key("one"));
@@ -160,18 +162,19 @@ async fn runs_of_either_kind_keep_the_order_of_their_key(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn each_run_of_alike_messages_is_one_insert(t: TestDb) {
+async fn consecutive_messages_of_the_same_kind_share_an_insert(t: TestDb) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     enqueue_many(&db, (0..100).map(|n| message(n.to_string())))
         .await
         .unwrap();
-    assert_eq!(inserts(&statements), (1, 0));
+    assert_eq!(inserts_and_lookups(&statements), (1, 0));
     enqueue_many(&db, keyed(&["a", "b", "", "", "c"]))
         .await
         .unwrap();
-    assert_eq!(inserts(&statements), (3, 0));
-    // What only some messages set makes no run of its own, and is set on these alone.
+    assert_eq!(inserts_and_lookups(&statements), (3, 0));
+    // An option that only some messages set needs no separate INSERT, and applies only to those
+    // messages.
     let time = chrono::DateTime::UNIX_EPOCH + chrono::TimeDelta::days(365 * 100);
     let some = [
         message("x"),
@@ -179,19 +182,19 @@ async fn each_run_of_alike_messages_is_one_insert(t: TestDb) {
         message("z").not_before(time),
     ];
     let some = enqueue_many(&db, some).await.unwrap();
-    assert_eq!(inserts(&statements), (1, 0));
+    assert_eq!(inserts_and_lookups(&statements), (1, 0));
     assert_eq!(
-        [0, 1, 2].map(|place| some[place].event.max_attempts),
+        [0, 1, 2].map(|index| some[index].event.max_attempts),
         [None, Some(3), None]
     );
     assert_eq!(
-        [0, 1, 2].map(|place| some[place].event.next_attempt_at),
+        [0, 1, 2].map(|index| some[index].event.next_attempt_at),
         [None, None, Some(time)]
     );
 }
 
 #[on_every_backend]
-async fn more_rows_than_a_statement_binds_are_written_in_parts(t: TestDb) {
+async fn a_batch_over_the_bind_parameter_limit_is_split(t: TestDb) {
     let enqueued = enqueue_many(&t.db, (0..9000).map(|n| message(n.to_string())))
         .await
         .unwrap();
@@ -206,13 +209,13 @@ async fn more_rows_than_a_statement_binds_are_written_in_parts(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn more_text_than_a_statement_holds_is_written_in_parts(t: TestDb) {
+async fn a_batch_over_the_statement_size_limit_is_split(t: TestDb) {
     let long = "x".repeat(1_000_000);
     let messages = (0..20).map(|n| OutboxMessage::new(n.to_string(), &long).unwrap());
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     let unkeyed = enqueue_many(&db, messages.clone()).await.unwrap();
-    assert_eq!(inserts(&statements).0, 5);
+    assert_eq!(inserts_and_lookups(&statements).0, 5);
     let keyed = enqueue_many(
         &db,
         messages
@@ -221,7 +224,7 @@ async fn more_text_than_a_statement_holds_is_written_in_parts(t: TestDb) {
     )
     .await
     .unwrap();
-    assert_eq!(inserts(&statements).0, 5);
+    assert_eq!(inserts_and_lookups(&statements).0, 5);
     for enqueued in [unkeyed, keyed] {
         assert!(
             enqueued
@@ -235,7 +238,7 @@ async fn more_text_than_a_statement_holds_is_written_in_parts(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_key_that_is_taken_or_given_twice_gives_its_one_event(t: TestDb) {
+async fn an_existing_or_repeated_key_returns_the_same_event(t: TestDb) {
     let known: Vec<_> = enqueue_many(&t.db, keyed(&["k1", "k2", "k3"]))
         .await
         .unwrap();
@@ -245,46 +248,46 @@ async fn a_key_that_is_taken_or_given_twice_gives_its_one_event(t: TestDb) {
         .await
         .unwrap();
     assert_eq!(
-        inserts(&statements).1,
+        inserts_and_lookups(&statements).1,
         1,
         "all known events are read by one SELECT"
     );
     let is_new: Vec<bool> = enqueued.iter().map(|enqueued| enqueued.is_new).collect();
     assert_eq!(is_new, [false, true, true, false, false, false, false]);
-    for (place, holder) in [(0, 1), (3, 2), (5, 0), (6, 1)] {
-        assert_eq!(enqueued[place].event, known[holder].event);
+    for (index, holder) in [(0, 1), (3, 2), (5, 0), (6, 1)] {
+        assert_eq!(enqueued[index].event, known[holder].event);
     }
     assert_eq!(enqueued[4].event, enqueued[1].event);
     assert_eq!(t.count("hare_outbox").await, 5);
 }
 
 #[on_every_backend]
-async fn an_id_given_twice_is_not_taken_for_another_messages_event(t: TestDb) {
+async fn a_repeated_id_does_not_return_another_messages_event(t: TestDb) {
     let known = enqueue(&t.db, message("known").idempotency_key("k"))
         .await
         .unwrap()
         .event;
     let id = uuid::Uuid::now_v7();
     let with = |topic: &str, key: &str| message(topic).id(id).idempotency_key(key);
-    let told = enqueue_many(
+    let enqueued = enqueue_many(
         &t.db,
         [with("taken", "k"), with("new", "n"), with("again", "n")],
     )
     .await
     .unwrap();
     assert_eq!(
-        [0, 1, 2].map(|place| told[place].is_new),
+        [0, 1, 2].map(|index| enqueued[index].is_new),
         [false, true, false]
     );
     assert_eq!(
-        [0, 1, 2].map(|place| told[place].event.topic.as_str()),
+        [0, 1, 2].map(|index| enqueued[index].event.topic.as_str()),
         ["known", "new", "new"]
     );
-    assert_eq!((&told[0].event, told[1].event.id), (&known, id));
+    assert_eq!((&enqueued[0].event, enqueued[1].event.id), (&known, id));
 }
 
 #[on_every_backend]
-async fn of_several_the_one_that_breaks_another_rule_is_refused_for_that(t: TestDb) {
+async fn a_batch_that_violates_another_constraint_reports_that_constraint(t: TestDb) {
     let known = enqueue(&t.db, message("known").idempotency_key("k"))
         .await
         .unwrap()
@@ -311,29 +314,32 @@ async fn of_several_the_one_that_breaks_another_rule_is_refused_for_that(t: Test
     let names_the_id = ["hare_outbox_id", "hare_outbox.id"]
         .iter()
         .any(|name| source.to_string().contains(name));
-    assert!(names_the_id, "the rule that is broken: {source}");
+    assert!(
+        names_the_id,
+        "the error must name the violated constraint: {source}"
+    );
     assert_eq!(t.outbox().await, [known]);
 }
 
 #[on_every_backend]
-async fn relays_are_told_after_the_commit_and_each_by_its_events_wakeup(t: TestDb) {
-    let looking = Arc::new(Looking {
+async fn each_events_wakeup_is_signalled_after_the_commit(t: TestDb) {
+    let counting = Arc::new(CountingWakeup {
         elsewhere: t.another_pool(1).await,
         seen: Mutex::default(),
     });
-    enqueue_many(&t.db, [message("a").wakeup(looking.clone()), message("b")])
+    enqueue_many(&t.db, [message("a").wakeup(counting.clone()), message("b")])
         .await
         .unwrap();
-    enqueue(&t.db, message("c").wakeup(looking.clone()))
+    enqueue(&t.db, message("c").wakeup(counting.clone()))
         .await
         .unwrap();
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
-    enqueue_many(&txn, [message("d").wakeup(looking.clone())])
+    enqueue_many(&txn, [message("d").wakeup(counting.clone())])
         .await
         .unwrap();
     txn.commit().await.unwrap();
     assert_eq!(
-        std::mem::take(&mut *looking.seen.lock().unwrap()),
+        std::mem::take(&mut *counting.seen.lock().unwrap()),
         [2, 3, 4]
     );
 
@@ -359,29 +365,30 @@ async fn relays_are_told_after_the_commit_and_each_by_its_events_wakeup(t: TestD
 #[on_every_backend]
 async fn one_signal_names_the_topics_that_were_written(t: TestDb) {
     let wakeup = Arc::new(RecordingWakeup::default());
-    let told = |topic: &str, key: &str| message(topic).idempotency_key(key).wakeup(wakeup.clone());
+    let with_wakeup =
+        |topic: &str, key: &str| message(topic).idempotency_key(key).wakeup(wakeup.clone());
     enqueue(&t.db, message("t").idempotency_key("known"))
         .await
         .unwrap();
     enqueue_many(
         &t.db,
         [
-            told("b", "1"),
-            told("duplicate", "known"),
-            told("a", "2"),
-            told("b", "3"),
+            with_wakeup("b", "1"),
+            with_wakeup("duplicate", "known"),
+            with_wakeup("a", "2"),
+            with_wakeup("b", "3"),
         ],
     )
     .await
     .unwrap();
     assert_eq!(wakeup.take(), [["a", "b"]]);
-    enqueue_many(&t.db, [told("c", "1"), told("d", "known")])
+    enqueue_many(&t.db, [with_wakeup("c", "1"), with_wakeup("d", "known")])
         .await
         .unwrap();
     assert_eq!(wakeup.take(), Vec::<Vec<String>>::new());
 
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
-    enqueue_many(&txn, [told("e", "4")]).await.unwrap();
+    enqueue_many(&txn, [with_wakeup("e", "4")]).await.unwrap();
     assert_eq!(wakeup.take(), Vec::<Vec<String>>::new());
     txn.commit().await.unwrap();
     assert_eq!(wakeup.take(), [["e"]]);
@@ -411,7 +418,7 @@ async fn every_message_is_checked_before_anything_is_written(t: TestDb) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn of_two_calls_that_cross_one_is_told_to_try_again(t: TestDb) {
+async fn one_of_two_deadlocked_calls_gets_a_retryable_error(t: TestDb) {
     let both_hold_one = Arc::new(Barrier::new(2));
     let call = |first: &'static str, second: &'static str| {
         let (db, barrier) = (t.db.clone(), Arc::clone(&both_hold_one));
@@ -437,7 +444,11 @@ async fn of_two_calls_that_cross_one_is_told_to_try_again(t: TestDb) {
     let (one, other) = (call("a", "b"), call("b", "a"));
     let results = [one.await.unwrap(), other.await.unwrap()];
     let errors: Vec<_> = results.into_iter().filter_map(Result::err).collect();
-    assert_eq!(errors.len(), 1, "exactly one gives way: {errors:?}");
+    assert_eq!(
+        errors.len(),
+        1,
+        "exactly one call is the deadlock victim: {errors:?}"
+    );
     assert!(
         matches!(errors[0], Error::Retryable { .. }) && errors[0].is_retryable(),
         "{errors:?}"
@@ -450,14 +461,14 @@ async fn of_two_calls_that_cross_one_is_told_to_try_again(t: TestDb) {
         "{}",
         errors[0]
     );
-    // Its retry finds both.
+    // A retry finds both events.
     let again = enqueue_many(&t.db, keyed(&["a", "b"])).await.unwrap();
     assert!(again.iter().all(|enqueued| !enqueued.is_new));
     assert_eq!(t.count("hare_outbox").await, 2);
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn calls_that_take_keys_in_one_order_do_not_cross(t: TestDb) {
+async fn calls_that_write_keys_in_the_same_order_do_not_deadlock(t: TestDb) {
     for round in 0..100 {
         let barrier = Arc::new(Barrier::new(2));
         let calls = [0, 1].map(|_| {
@@ -481,10 +492,10 @@ async fn calls_that_take_keys_in_one_order_do_not_cross(t: TestDb) {
 #[on_backends(postgres, mariadb, mysql)]
 async fn calls_that_share_no_key_do_not_wait_for_each_other(t: TestDb) {
     let ids: Vec<_> = std::iter::repeat_with(uuid::Uuid::now_v7).take(6).collect();
-    let event = |place: usize| {
+    let event = |index: usize| {
         message("t")
-            .id(ids[place])
-            .idempotency_key(place.to_string())
+            .id(ids[index])
+            .idempotency_key(index.to_string())
     };
     let first = t.db.begin().await.unwrap();
     enqueue(&first, event(5)).await.unwrap();
@@ -504,7 +515,7 @@ async fn calls_that_share_no_key_do_not_wait_for_each_other(t: TestDb) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_call_waits_for_the_key_that_another_writes(t: TestDb) {
+async fn a_call_waits_for_a_transaction_that_writes_the_same_key(t: TestDb) {
     let first = t.db.begin().await.unwrap();
     let theirs = enqueue(&first, message("theirs").idempotency_key("b"))
         .await

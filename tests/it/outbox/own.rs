@@ -1,4 +1,4 @@
-//! Outboxes of a project's own, beside each other and beside the built-in one.
+//! Custom outboxes, used together with each other and with the built-in outbox.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ macro_rules! insert_widget {
     };
 }
 
-/// A relay that after its first poll waits for its wakeup.
+/// Returns a relay that polls once and then waits for its wakeup.
 fn relay<E: OutboxEntity>(
     db: &DatabaseConnection,
     receiver: &MemoryDelivery<E::Model>,
@@ -112,7 +112,7 @@ async fn a_relay_leaves_the_events_of_other_outboxes_alone(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_relay_is_woken_by_its_outboxs_own_wakeup_and_without_one_only_polls(t: Shop) {
+async fn a_relay_uses_the_wakeup_of_its_outbox_and_only_polls_without_one(t: Shop) {
     t.create_outboxes().await;
     let one = billing::Entity::wakeup().unwrap();
     assert!(Arc::ptr_eq(&one, &billing::Entity::wakeup().unwrap()));
@@ -216,7 +216,7 @@ async fn extra_columns_and_relations_are_read_from_a_delivered_event(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_key_that_is_a_tenants_own_is_compared_to_the_letter_with_its_tenant(t: Shop) {
+async fn a_per_tenant_key_and_its_tenant_are_compared_byte_for_byte(t: Shop) {
     t.create_outboxes().await;
     let conflict: Vec<_> = tenants::Entity::conflict_columns()
         .iter()
@@ -245,7 +245,7 @@ async fn a_key_that_is_a_tenants_own_is_compared_to_the_letter_with_its_tenant(t
 }
 
 #[on_backends(postgres)]
-async fn an_outbox_in_a_schema_takes_captured_writes_and_is_relayed(t: Shop) {
+async fn an_outbox_in_a_schema_stores_and_delivers_captured_events(t: Shop) {
     t.execute("CREATE SCHEMA accounts").await;
     OutboxTable::new("outbox")
         .schema("accounts")
@@ -269,15 +269,19 @@ async fn an_outbox_in_a_schema_takes_captured_writes_and_is_relayed(t: Shop) {
     );
 }
 
-/// What every outbox has is one and the same.
+/// The standard columns are identical in every outbox.
 #[test]
 fn the_columns_of_every_outbox_are_those_of_the_built_in_one() {
-    let own = billing::Column::iter().map(|column| (column.as_str(), column.def()));
+    let custom = billing::Column::iter().map(|column| (column.as_str(), column.def()));
     let built_in = outbox::Column::iter().map(|column| (column.as_str(), column.def()));
-    for ((name, own), (built_in_name, built_in)) in own.zip(built_in) {
+    for ((name, custom), (built_in_name, built_in)) in custom.zip(built_in) {
         assert_eq!(name, built_in_name);
-        assert_eq!(own.get_column_type(), built_in.get_column_type(), "{name}");
-        assert_eq!(own.is_null(), built_in.is_null(), "{name}");
+        assert_eq!(
+            custom.get_column_type(),
+            built_in.get_column_type(),
+            "{name}"
+        );
+        assert_eq!(custom.is_null(), built_in.is_null(), "{name}");
     }
     let names: Vec<_> = billing::Column::iter()
         .skip(19)

@@ -1,4 +1,4 @@
-//! What a payload says reaches the receiver to the letter.
+//! A payload reaches the receiver byte for byte.
 
 use hare_seaorm::outbox::{Model, enqueue};
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay};
@@ -7,7 +7,7 @@ use sea_orm::prelude::Decimal;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-/// Writes it, delivers it, and gives what arrived.
+/// Enqueues and delivers `payload`, and returns the event that the receiver got.
 async fn delivered(t: &TestDb, payload: &impl Serialize) -> Model {
     enqueue(&t.db, OutboxMessage::new("t", payload).unwrap())
         .await
@@ -17,11 +17,11 @@ async fn delivered(t: &TestDb, payload: &impl Serialize) -> Model {
         .flush(10)
         .await
         .unwrap();
-    delivery.events().pop().expect("it arrives")
+    delivery.events().pop().expect("the event is delivered")
 }
 
 #[on_every_backend]
-async fn no_digit_is_lost_on_the_way_to_the_receiver(t: TestDb) {
+async fn numbers_reach_the_receiver_without_losing_digits(t: TestDb) {
     assert_eq!(
         delivered(&t, &(1_i128 << 70)).await.payload.as_str(),
         "1180591620717411303424"
@@ -45,7 +45,7 @@ async fn no_digit_is_lost_on_the_way_to_the_receiver(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_decimal_keeps_its_scale_as_serde_gives_it_and_as_a_captured_column_has_it(t: TestDb) {
+async fn a_decimal_keeps_its_scale_with_serde_and_with_as_column(t: TestDb) {
     #[derive(Serialize)]
     struct Fee {
         #[serde(serialize_with = "hare_seaorm::json::as_column")]
@@ -68,7 +68,7 @@ async fn a_decimal_keeps_its_scale_as_serde_gives_it_and_as_a_captured_column_ha
 }
 
 #[on_every_backend]
-async fn a_text_of_a_megabyte_arrives_whole(t: TestDb) {
+async fn a_megabyte_of_text_is_delivered_unchanged(t: TestDb) {
     let text: String = "añ漢😀\"\\\n\u{1}/ "
         .chars()
         .cycle()
@@ -77,7 +77,7 @@ async fn a_text_of_a_megabyte_arrives_whole(t: TestDb) {
     let arrived = delivered(&t, &text).await;
     assert!(
         arrived.payload.as_str() == serde_json::to_string(&text).unwrap(),
-        "to the letter"
+        "the payload must match byte for byte"
     );
     assert!(arrived.payload.parse::<String>().unwrap() == text);
 }

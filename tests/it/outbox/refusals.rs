@@ -1,4 +1,4 @@
-//! What is wrong with a message is told before anything is written, and the transaction goes on.
+//! An invalid message is rejected before anything is written, and the transaction stays usable.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,9 @@ fn message() -> OutboxMessage {
     OutboxMessage::new("t", &1).unwrap()
 }
 
-/// Each mistake that a message can hold until it is written, and what the error names.
-fn mistakes() -> Vec<(OutboxMessage, &'static str)> {
+/// Returns messages that fail validation only when they are enqueued, each with the field that its
+/// error names.
+fn invalid_messages() -> Vec<(OutboxMessage, &'static str)> {
     let long = || "ä".repeat(256);
     vec![
         (OutboxMessage::new("", &1).unwrap(), "the topic"),
@@ -41,7 +42,7 @@ fn mistakes() -> Vec<(OutboxMessage, &'static str)> {
     ]
 }
 
-fn is_validation_of(error: &Error, name: &str) {
+fn assert_validation_error(error: &Error, name: &str) {
     assert!(
         matches!(error, Error::Validation { what, .. } if what == name),
         "{name}: {error:?}"
@@ -50,19 +51,19 @@ fn is_validation_of(error: &Error, name: &str) {
     let shown = error.to_string();
     assert!(
         shown.contains(name) && shown.len() < 250,
-        "it names what is wrong, shortly: {shown}"
+        "the error must be short and name the invalid field: {shown}"
     );
 }
 
 #[on_every_backend]
-async fn every_mistake_is_named_and_leaves_the_transaction_usable(t: TestDb) {
+async fn a_validation_error_names_the_field_and_leaves_the_transaction_usable(t: TestDb) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     let txn = db.begin().await.unwrap();
-    for (wrong, name) in mistakes() {
-        is_validation_of(&enqueue(&txn, wrong.clone()).await.unwrap_err(), name);
-        is_validation_of(
-            &enqueue_many(&txn, [message(), wrong]).await.unwrap_err(),
+    for (invalid, name) in invalid_messages() {
+        assert_validation_error(&enqueue(&txn, invalid.clone()).await.unwrap_err(), name);
+        assert_validation_error(
+            &enqueue_many(&txn, [message(), invalid]).await.unwrap_err(),
             name,
         );
     }
@@ -73,7 +74,7 @@ async fn every_mistake_is_named_and_leaves_the_transaction_usable(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_payload_or_header_without_a_json_form_is_no_message(t: TestDb) {
+async fn a_payload_or_header_that_is_not_valid_json_is_rejected(t: TestDb) {
     let nested =
         |depth| (0..depth).fold(serde_json::json!(1), |inner, _| serde_json::json!([inner]));
     for refused in [
@@ -82,21 +83,21 @@ async fn a_payload_or_header_without_a_json_form_is_no_message(t: TestDb) {
         OutboxMessage::new("t", &BTreeMap::from([((1, 2), 3)])),
         OutboxMessage::new("t", &nested(128)),
     ] {
-        is_validation_of(&refused.unwrap_err(), "the payload");
+        assert_validation_error(&refused.unwrap_err(), "the payload");
     }
     for refused in [
         message().header("h", &f64::INFINITY),
         message().header("h", &BTreeMap::from([((1, 2), 3)])),
         message().header("h", &nested(128)),
     ] {
-        is_validation_of(&refused.unwrap_err(), "the header `h`");
+        assert_validation_error(&refused.unwrap_err(), "the header `h`");
     }
-    is_validation_of(&message().header("", &1).unwrap_err(), "a header's name");
+    assert_validation_error(&message().header("", &1).unwrap_err(), "a header's name");
     assert_eq!(t.count("hare_outbox").await, 0);
 }
 
 #[on_every_backend]
-async fn no_error_shows_a_payload_or_a_key_that_was_not_wrong(t: TestDb) {
+async fn errors_do_not_reveal_a_valid_payload_or_key(t: TestDb) {
     let secret = || {
         OutboxMessage::new("t", &"a secret")
             .unwrap()
@@ -116,7 +117,7 @@ async fn no_error_shows_a_payload_or_a_key_that_was_not_wrong(t: TestDb) {
     errors.push(enqueue(&t.db, secret()).await.unwrap_err());
     for error in errors {
         let shown = format!("{error} {error:?}");
-        // MariaDB's own text quotes the key that it refused.
+        // MariaDB's own error message quotes the duplicate key.
         assert!(
             !shown.contains("a secret") || t.backend.is_mysql_family(),
             "{shown}"

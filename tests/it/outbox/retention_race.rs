@@ -88,7 +88,7 @@ async fn retries_are_bounded(t: TestDb) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn of_two_calls_that_wait_for_the_delete_one_writes_the_event(t: TestDb) {
+async fn only_one_of_two_calls_that_wait_for_the_delete_writes_the_event(t: TestDb) {
     enqueue(&t.db, message("k")).await.unwrap();
     let retention = t.db.begin().await.unwrap();
     retention

@@ -1,4 +1,4 @@
-//! An event's state in one word.
+//! `Status`: whether an event is pending, published or dead-lettered.
 
 use std::collections::BTreeMap;
 
@@ -82,7 +82,7 @@ async fn each_event_has_one_status_in_memory_and_in_a_query(t: TestDb) {
 }
 
 #[tokio::test]
-async fn a_status_is_found_by_the_index_that_was_made_for_it() {
+async fn each_status_condition_uses_its_index() {
     let t = TestDb::new(Backend::Sqlite).await;
     for (status, index) in [
         (Status::Pending, "hare_outbox_pending"),

@@ -1,4 +1,4 @@
-//! Rows that were there before.
+//! A backfill emits an event for each existing row.
 
 use std::collections::BTreeMap;
 
@@ -19,8 +19,8 @@ use super::{keys, new_line, new_widget};
 
 use widget::both::{Column, Entity};
 
-/// Widgets with sizes from 1 on, of which nothing is told.
-async fn there_are(t: &TestDb, count: i32) {
+/// Inserts widgets with the sizes 1 to `count`. Emits no events.
+async fn insert_widgets(t: &TestDb, count: i32) {
     let rows = (1..=count).map(|size| new_widget("nut", size));
     sea_orm::Insert::many(rows)
         .exec_without_returning(&t.db)
@@ -28,8 +28,8 @@ async fn there_are(t: &TestDb, count: i32) {
         .unwrap();
 }
 
-/// The rows that somebody has who follows these events.
-fn followed(events: &[Event]) -> BTreeMap<i64, Json> {
+/// Returns the rows that a consumer has after it applies these events.
+fn replayed(events: &[Event]) -> BTreeMap<i64, Json> {
     let mut rows = BTreeMap::new();
     for event in events {
         let key = event.payload["pk"].as_i64().unwrap();
@@ -43,25 +43,25 @@ fn followed(events: &[Event]) -> BTreeMap<i64, Json> {
 
 async fn stored(t: &TestDb) -> BTreeMap<i64, Json> {
     let rows = Entity::find().all(&t.db).await.unwrap();
-    let told = |row: widget::both::Model| json!({"id": row.id, "name": row.name, "size": row.size, "note": row.note});
+    let image = |row: widget::both::Model| json!({"id": row.id, "name": row.name, "size": row.size, "note": row.note});
     rows.into_iter()
-        .map(|row| (row.id.into(), told(row)))
+        .map(|row| (row.id.into(), image(row)))
         .collect()
 }
 
 #[on_every_backend]
-async fn each_row_is_told_as_it_is_in_the_order_of_keys(t: Shop) {
-    there_are(&t, 5).await;
+async fn a_backfill_emits_a_snapshot_of_each_row_in_key_order(t: Shop) {
+    insert_widgets(&t, 5).await;
     let mut progress = Vec::new();
-    let told = backfill::<Entity>(&t.db)
+    let emitted = backfill::<Entity>(&t.db)
         .batch_size(2)
         .on_progress(|so_far| progress.push((so_far.rows(), so_far.last())))
         .await;
-    assert_eq!(told.unwrap(), 5);
+    assert_eq!(emitted.unwrap(), 5);
     assert_eq!(progress, [(2, 2), (4, 4), (5, 5)]);
     let events = t.take_events().await;
     assert_eq!(keys(&events), [1, 2, 3, 4, 5].map(Json::from));
-    assert_eq!(followed(&events), stored(&t).await);
+    assert_eq!(replayed(&events), stored(&t).await);
     assert_eq!(
         (events[0].topic.as_str(), events[0].operation()),
         ("shop.widget.snapshot", "snapshot")
@@ -81,7 +81,7 @@ async fn each_row_is_told_as_it_is_in_the_order_of_keys(t: Shop) {
         (Operation::Insert, true, 1)
     );
 
-    // With the key of the row's other events.
+    // A snapshot has the same ordering key as the row's other events.
     let grown = widget::both::ActiveModel {
         id: Unchanged(1),
         size: Set(9),
@@ -92,16 +92,16 @@ async fn each_row_is_told_as_it_is_in_the_order_of_keys(t: Shop) {
 }
 
 #[on_every_backend]
-async fn some_rows_are_told_to_one_receiver_from_where_it_ended(t: Shop) {
-    there_are(&t, 9).await;
-    let told = backfill::<widget::keys::Entity>(&t.db)
+async fn a_backfill_accepts_filters_a_topic_and_a_checkpoint(t: Shop) {
+    insert_widgets(&t, 9).await;
+    let emitted = backfill::<widget::keys::Entity>(&t.db)
         .filter(widget::keys::Column::Size.gt(2))
         .filter(widget::keys::Column::Size.ne(6))
         .topic("search.widget")
         .after(4)
         .rows_per_second(100_000)
         .await;
-    assert_eq!(told.unwrap(), 4);
+    assert_eq!(emitted.unwrap(), 4);
     let events = t.take_events().await;
     assert_eq!(keys(&events), [5, 7, 8, 9].map(Json::from));
     assert!(
@@ -112,7 +112,7 @@ async fn some_rows_are_told_to_one_receiver_from_where_it_ended(t: Shop) {
 }
 
 #[on_every_backend]
-async fn keys_of_several_columns_are_gone_through_in_order(t: Shop) {
+async fn composite_keys_are_scanned_in_order(t: Shop) {
     let lines = [(1, 1), (1, 2), (1, 3), (2, 1), (2, 2), (3, 1)];
     let new = lines.map(|(order_id, number)| new_line(order_id, number, "nut"));
     sea_orm::Insert::many(new)
@@ -120,11 +120,11 @@ async fn keys_of_several_columns_are_gone_through_in_order(t: Shop) {
         .await
         .unwrap();
     let mut last = None;
-    let told = backfill::<line::Entity>(&t.db)
+    let emitted = backfill::<line::Entity>(&t.db)
         .batch_size(2)
         .after((1, 1))
         .on_progress(|so_far| last = Some(so_far.last()));
-    assert_eq!(told.await.unwrap(), 5);
+    assert_eq!(emitted.await.unwrap(), 5);
     assert_eq!(last, Some((3, 1)));
     let events = t.take_events().await;
     let expected = lines[1..]
@@ -134,8 +134,8 @@ async fn keys_of_several_columns_are_gone_through_in_order(t: Shop) {
 }
 
 #[on_every_backend]
-async fn who_follows_the_events_has_the_stored_rows_whatever_is_written_meanwhile(t: Shop) {
-    there_are(&t, 40).await;
+async fn replaying_the_events_yields_the_stored_rows_despite_concurrent_writes(t: Shop) {
+    insert_widgets(&t, 40).await;
     let db = t.another_pool(4).await;
     let write = async |from: i32| {
         for round in 0..40 {
@@ -150,16 +150,16 @@ async fn who_follows_the_events_has_the_stored_rows_whatever_is_written_meanwhil
             }
         }
     };
-    let fill = async {
+    let run_backfill = async {
         backfill::<Entity>(&db).batch_size(3).await.unwrap();
     };
-    tokio::join!(write(0), write(1), fill);
-    assert_eq!(followed(&t.events().await), stored(&t).await);
+    tokio::join!(write(0), write(1), run_backfill);
+    assert_eq!(replayed(&t.events().await), stored(&t).await);
 }
 
 #[on_every_backend]
-async fn in_a_transaction_it_is_refused(t: Shop) {
-    there_are(&t, 1).await;
+async fn a_backfill_rejects_a_transaction_and_an_overlong_topic(t: Shop) {
+    insert_widgets(&t, 1).await;
     let plain = t.db.begin().await.unwrap();
     let error = backfill::<Entity>(&plain).await.unwrap_err().to_string();
     assert!(
@@ -168,9 +168,9 @@ async fn in_a_transaction_it_is_refused(t: Shop) {
         "{error}"
     );
     plain.rollback().await.unwrap();
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
-    backfill::<Entity>(&ours).await.unwrap_err();
-    ours.rollback().await.unwrap();
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
+    backfill::<Entity>(&capturing).await.unwrap_err();
+    capturing.rollback().await.unwrap();
     let too_long = backfill::<Entity>(&t.db)
         .topic("t".repeat(256))
         .await
@@ -182,8 +182,8 @@ async fn in_a_transaction_it_is_refused(t: Shop) {
 
 // SQLite locks no rows.
 #[on_backends(postgres, mariadb, mysql)]
-async fn it_waits_for_a_row_while_it_holds_no_other(t: Shop) {
-    there_are(&t, 3).await;
+async fn a_backfill_holds_no_row_locks_while_it_waits_for_a_row(t: Shop) {
+    insert_widgets(&t, 3).await;
     let other = t.db.begin().await.unwrap();
     let set = |id: i32| {
         sea_orm::Update::many(Entity)
@@ -191,33 +191,33 @@ async fn it_waits_for_a_row_while_it_holds_no_other(t: Shop) {
             .filter(Column::Id.eq(id))
     };
     set(2).exec(&other).await.unwrap();
-    let (told, ()) = tokio::join!(async { backfill::<Entity>(&t.db).await.unwrap() }, async {
+    let (emitted, ()) = tokio::join!(async { backfill::<Entity>(&t.db).await.unwrap() }, async {
         until_someone_waits_for_a_lock(&t).await;
-        // Held by the fill, these would make a deadlock.
+        // These updates would deadlock if the backfill held locks on their rows.
         set(1).exec(&other).await.unwrap();
         set(3).exec(&other).await.unwrap();
         other.commit().await.unwrap();
     },);
-    assert_eq!(told, 3);
+    assert_eq!(emitted, 3);
     let events = t.take_events().await;
     assert_eq!(keys(&events), [1, 3, 2].map(Json::from));
     assert_eq!(events[2].payload["after"]["note"], "theirs");
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_row_that_is_gone_when_its_turn_comes_is_not_told(t: Shop) {
-    there_are(&t, 2).await;
+async fn a_row_deleted_while_the_backfill_waits_for_it_emits_no_event(t: Shop) {
+    insert_widgets(&t, 2).await;
     let other = t.db.begin().await.unwrap();
     sea_orm::Delete::many(Entity)
         .filter(Column::Id.eq(1))
         .exec(&other)
         .await
         .unwrap();
-    let (told, ()) = tokio::join!(async { backfill::<Entity>(&t.db).await.unwrap() }, async {
+    let (emitted, ()) = tokio::join!(async { backfill::<Entity>(&t.db).await.unwrap() }, async {
         until_someone_waits_for_a_lock(&t).await;
         other.commit().await.unwrap();
     },);
-    assert_eq!(told, 1);
+    assert_eq!(emitted, 1);
     assert_eq!(keys(&t.take_events().await), [json!(2)]);
 }
 
@@ -248,9 +248,9 @@ mod berth {
     pub enum Relation {}
 }
 
-// MariaDB sorts them by their declaration, and compares them as text.
+// MariaDB sorts enum values in declaration order, but compares them as text.
 #[on_every_backend]
-async fn a_key_with_an_enumeration_is_gone_through_to_its_end(t: Shop) {
+async fn a_key_with_an_enum_column_is_scanned_completely(t: Shop) {
     let schema = Schema::new(t.db.get_database_backend());
     for kind in schema.create_enum_from_entity(berth::Entity) {
         t.db.execute(&kind).await.unwrap();
@@ -276,11 +276,11 @@ async fn a_key_with_an_enumeration_is_gone_through_to_its_end(t: Shop) {
             .unwrap(),
         6
     );
-    let told: std::collections::BTreeSet<String> = t
+    let emitted_keys: std::collections::BTreeSet<String> = t
         .take_events()
         .await
         .iter()
         .map(|event| event.payload["pk"].to_string())
         .collect();
-    assert_eq!(told.len(), 6);
+    assert_eq!(emitted_keys.len(), 6);
 }

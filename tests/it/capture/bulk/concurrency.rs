@@ -1,4 +1,4 @@
-//! Two sessions on the same rows.
+//! Two sessions that write the same rows concurrently.
 
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::shop::widget;
@@ -12,15 +12,15 @@ use super::{keys, new_part, new_widget, operations, part};
 use widget::both::Entity;
 type Column = widget::both::Column;
 
-// One writer at a time on SQLite: there is no gap.
+// SQLite allows one writer at a time, so no row can change between the read and the write.
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_row_that_starts_to_match_in_between_is_neither_written_nor_told(t: Shop) {
+async fn a_row_that_starts_to_match_concurrently_is_never_written_without_an_event(t: Shop) {
     Entity::insert_many([new_widget("in", 1), new_widget("out", 2)])
         .exec_without_returning(&t.db)
         .await
         .unwrap();
     t.take_events().await;
-    // Another session holds the second row, and makes it match before it lets go.
+    // Another session locks the second row, and makes it match before it commits.
     let other = t.db.begin().await.unwrap();
     let matching = sea_orm::Update::many(Entity)
         .col_expr(Column::Name, Expr::val("in"))
@@ -36,24 +36,27 @@ async fn a_row_that_starts_to_match_in_between_is_neither_written_nor_told(t: Sh
         async { update.exec(&t.db).await.unwrap().rows_affected },
         async {
             if t.backend.is_mysql_family() {
-                // There the read waits for the row that is held.
+                // On MariaDB and MySQL, the read waits for the locked row.
                 until_someone_waits_for_a_lock(&t).await;
             }
             other.commit().await.unwrap();
         },
     );
     let events = t.take_events().await;
-    let met = Entity::find()
+    let updated_rows = Entity::find()
         .filter(Column::Note.eq("met"))
         .all(&t.db)
         .await
         .unwrap();
-    assert_eq!(updated, u64::try_from(met.len()).unwrap());
-    let mut told = keys(&events);
-    told.sort_by_key(serde_json::Value::to_string);
+    assert_eq!(updated, u64::try_from(updated_rows.len()).unwrap());
+    let mut emitted_keys = keys(&events);
+    emitted_keys.sort_by_key(serde_json::Value::to_string);
     assert_eq!(
-        told,
-        met.iter().map(|row| json!(row.id)).collect::<Vec<_>>()
+        emitted_keys,
+        updated_rows
+            .iter()
+            .map(|row| json!(row.id))
+            .collect::<Vec<_>>()
     );
     assert!(
         events
@@ -64,7 +67,7 @@ async fn a_row_that_starts_to_match_in_between_is_neither_written_nor_told(t: Sh
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_row_that_is_gone_when_its_turn_comes_is_left_out(t: Shop) {
+async fn a_row_deleted_while_the_update_waits_for_it_is_skipped(t: Shop) {
     Entity::insert_many([new_widget("a", 1), new_widget("b", 2)])
         .exec_without_returning(&t.db)
         .await
@@ -89,9 +92,9 @@ async fn a_row_that_is_gone_when_its_turn_comes_is_left_out(t: Shop) {
     assert_eq!(keys(&events), [json!(2)]);
 }
 
-// Each waits for the other's rows in the order of keys, so none is the victim of a deadlock.
+// Both updates lock their rows in key order, so they cannot deadlock.
 #[on_backends(postgres, mariadb, mysql)]
-async fn two_updates_of_the_same_rows_follow_each_other(t: Shop) {
+async fn concurrent_updates_of_the_same_rows_are_serialized(t: Shop) {
     Entity::insert_many((1..=20).map(|size| new_widget("nut", size)))
         .exec_without_returning(&t.db)
         .await
@@ -107,7 +110,7 @@ async fn two_updates_of_the_same_rows_follow_each_other(t: Shop) {
     for round in 0..10 {
         let counts = tokio::join!(update(2 * round), update(2 * round + 1));
         assert_eq!(counts, (20, 20));
-        // Per row the second event begins where the first ended.
+        // For each row, the second event's before image is the first event's after image.
         let events = t.take_events().await;
         for id in 1..=20 {
             let of_row: Vec<_> = events
@@ -121,7 +124,7 @@ async fn two_updates_of_the_same_rows_follow_each_other(t: Shop) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn an_upsert_against_an_insert_of_the_same_key_is_told_as_what_it_became(t: Shop) {
+async fn an_upsert_that_conflicts_with_a_concurrent_insert_emits_an_update(t: Shop) {
     t.create_table(part::Entity).await;
     let conflict = OnConflict::column(part::Column::Code)
         .update_column(part::Column::Stock)

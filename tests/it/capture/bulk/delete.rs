@@ -5,12 +5,12 @@ use sea_orm::sea_query::{Expr, ExprTrait, Order, Query};
 use sea_orm::{ColumnTrait, DbErr, QueryFilter, QueryTrait, Set};
 use serde_json::json;
 
-use super::{image, keys, named, new_line, operations, told};
+use super::{event_summaries, image, keys, named, new_line, operations};
 
 use widget::both::Entity;
 type Column = widget::both::Column;
 
-macro_rules! sized {
+macro_rules! insert_widgets {
     ($t:expr, $sizes:expr) => {{
         let rows = $sizes.map(|size| named::<widget::both::ActiveModel>("nut", size));
         Entity::insert_many(rows)
@@ -22,8 +22,8 @@ macro_rules! sized {
 }
 
 #[on_every_backend]
-async fn each_row_that_is_deleted_makes_an_event(t: Shop) {
-    sized!(t, [1, 2, 3]);
+async fn each_deleted_row_emits_an_event(t: Shop) {
+    insert_widgets!(t, [1, 2, 3]);
     let result = Entity::delete_many()
         .filter(Column::Size.gte(2))
         .exec(&t.db)
@@ -32,7 +32,7 @@ async fn each_row_that_is_deleted_makes_an_event(t: Shop) {
     assert_eq!(result.rows_affected, 2);
     let null = json!(null);
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         [
             (
                 "delete",
@@ -65,16 +65,16 @@ async fn each_row_that_is_deleted_makes_an_event(t: Shop) {
 }
 
 #[on_every_backend]
-async fn by_ids_and_by_subqueries(t: Shop) {
-    sized!(t, [1, 2, 3]);
+async fn deletes_filtered_by_ids_or_a_subquery_are_captured(t: Shop) {
+    insert_widgets!(t, [1, 2, 3]);
     Entity::delete_many()
         .filter_by_ids([3, 1])
         .exec(&t.db)
         .await
         .unwrap();
-    let mut gone = keys(&t.take_events().await);
-    gone.sort_by_key(serde_json::Value::to_string);
-    assert_eq!(gone, [json!(1), json!(3)]);
+    let mut deleted_keys = keys(&t.take_events().await);
+    deleted_keys.sort_by_key(serde_json::Value::to_string);
+    assert_eq!(deleted_keys, [json!(1), json!(3)]);
     line::Entity::insert_many([
         new_line(1, 1, "nut"),
         new_line(1, 2, "bolt"),
@@ -110,8 +110,8 @@ async fn by_ids_and_by_subqueries(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_delete_of_one_answers_as_seaorms(t: Shop) {
-    sized!(t, [1, 2, 3, 4]);
+async fn a_single_row_delete_returns_the_same_results_as_seaorm(t: Shop) {
+    insert_widgets!(t, [1, 2, 3, 4]);
     assert_eq!(
         Entity::delete_by_id(1)
             .exec(&t.db)
@@ -168,10 +168,10 @@ async fn a_delete_of_one_answers_as_seaorms(t: Shop) {
 }
 
 #[on_every_backend]
-async fn each_mode_runs_no_more_than_it_needs(t: Shop) {
+async fn each_payload_mode_runs_only_the_statements_that_it_needs(t: Shop) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
-    sized!(t, [1, 2]);
+    insert_widgets!(t, [1, 2]);
     widget::keys::Entity::delete_many()
         .filter(Column::Id.eq(1))
         .exec(&db)
@@ -183,40 +183,40 @@ async fn each_mode_runs_no_more_than_it_needs(t: Shop) {
             .all(|sql| !sql.contains("\"note\"") && !sql.contains("`note`")),
         "{sql:#?}"
     );
-    // On MariaDB and MySQL: the rows, the delete, the events.
-    let most = match t.backend {
+    // MariaDB and MySQL read the rows, delete them and insert the events.
+    let expected = match t.backend {
         Backend::Postgres => 1,
         Backend::Sqlite => 2,
         Backend::MariaDb | Backend::MySql => 3,
     };
-    assert_eq!(sql.len(), most, "{sql:#?}");
+    assert_eq!(sql.len(), expected, "{sql:#?}");
     widget::after::Entity::delete_many()
         .exec(&db)
         .await
         .unwrap();
     let sql = statements.take();
-    assert_eq!(sql.len(), most, "{sql:#?}");
+    assert_eq!(sql.len(), expected, "{sql:#?}");
     let events = t.take_events().await;
     assert_eq!(events[1].payload["before"]["size"], json!(2));
 }
 
 #[on_every_backend]
-async fn a_failing_event_undoes_the_delete(t: Shop) {
-    sized!(t, [1, 2]);
+async fn a_failed_event_insert_rolls_back_the_delete(t: Shop) {
+    insert_widgets!(t, [1, 2]);
     t.execute("DROP TABLE hare_outbox").await;
     Entity::delete_many().exec(&t.db).await.unwrap_err();
     assert_eq!(t.count("widget").await, 2);
 }
 
 #[on_backends(mariadb, mysql)]
-async fn order_and_limit_delete_and_tell_the_same_rows(t: Shop) {
-    sized!(t, [5, 3, 9, 1]);
+async fn a_delete_with_order_and_limit_emits_events_for_exactly_the_deleted_rows(t: Shop) {
+    insert_widgets!(t, [5, 3, 9, 1]);
     let mut delete = Entity::delete_many();
     QueryTrait::query(&mut delete)
         .order_by(Column::Size, Order::Desc)
         .limit(2);
     assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 2);
-    let mut gone = keys(&t.take_events().await);
-    gone.sort_by_key(serde_json::Value::to_string);
-    assert_eq!(gone, [json!(1), json!(3)]);
+    let mut deleted_keys = keys(&t.take_events().await);
+    deleted_keys.sort_by_key(serde_json::Value::to_string);
+    assert_eq!(deleted_keys, [json!(1), json!(3)]);
 }

@@ -1,4 +1,4 @@
-//! `update_each`: many rows, each to values of its own, all or none; and `insert_select`.
+//! `update_each`, which atomically updates many rows with different values, and `insert_select`.
 
 use hare_seaorm::capture::{insert_select, update_each};
 use hare_seaorm_tests::shop::hooked::{self, hooks_of};
@@ -12,11 +12,11 @@ use sea_orm::{
 };
 use serde_json::json;
 
-use super::{image, keys, named, new_line, new_part, operations, part, told};
+use super::{event_summaries, image, keys, named, new_line, new_part, operations, part};
 
 use widget::both::{ActiveModel, Column, Entity};
 
-async fn five(t: &TestDb) {
+async fn insert_five_widgets(t: &TestDb) {
     let rows = [1, 2, 3, 4, 5].map(|size| named::<ActiveModel>("nut", size));
     Entity::insert_many(rows)
         .exec_without_returning(&t.db)
@@ -33,7 +33,7 @@ fn resized(id: i32, size: i32) -> ActiveModel {
     }
 }
 
-/// The lines of order 1, as those of order 11.
+/// Selects the lines of order 1, with their order id changed to 11.
 fn copied() -> SelectStatement {
     Query::select()
         .expr(Expr::col(line::Column::OrderId).add(10))
@@ -55,8 +55,8 @@ const LINE: [line::Column; 4] = [
 ];
 
 #[on_every_backend]
-async fn each_row_gets_its_own_values_and_makes_its_own_event(t: Shop) {
-    five(&t).await;
+async fn each_row_gets_its_own_values_and_emits_its_own_event(t: Shop) {
+    insert_five_widgets(&t).await;
     let rows = update_each(&t.db, [resized(4, 40), resized(2, 20), resized(4, 44)])
         .await
         .unwrap();
@@ -66,7 +66,7 @@ async fn each_row_gets_its_own_values_and_makes_its_own_event(t: Shop) {
         .collect();
     assert_eq!(sizes, [(4, 40, "nut"), (2, 20, "nut"), (4, 44, "nut")]);
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         [
             (
                 "update",
@@ -94,8 +94,8 @@ async fn each_row_gets_its_own_values_and_makes_its_own_event(t: Shop) {
 }
 
 #[on_every_backend]
-async fn one_that_fails_undoes_all(t: Shop) {
-    five(&t).await;
+async fn a_missing_row_rolls_back_all_updates(t: Shop) {
+    insert_five_widgets(&t).await;
     let models = || {
         [
             resized(1, 10),
@@ -110,17 +110,17 @@ async fn one_that_fails_undoes_all(t: Shop) {
     assert_eq!(t.take_events().await, []);
     assert_eq!(t.count("widget WHERE size > 5").await, 0);
 
-    // In a transaction, what else was written there stays.
-    let seaorms = t.db.begin().await.unwrap();
-    resized(3, 30).update(&seaorms).await.unwrap();
-    let error = update_each(&seaorms, models()).await.unwrap_err();
+    // In a transaction, the other writes are kept.
+    let plain = t.db.begin().await.unwrap();
+    resized(3, 30).update(&plain).await.unwrap();
+    let error = update_each(&plain, models()).await.unwrap_err();
     assert!(matches!(error, DbErr::RecordNotUpdated), "{error:?}");
-    update_each(&seaorms, [resized(5, 50)]).await.unwrap();
-    seaorms.commit().await.unwrap();
-    let ours = hare_seaorm::begin(&t.db).await.unwrap();
-    update_each(&ours, models()).await.unwrap_err();
-    update_each(&ours, [resized(4, 40)]).await.unwrap();
-    ours.commit().await.unwrap();
+    update_each(&plain, [resized(5, 50)]).await.unwrap();
+    plain.commit().await.unwrap();
+    let capturing = hare_seaorm::begin(&t.db).await.unwrap();
+    update_each(&capturing, models()).await.unwrap_err();
+    update_each(&capturing, [resized(4, 40)]).await.unwrap();
+    capturing.commit().await.unwrap();
     let after: Vec<_> = t
         .take_events()
         .await
@@ -132,7 +132,7 @@ async fn one_that_fails_undoes_all(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_constraint_that_fails_undoes_all(t: Shop) {
+async fn a_constraint_violation_rolls_back_all_updates(t: Shop) {
     t.create_table(part::Entity).await;
     for code in ["a", "b", "c"] {
         new_part(code, 1).insert(&t.db).await.unwrap();
@@ -158,8 +158,8 @@ async fn a_constraint_that_fails_undoes_all(t: Shop) {
 }
 
 #[on_every_backend]
-async fn what_changes_nothing_tells_nothing(t: Shop) {
-    five(&t).await;
+async fn a_model_without_changes_emits_no_event(t: Shop) {
+    insert_five_widgets(&t).await;
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     assert_eq!(
@@ -177,7 +177,7 @@ async fn what_changes_nothing_tells_nothing(t: Shop) {
 }
 
 #[on_every_backend]
-async fn hooks_run_for_each_in_the_callers_task(t: Shop) {
+async fn hooks_run_for_each_model_in_the_callers_task(t: Shop) {
     let names = |names: [&str; 2]| {
         [(1, names[0].to_owned()), (2, names[1].to_owned())].map(|(id, name)| hooked::ActiveModel {
             id: Set(id),
@@ -201,7 +201,7 @@ async fn hooks_run_for_each_in_the_callers_task(t: Shop) {
         ]
     );
     assert_eq!(operations(&t.take_events().await), ["update"; 2]);
-    // An error of a hook undoes all of them.
+    // An error from a hook rolls back all updates.
     for round in ["pool", "transaction"] {
         let transaction = hare_seaorm::begin(&t.db).await.unwrap();
         let (rows, ran) = match round {
@@ -227,8 +227,8 @@ async fn hooks_run_for_each_in_the_callers_task(t: Shop) {
 }
 
 #[on_every_backend]
-async fn updates_that_are_not_captured_are_all_or_none_too(t: Shop) {
-    five(&t).await;
+async fn uncaptured_updates_are_atomic_too(t: Shop) {
+    insert_five_widgets(&t).await;
     let resized = |id, size| widget::deletes::ActiveModel {
         id: Unchanged(id),
         size: Set(size),
@@ -289,7 +289,7 @@ async fn a_select_is_inserted_with_an_event_for_each_row(t: Shop) {
             json!({"order_id": 11, "number": 2, "product": "bolt", "quantity": 1}),
         ]
     );
-    // Once more: the keys are there, so nothing is.
+    // A second run conflicts with the existing keys, so it inserts nothing.
     let error = insert_select::<line::Entity, _>(&t.db, LINE, copied())
         .await
         .unwrap_err();
@@ -326,14 +326,14 @@ async fn a_select_of_too_few_values_is_refused(t: Shop) {
     let error = insert_select::<line::Entity, _>(&db, LINE, one)
         .await
         .unwrap_err();
-    let told = hare_seaorm::Error::find(&error).unwrap().to_string();
-    assert!(told.contains("shop.Line"), "{told}");
+    let message = hare_seaorm::Error::find(&error).unwrap().to_string();
+    assert!(message.contains("shop.Line"), "{message}");
     assert_eq!(statements.take(), Vec::<String>::new());
 }
 
 #[on_every_backend]
-async fn a_select_into_what_is_not_captured_is_seaorms_statement(t: Shop) {
-    five(&t).await;
+async fn an_uncaptured_insert_select_runs_only_seaorms_statement(t: Shop) {
+    insert_five_widgets(&t).await;
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     type Column = widget::deletes::Column;
@@ -355,8 +355,8 @@ async fn a_select_into_what_is_not_captured_is_seaorms_statement(t: Shop) {
 }
 
 #[on_backends(postgres, sqlite)]
-async fn generated_keys_of_a_select_are_told(t: Shop) {
-    five(&t).await;
+async fn insert_select_events_have_the_generated_keys(t: Shop) {
+    insert_five_widgets(&t).await;
     let select = Query::select()
         .column(Column::Name)
         .expr(Expr::col(Column::Size).add(10))
@@ -375,7 +375,7 @@ async fn generated_keys_of_a_select_are_told(t: Shop) {
 
 #[on_backends(mariadb, mysql)]
 async fn a_select_without_the_key_is_refused_before_anything_is_written(t: Shop) {
-    five(&t).await;
+    insert_five_widgets(&t).await;
     let select = Query::select()
         .column(Column::Name)
         .column(Column::Size)
@@ -384,17 +384,18 @@ async fn a_select_without_the_key_is_refused_before_anything_is_written(t: Shop)
     let error = insert_select::<Entity, _>(&t.db, [Column::Name, Column::Size], select)
         .await
         .unwrap_err();
-    let told = hare_seaorm::Error::find(&error).unwrap().to_string();
+    let message = hare_seaorm::Error::find(&error).unwrap().to_string();
     assert!(
-        told.contains("shop.Widget") && told.contains("from a SELECT without the primary key"),
-        "{told}"
+        message.contains("shop.Widget")
+            && message.contains("from a SELECT without the primary key"),
+        "{message}"
     );
     assert_eq!(t.count("widget").await, 5);
     assert_eq!(t.take_events().await, []);
 }
 
 #[tokio::test]
-async fn on_a_mock_it_is_seaorms_updates() {
+async fn update_each_runs_only_seaorms_updates_on_a_mock_connection() {
     let row = |size| widget::both::Model {
         id: 1,
         name: "nut".to_owned(),

@@ -9,10 +9,12 @@ use sea_orm::{
 };
 use serde_json::json;
 
-use super::{image, keys, named, new_line, new_part, new_widget, operations, part, told};
+use super::{
+    event_summaries, image, keys, named, new_line, new_part, new_widget, operations, part,
+};
 
 #[on_every_backend]
-async fn each_row_of_many_makes_an_event_with_its_key_in_their_order(t: Shop) {
+async fn insert_many_emits_one_event_per_row_in_order_with_its_generated_key(t: Shop) {
     let rows = [9, 5, 7].map(|size| new_widget("nut", size));
     let result = widget::both::Entity::insert_many(rows)
         .exec(&t.db)
@@ -31,17 +33,18 @@ async fn each_row_of_many_makes_an_event_with_its_key_in_their_order(t: Shop) {
             )
         })
         .collect();
-    assert_eq!(told(&events), expected);
-    // MariaDB tells the first key that a statement generates.
+    assert_eq!(event_summaries(&events), expected);
+    // MariaDB and MySQL return the first key that a statement generates.
     assert_eq!(
         result.last_insert_id,
         Some(if t.backend.is_mysql_family() { 1 } else { 3 })
     );
 }
 
-// An entity with a table per year, say. The events must not be read from its own table.
+// For example, an entity may have one table per year. The images must not be read from the entity's
+// default table.
 #[on_every_backend]
-async fn a_row_for_another_table_is_told_as_it_is_or_refused(t: Shop) {
+async fn an_insert_into_another_table_emits_the_inserted_row_or_is_rejected(t: Shop) {
     let mut create =
         Schema::new(t.db.get_database_backend()).create_table_from_entity(widget::both::Entity);
     t.db.execute(create.table("widget_2025")).await.unwrap();
@@ -72,7 +75,7 @@ async fn a_row_for_another_table_is_told_as_it_is_or_refused(t: Shop) {
     }
     assert_eq!(inserted.unwrap().last_insert_id, 1);
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         [(
             "insert",
             json!(1),
@@ -84,7 +87,7 @@ async fn a_row_for_another_table_is_told_as_it_is_or_refused(t: Shop) {
 }
 
 #[on_every_backend]
-async fn given_keys_stay_in_the_order_of_the_models(t: Shop) {
+async fn events_with_explicit_keys_keep_the_order_of_the_models(t: Shop) {
     let rows = [9, 5, 7].map(|id| widget::both::ActiveModel {
         id: Set(id),
         ..new_widget("nut", 1)
@@ -109,7 +112,7 @@ async fn given_keys_stay_in_the_order_of_the_models(t: Shop) {
 }
 
 #[on_every_backend]
-async fn generated_and_given_keys_in_one_statement_are_told_as_they_are(t: Shop) {
+async fn events_have_the_stored_keys_when_generated_and_explicit_keys_are_mixed(t: Shop) {
     let rows =
         [None, Some(50), None, None, Some(60)].map(|id: Option<i32>| widget::both::ActiveModel {
             id: id.map_or(sea_orm::NotSet, Set),
@@ -126,7 +129,7 @@ async fn generated_and_given_keys_in_one_statement_are_told_as_they_are(t: Shop)
         return;
     }
     inserted.unwrap();
-    let mut told: Vec<_> = keys(&events)
+    let mut emitted: Vec<_> = keys(&events)
         .iter()
         .map(|key| key.as_i64().unwrap())
         .collect();
@@ -137,14 +140,14 @@ async fn generated_and_given_keys_in_one_statement_are_told_as_they_are(t: Shop)
         .iter()
         .map(|row| i64::from(row.id))
         .collect();
-    assert_eq!((told[1], told[4]), (50, 60));
-    told.sort_unstable();
+    assert_eq!((emitted[1], emitted[4]), (50, 60));
+    emitted.sort_unstable();
     stored.sort_unstable();
-    assert_eq!(told, stored);
+    assert_eq!(emitted, stored);
 }
 
 #[on_every_backend]
-async fn each_way_to_insert_one_answers_as_seaorm_does(t: Shop) {
+async fn each_insert_method_returns_the_same_result_as_seaorm(t: Shop) {
     type Entity = widget::both::Entity;
     let result = Entity::insert(new_widget("a", 1))
         .exec(&t.db)
@@ -187,13 +190,13 @@ async fn each_way_to_insert_one_answers_as_seaorm_does(t: Shop) {
 }
 
 #[on_every_backend]
-async fn each_way_to_insert_many_answers_as_seaorm_does(t: Shop) {
+async fn each_insert_many_method_returns_the_same_result_as_seaorm(t: Shop) {
     type Entity = widget::both::Entity;
     let two = || [new_widget("a", 1), new_widget("b", 2)];
     let result = Entity::insert_many(two()).exec(&t.db).await.unwrap();
     let theirs = sea_orm::Insert::many(two()).exec(&t.db).await.unwrap();
     let distance = theirs.last_insert_id.unwrap() - result.last_insert_id.unwrap();
-    assert_eq!(distance, 2, "{result:?}, and theirs {theirs:?}");
+    assert_eq!(distance, 2, "captured: {result:?}, SeaORM: {theirs:?}");
     assert_eq!(
         Entity::insert_many(two())
             .exec_without_returning(&t.db)
@@ -229,7 +232,7 @@ async fn each_way_to_insert_many_answers_as_seaorm_does(t: Shop) {
 }
 
 #[on_every_backend]
-async fn of_no_models_nothing_is_run(t: Shop) {
+async fn an_empty_insert_many_runs_no_statement(t: Shop) {
     type Entity = widget::both::Entity;
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
@@ -259,19 +262,20 @@ async fn of_no_models_nothing_is_run(t: Shop) {
 }
 
 #[on_every_backend]
-async fn each_mode_tells_its_own_and_reads_no_more(t: Shop) {
+async fn each_payload_mode_reads_only_the_columns_that_it_emits(t: Shop) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
-    let mut told = Vec::new();
+    let mut events = Vec::new();
     let rows = || [1, 2].map(|size| named::<widget::keys::ActiveModel>("nut", size));
     widget::keys::Entity::insert_many(rows())
         .exec_without_returning(&db)
         .await
         .unwrap();
     let sql = statements.take();
-    told.extend(t.take_events().await);
+    events.extend(t.take_events().await);
     assert!(
-        told.iter()
+        events
+            .iter()
             .all(|event| event.payload.get("after").is_none())
     );
     match t.backend {
@@ -284,7 +288,7 @@ async fn each_mode_tells_its_own_and_reads_no_more(t: Shop) {
                 sql[0]
             );
         }
-        // The insert, the keys, the events.
+        // The statements insert the rows, read their keys and insert the events.
         Backend::MariaDb | Backend::MySql => {
             assert_eq!(sql.len(), 3, "{sql:#?}");
             assert!(!sql[1].contains("`name`"), "{}", sql[1]);
@@ -295,12 +299,12 @@ async fn each_mode_tells_its_own_and_reads_no_more(t: Shop) {
         .exec_without_returning(&db)
         .await
         .unwrap();
-    let most = match t.backend {
+    let expected = match t.backend {
         Backend::Postgres => 1,
         Backend::Sqlite => 2,
         Backend::MariaDb | Backend::MySql => 3,
     };
-    assert_eq!(statements.take().len(), most);
+    assert_eq!(statements.take().len(), expected);
     assert!(
         t.take_events()
             .await
@@ -310,7 +314,7 @@ async fn each_mode_tells_its_own_and_reads_no_more(t: Shop) {
 }
 
 #[on_every_backend]
-async fn defaults_and_expressions_are_told_as_they_are_stored(t: Shop) {
+async fn events_have_the_stored_values_of_defaults_and_expressions(t: Shop) {
     let mut insert = widget::both::Entity::insert(new_widget("nut", 1));
     *QueryTrait::query(&mut insert) = Query::insert()
         .into_table(widget::both::Entity)
@@ -360,7 +364,7 @@ async fn a_failing_insert_of_many_leaves_neither_rows_nor_events(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_failing_event_undoes_every_row(t: Shop) {
+async fn a_failed_event_insert_rolls_back_every_row(t: Shop) {
     t.execute("DROP TABLE hare_outbox").await;
     let many = widget::both::Entity::insert_many([new_widget("a", 1), new_widget("b", 1)]);
     many.exec(&t.db).await.unwrap_err();
@@ -368,7 +372,7 @@ async fn a_failing_event_undoes_every_row(t: Shop) {
 }
 
 #[on_every_backend]
-async fn rows_from_a_select_make_an_event_each(t: Shop) {
+async fn each_row_inserted_from_a_select_emits_an_event(t: Shop) {
     line::Entity::insert_many([
         new_line(1, 1, "nut"),
         new_line(1, 2, "bolt"),
@@ -424,7 +428,7 @@ async fn rows_from_a_select_make_an_event_each(t: Shop) {
 }
 
 #[on_every_backend]
-async fn what_is_not_captured_runs_seaorms_statements(t: Shop) {
+async fn an_uncaptured_insert_runs_only_seaorms_statements(t: Shop) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     let new = || [1, 2].map(|size| named::<widget::deletes::ActiveModel>("nut", size));
@@ -439,7 +443,7 @@ async fn what_is_not_captured_runs_seaorms_statements(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_model_of_a_type_of_its_own_goes_in(t: Shop) {
+async fn an_active_model_converted_from_a_model_is_captured(t: Shop) {
     let row = widget::both::Model {
         id: 5,
         name: "nut".to_owned(),
@@ -472,10 +476,10 @@ async fn a_key_that_the_database_computes_is_refused_before_anything_is_written(
         ])
         .take();
     let error = insert.exec_without_returning(&t.db).await.unwrap_err();
-    let told = hare_seaorm::Error::find(&error).unwrap().to_string();
+    let message = hare_seaorm::Error::find(&error).unwrap().to_string();
     assert!(
-        told.contains("shop.Line") && told.contains("primary key"),
-        "{told}"
+        message.contains("shop.Line") && message.contains("primary key"),
+        "{message}"
     );
     assert_eq!(t.count("order_line").await, 0);
 }

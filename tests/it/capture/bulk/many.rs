@@ -1,4 +1,4 @@
-//! More rows than are held at once.
+//! Writes that affect more rows than fit in a chunk.
 
 use std::collections::BTreeSet;
 
@@ -15,8 +15,8 @@ use super::{new_line, operations, part};
 
 const ROWS: i32 = 12_345;
 
-/// Widgets with their sizes from 0 on, by SQL: no events.
-async fn filled(t: &TestDb) {
+/// Inserts [`ROWS`] widgets with raw SQL, with sizes counting from 0. Emits no events.
+async fn insert_widgets(t: &TestDb) {
     for start in (0..ROWS).step_by(1_000) {
         let rows: Vec<_> = (start..Ord::min(ROWS, start + 1_000))
             .map(|size| format!("('nut', {size})"))
@@ -29,16 +29,16 @@ async fn filled(t: &TestDb) {
     }
 }
 
-/// The most lines that one statement inserts: each binds four values.
-fn most_lines(t: &TestDb) -> i32 {
-    let most = match t.backend {
+/// Returns the maximum number of lines that one statement can insert. Each line binds four values.
+fn max_lines(t: &TestDb) -> i32 {
+    let max_parameters = match t.backend {
         Backend::Sqlite => 32_766,
         Backend::Postgres | Backend::MariaDb | Backend::MySql => 65_535,
     };
-    most / 4
+    max_parameters / 4
 }
 
-async fn keys_told(t: &TestDb) -> Vec<i64> {
+async fn emitted_keys(t: &TestDb) -> Vec<i64> {
     t.events()
         .await
         .iter()
@@ -47,8 +47,8 @@ async fn keys_told(t: &TestDb) -> Vec<i64> {
 }
 
 #[on_every_backend]
-async fn an_update_goes_by_keys_and_tells_each_row_once(t: Shop) {
-    filled(&t).await;
+async fn a_chunked_update_emits_one_event_per_row(t: Shop) {
+    insert_widgets(&t).await;
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     for module in ["both", "after", "keys"] {
@@ -72,23 +72,23 @@ async fn an_update_goes_by_keys_and_tells_each_row_once(t: Shop) {
             _ => update!(keys),
         };
         assert_eq!(affected, 12_300);
-        // Its keys, 5,000 at a time or on MariaDB the rest at once; for each chunk the rows
-        // before, the update, the rows after, and two INSERTs of events. MariaDB and MySQL also
-        // read `max_allowed_packet` for each chunk.
+        // The update reads its keys 5,000 at a time, or on MariaDB all remaining keys at once. For
+        // each chunk it reads the before images, updates the rows, reads the after images and runs
+        // two INSERTs of events. MariaDB and MySQL also read `max_allowed_packet` for each chunk.
         let expected = match (t.backend, module) {
             (Backend::Postgres, _) => 1,
             (Backend::MariaDb | Backend::MySql, "both") => 19,
             (Backend::MariaDb | Backend::MySql, "after") => 16,
             (Backend::MariaDb | Backend::MySql, _) => 13,
             (Backend::Sqlite, "both") => 14,
-            // The update itself, which met too many rows, and then by keys.
+            // The original update matches too many rows, and is then repeated by key.
             (Backend::Sqlite, _) => 12,
         };
         let sql = statements.take();
         assert_eq!(sql.len(), expected, "{module}");
-        let told = keys_told(&t).await;
-        assert_eq!(told.len(), 12_300);
-        assert_eq!(told.iter().collect::<BTreeSet<_>>().len(), 12_300);
+        let keys = emitted_keys(&t).await;
+        assert_eq!(keys.len(), 12_300);
+        assert_eq!(keys.iter().collect::<BTreeSet<_>>().len(), 12_300);
         if module == "both" {
             let events = t.events().await;
             assert!(events.iter().all(|event| {
@@ -118,12 +118,12 @@ async fn a_thousand_rows_are_one_write_and_one_insert_of_events(t: Shop) {
     };
     let sql = statements.take();
     assert_eq!(sql.len(), expected, "{sql:#?}");
-    assert_eq!(keys_told(&t).await.len(), 1_000);
+    assert_eq!(emitted_keys(&t).await.len(), 1_000);
 }
 
-// What SeaORM's own builders are answered is the result of one statement.
+// SeaORM's own builders must get the result that a single statement would return.
 #[on_every_backend]
-async fn a_statement_by_path_tells_each_row_once_too(t: Shop) {
+async fn seaorms_builders_on_a_capturing_connection_emit_one_event_per_row(t: Shop) {
     t.create_table(part::Entity).await;
     for start in [0, 3_000] {
         let rows: Vec<_> = (start..start + 3_000)
@@ -168,22 +168,22 @@ async fn a_statement_by_path_tells_each_row_once_too(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_delete_goes_by_keys_and_tells_each_row_once(t: Shop) {
-    filled(&t).await;
+async fn a_chunked_delete_emits_one_event_per_row(t: Shop) {
+    insert_widgets(&t).await;
     let result = widget::after::Entity::delete_many()
         .filter(widget::after::Column::Size.gt(44))
         .exec(&t.db)
         .await
         .unwrap();
     assert_eq!(result.rows_affected, 12_300);
-    let told = keys_told(&t).await;
-    assert_eq!(told.iter().collect::<BTreeSet<_>>().len(), 12_300);
-    assert_eq!(told.len(), 12_300);
+    let keys = emitted_keys(&t).await;
+    assert_eq!(keys.iter().collect::<BTreeSet<_>>().len(), 12_300);
+    assert_eq!(keys.len(), 12_300);
     assert_eq!(t.count("widget").await, 45);
 }
 
 #[on_every_backend]
-async fn a_composite_key_goes_by_its_parts(t: Shop) {
+async fn a_chunked_update_matches_composite_keys(t: Shop) {
     for start in (0..ROWS).step_by(1_000) {
         let rows: Vec<_> = (start..Ord::min(ROWS, start + 1_000))
             .map(|at| format!("({}, {}, 'nut', 1)", at / 100, at % 100))
@@ -200,11 +200,11 @@ async fn a_composite_key_goes_by_its_parts(t: Shop) {
         u64::try_from(ROWS).unwrap()
     );
     let events = t.take_events().await;
-    let told: BTreeSet<_> = events
+    let keys: BTreeSet<_> = events
         .iter()
         .map(|event| event.payload["pk"].to_string())
         .collect();
-    assert_eq!((events.len(), told.len()), (12_345, 12_345));
+    assert_eq!((events.len(), keys.len()), (12_345, 12_345));
     assert!(
         events
             .iter()
@@ -215,22 +215,22 @@ async fn a_composite_key_goes_by_its_parts(t: Shop) {
 
 #[on_every_backend]
 async fn as_many_rows_as_seaorm_inserts_at_once_are_captured(t: Shop) {
-    let most = most_lines(&t);
+    let limit = max_lines(&t);
     let rows = |order, count| (0..count).map(move |number| new_line(order, number, "nut"));
-    Insert::many(rows(1, most + 1))
+    Insert::many(rows(1, limit + 1))
         .exec_without_returning(&t.db)
         .await
         .unwrap_err();
-    Insert::many(rows(1, most))
+    Insert::many(rows(1, limit))
         .exec_without_returning(&t.db)
         .await
         .unwrap();
     assert_eq!(t.events().await, []);
-    let count = line::Entity::insert_many(rows(2, most))
+    let count = line::Entity::insert_many(rows(2, limit))
         .exec_without_returning(&t.db)
         .await
         .unwrap();
-    assert_eq!(count, u64::try_from(most).unwrap());
+    assert_eq!(count, u64::try_from(limit).unwrap());
     assert_eq!(outbox::Entity::find().count(&t.db).await.unwrap(), count);
     let events = t.take_events().await;
     let numbers: Vec<_> = events
@@ -242,19 +242,19 @@ async fn as_many_rows_as_seaorm_inserts_at_once_are_captured(t: Shop) {
 
 #[on_every_backend]
 async fn as_many_rows_as_seaorm_upserts_at_once_are_captured(t: Shop) {
-    let most = most_lines(&t);
-    Insert::many((1..most).map(|number| new_line(1, number, "nut")))
+    let limit = max_lines(&t);
+    Insert::many((1..limit).map(|number| new_line(1, number, "nut")))
         .exec_without_returning(&t.db)
         .await
         .unwrap();
     let replaced = OnConflict::columns([line::Column::OrderId, line::Column::Number])
         .update_column(line::Column::Product)
         .to_owned();
-    let upsert = line::Entity::insert_many((0..most).map(|number| new_line(1, number, "bolt")))
+    let upsert = line::Entity::insert_many((0..limit).map(|number| new_line(1, number, "bolt")))
         .on_conflict(replaced);
     upsert.exec_without_returning(&t.db).await.unwrap();
     let events = t.take_events().await;
-    assert_eq!(events.len(), usize::try_from(most).unwrap());
+    assert_eq!(events.len(), usize::try_from(limit).unwrap());
     assert_eq!(
         (events[0].operation(), &events[0].payload["pk"]["number"]),
         ("insert", &0.into())
@@ -267,10 +267,10 @@ async fn as_many_rows_as_seaorm_upserts_at_once_are_captured(t: Shop) {
     );
 }
 
-// The statement's own failure leaves nothing, however far it came.
+// A failed statement leaves no changes, however many chunks it has written.
 #[on_every_backend]
-async fn one_row_that_fails_undoes_all(t: Shop) {
-    filled(&t).await;
+async fn one_failing_row_rolls_back_all_chunks(t: Shop) {
+    insert_widgets(&t).await;
     t.execute(if t.backend == Backend::Sqlite {
             "CREATE TRIGGER small BEFORE UPDATE ON widget WHEN NEW.size >= 112000 BEGIN SELECT RAISE(ABORT, 'small'); END"
         } else {
@@ -290,9 +290,10 @@ async fn one_row_that_fails_undoes_all(t: Shop) {
     );
 }
 
-// There the statement writes the events too, for which it binds more than the caller's.
+// On PostgreSQL the statement also inserts the events, so it binds more parameters than the
+// caller's statement.
 #[on_backends(postgres, postgres18)]
-async fn as_many_keys_as_seaorm_names_at_once_are_captured(t: Shop) {
+async fn a_filter_at_the_bind_parameter_limit_is_captured(t: Shop) {
     use widget::both::{Column, Entity};
     t.execute("INSERT INTO widget (name, size) VALUES ('nut', 1), ('bolt', 1)")
         .await;
@@ -311,7 +312,7 @@ async fn as_many_keys_as_seaorm_names_at_once_are_captured(t: Shop) {
 }
 
 #[on_every_backend]
-async fn as_many_keys_as_a_statement_binds_may_name_more_rows_than_are_held_at_once(t: Shop) {
+async fn a_filter_at_the_bind_parameter_limit_can_match_more_rows_than_a_chunk(t: Shop) {
     use widget::both::{Column, Entity};
     let rows: Vec<String> = (1..=5_001).map(|size| format!("('nut', {size})")).collect();
     t.execute(&format!(
@@ -319,12 +320,12 @@ async fn as_many_keys_as_a_statement_binds_may_name_more_rows_than_are_held_at_o
         rows.join(", ")
     ))
     .await;
-    let most = if t.backend == Backend::Sqlite {
+    let max_parameters = if t.backend == Backend::Sqlite {
         32_766
     } else {
         65_535
     };
-    let delete = Entity::delete_many().filter(Column::Id.is_in(1..=most));
+    let delete = Entity::delete_many().filter(Column::Id.is_in(1..=max_parameters));
     assert_eq!(delete.exec(&t.db).await.unwrap().rows_affected, 5_001);
     assert_eq!(
         (t.count("widget").await, t.count("hare_outbox").await),

@@ -1,5 +1,5 @@
-//! Statements over any number of rows: what `Entity::insert_many`, `Entity::update_many` and their
-//! like write and tell.
+//! Bulk writes: the rows that `Entity::insert_many`, `Entity::update_many` and similar methods
+//! write, and the events that they emit.
 
 mod backfill;
 mod backfill_budget;
@@ -19,7 +19,7 @@ use serde_json::{Value as Json, json};
 
 use hare_seaorm_tests::shop::{line, widget};
 
-/// A row with a unique column beside its key, and one whose key is given.
+/// An entity with a unique column in addition to its primary key.
 pub(super) mod part {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -61,7 +61,7 @@ fn new_widget(name: &str, size: i32) -> widget::both::ActiveModel {
     named(name, size)
 }
 
-/// A widget of any of the entities on its table.
+/// Returns a new widget for any of the entities on the `widget` table.
 fn named<A: ActiveModelTrait + ActiveModelBehavior>(name: &str, size: i32) -> A {
     let mut new = <A as ActiveModelBehavior>::new();
     for (column, value) in [("name", name.into()), ("size", size.into())] {
@@ -71,20 +71,20 @@ fn named<A: ActiveModelTrait + ActiveModelBehavior>(name: &str, size: i32) -> A 
     new
 }
 
-/// Operation, key, what changed, before and after.
-type Told<'a> = (&'a str, Json, Json, Json, Json);
+/// An event's operation, primary key, changed columns, before image and after image.
+type EventSummary<'a> = (&'a str, Json, Json, Json, Json);
 
-fn told(events: &[Event]) -> Vec<Told<'_>> {
-    let part = |event: &Event, name: &str| event.payload[name].clone();
+fn event_summaries(events: &[Event]) -> Vec<EventSummary<'_>> {
+    let field = |event: &Event, name: &str| event.payload[name].clone();
     events
         .iter()
         .map(|event| {
             (
                 event.operation(),
-                part(event, "pk"),
-                part(event, "changed"),
-                part(event, "before"),
-                part(event, "after"),
+                field(event, "pk"),
+                field(event, "changed"),
+                field(event, "before"),
+                field(event, "after"),
             )
         })
         .collect()
@@ -101,7 +101,7 @@ fn keys(events: &[Event]) -> Vec<Json> {
         .collect()
 }
 
-/// A widget as it is told.
+/// Returns the image of a widget, as it appears in an event.
 fn image(id: i32, name: &str, size: i32) -> Json {
     json!({"id": id, "name": name, "size": size, "note": null})
 }

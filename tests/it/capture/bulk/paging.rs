@@ -71,8 +71,8 @@ where
     // Prepared statements must not outlive the table.
     let db = t.another_pool(1).await;
     let mut checkpoints = Vec::new();
-    let fill = backfill::<E>(&db).batch_size(2);
-    let rows = fill
+    let batched = backfill::<E>(&db).batch_size(2);
+    let rows = batched
         .on_progress(|so_far| checkpoints.push(so_far.last()))
         .await;
     assert_eq!(rows.unwrap(), names.len() as u64 * 3, "{column_type}");

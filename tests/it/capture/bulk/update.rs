@@ -6,12 +6,12 @@ use sea_orm::sea_query::{Expr, ExprTrait, Order, Query};
 use sea_orm::{ColumnTrait, DbErr, EntityTrait, QueryFilter, QueryTrait, Set, TransactionTrait};
 use serde_json::json;
 
-use super::{image, keys, named, new_line, operations, told};
+use super::{event_summaries, image, keys, named, new_line, operations};
 
 use widget::both::Entity;
 type Column = widget::both::Column;
 
-/// Its rows are read before they are updated on every database.
+/// An entity whose rows are read before an update, on every database.
 mod booth {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -30,7 +30,7 @@ mod booth {
     pub enum Relation {}
 }
 
-macro_rules! sized {
+macro_rules! insert_widgets {
     ($t:expr, $module:ident, $sizes:expr) => {{
         let rows = $sizes.map(|size| named::<widget::$module::ActiveModel>("nut", size));
         widget::$module::Entity::insert_many(rows)
@@ -42,15 +42,15 @@ macro_rules! sized {
 }
 
 #[on_every_backend]
-async fn each_row_that_is_met_makes_an_event_also_if_it_stays_the_same(t: Shop) {
-    sized!(t, both, [1, 2, 3]);
+async fn each_matched_row_emits_an_event_even_if_it_is_unchanged(t: Shop) {
+    insert_widgets!(t, both, [1, 2, 3]);
     let update = Entity::update_many()
         .col_expr(Column::Size, Expr::val(2))
         .filter(Column::Size.gte(2));
     assert_eq!(update.exec(&t.db).await.unwrap().rows_affected, 2);
     let events = t.take_events().await;
     assert_eq!(
-        told(&events),
+        event_summaries(&events),
         [
             (
                 "update",
@@ -76,8 +76,8 @@ async fn each_row_that_is_met_makes_an_event_also_if_it_stays_the_same(t: Shop) 
 }
 
 #[on_every_backend]
-async fn expressions_joins_and_subqueries_are_told_by_what_they_did(t: Shop) {
-    sized!(t, both, [1, 2, 3]);
+async fn events_have_the_stored_results_of_expressions_and_subqueries(t: Shop) {
+    insert_widgets!(t, both, [1, 2, 3]);
     plain::ActiveModel {
         name: Set("2".to_owned()),
         ..Default::default()
@@ -112,22 +112,22 @@ async fn expressions_joins_and_subqueries_are_told_by_what_they_did(t: Shop) {
 }
 
 #[on_every_backend]
-async fn each_mode_runs_no_more_than_it_needs(t: Shop) {
+async fn each_payload_mode_runs_only_the_statements_that_it_needs(t: Shop) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
-    sized!(t, after, [1, 2]);
+    insert_widgets!(t, after, [1, 2]);
     widget::after::Entity::update_many()
         .col_expr(Column::Size, Expr::val(5))
         .exec(&db)
         .await
         .unwrap();
     let sql = statements.take();
-    // On PostgreSQL all of it is one: `one_statement/statements.rs`.
-    let is_one = t.backend == Backend::Postgres;
-    let returns = !t.backend.is_mysql_family();
-    if is_one {
+    // PostgreSQL needs only one statement. See `one_statement/statements.rs`.
+    let is_single_statement = t.backend == Backend::Postgres;
+    let has_returning = !t.backend.is_mysql_family();
+    if is_single_statement {
         assert_eq!(sql.len(), 1, "{sql:#?}");
-    } else if returns {
+    } else if has_returning {
         assert_eq!(sql.len(), 2, "{sql:#?}");
         assert!(
             sql[0].starts_with("UPDATE") && sql[0].contains("RETURNING"),
@@ -164,9 +164,9 @@ async fn each_mode_runs_no_more_than_it_needs(t: Shop) {
     );
     assert_eq!(
         sql.len(),
-        if is_one {
+        if is_single_statement {
             1
-        } else if returns {
+        } else if has_returning {
             2
         } else {
             3
@@ -181,12 +181,12 @@ async fn each_mode_runs_no_more_than_it_needs(t: Shop) {
         .await
         .unwrap();
     let sql = statements.take();
-    // Read and locked, written with its rows, told.
+    // The statements lock and read the rows, update and return them, and insert the events.
     assert_eq!(
         sql.len(),
-        if is_one {
+        if is_single_statement {
             1
-        } else if returns {
+        } else if has_returning {
             3
         } else {
             4
@@ -202,8 +202,8 @@ async fn each_mode_runs_no_more_than_it_needs(t: Shop) {
 }
 
 #[on_every_backend]
-async fn the_rows_are_answered_where_the_database_gives_them(t: Shop) {
-    sized!(t, both, [1, 2]);
+async fn exec_with_returning_returns_the_rows_if_the_database_supports_it(t: Shop) {
+    insert_widgets!(t, both, [1, 2]);
     for filter in [1, 77] {
         let update = Entity::update_many()
             .col_expr(Column::Name, Expr::val("bolt"))
@@ -227,8 +227,8 @@ async fn the_rows_are_answered_where_the_database_gives_them(t: Shop) {
 }
 
 #[on_every_backend]
-async fn an_update_of_one_answers_and_fails_as_seaorms(t: Shop) {
-    sized!(t, both, [1]);
+async fn a_single_row_update_returns_the_same_results_and_errors_as_seaorm(t: Shop) {
+    insert_widgets!(t, both, [1]);
     let change = |id: i32| widget::both::ActiveModel {
         id: sea_orm::Unchanged(id),
         size: Set(9),
@@ -261,7 +261,7 @@ async fn an_update_of_one_answers_and_fails_as_seaorms(t: Shop) {
     let theirs = sea_orm::Update::one(no_key).exec(&t.db).await.unwrap_err();
     assert_eq!(ours, theirs);
 
-    // Filtered, it may miss.
+    // With a filter, the update may match no row.
     let filtered = Entity::update(change(1))
         .validate()
         .unwrap()
@@ -270,7 +270,7 @@ async fn an_update_of_one_answers_and_fails_as_seaorms(t: Shop) {
         filtered.exec(&t.db).await.unwrap_err(),
         DbErr::RecordNotUpdated
     );
-    // With nothing to set nothing is written, and the row is answered.
+    // With nothing to set, the update writes nothing and returns the row.
     let same = widget::both::ActiveModel {
         id: sea_orm::Unchanged(1),
         ..Default::default()
@@ -280,8 +280,8 @@ async fn an_update_of_one_answers_and_fails_as_seaorms(t: Shop) {
 }
 
 #[on_every_backend]
-async fn nothing_set_is_answered_as_seaorm_does(t: Shop) {
-    sized!(t, both, [1]);
+async fn an_update_without_values_returns_the_same_result_as_seaorm(t: Shop) {
+    insert_widgets!(t, both, [1]);
     let ours = Entity::update_many().exec(&t.db).await;
     let theirs = sea_orm::Update::many(Entity).exec(&t.db).await;
     assert_eq!(
@@ -292,7 +292,7 @@ async fn nothing_set_is_answered_as_seaorm_does(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_part_of_a_key_moves_the_row(t: Shop) {
+async fn updating_part_of_a_composite_key_emits_the_new_key(t: Shop) {
     line::Entity::insert_many([new_line(1, 1, "nut"), new_line(1, 2, "bolt")])
         .exec_without_returning(&t.db)
         .await
@@ -316,15 +316,15 @@ async fn a_part_of_a_key_moves_the_row(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_single_key_moves_too(t: Shop) {
-    sized!(t, both, [1, 2]);
+async fn updating_a_single_column_key_emits_the_new_key(t: Shop) {
+    insert_widgets!(t, both, [1, 2]);
     let update = Entity::update_many()
         .col_expr(Column::Id, Expr::val(70))
         .filter(Column::Id.eq(2));
     update.exec(&t.db).await.unwrap();
     let event = t.event().await;
     assert_eq!(
-        told(std::slice::from_ref(&event)),
+        event_summaries(std::slice::from_ref(&event)),
         [(
             "update",
             json!(70),
@@ -336,7 +336,7 @@ async fn a_single_key_moves_too(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_key_moves_by_a_number_of_any_type(t: Shop) {
+async fn a_key_can_be_updated_with_any_integer_type(t: Shop) {
     use booth::{ActiveModel, Column, Entity};
     t.create_table(Entity).await;
     let rows = [1, 2].map(|hall| ActiveModel {
@@ -364,7 +364,7 @@ async fn a_key_moves_by_a_number_of_any_type(t: Shop) {
     let mut events = t.take_events().await;
     events.sort_by_key(|event| event.payload["pk"].to_string());
     assert_eq!(
-        told(&events),
+        event_summaries(&events),
         [
             moved(json!(["number"]), (1, 1), (1, 20)),
             moved(json!(["number"]), (2, 1), (2, 20)),
@@ -383,14 +383,14 @@ async fn a_key_moves_by_a_number_of_any_type(t: Shop) {
         1
     );
     assert_eq!(
-        told(&t.take_events().await),
+        event_summaries(&t.take_events().await),
         [moved(json!(["hall", "number"]), (2, 20), (3, 30))]
     );
 }
 
 #[on_every_backend]
-async fn a_key_from_an_expression_needs_a_database_that_gives_rows(t: Shop) {
-    sized!(t, both, [1, 2]);
+async fn setting_a_key_to_an_expression_requires_returning(t: Shop) {
+    insert_widgets!(t, both, [1, 2]);
     let moved = |id: i32| Expr::col(Column::Id).add(id);
     use widget::portable;
     let error = portable::Entity::update_many()
@@ -428,7 +428,7 @@ async fn a_key_from_an_expression_needs_a_database_that_gives_rows(t: Shop) {
 
 #[on_every_backend]
 async fn a_failing_update_leaves_neither_rows_nor_events(t: Shop) {
-    sized!(t, both, [1, 2]);
+    insert_widgets!(t, both, [1, 2]);
     let txn = t.db.begin().await.unwrap();
     Entity::update_many()
         .col_expr(Column::Size, Expr::val(3))
@@ -459,7 +459,7 @@ async fn a_failing_update_leaves_neither_rows_nor_events(t: Shop) {
 
 #[on_every_backend]
 async fn an_update_from_another_table_is_refused_where_rows_are_read_first(t: Shop) {
-    sized!(t, both, [1]);
+    insert_widgets!(t, both, [1]);
     plain::ActiveModel {
         name: Set("nut".to_owned()),
         ..Default::default()
@@ -504,7 +504,7 @@ async fn an_update_from_another_table_is_refused_where_rows_are_read_first(t: Sh
 
 #[on_every_backend]
 async fn a_soft_delete_is_an_update_of_its_column(t: Shop) {
-    sized!(t, both, [1]);
+    insert_widgets!(t, both, [1]);
     Entity::update_many()
         .col_expr(Column::Note, Expr::val("deleted"))
         .exec(&t.db)
@@ -518,8 +518,8 @@ async fn a_soft_delete_is_an_update_of_its_column(t: Shop) {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn order_and_limit_write_and_tell_the_same_rows(t: Shop) {
-    sized!(t, both, [5, 3, 9, 1]);
+async fn an_update_with_order_and_limit_emits_events_for_exactly_the_updated_rows(t: Shop) {
+    insert_widgets!(t, both, [5, 3, 9, 1]);
     let mut update = Entity::update_many()
         .col_expr(Column::Note, Expr::val("low"))
         .filter(Column::Size.lt(9));
@@ -527,9 +527,9 @@ async fn order_and_limit_write_and_tell_the_same_rows(t: Shop) {
         .order_by(Column::Size, Order::Asc)
         .limit(2);
     assert_eq!(update.exec(&t.db).await.unwrap().rows_affected, 2);
-    let mut told = keys(&t.take_events().await);
-    told.sort_by_key(serde_json::Value::to_string);
-    assert_eq!(told, [json!(2), json!(4)]);
+    let mut emitted_keys = keys(&t.take_events().await);
+    emitted_keys.sort_by_key(serde_json::Value::to_string);
+    assert_eq!(emitted_keys, [json!(2), json!(4)]);
     let low = Entity::find()
         .filter(Column::Note.eq("low"))
         .all(&t.db)
@@ -538,7 +538,7 @@ async fn order_and_limit_write_and_tell_the_same_rows(t: Shop) {
     assert_eq!(low.iter().map(|row| row.size).collect::<Vec<_>>(), [3, 1]);
 }
 
-/// An insert on an entity that nobody captures.
+/// Inserts a row of an uncaptured entity.
 trait InsertPlain {
     async fn insert_plain(self, t: &hare_seaorm_tests::TestDb);
 }

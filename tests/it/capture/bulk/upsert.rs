@@ -4,10 +4,10 @@ use sea_orm::sea_query::{Expr, ExprTrait, OnConflict};
 use sea_orm::{EntityTrait, Set, TransactionTrait, TryInsertResult};
 use serde_json::{Value as Json, json};
 
-use super::{keys, new_line, new_part, operations, part, told};
+use super::{event_summaries, keys, new_line, new_part, operations, part};
 use crate::capture::cascade::{Market, volume};
 
-async fn stocked(t: &TestDb) {
+async fn insert_parts(t: &TestDb) {
     t.create_table(part::Entity).await;
     part::Entity::insert_many([new_part("a", 1), new_part("b", 2)])
         .exec_without_returning(&t.db)
@@ -20,7 +20,7 @@ fn image(id: i32, code: &str, stock: i32) -> Json {
     json!({"id": id, "code": code, "stock": stock})
 }
 
-/// Where the row is there already, its stock is replaced.
+/// Replaces the stock of an existing row with the same code.
 fn replaced() -> OnConflict {
     OnConflict::column(part::Column::Code)
         .update_column(part::Column::Stock)
@@ -33,12 +33,12 @@ async fn id_of(t: &TestDb, code: &str) -> i32 {
         .filter(part::Column::Code.eq(code))
         .one(&t.db)
         .await;
-    found.unwrap().expect("it was inserted").id
+    found.unwrap().expect("the part exists").id
 }
 
 #[on_every_backend]
-async fn an_upsert_tells_inserted_from_updated_rows(t: Shop) {
-    stocked(&t).await;
+async fn an_upsert_distinguishes_inserted_from_updated_rows(t: Shop) {
+    insert_parts(&t).await;
     let models = [
         new_part("b", 20),
         new_part("new", 30),
@@ -72,7 +72,7 @@ async fn an_upsert_tells_inserted_from_updated_rows(t: Shop) {
     };
     let events = t.take_events().await;
     assert_eq!(
-        told(&events),
+        event_summaries(&events),
         [
             insert(new, "new", 30),
             insert(newer, "newer", 40),
@@ -83,15 +83,15 @@ async fn an_upsert_tells_inserted_from_updated_rows(t: Shop) {
 }
 
 #[on_every_backend]
-async fn one_row_upserted_answers_as_seaorm_does(t: Shop) {
-    stocked(&t).await;
+async fn a_single_row_upsert_returns_the_same_result_as_seaorm(t: Shop) {
+    insert_parts(&t).await;
     let row = part::Entity::insert(new_part("a", 10))
         .on_conflict(replaced())
         .exec_with_returning(&t.db)
         .await;
     let event = t.event().await;
     assert_eq!(
-        told(std::slice::from_ref(&event)),
+        event_summaries(std::slice::from_ref(&event)),
         [(
             "update",
             json!(1),
@@ -126,8 +126,8 @@ async fn one_row_upserted_answers_as_seaorm_does(t: Shop) {
 }
 
 #[on_every_backend]
-async fn what_a_conflict_sets_may_be_an_expression(t: Shop) {
-    stocked(&t).await;
+async fn on_conflict_can_set_a_column_to_an_expression(t: Shop) {
+    insert_parts(&t).await;
     let added = OnConflict::column(part::Column::Code)
         .value(
             part::Column::Stock,
@@ -142,7 +142,7 @@ async fn what_a_conflict_sets_may_be_an_expression(t: Shop) {
     let c = id_of(&t, "c").await;
     let events = t.take_events().await;
     assert_eq!(
-        told(&events),
+        event_summaries(&events),
         [
             (
                 "insert",
@@ -163,8 +163,8 @@ async fn what_a_conflict_sets_may_be_an_expression(t: Shop) {
 }
 
 #[on_every_backend]
-async fn skipped_rows_make_no_event(t: Shop) {
-    stocked(&t).await;
+async fn skipped_rows_emit_no_event(t: Shop) {
+    insert_parts(&t).await;
     let models = [new_part("a", 10), new_part("new", 30), new_part("b", 20)];
     let nothing = OnConflict::column(part::Column::Code)
         .do_nothing_on([part::Column::Id])
@@ -177,7 +177,7 @@ async fn skipped_rows_make_no_event(t: Shop) {
     let new = id_of(&t, "new").await;
     let events = t.take_events().await;
     assert_eq!(
-        told(&events),
+        event_summaries(&events),
         [(
             "insert",
             json!(new),
@@ -195,15 +195,15 @@ async fn skipped_rows_make_no_event(t: Shop) {
 
     let models = || [new_part("a", 10), new_part("b", 20)];
     let none = part::Entity::insert_many(models()).on_conflict_do_nothing_on([part::Column::Code]);
-    let answer = none.exec_without_returning(&t.db).await.unwrap();
+    let ours = none.exec_without_returning(&t.db).await.unwrap();
     assert_eq!(t.take_events().await, []);
     let theirs = sea_orm::Insert::many(models()).on_conflict_do_nothing_on([part::Column::Code]);
     let theirs = theirs.exec_without_returning(&t.db).await.unwrap();
-    assert_eq!(format!("{answer:?}"), format!("{theirs:?}"));
+    assert_eq!(format!("{ours:?}"), format!("{theirs:?}"));
 }
 
 #[on_every_backend]
-async fn an_insert_that_may_be_skipped_answers_as_seaorm_does(t: Shop) {
+async fn on_conflict_do_nothing_returns_the_same_result_as_seaorm(t: Shop) {
     t.create_table(part::Entity).await;
     let of_key = |id: i32, stock: i32| part::ActiveModel {
         id: Set(id),
@@ -241,15 +241,15 @@ async fn an_insert_that_may_be_skipped_answers_as_seaorm_does(t: Shop) {
 }
 
 #[on_every_backend]
-async fn one_key_twice_is_inserted_and_then_updated(t: Shop) {
-    stocked(&t).await;
+async fn a_repeated_key_is_inserted_and_then_updated(t: Shop) {
+    insert_parts(&t).await;
     let twice = || {
         part::Entity::insert_many([new_part("c", 10), new_part("c", 20)]).on_conflict(replaced())
     };
     let outcome = twice().exec_without_returning(&t.db).await;
     let events = t.take_events().await;
     if t.backend == Backend::Postgres {
-        // It refuses to touch a row twice.
+        // PostgreSQL rejects an upsert that affects a row twice.
         outcome.unwrap_err();
         assert_eq!(events, []);
         return;
@@ -257,7 +257,8 @@ async fn one_key_twice_is_inserted_and_then_updated(t: Shop) {
     outcome.unwrap();
     assert_eq!(operations(&events), ["insert", "update"]);
     assert_eq!(events[1].payload["after"]["stock"], json!(20));
-    // Between the two it was never seen: its value is the last one, or the first.
+    // The row cannot be read between the insert and the update, so the insert event has either the
+    // first or the last value.
     assert!(
         [json!(10), json!(20)].contains(&events[0].payload["after"]["stock"]),
         "{}",
@@ -266,7 +267,7 @@ async fn one_key_twice_is_inserted_and_then_updated(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_composite_key_decides_too(t: Shop) {
+async fn a_composite_key_can_be_the_conflict_target(t: Shop) {
     let numbered = |number: i32, product: &str| new_line(1, number, product);
     line::Entity::insert_many([numbered(1, "nut"), numbered(2, "bolt")])
         .exec_without_returning(&t.db)
@@ -282,7 +283,7 @@ async fn a_composite_key_decides_too(t: Shop) {
         .await
         .unwrap();
     let events = t.take_events().await;
-    let told: Vec<_> = events
+    let summaries: Vec<_> = events
         .iter()
         .map(|event| {
             (
@@ -294,7 +295,7 @@ async fn a_composite_key_decides_too(t: Shop) {
         })
         .collect();
     assert_eq!(
-        told,
+        summaries,
         [
             ("insert", json!(3), json!(null), json!("screw")),
             ("update", json!(2), json!("bolt"), json!("nail"))
@@ -304,7 +305,7 @@ async fn a_composite_key_decides_too(t: Shop) {
 
 #[on_every_backend]
 async fn a_failing_upsert_leaves_neither_rows_nor_events(t: Shop) {
-    stocked(&t).await;
+    insert_parts(&t).await;
     let txn = t.db.begin().await.unwrap();
     let models = [
         new_part("a", 7),
@@ -313,17 +314,17 @@ async fn a_failing_upsert_leaves_neither_rows_nor_events(t: Shop) {
             ..new_part("other", 1)
         },
     ];
-    // The second collides with another key than the one that is looked at.
+    // The second row conflicts on a key other than the conflict target.
     let outcome = part::Entity::insert_many(models)
         .on_conflict(replaced())
         .exec_without_returning(&txn)
         .await;
     if t.backend.is_mysql_family() {
-        // There any key counts.
+        // On MariaDB and MySQL, every unique key is a conflict target.
         outcome.unwrap();
         txn.rollback().await.unwrap();
     } else if t.backend == Backend::Postgres {
-        // As after every error there, the transaction is at its end.
+        // On PostgreSQL, any error aborts the transaction.
         outcome.unwrap_err();
         txn.commit().await.unwrap();
         assert_eq!(
@@ -343,11 +344,11 @@ async fn a_failing_upsert_leaves_neither_rows_nor_events(t: Shop) {
     assert_eq!(t.rows("SELECT id FROM part WHERE stock = 7").await.len(), 0);
 }
 
-// There any key counts.
-// Rows with given and with generated keys take several statements, of which one may fail.
+// On MariaDB and MySQL, every unique key is a conflict target. A mix of explicit and generated keys
+// needs several statements, one of which may fail.
 #[on_backends(mariadb, mysql)]
-async fn given_and_generated_keys_may_conflict_with_each_other(t: Shop) {
-    stocked(&t).await;
+async fn rows_with_explicit_and_generated_keys_can_conflict_with_each_other(t: Shop) {
+    insert_parts(&t).await;
     let rows = |id, code| {
         [
             part::ActiveModel {
@@ -378,23 +379,23 @@ async fn given_and_generated_keys_may_conflict_with_each_other(t: Shop) {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_row_that_meets_several_updates_the_one_that_the_database_takes(t: Shop) {
-    stocked(&t).await;
-    let meets_both = || part::ActiveModel {
+async fn a_conflict_with_several_rows_emits_the_row_that_the_database_updates(t: Shop) {
+    insert_parts(&t).await;
+    let conflicts_with_both = || part::ActiveModel {
         id: Set(2),
         ..new_part("a", 7)
     };
-    let skipped = part::Entity::insert_many([meets_both()]).on_conflict_do_nothing();
+    let skipped = part::Entity::insert_many([conflicts_with_both()]).on_conflict_do_nothing();
     skipped.exec_without_returning(&t.db).await.unwrap();
     assert_eq!(t.take_events().await, []);
-    part::Entity::insert(meets_both())
+    part::Entity::insert(conflicts_with_both())
         .on_conflict(replaced())
         .exec(&t.db)
         .await
         .unwrap();
     let events = t.take_events().await;
     assert_eq!(
-        told(&events),
+        event_summaries(&events),
         [(
             "update",
             json!(2),
@@ -406,10 +407,10 @@ async fn a_row_that_meets_several_updates_the_one_that_the_database_takes(t: Sho
     assert_eq!(t.count("part WHERE stock < 7").await, 1);
 }
 
-// As one does to have it given back.
+// This is a common way to make an upsert return the existing row.
 #[on_backends(sqlite)]
-async fn a_row_that_is_set_to_what_it_has_is_not_told_as_new(t: Shop) {
-    stocked(&t).await;
+async fn an_upsert_that_keeps_the_existing_values_emits_an_update(t: Shop) {
+    insert_parts(&t).await;
     let same = OnConflict::column(part::Column::Code)
         .value(part::Column::Stock, Expr::col(part::Column::Stock))
         .to_owned();
@@ -423,7 +424,7 @@ async fn a_row_that_is_set_to_what_it_has_is_not_told_as_new(t: Shop) {
 }
 
 #[on_backends(sqlite)]
-async fn one_key_twice_has_no_image_before_unless_that_is_declared(t: Market) {
+async fn a_repeated_key_has_no_before_image_unless_one_is_declared(t: Market) {
     let twice = [1, 2].map(|shelf| volume::ActiveModel {
         id: Set(9),
         shelf_id: Set(shelf),
