@@ -162,12 +162,15 @@ async fn the_migrations_create_the_expected_indexes(t: TestDb) {
             "SELECT indexname || ' ' || indexdef FROM pg_indexes WHERE tablename = 'hare_outbox'"
         }
         Backend::MariaDb | Backend::MySql => {
-            "SELECT CONCAT(INDEX_NAME, ' ', IF(NON_UNIQUE, '', 'UNIQUE '), GROUP_CONCAT(COLUMN_NAME ORDER BY SEQ_IN_INDEX)) \
-                 FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'hare_outbox' \
-                 GROUP BY INDEX_NAME, NON_UNIQUE"
+            "SELECT CONCAT(INDEX_NAME, ' ', IF(NON_UNIQUE, '', 'UNIQUE '), \
+             GROUP_CONCAT(COLUMN_NAME ORDER BY SEQ_IN_INDEX)) \
+             FROM information_schema.STATISTICS \
+             WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'hare_outbox' \
+             GROUP BY INDEX_NAME, NON_UNIQUE"
         }
         Backend::Sqlite => {
-            "SELECT name || ' ' || sql FROM sqlite_master WHERE type = 'index' AND tbl_name = 'hare_outbox'"
+            "SELECT name || ' ' || sql FROM sqlite_master \
+             WHERE type = 'index' AND tbl_name = 'hare_outbox'"
         }
     };
     let indexes: Vec<String> = t
@@ -326,15 +329,19 @@ async fn a_table_with_events_gets_an_idempotency_key(t: Empty) {
             &t,
             match t.backend {
                 Backend::Postgres => format!(
-                    "SELECT format_type(a.atttypid, a.atttypmod) || a.attnotnull FROM pg_attribute a \
+                    "SELECT format_type(a.atttypid, a.atttypmod) || a.attnotnull \
+                     FROM pg_attribute a \
                      WHERE a.attrelid = '{table}'::regclass AND a.attname = 'idempotency_key'"
                 ),
                 Backend::MariaDb | Backend::MySql => format!(
-                    "SELECT CONCAT(COLUMN_TYPE, ' ', COLLATION_NAME, ' ', IS_NULLABLE, ' ', COLUMN_KEY) FROM information_schema.COLUMNS \
-                     WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{table}' AND COLUMN_NAME = 'idempotency_key'"
+                    "SELECT CONCAT(COLUMN_TYPE, ' ', COLLATION_NAME, ' ', IS_NULLABLE, ' ', \
+                     COLUMN_KEY) FROM information_schema.COLUMNS \
+                     WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = '{table}' \
+                     AND COLUMN_NAME = 'idempotency_key'"
                 ),
                 Backend::Sqlite => format!(
-                    "SELECT type || \"notnull\" FROM pragma_table_info('{table}') WHERE name = 'idempotency_key'"
+                    "SELECT type || \"notnull\" FROM pragma_table_info('{table}') \
+                     WHERE name = 'idempotency_key'"
                 ),
             },
         );

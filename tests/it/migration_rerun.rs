@@ -13,16 +13,21 @@ use sea_orm_migration::prelude::{ColumnDef, SchemaManager};
 async fn schema(t: &TestDb) -> Vec<String> {
     let sql = match t.backend {
         Backend::Postgres => {
-            "SELECT concat_ws(' ', c.oid::regclass, c.reloptions, attname, format_type(atttypid, atttypmod), attnotnull) \
+            "SELECT concat_ws(' ', c.oid::regclass, c.reloptions, attname, \
+             format_type(atttypid, atttypmod), attnotnull) \
              FROM pg_class c JOIN pg_attribute ON attrelid = c.oid \
-             WHERE relnamespace = 'public'::regnamespace AND relkind = 'r' AND attnum > 0 AND NOT attisdropped \
+             WHERE relnamespace = 'public'::regnamespace AND relkind = 'r' \
+             AND attnum > 0 AND NOT attisdropped \
              UNION ALL SELECT concat_ws(' ', pg_get_indexdef(indexrelid), indisvalid) \
-             FROM pg_index JOIN pg_class c ON c.oid = indrelid WHERE relnamespace = 'public'::regnamespace"
+             FROM pg_index JOIN pg_class c ON c.oid = indrelid \
+             WHERE relnamespace = 'public'::regnamespace"
         }
         Backend::MariaDb | Backend::MySql => {
-            "SELECT CAST(CONCAT_WS(' ', TABLE_NAME, COLUMN_NAME, COLUMN_TYPE, COLLATION_NAME, IS_NULLABLE) AS CHAR) \
+            "SELECT CAST(CONCAT_WS(' ', TABLE_NAME, COLUMN_NAME, COLUMN_TYPE, \
+             COLLATION_NAME, IS_NULLABLE) AS CHAR) \
              FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() \
-             UNION ALL SELECT CAST(CONCAT_WS(' ', TABLE_NAME, INDEX_NAME, NON_UNIQUE, SEQ_IN_INDEX, COLUMN_NAME) AS CHAR) \
+             UNION ALL SELECT CAST(CONCAT_WS(' ', TABLE_NAME, INDEX_NAME, NON_UNIQUE, \
+             SEQ_IN_INDEX, COLUMN_NAME) AS CHAR) \
              FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = DATABASE()"
         }
         Backend::Sqlite => {

@@ -137,8 +137,9 @@ async fn status_prints_counts_as_a_table_and_as_json(t: TestDb) {
     }
     let line = |topic: Json| {
         json!({
-            "outbox": "hare_outbox", "topic": topic, "pending": 1, "leased": 0, "waiting": 0, "retrying": 0, "held_back": 0,
-            "oldest_pending_age_seconds": null, "dead_lettered": 1, "audit_log": false,
+            "outbox": "hare_outbox", "topic": topic, "pending": 1, "leased": 0, "waiting": 0,
+            "retrying": 0, "held_back": 0, "oldest_pending_age_seconds": null,
+            "dead_lettered": 1, "audit_log": false,
         })
     };
     assert_eq!(objects, [line(json!("b")), line(Json::Null)]);
@@ -167,9 +168,11 @@ async fn the_history_table_is_shown_as_an_audit_log(t: TestDb) {
     let status = ["status", "--by-topic", "--table", "hare_history"];
     let line = |topic: Json, changes: u64, oldest: usize, newest: usize| {
         json!({
-            "outbox": "hare_history", "topic": topic, "pending": 0, "leased": 0, "waiting": 0, "retrying": 0, "held_back": 0,
-            "oldest_pending_age_seconds": null, "dead_lettered": 0, "audit_log": true,
-            "changes": changes, "oldest_change_at": events[oldest]["created_at"], "newest_change_at": events[newest]["created_at"],
+            "outbox": "hare_history", "topic": topic, "pending": 0, "leased": 0, "waiting": 0,
+            "retrying": 0, "held_back": 0, "oldest_pending_age_seconds": null,
+            "dead_lettered": 0, "audit_log": true, "changes": changes,
+            "oldest_change_at": events[oldest]["created_at"],
+            "newest_change_at": events[newest]["created_at"],
         })
     };
     assert_eq!(
@@ -391,7 +394,8 @@ async fn show_explains_why_an_event_is_not_delivered(t: TestDb) {
     for part in [
         "Status:           pending",
         &format!(
-            "Reason:           blocked by dead letter {dead} with the same ordering key (last error: refused)"
+            "Reason:           blocked by dead letter {dead} with the same ordering key \
+             (last error: refused)"
         ),
         &format!("Blocking event:   dead letter: run `hare-outbox dead retry {dead}`"),
     ] {
@@ -541,7 +545,10 @@ async fn a_replay_delivers_to_a_broker_by_its_url(t: TestDb) {
         objects(&t.url, &[&replay[..], &["--after", &after]].concat()).await,
         [json!({"replayed": 1, "skipped": 0})]
     );
-    let erased = r#"{"changed":null,"model":"shop.Order","occurred_at":"2026-12-01T12:00:00+00:00","operation":"insert","pk":1}"#;
+    let erased = concat!(
+        r#"{"changed":null,"model":"shop.Order","occurred_at":"2026-12-01T12:00:00+00:00","#,
+        r#""operation":"insert","pk":1}"#
+    );
     set(&t, keys[0], &format!("payload = '{erased}'")).await;
     set(&t, keys[2], &format!("payload = '{erased}'")).await;
     assert_eq!(
@@ -691,7 +698,9 @@ async fn dead_letters_are_listed_shown_retried_and_deleted(t: TestDb) {
         [json!({"deleted": 2})]
     );
     assert_eq!(t.count("hare_operation WHERE action = 'retry'").await, 2);
-    assert_eq!(t.count("hare_operation WHERE action = 'delete' AND operator = 'ada' AND events = 2 AND reason = 'All topics'").await, 1);
+    let deletion = "hare_operation WHERE action = 'delete' AND operator = 'ada' AND events = 2 \
+                    AND reason = 'All topics'";
+    assert_eq!(t.count(deletion).await, 1);
     assert_eq!(sequences(&t.outbox().await), [letters[0], letters[2]]);
 }
 

@@ -245,7 +245,11 @@ async fn an_ignored_deadlock_fails_the_commit(t: TestDb) {
 
 #[on_backends(sqlite)]
 async fn a_trigger_that_rolls_a_captured_write_back_leaves_the_connection_usable(t: Shop) {
-    t.execute("CREATE TRIGGER refuse BEFORE INSERT ON widget WHEN NEW.name = 'bad' BEGIN SELECT RAISE(ROLLBACK, 'no'); END").await;
+    t.execute(
+        "CREATE TRIGGER refuse BEFORE INSERT ON widget WHEN NEW.name = 'bad' \
+         BEGIN SELECT RAISE(ROLLBACK, 'no'); END",
+    )
+    .await;
     let db = t.another_pool(1).await;
     let new = |name: &str| widget::after::ActiveModel {
         name: Set(name.to_owned()),

@@ -145,11 +145,11 @@ async fn custom_outboxes_and_the_history_are_checked_whatever_feeds_the_column(t
         .await
         .unwrap();
     t.execute(
-            r#"CREATE SEQUENCE "Ada's"."Not owned" CACHE 20;
-            ALTER TABLE "Ada's"."Out box" ALTER sequence DROP IDENTITY;
-            ALTER TABLE "Ada's"."Out box" ALTER sequence SET DEFAULT nextval('"Ada''s"."Not owned"')"#,
-        )
-        .await;
+        r#"CREATE SEQUENCE "Ada's"."Not owned" CACHE 20;
+        ALTER TABLE "Ada's"."Out box" ALTER sequence DROP IDENTITY;
+        ALTER TABLE "Ada's"."Out box" ALTER sequence SET DEFAULT nextval('"Ada''s"."Not owned"')"#,
+    )
+    .await;
     for (name, table) in [
         ("hare_history", "hare_history"),
         ("Ada's.Out box", r#""Ada's"."Out box""#),
@@ -244,7 +244,10 @@ async fn interleaved_allocation_as_in_a_galera_cluster_is_a_warning(t: TestDb) {
         .unwrap();
     let report = check(&node, "hare_outbox").await;
     assert!(
-        matches!(report.warnings(), [warning] if warning.contains("`auto_increment_increment` is 3")),
+        matches!(
+            report.warnings(),
+            [warning] if warning.contains("`auto_increment_increment` is 3")
+        ),
         "{report}"
     );
     report.into_result().unwrap();

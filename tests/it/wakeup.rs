@@ -84,7 +84,10 @@ async fn a_wakeup_may_refuse_the_database_before_anything_is_written(t: TestDb) 
         .wakeup(Arc::new(wakeup.clone()));
     let error = enqueue(&t.db, message).await.unwrap_err();
     assert!(
-        matches!(&error, Error::Config(ConfigError { problems, .. }) if problems == &["this database is refused"]),
+        matches!(
+            &error,
+            Error::Config(ConfigError { problems, .. }) if problems == &["this database is refused"]
+        ),
         "{error:?}"
     );
     assert_eq!(t.events().await, []);

@@ -165,7 +165,10 @@ async fn built_in_columns_cannot_be_set_even_to_null(t: Shop) {
                 .await
                 .unwrap_err();
             assert!(
-                matches!(&error, Error::Validation { what, .. } if what == &format!("the column `{name}`")),
+                matches!(
+                    &error,
+                    Error::Validation { what, .. } if what == &format!("the column `{name}`")
+                ),
                 "{error}"
             );
             enqueue(&txn, bill("usable")).await.unwrap();
@@ -517,9 +520,17 @@ async fn a_nul_in_a_custom_column_is_refused_before_the_statement(t: Shop) {
 async fn a_case_insensitive_tenant_column_does_not_return_another_tenants_event(t: Shop) {
     t.create_outboxes().await;
     if t.backend.is_mysql_family() {
-        t.execute("ALTER TABLE tenants_outbox MODIFY tenant VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL").await;
+        t.execute(
+            "ALTER TABLE tenants_outbox MODIFY tenant VARCHAR(255) \
+             CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NOT NULL",
+        )
+        .await;
     } else {
-        t.execute("CREATE COLLATION lax (provider = icu, locale = 'und-u-ks-level2', deterministic = false)").await;
+        t.execute(
+            "CREATE COLLATION lax \
+             (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",
+        )
+        .await;
         t.execute("ALTER TABLE tenants_outbox ALTER COLUMN tenant TYPE VARCHAR(255) COLLATE lax")
             .await;
     }

@@ -414,11 +414,23 @@ async fn a_key_hidden_by_snapshot_isolation_leaves_the_transaction_usable(t: Tes
 async fn keys_that_are_equal_only_by_collation_are_not_deduplicated(t: TestDb) {
     match t.backend {
         Backend::MariaDb | Backend::MySql => {
-            t.execute("ALTER TABLE hare_outbox MODIFY idempotency_key VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NULL").await;
+            t.execute(
+                "ALTER TABLE hare_outbox MODIFY idempotency_key VARCHAR(255) \
+                 CHARACTER SET utf8mb4 COLLATE utf8mb4_general_ci NULL",
+            )
+            .await;
         }
         _ => {
-            t.execute("CREATE COLLATION lax (provider = icu, locale = 'und-u-ks-level2', deterministic = false)").await;
-            t.execute("ALTER TABLE hare_outbox ALTER COLUMN idempotency_key TYPE VARCHAR(255) COLLATE lax").await;
+            t.execute(
+                "CREATE COLLATION lax \
+                 (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",
+            )
+            .await;
+            t.execute(
+                "ALTER TABLE hare_outbox ALTER COLUMN idempotency_key \
+                 TYPE VARCHAR(255) COLLATE lax",
+            )
+            .await;
         }
     }
     assert!(

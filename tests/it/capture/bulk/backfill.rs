@@ -17,7 +17,7 @@ use serde_json::{Value as Json, json};
 
 use super::{keys, new_line, new_widget};
 
-use widget::both::{Column, Entity};
+use widget::both::{Column, Entity, Model};
 
 /// Inserts widgets with the sizes 1 to `count`. Emits no events.
 async fn insert_widgets(t: &TestDb, count: i32) {
@@ -43,7 +43,8 @@ fn replayed(events: &[Event]) -> BTreeMap<i64, Json> {
 
 async fn stored(t: &TestDb) -> BTreeMap<i64, Json> {
     let rows = Entity::find().all(&t.db).await.unwrap();
-    let image = |row: widget::both::Model| json!({"id": row.id, "name": row.name, "size": row.size, "note": row.note});
+    let image =
+        |row: Model| json!({"id": row.id, "name": row.name, "size": row.size, "note": row.note});
     rows.into_iter()
         .map(|row| (row.id.into(), image(row)))
         .collect()

@@ -272,10 +272,12 @@ async fn as_many_rows_as_seaorm_upserts_at_once_are_captured(t: Shop) {
 async fn one_failing_row_rolls_back_all_chunks(t: Shop) {
     insert_widgets(&t).await;
     t.execute(if t.backend == Backend::Sqlite {
-            "CREATE TRIGGER small BEFORE UPDATE ON widget WHEN NEW.size >= 112000 BEGIN SELECT RAISE(ABORT, 'small'); END"
-        } else {
-            "ALTER TABLE widget ADD CONSTRAINT small CHECK (size < 112000)"
-        }).await;
+        "CREATE TRIGGER small BEFORE UPDATE ON widget WHEN NEW.size >= 112000 \
+         BEGIN SELECT RAISE(ABORT, 'small'); END"
+    } else {
+        "ALTER TABLE widget ADD CONSTRAINT small CHECK (size < 112000)"
+    })
+    .await;
     let update = widget::both::Entity::update_many().col_expr(
         widget::both::Column::Size,
         Expr::col(widget::both::Column::Size).add(100_000),

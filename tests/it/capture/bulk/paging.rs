@@ -126,7 +126,11 @@ async fn composite_keys_in_another_character_set(t: TestDb) {
         let column_type = format!("VARCHAR(9) CHARACTER SET {charset}");
         create::<by_text::Entity>(&t, &column_type, &["'b'", "'Ä'"], 2).await;
         create::<by_text_child::Entity>(&t, &column_type, &["'b'", "'Ä'"], 2).await;
-        t.execute("ALTER TABLE by_text_child ADD FOREIGN KEY (name, number) REFERENCES by_text (name, number) ON DELETE CASCADE").await;
+        t.execute(
+            "ALTER TABLE by_text_child ADD FOREIGN KEY (name, number) \
+             REFERENCES by_text (name, number) ON DELETE CASCADE",
+        )
+        .await;
         let update = by_text::Entity::update_many().col_expr(by_text::Column::Note, Expr::val(1));
         assert_eq!(update.exec(&t.db).await.unwrap().rows_affected, 4);
         assert_eq!(
@@ -217,7 +221,11 @@ async fn domain_keys_with_rows_that_violate_a_later_constraint(t: TestDb) {
 async fn a_cascade_finds_children_that_keep_or_drop_the_padding(t: TestDb) {
     create::<by_text::Entity>(&t, "CHAR(4)", &["'a'", "'ab'"], 1).await;
     create::<by_text_child::Entity>(&t, "VARCHAR(4)", &["'a'", "'ab  '"], 1).await;
-    t.execute("ALTER TABLE by_text_child ADD FOREIGN KEY (name, number) REFERENCES by_text (name, number) ON DELETE CASCADE").await;
+    t.execute(
+        "ALTER TABLE by_text_child ADD FOREIGN KEY (name, number) \
+         REFERENCES by_text (name, number) ON DELETE CASCADE",
+    )
+    .await;
     assert_eq!(
         by_text::Entity::delete_many()
             .exec(&t.db)
