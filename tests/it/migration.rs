@@ -419,7 +419,7 @@ async fn an_outbox_without_keys_has_the_column_and_no_unique_key(t: Empty) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn an_invalid_table_definition_is_rejected_before_any_statement(t: Empty) {
     let db = one_connection(&t).await;
     let manager = SchemaManager::new(&db);

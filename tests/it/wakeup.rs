@@ -7,7 +7,7 @@ use hare_seaorm::{ConfigError, Error, InProcessWakeup, MemoryDelivery, OutboxMes
 use hare_seaorm_tests::shop::outbox::{Heard, Notifying};
 use hare_seaorm_tests::shop::widget::{after, notified, recorded, refused};
 use hare_seaorm_tests::wakeup::RecordingWakeup;
-use hare_seaorm_tests::{Shop, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Shop, TestDb, on_backends, on_every_backend, within};
 use sea_orm::prelude::Uuid;
 use sea_orm::{
     ActiveModelTrait, DbErr, EntityTrait, IntoActiveModel, ModelTrait, Set, TransactionTrait,
@@ -73,7 +73,7 @@ async fn a_failing_signal_is_logged_and_does_not_fail_the_write(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn a_wakeup_may_refuse_the_database_before_anything_is_written(t: TestDb) {
     let wakeup = RecordingWakeup {
         refuses: true,

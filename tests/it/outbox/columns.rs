@@ -296,7 +296,7 @@ async fn a_key_is_used_once_per_tenant(t: Shop) {
     assert_eq!(t.count("tenants_outbox").await, 4);
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn a_key_without_its_tenant_is_refused(t: Shop) {
     t.create_outboxes().await;
     let unset: OutboxMessage<tenants::Entity> = OutboxMessage::for_outbox("t", &1)

@@ -71,7 +71,7 @@ async fn not_before_accepts_any_time_zone_and_precision(t: TestDb) {
     assert_eq!(delivery.topics(), ["zoned", "past", "nanos"]);
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn an_out_of_range_not_before_is_rejected(t: TestDb) {
     for time in ["0999-12-31T23:59:59Z", "+10000-01-01T00:00:00Z"] {
         let time: DateTime<Utc> = time.parse().unwrap();

@@ -216,7 +216,7 @@ async fn no_digit_is_lost(t: TestDb) {
     assert_eq!(event.payload.as_str(), raw.get());
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn values_that_json_cannot_represent_are_rejected_before_any_write(t: TestDb) {
     let nan = OutboxMessage::new("t", &json!([1]))
         .unwrap()

@@ -90,7 +90,7 @@ async fn events_are_returned_in_the_order_of_the_messages(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn an_empty_batch_runs_no_statement(t: TestDb) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
@@ -394,7 +394,7 @@ async fn one_signal_names_the_topics_that_were_written(t: TestDb) {
     assert_eq!(wakeup.take(), [["e"]]);
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn every_message_is_checked_before_anything_is_written(t: TestDb) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);

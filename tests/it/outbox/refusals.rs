@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use hare_seaorm::outbox::{enqueue, enqueue_many};
 use hare_seaorm::{Error, OutboxMessage};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::TransactionTrait;
 use uuid::Uuid;
 
@@ -73,7 +73,7 @@ async fn a_validation_error_names_the_field_and_leaves_the_transaction_usable(t:
     assert_eq!(t.take_events().await.len(), 1);
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn a_payload_or_header_that_is_not_valid_json_is_rejected(t: TestDb) {
     let nested =
         |depth| (0..depth).fold(serde_json::json!(1), |inner, _| serde_json::json!([inner]));

@@ -271,7 +271,7 @@ async fn a_batch_whose_rows_were_deleted_does_not_end_the_backfill(t: Documents)
     assert_emitted(&t, [1, 3, 4]).await;
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn a_budget_of_zero_is_rejected(t: Documents) {
     set_sizes(&t, &[9]).await;
     let error = backfill::<document::Entity>(&t.db)

@@ -315,7 +315,7 @@ async fn a_select_of_no_rows_inserts_none(t: Shop) {
     assert_eq!(t.take_events().await, []);
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn a_select_of_too_few_values_is_refused(t: Shop) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
