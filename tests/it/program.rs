@@ -327,17 +327,15 @@ async fn the_dashboard_is_served_on_loopback_and_rejects_other_host_names(t: Tes
     let mut stderr = BufReader::new(server.stderr.take().unwrap()).lines();
     let line = within(stderr.next_line()).await.unwrap().unwrap();
     let url = line.strip_prefix("Serving the dashboard on ").unwrap();
-    let page = within(reqwest::get(url)).await.unwrap();
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let page = within(client.get(url).send()).await.unwrap();
     assert_eq!(page.status(), 200);
     let page = page.text().await.unwrap();
     assert!(
         page.contains("mail.sent") && page.contains("read-only"),
         "{page}"
     );
-    let with_other_host = reqwest::Client::new()
-        .get(url)
-        .header("host", "shop.example")
-        .send();
+    let with_other_host = client.get(url).header("host", "shop.example").send();
     assert_eq!(within(with_other_host).await.unwrap().status(), 403);
     server.kill().await.unwrap();
 }
@@ -609,7 +607,7 @@ async fn a_replay_delivers_to_a_broker_by_its_url(t: TestDb) {
     let (code, _, error) = run(&t.url, &[&replay[..], &["trace*"]].concat()).await;
     assert!(code == 2 && error.contains("`trace*`"), "{error}");
 
-    let (code, _, error) = run(&t.url, &["replay", "--to", "ftp://me:s3cret@host"]).await;
+    let (code, _, error) = run(&t.url, &["replay", "--to", "ftp://me:s3cret@127.0.0.1:1"]).await;
     assert!(
         code == 2 && error.contains("must start with amqp://") && !error.contains("s3cret"),
         "{error}"
@@ -858,9 +856,9 @@ async fn no_password_is_ever_shown() {
         (URL, &["--help"]),
         (URL, &["status", URL]),
         (URL, &["--databaseurl", URL, "status"]),
-        ("oracle://me:s3cret@host/db", &["status"]),
-        ("postgres://me:s3cret@host:port/db", &["check"]),
-        ("mysql://me:s3cret@/", &["check"]),
+        ("oracle://me:s3cret@127.0.0.1:1/db", &["status"]),
+        ("postgres://me:s3cret@127.0.0.1:port/db", &["check"]),
+        ("mysql://me:s3cret@:1/", &["check"]),
     ] {
         let (code, output, errors) = run(url, arguments).await;
         let all = format!("{output}{errors}");
@@ -936,7 +934,7 @@ async fn no_command_shows_a_password_in_the_error_of_a_delivery(t: TestDb) {
 
 #[tokio::test]
 async fn a_password_with_a_space_is_not_shown() {
-    let url = "nodb://me:s3cret w0rd@127.0.0.1/shop";
+    let url = "nodb://me:s3cret w0rd@127.0.0.1:1/shop";
     let flag = format!("--database-url={url}");
     for (variable, arguments) in [
         (url, &["status"][..]),
@@ -954,7 +952,7 @@ async fn a_password_with_a_space_is_not_shown() {
 #[tokio::test]
 async fn the_last_character_of_a_password_is_hidden_too() {
     for last in [")", ">", ",", ";"] {
-        let url = format!("nodb://127.0.0.1/shop?password=s3cret{last}");
+        let url = format!("nodb://127.0.0.1:1/shop?password=s3cret{last}");
         let (code, _, errors) = run(&url, &["status"]).await;
         assert!(
             code == 2 && errors.contains("password=\u{2026} "),
@@ -1019,8 +1017,9 @@ async fn a_database_password_that_needs_encoding_gets_a_hint() {
         "s3cret?password=w0rd",
         "s3cret@w0rd",
     ] {
-        // The port is invalid, so that no variant opens a connection.
-        let url = format!("postgres://me:{password}@127.0.0.1:port/shop");
+        // The port is invalid, so that no variant opens a connection. The user name is a loopback
+        // address, because a parser that splits the password reads the user name as the host.
+        let url = format!("postgres://127.0.0.1:{password}@127.0.0.1:port/shop");
         for (arguments, has_hint) in [(&["status"][..], true), (&["status", &url], false)] {
             let (code, _, errors) = run(&url, arguments).await;
             assert_eq!(
@@ -1040,7 +1039,8 @@ async fn a_database_password_that_needs_encoding_gets_a_hint() {
 async fn a_broker_password_that_needs_encoding_gets_a_hint(t: TestDb) {
     for scheme in ["amqp", "nats", "redis"] {
         for character in ['#', '/', '?'] {
-            let url = format!("{scheme}://me:s3cret{character}w0rd@127.0.0.1");
+            // A parser that splits the password reads the user name as the host.
+            let url = format!("{scheme}://127.0.0.1:s3cret{character}w0rd@127.0.0.1:1");
             let (code, _, errors) = run(&t.url, &["replay", "--to", &url]).await;
             assert!(
                 code == 2 && errors.contains("percent-encode"),
