@@ -1,4 +1,4 @@
-//! Each attempt that failed, for who looks for the reason.
+//! The history of failed attempts, which operators use to diagnose an event.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::bench::{MINUTE, relay, relay_with_clock, row, write};
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[on_every_backend]
-async fn an_event_is_shown_with_each_attempt_that_failed(t: TestDb) {
+async fn show_lists_the_failed_attempts_of_an_event(t: TestDb) {
     let event = write(&t, "mail.sent", None).await;
     let receiver = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
@@ -23,7 +23,7 @@ async fn an_event_is_shown_with_each_attempt_that_failed(t: TestDb) {
         assert_eq!(relay.flush(10).await.unwrap().failed, 1);
         clock.advance(10 * MINUTE);
     }
-    // What a receiver that is away was not sent is no attempt.
+    // A send to an unavailable receiver does not count as an attempt.
     receiver.fail_next_with(DeliveryError::unavailable("away"));
     assert_eq!(relay.poll_once().await.unwrap().released, 1);
     clock.advance(10 * MINUTE);
@@ -32,7 +32,7 @@ async fn an_event_is_shown_with_each_attempt_that_failed(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());
     let shown = admin.show(row(&t, event).await.id).await.unwrap().unwrap();
     let attempts = &shown.failed_attempts;
-    let told: Vec<_> = attempts
+    let summaries: Vec<_> = attempts
         .iter()
         .map(|attempt| {
             (
@@ -43,7 +43,7 @@ async fn an_event_is_shown_with_each_attempt_that_failed(t: TestDb) {
         })
         .collect();
     assert_eq!(
-        told,
+        summaries,
         [
             (1, "mailer", "no answer"),
             (2, "mailer", "too many requests")
@@ -89,7 +89,7 @@ async fn attempts_are_kept_for_a_month(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn without_their_table_events_are_delivered_all_the_same(t: TestDb) {
+async fn events_are_delivered_without_the_attempts_table(t: TestDb) {
     let event = write(&t, "mail.sent", None).await;
     t.execute("DROP TABLE hare_attempt").await;
     let receiver = MemoryDelivery::new();

@@ -1,4 +1,4 @@
-//! How much there is to do.
+//! The backlog: pending events, their age, and dead letters.
 
 use std::time::Duration;
 
@@ -54,7 +54,7 @@ async fn the_backlog_counts_each_state_in_one_statement(t: TestDb) {
     assert_eq!(
         (backlog.pending, backlog.dead_lettered),
         (5, 2),
-        "{held} and {fresh} too"
+        "events {held} and {fresh} are pending too"
     );
     assert_eq!(
         seen.drain()
@@ -66,7 +66,7 @@ async fn the_backlog_counts_each_state_in_one_statement(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn the_age_is_that_of_the_lowest_pending_sequence_by_the_databases_clock(t: TestDb) {
+async fn the_age_uses_the_lowest_pending_sequence_and_the_database_clock(t: TestDb) {
     let [published, dead, first, older] = write_keys(&t, [""; 4]).await;
     set(
         &t,
@@ -95,12 +95,12 @@ async fn the_age_is_that_of_the_lowest_pending_sequence_by_the_databases_clock(t
             .unwrap()
             .as_secs_f64()
     };
-    let at_first = age().await;
-    assert!((99.9..130.0).contains(&at_first), "{at_first}");
+    let initial_age = age().await;
+    assert!((99.9..130.0).contains(&initial_age), "{initial_age}");
     clock.advance(60 * MINUTE);
     let an_hour_later = age().await;
     assert!((3699.9..3730.0).contains(&an_hour_later), "{an_hour_later}");
-    // A delayed one counts from its time on, and leaves the age to others until then.
+    // A delayed event ages from its due time. Until then, the other events determine the age.
     set(
         &t,
         first,
@@ -111,25 +111,22 @@ async fn the_age_is_that_of_the_lowest_pending_sequence_by_the_databases_clock(t
         ),
     )
     .await;
-    let since_it_was_due = age().await;
-    assert!(
-        (1799.9..1830.0).contains(&since_it_was_due),
-        "{since_it_was_due}"
-    );
+    let age_since_due = age().await;
+    assert!((1799.9..1830.0).contains(&age_since_due), "{age_since_due}");
     set(&t, first, &format!("next_attempt_at = {}", at(&t, 7_200.0))).await;
-    let of_the_other = age().await;
+    let age_of_older = age().await;
     assert!(
-        (73_599.9..73_630.0).contains(&of_the_other),
-        "{of_the_other}"
+        (73_599.9..73_630.0).contains(&age_of_older),
+        "{age_of_older}"
     );
     set(&t, older, &format!("next_attempt_at = {}", at(&t, 7_200.0))).await;
     assert_eq!(
         relay.backlog().await.unwrap().oldest_pending_age,
         Some(Duration::ZERO),
-        "all are delayed"
+        "all pending events are delayed"
     );
     set(&t, first, "next_attempt_at = NULL").await;
-    // One from the future is new.
+    // An event whose `created_at` is in the future has an age of zero.
     set(&t, first, &format!("created_at = {}", at(&t, 720_000.0))).await;
     assert_eq!(
         relay.backlog().await.unwrap().oldest_pending_age,
@@ -138,7 +135,7 @@ async fn the_age_is_that_of_the_lowest_pending_sequence_by_the_databases_clock(t
 }
 
 #[on_every_backend]
-async fn the_backlog_is_that_of_the_relays_topics(t: TestDb) {
+async fn the_backlog_counts_only_the_topics_of_the_relay(t: TestDb) {
     for topic in ["a.x", "a.secret.x", "b", "A.x", "exact"] {
         write(&t, topic, None).await;
         let dead = write(&t, topic, None).await;

@@ -1,5 +1,5 @@
-//! What the relay's tests stand on: events, rows, deliveries that do as they are told, and probes
-//! to wait on.
+//! Fixtures for the relay tests: event writers, row accessors, scripted deliveries and statement
+//! watchers.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -48,7 +48,7 @@ impl Layout {
     }
 }
 
-/// A relay with exact waits that is woken by nothing.
+/// Returns a relay without jitter or a wakeup. Its poll interval is a day.
 pub(crate) fn relay(db: &DatabaseConnection, delivery: impl OutboxDelivery<Model>) -> OutboxRelay {
     OutboxRelay::new(db.clone(), delivery)
         .without_wakeup()
@@ -56,7 +56,7 @@ pub(crate) fn relay(db: &DatabaseConnection, delivery: impl OutboxDelivery<Model
         .poll_interval(24 * 60 * MINUTE)
 }
 
-/// A relay whose time the test moves.
+/// Like [`relay`], with a clock that the test advances.
 pub(super) fn relay_with_clock(
     db: &DatabaseConnection,
     delivery: impl OutboxDelivery<Model>,
@@ -65,7 +65,7 @@ pub(super) fn relay_with_clock(
     (relay(db, delivery).clock(clock.clone()), clock)
 }
 
-/// Writes an event that signals nobody, and answers its sequence.
+/// Writes an event without waking any relay, and returns its sequence.
 pub(crate) async fn write(t: &TestDb, topic: &str, key: Option<&str>) -> i64 {
     let mut message = OutboxMessage::new(topic, &"body")
         .unwrap()
@@ -80,7 +80,7 @@ pub(crate) async fn write(t: &TestDb, topic: &str, key: Option<&str>) -> i64 {
         .sequence
 }
 
-/// Writes an event for each key, in order; `""` is no key.
+/// Writes an event for each key, in order. `""` stands for no key.
 pub(crate) async fn write_keys<const N: usize>(t: &TestDb, keys: [&str; N]) -> [i64; N] {
     let mut sequences = [0; N];
     for (sequence, key) in sequences.iter_mut().zip(keys) {
@@ -119,7 +119,7 @@ pub(crate) async fn write_and_wake(
         .collect()
 }
 
-/// The database's now, so many seconds later.
+/// Returns an SQL expression for the database's current time plus `seconds`.
 pub(crate) fn at(t: &TestDb, seconds: f64) -> String {
     match t.backend {
         Backend::Postgres => format!("(now() + {seconds} * interval '1 second')"),
@@ -133,7 +133,7 @@ pub(crate) fn at(t: &TestDb, seconds: f64) -> String {
     }
 }
 
-/// Changes a row by hand.
+/// Updates an event's row with raw SQL.
 pub(crate) async fn set(t: &TestDb, sequence: i64, assignments: &str) {
     t.execute(&format!(
         "UPDATE hare_outbox SET {assignments} WHERE sequence = {sequence}"
@@ -145,10 +145,10 @@ pub(crate) async fn row(t: &TestDb, sequence: i64) -> Model {
     let rows = t.outbox().await;
     rows.into_iter()
         .find(|row| row.sequence == sequence)
-        .expect("the row is there")
+        .expect("the row exists")
 }
 
-/// A token that no relay has, as the backend writes it.
+/// Returns the SQL literal of a lease token that belongs to no relay.
 pub(crate) fn foreign_token(t: &TestDb) -> &'static str {
     match t.backend {
         Backend::Postgres => "'018f0000-0000-7000-8000-000000000001'",
@@ -169,26 +169,26 @@ pub(crate) struct Send {
     pub(crate) answer: oneshot::Sender<Result<(), DeliveryError>>,
 }
 
-/// Hands each send to the test, which answers.
+/// A delivery that passes each send to the test, which supplies the result.
 #[derive(Debug)]
-pub(crate) struct Asking {
+pub(crate) struct ManualDelivery {
     sends: mpsc::UnboundedSender<Send>,
     pub(crate) closed: Arc<tokio::sync::Semaphore>,
 }
 
-/// The test's end of [`Asking`].
+/// The test's end of a [`ManualDelivery`].
 #[derive(Debug)]
 pub(crate) struct Sends {
     sends: mpsc::UnboundedReceiver<Send>,
-    /// Has one permit more each time the delivery was closed.
+    /// Gains a permit each time the delivery is closed.
     pub(crate) closed: Arc<tokio::sync::Semaphore>,
 }
 
-pub(crate) fn asking() -> (Asking, Sends) {
+pub(crate) fn manual_delivery() -> (ManualDelivery, Sends) {
     let (sender, sends) = mpsc::unbounded_channel();
     let closed = Arc::new(tokio::sync::Semaphore::new(0));
     (
-        Asking {
+        ManualDelivery {
             sends: sender,
             closed: Arc::clone(&closed),
         },
@@ -200,7 +200,7 @@ impl Sends {
     pub(crate) async fn next(&mut self) -> Send {
         within(self.sends.recv())
             .await
-            .expect("the delivery is there")
+            .expect("the delivery has not been dropped")
     }
 
     pub(crate) fn is_empty(&mut self) -> bool {
@@ -209,7 +209,7 @@ impl Sends {
 }
 
 #[async_trait::async_trait]
-impl OutboxDelivery for Asking {
+impl OutboxDelivery for ManualDelivery {
     async fn deliver(&self, event: &Model) -> Result<Receipt, DeliveryError> {
         let (answer, answered) = oneshot::channel();
         self.sends
@@ -217,10 +217,10 @@ impl OutboxDelivery for Asking {
                 event: event.clone(),
                 answer,
             })
-            .expect("the test is there");
+            .expect("the test has not dropped its `Sends`");
         match answered.await {
             Ok(answer) => answer.map(|()| Receipt::default()),
-            // The test is not interested.
+            // The test dropped the send without answering it.
             Err(_) => std::future::pending().await,
         }
     }
@@ -232,12 +232,12 @@ impl OutboxDelivery for Asking {
 }
 
 type Answers = Vec<Result<Receipt, DeliveryError>>;
-type Answering = Box<dyn Fn(&[Model]) -> Answers + std::marker::Send + Sync>;
+type Responder = Box<dyn Fn(&[Model]) -> Answers + std::marker::Send + Sync>;
 
-/// Notes each batch and answers as it is told.
+/// A delivery that records each batch and gets its results from a closure.
 pub(super) struct Batches {
     pub(super) seen: Arc<Mutex<Vec<Vec<i64>>>>,
-    pub(super) answer: Answering,
+    pub(super) answer: Responder,
     pub(super) keeps_order: bool,
 }
 
@@ -256,7 +256,7 @@ impl Batches {
         Self::new(|events| events.iter().map(|_| Ok(Receipt::default())).collect())
     }
 
-    /// Refuses the events of these sequences.
+    /// Fails the events with these sequences.
     pub(super) fn refusing(refused: &[i64]) -> Self {
         let refused = refused.to_vec();
         Self::new(move |events| {
@@ -285,9 +285,9 @@ impl OutboxDelivery for Batches {
     }
 }
 
-/// Whether the library has given a statement this name.
-pub(crate) fn is_for(sql: &str, work: &str) -> bool {
-    sql.ends_with(&format!("/* hare: {work} */"))
+/// Returns whether the statement ends with the library's comment for `label`.
+pub(crate) fn is_for(sql: &str, label: &str) -> bool {
+    sql.ends_with(&format!("/* hare: {label} */"))
 }
 
 /// Returns whether a started relay runs this statement on a timer, even if the outbox is empty.
@@ -301,7 +301,7 @@ pub(super) fn is_background(sql: &str) -> bool {
     labels.iter().any(|label| is_for(sql, label))
 }
 
-/// The statements of a pool, as they end.
+/// Records the statements of a pool as they complete.
 #[derive(Debug)]
 pub(crate) struct Seen(mpsc::UnboundedReceiver<String>);
 
@@ -312,30 +312,31 @@ impl Seen {
         Self(receiver)
     }
 
-    /// Waits for the next statement that [is for](is_for) this.
-    pub(crate) async fn wait_for(&mut self, work: &str) {
+    /// Waits for the next statement with this [label](is_for).
+    pub(crate) async fn wait_for(&mut self, label: &str) {
         while !is_for(
-            &within(self.0.recv()).await.expect("the pool is there"),
-            work,
+            &within(self.0.recv())
+                .await
+                .expect("the pool has not been dropped"),
+            label,
         ) {}
     }
 
-    /// The statements that have ended since they were last looked at.
+    /// Removes and returns the statements that have been recorded so far.
     pub(super) fn drain(&mut self) -> Vec<String> {
         std::iter::from_fn(|| self.0.try_recv().ok()).collect()
     }
 }
 
-/// Runs a statement in another session once one of `db` that [is for](is_for) `after` has ended,
-/// before `db` goes on.
-pub(super) fn meddle(
+/// Like [`run_after`], but executes `sql` in another session.
+pub(super) fn execute_after(
     db: &mut DatabaseConnection,
     t: &Arc<TestDb>,
-    after: &'static str,
+    label: &'static str,
     sql: String,
 ) {
     let t = Arc::clone(t);
-    in_between(db, after, move || async move {
+    run_after(db, label, move || async move {
         t.another_pool(1)
             .await
             .execute_unprepared(&sql)
@@ -344,29 +345,29 @@ pub(super) fn meddle(
     });
 }
 
-/// Does something else once a statement of `db` that [is for](is_for) `after` has ended, before
-/// `db` goes on.
-pub(super) fn in_between<F: Future<Output = ()>>(
+/// Runs `work` once, after the first statement of `db` with this [label](is_for) has completed and
+/// before its caller continues.
+pub(super) fn run_after<F: Future<Output = ()>>(
     db: &mut DatabaseConnection,
-    after: &'static str,
+    label: &'static str,
     work: impl FnOnce() -> F + std::marker::Send + 'static,
 ) {
     let work = Mutex::new(Some(work));
     db.set_metric_callback(move |info| {
-        if !is_for(&info.statement.sql, after) {
+        if !is_for(&info.statement.sql, label) {
             return;
         }
         let Some(work) = work.lock().unwrap().take() else {
             return;
         };
-        let elsewhere = std::thread::spawn(move || {
+        let thread = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
                 .build()
                 .unwrap();
             runtime.block_on(work());
         });
-        elsewhere.join().unwrap();
+        thread.join().unwrap();
     });
 }
 
@@ -382,7 +383,7 @@ pub(super) async fn open_connections(pool: &DatabaseConnection, connections: u32
     }
 }
 
-/// How many sessions of this database stand inside a transaction.
+/// Returns the number of this database's sessions that have an open transaction.
 pub(super) async fn open_transactions(t: &TestDb) -> i64 {
     match t.backend {
         Backend::Postgres => {

@@ -1,4 +1,4 @@
-//! A poll that is dropped at any await leaves leases at most: never a lock, never an open
+//! A poll that is cancelled at any await point may leave leases behind, but never a lock or an open
 //! transaction in the pool.
 
 use std::any::Any;
@@ -12,8 +12,8 @@ use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend};
 
 use super::bench::{MINUTE, open_transactions, relay_with_clock, write_keys};
 
-/// Polls a future so many times, then drops it; whether it ended.
-async fn give_up_after<F: Future>(polls: usize, future: F) -> bool {
+/// Polls `future` up to `polls` times and then drops it. Returns whether it completed.
+async fn cancel_after<F: Future>(polls: usize, future: F) -> bool {
     let mut future = pin!(future);
     let mut left = polls;
     poll_fn(|context| {
@@ -55,11 +55,11 @@ async fn a_poll_dropped_at_any_await_leaves_no_transaction_open(t: TestDb) {
     let pool = t.another_pool(1).await;
     let receiver = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&pool, receiver.clone());
-    let mut ended = 0;
+    let mut completed = 0;
     for polls in 0..120 {
         write_keys(&t, ["a", "a", ""]).await;
-        ended += usize::from(within(give_up_after(polls, relay.poll_once())).await);
-        // Its only connection is given out again, as good as new.
+        completed += usize::from(within(cancel_after(polls, relay.poll_once())).await);
+        // The pool's only connection is still usable.
         within(pool.execute_unprepared("SELECT 1")).await.unwrap();
         // The dropped poll's last statement runs in a task, and may not have started yet. While
         // the test holds the connection, any open transaction is a leaked one.
@@ -68,14 +68,14 @@ async fn a_poll_dropped_at_any_await_leaves_no_transaction_open(t: TestDb) {
         // Another session can write, so no lock was left behind.
         within(t.execute("UPDATE hare_outbox SET topic = topic")).await;
         drop(held);
-        // Each time, or an event would be taken for one that its process dies of.
+        // Flush in every round, or the relay would treat the events as possible poison events.
         clock.advance(2 * MINUTE);
         within(relay.flush(100_000)).await.unwrap();
-        if ended > 3 {
+        if completed > 3 {
             break;
         }
     }
-    assert!(ended > 0, "some poll came to its end");
+    assert!(completed > 0, "at least one poll completed");
     let mut lost = t.outbox().await;
     lost.retain(|row| row.published_at.is_none());
     assert_eq!(lost, [], "nothing was lost");

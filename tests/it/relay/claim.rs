@@ -1,4 +1,4 @@
-//! Which events a relay takes.
+//! Which events a relay claims.
 
 use hare_seaorm::outbox::Model;
 use hare_seaorm::testing::TestClock;
@@ -7,14 +7,14 @@ use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
 use super::bench::{
-    Batches, MINUTE, SECOND, Seen, asking, at, foreign_token, is_for, meddle, open_transactions,
-    relay, relay_with_clock, row, sequences, set, write, write_keys,
+    Batches, MINUTE, SECOND, Seen, at, execute_after, foreign_token, is_for, manual_delivery,
+    open_transactions, relay, relay_with_clock, row, sequences, set, write, write_keys,
 };
 
 #[on_every_backend]
 async fn a_batch_is_leased_while_it_is_delivered_and_no_transaction_is_open(t: TestDb) {
     let [first] = write_keys(&t, [""]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let relay = relay(&t.db, delivery).name("the relay").lease(MINUTE);
     let polling = tokio::spawn(async move { relay.poll_once().await });
     let send = sends.next().await;
@@ -22,7 +22,7 @@ async fn a_batch_is_leased_while_it_is_delivered_and_no_transaction_is_open(t: T
     assert_eq!(leased.leased_by.as_deref(), Some("the relay"));
     assert_eq!(leased.claims, 1);
     assert_eq!(leased.lease_token, send.event.lease_token);
-    let left = leased.lease_until.expect("it is leased") - leased.created_at;
+    let left = leased.lease_until.expect("the event is leased") - leased.created_at;
     assert!((59..90).contains(&left.num_seconds()), "{left}");
     assert_eq!(open_transactions(&t).await, 0);
     send.answer.send(Ok(())).unwrap();
@@ -41,7 +41,7 @@ async fn a_batch_is_leased_while_it_is_delivered_and_no_transaction_is_open(t: T
 }
 
 #[on_every_backend]
-async fn only_what_can_be_delivered_is_claimed_lowest_sequences_first(t: TestDb) {
+async fn only_deliverable_events_are_claimed_lowest_sequence_first(t: TestDb) {
     let [published, dead, later, leased, due, expired, fresh, beyond] =
         write_keys(&t, [""; 8]).await;
     let foreign = write(&t, "other.topic", None).await;
@@ -52,7 +52,7 @@ async fn only_what_can_be_delivered_is_claimed_lowest_sequences_first(t: TestDb)
     set(&t, leased, &format!("lease_until = {future}")).await;
     set(&t, due, &format!("next_attempt_at = {past}")).await;
     set(&t, expired, &format!("lease_until = {past}")).await;
-    // The clock of the writer says nothing.
+    // The writer's clock has no effect on the claim.
     set(&t, due, &format!("created_at = {future}")).await;
     let receiver = MemoryDelivery::new();
     let relay = relay(&t.db, receiver.clone())
@@ -116,12 +116,12 @@ async fn an_event_waits_for_every_earlier_unpublished_one_of_its_key(t: TestDb) 
     assert_eq!(
         sequences(&receiver.take()),
         [free, other],
-        "a key holds back only itself"
+        "an event blocks only its own key"
     );
 }
 
 #[on_every_backend]
-async fn a_dead_letter_that_releases_its_key_holds_nothing_back(t: TestDb) {
+async fn a_dead_letter_that_releases_its_key_blocks_nothing(t: TestDb) {
     let [dead, first, second] = write_keys(&t, ["a"; 3]).await;
     set(
         &t,
@@ -148,7 +148,7 @@ async fn a_batch_holds_a_prefix_of_each_key_and_a_call_one_event_of_a_key(t: Tes
 }
 
 #[on_every_backend]
-async fn no_key_takes_more_than_its_lane(t: TestDb) {
+async fn lane_length_limits_the_events_claimed_per_key(t: TestDb) {
     let [a1, a2, _, _, b1, free] = write_keys(&t, ["a", "a", "a", "a", "b", ""]).await;
     let receiver = MemoryDelivery::new();
     let relay = relay(&t.db, receiver.clone())
@@ -180,8 +180,8 @@ async fn an_event_waits_for_an_earlier_one_of_a_topic_that_is_not_served(t: Test
     let own = write(&t, "b", Some("key")).await;
     let again = write(&t, "a", Some("key")).await;
     let receiver = MemoryDelivery::new();
-    let of_b = relay(&t.db, receiver.clone()).topics(["b"]);
-    assert_eq!(of_b.poll_once().await.unwrap().claimed, 0);
+    let relay_b = relay(&t.db, receiver.clone()).topics(["b"]);
+    assert_eq!(relay_b.poll_once().await.unwrap().claimed, 0);
     relay(&t.db, receiver.clone())
         .topics(["a"])
         .poll_once()
@@ -190,15 +190,15 @@ async fn an_event_waits_for_an_earlier_one_of_a_topic_that_is_not_served(t: Test
     assert_eq!(
         sequences(&receiver.take()),
         [foreign],
-        "and a lane ends at a foreign topic"
+        "a lane ends at a topic that the relay does not serve"
     );
-    of_b.poll_once().await.unwrap();
+    relay_b.poll_once().await.unwrap();
     assert_eq!(sequences(&receiver.take()), [own]);
     assert_eq!(row(&t, again).await.published_at, None);
 }
 
 #[on_every_backend]
-async fn an_event_that_is_claimed_behind_its_head_is_parked_no_more(t: TestDb) {
+async fn a_parked_event_is_unparked_when_claimed_with_its_head(t: TestDb) {
     let [head, parked] = write_keys(&t, ["a"; 2]).await;
     let zone = if t.backend.is_mysql_family() {
         ""
@@ -221,7 +221,7 @@ async fn an_event_that_is_claimed_behind_its_head_is_parked_no_more(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_live_lease_keeps_an_event_and_an_expired_one_frees_it(t: TestDb) {
+async fn a_leased_event_is_claimed_only_after_its_lease_expires(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     set(
         &t,
@@ -237,7 +237,7 @@ async fn a_live_lease_keeps_an_event_and_an_expired_one_frees_it(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn due_times_and_leases_are_by_the_databases_clock(t: TestDb) {
+async fn due_times_and_leases_use_the_database_clock(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_next(1);
@@ -247,18 +247,22 @@ async fn due_times_and_leases_are_by_the_databases_clock(t: TestDb) {
         .retry_base(MINUTE);
     relay.poll_once().await.unwrap();
     let failed = row(&t, event).await;
-    // `created_at` is the database's too.
-    let wait = failed.next_attempt_at.expect("it is tried again") - failed.created_at;
+    // `created_at` also comes from the database clock.
+    let wait = failed.next_attempt_at.expect("a retry is scheduled") - failed.created_at;
     assert!((60..75).contains(&wait.num_seconds()), "{wait}");
     assert_eq!(relay.poll_once().await.unwrap().claimed, 0);
     clock.advance(60 * MINUTE);
     assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
-    let ahead = row(&t, event).await.published_at.expect("it is published") - failed.created_at;
+    let ahead = row(&t, event)
+        .await
+        .published_at
+        .expect("the event is published")
+        - failed.created_at;
     assert!((60..62).contains(&ahead.num_minutes()), "{ahead}");
 }
 
 #[on_every_backend]
-async fn events_are_handed_on_in_sequence_order(t: TestDb) {
+async fn events_are_delivered_in_sequence_order(t: TestDb) {
     let mut written = Vec::new();
     for number in 0..20 {
         written.push(
@@ -300,7 +304,7 @@ async fn keys_differ_by_case_and_trailing_space(t: TestDb) {
 #[on_every_backend]
 async fn an_unreadable_row_fails_alone_and_holds_its_key(t: TestDb) {
     if t.backend == Backend::Postgres {
-        return; // its `json` type keeps such text out
+        return; // PostgreSQL's `json` type rejects invalid JSON.
     }
     let [broken, behind, free] = write_keys(&t, ["a", "a", ""]).await;
     set(&t, broken, "payload = '{not json'").await;
@@ -316,19 +320,19 @@ async fn an_unreadable_row_fails_alone_and_holds_its_key(t: TestDb) {
         (3, 1, 1, 1)
     );
     assert_eq!(sequences(&receiver.take()), [free]);
-    let failed = row_text(&t, broken).await;
+    let failed = last_error(&t, broken).await;
     assert!(failed.contains("cannot be read"), "{failed}");
     let _ = behind;
 }
 
-/// The error of a row that cannot be read whole.
-async fn row_text(t: &TestDb, sequence: i64) -> String {
+/// Returns the `last_error` of a row that cannot be decoded as a `Model`.
+async fn last_error(t: &TestDb, sequence: i64) -> String {
     let sql = format!("SELECT last_error FROM hare_outbox WHERE sequence = {sequence}");
     t.rows(&sql).await[0].try_get_by_index(0).unwrap()
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_row_locked_elsewhere_is_passed_over_at_once(t: TestDb) {
+async fn a_claim_skips_locked_rows_without_waiting(t: TestDb) {
     let [locked, free, key_first, key_locked, key_last] =
         write_keys(&t, ["", "", "a", "a", "a"]).await;
     let other = t.db.begin().await.unwrap();
@@ -341,7 +345,7 @@ async fn a_row_locked_elsewhere_is_passed_over_at_once(t: TestDb) {
     let receiver = MemoryDelivery::new();
     let relay = relay(&t.db, receiver.clone()).concurrency(1);
     let outcome = within(relay.poll_once()).await.unwrap();
-    // What stands behind the gap is not claimed.
+    // The events that follow a locked event of their key are not claimed.
     assert_eq!(
         (outcome.claimed, outcome.delivered, outcome.released),
         (2, 2, 0)
@@ -400,19 +404,19 @@ async fn an_uncommitted_event_is_neither_claimed_nor_waited_for(t: TestDb) {
     assert_eq!(
         sequences(&receiver.take()),
         [pending],
-        "a lower sequence that commits later comes later"
+        "a lower sequence that commits later is delivered later"
     );
 }
 
 #[on_backends(sqlite)]
-async fn writers_do_not_wait_while_a_claim_looks_and_what_is_taken_meanwhile_is_left(t: TestDb) {
+async fn a_claim_scan_blocks_no_writer_and_skips_events_leased_meanwhile(t: TestDb) {
     let [taken, _, free] = write_keys(&t, ["a", "a", ""]).await;
     let (mut db, t) = (t.another_pool(1).await, std::sync::Arc::new(t));
     let take = format!(
         "UPDATE hare_outbox SET lease_until = {} WHERE sequence = {taken}",
         at(&t, 60.0)
     );
-    meddle(&mut db, &t, "claiming events", take);
+    execute_after(&mut db, &t, "claiming events", take);
     let receiver = MemoryDelivery::new();
     let outcome = relay(&db, receiver.clone()).poll_once().await.unwrap();
     assert_eq!(
@@ -487,7 +491,7 @@ async fn after_two_slow_claims_the_next_resumes_where_they_found_their_events(t:
 }
 
 #[on_every_backend]
-async fn keys_that_follow_a_long_queue_without_any_are_delivered_once_and_in_order(t: TestDb) {
+async fn keyed_events_after_a_long_keyless_queue_are_delivered_once_and_in_order(t: TestDb) {
     let messages = (0..900).map(|number| {
         let message = hare_seaorm::OutboxMessage::new("shop.order", &number).unwrap();
         if number < 300 {
@@ -532,8 +536,8 @@ async fn a_batch_costs_a_claim_and_one_statement_per_outcome(t: TestDb) {
         ),
         (5, 3, 1, 1)
     );
-    // But for what is done once a second, however much is delivered, and what is asked once of
-    // a pool and of the table.
+    // Ignore the statements that run once a second regardless of the load, and those that run once
+    // per pool or table.
     let rare = [
         "hare_operation",
         "hare_attempt",
@@ -555,7 +559,7 @@ async fn a_batch_costs_a_claim_and_one_statement_per_outcome(t: TestDb) {
     assert_eq!(
         outcomes.map(count),
         [1, 1, 1, 1],
-        "the last one looks for the next events of the keys"
+        "the last statement finds the next event of each key"
     );
     let claim = match t.backend {
         Backend::Postgres => 1,

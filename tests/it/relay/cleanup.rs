@@ -8,7 +8,8 @@ use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
 use super::bench::{
-    MINUTE, SECOND, Seen, at, meddle, relay, relay_with_clock, sequences, set, write, write_keys,
+    MINUTE, SECOND, Seen, at, execute_after, relay, relay_with_clock, sequences, set, write,
+    write_keys,
 };
 
 async fn published(t: &TestDb, sequence: i64, seconds: f64) {
@@ -26,12 +27,12 @@ async fn dead(t: &TestDb, sequence: i64, seconds: f64) {
 
 #[on_every_backend]
 async fn published_events_are_deleted_batch_by_batch_once_they_are_old_enough(t: TestDb) {
-    let [old, older, oldest, recent, pending, given_up] = write_keys(&t, [""; 6]).await;
+    let [old, older, oldest, recent, pending, dead_letter] = write_keys(&t, [""; 6]).await;
     published(&t, old, -3700.0).await;
     published(&t, older, -7200.0).await;
     published(&t, oldest, -720_000.0).await;
     published(&t, recent, -3500.0).await;
-    dead(&t, given_up, -720_000.0).await;
+    dead(&t, dead_letter, -720_000.0).await;
     let mut db = t.another_pool(2).await;
     let mut seen = Seen::watch(&mut db);
     let relay = relay(&db, MemoryDelivery::new());
@@ -43,39 +44,36 @@ async fn published_events_are_deleted_batch_by_batch_once_they_are_old_enough(t:
             .unwrap(),
         3
     );
-    assert_eq!(sequences(&t.outbox().await), [recent, pending, given_up]);
+    assert_eq!(sequences(&t.outbox().await), [recent, pending, dead_letter]);
     let deletes = seen
         .drain()
         .iter()
         .filter(|sql| sql.contains("DELETE "))
         .count();
-    assert!(deletes >= 3, "one each: {deletes}");
+    assert!(deletes >= 3, "expected one DELETE per event, got {deletes}");
     assert_eq!(relay.cleanup_published(60 * MINUTE).await.unwrap(), 0);
 }
 
 #[on_every_backend]
-async fn what_is_old_is_told_strictly_and_by_the_databases_clock(t: TestDb) {
+async fn the_age_cutoff_is_strict_and_uses_the_database_clock(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
     relay.flush(1).await.unwrap();
     assert_eq!(relay.cleanup_published(MINUTE).await.unwrap(), 0);
     clock.advance(MINUTE - SECOND);
     assert_eq!(relay.cleanup_published(MINUTE).await.unwrap(), 0);
-    // Not by the clock of the row's writer.
+    // The writer's clock has no effect on the age.
     set(&t, event, &format!("created_at = {}", at(&t, -720_000.0))).await;
     assert_eq!(relay.cleanup_published(10 * MINUTE).await.unwrap(), 0);
-    for beyond_all_time in [
+    for huge_age in [
         Duration::MAX,
         Duration::from_secs(u64::MAX),
         Duration::from_secs(1 << 40),
     ] {
-        assert_eq!(relay.cleanup_published(beyond_all_time).await.unwrap(), 0);
-        assert_eq!(
-            relay.cleanup_dead_lettered(beyond_all_time).await.unwrap(),
-            0
-        );
+        assert_eq!(relay.cleanup_published(huge_age).await.unwrap(), 0);
+        assert_eq!(relay.cleanup_dead_lettered(huge_age).await.unwrap(), 0);
     }
-    // Published now is not longer ago than nothing, unless time has passed.
+    // Even with an age of zero, an event is deleted only once its `published_at` has passed.
     published(&t, event, 3600.0).await;
     assert_eq!(relay.cleanup_published(Duration::ZERO).await.unwrap(), 0);
     published(&t, event, 0.0).await;
@@ -84,12 +82,12 @@ async fn what_is_old_is_told_strictly_and_by_the_databases_clock(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_cleanup_passes_over_what_stays_and_tells_how_far_it_is(t: TestDb) {
+async fn a_cleanup_skips_other_topics_and_reports_its_progress(t: TestDb) {
     let mut kept = Vec::new();
     for number in 0..12 {
         let topic = if number % 3 == 0 { "goes" } else { "stays" };
         let sequence = write(&t, topic, None).await;
-        // Events that are recorded together have one time.
+        // Events that are settled together have the same `published_at`.
         published(&t, sequence, -7200.0 + f64::from(number / 6)).await;
         if topic == "stays" {
             kept.push(sequence);
@@ -102,13 +100,13 @@ async fn a_cleanup_passes_over_what_stays_and_tells_how_far_it_is(t: TestDb) {
         0
     );
     assert_eq!(t.count("hare_outbox").await, 12, "counting deletes nothing");
-    let mut told = Vec::new();
+    let mut progress = Vec::new();
     let cleanup = relay
         .cleanup_published(MINUTE)
         .batch_size(1)
-        .on_progress(|deleted| told.push(deleted));
+        .on_progress(|deleted| progress.push(deleted));
     assert_eq!(cleanup.await.unwrap(), 4);
-    assert_eq!(told, [1, 2, 3, 4, 4]);
+    assert_eq!(progress, [1, 2, 3, 4, 4]);
     assert_eq!(sequences(&t.outbox().await), kept);
 }
 
@@ -175,7 +173,7 @@ async fn the_batch_size_of_a_cleanup_has_a_range(t: TestDb) {
                         "the `batch_size` of the cleanup is {bad}: it must be from 1 to 10000"
                     )]
                 ),
-                other => panic!("it is refused: {other:?}"),
+                other => panic!("expected a configuration error, got {other:?}"),
             }
         }
     }
@@ -191,22 +189,22 @@ async fn the_batch_size_of_a_cleanup_has_a_range(t: TestDb) {
 
 #[on_every_backend]
 async fn a_running_relay_deletes_nothing_by_itself(t: TestDb) {
-    let [old, given_up, next] = write_keys(&t, [""; 3]).await;
+    let [old, dead_letter, next] = write_keys(&t, [""; 3]).await;
     published(&t, old, -720_000.0).await;
-    dead(&t, given_up, -720_000.0).await;
+    dead(&t, dead_letter, -720_000.0).await;
     let receiver = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
     let handle = relay.start().unwrap();
     within(receiver.wait_for(1)).await;
     clock.advance(1000 * MINUTE);
     within(handle.stop()).await;
-    assert_eq!(sequences(&t.outbox().await), [old, given_up, next]);
+    assert_eq!(sequences(&t.outbox().await), [old, dead_letter, next]);
 }
 
 #[on_every_backend]
 async fn a_cleanup_does_not_wait_for_a_writer(t: TestDb) {
     if t.backend == Backend::Sqlite {
-        return; // it has one writer
+        return; // SQLite allows only one writer at a time.
     }
     let [old] = write_keys(&t, [""]).await;
     published(&t, old, -100.0).await;
@@ -217,7 +215,7 @@ async fn a_cleanup_does_not_wait_for_a_writer(t: TestDb) {
     let relay = relay(&t.db, MemoryDelivery::new());
     let cleaning = async { relay.cleanup_published(SECOND).await };
     assert_eq!(within(cleaning).await.unwrap(), 1);
-    // And the other way round: nothing that it locked is in a writer's way.
+    // Conversely, the cleanup has left no lock that blocks the writer.
     outbox::enqueue(&writer, OutboxMessage::new("a", &1).unwrap())
         .await
         .unwrap();
@@ -225,17 +223,17 @@ async fn a_cleanup_does_not_wait_for_a_writer(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_dead_letter_that_is_retried_meanwhile_stays(t: TestDb) {
+async fn a_dead_letter_that_is_retried_during_a_cleanup_is_kept(t: TestDb) {
     let t = Arc::new(t);
     let [event] = write_keys(&t, [""]).await;
     dead(&t, event, -100.0).await;
     let retried =
         format!("UPDATE hare_outbox SET dead_lettered_at = NULL WHERE sequence = {event}");
     match t.backend {
-        // Found, and retried before it is deleted.
+        // The retry happens between the cleanup's SELECT and its DELETE.
         Backend::MariaDb | Backend::MySql => {
             let mut db = t.another_pool(2).await;
-            meddle(&mut db, &t, "cleaning up", retried);
+            execute_after(&mut db, &t, "cleaning up", retried);
             assert_eq!(
                 relay(&db, MemoryDelivery::new())
                     .cleanup_dead_lettered(SECOND)
@@ -244,16 +242,20 @@ async fn a_dead_letter_that_is_retried_meanwhile_stays(t: TestDb) {
                 0
             );
         }
-        // One statement: the retry has not committed when it looks.
+        // The cleanup is a single statement, which runs before the retry commits.
         Backend::Postgres => {
             let operator = t.db.begin().await.unwrap();
             operator.execute_unprepared(&retried).await.unwrap();
             let relay = relay(&t.db, MemoryDelivery::new());
             let cleaning = async { relay.cleanup_dead_lettered(SECOND).await };
-            assert_eq!(within(cleaning).await.unwrap(), 0, "and it does not wait");
+            assert_eq!(
+                within(cleaning).await.unwrap(),
+                0,
+                "the cleanup skips the locked row"
+            );
             operator.commit().await.unwrap();
         }
-        Backend::Sqlite => return, // it has one writer
+        Backend::Sqlite => return, // SQLite allows only one writer at a time.
     }
     assert_eq!(sequences(&t.outbox().await), [event]);
 }

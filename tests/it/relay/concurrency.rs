@@ -10,7 +10,7 @@ use hare_seaorm::{CallableDelivery, MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use tokio::task::JoinSet;
 
-use super::bench::{asking, relay, row, sequences, write, write_keys};
+use super::bench::{manual_delivery, relay, row, sequences, write, write_keys};
 
 /// Polls with several relays at once until nothing is left.
 async fn drain(t: &TestDb, relays: impl IntoIterator<Item = OutboxRelay>) {
@@ -64,9 +64,9 @@ async fn three_relays_deliver_a_key_in_order(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn what_one_relay_delivers_another_passes_over(t: TestDb) {
+async fn a_relay_skips_the_events_that_another_relay_is_delivering(t: TestDb) {
     let [first] = write_keys(&t, ["a"]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let busy = relay(&t.db, delivery);
     let polling = tokio::spawn(async move { busy.poll_once().await });
     let send = sends.next().await;
@@ -83,7 +83,7 @@ async fn what_one_relay_delivers_another_passes_over(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn relays_of_different_topics_leave_each_other_alone(t: TestDb) {
+async fn relays_of_different_topics_claim_only_their_own_events(t: TestDb) {
     let (a, b) = (write(&t, "a", None).await, write(&t, "b", None).await);
     let receiver = MemoryDelivery::new();
     relay(&t.db, receiver.clone())
@@ -101,12 +101,12 @@ async fn relays_of_different_topics_leave_each_other_alone(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn slow_topics_with_a_relay_of_their_own_keep_no_other_waiting(t: TestDb) {
+async fn slow_topics_on_a_separate_relay_do_not_delay_other_topics(t: TestDb) {
     for number in 0..30 {
         write(&t, &format!("slow.{}", number % 3), None).await;
         write(&t, "shop.order", None).await;
     }
-    let (hanging, mut sends) = asking();
+    let (hanging, mut sends) = manual_delivery();
     let slow = relay(&t.db, hanging).topics(["slow.*"]).start().unwrap();
     let held = sends.next().await;
     assert!(held.event.topic.starts_with("slow."));
@@ -123,7 +123,7 @@ async fn slow_topics_with_a_relay_of_their_own_keep_no_other_waiting(t: TestDb) 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_relay_beside_four_writers_of_one_sqlite_file_loses_nothing() {
+async fn a_relay_loses_nothing_with_four_concurrent_sqlite_writers() {
     let t = TestDb::new(Backend::Sqlite).await;
     let receiver = MemoryDelivery::new();
     let handle = relay(&t.another_pool(2).await, receiver.clone())
@@ -155,23 +155,23 @@ async fn a_relay_beside_four_writers_of_one_sqlite_file_loses_nothing() {
     within(handle.stop()).await;
     let delivered = receiver.take();
     assert_eq!(delivered.len(), 160);
-    for of_writer in committed {
+    for writer_ids in committed {
         let in_order = delivered
             .iter()
             .map(|event| event.id)
-            .filter(|id| of_writer.contains(id));
-        assert_eq!(in_order.collect::<Vec<_>>(), of_writer);
+            .filter(|id| writer_ids.contains(id));
+        assert_eq!(in_order.collect::<Vec<_>>(), writer_ids);
     }
 }
 
-// Six relays claim, fail, lose leases to each other and settle at once: first deliveries of a
-// key stay in order, and no two relays ever hold the same live lease.
+// Six relays concurrently claim, fail, lose leases to each other and settle. The first deliveries
+// of a key stay in order, and no two relays ever hold the same live lease.
 #[on_backends(postgres, mariadb, mysql)]
 async fn order_survives_relays_that_steal_from_each_other(t: TestDb) {
-    let mut of_key: BTreeMap<String, Vec<i64>> = BTreeMap::new();
+    let mut by_key: BTreeMap<String, Vec<i64>> = BTreeMap::new();
     for number in 0..240 {
         let key = format!("key {}", number % 7);
-        of_key
+        by_key
             .entry(key.clone())
             .or_default()
             .push(write(&t, "shop.order", Some(&key)).await);
@@ -180,17 +180,17 @@ async fn order_survives_relays_that_steal_from_each_other(t: TestDb) {
     let pool = t.another_pool(8).await;
     let relays = (0_u64..6).map(|number| {
         let arrivals = Arc::clone(&arrivals);
-        let mut turn = number;
-        let turn = Arc::new(Mutex::new(move || {
-            turn = turn
+        let mut state = number;
+        let next_random = Arc::new(Mutex::new(move || {
+            state = state
                 .wrapping_mul(6_364_136_223_846_793_005)
                 .wrapping_add(1_442_695_040_888_963_407);
-            turn >> 33
+            state >> 33
         }));
         let delivery = CallableDelivery::new(move |event: Model| {
-            let (arrivals, turn) = (Arc::clone(&arrivals), Arc::clone(&turn));
+            let (arrivals, next_random) = (Arc::clone(&arrivals), Arc::clone(&next_random));
             async move {
-                let chance = turn.lock().unwrap()() % 100;
+                let chance = next_random.lock().unwrap()() % 100;
                 if chance < 5 {
                     return Err(DeliveryError::failed("refused"));
                 }
@@ -199,8 +199,8 @@ async fn order_survives_relays_that_steal_from_each_other(t: TestDb) {
                 Ok(())
             }
         });
-        // Every claim's time runs ahead of the others' leases now and then, so that leases are
-        // lost in mid-delivery.
+        // Every second relay's clock is ahead of the other relays' leases, so leases are lost in
+        // mid-delivery.
         let clock = hare_seaorm::testing::TestClock::new();
         let moved = clock.clone();
         let relay = relay(&pool, delivery)
@@ -218,11 +218,11 @@ async fn order_survives_relays_that_steal_from_each_other(t: TestDb) {
     let arrivals = std::mem::take(&mut *arrivals.lock().unwrap());
     let mut first: BTreeMap<String, Vec<i64>> = BTreeMap::new();
     for event in arrivals {
-        let of_key = first.entry(event.ordering_key.unwrap()).or_default();
-        if !of_key.contains(&event.sequence) {
-            of_key.push(event.sequence);
+        let arrived = first.entry(event.ordering_key.unwrap()).or_default();
+        if !arrived.contains(&event.sequence) {
+            arrived.push(event.sequence);
         }
     }
-    assert_eq!(first, of_key);
+    assert_eq!(first, by_key);
     pool.close().await.unwrap();
 }

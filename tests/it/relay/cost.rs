@@ -1,5 +1,6 @@
-//! What a claim costs with a long queue before what it takes: index entries and rows that the
-//! server read for it, counted by the server. `scripts/soak claims` does it over 1,000,000 rows.
+//! The cost of a claim when a long queue precedes the claimable events, measured as the index
+//! entries and rows that the server reports having read. `scripts/soak claims` runs these tests
+//! with 1,000,000 rows.
 
 use std::sync::{Arc, Mutex};
 
@@ -13,19 +14,19 @@ use sea_orm_migration::SchemaManager;
 
 use super::bench::{SECOND, at, is_for, relay, relay_with_clock, row, sequences};
 
-/// How much the cheapest poll may read that takes 100 events.
-const BOUND: i64 = 3_000;
-/// And the one in the middle. Others also read what the ones before have left in the indexes, which
-/// PostgreSQL clears away when it can; and one in each second looks through what is parked, for as
-/// long as there is time.
-const LARGER_BOUND: i64 = 20_000;
+/// The limit on the reads of the cheapest poll of 100 events.
+const MAX_BEST_READS: i64 = 3_000;
+/// The limit on the reads of the median poll. Polls also read the dead index entries that earlier
+/// polls have left, until PostgreSQL removes them. In addition, one poll per second scans the
+/// parked events for as long as its time budget allows.
+const MAX_TYPICAL_READS: i64 = 20_000;
 const POLLS: usize = 7;
 
 /// The `next_attempt_at` of a parked event.
 const PARKED: &str = "'9999-01-01 00:00:00.000001'";
 
-/// How much stands in the table: `HARE_TEST_ROWS` published events, by default 100,000, a tenth as
-/// many blocked ones, and a fiftieth free.
+/// The number of events in the table: `HARE_TEST_ROWS` published ones (100,000 by default), a tenth
+/// as many blocked ones, and a fiftieth as many claimable ones.
 struct Size {
     published: usize,
     blocked: usize,
@@ -44,7 +45,7 @@ fn size() -> Size {
     }
 }
 
-/// Writes so many events; `columns` may use the number of each as `n`.
+/// Writes `count` events. `values` can refer to the number of each event as `n`.
 async fn write(t: &TestDb, count: usize, columns: &str, values: &str) {
     let (series, id) = match t.backend {
         Backend::Postgres => (
@@ -59,8 +60,8 @@ async fn write(t: &TestDb, count: usize, columns: &str, values: &str) {
     .await;
 }
 
-/// How many index entries and rows the server has read for this connection, of the outbox and of
-/// `hare_delivery`.
+/// Returns how many index entries and rows of the outbox and of `hare_delivery` the server has read
+/// for this connection.
 pub(crate) async fn read_so_far(db: &DatabaseConnection, backend: Backend) -> i64 {
     let sql = match backend {
         Backend::Postgres => {
@@ -101,7 +102,7 @@ async fn flush_statistics(db: &DatabaseConnection) {
     eventually(async || query_number(db, scans).await > before).await;
 }
 
-/// How the server runs a claim, in a transaction that is rolled back.
+/// Returns the execution plan of a claim, which runs in a transaction that is rolled back.
 async fn plan(db: &DatabaseConnection, backend: Backend, claim: Statement) -> String {
     let explain = match backend {
         Backend::Postgres => "EXPLAIN (ANALYZE, BUFFERS)",
@@ -121,7 +122,7 @@ async fn plan(db: &DatabaseConnection, backend: Backend, claim: Statement) -> St
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// A connection, and the last claim on it.
+/// Returns a connection, and a slot that holds its latest claim statement.
 async fn watched(t: &TestDb) -> (DatabaseConnection, Arc<Mutex<Option<Statement>>>) {
     let mut one = t.another_pool(1).await;
     let claim = Arc::new(Mutex::new(None));
@@ -134,8 +135,8 @@ async fn watched(t: &TestDb) -> (DatabaseConnection, Arc<Mutex<Option<Statement>
     (one, claim)
 }
 
-/// Polls some times with a batch of 100, and answers what each read, in order of that. Prints the
-/// plan.
+/// Polls several times with a batch size of 100, and returns the reads of each poll in ascending
+/// order. Prints the plan of the last claim.
 async fn costs_of_polls(t: &TestDb) -> Vec<i64> {
     let (one, claim) = watched(t).await;
     let receiver = MemoryDelivery::new();
@@ -154,11 +155,13 @@ async fn costs_of_polls(t: &TestDb) -> Vec<i64> {
     costs
 }
 
-/// Published events, as many blocked ones as the test writes, and then free ones.
+/// Writes the published events, calls `blocked` to write the blocked ones, and then writes the
+/// claimable ones.
 async fn fill(t: &TestDb, blocked: impl AsyncFnOnce(usize)) {
     let size = size();
     if t.backend == Backend::Postgres {
-        // Its look at so many new rows would keep the entries of changed ones in the indexes.
+        // While autovacuum processes this many new rows, the indexes would keep the dead entries of
+        // updated rows.
         t.execute("ALTER TABLE hare_outbox SET (autovacuum_enabled = false)")
             .await;
     }
@@ -174,7 +177,7 @@ async fn fill(t: &TestDb, blocked: impl AsyncFnOnce(usize)) {
     write(t, size.free, "ordering_key", "CONCAT('free-', n)").await;
 }
 
-async fn of_key(t: &TestDb, key: &str, count: usize) -> Vec<i64> {
+async fn sequences_of_key(t: &TestDb, key: &str, count: usize) -> Vec<i64> {
     let sql = format!(
         "SELECT sequence FROM hare_outbox WHERE ordering_key = '{key}' ORDER BY sequence LIMIT {count}"
     );
@@ -184,14 +187,14 @@ async fn of_key(t: &TestDb, key: &str, count: usize) -> Vec<i64> {
         .collect()
 }
 
-/// Has relays poll until what is in the way is parked, which they do in parts.
+/// Polls until the blocked events are parked. A relay parks them in chunks.
 async fn park(t: &TestDb) {
-    const IN_THE_WAY: &str = "hare_outbox WHERE published_at IS NULL AND dead_lettered_at IS NULL AND next_attempt_at IS NULL \
+    const UNPARKED: &str = "hare_outbox WHERE published_at IS NULL AND dead_lettered_at IS NULL AND next_attempt_at IS NULL \
                               AND ordering_key NOT LIKE 'free-%'";
     let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
     within(async {
-        // Fewer stay where they are.
-        while t.count(IN_THE_WAY).await > 200 {
+        // A relay does not park fewer events than this.
+        while t.count(UNPARKED).await > 200 {
             relay.flush(1).await.unwrap();
             clock.advance(10 * SECOND);
         }
@@ -199,7 +202,7 @@ async fn park(t: &TestDb) {
     .await;
 }
 
-/// Whatever the server believes of the table.
+/// Asserts that polls are cheap, both without table statistics and with fresh ones.
 async fn assert_cheap(t: &TestDb) {
     park(t).await;
     for statistics in ["none", "new"] {
@@ -212,19 +215,19 @@ async fn assert_cheap(t: &TestDb) {
             t.execute(&format!("{analyze} hare_outbox")).await;
         }
         let costs = costs_of_polls(t).await;
-        let told = format!(
-            "with {statistics} statistics, polls of 100 events read so many index entries and rows: {costs:?}"
+        let summary = format!(
+            "index entries and rows read per poll of 100 events (statistics: {statistics}): {costs:?}"
         );
-        println!("{told}");
+        println!("{summary}");
         assert!(
-            costs[0] < BOUND && costs[POLLS / 2] < LARGER_BOUND,
-            "{told}"
+            costs[0] < MAX_BEST_READS && costs[POLLS / 2] < MAX_TYPICAL_READS,
+            "{summary}"
         );
     }
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn events_behind_one_that_is_blocked_are_not_read_by_every_claim(t: TestDb) {
+async fn the_events_of_a_blocked_key_are_not_read_by_every_claim(t: TestDb) {
     fill(&t, async |blocked| {
         write(
             &t,
@@ -248,7 +251,7 @@ async fn events_behind_one_that_is_blocked_are_not_read_by_every_claim(t: TestDb
             .unwrap(),
         1
     );
-    let freed = of_key(&t, "blocked", 50).await;
+    let freed = sequences_of_key(&t, "blocked", 50).await;
     for lane in freed.chunks(25) {
         relay.poll_once().await.unwrap();
         let mut delivered = receiver.take();
@@ -256,7 +259,7 @@ async fn events_behind_one_that_is_blocked_are_not_read_by_every_claim(t: TestDb
         assert_eq!(
             sequences(&delivered),
             *lane,
-            "a key that is freed is claimed at the next poll, in order"
+            "an unblocked key is claimed at the next poll, in order"
         );
     }
 }
@@ -286,8 +289,8 @@ async fn many_blocked_keys_are_not_read_by_every_claim(t: TestDb) {
 
     let receiver = MemoryDelivery::new();
     let relay = relay(&t.db, receiver.clone());
-    let [dead, behind] = of_key(&t, "dead-777", 2).await[..] else {
-        panic!("two of the key")
+    let [dead, behind] = sequences_of_key(&t, "dead-777", 2).await[..] else {
+        panic!("expected two events of the key")
     };
     let id = row(&t, dead).await.id;
     assert_eq!(
@@ -302,7 +305,7 @@ async fn many_blocked_keys_are_not_read_by_every_claim(t: TestDb) {
     assert_eq!(
         sequences(&receiver.take())[0],
         behind,
-        "a key that is freed is claimed at the next poll"
+        "an unblocked key is claimed at the next poll"
     );
 }
 
@@ -353,7 +356,7 @@ async fn naming_previous_events_does_not_read_all_events_of_a_key(t: TestDb) {
     assert_eq!(relay.poll_once().await.unwrap().delivered, 100);
     // Reading a key's events for each of the 100 would take 200,000 entries.
     let read = read_so_far(&one, t.backend).await - before;
-    assert!(read < LARGER_BOUND, "{read}");
+    assert!(read < MAX_TYPICAL_READS, "{read}");
     assert!(
         receiver
             .take()
@@ -363,7 +366,7 @@ async fn naming_previous_events_does_not_read_all_events_of_a_key(t: TestDb) {
     one.close().await.unwrap();
 }
 
-// Parking costs a change for each event, so it is only for what stands in the way.
+// Parking costs an update per event, so only events that obstruct claims are parked.
 #[on_backends(postgres, mariadb, mysql)]
 async fn a_long_queue_is_not_parked_whether_its_keys_are_many_or_few(t: TestDb) {
     for keys in [1_000, 100, 50, 10] {
@@ -390,7 +393,7 @@ async fn a_long_queue_is_not_parked_whether_its_keys_are_many_or_few(t: TestDb) 
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn keys_that_come_under_way_after_a_look_have_their_events_parked_at_the_next(t: TestDb) {
+async fn events_of_keys_leased_after_a_scan_are_parked_by_the_next_scan(t: TestDb) {
     write(&t, 5_000, "ordering_key", "CONCAT('key-', n % 450)").await;
     let mut slow = t.another_pool(2).await;
     let clock = TestClock::new();
@@ -413,7 +416,7 @@ async fn keys_that_come_under_way_after_a_look_have_their_events_parked_at_the_n
     assert_eq!(
         relay.poll_once().await.unwrap().claimed,
         0,
-        "for which it looked through the whole queue"
+        "the claim scans the whole queue and finds nothing"
     );
     assert_eq!(
         t.count("hare_outbox WHERE next_attempt_at IS NOT NULL")
@@ -432,7 +435,7 @@ async fn keys_that_come_under_way_after_a_look_have_their_events_parked_at_the_n
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_claim_does_not_wait_until_all_is_parked_that_is_in_its_way(t: TestDb) {
+async fn a_claim_does_not_wait_until_all_blocked_events_are_parked(t: TestDb) {
     write(
         &t,
         1,
@@ -446,7 +449,7 @@ async fn a_claim_does_not_wait_until_all_is_parked_that_is_in_its_way(t: TestDb)
     let clock = TestClock::new();
     let passing = clock.clone();
     slow.set_metric_callback(move |info| {
-        // As if parking a part took so long.
+        // Simulates a chunk that takes this long to park.
         if is_for(&info.statement.sql, "parking blocked events") {
             passing.advance(10 * SECOND);
         }
@@ -466,7 +469,7 @@ async fn a_claim_does_not_wait_until_all_is_parked_that_is_in_its_way(t: TestDb)
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn blocked_events_whose_time_has_come_are_not_read_by_every_claim(t: TestDb) {
+async fn blocked_events_that_are_due_are_not_read_by_every_claim(t: TestDb) {
     write(
         &t,
         1,
@@ -493,13 +496,13 @@ async fn blocked_events_whose_time_has_come_are_not_read_by_every_claim(t: TestD
         ))
         .await,
         0,
-        "they are parked first"
+        "blocked events that are due are parked first"
     );
 }
 
-// Whoever deletes rows by hand tells nobody.
+// A manual DELETE neither unparks events nor notifies a relay.
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_parked_event_whose_key_was_freed_by_hand_is_found(t: TestDb) {
+async fn a_parked_event_is_found_after_its_head_is_deleted_manually(t: TestDb) {
     write(
         &t,
         1,
@@ -519,14 +522,14 @@ async fn a_parked_event_whose_key_was_freed_by_hand_is_found(t: TestDb) {
     assert_eq!(relay.poll_once().await.unwrap().claimed, 0);
     t.execute("DELETE FROM hare_outbox WHERE dead_lettered_at IS NOT NULL")
         .await;
-    let freed = of_key(&t, "blocked", 200).await;
+    let freed = sequences_of_key(&t, "blocked", 200).await;
     clock.advance(10 * SECOND);
     relay.flush(200).await.unwrap();
     assert_eq!(sequences(&receiver.take()), freed);
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn one_that_stands_behind_many_others_is_found_too(t: TestDb) {
+async fn an_unblocked_event_is_found_behind_many_other_parked_events(t: TestDb) {
     write(
         &t,
         2,
@@ -552,7 +555,7 @@ async fn one_that_stands_behind_many_others_is_found_too(t: TestDb) {
         "DELETE FROM hare_outbox WHERE dead_lettered_at IS NOT NULL AND ordering_key = 'dead-2'",
     )
     .await;
-    let freed = of_key(&t, "dead-2", 10).await;
+    let freed = sequences_of_key(&t, "dead-2", 10).await;
     let receiver = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
     within(async {
@@ -564,9 +567,9 @@ async fn one_that_stands_behind_many_others_is_found_too(t: TestDb) {
     assert_eq!(sequences(&receiver.take()), freed);
 }
 
-// Relays keep an outbox empty, so that is what its statistics mostly say.
+// Relays keep the queue empty, so the table statistics usually describe an empty queue.
 #[on_backends(postgres)]
-async fn a_queue_that_came_since_the_statistics_were_made_is_not_read_by_every_claim(t: TestDb) {
+async fn a_queue_newer_than_the_statistics_is_not_read_by_every_claim(t: TestDb) {
     t.execute("ALTER TABLE hare_outbox SET (autovacuum_enabled = false)")
         .await;
     for keys in [10, 30_000] {
@@ -583,14 +586,14 @@ async fn a_queue_that_came_since_the_statistics_were_made_is_not_read_by_every_c
         .await;
         let costs = costs_of_polls(&t).await;
         assert!(
-            costs[0] < BOUND && costs[POLLS / 2] < LARGER_BOUND,
+            costs[0] < MAX_BEST_READS && costs[POLLS / 2] < MAX_TYPICAL_READS,
             "with {keys} keys: {costs:?}"
         );
     }
 }
 
 #[on_backends(postgres)]
-async fn a_relay_with_much_to_deliver_reads_each_blocked_event_once_and_parks_few(t: TestDb) {
+async fn a_busy_relay_reads_each_blocked_event_once_and_parks_few(t: TestDb) {
     const BLOCKED: usize = 50_000;
     write(
         &t,
@@ -600,7 +603,7 @@ async fn a_relay_with_much_to_deliver_reads_each_blocked_event_once_and_parks_fe
     )
     .await;
     write(&t, 1_500, "ordering_key", "CONCAT('blocked-', n % 10)").await;
-    // At the front of what is left after one part was parked.
+    // This event is at the front of the queue after the first chunk has been parked.
     write(&t, 1, "ordering_key", "'early'").await;
     write(
         &t,
@@ -621,8 +624,8 @@ async fn a_relay_with_much_to_deliver_reads_each_blocked_event_once_and_parks_fe
     let before = read_so_far(&one, t.backend).await;
     relay(&one, receiver.clone()).poll_once().await.unwrap();
     let read = read_so_far(&one, t.backend).await - before;
-    let [early, first_free] = of_key(&t, "early", 2).await[..] else {
-        panic!("two of the key")
+    let [early, first_free] = sequences_of_key(&t, "early", 2).await[..] else {
+        panic!("expected two events of the key")
     };
     let mut delivered = sequences(&receiver.take());
     delivered.sort_unstable();
@@ -640,9 +643,9 @@ async fn a_relay_with_much_to_deliver_reads_each_blocked_event_once_and_parks_fe
 }
 
 #[on_backends(postgres)]
-async fn what_was_delivered_of_a_key_is_not_passed_for_each_event_that_waits_for_it(t: TestDb) {
+async fn a_claim_does_not_rescan_the_delivered_events_of_a_key_for_each_blocked_event(t: TestDb) {
     write(&t, 1_150, "ordering_key", "'busy'").await;
-    // Keeps what is delivered in the indexes.
+    // An open transaction keeps the index entries of the delivered events from being removed.
     let old = t.db.begin().await.unwrap();
     old.execute_unprepared("SELECT pg_current_xact_id()")
         .await
@@ -666,15 +669,16 @@ async fn what_was_delivered_of_a_key_is_not_passed_for_each_event_that_waits_for
         0
     );
     let read = read_so_far(&one, t.backend).await - before;
-    assert!(read < LARGER_BOUND, "{read}");
+    assert!(read < MAX_TYPICAL_READS, "{read}");
     old.rollback().await.unwrap();
     one.close().await.unwrap();
 }
 
-// What PostgreSQL takes for dear it compiles first, which takes longer than a hundred claims,
-// and each claim anew: <https://www.postgresql.org/docs/current/jit-decision.html>
+// PostgreSQL JIT-compiles a query that it estimates to be expensive. That takes longer than a
+// hundred claims, and is repeated for each claim:
+// <https://www.postgresql.org/docs/current/jit-decision.html>
 #[on_backends(postgres)]
-async fn a_claim_from_many_keys_with_many_events_is_not_compiled(t: TestDb) {
+async fn a_claim_from_many_keys_with_many_events_is_not_jit_compiled(t: TestDb) {
     write(&t, 100_000, "ordering_key", "CONCAT('key-', n % 400)").await;
     t.execute("ANALYZE hare_outbox").await;
     let (one, claim) = watched(&t).await;
@@ -689,7 +693,7 @@ async fn a_claim_from_many_keys_with_many_events_is_not_compiled(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
-async fn no_statistics_have_a_batch_read_the_whole_table(t: TestDb) {
+async fn a_batch_never_scans_the_whole_table_whatever_the_statistics(t: TestDb) {
     let write = async |count: usize, keys: usize, published_at: &str| {
         t.execute(&format!(
                 "WITH RECURSIVE numbers (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM numbers WHERE n < {count})
@@ -698,7 +702,7 @@ async fn no_statistics_have_a_batch_read_the_whole_table(t: TestDb) {
             ))
             .await;
     };
-    let mut long = Vec::new();
+    let mut full_scans = Vec::new();
     for (delivered, pending, keys) in [
         (0, 20, 20),
         (0, 100, 1),
@@ -735,17 +739,17 @@ async fn no_statistics_have_a_batch_read_the_whole_table(t: TestDb) {
                 .iter()
                 .map(|step| step.try_get("", "detail").unwrap())
                 .collect();
-            // A list that was found before has the name of its table.
-            let lists = steps.iter().filter(|step| *step == "CO-ROUTINE o").count();
-            let is_long = |step: &&String| {
+            // A subquery has the alias of its table, so its scan looks like a table scan.
+            let subqueries = steps.iter().filter(|step| *step == "CO-ROUTINE o").count();
+            let is_full_scan = |step: &&String| {
                 let words: Vec<&str> = step.split(' ').collect();
                 matches!(words[..], ["SCAN", "o" | "e" | "hare_outbox", ..])
                     || step.contains("ANY(")
                     || step.ends_with("(rowid>?)")
             };
-            let found: Vec<&String> = steps.iter().filter(is_long).collect();
-            if found.len() > lists {
-                long.push(format!(
+            let found: Vec<&String> = steps.iter().filter(is_full_scan).collect();
+            if found.len() > subqueries {
+                full_scans.push(format!(
                     "{delivered} delivered, {pending} pending: {found:?} in {:.90}",
                     statement.sql
                 ));
@@ -753,5 +757,5 @@ async fn no_statistics_have_a_batch_read_the_whole_table(t: TestDb) {
         }
         one.close().await.unwrap();
     }
-    assert!(long.is_empty(), "{long:#?}");
+    assert!(full_scans.is_empty(), "{full_scans:#?}");
 }

@@ -18,14 +18,14 @@ use super::bench::write;
 const EVENTS: usize = 10_000;
 const KEYS: usize = 100;
 const KILLS: usize = 5;
-/// The topic of events that the other process dies of.
-const DEADLY: &str = "shop.deadly";
+/// The topic of the events that crash the relay process.
+const POISON: &str = "shop.deadly";
 const URL: &str = "HARE_TEST_RELAY_URL";
 const LOG: &str = "HARE_TEST_RELAY_LOG";
 
-/// The other process: relays until its input ends, and appends each delivery to a file.
+/// The child process. It runs a relay until stdin is closed, and appends each delivery to a file.
 #[test]
-#[ignore = "run by the tests below, in processes of their own"]
+#[ignore = "the tests below run it as a child process"]
 fn relay_process() {
     let (Ok(url), Ok(log)) = (std::env::var(URL), std::env::var(LOG)) else {
         return;
@@ -43,14 +43,13 @@ fn relay_process() {
         let delivery = CallableDelivery::new(move |event: Model| {
             let log = Arc::clone(&log);
             async move {
-                if event.topic == DEADLY {
+                if event.topic == POISON {
                     std::process::abort();
                 }
-                // A receiver takes its time, before and after it has the event: most kills come in
-                // the midst of it.
+                // Sleep before and after the write, so that most kills happen in mid-delivery.
                 tokio::time::sleep(Duration::from_millis(1)).await;
-                // One write of one line: appended whole, in the order of the writes, whichever
-                // process it is from.
+                // A single write appends the line atomically, so the file has the order of the
+                // writes across all processes.
                 let line = format!("{} {}\n", event.sequence, event.ordering_key.unwrap());
                 (&*log).write_all(line.as_bytes())?;
                 tokio::time::sleep(Duration::from_millis(1)).await;
@@ -61,12 +60,12 @@ fn relay_process() {
             .lease(Duration::from_secs(1))
             .delivery_timeout(Duration::from_millis(500))
             .poll_interval(Duration::from_millis(50));
-        let input_ends = async {
+        let stdin_closed = async {
             drop(
                 tokio::task::spawn_blocking(|| std::io::stdin().read_to_end(&mut Vec::new())).await,
             );
         };
-        relay.run_until(input_ends).await.unwrap();
+        relay.run_until(stdin_closed).await.unwrap();
     });
     std::process::exit(0);
 }
@@ -100,14 +99,15 @@ async fn write_events(t: &TestDb) {
     .await;
 }
 
-/// What was delivered so far: sequence and key, in the order of the deliveries.
+/// Appends the new lines of `log` to `text`, and returns the total number of deliveries. Each line
+/// has a sequence and a key, in delivery order.
 fn deliveries(log: &mut File, text: &mut String) -> usize {
     log.read_to_string(text).unwrap();
     text.lines().count()
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_again_and_again(t: TestDb) {
+async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_repeatedly(t: TestDb) {
     write_events(&t).await;
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("deliveries");
@@ -121,7 +121,7 @@ async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_again_and_again(
 
     let mut victim = start(&t, &path);
     let mut survivor = start(&t, &path);
-    let begun = Instant::now();
+    let started_at = Instant::now();
     let mut kills = 0;
     while deliveries(&mut log, &mut text) < EVENTS
         || t.rows(UNPUBLISHED).await[0]
@@ -130,7 +130,7 @@ async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_again_and_again(
             > 0
     {
         assert!(
-            begun.elapsed() < Duration::from_secs(120),
+            started_at.elapsed() < Duration::from_secs(120),
             "{} deliveries, {kills} kills",
             text.lines().count()
         );
@@ -157,18 +157,18 @@ async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_again_and_again(
         .collect();
     let mut first_deliveries: HashMap<i64, usize> = HashMap::new();
     let mut last_of_key: HashMap<&str, i64> = HashMap::new();
-    for (place, line) in text.lines().enumerate() {
+    for (position, line) in text.lines().enumerate() {
         let (sequence, key) = line.split_once(' ').unwrap();
         let sequence: i64 = sequence.parse().unwrap();
         assert_eq!(
             expected.get(&sequence).map(String::as_str),
             Some(key),
-            "invented: {line}"
+            "delivered but never written: {line}"
         );
         if first_deliveries.contains_key(&sequence) {
             continue;
         }
-        first_deliveries.insert(sequence, place);
+        first_deliveries.insert(sequence, position);
         let last = last_of_key.insert(key, sequence);
         assert!(
             last.is_none_or(|last| last < sequence),
@@ -177,41 +177,41 @@ async fn nothing_is_lost_or_out_of_order_when_a_relay_is_killed_again_and_again(
     }
     assert_eq!(first_deliveries.len(), EVENTS, "every event was delivered");
     let duplicates = text.lines().count() - EVENTS;
-    // While one batch of a hundred is delivered, the last is still being recorded.
+    // A process holds up to two batches of 100: one in flight, and one that is being settled.
     assert!(
         duplicates <= KILLS * 2 * 100,
-        "{duplicates} duplicates: at most what the killed processes held"
+        "{duplicates} duplicates exceed the events that the killed processes held"
     );
     println!(
         "{kills} kills, {duplicates} duplicates, {:?}",
-        begun.elapsed()
+        started_at.elapsed()
     );
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn an_event_that_its_process_dies_of_is_given_up_and_no_other(t: TestDb) {
+async fn only_the_event_that_crashes_the_process_becomes_a_dead_letter(t: TestDb) {
     for number in 0..10 {
-        let topic = if number == 4 { DEADLY } else { "shop.order" };
+        let topic = if number == 4 { POISON } else { "shop.order" };
         write(&t, topic, Some(&format!("key-{number}"))).await;
     }
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("deliveries");
     File::create(&path).unwrap();
-    let begun = Instant::now();
+    let started_at = Instant::now();
     let mut process = start(&t, &path);
-    let mut deaths = 0;
+    let mut crashes = 0;
     while t
         .count("hare_outbox WHERE published_at IS NULL AND dead_lettered_at IS NULL")
         .await
         > 0
     {
         assert!(
-            begun.elapsed() < Duration::from_secs(120),
-            "{deaths} deaths"
+            started_at.elapsed() < Duration::from_secs(120),
+            "{crashes} crashes"
         );
         if process.try_wait().unwrap().is_some() {
             process = start(&t, &path);
-            deaths += 1;
+            crashes += 1;
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -224,8 +224,8 @@ async fn an_event_that_its_process_dies_of_is_given_up_and_no_other(t: TestDb) {
         .filter(|row| row.dead_lettered_at.is_some());
     assert_eq!(
         dead.map(|row| row.topic).collect::<Vec<_>>(),
-        [DEADLY],
-        "after {deaths} deaths"
+        [POISON],
+        "after {crashes} crashes"
     );
 }
 

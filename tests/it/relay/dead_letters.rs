@@ -1,4 +1,4 @@
-//! Looking at dead letters, giving them another chance, removing them.
+//! Listing, retrying and removing dead letters.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,12 +12,12 @@ use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 use sea_orm::prelude::Uuid;
 
 use super::bench::{
-    SECOND, at, foreign_token, is_for, meddle, relay, relay_with_clock, row, sequences, set, write,
-    write_keys,
+    SECOND, at, execute_after, foreign_token, is_for, relay, relay_with_clock, row, sequences, set,
+    write, write_keys,
 };
 
-/// Makes events dead letters by hand, each failed five times.
-async fn kill(t: &TestDb, dead: &[i64]) {
+/// Turns events into dead letters with raw SQL, each with five failed attempts.
+async fn mark_dead(t: &TestDb, dead: &[i64]) {
     for sequence in dead {
         let dead = at(t, -60.0);
         set(
@@ -43,9 +43,9 @@ async fn listed(relay: &OutboxRelay, filter: &DeadLetterFilter) -> Vec<i64> {
 }
 
 #[on_every_backend]
-async fn a_retried_dead_letter_is_as_if_it_had_not_been_tried_and_keeps_its_error(t: TestDb) {
+async fn retrying_a_dead_letter_resets_its_attempts_and_keeps_its_error(t: TestDb) {
     let [dead, behind, pending, published] = write_keys(&t, ["a", "a", "", ""]).await;
-    kill(&t, &[dead]).await;
+    mark_dead(&t, &[dead]).await;
     set(&t, dead, "releases_key = false").await;
     set(&t, published, &format!("published_at = {}", at(&t, -1.0))).await;
     set(&t, pending, "attempts = 3").await;
@@ -90,7 +90,7 @@ async fn a_retried_dead_letter_is_as_if_it_had_not_been_tried_and_keeps_its_erro
 }
 
 #[on_every_backend]
-async fn what_waits_for_its_next_attempt_is_tried_at_once_when_told(t: TestDb) {
+async fn retry_waiting_makes_events_in_backoff_due_immediately(t: TestDb) {
     let [failed, behind, delayed, dead] = write_keys(&t, ["a", "a", "", ""]).await;
     let foreign = write(&t, "other", None).await;
     let later = at(&t, 3600.0);
@@ -103,7 +103,7 @@ async fn what_waits_for_its_next_attempt_is_tried_at_once_when_told(t: TestDb) {
         .await;
     }
     set(&t, delayed, &format!("next_attempt_at = {later}")).await;
-    kill(&t, &[dead]).await;
+    mark_dead(&t, &[dead]).await;
     let receiver = MemoryDelivery::new();
     let wakeup = RecordingWakeup::default();
     let relay = relay(&t.db, receiver.clone())
@@ -113,21 +113,25 @@ async fn what_waits_for_its_next_attempt_is_tried_at_once_when_told(t: TestDb) {
     assert_eq!(relay.flush(100).await.unwrap().claimed, 0);
     assert_eq!(relay.retry_waiting().await.unwrap(), 1);
     assert_eq!(wakeup.take(), [["shop.order"]]);
-    assert_eq!(row(&t, failed).await.attempts, 9, "what was counted stays");
+    assert_eq!(
+        row(&t, failed).await.attempts,
+        9,
+        "the attempts are not reset"
+    );
     assert_eq!(relay.flush(100).await.unwrap().delivered, 2);
     assert_eq!(sequences(&receiver.take()), [failed, behind]);
     assert_eq!(relay.retry_waiting().await.unwrap(), 0);
 }
 
 #[on_every_backend]
-async fn it_is_found_by_the_next_claim_wherever_that_begins(t: TestDb) {
+async fn a_retried_dead_letter_is_found_by_the_next_claim_despite_the_cursor(t: TestDb) {
     let [dead, ..] = write_keys(&t, [""; 12]).await;
-    kill(&t, &[dead]).await;
+    mark_dead(&t, &[dead]).await;
     let mut db = t.another_pool(1).await;
     let slow_next_claim = Arc::new(AtomicBool::new(false));
     let is_slow = Arc::clone(&slow_next_claim);
     db.set_metric_callback(move |info| {
-        // As over a long queue that an old snapshot keeps from being cleared away.
+        // Simulates a long queue of dead rows that an old snapshot keeps from being vacuumed.
         if is_for(&info.statement.sql, "claiming events") && is_slow.swap(false, Ordering::SeqCst) {
             std::thread::sleep(SECOND);
         }
@@ -139,7 +143,7 @@ async fn it_is_found_by_the_next_claim_wherever_that_begins(t: TestDb) {
         slow_next_claim.store(true, Ordering::SeqCst);
         relay.poll_once().await.unwrap();
     }
-    // Behind the place where the next begins, like one that was committed late.
+    // This event is before the cursor, like one that was committed late.
     let late = receiver.take()[0].sequence;
     set(&t, late, "published_at = NULL").await;
     assert_eq!(
@@ -159,7 +163,7 @@ async fn it_is_found_by_the_next_claim_wherever_that_begins(t: TestDb) {
     relay.flush(100).await.unwrap();
     assert!(
         sequences(&receiver.take()).contains(&late),
-        "that one is found later"
+        "a later claim finds the event before the cursor"
     );
 }
 
@@ -170,14 +174,14 @@ async fn a_retry_wakes_the_running_relay_and_signals_the_topics_retried(t: TestD
     let third = write(&t, "a.two", None).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(|_: &Model| Some(DeliveryError::failed("refused")));
-    // This wakeup wakes nobody: the relay's own object does.
+    // This wakeup only records signals. The relay is woken directly, through its `OutboxRelay`.
     let wakeup = RecordingWakeup::default();
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
     let relay = relay
         .max_delivery_attempts(1)
         .wakeup(Arc::new(wakeup.clone()));
     let handle = relay.start().unwrap();
-    // All have failed, and its next poll is a day away.
+    // All events have failed, and the next poll is a day away.
     within(clock.until_idle()).await;
     assert_eq!(
         listed(&relay, &DeadLetterFilter::all()).await,
@@ -210,19 +214,19 @@ async fn a_retry_wakes_the_running_relay_and_signals_the_topics_retried(t: TestD
 }
 
 #[on_every_backend]
-async fn a_removal_wakes_the_running_relay_for_what_stood_behind(t: TestDb) {
+async fn a_removal_wakes_the_running_relay_for_the_unblocked_events(t: TestDb) {
     let [removed, behind, old, behind_old] = write_keys(&t, ["a", "a", "b", "b"]).await;
-    kill(&t, &[removed, old]).await;
+    mark_dead(&t, &[removed, old]).await;
     t.execute("UPDATE hare_outbox SET releases_key = false")
         .await;
     let [removed] = ids(&t, [removed]).await;
     let receiver = MemoryDelivery::new();
-    // This wakeup wakes nobody: the relay's own object does.
+    // This wakeup only records signals. The relay is woken directly, through its `OutboxRelay`.
     let wakeup = RecordingWakeup::default();
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
     let relay = relay.wakeup(Arc::new(wakeup.clone()));
     let handle = relay.start().unwrap();
-    // Its next poll is a day away.
+    // The next poll is a day away.
     within(clock.until_idle()).await;
     assert_eq!(
         relay
@@ -235,7 +239,7 @@ async fn a_removal_wakes_the_running_relay_for_what_stood_behind(t: TestDb) {
     assert_eq!(
         wakeup.take(),
         [[""; 0]],
-        "what stood behind it may be of any topic"
+        "the unblocked events may have any topic"
     );
     within(receiver.wait_for(1)).await;
     assert_eq!(
@@ -262,7 +266,7 @@ async fn topics_and_ids_combine_within_the_relays_own_topics(t: TestDb) {
         all.push(write(&t, topic, None).await);
     }
     let all: [i64; 6] = all.try_into().unwrap();
-    kill(&t, &all).await;
+    mark_dead(&t, &all).await;
     let pending = write(&t, "a.one", None).await;
     let [one, two, three, secret, foreign, _] = all;
     let [one_id, two_id, _, secret_id, foreign_id, other_case] = ids(&t, all).await;
@@ -357,9 +361,9 @@ async fn topics_and_ids_combine_within_the_relays_own_topics(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_list_tells_all_but_the_body_page_by_page(t: TestDb) {
+async fn list_returns_pages_with_every_field_except_the_body(t: TestDb) {
     let all = write_keys(&t, ["a", "b", "", "a", "b"]).await;
-    kill(&t, &all).await;
+    mark_dead(&t, &all).await;
     set(&t, all[3], "releases_key = false").await;
     let relay = relay(&t.db, MemoryDelivery::new());
     let dead = relay.dead_letters();
@@ -410,7 +414,7 @@ async fn a_list_tells_all_but_the_body_page_by_page(t: TestDb) {
 #[on_every_backend]
 async fn a_dead_letter_that_cannot_be_read_is_listed_and_can_be_removed(t: TestDb) {
     if t.backend == Backend::Postgres {
-        return; // its `json` type keeps such text out
+        return; // PostgreSQL's `json` type rejects invalid JSON.
     }
     let [broken, behind] = write_keys(&t, ["a", "a"]).await;
     set(&t, broken, "payload = '{not json'").await;
@@ -443,7 +447,11 @@ async fn a_dead_letter_that_cannot_be_read_is_listed_and_can_be_removed(t: TestD
         1
     );
     relay.flush(100).await.unwrap();
-    assert_eq!(sequences(&receiver.take()), [behind], "its key is free");
+    assert_eq!(
+        sequences(&receiver.take()),
+        [behind],
+        "the key is unblocked"
+    );
 }
 
 #[on_every_backend]
@@ -492,17 +500,17 @@ async fn more_than_one_batch_is_retried_and_removed(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn one_that_is_retried_meanwhile_is_not_removed_and_not_retried_again(t: TestDb) {
+async fn a_concurrently_retried_dead_letter_is_neither_removed_nor_retried_again(t: TestDb) {
     let t = Arc::new(t);
     for removes in [true, false] {
         let [event] = write_keys(&t, [""]).await;
-        kill(&t, &[event]).await;
+        mark_dead(&t, &[event]).await;
         let mut db = t.another_pool(2).await;
-        // Another operator was quicker, and it has failed once since.
+        // Another operator retries the event first, and it fails once more.
         let retried = format!(
             "UPDATE hare_outbox SET dead_lettered_at = NULL, attempts = 1 WHERE sequence = {event}"
         );
-        meddle(&mut db, &t, "listing failed events", retried);
+        execute_after(&mut db, &t, "listing failed events", retried);
         let relay = relay(&db, MemoryDelivery::new());
         let (dead, all) = (relay.dead_letters(), DeadLetterFilter::all());
         let changed = if removes {
@@ -518,7 +526,7 @@ async fn one_that_is_retried_meanwhile_is_not_removed_and_not_retried_again(t: T
 #[on_every_backend]
 async fn a_lease_survives_a_retry(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
-    kill(&t, &[event]).await;
+    mark_dead(&t, &[event]).await;
     let token = foreign_token(&t);
     set(
         &t,
@@ -542,19 +550,19 @@ async fn a_lease_survives_a_retry(t: TestDb) {
     assert_eq!(
         relay.flush(100).await.unwrap().claimed,
         0,
-        "whoever delivers it still does"
+        "the lease holder still owns the event"
     );
 }
 
 #[on_every_backend]
-async fn bad_filters_and_pages_are_refused_with_every_problem(t: TestDb) {
+async fn invalid_filters_and_page_sizes_are_rejected_with_every_problem(t: TestDb) {
     let relay = relay(&t.db, MemoryDelivery::new()).batch_size(0);
     let filter = DeadLetterFilter::all()
         .topics(["a*b", ""])
         .ids((0..10_001).map(|_| Uuid::now_v7()));
     let problems = |result: Result<(), Error>| match result {
         Err(Error::Config(error)) => error.problems,
-        other => panic!("it is refused: {other:?}"),
+        other => panic!("expected a configuration error, got {other:?}"),
     };
     let dead = relay.dead_letters();
     let found = problems(dead.list(&filter, 0, None).await.map(drop));
@@ -586,9 +594,9 @@ async fn bad_filters_and_pages_are_refused_with_every_problem(t: TestDb) {
     }
 }
 
-/// A retry of more than one batch, while what it retries fails again at once.
+/// The retry spans several batches, and each retried event immediately becomes a dead letter again.
 #[tokio::test]
-async fn each_dead_letter_is_met_once() {
+async fn a_retry_visits_each_dead_letter_once() {
     let t = TestDb::new(Backend::Sqlite).await;
     write(&t, "many", None).await;
     let now = at(&t, -1.0);
@@ -612,7 +620,7 @@ async fn each_dead_letter_is_met_once() {
     assert_eq!(retried.unwrap(), 2048);
 }
 
-/// A handler of a web framework, or a spawned task, retries and removes: the futures are `Send`.
+/// The futures are `Send`, so a web handler or a spawned task can retry and remove dead letters.
 #[tokio::test]
 async fn retrying_and_removing_may_run_in_a_task() {
     fn may_be_spawned(_: impl Future<Output = ()> + Send + 'static) {}
@@ -633,12 +641,12 @@ async fn another_dead_letter_that_reuses_the_sequence_is_left_alone(t: TestDb) {
     let t = Arc::new(t);
     for is_retry in [true, false] {
         let dead = write(&t, "a", None).await;
-        kill(&t, &[dead]).await;
+        mark_dead(&t, &[dead]).await;
         let filter = DeadLetterFilter::all().ids([row(&t, dead).await.id]);
         // A failover between the statement that finds the event and the one that changes it.
         let failover = format!("UPDATE hare_outbox SET id = {}", foreign_token(&t));
         let mut db = t.another_pool(1).await;
-        meddle(&mut db, &t, "listing failed events", failover);
+        execute_after(&mut db, &t, "listing failed events", failover);
         let relay = relay(&db, MemoryDelivery::new());
         let letters = relay.dead_letters();
         let changed = if is_retry {

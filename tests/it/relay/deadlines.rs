@@ -11,7 +11,8 @@ use hare_seaorm_tests::{Backend, Server, TestDb, on_backends, on_every_backend, 
 use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection};
 
 use super::bench::{
-    MINUTE, SECOND, asking, open_connections, relay, relay_with_clock, sequences, write_keys,
+    MINUTE, SECOND, manual_delivery, open_connections, relay, relay_with_clock, sequences,
+    write_keys,
 };
 use super::lease::until_renewed;
 use super::logs;
@@ -88,7 +89,7 @@ async fn one_timeout_replaces_all_idle_connections(t: TestDb) {
     eventually(async || idle() == 10).await;
     silence.all();
     write_keys(&t, ["a"]).await;
-    // The first poll may fail, depending on the statement that meets the silence.
+    // The first poll may fail, depending on which statement gets a silent connection.
     let relay = relay.statement_timeout(2 * SECOND);
     drop(within(relay.poll_once()).await);
     silence.until_closed(10).await;
@@ -103,7 +104,7 @@ async fn a_renewal_on_a_silent_connection_keeps_the_lease(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let (pool, silence) = Silence::pool(&t, 3).await;
     silence.at("hare: renewing leases");
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let (relay, clock) = relay_with_clock(&pool, delivery);
     let relay = relay.lease(3 * MINUTE).statement_timeout(HOUR);
     let polling = tokio::spawn(async move { relay.poll_once().await });
@@ -141,7 +142,7 @@ async fn a_relay_stops_behind_a_table_lock(t: TestDb) {
 async fn a_relay_stops_when_it_cannot_record_a_delivery(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let (pool, silence) = Silence::pool(&t, 3).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let handle = relay(&pool, delivery)
         .statement_timeout(HOUR)
         .delivery_timeout(HOUR)
@@ -162,7 +163,7 @@ async fn a_relay_stops_when_it_cannot_record_a_delivery(t: TestDb) {
     assert_eq!(
         t.count("hare_outbox WHERE published_at IS NULL").await,
         1,
-        "it is delivered again"
+        "the event is still pending, and will be delivered again"
     );
 }
 
@@ -170,7 +171,7 @@ async fn a_relay_stops_when_it_cannot_record_a_delivery(t: TestDb) {
 async fn a_stopping_relay_waits_for_a_connection_that_its_handlers_hold(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let pool = t.another_pool(1).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let (relay, clock) = relay_with_clock(&pool, delivery);
     let handle = relay
         .poll_interval(MINUTE)
@@ -229,7 +230,7 @@ async fn timeouts_behind_a_table_lock_do_not_pile_up_sessions(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_poll_behind_a_lock_fails_with_the_option_to_change(t: TestDb) {
+async fn a_poll_that_times_out_on_a_lock_names_the_statement_timeout_option(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let lock = lock_outbox(&t).await;
     let relay = relay(&t.db, MemoryDelivery::new()).statement_timeout(SECOND / 2);
@@ -265,7 +266,7 @@ async fn a_relay_stops_while_the_database_is_down() {
     write_keys(&t, ["a"]).await;
     let mut options = ConnectOptions::new(&t.url);
     options.acquire_timeout(HOUR);
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let relay = OutboxRelay::new(Database::connect(options).await.unwrap(), delivery);
     let handle = relay
         .statement_timeout(HOUR)

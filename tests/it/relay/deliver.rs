@@ -31,24 +31,24 @@ async fn a_delivery_runs_outside_any_transaction_and_holds_no_connection(t: Test
 }
 
 #[on_every_backend]
-async fn so_many_sends_are_under_way_at_once_and_no_more(t: TestDb) {
+async fn concurrency_limits_the_sends_in_flight(t: TestDb) {
     write_keys(&t, [""; 12]).await;
-    let (under_way, peak) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
+    let (in_flight, peak) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
     let together = Arc::new(tokio::sync::Barrier::new(3));
     let seen = Arc::clone(&peak);
     let delivery = CallableDelivery::new(move |_: Model| {
-        let (under_way, peak, together) = (
-            Arc::clone(&under_way),
+        let (in_flight, peak, together) = (
+            Arc::clone(&in_flight),
             Arc::clone(&seen),
             Arc::clone(&together),
         );
         async move {
             peak.fetch_max(
-                under_way.fetch_add(1, Ordering::SeqCst) + 1,
+                in_flight.fetch_add(1, Ordering::SeqCst) + 1,
                 Ordering::SeqCst,
             );
             together.wait().await;
-            under_way.fetch_sub(1, Ordering::SeqCst);
+            in_flight.fetch_sub(1, Ordering::SeqCst);
             Ok::<_, DeliveryError>(())
         }
     });
@@ -78,7 +78,7 @@ async fn a_send_that_takes_too_long_fails_alone(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_batch_delivery_answers_for_each_event(t: TestDb) {
+async fn a_batch_delivery_returns_a_result_for_each_event(t: TestDb) {
     let [first, refused, last] = write_keys(&t, [""; 3]).await;
     let batches = Batches::refusing(&[refused]);
     let seen = Arc::clone(&batches.seen);
@@ -107,7 +107,7 @@ async fn a_batch_delivery_that_panics_fails_its_events_and_nothing_else(t: TestD
 }
 
 #[on_every_backend]
-async fn a_wrong_number_of_answers_fails_all_and_names_both_counts(t: TestDb) {
+async fn a_wrong_number_of_results_fails_the_batch_and_names_both_counts(t: TestDb) {
     let all = write_keys(&t, [""; 3]).await;
     let short = Batches::new(|events| {
         events
@@ -124,7 +124,7 @@ async fn a_wrong_number_of_answers_fails_all_and_names_both_counts(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn an_answer_of_not_begun_without_a_stop_is_a_failure(t: TestDb) {
+async fn not_started_is_a_failure_unless_the_relay_is_stopping(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     let batches = Batches::new(|events| {
         events
@@ -132,7 +132,7 @@ async fn an_answer_of_not_begun_without_a_stop_is_a_failure(t: TestDb) {
             .map(|_| Err(DeliveryError::not_started()))
             .collect()
     });
-    // Else it would be claimed and given back without an end.
+    // Otherwise the event would be claimed and released forever.
     let outcome = within(relay(&t.db, batches).flush(10)).await.unwrap();
     assert_eq!((outcome.claimed, outcome.failed), (1, 1));
     let row = row(&t, event).await;
@@ -146,7 +146,7 @@ async fn an_answer_of_not_begun_without_a_stop_is_a_failure(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_failing_event_stops_no_other(t: TestDb) {
+async fn a_failing_event_does_not_block_other_keys(t: TestDb) {
     let [failing, behind, other, free] = write_keys(&t, ["a", "a", "b", ""]).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(move |event: &Model| {
@@ -210,12 +210,12 @@ async fn a_delivery_that_keeps_order_gets_whole_lanes(t: TestDb) {
     assert_eq!(
         (row(&t, a2).await.attempts, row(&t, a3).await.attempts),
         (1, 0),
-        "only the first refusal counts"
+        "only the first failure of a lane counts as an attempt"
     );
 }
 
 #[on_every_backend]
-async fn a_success_behind_a_refusal_is_recorded_because_it_was_delivered(t: TestDb) {
+async fn a_success_after_a_failure_in_the_same_lane_is_recorded(t: TestDb) {
     let [first, second] = write_keys(&t, ["a", "a"]).await;
     let batches = Batches {
         keeps_order: true,
@@ -247,7 +247,7 @@ async fn a_database_error_inside_a_delivery_fails_only_its_event(t: TestDb) {
     assert!(row(&t, fine).await.published_at.is_some());
 }
 
-/// Takes everything and notes what it was limited to.
+/// Accepts every event, and records the limits of each batch.
 struct Limits(tokio::sync::mpsc::UnboundedSender<BatchLimits>);
 
 #[async_trait::async_trait]
@@ -266,7 +266,7 @@ impl OutboxDelivery for Limits {
 }
 
 #[tokio::test]
-async fn a_shared_delivery_is_asked_like_the_one_inside() {
+async fn an_arc_forwards_batches_and_limits_to_its_delivery() {
     let t = TestDb::new(hare_seaorm_tests::Backend::Sqlite).await;
     write_keys(&t, [""]).await;
     let (sender, mut limits) = tokio::sync::mpsc::unbounded_channel();
@@ -285,7 +285,7 @@ async fn a_shared_delivery_is_asked_like_the_one_inside() {
 }
 
 #[tokio::test]
-async fn a_function_may_answer_with_any_error_and_its_own_delivery_error() {
+async fn a_callable_delivery_may_return_any_error_or_a_delivery_error() {
     let t = TestDb::new(hare_seaorm_tests::Backend::Sqlite).await;
     let [text] = write_keys(&t, [""]).await;
     relay(
@@ -296,11 +296,11 @@ async fn a_function_may_answer_with_any_error_and_its_own_delivery_error() {
     .await
     .unwrap();
     assert_eq!(row(&t, text).await.last_error.as_deref(), Some("just text"));
-    let [away] = write_keys(&t, [""]).await;
+    let [released] = write_keys(&t, [""]).await;
     let unavailable = CallableDelivery::new(|_: Model| async {
         Err::<(), _>(DeliveryError::unavailable("away"))
     });
     let outcome = relay(&t.db, unavailable).poll_once().await.unwrap();
     assert_eq!((outcome.failed, outcome.released), (0, 1));
-    assert_eq!(row(&t, away).await.attempts, 0);
+    assert_eq!(row(&t, released).await.attempts, 0);
 }

@@ -14,7 +14,7 @@ use sea_orm_migration::SchemaManager;
 use sea_orm_migration::prelude::ColumnDef;
 
 use super::bench::{
-    asking, in_between, open_connections, relay, sequences, set, write, write_keys,
+    manual_delivery, open_connections, relay, run_after, sequences, set, write, write_keys,
 };
 
 /// Leaves `table` as restoring a backup from before the event `first_lost` would.
@@ -77,7 +77,7 @@ async fn an_outcome_does_not_touch_a_new_event_with_the_same_sequence(t: TestDb)
             write(&t, "mail", None).await,
             write(&t, "order", Some("a")).await,
         ];
-        let (delivery, mut sends) = asking();
+        let (delivery, mut sends) = manual_delivery();
         let first = relay(&t.db, delivery).topic_retention(topics, deleted);
         let polling = tokio::spawn(async move { first.poll_once().await });
         let in_flight = [sends.next().await, sends.next().await];
@@ -113,7 +113,7 @@ async fn deleting_after_publishing_spares_a_new_event_with_the_same_sequence(t: 
     let mail = write(&t, "mail", None).await;
     write(&t, "order", None).await;
     let (mut db, other) = (t.another_pool(2).await, Arc::clone(&t));
-    in_between(&mut db, "recording deliveries", move || async move {
+    run_after(&mut db, "recording deliveries", move || async move {
         // The row becomes another event: it gets a new id and is pending.
         let id = match other.backend {
             Backend::Postgres => "gen_random_uuid()",
@@ -147,7 +147,7 @@ async fn deleting_after_publishing_spares_a_new_event_with_the_same_sequence(t: 
 #[on_every_backend]
 async fn a_delivery_is_recorded_although_the_database_forgot_its_claim(t: TestDb) {
     let events = write_keys(&t, ["a", "a"]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let first = relay(&t.db, delivery);
     let polling = tokio::spawn(async move { first.poll_once().await });
     for event in events {
@@ -165,7 +165,7 @@ async fn deliveries_that_the_database_forgot_are_repeated_in_order(t: TestDb) {
     let receiver = MemoryDelivery::new();
     relay(&t.db, receiver.clone()).flush(10).await.unwrap();
     let [later] = write_keys(&t, ["a"]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let first = relay(&t.db, delivery);
     let polling = tokio::spawn(async move { first.poll_once().await });
     let send = sends.next().await;
@@ -214,7 +214,7 @@ async fn an_event_does_not_name_the_predecessor_of_a_new_event_with_the_same_seq
     receiver.take();
     let [event] = write_keys(&t, ["b"]).await;
     let (mut db, other) = (t.another_pool(2).await, Arc::clone(&t));
-    in_between(&mut db, "reading delivered events", move || async move {
+    run_after(&mut db, "reading delivered events", move || async move {
         let id = match other.backend {
             Backend::Postgres => "gen_random_uuid()",
             Backend::MariaDb | Backend::MySql | Backend::Sqlite => {
@@ -264,7 +264,7 @@ async fn a_relay_replaces_connections_that_became_read_only(t: TestDb) {
 
         // The same during a delivery, which is then recorded on a new connection.
         write_keys(&t, ["a"]).await;
-        let (delivery, mut sends) = asking();
+        let (delivery, mut sends) = manual_delivery();
         let second = relay(&pool, delivery);
         let polling = tokio::spawn(async move { second.poll_once().await });
         let send = sends.next().await;

@@ -1,4 +1,4 @@
-//! Batches that overlap: what a running relay does while one is still being delivered.
+//! Overlapping batches: a running relay keeps claiming while a batch is in flight.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,13 +13,13 @@ use hare_seaorm::{
 use hare_seaorm_tests::{TestDb, on_every_backend, within};
 
 use super::bench::{
-    MINUTE, SECOND, asking, relay, relay_with_clock, row, sequences, write, write_keys,
+    MINUTE, SECOND, manual_delivery, relay, relay_with_clock, row, sequences, write, write_keys,
 };
 
 #[on_every_backend]
-async fn a_slow_send_holds_up_its_key_and_nothing_else(t: TestDb) {
+async fn a_slow_send_blocks_only_its_key(t: TestDb) {
     let [slow, behind] = write_keys(&t, ["a", "a"]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let wakeup = Arc::new(InProcessWakeup::new());
     let handle = relay(&t.db, delivery)
         .concurrency(2)
@@ -32,15 +32,15 @@ async fn a_slow_send_holds_up_its_key_and_nothing_else(t: TestDb) {
         let message = OutboxMessage::new("shop.order", &number)
             .unwrap()
             .wakeup(wakeup.clone());
-        let quick = outbox::enqueue(&t.db, message)
+        let fast = outbox::enqueue(&t.db, message)
             .await
             .unwrap()
             .event
             .sequence;
         let send = sends.next().await;
-        assert_eq!(send.event.sequence, quick);
+        assert_eq!(send.event.sequence, fast);
         send.answer.send(Ok(())).unwrap();
-        within(async { while row(&t, quick).await.published_at.is_none() {} }).await;
+        within(async { while row(&t, fast).await.published_at.is_none() {} }).await;
     }
     held.answer.send(Ok(())).unwrap();
     let next = sends.next().await;
@@ -50,8 +50,8 @@ async fn a_slow_send_holds_up_its_key_and_nothing_else(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn slow_sends_hold_up_nothing_else_while_one_is_free(t: TestDb) {
-    let (delivery, mut sends) = asking();
+async fn slow_sends_block_no_other_event_while_a_send_slot_is_free(t: TestDb) {
+    let (delivery, mut sends) = manual_delivery();
     let wakeup = Arc::new(InProcessWakeup::new());
     let handle = relay(&t.db, delivery)
         .concurrency(10)
@@ -84,9 +84,9 @@ async fn slow_sends_hold_up_nothing_else_while_one_is_free(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_long_queue_goes_on_beside_a_slow_send_in_each_of_many_batches(t: TestDb) {
+async fn a_long_queue_drains_despite_a_slow_send_in_each_of_many_batches(t: TestDb) {
     write_keys(&t, [""; 100]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let handle = relay(&t.db, delivery)
         .batch_size(10)
         .concurrency(10)
@@ -108,7 +108,8 @@ async fn a_long_queue_goes_on_beside_a_slow_send_in_each_of_many_batches(t: Test
     assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
 }
 
-// The beginning of the queue is theirs: a claim looks no further while that moves on.
+// The busy keys fill the front of the queue, and a claim scans no further while that part makes
+// progress.
 #[on_every_backend]
 async fn a_key_behind_many_events_of_few_others_does_not_wait_for_their_slow_sends(t: TestDb) {
     let message = |key: String| {
@@ -121,7 +122,7 @@ async fn a_key_behind_many_events_of_few_others_does_not_wait_for_their_slow_sen
     outbox::enqueue_many(&t.db, busy.chain([message("other".to_owned())]))
         .await
         .unwrap();
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let handle = relay(&t.db, delivery)
         .batch_size(10)
         .concurrency(10)
@@ -135,7 +136,7 @@ async fn a_key_behind_many_events_of_few_others_does_not_wait_for_their_slow_sen
         }
         held.push(send);
     };
-    assert_eq!(held.len(), 5, "one of each");
+    assert_eq!(held.len(), 5, "one send per busy key");
     other.answer.send(Ok(())).unwrap();
     let mut last = BTreeMap::new();
     for _ in 0..500 {
@@ -151,24 +152,24 @@ async fn a_key_behind_many_events_of_few_others_does_not_wait_for_their_slow_sen
 }
 
 #[on_every_backend]
-async fn all_batches_together_keep_to_the_concurrency(t: TestDb) {
+async fn the_concurrency_limit_applies_across_batches(t: TestDb) {
     for _ in 0..60 {
         write(&t, "shop.order", None).await;
     }
-    let (under_way, peak, done) = (
+    let (in_flight, peak, done) = (
         Arc::new(AtomicUsize::new(0)),
         Arc::new(AtomicUsize::new(0)),
         MemoryDelivery::new(),
     );
-    let (now, most, all) = (under_way.clone(), peak.clone(), done.clone());
+    let (current, highest, all) = (in_flight.clone(), peak.clone(), done.clone());
     let delivery = CallableDelivery::new(move |event: Model| {
-        let (now, most, all) = (now.clone(), most.clone(), all.clone());
+        let (current, highest, all) = (current.clone(), highest.clone(), all.clone());
         async move {
-            most.fetch_max(now.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
+            highest.fetch_max(current.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
             for _ in 0..event.sequence % 7 {
                 tokio::task::yield_now().await;
             }
-            now.fetch_sub(1, Ordering::SeqCst);
+            current.fetch_sub(1, Ordering::SeqCst);
             hare_seaorm::delivery::OutboxDelivery::deliver(&all, &event)
                 .await
                 .map(drop)
@@ -207,9 +208,9 @@ async fn a_pool_of_one_connection_is_enough_for_a_relay_and_its_delivery(t: Test
     one.close().await.unwrap();
 }
 
-// Its interval is a day.
+// The poll interval is a day.
 #[on_every_backend]
-async fn an_event_that_failed_is_tried_again_when_its_time_has_come(t: TestDb) {
+async fn a_failed_event_is_retried_when_its_backoff_ends(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
     let first = AtomicUsize::new(0);
@@ -224,9 +225,9 @@ async fn an_event_that_failed_is_tried_again_when_its_time_has_come(t: TestDb) {
     within(handle.stop()).await;
 }
 
-// Some of its events become due just while it looks. Its interval is a day.
+// Some retries become due during a claim. The poll interval is a day.
 #[on_every_backend]
-async fn a_relay_that_often_waits_for_a_connection_tries_again_all_the_same(t: TestDb) {
+async fn a_relay_that_often_waits_for_a_connection_misses_no_retry(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
     let refused = AtomicUsize::new(0);
@@ -256,9 +257,7 @@ async fn a_relay_that_often_waits_for_a_connection_tries_again_all_the_same(t: T
 }
 
 #[on_every_backend]
-async fn a_receiver_that_is_away_for_all_attempts_of_1000_events_loses_none_and_gets_them_in_order(
-    t: TestDb,
-) {
+async fn a_long_outage_loses_none_of_1000_events_and_keeps_their_order(t: TestDb) {
     let messages = (0..1_000).map(|number| {
         OutboxMessage::new("shop.order", &number)
             .unwrap()
@@ -270,7 +269,7 @@ async fn a_receiver_that_is_away_for_all_attempts_of_1000_events_loses_none_and_
     let receiver = MemoryDelivery::new();
     receiver.fail_when(|_: &Model| Some(DeliveryError::unavailable("connection refused")));
     let (relay, clock): (OutboxRelay, _) = relay_with_clock(&t.db, receiver.clone());
-    // Longer than all attempts of an event take that is refused, as often as they are.
+    // A failing event would use up its attempts in less time, and in fewer polls.
     for _ in 0..40 {
         relay.flush(10_000).await.unwrap();
         clock.advance(MINUTE + SECOND);
@@ -282,14 +281,14 @@ async fn a_receiver_that_is_away_for_all_attempts_of_1000_events_loses_none_and_
     );
     receiver.recover();
     assert_eq!(relay.flush(10_000).await.unwrap().delivered, 1_000);
-    let mut of_key: BTreeMap<String, Vec<i64>> = BTreeMap::new();
+    let mut by_key: BTreeMap<String, Vec<i64>> = BTreeMap::new();
     let delivered = receiver.take();
     for event in &delivered {
-        of_key
+        by_key
             .entry(event.ordering_key.clone().unwrap())
             .or_default()
             .push(event.sequence);
     }
     assert_eq!(sequences(&delivered).len(), 1_000);
-    assert!(of_key.values().all(|sequences| sequences.is_sorted()));
+    assert!(by_key.values().all(|sequences| sequences.is_sorted()));
 }

@@ -15,8 +15,8 @@ use sea_orm::{ConnectionTrait, DatabaseConnection};
 use serde_json::{Value, json};
 
 use super::bench::{
-    MINUTE, SECOND, Seen, asking, at, is_background, message, relay, relay_with_clock, set, write,
-    write_and_wake,
+    MINUTE, SECOND, Seen, at, is_background, manual_delivery, message, relay, relay_with_clock,
+    set, write, write_and_wake,
 };
 
 /// How often a relay measures the lag.
@@ -54,7 +54,7 @@ async fn advance_until(
 
 #[on_every_backend]
 async fn the_state_follows_a_receiver_through_an_outage(t: TestDb) {
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let wakeup = Arc::new(InProcessWakeup::new());
     let (relay, clock) = relay_with_clock(&t.db, delivery);
     let handle = relay.wakeup(wakeup.clone()).start().unwrap();

@@ -1,4 +1,4 @@
-//! Leases: renewed while an event is delivered, never taken back.
+//! A relay renews its leases during a delivery, and never takes back a lease that it has lost.
 
 use std::sync::Arc;
 
@@ -11,14 +11,14 @@ use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectOptions, Database, TransactionTrait};
 
 use super::bench::{
-    MINUTE, SECOND, Seen, asking, at, foreign_token, relay, relay_with_clock, row, sequences, set,
-    write_keys,
+    MINUTE, SECOND, Seen, at, foreign_token, manual_delivery, relay, relay_with_clock, row,
+    sequences, set, write_keys,
 };
 use super::logs;
 
 const RENEWAL: &str = "renewing leases";
 
-/// What another relay writes that takes an event over.
+/// Returns the assignments with which another relay takes over an event.
 fn taken_over(t: &TestDb) -> String {
     format!(
         "lease_token = {}, lease_until = {}",
@@ -27,8 +27,8 @@ fn taken_over(t: &TestDb) -> String {
     )
 }
 
-/// Waits until the relay that sends this event knows what it has lost, which it then says.
-async fn until_noticed(sent: &Model) {
+/// Waits until the relay that sent this event has logged the loss of a lease.
+async fn until_loss_is_logged(sent: &Model) {
     let token = sent.lease_token.unwrap();
     within(async {
         while logs::about(&token).is_empty() {
@@ -53,7 +53,7 @@ pub(super) async fn until_renewed(t: &TestDb, clock: &TestClock) {
 async fn leases_are_renewed_while_handlers_hold_every_connection(t: TestDb) {
     write_keys(&t, [""; 10]).await;
     let pool = t.another_pool(10).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let (first, clock) = relay_with_clock(&pool, delivery);
     let first = first.lease(3 * MINUTE);
     let polling = tokio::spawn(async move { first.poll_once().await });
@@ -88,7 +88,7 @@ async fn the_spare_connection_has_the_session_settings_of_the_pool() {
     let mut options = ConnectOptions::new(&t.url);
     options.max_connections(1).set_schema_search_path("tenant");
     let pool = Database::connect(options).await.unwrap();
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let (relay, clock) = relay_with_clock(&pool, delivery);
     let relay = relay.lease(3 * MINUTE);
     let polling = tokio::spawn(async move { relay.poll_once().await });
@@ -107,7 +107,7 @@ async fn a_lease_is_renewed_three_times_per_length_while_delivering(t: TestDb) {
     let [event, behind] = write_keys(&t, ["a", "a"]).await;
     let mut db = t.another_pool(3).await;
     let mut seen = Seen::watch(&mut db);
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let (first, clock) = relay_with_clock(&db, delivery);
     let first = first.lease(3 * MINUTE);
     let polling = tokio::spawn(async move { first.poll_once().await });
@@ -139,12 +139,12 @@ async fn a_lease_is_renewed_three_times_per_length_while_delivering(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_stolen_lease_is_not_taken_back_and_the_event_not_begun(t: TestDb) {
+async fn a_stolen_lease_is_not_taken_back_and_its_event_is_not_sent(t: TestDb) {
     logs::listen();
     let [event, behind] = write_keys(&t, ["a", "a"]).await;
     let mut db = t.another_pool(3).await;
     let mut seen = Seen::watch(&mut db);
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let (relay, clock) = relay_with_clock(&db, delivery);
     let relay = relay.lease(3 * MINUTE);
     let polling = tokio::spawn(async move { relay.poll_once().await });
@@ -154,22 +154,22 @@ async fn a_stolen_lease_is_not_taken_back_and_the_event_not_begun(t: TestDb) {
     let before = [row(&t, event).await, row(&t, behind).await];
     clock.advance(MINUTE + SECOND);
     seen.wait_for(RENEWAL).await;
-    until_noticed(&send.event).await;
+    until_loss_is_logged(&send.event).await;
     assert_eq!([row(&t, event).await, row(&t, behind).await], before);
     send.answer.send(Ok(())).unwrap();
     let outcome = within(polling).await.unwrap().unwrap();
     assert_eq!((outcome.claimed, outcome.delivered), (2, 1));
-    assert!(sends.is_empty(), "the one behind is another's now");
+    assert!(sends.is_empty(), "another relay now holds the second event");
     assert_eq!(row(&t, behind).await, before[1]);
 }
 
 #[on_every_backend]
-async fn an_event_that_is_taken_over_before_its_turn_to_be_sent_is_not_sent(t: TestDb) {
+async fn an_event_that_is_taken_over_before_its_send_starts_is_not_sent(t: TestDb) {
     logs::listen();
     let [sent, taken] = write_keys(&t, ["", ""]).await;
     let mut db = t.another_pool(3).await;
     let mut seen = Seen::watch(&mut db);
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let (relay, clock) = relay_with_clock(&db, delivery);
     let relay = relay.lease(3 * MINUTE).concurrency(1);
     let polling = tokio::spawn(async move { relay.poll_once().await });
@@ -179,23 +179,23 @@ async fn an_event_that_is_taken_over_before_its_turn_to_be_sent_is_not_sent(t: T
     let before = row(&t, taken).await;
     clock.advance(MINUTE + SECOND);
     seen.wait_for(RENEWAL).await;
-    until_noticed(&send.event).await;
+    until_loss_is_logged(&send.event).await;
     send.answer.send(Ok(())).unwrap();
     let outcome = within(polling).await.unwrap().unwrap();
     assert_eq!(
         (outcome.claimed, outcome.delivered, outcome.failed),
         (2, 1, 0)
     );
-    assert!(sends.is_empty(), "it is another's now");
+    assert!(sends.is_empty(), "another relay now holds the event");
     assert_eq!(row(&t, taken).await, before);
 }
 
 #[on_every_backend]
-async fn a_renewal_that_failed_is_tried_again(t: TestDb) {
+async fn a_failed_renewal_is_retried(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let mut db = t.another_pool(3).await;
     let mut seen = Seen::watch(&mut db);
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let (relay, clock) = relay_with_clock(&db, delivery);
     let relay = relay.lease(3 * MINUTE);
     let polling = tokio::spawn(async move { relay.poll_once().await });
@@ -215,10 +215,10 @@ async fn a_renewal_that_failed_is_tried_again(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn an_event_whose_lease_has_run_out_is_not_begun(t: TestDb) {
+async fn an_event_whose_lease_has_expired_is_not_sent(t: TestDb) {
     let [_, behind, free] = write_keys(&t, ["a", "a", ""]).await;
     let pool = t.another_pool(1).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let (relay, clock) = relay_with_clock(&pool, delivery);
     let relay = relay.lease(3 * MINUTE).concurrency(1);
     let polling = tokio::spawn(async move { relay.poll_once().await });
@@ -241,9 +241,9 @@ async fn an_event_whose_lease_has_run_out_is_not_begun(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_lease_that_ends_in_mid_delivery_gives_a_duplicate_and_one_publication(t: TestDb) {
+async fn a_lease_that_expires_in_mid_delivery_causes_a_duplicate_and_one_publication(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let first = Arc::new(relay(&t.db, delivery));
     let polling = tokio::spawn({
         let first = Arc::clone(&first);

@@ -1,4 +1,4 @@
-//! Starting, waking, stopping.
+//! Starting, waking and stopping a relay.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -13,7 +13,7 @@ use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 use sea_orm::DatabaseConnection;
 use tokio::sync::{Semaphore, oneshot};
 
-use super::bench::{MINUTE, asking, relay, relay_with_clock, row, sequences, write_keys};
+use super::bench::{MINUTE, manual_delivery, relay, relay_with_clock, row, sequences, write_keys};
 
 /// Writes an event and signals it.
 async fn enqueue(t: &TestDb, topic: &str, wakeup: &Arc<InProcessWakeup>) -> i64 {
@@ -26,9 +26,9 @@ async fn enqueue(t: &TestDb, topic: &str, wakeup: &Arc<InProcessWakeup>) -> i64 
         .sequence
 }
 
-/// Says when it is listened to, and when no more.
+/// A wakeup that counts its active listeners.
 #[derive(Default)]
-struct Watched {
+struct CountingWakeup {
     inner: InProcessWakeup,
     listening: Arc<AtomicUsize>,
 }
@@ -42,7 +42,7 @@ impl Drop for Listener {
 }
 
 #[async_trait::async_trait]
-impl OutboxWakeup for Watched {
+impl OutboxWakeup for CountingWakeup {
     async fn signal(&self, topics: &[String]) -> Result<(), WakeupError> {
         self.inner.signal(topics).await
     }
@@ -54,7 +54,7 @@ impl OutboxWakeup for Watched {
 }
 
 #[on_every_backend]
-async fn a_relay_polls_on_while_there_is_something_to_do(t: TestDb) {
+async fn a_relay_keeps_polling_while_events_are_due(t: TestDb) {
     write_keys(&t, [""; 10]).await;
     let receiver = MemoryDelivery::new();
     let handle = relay(&t.db, receiver.clone())
@@ -69,7 +69,7 @@ async fn a_relay_polls_on_while_there_is_something_to_do(t: TestDb) {
 #[on_every_backend]
 async fn a_signal_ends_the_wait_and_one_during_a_poll_causes_one_more(t: TestDb) {
     let wakeup = Arc::new(InProcessWakeup::new());
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let handle = relay(&t.db, delivery)
         .wakeup(wakeup.clone())
         .start()
@@ -77,7 +77,7 @@ async fn a_signal_ends_the_wait_and_one_during_a_poll_causes_one_more(t: TestDb)
     let first = enqueue(&t, "a", &wakeup).await;
     let send = sends.next().await;
     assert_eq!(send.event.sequence, first);
-    // Written and signalled while the first is delivered; the interval is a day.
+    // Written and signalled while the first event is in flight. The poll interval is a day.
     let second = enqueue(&t, "a", &wakeup).await;
     send.answer.send(Ok(())).unwrap();
     let send = sends.next().await;
@@ -101,7 +101,7 @@ async fn only_signals_of_its_topics_wake_a_relay(t: TestDb) {
     let mine = enqueue(&t, "mine", &wakeup).await;
     within(receiver.wait_for(1)).await;
     assert_eq!(sequences(&receiver.take()), [mine]);
-    // No topic named: every relay wakes.
+    // A signal without topics wakes every relay.
     let quiet = Arc::new(InProcessWakeup::new());
     enqueue(&t, "mine", &quiet).await;
     wakeup.signal(&[]).await.unwrap();
@@ -145,7 +145,7 @@ async fn start_and_stop_may_be_repeated(t: TestDb) {
     let relay = relay(&t.db, receiver.clone());
     let first = relay.start().unwrap();
     let again = relay.start().unwrap();
-    // An interval of a day is no reason to wait.
+    // `stop` does not wait for the poll interval, which is a day.
     within(first.stop()).await;
     within(first.stop()).await;
     within(again.stop()).await;
@@ -158,11 +158,11 @@ async fn start_and_stop_may_be_repeated(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn stop_finishes_what_is_under_way_gives_the_rest_back_and_closes_last(t: TestDb) {
+async fn stop_finishes_in_flight_sends_releases_the_rest_and_then_closes_the_delivery(t: TestDb) {
     let [sent, behind, free] = write_keys(&t, ["a", "a", ""]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let closed = Arc::clone(&sends.closed);
-    let wakeup = Arc::new(Watched::default());
+    let wakeup = Arc::new(CountingWakeup::default());
     let listening = Arc::clone(&wakeup.listening);
     let relay = relay(&t.db, delivery).concurrency(1).wakeup(wakeup);
     let handle = Arc::new(relay.start().unwrap());
@@ -178,7 +178,7 @@ async fn stop_finishes_what_is_under_way_gives_the_rest_back_and_closes_last(t: 
     tokio::task::yield_now().await;
     assert!(!stopping.is_finished());
     assert_eq!(closed.available_permits(), 0);
-    handle_is_stopping(&handle).await;
+    assert_stopping(&handle).await;
     send.answer.send(Ok(())).unwrap();
     within(stopping).await.unwrap();
     assert_eq!(
@@ -197,7 +197,7 @@ async fn stop_finishes_what_is_under_way_gives_the_rest_back_and_closes_last(t: 
 }
 
 #[on_every_backend]
-async fn a_delivery_that_does_not_close_does_not_keep_the_relay(t: TestDb) {
+async fn a_delivery_whose_close_hangs_does_not_block_stop(t: TestDb) {
     struct NeverClosed;
 
     #[async_trait::async_trait]
@@ -218,9 +218,9 @@ async fn a_delivery_that_does_not_close_does_not_keep_the_relay(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_stop_that_is_given_up_loses_no_record(t: TestDb) {
+async fn a_cancelled_stop_still_records_the_outcome(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let closed = Arc::clone(&sends.closed);
     let handle = relay(&t.db, delivery).start().unwrap();
     let send = sends.next().await;
@@ -238,12 +238,12 @@ async fn a_stop_that_is_given_up_loses_no_record(t: TestDb) {
 #[on_every_backend]
 async fn a_dropped_handle_loses_nothing_but_lease_time(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let handle = relay(&t.db, delivery).start().unwrap();
     let send = sends.next().await;
     drop(handle);
     // The send is dropped with the relay.
-    within(send.answer.is_closed_soon()).await;
+    within(send.answer.until_closed()).await;
     assert!(row(&t, event).await.lease_token.is_some());
     let receiver = MemoryDelivery::new();
     let (other, clock) = relay_with_clock(&t.db, receiver.clone());
@@ -274,8 +274,8 @@ async fn a_relay_may_run_as_one_future_until_a_shutdown(t: TestDb) {
     );
 }
 
-/// The stop was asked for: a second asker sees it too.
-async fn handle_is_stopping(handle: &hare_seaorm::RelayHandle) {
+/// Asserts that a stop is in progress: a second call to `stop` waits too.
+async fn assert_stopping(handle: &hare_seaorm::RelayHandle) {
     assert!(
         tokio::time::timeout(Duration::from_millis(1), handle.stop())
             .await
@@ -283,25 +283,25 @@ async fn handle_is_stopping(handle: &hare_seaorm::RelayHandle) {
     );
 }
 
-trait ClosedSoon {
-    async fn is_closed_soon(&self);
+trait UntilClosed {
+    async fn until_closed(&self);
 }
 
-impl<T> ClosedSoon for oneshot::Sender<T> {
-    async fn is_closed_soon(&self) {
+impl<T> UntilClosed for oneshot::Sender<T> {
+    async fn until_closed(&self) {
         while !self.is_closed() {
             tokio::task::yield_now().await;
         }
     }
 }
 
-/// Notes how many calls are under way at once.
+/// A delivery that records the peak number of concurrent calls.
 #[derive(Clone, Default)]
 struct Peak {
-    under_way: Arc<AtomicUsize>,
+    in_flight: Arc<AtomicUsize>,
     peak: Arc<AtomicUsize>,
     calls: Arc<AtomicUsize>,
-    go_on: Option<Arc<Semaphore>>,
+    permits: Option<Arc<Semaphore>>,
 }
 
 #[async_trait::async_trait]
@@ -315,14 +315,14 @@ impl OutboxDelivery for Peak {
         _: BatchLimits,
     ) -> Vec<Result<Receipt, DeliveryError>> {
         self.peak.fetch_max(
-            self.under_way.fetch_add(1, Ordering::SeqCst) + 1,
+            self.in_flight.fetch_add(1, Ordering::SeqCst) + 1,
             Ordering::SeqCst,
         );
-        if let Some(go_on) = &self.go_on {
-            go_on.acquire().await.unwrap().forget();
+        if let Some(permits) = &self.permits {
+            permits.acquire().await.unwrap().forget();
         }
         self.calls.fetch_add(events.len(), Ordering::SeqCst);
-        self.under_way.fetch_sub(1, Ordering::SeqCst);
+        self.in_flight.fetch_sub(1, Ordering::SeqCst);
         events.iter().map(|_| Ok(Receipt::default())).collect()
     }
 }
@@ -333,9 +333,9 @@ async fn a_burst_of_signals_never_polls_twice_at_once() {
     for batch_size in [1, 10] {
         let t = TestDb::new(Backend::Sqlite).await;
         let wakeup = Arc::new(InProcessWakeup::new());
-        let go_on = Arc::new(Semaphore::new(0));
+        let permits = Arc::new(Semaphore::new(0));
         let delivery = Peak {
-            go_on: Some(Arc::clone(&go_on)),
+            permits: Some(Arc::clone(&permits)),
             ..Peak::default()
         };
         let handle = relay(&t.db, delivery.clone())
@@ -346,7 +346,7 @@ async fn a_burst_of_signals_never_polls_twice_at_once() {
         for _ in 0..50 {
             enqueue(&t, "a", &wakeup).await;
         }
-        go_on.add_permits(50);
+        permits.add_permits(50);
         within(async {
             while delivery.calls.load(Ordering::SeqCst) < 50 {
                 tokio::task::yield_now().await;
@@ -363,24 +363,24 @@ async fn a_burst_of_signals_never_polls_twice_at_once() {
 }
 
 #[tokio::test]
-async fn a_stop_begins_no_further_round() {
+async fn a_stopping_relay_starts_no_further_round() {
     let t = TestDb::new(Backend::Sqlite).await;
     let [sent, behind] = write_keys(&t, ["a", "a"]).await;
-    let go_on = Arc::new(Semaphore::new(0));
-    // It does not ask whether the relay stops.
+    let permits = Arc::new(Semaphore::new(0));
+    // This delivery does not check whether the relay is stopping.
     let delivery = Peak {
-        go_on: Some(Arc::clone(&go_on)),
+        permits: Some(Arc::clone(&permits)),
         ..Peak::default()
     };
     let handle = Arc::new(relay(&t.db, delivery.clone()).start().unwrap());
     within(async {
-        while delivery.under_way.load(Ordering::SeqCst) == 0 {
+        while delivery.in_flight.load(Ordering::SeqCst) == 0 {
             tokio::task::yield_now().await;
         }
     })
     .await;
-    handle_is_stopping(&handle).await;
-    go_on.add_permits(2);
+    assert_stopping(&handle).await;
+    permits.add_permits(2);
     within(handle.stop()).await;
     assert_eq!(delivery.calls.load(Ordering::SeqCst), 1);
     assert!(row(&t, sent).await.published_at.is_some());
@@ -392,20 +392,20 @@ async fn a_stop_begins_no_further_round() {
 }
 
 #[tokio::test]
-async fn a_stop_does_not_wait_for_a_batch_that_hangs_for_longer_than_one_send() {
+async fn stop_waits_at_most_one_delivery_timeout_for_a_hanging_batch() {
     let t = TestDb::new(Backend::Sqlite).await;
     let all = write_keys(&t, [""; 100]).await;
     let delivery = Peak {
-        go_on: Some(Arc::new(Semaphore::new(0))),
+        permits: Some(Arc::new(Semaphore::new(0))),
         ..Peak::default()
     };
-    // Sent one by one these would have 50 s.
+    // The timeouts of these 100 sends add up to 50 s.
     let relay = relay(&t.db, delivery.clone())
         .concurrency(1)
         .delivery_timeout(Duration::from_millis(500));
     let handle = relay.start().unwrap();
     within(async {
-        while delivery.under_way.load(Ordering::SeqCst) == 0 {
+        while delivery.in_flight.load(Ordering::SeqCst) == 0 {
             tokio::task::yield_now().await;
         }
     })
@@ -443,7 +443,7 @@ async fn bad_options_fail_every_way_of_starting() {
 }
 
 #[tokio::test]
-async fn a_wakeup_that_does_not_fit_fails_the_start() {
+async fn a_wakeup_that_rejects_the_database_fails_the_start() {
     let t = TestDb::new(Backend::Sqlite).await;
     let refusing = Arc::new(RecordingWakeup {
         refuses: true,
@@ -509,19 +509,19 @@ fn relays_of_two_runtimes_share_a_wakeup_whichever_stops_first() {
         };
         let (a, a_receiver) = start(&first);
         let (b, b_receiver) = start(&second);
-        let (stopping, going_on, receiver) = if first_stops_first {
+        let (stopping, running, receiver) = if first_stops_first {
             (a, b, b_receiver)
         } else {
             (b, a, a_receiver)
         };
         first.block_on(within(stopping.stop()));
-        // Written on a runtime that is neither's.
+        // The event is written on a third runtime.
         runtime().block_on(async {
             let db = t.another_pool(1).await;
             let message = OutboxMessage::new("a", &1).unwrap().wakeup(wakeup.clone());
             outbox::enqueue(&db, message).await.unwrap();
         });
         first.block_on(within(receiver.wait_for(1)));
-        first.block_on(within(going_on.stop()));
+        first.block_on(within(running.stop()));
     }
 }

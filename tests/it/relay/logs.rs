@@ -1,4 +1,5 @@
-//! What the library logs, for the whole process: a test looks for the ids of its own events.
+//! Captures the library's log output for the whole process. A test searches it for the ids of its
+//! own events.
 
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Write};
@@ -12,10 +13,10 @@ use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 
 static LINES: Mutex<Vec<Line>> = Mutex::new(Vec::new());
 
-/// Told of each new line.
+/// Notified of each new line.
 static WRITTEN: Notify = Notify::const_new();
 
-/// One event of the log, its fields in one text too.
+/// A log event. `text` is the concatenation of its fields.
 #[derive(Debug, Clone)]
 pub(crate) struct Line {
     pub(crate) level: Level,
@@ -24,27 +25,27 @@ pub(crate) struct Line {
     pub(crate) text: String,
 }
 
-struct Keep;
+struct CaptureLayer;
 
 #[derive(Default)]
 struct Fields {
     text: String,
-    each: BTreeMap<&'static str, String>,
+    by_name: BTreeMap<&'static str, String>,
 }
 
 impl Visit for Fields {
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
         let _ = write!(self.text, "{field}={value:?} ");
-        self.each.insert(field.name(), format!("{value:?}"));
+        self.by_name.insert(field.name(), format!("{value:?}"));
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {
         self.record_debug(field, &value);
-        self.each.insert(field.name(), value.to_owned());
+        self.by_name.insert(field.name(), value.to_owned());
     }
 }
 
-impl<S: Subscriber> Layer<S> for Keep {
+impl<S: Subscriber> Layer<S> for CaptureLayer {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         if event.metadata().target().starts_with("hare_seaorm") {
             let mut fields = Fields::default();
@@ -52,7 +53,7 @@ impl<S: Subscriber> Layer<S> for Keep {
             LINES.lock().unwrap().push(Line {
                 level: *event.metadata().level(),
                 name: event.metadata().name(),
-                fields: fields.each,
+                fields: fields.by_name,
                 text: fields.text,
             });
             WRITTEN.notify_waiters();
@@ -60,36 +61,38 @@ impl<S: Subscriber> Layer<S> for Keep {
     }
 }
 
-/// Keeps what is logged from now on, and knows of spans which trace they belong to.
+/// Starts capturing log events, and installs the layer that associates spans with traces.
 pub(crate) fn listen() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         let registry = tracing_subscriber::registry();
-        let subscriber = registry.with(Keep).with(tracing_opentelemetry::layer());
+        let subscriber = registry
+            .with(CaptureLayer)
+            .with(tracing_opentelemetry::layer());
         tracing::subscriber::set_global_default(subscriber).unwrap()
     });
 }
 
-/// Everything logged that names this.
-pub(crate) fn about(what: &impl ToString) -> Vec<Line> {
-    let what = what.to_string();
+/// Returns the captured lines that contain `needle`.
+pub(crate) fn about(needle: &impl ToString) -> Vec<Line> {
+    let needle = needle.to_string();
     LINES
         .lock()
         .unwrap()
         .iter()
-        .filter(|line| line.text.contains(&what))
+        .filter(|line| line.text.contains(&needle))
         .cloned()
         .collect()
 }
 
-/// Waits for an event of this name that names this.
-pub(crate) async fn named(name: &str, what: &impl ToString) -> Line {
+/// Waits for a line that has this name and contains `needle`.
+pub(crate) async fn named(name: &str, needle: &impl ToString) -> Line {
     let found = async {
         loop {
             let written = WRITTEN.notified();
             tokio::pin!(written);
             written.as_mut().enable();
-            if let Some(line) = about(what).into_iter().find(|line| line.name == name) {
+            if let Some(line) = about(needle).into_iter().find(|line| line.name == name) {
                 return line;
             }
             written.await;

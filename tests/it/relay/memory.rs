@@ -8,7 +8,8 @@ use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, TopicRouter};
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 
 use super::bench::{
-    Batches, LEASED, Seen, Send, Sends, UNPUBLISHED, asking, relay, sequences, write_messages,
+    Batches, LEASED, Seen, Send, Sends, UNPUBLISHED, manual_delivery, relay, sequences,
+    write_messages,
 };
 
 /// Returns a message whose payload starts with `number` and is `bytes` long, which must be even.
@@ -49,7 +50,7 @@ fn accept(sends: Vec<Send>) {
 #[on_every_backend]
 async fn overlapping_batches_fill_the_budget_and_do_not_exceed_it(t: TestDb) {
     write_sizes(&t, "a", &[1_000; 24]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let handle = relay(&t.db, delivery)
         .memory_budget(8_500)
         .concurrency(50)
@@ -86,7 +87,7 @@ async fn events_of_mixed_sizes_stay_within_the_budget_and_arrive_intact_and_in_o
     });
     write_messages(&t, messages).await;
     let written = t.outbox().await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let handle = relay(&t.db, delivery)
         .memory_budget(BUDGET)
         .concurrency(50)
@@ -142,11 +143,11 @@ async fn events_of_mixed_sizes_stay_within_the_budget_and_arrive_intact_and_in_o
 }
 
 #[on_every_backend]
-async fn an_event_that_exceeds_the_budget_travels_alone_and_is_not_overtaken(t: TestDb) {
+async fn an_event_that_exceeds_the_budget_is_sent_alone_and_is_not_overtaken(t: TestDb) {
     let written = write_sizes(&t, "a", &[500, 500, 500, 10_000, 500, 500, 500, 500]).await;
     let mut db = t.another_pool(3).await;
     let mut seen = Seen::watch(&mut db);
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let handle = relay(&db, delivery).memory_budget(4_000).start().unwrap();
     let earlier = hold(&mut sends, 3).await;
     // The second claim finds the large event while the earlier ones are in flight.
@@ -185,7 +186,7 @@ async fn the_smallest_budget_delivers_one_event_at_a_time(t: TestDb) {
 async fn a_hanging_receiver_holds_only_its_share_of_the_budget(t: TestDb) {
     write_sizes(&t, "slow", &[1_000; 24]).await;
     write_sizes(&t, "healthy", &[1_000; 24]).await;
-    let (slow, mut sends) = asking();
+    let (slow, mut sends) = manual_delivery();
     let healthy = MemoryDelivery::new();
     let router = TopicRouter::new()
         .route("slow", slow)

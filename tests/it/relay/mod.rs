@@ -1,8 +1,8 @@
-//! The relay: what it claims, how it delivers, what it records, and what it survives.
+//! Tests of the relay: claiming, delivery, settling and recovery from failures.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "helpers of tests may panic like tests"
+    reason = "test helpers may panic, as tests do"
 )]
 
 mod attempts;

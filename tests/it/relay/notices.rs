@@ -1,4 +1,4 @@
-//! What a relay that starts tells of its table, and that a receiver is back.
+//! Log messages about the state of the outbox at startup, and about a receiver's recovery.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use super::bench::{SECOND, at, foreign_token, sequences, set, write_keys};
 use super::logs;
 
 #[on_every_backend]
-async fn a_relay_says_whose_leases_it_waits_for(t: TestDb) {
+async fn a_starting_relay_logs_the_leases_that_other_relays_hold(t: TestDb) {
     logs::listen();
     let [held, retried, ended, free] = write_keys(&t, [""; 4]).await;
     let dead = unique_name();
@@ -48,7 +48,7 @@ async fn a_relay_says_whose_leases_it_waits_for(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_receiver_that_is_back_is_logged_as_one_that_went(t: TestDb) {
+async fn the_start_and_the_end_of_an_outage_are_logged(t: TestDb) {
     logs::listen();
     write_keys(&t, [""]).await;
     let (receiver, clock, mark) = (MemoryDelivery::new(), TestClock::new(), unique_name());
@@ -58,18 +58,18 @@ async fn a_receiver_that_is_back_is_logged_as_one_that_went(t: TestDb) {
     assert_eq!(logs::about(&mark)[0].name, "hare.receiver_unavailable");
     clock.advance(SECOND * 2);
     assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
-    let away: u64 = logs::named("hare.receiver_available", &"away_ms")
+    let outage_ms: u64 = logs::named("hare.receiver_available", &"away_ms")
         .await
         .fields["away_ms"]
         .parse()
         .unwrap();
-    assert!(away >= 2_000, "{away}");
+    assert!(outage_ms >= 2_000, "{outage_ms}");
 }
 
 #[on_backends(postgres)]
-async fn a_table_that_only_grows_is_told_of_once_there_is_a_million(t: TestDb) {
+async fn an_outbox_without_retention_logs_a_warning_at_a_million_events(t: TestDb) {
     logs::listen();
-    // Quicker to fill without them.
+    // The table is faster to fill without these indexes.
     t.execute("DROP INDEX hare_outbox_id, hare_outbox_idempotency_key, hare_outbox_pending, hare_outbox_lane").await;
     t.execute(
         "INSERT INTO hare_outbox (id, topic, payload, headers, published_at) \

@@ -1,4 +1,4 @@
-//! What an application is told of its events, and what the log says.
+//! The reports that an observer receives, and the log output.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -15,16 +15,17 @@ use sea_orm::{DatabaseConnection, EntityTrait};
 use tokio::sync::Semaphore;
 
 use super::bench::{
-    MINUTE, SECOND, asking, at, foreign_token, relay, relay_with_clock, row, set, write, write_keys,
+    MINUTE, SECOND, at, foreign_token, manual_delivery, relay, relay_with_clock, row, set, write,
+    write_keys,
 };
 use super::logs;
 
-/// Reports, each with the row as it was when it was told.
+/// Reports, each with the event's row at the time of the report.
 type Reports<R> = Arc<Mutex<Vec<(R, Option<Model>)>>>;
 
-/// What was told.
+/// An observer that records every report.
 #[derive(Debug, Clone)]
-struct Told {
+struct RecordingObserver {
     db: Option<DatabaseConnection>,
     delivered: Reports<Delivered>,
     failed: Reports<Failed>,
@@ -32,11 +33,11 @@ struct Told {
     released: Arc<Mutex<Vec<i64>>>,
     leases_lost: Arc<Mutex<Vec<i64>>>,
     polls_failed: Arc<Mutex<Vec<String>>>,
-    /// Has a permit for each poll that failed.
+    /// Gains a permit for each failed poll.
     poll_failed: Arc<Semaphore>,
 }
 
-impl Default for Told {
+impl Default for RecordingObserver {
     fn default() -> Self {
         Self {
             db: None,
@@ -51,7 +52,7 @@ impl Default for Told {
     }
 }
 
-impl Told {
+impl RecordingObserver {
     fn reading(db: &DatabaseConnection) -> Self {
         Self {
             db: Some(db.clone()),
@@ -66,7 +67,7 @@ impl Told {
 }
 
 #[async_trait::async_trait]
-impl RelayObserver for Told {
+impl RelayObserver for RecordingObserver {
     async fn delivered(&self, report: &Delivered) {
         let row = self.row(report.sequence).await;
         self.delivered.lock().unwrap().push((report.clone(), row));
@@ -94,29 +95,29 @@ impl RelayObserver for Told {
     }
 }
 
-/// Has no method of its own.
-struct Idle;
+/// An observer that overrides no method.
+struct NoopObserver;
 
-impl RelayObserver for Idle {}
+impl RelayObserver for NoopObserver {}
 
-/// Panics, or never ends, for some topics or sequences.
-struct Bad {
+/// An observer that panics for one sequence and hangs for another.
+struct FaultyObserver {
     panics_at: i64,
     hangs_at: i64,
-    told: Arc<AtomicUsize>,
+    completed: Arc<AtomicUsize>,
 }
 
 #[async_trait::async_trait]
-impl RelayObserver for Bad {
+impl RelayObserver for FaultyObserver {
     async fn delivered(&self, report: &Delivered) {
         assert_ne!(
             report.sequence, self.panics_at,
-            "the observer is told to panic"
+            "the observer panics on purpose"
         );
         if report.sequence == self.hangs_at {
             std::future::pending::<()>().await;
         }
-        self.told.fetch_add(1, Ordering::SeqCst);
+        self.completed.fetch_add(1, Ordering::SeqCst);
     }
 }
 
@@ -140,19 +141,19 @@ impl RelayObserver for Counting {
 }
 
 #[on_every_backend]
-async fn a_delivery_is_told_after_it_is_stored_with_the_failures_before_it(t: TestDb) {
+async fn a_delivery_is_reported_after_it_is_stored_and_counts_earlier_failures(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     set(&t, event, &format!("created_at = {}", at(&t, -100.0))).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_next(1);
-    let told = Told::reading(&t.db);
+    let observer = RecordingObserver::reading(&t.db);
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
-    let relay = relay.observer(Idle).observer(told.clone());
+    let relay = relay.observer(NoopObserver).observer(observer.clone());
     relay.poll_once().await.unwrap();
-    assert!(told.delivered.lock().unwrap().is_empty());
+    assert!(observer.delivered.lock().unwrap().is_empty());
     clock.advance(60 * SECOND);
     relay.poll_once().await.unwrap();
-    let reports = told.delivered.lock().unwrap().clone();
+    let reports = observer.delivered.lock().unwrap().clone();
     assert_eq!(reports.len(), 1);
     let (report, seen) = &reports[0];
     let row = row(&t, event).await;
@@ -172,32 +173,32 @@ async fn a_delivery_is_told_after_it_is_stored_with_the_failures_before_it(t: Te
     let seen = seen.as_ref().unwrap();
     assert!(
         seen.published_at.is_some() && seen.lease_token.is_none(),
-        "the outcome is stored when it is told"
+        "the outcome is stored before it is reported"
     );
 }
 
 #[on_every_backend]
 async fn the_delay_counts_the_time_that_the_delivery_took(t: TestDb) {
     write_keys(&t, [""]).await;
-    let (delivery, mut sends) = asking();
-    let told = Told::default();
+    let (delivery, mut sends) = manual_delivery();
+    let observer = RecordingObserver::default();
     let (relay, clock) = relay_with_clock(&t.db, delivery);
-    let relay = relay.observer(told.clone());
+    let relay = relay.observer(observer.clone());
     let polling = tokio::spawn(async move { relay.poll_once().await });
     let send = sends.next().await;
     clock.advance(10 * SECOND);
     send.answer.send(Ok(())).unwrap();
     polling.await.unwrap().unwrap();
-    let delay = told.delivered.lock().unwrap()[0].0.delay.as_secs_f64();
+    let delay = observer.delivered.lock().unwrap()[0].0.delay.as_secs_f64();
     assert!((10.0..40.0).contains(&delay), "{delay}");
 }
 
 #[on_every_backend]
-async fn a_delivery_is_told_although_another_relay_published_it_first(t: TestDb) {
+async fn a_delivery_is_reported_although_another_relay_published_it_first(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
-    let (delivery, mut sends) = asking();
-    let told = Told::default();
-    let relay = relay(&t.db, delivery).observer(told.clone());
+    let (delivery, mut sends) = manual_delivery();
+    let observer = RecordingObserver::default();
+    let relay = relay(&t.db, delivery).observer(observer.clone());
     let polling = tokio::spawn(async move { relay.poll_once().await });
     let send = sends.next().await;
     set(
@@ -208,29 +209,29 @@ async fn a_delivery_is_told_although_another_relay_published_it_first(t: TestDb)
     .await;
     send.answer.send(Ok(())).unwrap();
     polling.await.unwrap().unwrap();
-    assert_eq!(told.delivered.lock().unwrap().len(), 1);
+    assert_eq!(observer.delivered.lock().unwrap().len(), 1);
 }
 
 #[on_every_backend]
-async fn failures_are_told_with_their_number_and_the_last_as_a_dead_letter(t: TestDb) {
+async fn failures_are_reported_with_their_attempt_number_and_the_last_as_a_dead_letter(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(|_: &Model| Some(DeliveryError::failed("refused")));
-    let told = Told::reading(&t.db);
+    let observer = RecordingObserver::reading(&t.db);
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
     let relay = relay
         .max_delivery_attempts(3)
         .dead_letter_policy("*", DeadLetterPolicy::Skip)
-        .observer(told.clone());
+        .observer(observer.clone());
     for _ in 0..3 {
         relay
             .poll_once()
             .await
-            .expect("a failing delivery is no error of the poll");
+            .expect("a failed delivery does not fail the poll");
         clock.advance(MINUTE);
     }
     let id = row(&t, event).await.id;
-    let failed = told.failed.lock().unwrap().clone();
+    let failed = observer.failed.lock().unwrap().clone();
     let expected = [(1, SECOND), (2, 2 * SECOND)];
     assert_eq!(
         failed
@@ -261,7 +262,7 @@ async fn failures_are_told_with_their_number_and_the_last_as_a_dead_letter(t: Te
         let seen = seen.as_ref().unwrap();
         assert_eq!((seen.attempts, seen.lease_token), (report.attempts, None));
     }
-    let dead = told.dead_lettered.lock().unwrap().clone();
+    let dead = observer.dead_lettered.lock().unwrap().clone();
     assert_eq!(dead.len(), 1);
     let (report, seen) = &dead[0];
     assert_eq!(
@@ -278,20 +279,20 @@ async fn failures_are_told_with_their_number_and_the_last_as_a_dead_letter(t: Te
 }
 
 #[on_every_backend]
-async fn an_unreadable_event_is_told_by_what_of_it_can_be_read(t: TestDb) {
+async fn an_unreadable_event_is_reported_with_its_readable_fields(t: TestDb) {
     if t.backend == Backend::Postgres {
-        return; // its `json` type keeps such text out
+        return; // PostgreSQL's `json` type rejects invalid JSON.
     }
     let [broken] = write_keys(&t, ["a"]).await;
     let id = row(&t, broken).await.id;
     set(&t, broken, "payload = '{not json'").await;
-    let told = Told::default();
+    let observer = RecordingObserver::default();
     relay(&t.db, MemoryDelivery::new())
-        .observer(told.clone())
+        .observer(observer.clone())
         .poll_once()
         .await
         .unwrap();
-    let failed = told.failed.lock().unwrap().clone();
+    let failed = observer.failed.lock().unwrap().clone();
     let (report, _) = &failed[0];
     assert_eq!(
         (
@@ -306,11 +307,11 @@ async fn an_unreadable_event_is_told_by_what_of_it_can_be_read(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_failure_that_was_not_recorded_is_not_told(t: TestDb) {
+async fn a_failure_that_was_not_recorded_is_not_reported(t: TestDb) {
     let [stolen, own] = write_keys(&t, ["", ""]).await;
-    let (delivery, mut sends) = asking();
-    let told = Told::default();
-    let relay = relay(&t.db, delivery).observer(told.clone());
+    let (delivery, mut sends) = manual_delivery();
+    let observer = RecordingObserver::default();
+    let relay = relay(&t.db, delivery).observer(observer.clone());
     let polling = tokio::spawn(async move { relay.poll_once().await });
     let sends = [sends.next().await, sends.next().await];
     set(&t, stolen, &format!("lease_token = {}", foreign_token(&t))).await;
@@ -320,7 +321,7 @@ async fn a_failure_that_was_not_recorded_is_not_told(t: TestDb) {
             .unwrap();
     }
     polling.await.unwrap().unwrap();
-    let failed: Vec<_> = told
+    let failed: Vec<_> = observer
         .failed
         .lock()
         .unwrap()
@@ -331,8 +332,8 @@ async fn a_failure_that_was_not_recorded_is_not_told(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn nothing_is_told_before_everything_of_the_poll_is_stored(t: TestDb) {
-    let (delivery, mut sends) = asking();
+async fn nothing_is_reported_until_all_outcomes_of_the_poll_are_stored(t: TestDb) {
+    let (delivery, mut sends) = manual_delivery();
     let seen = Arc::new(Mutex::new(Vec::new()));
     let observer = Counting {
         db: t.db.clone(),
@@ -374,29 +375,29 @@ async fn nothing_is_told_before_everything_of_the_poll_is_stored(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn what_is_given_back_is_told(t: TestDb) {
+async fn the_observer_is_notified_of_released_events(t: TestDb) {
     let [failing, behind] = write_keys(&t, ["a", "a"]).await;
-    let told = Told::default();
+    let observer = RecordingObserver::default();
     let delivery =
         CallableDelivery::new(|_: Model| async { Err::<(), _>(DeliveryError::failed("refused")) });
     relay(&t.db, delivery)
-        .observer(told.clone())
+        .observer(observer.clone())
         .poll_once()
         .await
         .unwrap();
-    assert_eq!(told.failed.lock().unwrap()[0].0.sequence, failing);
-    assert_eq!(*told.released.lock().unwrap(), [behind]);
+    assert_eq!(observer.failed.lock().unwrap()[0].0.sequence, failing);
+    assert_eq!(*observer.released.lock().unwrap(), [behind]);
 }
 
 #[on_every_backend]
-async fn a_lease_that_another_relay_took_is_told(t: TestDb) {
+async fn the_observer_is_notified_of_lost_leases(t: TestDb) {
     let [stolen, kept] = write_keys(&t, ["", ""]).await;
-    let (delivery, mut sends) = asking();
-    let told = Told::default();
+    let (delivery, mut sends) = manual_delivery();
+    let observer = RecordingObserver::default();
     let relay = relay(&t.db, delivery)
         .lease(SECOND)
         .delivery_timeout(SECOND / 2 + SECOND / 4)
-        .observer(told.clone());
+        .observer(observer.clone());
     let polling = tokio::spawn(async move { relay.poll_once().await });
     let answers = [sends.next().await, sends.next().await];
     set(&t, stolen, &format!("lease_token = {}", foreign_token(&t))).await;
@@ -409,49 +410,55 @@ async fn a_lease_that_another_relay_took_is_told(t: TestDb) {
         send.answer.send(Ok(())).unwrap();
     }
     within(polling).await.unwrap().unwrap();
-    assert_eq!(*told.leases_lost.lock().unwrap(), [stolen]);
+    assert_eq!(*observer.leases_lost.lock().unwrap(), [stolen]);
 }
 
 #[on_every_backend]
-async fn a_failing_poll_of_a_running_relay_is_told(t: TestDb) {
-    let told = Told::default();
+async fn the_observer_is_notified_of_a_failed_poll_of_a_running_relay(t: TestDb) {
+    let observer = RecordingObserver::default();
     t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
         .await;
     let handle = relay(&t.db, MemoryDelivery::new())
-        .observer(told.clone())
+        .observer(observer.clone())
         .start()
         .unwrap();
-    within(told.poll_failed.acquire()).await.unwrap().forget();
+    within(observer.poll_failed.acquire())
+        .await
+        .unwrap()
+        .forget();
     within(handle.stop()).await;
-    assert!(told.polls_failed.lock().unwrap()[0].contains("hare_outbox"));
+    assert!(observer.polls_failed.lock().unwrap()[0].contains("hare_outbox"));
 }
 
 #[on_every_backend]
 async fn an_observer_that_panics_is_logged_and_stops_nothing(t: TestDb) {
     logs::listen();
     let all = write_keys(&t, ["", "", ""]).await;
-    let told = Arc::new(AtomicUsize::new(0));
-    let observer = Bad {
+    let completed = Arc::new(AtomicUsize::new(0));
+    let observer = FaultyObserver {
         panics_at: all[1],
         hangs_at: 0,
-        told: told.clone(),
+        completed: completed.clone(),
     };
     let relay = relay(&t.db, MemoryDelivery::new()).observer(observer);
     assert_eq!(relay.poll_once().await.unwrap().delivered, 3);
-    assert_eq!(told.load(Ordering::SeqCst), 2);
-    let lines = logs::about(&"the observer is told to panic");
-    assert!(lines.iter().any(|line| line.name == "hare.observer_panicked" && line.level == tracing::Level::WARN), "{lines:?}");
+    assert_eq!(completed.load(Ordering::SeqCst), 2);
+    let lines = logs::about(&"the observer panics on purpose");
+    let is_warning = |line: &logs::Line| {
+        line.name == "hare.observer_panicked" && line.level == tracing::Level::WARN
+    };
+    assert!(lines.iter().any(is_warning), "{lines:?}");
 }
 
 #[on_every_backend]
-async fn an_observer_that_never_ends_is_cut_off_with_every_lease_settled(t: TestDb) {
+async fn an_observer_that_hangs_times_out_after_every_event_is_settled(t: TestDb) {
     logs::listen();
     let all = write_keys(&t, ["", "", ""]).await;
-    let told = Arc::new(AtomicUsize::new(0));
-    let observer = Bad {
+    let completed = Arc::new(AtomicUsize::new(0));
+    let observer = FaultyObserver {
         panics_at: 0,
         hangs_at: all[1],
-        told: told.clone(),
+        completed: completed.clone(),
     };
     let relay = relay(&t.db, MemoryDelivery::new())
         .concurrency(1)
@@ -459,7 +466,7 @@ async fn an_observer_that_never_ends_is_cut_off_with_every_lease_settled(t: Test
         .observer(observer);
     let outcome = within(relay.poll_once()).await.unwrap();
     assert_eq!(outcome.delivered, 3);
-    assert_eq!(told.load(Ordering::SeqCst), 1);
+    assert_eq!(completed.load(Ordering::SeqCst), 1);
     for sequence in all {
         assert!(row(&t, sequence).await.published_at.is_some());
     }
@@ -534,7 +541,7 @@ async fn failures_are_logged_under_fixed_names_with_every_cause(t: TestDb) {
                 "{field}"
             );
         }
-        // And the documented fields are those, no more and no fewer.
+        // The logged fields are exactly the documented ones.
         let documented = table
             .lines()
             .find(|row| row.starts_with(&format!("| `{name}`")))

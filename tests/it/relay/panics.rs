@@ -1,5 +1,4 @@
-//! Panics where a relay reads, routes and records: they cost the event that they are about, and no
-//! other.
+//! A panic while a relay reads, routes or settles an event affects only that event.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,10 +13,10 @@ use super::bench::{
 };
 use super::logs;
 
-/// The topic that the delivery panics over.
-const ODD: &str = "shop.odd";
+/// The topic that makes the delivery panic.
+const POISON: &str = "shop.odd";
 
-/// Where the delivery panics if a batch contains the topic [`ODD`].
+/// Where the delivery panics if a batch contains the topic [`POISON`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PanicAt {
     /// In `receiver_of`, so that the relay can blame one event.
@@ -49,7 +48,7 @@ impl OutboxDelivery for Panicking {
     }
 
     fn receiver_of(&self, topic: &str) -> Option<u64> {
-        if topic == ODD {
+        if topic == POISON {
             assert!(self.panic_at != PanicAt::Event, "nobody takes this topic");
             self.is_armed.store(true, Ordering::SeqCst);
         }
@@ -72,13 +71,13 @@ async fn enqueue(t: &TestDb, topic: &str, wakeup: &Arc<InProcessWakeup>) {
 }
 
 #[on_every_backend]
-async fn a_started_relay_goes_on_after_a_panic(t: TestDb) {
+async fn a_started_relay_continues_after_a_panic(t: TestDb) {
     for panic_at in [PanicAt::Event, PanicAt::Batch] {
         let (receiver, wakeup) = (MemoryDelivery::new(), Arc::new(InProcessWakeup::new()));
         let (relay, clock) = relay_with_clock(&t.db, Panicking::new(&receiver, panic_at));
         let handle = relay.wakeup(wakeup.clone()).start().unwrap();
         within(clock.until_idle()).await;
-        enqueue(&t, ODD, &wakeup).await;
+        enqueue(&t, POISON, &wakeup).await;
         enqueue(&t, "a", &wakeup).await;
         within(receiver.wait_for(1)).await;
         within(handle.stop()).await;
@@ -89,7 +88,7 @@ async fn a_started_relay_goes_on_after_a_panic(t: TestDb) {
 #[on_every_backend]
 async fn an_event_for_whose_topic_the_delivery_panics_fails_alone(t: TestDb) {
     let before = write(&t, "a", Some("key")).await;
-    let odd = write(&t, ODD, Some("key")).await;
+    let poison = write(&t, POISON, Some("key")).await;
     let behind = write(&t, "a", Some("key")).await;
     let free = write(&t, "a", None).await;
     let receiver = MemoryDelivery::new();
@@ -104,9 +103,9 @@ async fn an_event_for_whose_topic_the_delivery_panics_fails_alone(t: TestDb) {
     assert_eq!(
         (outcome.delivered, outcome.failed, outcome.released),
         (0, 1, 1),
-        "it is the first of its key"
+        "the event is now the head of its key"
     );
-    let failed = row(&t, odd).await;
+    let failed = row(&t, poison).await;
     assert_eq!(failed.attempts, 1);
     assert!(
         failed
@@ -118,9 +117,9 @@ async fn an_event_for_whose_topic_the_delivery_panics_fails_alone(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn an_event_that_each_batch_panics_over_is_given_up_and_no_other(t: TestDb) {
+async fn only_the_event_that_makes_each_batch_panic_becomes_a_dead_letter(t: TestDb) {
     let before = write(&t, "a", None).await;
-    let odd = write(&t, ODD, None).await;
+    let poison = write(&t, POISON, None).await;
     let after = write(&t, "a", None).await;
     let receiver = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&t.db, Panicking::new(&receiver, PanicAt::Batch));
@@ -135,15 +134,18 @@ async fn an_event_that_each_batch_panics_over_is_given_up_and_no_other(t: TestDb
                 panics += 1;
             }
             Ok(outcome) if outcome.dead_lettered > 0 => break,
-            // It keeps its lease.
+            // The events of a batch that panicked stay leased.
             Ok(outcome) if outcome.claimed == 0 => clock.advance(MINUTE),
             Ok(_) => {}
         }
     }
-    assert_eq!(panics, 4, "two with the others, two alone");
+    assert_eq!(
+        panics, 4,
+        "twice in a shared batch, then twice in isolation"
+    );
     assert_eq!(sequences(&receiver.take()), [before, after]);
     assert!(
-        row(&t, odd)
+        row(&t, poison)
             .await
             .last_error
             .unwrap()
@@ -155,7 +157,7 @@ async fn an_event_that_each_batch_panics_over_is_given_up_and_no_other(t: TestDb
     }
 }
 
-// PostgreSQL's infinite times, which sqlx panics over.
+// sqlx panics when it decodes one of PostgreSQL's infinite timestamps.
 #[on_backends(postgres)]
 async fn a_row_with_an_infinite_time_is_unreadable(t: TestDb) {
     logs::listen();
@@ -174,8 +176,8 @@ async fn a_row_with_an_infinite_time_is_unreadable(t: TestDb) {
     enqueue(&t, "a", &wakeup).await;
     within(receiver.wait_for(1)).await;
     for id in ids {
-        let told = logs::named("hare.dead_lettered", &id).await;
-        assert!(told.text.contains("cannot be read"), "{}", told.text);
+        let line = logs::named("hare.dead_lettered", &id).await;
+        assert!(line.text.contains("cannot be read"), "{}", line.text);
     }
     within(handle.stop()).await;
     assert_eq!(receiver.topics(), ["a"]);
@@ -189,7 +191,7 @@ async fn a_row_with_an_infinite_time_is_unreadable(t: TestDb) {
 }
 
 #[on_backends(postgres)]
-async fn a_lease_without_end_keeps_no_relay_from_starting(t: TestDb) {
+async fn an_infinite_lease_does_not_prevent_a_relay_from_starting(t: TestDb) {
     let [held, free] = write_keys(&t, ["", ""]).await;
     let token = foreign_token(&t);
     set(

@@ -1,4 +1,4 @@
-//! Topics that relays leave alone.
+//! Pausing and resuming topics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,8 +8,8 @@ use hare_seaorm::{Error, MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::{TestDb, on_every_backend, within};
 
 use super::bench::{
-    SECOND, asking, at, foreign_token, in_between, relay, relay_with_clock, row, sequences, set,
-    write, write_keys,
+    SECOND, at, foreign_token, manual_delivery, relay, relay_with_clock, row, run_after, sequences,
+    set, write, write_keys,
 };
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -19,7 +19,7 @@ fn admin(t: &TestDb) -> OutboxAdmin {
 }
 
 #[on_every_backend]
-async fn a_paused_topic_waits_until_it_is_resumed_and_others_go_on(t: TestDb) {
+async fn a_paused_topic_waits_until_it_is_resumed_while_others_are_delivered(t: TestDb) {
     let receiver = MemoryDelivery::new();
     // Woken by the outbox's wakeup only.
     let running = OutboxRelay::new(t.db.clone(), receiver.clone())
@@ -34,7 +34,7 @@ async fn a_paused_topic_waits_until_it_is_resumed_and_others_go_on(t: TestDb) {
         .unwrap();
     admin.pause("sms").lasting(DAY).await.unwrap();
     let pauses = admin.pauses().await.unwrap();
-    let told: Vec<_> = pauses
+    let summaries: Vec<_> = pauses
         .iter()
         .map(|pause| {
             (
@@ -45,7 +45,7 @@ async fn a_paused_topic_waits_until_it_is_resumed_and_others_go_on(t: TestDb) {
         })
         .collect();
     assert_eq!(
-        told,
+        summaries,
         [
             ("mail.*", Some("ada"), Some("the provider is down")),
             ("sms", Some("ada"), None)
@@ -87,7 +87,7 @@ async fn a_paused_topic_waits_until_it_is_resumed_and_others_go_on(t: TestDb) {
 
     assert!(
         !admin.resume("mail.sent").await.unwrap(),
-        "it was paused by another name"
+        "the topic was paused through a different pattern"
     );
     assert!(admin.resume("mail.*").await.unwrap() && !admin.resume("mail.*").await.unwrap());
     within(receiver.wait_for(3)).await;
@@ -97,7 +97,7 @@ async fn a_paused_topic_waits_until_it_is_resumed_and_others_go_on(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_pause_ends_by_itself_and_an_outbox_that_has_all_topics_paused_rests(t: TestDb) {
+async fn a_timed_pause_of_all_topics_stops_claims_until_it_expires(t: TestDb) {
     write_keys(&t, ["a", ""]).await;
     let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
     admin(&t).pause("*").lasting(60 * SECOND).await.unwrap();
@@ -107,16 +107,16 @@ async fn a_pause_ends_by_itself_and_an_outbox_that_has_all_topics_paused_rests(t
 }
 
 #[on_every_backend]
-async fn events_that_were_paused_while_they_were_claimed_are_given_back(t: TestDb) {
+async fn events_that_are_paused_during_their_claim_are_released(t: TestDb) {
     let t = Arc::new(t);
     let [first, second] = write_keys(&t, ["a", "a"]).await;
     let other = write(&t, "other", None).await;
     let mut db = t.another_pool(2).await;
     let receiver = MemoryDelivery::new();
     let clock = hare_seaorm::testing::TestClock::new();
-    // After the relay has looked for pauses, and before it claims. It takes long to.
+    // The pause begins after the relay has checked for pauses, and before a slow claim.
     let (elsewhere, late) = (Arc::clone(&t), clock.clone());
-    in_between(&mut db, "looking for paused topics", move || async move {
+    run_after(&mut db, "looking for paused topics", move || async move {
         OutboxAdmin::new(elsewhere.another_pool(1).await)
             .pause("shop.*")
             .await
@@ -136,7 +136,7 @@ async fn events_that_were_paused_while_they_were_claimed_are_given_back(t: TestD
 }
 
 #[on_every_backend]
-async fn a_bad_topic_or_a_missing_table_is_refused_and_relays_work_without_it(t: TestDb) {
+async fn pause_rejects_invalid_topics_and_needs_a_table_that_relays_do_not(t: TestDb) {
     let admin = admin(&t);
     for topic in ["", "a*b", &"a".repeat(256)] {
         assert!(
@@ -170,16 +170,16 @@ async fn a_bad_topic_or_a_missing_table_is_refused_and_relays_work_without_it(t:
 async fn new_events_wait_behind_a_replay_that_holds_them(t: TestDb) {
     let [first, held] = write_keys(&t, ["a", "b"]).await;
     relay(&t.db, MemoryDelivery::new()).flush(10).await.unwrap();
-    // Another relay delivers this one still.
+    // Another relay is still delivering this event.
     let lease = format!(
         "published_at = NULL, lease_until = {}, lease_token = {}",
         at(&t, 2.5),
         foreign_token(&t)
     );
     set(&t, held, &lease).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let db = t.db.clone();
-    let again = tokio::spawn(async move {
+    let replay = tokio::spawn(async move {
         relay(&db, delivery)
             .topics(["shop.*"])
             .replay()
@@ -207,11 +207,11 @@ async fn new_events_wait_behind_a_replay_that_holds_them(t: TestDb) {
     );
     assert!(
         !admin(&t).resume("shop.*").await.unwrap(),
-        "nobody's but the replay's"
+        "only the replay can end its pause"
     );
 
     send.answer.send(Ok(())).unwrap();
-    assert_eq!(within(again).await.unwrap().unwrap(), 1);
+    assert_eq!(within(replay).await.unwrap().unwrap(), 1);
     assert_eq!(running.flush(10).await.unwrap().delivered, 2);
     let mut delivered = sequences(&receiver.take());
     delivered.sort_unstable();

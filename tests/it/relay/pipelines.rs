@@ -15,8 +15,9 @@ use hare_seaorm_tests::{TestDb, on_every_backend, within};
 use tokio::sync::watch;
 
 use super::bench::{
-    LEASED, MINUTE, SECOND, Seen, UNPUBLISHED, asking, at, is_background, is_for, message, relay,
-    relay_with_clock, row, sequences, set, write, write_and_wake, write_keys, write_messages,
+    LEASED, MINUTE, SECOND, Seen, UNPUBLISHED, at, is_background, is_for, manual_delivery, message,
+    relay, relay_with_clock, row, sequences, set, write, write_and_wake, write_keys,
+    write_messages,
 };
 
 /// The number of topics of an unavailable receiver. A claim can exclude only 512 by name.
@@ -306,8 +307,8 @@ async fn one_poll_follows_a_key_across_routes_up_to_the_batch_size(t: TestDb) {
 #[on_every_backend]
 async fn a_receiver_can_override_the_concurrency_of_the_relay(t: TestDb) {
     write_messages(&t, ["own", "other"].repeat(10).into_iter().map(message)).await;
-    let (own, own_sends) = asking();
-    let (other, other_sends) = asking();
+    let (own, own_sends) = manual_delivery();
+    let (other, other_sends) = manual_delivery();
     let router = TopicRouter::new()
         .route("own", Receiver::new("own", own).concurrency(2))
         .default_route(other);
@@ -343,7 +344,7 @@ async fn a_receiver_can_override_the_concurrency_of_the_relay(t: TestDb) {
 #[on_every_backend]
 async fn max_in_flight_bounds_the_claimed_events_across_batches(t: TestDb) {
     write_keys(&t, [""; 10]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let receiver = Receiver::new("mail", delivery).max_in_flight(3);
     let handle = relay(&t.db, receiver).batch_size(2).start().unwrap();
     let first_sends = [sends.next().await, sends.next().await, sends.next().await];
@@ -369,7 +370,7 @@ async fn an_outage_stops_the_remaining_sends_of_the_same_call(t: TestDb) {
     ] {
         t.execute("DELETE FROM hare_outbox").await;
         write_keys(&t, [""; 10]).await;
-        let (delivery, mut sends) = asking();
+        let (delivery, mut sends) = manual_delivery();
         let relay = relay(&t.db, delivery).concurrency(2);
         let answering = async {
             let [first, second] = [sends.next().await, sends.next().await];
@@ -390,7 +391,7 @@ async fn an_outage_stops_the_remaining_sends_of_the_same_call(t: TestDb) {
 
 #[on_every_backend]
 async fn the_success_of_an_earlier_send_does_not_end_a_retry_after_delay(t: TestDb) {
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let (relay, clock) = relay_with_clock(&t.db, delivery);
     let poll = async || within(relay.poll_once()).await.unwrap();
     write_keys(&t, [""]).await;

@@ -1,4 +1,4 @@
-//! What a dead letter does to its key, and how many attempts an event has.
+//! Dead letter policies, which decide whether a dead letter blocks its key, and attempt limits.
 
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
@@ -9,7 +9,7 @@ use super::bench::{MINUTE, relay, relay_with_clock, row, sequences, set, write, 
 use super::logs;
 
 #[on_every_backend]
-async fn by_default_a_dead_letter_holds_back_its_key_and_nothing_else(t: TestDb) {
+async fn by_default_a_dead_letter_blocks_only_its_key(t: TestDb) {
     let [dead, behind, other, free] = write_keys(&t, ["a", "a", "b", ""]).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(move |event: &Model| {
@@ -30,7 +30,7 @@ async fn by_default_a_dead_letter_holds_back_its_key_and_nothing_else(t: TestDb)
 }
 
 #[on_every_backend]
-async fn a_skipped_dead_letter_lets_its_key_go_on(t: TestDb) {
+async fn a_skipped_dead_letter_releases_its_key(t: TestDb) {
     let mut all = Vec::new();
     for topic in [
         "mail.sent",
@@ -64,7 +64,7 @@ async fn a_skipped_dead_letter_lets_its_key_go_on(t: TestDb) {
         released.push(row(&t, sequence).await.releases_key);
     }
     assert_eq!(released, [true, false, false]);
-    // Tried again by hand, it arrives out of order, and holds nothing back meanwhile.
+    // After a manual retry the event arrives out of order. It has blocked nothing in the meantime.
     receiver.recover();
     assert_eq!(
         relay
@@ -98,7 +98,7 @@ async fn a_skipped_event_that_fails_before_its_last_attempt_holds_its_key(t: Tes
 #[on_every_backend]
 async fn an_unreadable_event_follows_the_policy_too(t: TestDb) {
     if t.backend == Backend::Postgres {
-        return; // its `json` type keeps such text out
+        return; // PostgreSQL's `json` type rejects invalid JSON.
     }
     let [broken, behind] = write_keys(&t, ["a", "a"]).await;
     set(&t, broken, "payload = '{not json'").await;
@@ -112,10 +112,10 @@ async fn an_unreadable_event_follows_the_policy_too(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn an_event_with_eight_attempts_of_its_own_is_given_up_at_the_eighth(t: TestDb) {
+async fn the_max_attempts_of_an_event_decides_when_it_becomes_a_dead_letter(t: TestDb) {
     logs::listen();
-    let [own, relays] = write_keys(&t, ["a", "b"]).await;
-    set(&t, own, "max_attempts = 8").await;
+    let [custom_limit, default_limit] = write_keys(&t, ["a", "b"]).await;
+    set(&t, custom_limit, "max_attempts = 8").await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(|_: &Model| Some(DeliveryError::failed("refused")));
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
@@ -123,7 +123,7 @@ async fn an_event_with_eight_attempts_of_its_own_is_given_up_at_the_eighth(t: Te
     let mut dead = Vec::new();
     for attempt in 1..=9 {
         relay.poll_once().await.unwrap();
-        for sequence in [own, relays] {
+        for sequence in [custom_limit, default_limit] {
             if row(&t, sequence).await.dead_lettered_at.is_some()
                 && !dead.iter().any(|(_, known)| *known == sequence)
             {
@@ -132,8 +132,8 @@ async fn an_event_with_eight_attempts_of_its_own_is_given_up_at_the_eighth(t: Te
         }
         clock.advance(60 * MINUTE);
     }
-    assert_eq!(dead, [(2, relays), (8, own)]);
-    let row = row(&t, own).await;
+    assert_eq!(dead, [(2, default_limit), (8, custom_limit)]);
+    let row = row(&t, custom_limit).await;
     assert_eq!(
         (row.attempts, row.last_error.as_deref()),
         (8, Some("refused"))
@@ -153,7 +153,7 @@ async fn an_event_with_eight_attempts_of_its_own_is_given_up_at_the_eighth(t: Te
 }
 
 #[on_every_backend]
-async fn a_bad_pattern_of_a_policy_is_refused(t: TestDb) {
+async fn an_invalid_policy_pattern_is_rejected(t: TestDb) {
     let relay = relay(&t.db, MemoryDelivery::new())
         .dead_letter_policy("a*b", DeadLetterPolicy::Skip)
         .dead_letter_policy("", DeadLetterPolicy::Skip);

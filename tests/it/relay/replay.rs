@@ -1,4 +1,4 @@
-//! Delivering again what was delivered before.
+//! Replaying published events.
 
 use std::time::Duration;
 
@@ -12,12 +12,12 @@ use sea_orm::{IntoActiveModel, Set};
 
 use super::bench::{at, relay, sequences, set, write, write_keys};
 
-/// Tries again at once.
-fn again(t: &TestDb, receiver: &MemoryDelivery) -> OutboxRelay {
+/// Returns a relay that retries without a backoff.
+fn replay_relay(t: &TestDb, receiver: &MemoryDelivery) -> OutboxRelay {
     relay(&t.db, receiver.clone()).retry_base(Duration::ZERO)
 }
 
-/// Has these delivered a first time.
+/// Delivers the pending events for the first time.
 async fn deliver(t: &TestDb) {
     relay(&t.db, MemoryDelivery::new())
         .flush(1_000)
@@ -75,7 +75,7 @@ async fn erased_events_are_skipped_and_counted(t: TestDb) {
     let all = sequences(&t.outbox().await);
 
     let receiver = MemoryDelivery::new();
-    let relay = again(&t, &receiver).batch_size(2);
+    let relay = replay_relay(&t, &receiver).batch_size(2);
     let mut progress = Vec::new();
     let replay = relay
         .replay()
@@ -106,7 +106,7 @@ async fn a_skipped_event_is_not_named_as_a_predecessor(t: TestDb) {
     history::erase(&changes, &t.db).await.unwrap();
 
     let receiver = MemoryDelivery::new();
-    let relay = again(&t, &receiver).previous_events().batch_size(2);
+    let relay = replay_relay(&t, &receiver).previous_events().batch_size(2);
     assert_eq!(relay.replay().await.unwrap(), 3);
     let link = |event: &Model| {
         let headers: serde_json::Value = event.headers.parse().unwrap();
@@ -128,7 +128,7 @@ async fn a_skipped_event_is_not_named_as_a_predecessor(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn what_was_delivered_arrives_again_in_order_and_says_so(t: TestDb) {
+async fn a_replay_resends_published_events_in_order_with_replay_headers(t: TestDb) {
     let delivered = write_keys(&t, ["a", "b", "a", "", "b", "a"]).await;
     deliver(&t).await;
     let waiting = write(&t, "shop.order", Some("a")).await;
@@ -136,7 +136,7 @@ async fn what_was_delivered_arrives_again_in_order_and_says_so(t: TestDb) {
 
     let receiver = MemoryDelivery::new();
     let mut progress = Vec::new();
-    let relay = again(&t, &receiver).batch_size(4);
+    let relay = replay_relay(&t, &receiver).batch_size(4);
     let replay = relay
         .replay()
         .on_progress(|so_far| progress.push((so_far.events(), so_far.last())));
@@ -163,7 +163,7 @@ async fn what_was_delivered_arrives_again_in_order_and_says_so(t: TestDb) {
         assert_eq!(deduplication_id(event), format!("{}:{replay_id}", event.id));
     }
 
-    // The outbox knows of the first time only, and what waits is a relay's to deliver.
+    // A replay does not change the outbox, and leaves pending events to a relay.
     assert_eq!(t.outbox().await, before);
     relay.flush(10).await.unwrap();
     let events = receiver.take();
@@ -181,7 +181,7 @@ async fn events_are_chosen_by_topic_key_sequence_and_time(t: TestDb) {
     deliver(&t).await;
     set(&t, one, &format!("created_at = {}", at(&t, -7200.0))).await;
     let receiver = MemoryDelivery::new();
-    let relay = again(&t, &receiver);
+    let relay = replay_relay(&t, &receiver);
     let an_hour_ago = chrono::Utc::now() - chrono::TimeDelta::hours(1);
     for (replay, expected) in [
         (relay.replay().ordering_key("a"), vec![one, three, mail]),
@@ -198,7 +198,7 @@ async fn events_are_chosen_by_topic_key_sequence_and_time(t: TestDb) {
         events.sort_by_key(|event| event.sequence);
         assert_eq!(sequences(&events), expected);
     }
-    again(&t, &receiver)
+    replay_relay(&t, &receiver)
         .topics(["shop.mail"])
         .replay()
         .await
@@ -207,7 +207,7 @@ async fn events_are_chosen_by_topic_key_sequence_and_time(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn one_that_fails_is_tried_again_before_those_behind_it(t: TestDb) {
+async fn a_replay_retries_a_failed_event_before_the_later_events_of_its_key(t: TestDb) {
     let [a1, b1, a2] = write_keys(&t, ["a", "b", "a"]).await;
     deliver(&t).await;
     let receiver = MemoryDelivery::new();
@@ -217,19 +217,21 @@ async fn one_that_fails_is_tried_again_before_those_behind_it(t: TestDb) {
         left -= i32::from(fails);
         fails.then(|| DeliveryError::failed("not now"))
     });
-    again(&t, &receiver).replay().await.unwrap();
+    replay_relay(&t, &receiver).replay().await.unwrap();
     assert_eq!(sequences(&receiver.take()), [b1, a1, a2]);
 }
 
 #[on_every_backend]
-async fn one_that_cannot_be_delivered_ends_it_and_is_named(t: TestDb) {
+async fn an_undeliverable_event_ends_the_replay_and_is_named_in_the_error(t: TestDb) {
     let [a1, b1, a2, b2] = write_keys(&t, ["a", "b", "a", "b"]).await;
     deliver(&t).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(move |event: &Model| {
         (event.sequence == a2).then(|| DeliveryError::failed("never"))
     });
-    let relay = again(&t, &receiver).max_delivery_attempts(3).batch_size(2);
+    let relay = replay_relay(&t, &receiver)
+        .max_delivery_attempts(3)
+        .batch_size(2);
     let error = relay.replay().await.unwrap_err();
     assert!(
         matches!(&error, Error::Undelivered { sequence, .. } if *sequence == a2),
@@ -248,39 +250,39 @@ async fn one_that_cannot_be_delivered_ends_it_and_is_named(t: TestDb) {
         (vec![a1, b1], false)
     );
 
-    // From there on.
+    // Resume the replay at the failed event.
     receiver.recover();
     assert_eq!(relay.replay().sequences(a2..).await.unwrap(), 2);
     assert_eq!(sequences(&receiver.take()), [a2, b2]);
 }
 
 #[on_every_backend]
-async fn what_stands_before_one_that_cannot_be_delivered_is_delivered(t: TestDb) {
+async fn a_replay_delivers_the_events_before_an_undeliverable_one(t: TestDb) {
     let [a1, a2, b1, a3] = write_keys(&t, ["a", "a", "b", "a"]).await;
     deliver(&t).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(move |event: &Model| {
         (event.sequence == b1).then(|| DeliveryError::failed("never").permanent())
     });
-    let error = again(&t, &receiver).replay().await.unwrap_err();
+    let error = replay_relay(&t, &receiver).replay().await.unwrap_err();
     assert!(
         matches!(&error, Error::Undelivered { sequence, .. } if *sequence == b1),
         "{error:?}"
     );
-    let told = sequences(&receiver.take());
+    let replayed = sequences(&receiver.take());
     assert!(
-        told.starts_with(&[a1, a2]) && !told.contains(&a3),
-        "{told:?}"
+        replayed.starts_with(&[a1, a2]) && !replayed.contains(&a3),
+        "{replayed:?}"
     );
 }
 
 #[on_every_backend]
-async fn a_delivery_that_begins_nothing_ends_it(t: TestDb) {
+async fn a_delivery_that_starts_no_send_ends_the_replay(t: TestDb) {
     write_keys(&t, ["a", "b"]).await;
     deliver(&t).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(|_: &Model| Some(DeliveryError::not_started()));
-    let relay = again(&t, &receiver).max_delivery_attempts(3);
+    let relay = replay_relay(&t, &receiver).max_delivery_attempts(3);
     assert!(matches!(
         within(relay.replay().into_future()).await,
         Err(Error::Undelivered { .. })

@@ -67,7 +67,7 @@ async fn pauses_survive_a_restore_under_another_database_name(t: TestDb) {
     assert_eq!(
         original.count(&stored).await,
         2,
-        "under the name that released relays read"
+        "pauses are stored under the name that earlier releases read"
     );
 
     restore(&original, &t).await;
@@ -168,7 +168,10 @@ async fn only_an_existing_outbox_can_be_paused(t: TestDb) {
             admin.pauses().await.map(drop),
         ];
         for result in results {
-            let is_named = matches!(&result, Err(Error::Config(error)) if error.to_string().contains(&format!("`{table}`")));
+            let is_named = matches!(
+                &result,
+                Err(Error::Config(error)) if error.to_string().contains(&format!("`{table}`"))
+            );
             assert!(is_named, "{table}: {result:?}");
         }
     }

@@ -1,4 +1,4 @@
-//! What a running relay deletes by itself.
+//! Retention: a running relay deletes old events automatically.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,8 @@ use super::logs;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 
-/// Lets minutes pass, not too many, until these are the rows that are left.
+/// Advances `clock` a minute at a time, slowly enough not to overshoot, until only the `expected`
+/// events remain.
 async fn until_left(t: &TestDb, clock: &TestClock, expected: &[i64]) {
     within(async {
         while sequences(&t.outbox().await) != expected {
@@ -33,7 +34,7 @@ async fn until_left(t: &TestDb, clock: &TestClock, expected: &[i64]) {
 }
 
 #[on_every_backend]
-async fn a_relay_with_a_retention_deletes_what_is_older_and_nothing_else(t: TestDb) {
+async fn retention_deletes_only_expired_events(t: TestDb) {
     let [old, recent, old_dead, recent_dead, pending] = write_keys(&t, [""; 5]).await;
     set(&t, old, &format!("published_at = {}", at(&t, -3700.0))).await;
     set(&t, recent, &format!("published_at = {}", at(&t, -3000.0))).await;
@@ -56,7 +57,7 @@ async fn a_relay_with_a_retention_deletes_what_is_older_and_nothing_else(t: Test
     let handle = relay.start().unwrap();
     within(delivery.wait_for(1)).await;
     until_left(&t, &clock, &[recent, recent_dead, pending]).await;
-    // And on, as time goes by.
+    // More events are deleted as they expire.
     clock.advance(10 * MINUTE);
     until_left(&t, &clock, &[recent_dead, pending]).await;
     within(handle.stop()).await;
@@ -65,7 +66,7 @@ async fn a_relay_with_a_retention_deletes_what_is_older_and_nothing_else(t: Test
 }
 
 #[on_every_backend]
-async fn relays_are_woken_for_what_stood_behind_a_dead_letter_that_was_too_old(t: TestDb) {
+async fn deleting_an_expired_dead_letter_wakes_relays_for_the_unblocked_events(t: TestDb) {
     let heard = Heard::from_now_on().await;
     let [dead, behind] = write_keys(&t, ["a", "a"]).await;
     set(&t, dead, &format!("dead_lettered_at = {}", at(&t, -7200.0))).await;
@@ -88,7 +89,11 @@ async fn relays_are_woken_for_what_stood_behind_a_dead_letter_that_was_too_old(t
             tokio::task::yield_now().await;
         }
     };
-    assert_eq!(within(signalled).await, [[""; 0]], "it may be of any topic");
+    assert_eq!(
+        within(signalled).await,
+        [[""; 0]],
+        "the unblocked events may have any topic"
+    );
     within(handle.stop()).await;
 }
 
@@ -119,7 +124,7 @@ async fn a_retention_signals_the_wakeup_that_the_relay_was_given(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_topic_is_kept_for_as_long_as_its_most_specific_pattern_says(t: TestDb) {
+async fn the_most_specific_pattern_determines_the_retention_of_a_topic(t: TestDb) {
     let mut kept = Vec::new();
     for (topic, stays) in [
         ("shop.order", false),
@@ -144,13 +149,13 @@ async fn a_topic_is_kept_for_as_long_as_its_most_specific_pattern_says(t: TestDb
         .topic_retention("billing.test.*", Retention::new().published(MINUTE))
         .start()
         .unwrap();
-    // The last one given is the last one looked at.
+    // The retention that was configured last is applied last.
     until_left(&t, &clock, &kept).await;
     within(handle.stop()).await;
 }
 
 #[on_every_backend]
-async fn an_event_that_is_not_kept_is_gone_once_it_is_delivered(t: TestDb) {
+async fn zero_retention_deletes_an_event_on_delivery(t: TestDb) {
     let [first, refused, behind, other] = write_keys(&t, ["a", "b", "b", ""]).await;
     let kept = write(&t, "billing.paid", Some("a")).await;
     let delivery = MemoryDelivery::new();
@@ -176,9 +181,9 @@ async fn an_event_that_is_not_kept_is_gone_once_it_is_delivered(t: TestDb) {
     assert!(row(&t, kept).await.published_at.is_some());
 }
 
-// Were it delivered again, that would be after a later event of its key.
+// A redelivery would arrive after a later event of the same key.
 #[on_every_backend]
-async fn an_event_that_is_not_kept_and_cannot_be_deleted_is_not_delivered_again(t: TestDb) {
+async fn an_event_with_zero_retention_is_not_redelivered_if_its_deletion_fails(t: TestDb) {
     let gone = write(&t, "shop.order", Some("a")).await;
     let kept = write(&t, "billing.paid", Some("a")).await;
     let (refuse, allow) = match t.backend {
@@ -207,7 +212,7 @@ async fn an_event_that_is_not_kept_and_cannot_be_deleted_is_not_delivered_again(
     clock.advance(MINUTE);
     assert_eq!(relay.poll_once().await.unwrap().claimed, 0);
     assert_eq!(sequences(&delivery.take()), [gone, kept]);
-    // The next cleanup makes up for it.
+    // The next cleanup deletes the event.
     let handle = relay.start().unwrap();
     until_left(&t, &clock, &[kept]).await;
     within(handle.stop()).await;
@@ -234,7 +239,7 @@ async fn more_than_a_batch_is_deleted_at_once(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_failure_is_logged_and_the_relay_goes_on(t: TestDb) {
+async fn a_failed_cleanup_is_logged_and_the_relay_continues(t: TestDb) {
     logs::listen();
     let [old, delivered] = write_keys(&t, [""; 2]).await;
     set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
@@ -265,9 +270,9 @@ async fn a_failure_is_logged_and_the_relay_goes_on(t: TestDb) {
     );
 }
 
-// Elsewhere a cleanup passes over rows that somebody holds.
+// On PostgreSQL a cleanup skips locked rows, and SQLite has no row locks.
 #[on_backends(mariadb, mysql)]
-async fn a_cleanup_that_hangs_holds_back_neither_delivery_nor_the_end(t: TestDb) {
+async fn a_hanging_cleanup_blocks_neither_delivery_nor_shutdown(t: TestDb) {
     let [old, first] = write_keys(&t, [""; 2]).await;
     set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
     let delivery = MemoryDelivery::new();
@@ -290,12 +295,12 @@ async fn a_cleanup_that_hangs_holds_back_neither_delivery_nor_the_end(t: TestDb)
     within(delivery.wait_for(2)).await;
     within(handle.stop()).await;
     holder.commit().await.unwrap();
-    // What was under way comes to its end.
+    // The DELETE that was in flight still completes.
     until_left(&t, &clock, &[first, second]).await;
 }
 
 #[tokio::test]
-async fn bad_retentions_fail_the_start_with_everything_else() {
+async fn start_reports_invalid_retentions_together_with_other_problems() {
     let db = sea_orm::Database::connect("sqlite::memory:").await.unwrap();
     let relay = relay(&db, MemoryDelivery::new())
         .concurrency(0)

@@ -1,4 +1,4 @@
-//! Topics to deliveries.
+//! Routing topics to deliveries.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,12 +10,12 @@ use hare_seaorm::{CallableDelivery, ConfigError, Error, MemoryDelivery, TopicRou
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 
 use super::bench::{
-    Batches, Layout, MINUTE, asking, relay, relay_with_clock, row, sequences, write,
+    Batches, Layout, MINUTE, manual_delivery, relay, relay_with_clock, row, sequences, write,
 };
 
-/// Which of several receivers each topic reaches, by their numbers in `routes`; the last is the
-/// default.
-async fn reached<const N: usize>(
+/// Returns the topics that each receiver gets, in the order of `routes`. The last entry is for the
+/// default route.
+async fn topics_by_route<const N: usize>(
     t: &TestDb,
     routes: [&str; N],
     topics: &[&str],
@@ -28,7 +28,7 @@ async fn reached<const N: usize>(
     for topic in topics {
         write(t, topic, None).await;
     }
-    // One at a time, so that what a receiver got is in the order written.
+    // One send at a time, so that each receiver gets its events in the order of writing.
     let outcome = relay(&t.db, router)
         .concurrency(1)
         .poll_once()
@@ -51,21 +51,21 @@ async fn reached<const N: usize>(
 async fn the_exact_topic_is_taken_first_then_the_first_pattern_then_the_default(t: TestDb) {
     let topics = ["a.b", "a.c", "a", "z"];
     assert_eq!(
-        reached(&t, ["a.*", "a.b"], &topics).await,
+        topics_by_route(&t, ["a.*", "a.b"], &topics).await,
         [vec!["a.c"], vec!["a.b"], vec!["a", "z"]]
     );
     assert_eq!(
-        reached(&t, ["a.?", "a*"], &topics).await,
+        topics_by_route(&t, ["a.?", "a*"], &topics).await,
         [vec!["a.b", "a.c"], vec!["a"], vec!["z"]]
     );
     assert_eq!(
-        reached(&t, ["a*", "a.?"], &topics).await,
+        topics_by_route(&t, ["a*", "a.?"], &topics).await,
         [vec!["a.b", "a.c", "a"], vec![], vec!["z"]]
     );
 }
 
 #[on_every_backend]
-async fn patterns_are_shell_globs_over_whole_topics_with_case(t: TestDb) {
+async fn patterns_are_case_sensitive_shell_globs_over_whole_topics(t: TestDb) {
     let star = [
         "shop.order.line.added",
         "shop.order.",
@@ -73,18 +73,18 @@ async fn patterns_are_shell_globs_over_whole_topics_with_case(t: TestDb) {
         "my.shop.order.x",
     ];
     assert_eq!(
-        reached(&t, ["shop.order.*"], &star).await,
+        topics_by_route(&t, ["shop.order.*"], &star).await,
         [
             vec!["shop.order.line.added", "shop.order."],
             vec!["Shop.order.x", "my.shop.order.x"]
         ]
     );
     assert_eq!(
-        reached(&t, ["v?.[ab]"], &["v1.a", "v1.c", "v.a", "v11.b"]).await,
+        topics_by_route(&t, ["v?.[ab]"], &["v1.a", "v1.c", "v.a", "v11.b"]).await,
         [vec!["v1.a"], vec!["v1.c", "v.a", "v11.b"]]
     );
     assert_eq!(
-        reached(&t, ["v[!ab]"], &["va", "vc", "v!", "vcc"]).await,
+        topics_by_route(&t, ["v[!ab]"], &["va", "vc", "v!", "vcc"]).await,
         [vec!["vc", "v!"], vec!["va", "vcc"]]
     );
 }
@@ -206,7 +206,7 @@ async fn a_group_that_hangs_fails_only_its_own_events(t: TestDb) {
     );
 }
 
-/// Answers no batch, whatever it is limited to.
+/// Hangs in every batch, and ignores the batch's limits.
 struct Hanging;
 
 #[async_trait::async_trait]
@@ -227,7 +227,7 @@ impl OutboxDelivery for Hanging {
 async fn groups_are_delivered_at_the_same_time() {
     let t = TestDb::new(Backend::Sqlite).await;
     let together = Arc::new(tokio::sync::Barrier::new(2));
-    let meeting = || {
+    let rendezvous = || {
         let together = Arc::clone(&together);
         CallableDelivery::new(move |_: Model| {
             let together = Arc::clone(&together);
@@ -243,14 +243,14 @@ async fn groups_are_delivered_at_the_same_time() {
             write(&t, topic, None).await;
         }
         let router = TopicRouter::new()
-            .route("a", meeting())
-            .route("b", meeting());
+            .route("a", rendezvous())
+            .route("b", rendezvous());
         let relay = relay(&t.db, layout.apply(router)).concurrency(1);
         assert_eq!(within(relay.poll_once()).await.unwrap().delivered, 2);
     }
 }
 
-/// Takes everything; counts how often it is closed, and says what it is told to then.
+/// Accepts every event. Its `close` counts the calls, and then fails or panics if `error` is set.
 struct Closing {
     closed: Arc<AtomicUsize>,
     error: Option<&'static str>,
@@ -350,7 +350,7 @@ async fn bad_routes_fail_every_way_of_starting() {
     );
     let untouched = row(&t, event).await;
     assert_eq!((untouched.attempts, untouched.claims), (0, 0));
-    // Called by itself, it sends nothing either.
+    // A direct call to the router fails too.
     assert!(
         router()
             .deliver(&untouched)
@@ -365,7 +365,7 @@ async fn bad_routes_fail_every_way_of_starting() {
 async fn a_stop_reaches_the_deliveries_behind_the_router() {
     let t = TestDb::new(Backend::Sqlite).await;
     let [sent, waiting] = [write(&t, "a", None).await, write(&t, "a", None).await];
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let closed = Arc::clone(&sends.closed);
     let handle = Arc::new(
         relay(&t.db, TopicRouter::new().route("a", delivery))
@@ -378,7 +378,7 @@ async fn a_stop_reaches_the_deliveries_behind_the_router() {
         let handle = Arc::clone(&handle);
         async move { handle.stop().await }
     });
-    // A second asker sees that the stop was asked for.
+    // The stop is in progress, so a second call to `stop` waits too.
     assert!(
         tokio::time::timeout(Duration::from_millis(1), handle.stop())
             .await
@@ -397,7 +397,7 @@ async fn a_stop_reaches_the_deliveries_behind_the_router() {
     );
 }
 
-/// Takes everything, and has reports written to a column.
+/// Accepts every event, and names the column for its reports.
 struct Reporting(Option<&'static str>);
 
 #[async_trait::async_trait]

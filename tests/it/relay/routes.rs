@@ -17,8 +17,8 @@ use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 use tokio::task::JoinHandle;
 
 use super::bench::{
-    LEASED, Layout, MINUTE, SECOND, asking, at, is_for, message, relay, relay_with_clock, row,
-    sequences, set, write, write_and_wake, write_messages,
+    LEASED, Layout, MINUTE, SECOND, at, is_for, manual_delivery, message, relay, relay_with_clock,
+    row, sequences, set, write, write_and_wake, write_messages,
 };
 
 fn unavailable(_: &Model) -> Option<DeliveryError> {
@@ -330,7 +330,7 @@ async fn two_unavailable_routes_are_probed_separately_and_within_the_limit(t: Te
 async fn a_slow_probe_does_not_delay_recording_the_other_routes(t: TestDb) {
     for layout in Layout::ALL {
         layout.reset(&t).await;
-        let (delivery, mut sends) = asking();
+        let (delivery, mut sends) = manual_delivery();
         let router = TopicRouter::new()
             .route("dead", delivery)
             .default_route(MemoryDelivery::new());
@@ -364,7 +364,7 @@ async fn new_events_are_delivered_while_many_probes_hang(t: TestDb) {
         let mut router = TopicRouter::new().default_route(live.clone());
         let mut dead = Vec::new();
         for topic in ["a", "b", "c", "d", "e"] {
-            let (delivery, sends) = asking();
+            let (delivery, sends) = manual_delivery();
             router = router.route(topic, delivery);
             write(&t, topic, None).await;
             dead.push(sends);
@@ -500,7 +500,7 @@ async fn a_probe_is_sent_while_the_next_claim_runs() {
     });
     for layout in Layout::ALL {
         layout.reset(&t).await;
-        let (delivery, mut sends) = asking();
+        let (delivery, mut sends) = manual_delivery();
         let router = TopicRouter::new()
             .route("dead", delivery)
             .default_route(MemoryDelivery::new());

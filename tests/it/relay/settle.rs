@@ -1,4 +1,4 @@
-//! What is recorded of a delivery, and what is not.
+//! Which outcomes of a delivery are recorded, and how.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,8 +9,8 @@ use hare_seaorm::{CallableDelivery, Error, MemoryDelivery};
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 
 use super::bench::{
-    MINUTE, SECOND, asking, at, foreign_token, meddle, relay, relay_with_clock, row, set,
-    write_keys,
+    MINUTE, SECOND, at, execute_after, foreign_token, manual_delivery, relay, relay_with_clock,
+    row, set, write_keys,
 };
 use super::logs;
 
@@ -27,7 +27,7 @@ async fn steal(t: &TestDb, sequence: i64) {
 }
 
 #[on_every_backend]
-async fn a_success_keeps_what_is_known_of_earlier_failures(t: TestDb) {
+async fn a_success_keeps_the_record_of_earlier_failures(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_next(1);
@@ -70,7 +70,7 @@ async fn a_success_keeps_what_is_known_of_earlier_failures(t: TestDb) {
 #[on_every_backend]
 async fn a_success_is_recorded_although_the_lease_was_lost(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let relay = relay(&t.db, delivery);
     let polling = tokio::spawn(async move { relay.poll_once().await });
     let send = sends.next().await;
@@ -85,7 +85,7 @@ async fn a_success_is_recorded_although_the_lease_was_lost(t: TestDb) {
 #[on_every_backend]
 async fn the_first_publication_time_stays(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let relay = relay(&t.db, delivery);
     let polling = tokio::spawn(async move { relay.poll_once().await });
     let send = sends.next().await;
@@ -97,9 +97,9 @@ async fn the_first_publication_time_stays(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_dead_letter_that_is_delivered_after_all_is_none_any_more(t: TestDb) {
+async fn a_late_success_clears_the_dead_letter_state(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let relay = relay(&t.db, delivery);
     let polling = tokio::spawn(async move { relay.poll_once().await });
     let send = sends.next().await;
@@ -116,10 +116,10 @@ async fn a_dead_letter_that_is_delivered_after_all_is_none_any_more(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_failure_after_the_lease_was_lost_changes_nothing_and_is_not_told(t: TestDb) {
+async fn a_failure_after_the_lease_was_lost_changes_nothing_and_is_not_logged(t: TestDb) {
     logs::listen();
     let [stolen, published, own] = write_keys(&t, [""; 3]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let relay = relay(&t.db, delivery);
     let polling = tokio::spawn(async move { relay.poll_once().await });
     let sends = [sends.next().await, sends.next().await, sends.next().await];
@@ -145,14 +145,14 @@ async fn a_failure_after_the_lease_was_lost_changes_nothing_and_is_not_told(t: T
         ),
         (0, 1)
     );
-    let told: Vec<usize> = ids.iter().map(|id| logs::about(id).len()).collect();
-    assert_eq!(told, [0, 0, 1]);
+    let log_counts: Vec<usize> = ids.iter().map(|id| logs::about(id).len()).collect();
+    assert_eq!(log_counts, [0, 0, 1]);
 }
 
 #[on_every_backend]
-async fn events_are_not_given_back_once_another_holds_them(t: TestDb) {
+async fn an_event_is_not_released_once_another_relay_holds_its_lease(t: TestDb) {
     let [head, behind] = write_keys(&t, ["a", "a"]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let relay = relay(&t.db, delivery);
     let polling = tokio::spawn(async move { relay.poll_once().await });
     let send = sends.next().await;
@@ -167,7 +167,7 @@ async fn events_are_not_given_back_once_another_holds_them(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_failed_event_waits_twice_as_long_each_time_up_to_the_limit(t: TestDb) {
+async fn the_backoff_doubles_up_to_retry_max(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(|_: &Model| Some(DeliveryError::failed("refused")));
@@ -231,7 +231,7 @@ async fn an_event_that_failed_for_the_last_time_is_a_dead_letter(t: TestDb) {
     assert_eq!(
         relay.poll_once().await.unwrap().claimed,
         0,
-        "it holds its key"
+        "the dead letter blocks its key"
     );
     assert_eq!(row(&t, behind).await.attempts, 0);
     let levels: Vec<_> = logs::about(&dead.id)
@@ -249,7 +249,7 @@ async fn an_event_that_failed_for_the_last_time_is_a_dead_letter(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn an_events_own_number_of_attempts_counts_first(t: TestDb) {
+async fn the_max_attempts_of_an_event_overrides_that_of_the_relay(t: TestDb) {
     let [once, often] = write_keys(&t, ["", ""]).await;
     set(&t, once, "max_attempts = 1").await;
     set(&t, often, "max_attempts = 100").await;
@@ -266,7 +266,7 @@ async fn an_events_own_number_of_attempts_counts_first(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn the_last_error_is_the_errors_text_cut_and_without_nul(t: TestDb) {
+async fn the_last_error_is_truncated_and_has_no_nul_characters(t: TestDb) {
     let [long, nul, silent] = write_keys(&t, [""; 3]).await;
     #[derive(Debug)]
     struct Silent;
@@ -296,7 +296,7 @@ async fn the_last_error_is_the_errors_text_cut_and_without_nul(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_receiver_may_ask_for_a_later_try(t: TestDb) {
+async fn retry_after_delays_the_next_attempt(t: TestDb) {
     let [event] = write_keys(&t, [""]).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_next_with(DeliveryError::failed("busy").retry_after(MINUTE));
@@ -310,9 +310,9 @@ async fn a_receiver_may_ask_for_a_later_try(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn what_cannot_be_recorded_is_an_error_of_the_poll_and_delivered_again(t: TestDb) {
+async fn a_delivery_that_cannot_be_recorded_fails_the_poll_and_is_repeated(t: TestDb) {
     let [event] = write_keys(&t, ["a"]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let (relay, clock) = relay_with_clock(&t.db, delivery);
     let relay = std::sync::Arc::new(relay);
     let poll = || {
@@ -351,7 +351,7 @@ async fn what_cannot_be_recorded_is_an_error_of_the_poll_and_delivered_again(t: 
 }
 
 #[on_every_backend]
-async fn a_poll_tells_what_it_did_and_its_own_failure(t: TestDb) {
+async fn a_poll_returns_its_counts_or_its_database_error(t: TestDb) {
     let [_, failing, _] = write_keys(&t, [""; 3]).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(move |event: &Model| {
@@ -371,7 +371,7 @@ async fn a_poll_tells_what_it_did_and_its_own_failure(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_flush_drains_what_is_due_up_to_its_limit(t: TestDb) {
+async fn a_flush_delivers_due_events_up_to_its_limit(t: TestDb) {
     write_keys(&t, ["a", "a", "a", "b", "", "", ""]).await;
     let receiver = MemoryDelivery::new();
     let relay = relay(&t.db, receiver.clone()).batch_size(2);
@@ -417,10 +417,10 @@ async fn long_batches_are_settled_in_chunks() {
     );
 }
 
-/// As a dead letter it would not come again after the one before it, though the receiver may have
-/// it.
+/// As a dead letter, the second event would not be redelivered after the first, although the
+/// receiver may already have it.
 #[tokio::test]
-async fn a_failure_behind_a_delivery_that_is_not_recorded_is_not_recorded_either() {
+async fn a_failure_is_not_recorded_if_the_preceding_delivery_cannot_be() {
     let t = TestDb::new(Backend::Sqlite).await;
     let [_, refused] = write_keys(&t, ["a", "a"]).await;
     t.execute(
@@ -440,9 +440,9 @@ async fn a_failure_behind_a_delivery_that_is_not_recorded_is_not_recorded_either
     assert_eq!((outcome.delivered, outcome.dead_lettered), (1, 1));
 }
 
-/// A statement that fails once is tried again: else a delivery is repeated.
+/// Without a retry of the statement, the event would be delivered twice.
 #[tokio::test]
-async fn an_outcome_that_is_not_recorded_at_first_is_tried_again() {
+async fn recording_an_outcome_is_retried_after_a_failure() {
     let t = Arc::new(TestDb::new(Backend::Sqlite).await);
     let [event] = write_keys(&t, [""]).await;
     t.execute(
@@ -450,7 +450,7 @@ async fn an_outcome_that_is_not_recorded_at_first_is_tried_again() {
     )
     .await;
     let mut db = t.another_pool(2).await;
-    meddle(
+    execute_after(
         &mut db,
         &t,
         "recording deliveries",

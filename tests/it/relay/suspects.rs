@@ -1,5 +1,4 @@
-//! Events that a process dies of, as far as it can be told without one; `crash.rs` has the real
-//! thing.
+//! Possible poison events, with simulated crashes. `crash.rs` crashes real processes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,19 +9,20 @@ use hare_seaorm_tests::{TestDb, on_every_backend, within};
 use tokio::sync::Notify;
 
 use super::bench::{
-    MINUTE, SECOND, asking, relay, relay_with_clock, row, sequences, set, write, write_keys,
+    MINUTE, SECOND, manual_delivery, relay, relay_with_clock, row, sequences, set, write,
+    write_keys,
 };
 
 #[on_every_backend]
-async fn what_a_process_dies_of_is_delivered_alone_and_then_given_up(t: TestDb) {
-    let [before, deadly, after] = write_keys(&t, ["a", "b", "c"]).await;
-    let died = Arc::new(Notify::new());
-    let dying = Arc::clone(&died);
+async fn a_poison_event_is_isolated_and_then_becomes_a_dead_letter(t: TestDb) {
+    let [before, poison, after] = write_keys(&t, ["a", "b", "c"]).await;
+    let crashed = Arc::new(Notify::new());
+    let crash = Arc::clone(&crashed);
     let delivery = CallableDelivery::new(move |event: Model| {
-        let dying = Arc::clone(&dying);
+        let crash = Arc::clone(&crash);
         async move {
-            if event.sequence == deadly {
-                dying.notify_one();
+            if event.sequence == poison {
+                crash.notify_one();
                 std::future::pending::<()>().await;
             }
             Ok::<_, std::io::Error>(())
@@ -33,8 +33,8 @@ async fn what_a_process_dies_of_is_delivered_alone_and_then_given_up(t: TestDb) 
     loop {
         let outcome = tokio::select! {
             biased;
-            // Dropped, the poll leaves what a dead process does.
-            () = died.notified() => None,
+            // A cancelled poll leaves the same state behind as a crashed process.
+            () = crashed.notified() => None,
             outcome = relay.poll_once() => Some(outcome.unwrap()),
         };
         match outcome {
@@ -46,10 +46,14 @@ async fn what_a_process_dies_of_is_delivered_alone_and_then_given_up(t: TestDb) 
             Some(_) => {}
         }
     }
-    assert_eq!(held, [3, 3, 1, 1], "what was held at each death");
-    let given_up = row(&t, deadly).await;
-    assert!(given_up.dead_lettered_at.is_some());
-    assert!(given_up.last_error.unwrap().contains("never settled"));
+    assert_eq!(
+        held,
+        [3, 3, 1, 1],
+        "the number of leased events at each crash"
+    );
+    let dead_letter = row(&t, poison).await;
+    assert!(dead_letter.dead_lettered_at.is_some());
+    assert!(dead_letter.last_error.unwrap().contains("never settled"));
     for sequence in [before, after] {
         let delivered = row(&t, sequence).await;
         assert!(delivered.published_at.is_some());
@@ -57,18 +61,18 @@ async fn what_a_process_dies_of_is_delivered_alone_and_then_given_up(t: TestDb) 
     }
 }
 
-// The process may die of the first: the second would be counted on for that.
+// If the first event crashed the process, the crash would also count against the second.
 #[on_every_backend]
-async fn relays_of_one_process_deliver_suspects_one_after_the_other(t: TestDb) {
+async fn relays_of_one_process_deliver_possible_poison_events_one_at_a_time(t: TestDb) {
     let [first, second] = [write(&t, "a", None).await, write(&t, "b", None).await];
     for suspect in [first, second] {
         set(&t, suspect, "claims = 2").await;
     }
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let receiver = MemoryDelivery::new();
     let one = relay(&t.db, delivery).topics(["a"]);
     let other = relay(&t.db, receiver.clone()).topics(["b"]);
-    // Claimed for the third time, they are given back.
+    // The events are released at their third claim.
     for relay in [&one, &other] {
         assert_eq!(within(relay.poll_once()).await.unwrap().delivered, 0);
     }

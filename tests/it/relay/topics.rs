@@ -1,4 +1,4 @@
-//! Which topics a relay serves: names, prefixes, exclusions, to the letter.
+//! Which topics a relay serves: names, prefixes and exclusions, all compared byte for byte.
 
 use std::sync::Arc;
 
@@ -8,7 +8,8 @@ use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 
 use super::bench::{Seen, at, is_for, relay, relay_with_clock, row, set, write, write_keys};
 
-/// The topics of what a relay with these patterns delivers of all there is.
+/// Makes all events pending again, and returns the topics of those that a relay with these patterns
+/// delivers.
 async fn served(t: &TestDb, included: &[&str], excluded: &[&str]) -> Vec<String> {
     t.execute(
         "UPDATE hare_outbox SET published_at = NULL, lease_until = NULL, lease_token = NULL, claims = 0",
@@ -26,15 +27,15 @@ async fn served(t: &TestDb, included: &[&str], excluded: &[&str]) -> Vec<String>
     receiver.topics()
 }
 
-async fn refused(relay: OutboxRelay) -> String {
+async fn config_error(relay: OutboxRelay) -> String {
     match relay.poll_once().await {
         Err(Error::Config(error)) => error.to_string(),
-        other => panic!("it is refused: {other:?}"),
+        other => panic!("expected a configuration error, got {other:?}"),
     }
 }
 
 #[on_every_backend]
-async fn patterns_limit_what_is_claimed_and_exclusions_subtract(t: TestDb) {
+async fn a_relay_claims_the_included_topics_except_the_excluded_ones(t: TestDb) {
     for topic in [
         "library",
         "library.loan.created",
@@ -67,7 +68,7 @@ async fn patterns_limit_what_is_claimed_and_exclusions_subtract(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn patterns_are_compared_to_the_letter(t: TestDb) {
+async fn patterns_are_compared_byte_for_byte(t: TestDb) {
     let topics = [
         "a_b",
         "axb",
@@ -108,8 +109,8 @@ async fn patterns_are_compared_to_the_letter(t: TestDb) {
     let mut counts = Vec::new();
     for included in patterns {
         let delivered = served(&t, included, &[]).await;
-        // What the receiver got is what the pattern says, read plainly.
-        let plainly: Vec<&str> = topics
+        // The delivered topics are those that match the pattern literally.
+        let expected: Vec<&str> = topics
             .into_iter()
             .filter(|topic| {
                 included
@@ -120,12 +121,12 @@ async fn patterns_are_compared_to_the_letter(t: TestDb) {
                     })
             })
             .collect();
-        assert_eq!(delivered, plainly, "{included:?}");
+        assert_eq!(delivered, expected, "{included:?}");
         counts.push(delivered.len());
-        // And the exclusion is its complement.
+        // Excluding the same pattern selects the complement.
         assert_eq!(
             served(&t, &[], included).await.len(),
-            topics.len() - plainly.len(),
+            topics.len() - expected.len(),
             "{included:?}"
         );
     }
@@ -133,9 +134,9 @@ async fn patterns_are_compared_to_the_letter(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_nul_in_a_topic_is_a_letter_like_any_other(t: TestDb) {
+async fn a_nul_in_a_topic_is_an_ordinary_character(t: TestDb) {
     if t.backend == Backend::Postgres {
-        return; // its texts hold none
+        return; // PostgreSQL cannot store NUL in text.
     }
     for topic in ["n\0a", "n\0b", "n", "na"] {
         write(&t, topic, None).await;
@@ -145,9 +146,9 @@ async fn a_nul_in_a_topic_is_a_letter_like_any_other(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn bad_patterns_are_refused_all_at_once(t: TestDb) {
+async fn all_invalid_patterns_are_reported_in_one_error(t: TestDb) {
     let receiver = MemoryDelivery::new();
-    let text = refused(
+    let text = config_error(
         relay(&t.db, receiver.clone())
             .batch_size(0)
             .topics(["a*b", "ok", "what?", ""])
@@ -163,7 +164,7 @@ async fn bad_patterns_are_refused_all_at_once(t: TestDb) {
     ] {
         assert!(text.contains(part), "{part}: {text}");
     }
-    let text = refused(
+    let text = config_error(
         relay(&t.db, receiver.clone())
             .topics([""; 0])
             .exclude_topics([""; 0]),
@@ -173,7 +174,7 @@ async fn bad_patterns_are_refused_all_at_once(t: TestDb) {
         text.contains("`topics` is empty") && text.contains("`exclude_topics` is empty"),
         "{text}"
     );
-    let text = refused(relay(&t.db, receiver.clone()).exclude_topics(["*"])).await;
+    let text = config_error(relay(&t.db, receiver.clone()).exclude_topics(["*"])).await;
     assert!(text.contains("excludes every topic"), "{text}");
     let error = relay(&t.db, receiver).topics(["a*b"]).start().unwrap_err();
     assert!(error.to_string().contains("`a*b`"), "{error}");
@@ -208,7 +209,7 @@ async fn only_signals_of_its_patterns_wake_a_relay(t: TestDb) {
     let handle = relay.start().unwrap();
     within(clock.until_idle()).await;
     seen.drain();
-    // Written without a signal: a relay that wakes for anything delivers it.
+    // This event has no signal, so any wakeup of the relay delivers it.
     write(&t, "mine.first", None).await;
     for other in ["other", "mine", "Mine.x", "mine.not.x"] {
         wakeup.signal(&[other.to_owned()]).await.unwrap();
@@ -218,7 +219,7 @@ async fn only_signals_of_its_patterns_wake_a_relay(t: TestDb) {
     outbox::enqueue(&t.db, message).await.unwrap();
     within(receiver.wait_for(2)).await;
     within(handle.stop()).await;
-    // One that found both, and one that found nothing more unless the stop came first.
+    // One claim finds both events. A second finds nothing, unless the relay stops first.
     let polls = seen
         .drain()
         .iter()

@@ -1,4 +1,4 @@
-//! A receiver that cannot be reached is not one that refuses.
+//! An unavailable receiver is handled differently from one that rejects an event.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::bench::{
 };
 use super::logs;
 
-fn away(_: &Model) -> Option<DeliveryError> {
+fn unavailable(_: &Model) -> Option<DeliveryError> {
     Some(DeliveryError::unavailable("connection refused"))
 }
 
@@ -78,10 +78,10 @@ async fn the_circuit_stays_open_if_a_batch_is_aborted_after_an_outage(t: TestDb)
 }
 
 #[on_every_backend]
-async fn an_unreachable_receiver_counts_nothing_and_is_asked_by_one_event_after_a_pause(t: TestDb) {
+async fn an_outage_counts_no_attempts_and_is_probed_with_one_event_after_each_backoff(t: TestDb) {
     let all = write_keys(&t, ["a", "a", "b", ""]).await;
     let receiver = MemoryDelivery::new();
-    receiver.fail_when(away);
+    receiver.fail_when(unavailable);
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
     let relay = relay.concurrency(1);
     let outcome = relay.poll_once().await.unwrap();
@@ -89,18 +89,18 @@ async fn an_unreachable_receiver_counts_nothing_and_is_asked_by_one_event_after_
         (outcome.claimed, outcome.released, outcome.failed),
         (4, 4, 0)
     );
-    for pause in [1, 2, 4, 8, 16, 32, 60, 60] {
-        clock.advance(Duration::from_secs(pause) - Duration::from_millis(500));
+    for backoff in [1, 2, 4, 8, 16, 32, 60, 60] {
+        clock.advance(Duration::from_secs(backoff) - Duration::from_millis(500));
         assert_eq!(
             relay.poll_once().await.unwrap().claimed,
             0,
-            "within {pause} s"
+            "within {backoff} s"
         );
         clock.advance(Duration::from_millis(501));
         assert_eq!(
             relay.poll_once().await.unwrap().claimed,
             1,
-            "after {pause} s"
+            "after {backoff} s"
         );
     }
     for sequence in all {
@@ -120,15 +120,15 @@ async fn an_unreachable_receiver_counts_nothing_and_is_asked_by_one_event_after_
 }
 
 #[on_every_backend]
-async fn an_event_that_its_receiver_fails_at_holds_up_no_other(t: TestDb) {
-    let [deadly, behind, next] = write_keys(&t, ["a", "a", "b"]).await;
+async fn an_event_that_always_finds_its_receiver_busy_blocks_no_other_key(t: TestDb) {
+    let [poison, behind, next] = write_keys(&t, ["a", "a", "b"]).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(move |event: &Model| {
-        (event.sequence == deadly).then(|| DeliveryError::busy("502 Bad Gateway"))
+        (event.sequence == poison).then(|| DeliveryError::busy("502 Bad Gateway"))
     });
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
     let relay = relay.concurrency(1).retry_base(MINUTE);
-    // A later one is taken in the same call: the receiver is there.
+    // A later event of the same call is accepted, so the receiver is available.
     let outcome = relay.poll_once().await.unwrap();
     assert_eq!(
         (outcome.delivered, outcome.failed, outcome.released),
@@ -136,19 +136,20 @@ async fn an_event_that_its_receiver_fails_at_holds_up_no_other(t: TestDb) {
     );
     assert_eq!(sequences(&receiver.take()), [next]);
     clock.advance(MINUTE + SECOND);
-    // Alone it tells nothing.
+    // Without another event, the relay cannot determine whether the event or the receiver is at
+    // fault.
     assert_eq!(relay.poll_once().await.unwrap().released, 2);
     let [other] = write_keys(&t, ["c"]).await;
     clock.advance(2 * SECOND);
     assert_eq!(
         relay.poll_once().await.unwrap().delivered,
         1,
-        "another one asks"
+        "a different event is the probe"
     );
     assert_eq!(sequences(&receiver.take()), [other]);
     assert_eq!(
         (
-            row(&t, deadly).await.attempts,
+            row(&t, poison).await.attempts,
             row(&t, behind).await.attempts
         ),
         (1, 0)
@@ -156,7 +157,7 @@ async fn an_event_that_its_receiver_fails_at_holds_up_no_other(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn where_there_is_no_other_the_event_that_found_its_receiver_busy_asks_again(t: TestDb) {
+async fn the_event_that_found_its_receiver_busy_is_the_probe_if_there_is_no_other(t: TestDb) {
     write_keys(&t, ["a"]).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(|_: &Model| Some(DeliveryError::busy("503").retry_after(MINUTE)));
@@ -166,7 +167,7 @@ async fn where_there_is_no_other_the_event_that_found_its_receiver_busy_asks_aga
     assert_eq!(
         relay.poll_once().await.unwrap().claimed,
         0,
-        "for as long as it asked for"
+        "nothing is claimed until `retry_after` has elapsed"
     );
     clock.advance(2 * SECOND);
     assert_eq!(relay.poll_once().await.unwrap().released, 1);
@@ -176,7 +177,7 @@ async fn where_there_is_no_other_the_event_that_found_its_receiver_busy_asks_aga
 }
 
 #[on_every_backend]
-async fn the_log_says_why_and_no_more_than_is_kept(t: TestDb) {
+async fn an_outage_is_logged_with_its_truncated_error(t: TestDb) {
     logs::listen();
     write_keys(&t, [""]).await;
     let receiver = MemoryDelivery::new();
@@ -197,7 +198,7 @@ async fn the_log_says_why_and_no_more_than_is_kept(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn what_was_delivered_before_the_receiver_went_away_is_recorded(t: TestDb) {
+async fn deliveries_before_an_outage_are_recorded(t: TestDb) {
     let [first, second, third] = write_keys(&t, ["a", "a", "a"]).await;
     let receiver = MemoryDelivery::new();
     receiver.fail_when(move |event: &Model| {
@@ -231,7 +232,7 @@ async fn an_event_that_waited_too_long_for_its_receiver_fails_like_any_other(t: 
     )
     .await;
     // If the events were sent one by one, the outage would stop the sends after the first.
-    let receiver = Batches::new(|events| events.iter().filter_map(away).map(Err).collect());
+    let receiver = Batches::new(|events| events.iter().filter_map(unavailable).map(Err).collect());
     let (relay, clock) = relay_with_clock(&t.db, receiver);
     let relay = relay.max_unavailable(60 * MINUTE);
     let outcome = relay.poll_once().await.unwrap();
@@ -247,9 +248,9 @@ async fn an_event_that_waited_too_long_for_its_receiver_fails_like_any_other(t: 
     assert_eq!(
         relay.poll_once().await.unwrap().claimed,
         0,
-        "the receiver is still away"
+        "the receiver is still unavailable"
     );
-    // Since its last failure it has not waited long.
+    // `max_unavailable` has not elapsed since the event's last failure.
     clock.advance(MINUTE);
     set(&t, fresh, &format!("published_at = {}", at(&t, 0.0))).await;
     let outcome = relay.poll_once().await.unwrap();
@@ -261,7 +262,7 @@ async fn an_event_that_waited_too_long_for_its_receiver_fails_like_any_other(t: 
 }
 
 #[on_every_backend]
-async fn a_dead_letter_that_is_retried_has_not_waited_yet_however_old_it_is(t: TestDb) {
+async fn retrying_an_old_dead_letter_restarts_its_max_unavailable_period(t: TestDb) {
     let [dead] = write_keys(&t, [""]).await;
     let (old, since) = (at(&t, -7200.0), at(&t, -3700.0));
     set(
@@ -271,7 +272,7 @@ async fn a_dead_letter_that_is_retried_has_not_waited_yet_however_old_it_is(t: T
     )
     .await;
     let receiver = MemoryDelivery::new();
-    receiver.fail_when(away);
+    receiver.fail_when(unavailable);
     let relay = relay_with_clock(&t.db, receiver)
         .0
         .max_unavailable(60 * MINUTE);
@@ -292,20 +293,20 @@ async fn a_dead_letter_that_is_retried_has_not_waited_yet_however_old_it_is(t: T
 }
 
 #[on_every_backend]
-async fn a_started_relay_waits_out_the_pause_and_goes_on(t: TestDb) {
+async fn a_started_relay_resumes_after_the_backoff(t: TestDb) {
     write_keys(&t, ["a", "a", "b"]).await;
     let receiver = MemoryDelivery::new();
-    let asked = std::sync::Arc::new(tokio::sync::Semaphore::new(0));
-    let count = std::sync::Arc::clone(&asked);
+    let calls = std::sync::Arc::new(tokio::sync::Semaphore::new(0));
+    let count = std::sync::Arc::clone(&calls);
     receiver.fail_when(move |event| {
         count.add_permits(1);
-        away(event)
+        unavailable(event)
     });
     let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
     let handle = relay.concurrency(1).start().unwrap();
-    within(asked.acquire()).await.unwrap().forget();
+    within(calls.acquire()).await.unwrap().forget();
     receiver.recover();
-    // The pause has begun when what was not sent is given back.
+    // The backoff has started by the time the unsent events are released.
     within(async { while t.count("hare_outbox WHERE lease_until IS NOT NULL").await > 0 {} }).await;
     clock.advance(Duration::from_secs(1));
     within(receiver.wait_for(3)).await;
