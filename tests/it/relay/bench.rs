@@ -388,15 +388,17 @@ pub(super) async fn open_transactions(t: &TestDb) -> i64 {
     match t.backend {
         Backend::Postgres => {
             t.count(
-                "pg_stat_activity WHERE datname = current_database() AND state LIKE 'idle in transaction%'",
+                "pg_stat_activity WHERE datname = current_database() \
+                 AND state LIKE 'idle in transaction%'",
             )
             .await
         }
         Backend::MariaDb => count_innodb_sessions(t, "x.trx_id IS NOT NULL").await,
         Backend::MySql => {
             t.count(
-                "performance_schema.events_transactions_current x JOIN performance_schema.threads p \
-                 USING (thread_id) WHERE x.state = 'ACTIVE' AND p.processlist_db = DATABASE() \
+                "performance_schema.events_transactions_current x \
+                 JOIN performance_schema.threads p USING (thread_id) \
+                 WHERE x.state = 'ACTIVE' AND p.processlist_db = DATABASE() \
                  AND p.processlist_id <> CONNECTION_ID()",
             )
             .await

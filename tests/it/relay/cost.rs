@@ -55,7 +55,8 @@ async fn write(t: &TestDb, count: usize, columns: &str, values: &str) {
         _ => (numbers(count), "UNHEX(REPLACE(UUID(), '-', ''))"),
     };
     t.execute(&format!(
-        "INSERT INTO hare_outbox (id, topic, payload, headers, {columns}) SELECT {id}, 'shop.order', '{{}}', '{{}}', {values} FROM {series} ORDER BY n"
+        "INSERT INTO hare_outbox (id, topic, payload, headers, {columns}) \
+         SELECT {id}, 'shop.order', '{{}}', '{{}}', {values} FROM {series} ORDER BY n"
     ))
     .await;
 }
@@ -66,13 +67,22 @@ pub(crate) async fn read_so_far(db: &DatabaseConnection, backend: Backend) -> i6
     let sql = match backend {
         Backend::Postgres => {
             flush_statistics(db).await;
-            "SELECT CAST(SUM(seq_tup_read + (SELECT SUM(idx_tup_read) FROM pg_stat_user_indexes AS i WHERE i.relid = t.relid)) AS bigint)
-             FROM pg_stat_user_tables AS t WHERE relname IN ('hare_outbox', 'hare_delivery')".to_owned()
+            "SELECT CAST(SUM(seq_tup_read + (SELECT SUM(idx_tup_read) \
+             FROM pg_stat_user_indexes AS i WHERE i.relid = t.relid)) AS bigint)
+             FROM pg_stat_user_tables AS t \
+             WHERE relname IN ('hare_outbox', 'hare_delivery')"
+                .to_owned()
         }
         _ => format!(
-            "SELECT CAST(SUM(variable_value) AS SIGNED) FROM {}.session_status WHERE variable_name IN
-             ('HANDLER_READ_KEY', 'HANDLER_READ_NEXT', 'HANDLER_READ_PREV', 'HANDLER_READ_RND_NEXT', 'HANDLER_READ_FIRST')",
-            if backend == Backend::MySql { "performance_schema" } else { "information_schema" },
+            "SELECT CAST(SUM(variable_value) AS SIGNED) FROM {}.session_status \
+             WHERE variable_name IN
+             ('HANDLER_READ_KEY', 'HANDLER_READ_NEXT', 'HANDLER_READ_PREV', \
+             'HANDLER_READ_RND_NEXT', 'HANDLER_READ_FIRST')",
+            if backend == Backend::MySql {
+                "performance_schema"
+            } else {
+                "information_schema"
+            },
         ),
     };
     query_number(db, &sql).await
@@ -179,7 +189,8 @@ async fn fill(t: &TestDb, blocked: impl AsyncFnOnce(usize)) {
 
 async fn sequences_of_key(t: &TestDb, key: &str, count: usize) -> Vec<i64> {
     let sql = format!(
-        "SELECT sequence FROM hare_outbox WHERE ordering_key = '{key}' ORDER BY sequence LIMIT {count}"
+        "SELECT sequence FROM hare_outbox WHERE ordering_key = '{key}' \
+         ORDER BY sequence LIMIT {count}"
     );
     let rows = t.rows(&sql).await;
     rows.iter()
@@ -189,8 +200,8 @@ async fn sequences_of_key(t: &TestDb, key: &str, count: usize) -> Vec<i64> {
 
 /// Polls until the blocked events are parked. A relay parks them in chunks.
 async fn park(t: &TestDb) {
-    const UNPARKED: &str = "hare_outbox WHERE published_at IS NULL AND dead_lettered_at IS NULL AND next_attempt_at IS NULL \
-                              AND ordering_key NOT LIKE 'free-%'";
+    const UNPARKED: &str = "hare_outbox WHERE published_at IS NULL AND dead_lettered_at IS NULL \
+                            AND next_attempt_at IS NULL AND ordering_key NOT LIKE 'free-%'";
     let (relay, clock) = relay_with_clock(&t.db, MemoryDelivery::new());
     within(async {
         // A relay does not park fewer events than this.
@@ -216,7 +227,8 @@ async fn assert_cheap(t: &TestDb) {
         }
         let costs = costs_of_polls(t).await;
         let summary = format!(
-            "index entries and rows read per poll of 100 events (statistics: {statistics}): {costs:?}"
+            "index entries and rows read per poll of 100 events (statistics: {statistics}): \
+             {costs:?}"
         );
         println!("{summary}");
         assert!(
@@ -696,11 +708,13 @@ async fn a_claim_from_many_keys_with_many_events_is_not_jit_compiled(t: TestDb) 
 async fn a_batch_never_scans_the_whole_table_whatever_the_statistics(t: TestDb) {
     let write = async |count: usize, keys: usize, published_at: &str| {
         t.execute(&format!(
-                "WITH RECURSIVE numbers (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM numbers WHERE n < {count})
+            "WITH RECURSIVE numbers (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM numbers \
+             WHERE n < {count})
                  INSERT INTO hare_outbox (id, topic, payload, headers, ordering_key, published_at)
-                 SELECT randomblob(16), 't', '{{}}', '{{}}', 'key-' || (n % {keys}), {published_at} FROM numbers WHERE n > 0"
-            ))
-            .await;
+                 SELECT randomblob(16), 't', '{{}}', '{{}}', 'key-' || (n % {keys}), \
+                 {published_at} FROM numbers WHERE n > 0"
+        ))
+        .await;
     };
     let mut full_scans = Vec::new();
     for (delivered, pending, keys) in [

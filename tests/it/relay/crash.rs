@@ -93,7 +93,8 @@ async fn write_events(t: &TestDb) {
     };
     t.execute(&format!(
         "INSERT INTO hare_outbox (id, topic, payload, headers, ordering_key)
-         SELECT {id}, 'shop.order', '{{}}', '{{}}', CONCAT('key-', (n - 1) % {KEYS}) FROM {} ORDER BY n",
+         SELECT {id}, 'shop.order', '{{}}', '{{}}', CONCAT('key-', (n - 1) % {KEYS}) FROM {} \
+         ORDER BY n",
         numbers(EVENTS),
     ))
     .await;

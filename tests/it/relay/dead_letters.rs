@@ -23,7 +23,11 @@ async fn mark_dead(t: &TestDb, dead: &[i64]) {
         set(
             t,
             *sequence,
-            &format!("dead_lettered_at = {dead}, attempts = 5, claims = 2, last_error = 'refused', releases_key = true, next_attempt_at = {}", at(t, 600.0)),
+            &format!(
+                "dead_lettered_at = {dead}, attempts = 5, claims = 2, last_error = 'refused', \
+                 releases_key = true, next_attempt_at = {}",
+                at(t, 600.0)
+            ),
         )
         .await;
     }
@@ -470,9 +474,10 @@ async fn more_than_one_batch_is_retried_and_removed(t: TestDb) {
             Backend::Sqlite => "randomblob(16)",
         };
         t.execute(&format!(
-                "INSERT INTO hare_outbox (id, topic, payload, headers, dead_lettered_at) SELECT {id}, topic, payload, headers, dead_lettered_at FROM hare_outbox"
-            ))
-            .await;
+            "INSERT INTO hare_outbox (id, topic, payload, headers, dead_lettered_at) \
+             SELECT {id}, topic, payload, headers, dead_lettered_at FROM hare_outbox"
+        ))
+        .await;
     }
     let relay = relay(&t.db, MemoryDelivery::new());
     assert_eq!(

@@ -235,7 +235,9 @@ async fn a_database_error_inside_a_delivery_fails_only_its_event(t: TestDb) {
         async move {
             if event.sequence == clashes {
                 let sql = format!(
-                    "INSERT INTO hare_outbox (sequence, id, topic, payload, headers) SELECT sequence, id, topic, payload, headers FROM hare_outbox WHERE sequence = {clashes}"
+                    "INSERT INTO hare_outbox (sequence, id, topic, payload, headers) \
+                     SELECT sequence, id, topic, payload, headers FROM hare_outbox \
+                     WHERE sequence = {clashes}"
                 );
                 db.execute_unprepared(&sql).await?;
             }

@@ -70,10 +70,14 @@ async fn the_start_and_the_end_of_an_outage_are_logged(t: TestDb) {
 async fn an_outbox_without_retention_logs_a_warning_at_a_million_events(t: TestDb) {
     logs::listen();
     // The table is faster to fill without these indexes.
-    t.execute("DROP INDEX hare_outbox_id, hare_outbox_idempotency_key, hare_outbox_pending, hare_outbox_lane").await;
+    t.execute(
+        "DROP INDEX hare_outbox_id, hare_outbox_idempotency_key, hare_outbox_pending, \
+         hare_outbox_lane",
+    )
+    .await;
     t.execute(
         "INSERT INTO hare_outbox (id, topic, payload, headers, published_at) \
-             SELECT gen_random_uuid(), 'a', '1', '{}', now() FROM generate_series(1, 999999)",
+         SELECT gen_random_uuid(), 'a', '1', '{}', now() FROM generate_series(1, 999999)",
     )
     .await;
     let run = async |relay: OutboxRelay, receiver: &MemoryDelivery, clock: TestClock| {

@@ -31,7 +31,8 @@ async fn flush(db: &DatabaseConnection) -> usize {
 async fn released_pause(t: &TestDb, outbox: &str, topic: &str) {
     let id = foreign_token(t);
     t.execute(&format!(
-        "INSERT INTO hare_operation (id, outbox, action, topic) VALUES ({id}, '{outbox}', 'pause', '{topic}')"
+        "INSERT INTO hare_operation (id, outbox, action, topic) \
+         VALUES ({id}, '{outbox}', 'pause', '{topic}')"
     ))
     .await;
 }

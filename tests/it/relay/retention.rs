@@ -187,20 +187,23 @@ async fn an_event_with_zero_retention_is_not_redelivered_if_its_deletion_fails(t
     let gone = write(&t, "shop.order", Some("a")).await;
     let kept = write(&t, "billing.paid", Some("a")).await;
     let (refuse, allow) = match t.backend {
-            Backend::Postgres => (
-                "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not now'; END $$;
+        Backend::Postgres => (
+            "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ \
+             BEGIN RAISE EXCEPTION 'not now'; END $$;
                  CREATE TRIGGER refuses BEFORE DELETE ON hare_outbox EXECUTE FUNCTION refuse()",
-                "DROP TRIGGER refuses ON hare_outbox",
-            ),
-            Backend::MariaDb | Backend::MySql => (
-                "CREATE TRIGGER refuses BEFORE DELETE ON hare_outbox FOR EACH ROW SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'not now'",
-                "DROP TRIGGER refuses",
-            ),
-            Backend::Sqlite => (
-                "CREATE TRIGGER refuses BEFORE DELETE ON hare_outbox BEGIN SELECT RAISE(ABORT, 'not now'); END",
-                "DROP TRIGGER refuses",
-            ),
-        };
+            "DROP TRIGGER refuses ON hare_outbox",
+        ),
+        Backend::MariaDb | Backend::MySql => (
+            "CREATE TRIGGER refuses BEFORE DELETE ON hare_outbox \
+             FOR EACH ROW SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'not now'",
+            "DROP TRIGGER refuses",
+        ),
+        Backend::Sqlite => (
+            "CREATE TRIGGER refuses BEFORE DELETE ON hare_outbox \
+             BEGIN SELECT RAISE(ABORT, 'not now'); END",
+            "DROP TRIGGER refuses",
+        ),
+    };
     t.execute(refuse).await;
     let delivery = MemoryDelivery::new();
     let (relay, clock) = relay_with_clock(&t.db, delivery.clone());

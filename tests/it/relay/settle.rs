@@ -424,7 +424,8 @@ async fn a_failure_is_not_recorded_if_the_preceding_delivery_cannot_be() {
     let t = TestDb::new(Backend::Sqlite).await;
     let [_, refused] = write_keys(&t, ["a", "a"]).await;
     t.execute(
-        "CREATE TRIGGER refuses BEFORE UPDATE OF published_at ON hare_outbox BEGIN SELECT RAISE(ABORT, 'not now'); END",
+        "CREATE TRIGGER refuses BEFORE UPDATE OF published_at ON hare_outbox \
+         BEGIN SELECT RAISE(ABORT, 'not now'); END",
     )
     .await;
     let receiver = MemoryDelivery::new();
@@ -446,7 +447,8 @@ async fn recording_an_outcome_is_retried_after_a_failure() {
     let t = Arc::new(TestDb::new(Backend::Sqlite).await);
     let [event] = write_keys(&t, [""]).await;
     t.execute(
-        "CREATE TRIGGER refuses BEFORE UPDATE OF published_at ON hare_outbox BEGIN SELECT RAISE(ABORT, 'not now'); END",
+        "CREATE TRIGGER refuses BEFORE UPDATE OF published_at ON hare_outbox \
+         BEGIN SELECT RAISE(ABORT, 'not now'); END",
     )
     .await;
     let mut db = t.another_pool(2).await;

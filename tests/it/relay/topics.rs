@@ -12,7 +12,8 @@ use super::bench::{Seen, at, is_for, relay, relay_with_clock, row, set, write, w
 /// delivers.
 async fn served(t: &TestDb, included: &[&str], excluded: &[&str]) -> Vec<String> {
     t.execute(
-        "UPDATE hare_outbox SET published_at = NULL, lease_until = NULL, lease_token = NULL, claims = 0",
+        "UPDATE hare_outbox SET published_at = NULL, lease_until = NULL, lease_token = NULL, \
+         claims = 0",
     )
     .await;
     let receiver = MemoryDelivery::new();
