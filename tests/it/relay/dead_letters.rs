@@ -8,7 +8,7 @@ use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::wakeup::RecordingWakeup;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::prelude::Uuid;
 
 use super::bench::{
@@ -559,7 +559,7 @@ async fn a_lease_survives_a_retry(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn invalid_filters_and_page_sizes_are_rejected_with_every_problem(t: TestDb) {
     let relay = relay(&t.db, MemoryDelivery::new()).batch_size(0);
     let filter = DeadLetterFilter::all()

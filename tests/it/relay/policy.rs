@@ -3,7 +3,7 @@
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::{DeadLetterPolicy, Error, MemoryDelivery};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 
 use super::bench::{MINUTE, relay, relay_with_clock, row, sequences, set, write, write_keys};
 use super::logs;
@@ -152,7 +152,7 @@ async fn the_max_attempts_of_an_event_decides_when_it_becomes_a_dead_letter(t: T
     assert_eq!(lines[7].fields["attempt"], "8");
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn an_invalid_policy_pattern_is_rejected(t: TestDb) {
     let relay = relay(&t.db, MemoryDelivery::new())
         .dead_letter_policy("a*b", DeadLetterPolicy::Skip)

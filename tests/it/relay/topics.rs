@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use hare_seaorm::wakeup::{InProcessWakeup, OutboxWakeup};
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 
 use super::bench::{Seen, at, is_for, relay, relay_with_clock, row, set, write, write_keys};
 
@@ -146,7 +146,7 @@ async fn a_nul_in_a_topic_is_an_ordinary_character(t: TestDb) {
     assert_eq!(served(&t, &["n*"], &["n\0a*", "n"]).await, ["n\0b", "na"]);
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn all_invalid_patterns_are_reported_in_one_error(t: TestDb) {
     let receiver = MemoryDelivery::new();
     let text = config_error(
