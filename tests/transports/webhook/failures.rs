@@ -112,16 +112,19 @@ async fn one_receiver_is_unavailable_where_nothing_could_be_sent_and_one_of_many
     })
     .await;
     let receiver = Receiver::answering(|_| 500).await;
+    // If a delivery ignored its stub resolver, it would reach the receiver or reject its address.
+    // Neither counts as unavailable.
+    let by_name = format!("http://localhost:{}/", receiver.address.port());
     let table: [(&str, String, Change, bool); 12] = [
         (
             "its name is not found",
-            "http://a.test/".to_owned(),
+            by_name.clone(),
             |delivery| delivery.client(|client| client.dns_resolver(NoNames)),
             true,
         ),
         (
             "the policy finds no name",
-            "http://a.test/".to_owned(),
+            by_name.clone(),
             |delivery| {
                 let policy = PublicUrlPolicy::new()
                     .resolver(|_| async { Err(std::io::Error::other("no such name")) });
@@ -131,7 +134,7 @@ async fn one_receiver_is_unavailable_where_nothing_could_be_sent_and_one_of_many
         ),
         (
             "its name has no address",
-            "http://a.test/".to_owned(),
+            by_name.clone(),
             |delivery| {
                 delivery.allows_url(PublicUrlPolicy::new().resolver(|_| async { Ok(Vec::new()) }))
             },

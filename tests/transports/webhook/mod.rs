@@ -392,7 +392,7 @@ async fn each_event_goes_where_its_target_says_with_its_own_secret() {
 
 #[tokio::test]
 async fn what_cannot_work_is_told_together_and_shows_no_secret() {
-    let target = Target::new("ws://name:hidden@127.0.0.1/hidden")
+    let target = Target::new("ws://name:hidden@127.0.0.1:1/hidden")
         .secret("")
         .standard_secret("hidden!");
     let delivery = WebhookDelivery::<outbox::Model>::new(target)

@@ -1,7 +1,8 @@
-//! `PublicUrlPolicy` against those who would have the relay call where they cannot.
+//! Tests that a delivery enforces `PublicUrlPolicy`.
 //!
-//! Nothing here leaves the machine: names are looked up by the tests, and for a refused URL there
-//! is not even a client.
+//! A delivery would connect if the policy were broken, so every host and resolver result here is
+//! unambiguously loopback, and every port belongs to the test. Test any other address in the unit
+//! tests of `hare-seaorm/src/delivery/webhook/policy.rs`, which have no HTTP client.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,138 +15,32 @@ use hare_seaorm_tests::within;
 
 use super::receiver::{HERE, IntoAnswer, Peer, Receiver};
 
-/// Another address of this machine, which no exception is made for.
-const NEXT_DOOR: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
+/// A second loopback address. The system resolver does not return it for `localhost`.
+const OTHER_LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
 
-/// Names as an attacker's server, or one's own, has them.
-async fn look_up(host: String) -> std::io::Result<Vec<IpAddr>> {
-    let addresses: &[&str] = match host.trim_end_matches('.') {
-        "localhost" | "loopback.test" | "127.0.0.1.nip.test" => &["127.0.0.1"],
-        "loopback6.test" => &["::1"],
-        "private.test" => &["10.1.2.3"],
-        "metadata.google.internal" => &["169.254.169.254"],
-        "mapped.test" => &["::ffff:192.168.0.1"],
-        "nat64.test" => &["64:ff9b::a00:1"],
-        "second-is-private.test" => &["93.184.215.14", "192.168.0.1"],
-        "xn--e1afmkfd.test" => &["0.0.0.0"],
-        other => panic!("the name `{other}` is not in the table"),
-    };
-    Ok(addresses
-        .iter()
-        .map(|address| address.parse().unwrap())
-        .collect())
-}
-
-/// A delivery, and how many clients it has made: without one, nothing can be connected to.
-fn guarded(url: &str, policy: PublicUrlPolicy) -> (WebhookDelivery, Arc<AtomicUsize>) {
+/// Returns a delivery and the number of HTTP clients that it has built. It cannot connect without
+/// a client.
+fn counting_clients(url: &str, policy: PublicUrlPolicy) -> (WebhookDelivery, Arc<AtomicUsize>) {
     let clients = Arc::new(AtomicUsize::new(0));
-    let counted = Arc::clone(&clients);
+    let counter = Arc::clone(&clients);
     let delivery = WebhookDelivery::new(url)
         .allows_url(policy)
         .client(move |client| {
-            counted.fetch_add(1, Ordering::SeqCst);
+            counter.fetch_add(1, Ordering::SeqCst);
             client
         });
     (delivery, clients)
 }
 
 #[tokio::test]
-async fn hostile_urls_are_refused_without_a_connection() {
-    let here = Peer::new(|_| async {}).await;
-    let port = here.address.port();
-    let hosts = [
-        // This machine, in every way to write it.
-        "127.0.0.1",
-        "127.0.0.1.",
-        "127.1",
-        "127.0.1",
-        "127.255.255.254",
-        "2130706433",
-        "0x7f000001",
-        "0x7f.1",
-        "0X7F.0.0.0X1",
-        "017700000001",
-        "0177.0.0.1",
-        "0177.0x0.0.1",
-        "0",
-        "0.0.0.0",
-        "00000000000",
-        "%31%32%37.0.0.1",
-        "１２７.０.０.１",
-        "127。0。0。1",
-        "[::1]",
-        "[::]",
-        "[0:0:0:0:0:0:0:1]",
-        "[::ffff:127.0.0.1]",
-        "[::ffff:7f00:1]",
-        "[::127.0.0.1]",
-        "[64:ff9b::7f00:1]",
-        "[2002:7f00:1::]",
-        // Names that lead there.
-        "localhost",
-        "LOCALHOST",
-        "localhost.",
-        "loopback.test",
-        "loopback6.test",
-        "127.0.0.1.nip.test",
-        "пример.test",
-        // Private, shared, of this link.
-        "10.0.0.1",
-        "167772161",
-        "172.16.0.1",
-        "172.31.255.255",
-        "192.168.0.1",
-        "0xc0a80001",
-        "0300.0250.0.1",
-        "100.64.0.1",
-        "169.254.1.1",
-        "[fe80::1]",
-        "[fc00::1]",
-        "[fd12:3456::1]",
-        "[fec0::1]",
-        "[::ffff:10.0.0.1]",
-        "[64:ff9b:1::a00:1]",
-        "private.test",
-        "mapped.test",
-        "nat64.test",
-        "second-is-private.test",
-        // A cloud's own.
-        "169.254.169.254",
-        "2852039166",
-        "0xa9fea9fe",
-        "0251.0376.0251.0376",
-        "169.254.43518",
-        "[::ffff:a9fe:a9fe]",
-        "[fd00:ec2::254]",
-        "[64:ff9b::a9fe:a9fe]",
-        "[2002:a9fe:a9fe::1]",
-        "100.100.100.200",
-        "168.63.129.16",
-        "192.0.0.192",
-        "metadata.google.internal",
-        // Nobody's.
-        "192.0.2.1",
-        "198.51.100.1",
-        "203.0.113.1",
-        "198.18.0.1",
-        "224.0.0.1",
-        "239.255.255.250",
-        "240.0.0.1",
-        "255.255.255.255",
-        "[ff02::1]",
-        "[2001:db8::1]",
-        "[3fff::1]",
-        "[2001:2::1]",
-        "[2001::1]",
-        "[100::1]",
-        "[5f00::1]",
-    ];
-    for host in hosts {
-        for url in [
-            format!("http://{host}:{port}/"),
-            format!("https://8.8.8.8@{host}:{port}\\@8.8.4.4/"),
-        ] {
-            let (delivery, clients) = guarded(&url, PublicUrlPolicy::new().resolver(look_up));
+async fn a_non_public_host_is_rejected_without_a_connection() {
+    let peer = Peer::new(|_| async {}).await;
+    let port = peer.address.port();
+    for host in ["127.0.0.1", "[::ffff:127.0.0.1]", "localhost", "LOCALHOST"] {
+        for scheme in ["http", "https"] {
+            let url = format!("{scheme}://{host}:{port}/");
+            let policy = PublicUrlPolicy::new().resolver(|_| async { Ok(vec![HERE]) });
+            let (delivery, clients) = counting_clients(&url, policy);
             let error = within(delivery.deliver(&event("a", &1))).await.unwrap_err();
             assert!(!error.is_unavailable(), "{url}: {error}");
             assert!(
@@ -155,22 +50,24 @@ async fn hostile_urls_are_refused_without_a_connection() {
             assert_eq!(clients.load(Ordering::SeqCst), 0, "{url}");
         }
     }
-    assert_eq!(here.connections(), 0);
+    assert_eq!(peer.connections(), 0);
 }
 
 #[tokio::test]
-async fn other_schemes_and_ports_are_refused() {
-    let policy = || PublicUrlPolicy::new().https_only().ports([443, 8443]);
-    for (url, reason) in [
-        ("file:///etc/passwd", "`file:`"),
-        ("gopher://127.0.0.1:6379/_FLUSHALL", "`gopher:`"),
-        ("http://93.184.215.14/", "only `https`"),
-        ("http://93.184.215.14:443/", "only `https`"),
-        ("https://93.184.215.14:22/", "port"),
-        ("https://93.184.215.14:6379/", "port"),
-        ("https://127.0.0.1:8443/", "public"),
+async fn other_schemes_and_ports_are_rejected_without_a_connection() {
+    let listed = Peer::new(|_| async {}).await;
+    let unlisted = Peer::new(|_| async {}).await;
+    for (scheme, peer, reason) in [
+        ("gopher", &listed, "`gopher:`"),
+        ("http", &listed, "only `https`"),
+        ("https", &unlisted, "port"),
+        ("https", &listed, "public"),
     ] {
-        let (delivery, clients) = guarded(url, policy());
+        let url = format!("{scheme}://{}/", peer.address);
+        let policy = PublicUrlPolicy::new()
+            .https_only()
+            .ports([listed.address.port()]);
+        let (delivery, clients) = counting_clients(&url, policy);
         let error = within(delivery.deliver(&event("a", &1)))
             .await
             .unwrap_err()
@@ -180,72 +77,84 @@ async fn other_schemes_and_ports_are_refused() {
     }
 }
 
-/// Gives these addresses one after the other, and notes what it was asked.
-fn changing(addresses: &[IpAddr]) -> (PublicUrlPolicy, Arc<Mutex<Vec<String>>>) {
-    let asked = Arc::new(Mutex::new(Vec::new()));
-    let (noted, addresses) = (Arc::clone(&asked), addresses.to_vec());
+/// Returns a policy that allows only the first of `addresses`, and a log of the hosts that it has
+/// resolved. Each lookup returns the next address, and the last address repeats.
+fn resolving_in_turn(addresses: &[IpAddr]) -> (PublicUrlPolicy, Arc<Mutex<Vec<String>>>) {
+    let lookups = Arc::new(Mutex::new(Vec::new()));
+    let (log, addresses) = (Arc::clone(&lookups), addresses.to_vec());
+    let allowed = addresses[0];
     let policy = PublicUrlPolicy::new()
         .resolver(move |host| {
-            let mut noted = noted.lock().unwrap();
-            noted.push(host);
-            let address = addresses[(noted.len() - 1).min(addresses.len() - 1)];
+            let mut log = log.lock().unwrap();
+            log.push(host);
+            let address = addresses[(log.len() - 1).min(addresses.len() - 1)];
             async move { Ok(vec![address]) }
         })
-        .except(|address| address == HERE);
-    (policy, asked)
+        .except(move |address| address == allowed);
+    (policy, lookups)
+}
+
+/// Starts a receiver on [`OTHER_LOOPBACK`], and a decoy on the same port of 127.0.0.1. A request to
+/// `localhost` reaches the decoy if the delivery uses the system resolver.
+async fn receiver_and_decoy() -> (Receiver, Peer) {
+    let decoy = Peer::new(|_| async {}).await;
+    let address = SocketAddr::new(OTHER_LOOPBACK, decoy.address.port());
+    (Receiver::at(address, |_| 204_u16).await, decoy)
 }
 
 #[tokio::test]
-async fn a_name_that_changes_after_the_check_gains_nothing() {
-    let receiver = Receiver::new().await;
+async fn dns_rebinding_after_the_check_has_no_effect() {
+    let (receiver, decoy) = receiver_and_decoy().await;
     let port = receiver.address.port();
-    let next_door = Peer::at(SocketAddr::new(NEXT_DOOR, port), |_| async {}).await;
-    let url = format!("http://rebinding.test:{port}/");
-    // The first is allowed, and a second look-up for the same request would lead next door.
-    let (policy, asked) = changing(&[HERE, NEXT_DOOR]);
+    let url = format!("http://localhost:{port}/");
+    // A second lookup for the same request would return the address of the decoy.
+    let (policy, lookups) = resolving_in_turn(&[OTHER_LOOPBACK, HERE]);
     let delivery = WebhookDelivery::<outbox::Model>::new(url).allows_url(policy);
     within(delivery.deliver(&event("a", &1))).await.unwrap();
     assert_eq!(
         receiver.next().await.event.header("host"),
-        Some(&*format!("rebinding.test:{port}"))
+        Some(&*format!("localhost:{port}"))
     );
     assert_eq!(
-        *asked.lock().unwrap(),
-        ["rebinding.test"],
-        "one look-up for a request"
+        *lookups.lock().unwrap(),
+        ["localhost"],
+        "one lookup per request"
     );
-    // The connection is still open, yet each request is checked.
+    // The connection is still open, but each request is checked.
     let error = within(delivery.deliver(&event("a", &1))).await.unwrap_err();
     assert!(
         error.to_string().contains("not on the public internet"),
         "{error}"
     );
     assert!(receiver.has_nothing().await);
-    assert_eq!(next_door.connections(), 0);
+    assert_eq!(decoy.connections(), 0);
 }
 
 #[tokio::test]
-async fn hosts_share_no_connection_though_they_share_an_address() {
-    let receiver = Receiver::new().await;
+async fn hosts_with_the_same_address_are_checked_separately() {
+    let (receiver, _decoy) = receiver_and_decoy().await;
     let port = receiver.address.port();
-    let (policy, asked) = changing(&[HERE]);
+    let (policy, lookups) = resolving_in_turn(&[OTHER_LOOPBACK]);
     let delivery = WebhookDelivery::with_target(move |event: outbox::Model| {
         let url = format!("http://{}:{port}/", event.topic);
         async move { Ok::<_, std::io::Error>(url.as_str().into()) }
     })
     .allows_url(policy);
-    for host in ["a.test", "b.test", "a.test"] {
+    // Some system resolvers query DNS for `b.localhost`. If the delivery uses the system resolver,
+    // the test fails at `localhost`, before that query.
+    let hosts = ["localhost", "b.localhost", "localhost"];
+    for host in hosts {
         within(delivery.deliver(&event(host, &1))).await.unwrap();
         let request = receiver.next().await.event;
         assert_eq!(request.header("host"), Some(&*format!("{host}:{port}")));
     }
-    assert_eq!(*asked.lock().unwrap(), ["a.test", "b.test", "a.test"]);
+    assert_eq!(*lookups.lock().unwrap(), hosts);
 }
 
 #[tokio::test]
-async fn a_redirect_to_a_private_address_leads_nowhere() {
-    let private = Peer::at(SocketAddr::new(NEXT_DOOR, 0), |_| async {}).await;
-    let location = format!("http://{}/latest/meta-data", private.address);
+async fn a_redirect_to_a_non_public_address_is_not_followed() {
+    let private = Peer::at(SocketAddr::new(OTHER_LOOPBACK, 0), |_| async {}).await;
+    let location = format!("http://{}/private", private.address);
     let receiver = Receiver::answering(move |request| {
         let mut answer = request.path[1..].parse::<u16>().unwrap().into_answer();
         answer
@@ -255,8 +164,8 @@ async fn a_redirect_to_a_private_address_leads_nowhere() {
     })
     .await;
     for status in [301, 302, 303, 307, 308] {
-        let (policy, _) = changing(&[HERE]);
-        let url = format!("http://a.test:{}/{status}", receiver.address.port());
+        let (policy, _) = resolving_in_turn(&[HERE]);
+        let url = format!("http://localhost:{}/{status}", receiver.address.port());
         let delivery = WebhookDelivery::new(url).allows_url(policy);
         let error = within(delivery.deliver(&event("a", &1))).await.unwrap_err();
         assert!(error.to_string().contains(&status.to_string()), "{error}");

@@ -141,7 +141,7 @@ async fn a_column_that_is_gone_undoes_no_delivery(t: TestDb) {
 #[tokio::test]
 async fn a_relay_does_not_start_without_the_column_for_reports() {
     let t = TestDb::new(Backend::Sqlite).await;
-    let delivery = WebhookDelivery::new("http://127.0.0.1/").reports_to("nothing");
+    let delivery = WebhookDelivery::new("http://127.0.0.1:1/").reports_to("nothing");
     let error = OutboxRelay::new(t.db.clone(), delivery)
         .start()
         .unwrap_err()

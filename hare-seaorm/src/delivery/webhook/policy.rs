@@ -293,3 +293,175 @@ impl UrlPolicy for PublicUrlPolicy {
 pub(super) fn literal_address(url: &Url) -> Option<IpAddr> {
     url.host_str()?.trim_matches(['[', ']']).parse().ok()
 }
+
+/// These tests name real private, public and metadata addresses. They must never create a delivery
+/// or an HTTP client, which would connect to those addresses if the policy were broken.
+#[cfg(test)]
+mod tests {
+    use super::super::target::Target;
+    use super::*;
+
+    const NON_PUBLIC_HOSTS: &[&str] = &[
+        // Loopback and unspecified addresses, in every notation.
+        "127.0.0.1",
+        "127.0.0.1.",
+        "127.1",
+        "127.0.1",
+        "127.255.255.254",
+        "2130706433",
+        "0x7f000001",
+        "0x7f.1",
+        "0X7F.0.0.0X1",
+        "017700000001",
+        "0177.0.0.1",
+        "0177.0x0.0.1",
+        "0",
+        "0.0.0.0",
+        "00000000000",
+        "%31%32%37.0.0.1",
+        "１２７.０.０.１",
+        "127。0。0。1",
+        "[::1]",
+        "[::]",
+        "[0:0:0:0:0:0:0:1]",
+        "[::ffff:127.0.0.1]",
+        "[::ffff:7f00:1]",
+        "[::127.0.0.1]",
+        "[64:ff9b::7f00:1]",
+        "[2002:7f00:1::]",
+        // Names that resolve to them.
+        "localhost",
+        "LOCALHOST",
+        "localhost.",
+        "loopback.test",
+        "loopback6.test",
+        "127.0.0.1.nip.test",
+        "пример.test",
+        // Private, shared and link-local addresses.
+        "10.0.0.1",
+        "167772161",
+        "172.16.0.1",
+        "172.31.255.255",
+        "192.168.0.1",
+        "0xc0a80001",
+        "0300.0250.0.1",
+        "100.64.0.1",
+        "169.254.1.1",
+        "[fe80::1]",
+        "[fc00::1]",
+        "[fd12:3456::1]",
+        "[fec0::1]",
+        "[::ffff:10.0.0.1]",
+        "[64:ff9b:1::a00:1]",
+        "private.test",
+        "mapped.test",
+        "nat64.test",
+        "second-is-private.test",
+        // Cloud metadata services.
+        "169.254.169.254",
+        "2852039166",
+        "0xa9fea9fe",
+        "0251.0376.0251.0376",
+        "169.254.43518",
+        "[::ffff:a9fe:a9fe]",
+        "[fd00:ec2::254]",
+        "[64:ff9b::a9fe:a9fe]",
+        "[2002:a9fe:a9fe::1]",
+        "100.100.100.200",
+        "168.63.129.16",
+        "192.0.0.192",
+        "metadata.google.internal",
+        // Documentation, benchmarking, multicast and reserved ranges.
+        "192.0.2.1",
+        "198.51.100.1",
+        "203.0.113.1",
+        "198.18.0.1",
+        "224.0.0.1",
+        "239.255.255.250",
+        "240.0.0.1",
+        "255.255.255.255",
+        "[ff02::1]",
+        "[2001:db8::1]",
+        "[3fff::1]",
+        "[2001:2::1]",
+        "[2001::1]",
+        "[100::1]",
+        "[5f00::1]",
+    ];
+
+    /// A stub resolver with records that an attacker or an internal DNS server could return.
+    async fn resolve_with_stub(host: String) -> io::Result<Vec<IpAddr>> {
+        let addresses: &[&str] = match host.trim_end_matches('.') {
+            "localhost" | "loopback.test" | "127.0.0.1.nip.test" => &["127.0.0.1"],
+            "loopback6.test" => &["::1"],
+            "private.test" => &["10.1.2.3"],
+            "metadata.google.internal" => &["169.254.169.254"],
+            "mapped.test" => &["::ffff:192.168.0.1"],
+            "nat64.test" => &["64:ff9b::a00:1"],
+            "second-is-private.test" => &["93.184.215.14", "192.168.0.1"],
+            "xn--e1afmkfd.test" => &["0.0.0.0"],
+            other => panic!("the name `{other}` is not in the table"),
+        };
+        Ok(addresses
+            .iter()
+            .map(|address| address.parse().unwrap())
+            .collect())
+    }
+
+    /// Returns a policy that uses [`resolve_with_stub`].
+    ///
+    /// First checks with `localhost` that the policy uses a custom resolver at all. Otherwise the
+    /// names in these tests would be sent to a real DNS server.
+    async fn policy_with_stub() -> PublicUrlPolicy {
+        let address = IpAddr::from([127, 0, 0, 2]);
+        let policy = PublicUrlPolicy::new()
+            .resolver(move |_| std::future::ready(Ok(vec![address])))
+            .except(|_| true);
+        let allowed = check(&policy, "http://localhost/").await.unwrap();
+        assert_eq!(allowed, Allowed::only_at(vec![address]));
+        PublicUrlPolicy::new().resolver(resolve_with_stub)
+    }
+
+    /// Parses `url` and checks it against `policy`, as a delivery does before it sends a request.
+    async fn check(policy: &PublicUrlPolicy, url: &str) -> Result<Allowed, DeliveryError> {
+        let target = Target::new(url);
+        let url = target.validated_url().map_err(DeliveryError::failed)?;
+        policy.allow(url).await
+    }
+
+    #[tokio::test]
+    async fn non_public_hosts_are_rejected_in_every_notation() {
+        let policy = policy_with_stub().await;
+        for host in NON_PUBLIC_HOSTS {
+            for url in [
+                format!("http://{host}:8080/"),
+                // The public addresses are the user name and part of the path, not the host.
+                format!("https://8.8.8.8@{host}:8080\\@8.8.4.4/"),
+            ] {
+                let error = check(&policy, &url).await.expect_err(&url);
+                assert!(!error.is_unavailable(), "{url}: {error}");
+                assert!(
+                    error.to_string().contains("not on the public internet"),
+                    "{url}: {error}"
+                );
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn other_schemes_and_ports_are_rejected() {
+        let policy = policy_with_stub().await.https_only().ports([443, 8443]);
+        for (url, reason) in [
+            ("file:///etc/passwd", "`file:`"),
+            ("gopher://127.0.0.1:6379/_FLUSHALL", "`gopher:`"),
+            ("http://93.184.215.14/", "only `https`"),
+            ("http://93.184.215.14:443/", "only `https`"),
+            ("https://93.184.215.14:22/", "port"),
+            ("https://93.184.215.14:6379/", "port"),
+            ("https://127.0.0.1:8443/", "public"),
+        ] {
+            let error = check(&policy, url).await.expect_err(url).to_string();
+            assert!(error.contains(reason), "{url}: {error}");
+        }
+    }
+}
