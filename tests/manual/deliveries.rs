@@ -26,6 +26,8 @@ impl OutboxDelivery for ToFile {
     }
 }
 
+/// Constructs the deliveries of the page. Their URLs are not the test's own, so never send an event
+/// through them or give them to a relay.
 fn all() -> Vec<Box<dyn OutboxDelivery>> {
     let sqs_client = aws_sdk_sqs::Client::from_conf(
         aws_sdk_sqs::Config::builder()
@@ -74,6 +76,9 @@ fn all() -> Vec<Box<dyn OutboxDelivery>> {
         .forward_headers(["traceparent", "tracestate"]);
     let index = MemoryDelivery::new();
     let search = Receiver::new("search", index).forward_headers(["tenant"]);
+
+    // `check` creates a Kafka client, which must not be able to resolve the page's broker names.
+    let kafka = kafka.option("bootstrap.servers", "127.0.0.1:1");
 
     vec![
         Box::new(kafka),

@@ -395,8 +395,8 @@ fn options_that_cannot_work_are_refused() {
     let problem = |delivery: &dyn OutboxDelivery| delivery.check().unwrap_err().to_string();
     let queue = SqsDelivery::new(client!(aws_sdk_sqs, moto()), "events");
     assert!(problem(&queue).contains("`events`"));
-    let topic = SnsDelivery::new(client!(aws_sdk_sns, moto()), "https://sns");
-    assert!(problem(&topic).contains("`https://sns`"));
+    let topic = SnsDelivery::new(client!(aws_sdk_sns, moto()), "https://127.0.0.1:1");
+    assert!(problem(&topic).contains("`https://127.0.0.1:1`"));
     let queue = SqsDelivery::new(client!(aws_sdk_sqs, moto()), moto());
     assert_rejects_pattern(&queue.forward_headers(["trace*"]));
     let topic = SnsDelivery::new(client!(aws_sdk_sns, moto()), "arn:aws:sns:eu-central-1:1:a");

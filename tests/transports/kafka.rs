@@ -305,7 +305,7 @@ fn what_cannot_work_is_said_before_anything_is_sent() {
         let problems = OutboxDelivery::<outbox::Model>::check(delivery);
         problems.map_or_else(|error| error.to_string(), |()| String::new())
     }
-    let delivery = || KafkaDelivery::new("127.0.0.1:1,127.0.0.1:2");
+    let delivery = || KafkaDelivery::new("127.0.0.1:1,localhost:1");
     assert_eq!(check(&delivery()), "");
     assert_eq!(
         check(
@@ -392,6 +392,9 @@ impl Broker {
         let process = Command::new("/var/tmp/hare-tansu/tansu")
             .args(["broker", "--storage-engine", "memory://tansu/"])
             .args(["--listener-url", &url, "--advertised-listener-url", &url])
+            // The broker would connect to the URLs in these variables.
+            .env_remove("OTEL_EXPORTER_OTLP_ENDPOINT")
+            .env_remove("SCHEMA_REGISTRY")
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())

@@ -513,7 +513,7 @@ async fn a_429_stops_the_rest_of_the_batch() {
 
 #[test]
 fn options_that_cannot_work_are_refused() {
-    let delivery = NatsDelivery::new("http://s3cret").subject_prefix("shop.");
+    let delivery = NatsDelivery::new("http://s3cret@127.0.0.1:1").subject_prefix("shop.");
     let error = OutboxDelivery::<outbox::Model>::check(&delivery).unwrap_err();
     assert_eq!(error.problems.len(), 2, "{error}");
     assert!(!error.to_string().contains("s3cret"), "{error}");

@@ -172,6 +172,9 @@ fn command(program: &str, folder: &Path, port: u16, distribution_port: u16) -> C
         .env("RABBITMQ_LOG_BASE", folder)
         .env("RABBITMQ_NODENAME", format!("hare_test_{port}@localhost"))
         .env("RABBITMQ_DIST_PORT", distribution_port.to_string())
+        // By default, Erlang's distribution port and its port mapper listen on all interfaces.
+        .env("ERL_AFLAGS", "-kernel inet_dist_use_interface {127,0,0,1}")
+        .env("ERL_EPMD_ADDRESS", "127.0.0.1")
         .stdin(Stdio::null())
         .stdout(log.try_clone().unwrap())
         .stderr(log)

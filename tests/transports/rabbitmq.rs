@@ -605,7 +605,7 @@ async fn no_password_is_told() {
     let unheard =
         within(wakeup.listen(&sea_orm::DatabaseConnection::default(), &Default::default())).await;
 
-    let unusable = "amqp:/guest:my-secret@host";
+    let unusable = "amqp:/guest:my-secret@127.0.0.1:1";
     let problem = |delivery: &RabbitMqDelivery| {
         let checked = OutboxDelivery::<outbox::Model>::check(delivery);
         checked.unwrap_err().to_string()
@@ -635,7 +635,7 @@ async fn no_password_is_told() {
 #[test]
 fn names_that_cannot_work_are_refused() {
     let long = "é".repeat(128);
-    let delivery = RabbitMqDelivery::new("http://localhost")
+    let delivery = RabbitMqDelivery::new("http://127.0.0.1:1")
         .exchange(&long)
         .routing_key("a\0b")
         .header_prefix(&long);
@@ -663,7 +663,7 @@ fn names_that_cannot_work_are_refused() {
     }
     for good in [
         RabbitMqWakeup::new(&url()),
-        RabbitMqWakeup::new("amqps://localhost"),
+        RabbitMqWakeup::new("amqps://127.0.0.1:1"),
     ] {
         good.check(DbBackend::MySql).unwrap();
     }

@@ -684,18 +684,21 @@ async fn a_user_who_may_only_write_is_enough_and_no_password_is_shown() {
 #[test]
 fn options_that_cannot_work_are_refused() {
     let check = |delivery: &RedisStreamsDelivery| OutboxDelivery::<outbox::Model>::check(delivery);
-    let good = || RedisStreamsDelivery::new("redis://127.0.0.1");
+    let good = || RedisStreamsDelivery::new("redis://127.0.0.1:1");
     assert!(check(&good().max_length(1).stream("a")).is_ok());
     for (delivery, told) in [
         (good().stream(""), "`stream`"),
         (good().max_length(0), "`max_length`"),
         (good().max_length(u64::MAX), "18446744073709551615"),
-        (RedisStreamsDelivery::new("http://127.0.0.1"), "`rediss://`"),
+        (
+            RedisStreamsDelivery::new("http://127.0.0.1:1"),
+            "`rediss://`",
+        ),
     ] {
         let error = check(&delivery).unwrap_err().to_string();
         assert!(error.contains(told), "{error}");
     }
-    let good = || RedisWakeup::new("redis://127.0.0.1");
+    let good = || RedisWakeup::new("redis://127.0.0.1:1");
     assert!(good().check(DbBackend::Sqlite).is_ok());
     for (wakeup, told) in [
         (good().channel(""), "channel"),

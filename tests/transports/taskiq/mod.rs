@@ -445,9 +445,9 @@ async fn an_event_that_cannot_be_a_task_fails_and_says_why() {
 #[test]
 fn options_that_cannot_work_are_refused() {
     let check = |delivery: &TaskiqDelivery| OutboxDelivery::<outbox::Model>::check(delivery);
-    let list = || TaskiqDelivery::redis_list("redis://127.0.0.1");
-    let stream = || TaskiqDelivery::redis_stream("redis://127.0.0.1");
-    let rabbitmq = || TaskiqDelivery::rabbitmq("amqp://127.0.0.1");
+    let list = || TaskiqDelivery::redis_list("redis://127.0.0.1:1");
+    let stream = || TaskiqDelivery::redis_stream("redis://127.0.0.1:1");
+    let rabbitmq = || TaskiqDelivery::rabbitmq("amqp://127.0.0.1:1");
     for good in [
         list().queue("a"),
         stream().max_length(1),
@@ -467,10 +467,13 @@ fn options_that_cannot_work_are_refused() {
         (rabbitmq().queue("x".repeat(256)), "255 bytes"),
         (rabbitmq().delay_queue("a\0b"), "the `delay_queue`"),
         (
-            TaskiqDelivery::redis_list("http://u:s3cret@h"),
+            TaskiqDelivery::redis_list("http://u:s3cret@127.0.0.1:1"),
             "`rediss://`",
         ),
-        (TaskiqDelivery::rabbitmq("http://u:s3cret@h"), "`amqp://"),
+        (
+            TaskiqDelivery::rabbitmq("http://u:s3cret@127.0.0.1:1"),
+            "`amqp://",
+        ),
     ] {
         let error = check(&delivery).unwrap_err().to_string();
         assert!(error.contains(told), "{error}");
