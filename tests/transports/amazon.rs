@@ -1,5 +1,4 @@
-//! Amazon SQS and SNS, for which moto answers; what it never says is said by a server of the test's
-//! own.
+//! Amazon SQS and SNS, emulated by moto. A stub server returns the errors that moto never does.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -19,13 +18,13 @@ use serde_json::json;
 use crate::deduplication::replays_arrive_and_retries_do_not;
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
 
-const LONGEST: usize = 100_000;
+const MAX_MESSAGE_SIZE: usize = 100_000;
 
 fn moto() -> String {
     std::env::var("HARE_TEST_AMAZON_URL").unwrap_or_else(|_| "http://127.0.0.1:5555".to_owned())
 }
 
-/// The clients of both have the same options, of the same names.
+/// Builds an SQS or SNS client. Both SDKs have the same configuration methods.
 macro_rules! client {
     ($service:ident, $url:expr) => {{
         let config = $service::Config::builder()
@@ -51,10 +50,10 @@ impl Queue {
         } else {
             unique_name()
         };
-        let create = client
-            .create_queue()
-            .queue_name(name)
-            .attributes(QueueAttributeName::MaximumMessageSize, LONGEST.to_string());
+        let create = client.create_queue().queue_name(name).attributes(
+            QueueAttributeName::MaximumMessageSize,
+            MAX_MESSAGE_SIZE.to_string(),
+        );
         let create = match is_fifo {
             true => create.attributes(QueueAttributeName::FifoQueue, "true"),
             false => create,
@@ -72,7 +71,7 @@ impl Queue {
         SqsDelivery::new(self.client.clone(), &self.url)
     }
 
-    /// The next message, which is then gone from the queue.
+    /// Receives the next message and deletes it from the queue.
     async fn next(&self) -> Arrived {
         let message = loop {
             let receive = self.client.receive_message().queue_url(&self.url);
@@ -100,7 +99,7 @@ impl Queue {
 struct Tested<D> {
     delivery: D,
     queue: Queue,
-    longest: usize,
+    max_size: usize,
 }
 
 #[async_trait::async_trait]
@@ -118,7 +117,7 @@ impl<D: OutboxDelivery> TestedDelivery for Tested<D> {
     }
 
     fn refused(&self) -> Option<outbox::Model> {
-        Some(event("contract.refused", &"x".repeat(self.longest)))
+        Some(event("contract.refused", &"x".repeat(self.max_size)))
     }
 }
 
@@ -127,11 +126,11 @@ async fn fifo_queue() -> impl TestedDelivery {
     Tested {
         delivery: queue.delivery(),
         queue,
-        longest: LONGEST,
+        max_size: MAX_MESSAGE_SIZE,
     }
 }
 
-/// A topic of the same type as `queue`, which subscribes to it.
+/// Creates a topic of the same type as `queue` (FIFO or standard), and subscribes `queue` to it.
 async fn topic_for(queue: &Queue) -> SnsDelivery {
     let client = client!(aws_sdk_sns, moto());
     let name = queue.url.rsplit('/').next().unwrap();
@@ -155,7 +154,7 @@ async fn topic() -> impl TestedDelivery {
     Tested {
         delivery: topic_for(&queue).await,
         queue,
-        longest: 300_000,
+        max_size: 300_000,
     }
 }
 
@@ -171,12 +170,12 @@ async fn send_all(
 }
 
 async fn error_of(delivery: &impl OutboxDelivery) -> DeliveryError {
-    let answer = send_all(delivery, &[event("a", &1)]).await.pop().unwrap();
-    answer.expect_err("the event is refused")
+    let result = send_all(delivery, &[event("a", &1)]).await.pop().unwrap();
+    result.expect_err("the event should be rejected")
 }
 
 #[tokio::test]
-async fn a_copy_is_left_out_and_no_header_is() {
+async fn a_duplicate_is_dropped_and_every_header_arrives() {
     let queue = Queue::new(true).await;
     let delivery = queue.delivery().header_prefix("x-");
     let mut events = vec![event("shop.order", &"\u{ffff}"), event("shop.order", &2)];
@@ -239,8 +238,8 @@ async fn a_fifo_topic_does_not_deduplicate_a_replay() {
     replays_arrive_and_retries_do_not(topic_for(&queue).await, async || queue.next().await).await;
 }
 
-/// A server that refuses every request with this status and body.
-async fn refusing(status: u16, body: String) -> String {
+/// Starts a server that responds to every request with `status` and `body`, and returns its URL.
+async fn responding_with(status: u16, body: String) -> String {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let status = StatusCode::from_u16(status).unwrap();
@@ -249,8 +248,8 @@ async fn refusing(status: u16, body: String) -> String {
     url
 }
 
-fn assert_says(error: &DeliveryError, is_away: bool, code: &str, delivery: &impl Debug) {
-    assert_eq!(error.is_unavailable(), is_away, "{code}: {error}");
+fn assert_error(error: &DeliveryError, is_unavailable: bool, code: &str, delivery: &impl Debug) {
+    assert_eq!(error.is_unavailable(), is_unavailable, "{code}: {error}");
     assert!(error.to_string().contains(code), "{code}: {error}");
     assert!(
         !format!("{error:?} {delivery:?}").contains("s3cret"),
@@ -258,12 +257,12 @@ fn assert_says(error: &DeliveryError, is_away: bool, code: &str, delivery: &impl
     );
 }
 
-/// As their references list them:
+/// The error codes come from the API reference of each call and from the common errors:
 /// <https://docs.aws.amazon.com/AWSSimpleQueueService/latest/APIReference/CommonErrors.html>,
-/// <https://docs.aws.amazon.com/sns/latest/api/CommonErrors.html> and those of each call.
+/// <https://docs.aws.amazon.com/sns/latest/api/CommonErrors.html>.
 #[tokio::test]
-async fn what_is_unavailable_and_what_has_failed() {
-    for (status, code, is_away) in [
+async fn error_codes_are_classified_as_unavailable_or_failed() {
+    for (status, code, is_unavailable) in [
         (400, "AccessDeniedException", true),
         (400, "ExpiredTokenException", true),
         (400, "QueueDoesNotExist", true),
@@ -274,15 +273,15 @@ async fn what_is_unavailable_and_what_has_failed() {
         (400, "InvalidMessageContents", false),
         (400, "BatchRequestTooLong", false),
     ] {
-        let url = refusing(
+        let url = responding_with(
             status,
             format!(r#"{{"__type":"com.amazonaws.sqs#{code}","message":"no"}}"#),
         )
         .await;
         let delivery = SqsDelivery::new(client!(aws_sdk_sqs, &url), format!("{url}/1/events"));
-        assert_says(&error_of(&delivery).await, is_away, code, &delivery);
+        assert_error(&error_of(&delivery).await, is_unavailable, code, &delivery);
     }
-    for (status, code, is_away) in [
+    for (status, code, is_unavailable) in [
         (403, "AuthorizationError", true),
         (403, "InvalidClientTokenId", true),
         (404, "NotFound", true),
@@ -293,13 +292,14 @@ async fn what_is_unavailable_and_what_has_failed() {
         (400, "ParameterValueInvalid", false),
     ] {
         let body = format!(
-            "<ErrorResponse><Error><Type>Sender</Type><Code>{code}</Code><Message>no</Message></Error></ErrorResponse>"
+            "<ErrorResponse><Error><Type>Sender</Type><Code>{code}</Code>\
+             <Message>no</Message></Error></ErrorResponse>"
         );
         let delivery = SnsDelivery::new(
-            client!(aws_sdk_sns, refusing(status, body).await),
+            client!(aws_sdk_sns, responding_with(status, body).await),
             "arn:aws:sns:eu-central-1:1:events",
         );
-        assert_says(&error_of(&delivery).await, is_away, code, &delivery);
+        assert_error(&error_of(&delivery).await, is_unavailable, code, &delivery);
     }
 }
 
@@ -322,15 +322,15 @@ async fn a_misconfigured_topic_uses_no_attempts() {
     ] {
         let error =
             format!("<Code>InvalidParameter</Code><Message>Invalid parameter: {text}</Message>");
-        let url = refusing(
+        let url = responding_with(
             400,
             format!("<ErrorResponse><Error>{error}</Error></ErrorResponse>"),
         )
         .await;
         let delivery = SnsDelivery::new(client!(aws_sdk_sns, url), ARN);
-        for answer in send_all(&delivery, &[event("a", &1), event("a", &2)]).await {
-            let error = answer.unwrap_err();
-            assert_says(&error, is_misconfigured, "InvalidParameter", &delivery);
+        for result in send_all(&delivery, &[event("a", &1), event("a", &2)]).await {
+            let error = result.unwrap_err();
+            assert_error(&error, is_misconfigured, "InvalidParameter", &delivery);
             for value in [ARN, "eu-central-1"] {
                 assert_eq!(
                     error.to_string().contains(value),
@@ -359,14 +359,15 @@ async fn a_misconfigured_queue_uses_no_attempts() {
         ),
         (INVALID, "Message must be shorter than 1024 bytes.", false),
     ] {
-        let of_request = json!({ "__type": format!("com.amazonaws.sqs#{code}"), "message": text });
+        let request_error =
+            json!({ "__type": format!("com.amazonaws.sqs#{code}"), "message": text });
         let failed = json!({ "Id": "0", "SenderFault": true, "Code": code, "Message": text });
-        let of_entry = json!({ "Successful": [], "Failed": [failed] });
-        for (status, body) in [(400, of_request), (200, of_entry)] {
-            let url = refusing(status, body.to_string()).await;
+        let entry_error = json!({ "Successful": [], "Failed": [failed] });
+        for (status, body) in [(400, request_error), (200, entry_error)] {
+            let url = responding_with(status, body.to_string()).await;
             let delivery = SqsDelivery::new(client!(aws_sdk_sqs, &url), format!("{url}/1/events"));
             let error = error_of(&delivery).await;
-            assert_says(&error, is_misconfigured, code, &delivery);
+            assert_error(&error, is_misconfigured, code, &delivery);
             assert_eq!(
                 error.to_string().contains("/1/events"),
                 is_misconfigured,
@@ -377,12 +378,15 @@ async fn a_misconfigured_queue_uses_no_attempts() {
 }
 
 #[tokio::test]
-async fn without_an_answer_nothing_has_failed() {
-    let nobody = format!("http://127.0.0.1:{}", free_port());
-    let delivery = SqsDelivery::new(client!(aws_sdk_sqs, &nobody), format!("{nobody}/1/events"));
+async fn an_unreachable_endpoint_or_a_missing_queue_is_unavailable() {
+    let closed_url = format!("http://127.0.0.1:{}", free_port());
+    let delivery = SqsDelivery::new(
+        client!(aws_sdk_sqs, &closed_url),
+        format!("{closed_url}/1/events"),
+    );
     let events: Vec<_> = (0..25).map(|number| event("a", &number)).collect();
-    for answer in send_all(&delivery, &events).await {
-        let error = answer.unwrap_err();
+    for result in send_all(&delivery, &events).await {
+        let error = result.unwrap_err();
         assert!(error.is_unavailable() && !error.is_busy(), "{error}");
     }
     let queue = Queue::new(false).await;
@@ -391,7 +395,7 @@ async fn without_an_answer_nothing_has_failed() {
 }
 
 #[test]
-fn options_that_cannot_work_are_refused() {
+fn invalid_options_are_rejected() {
     let problem = |delivery: &dyn OutboxDelivery| delivery.check().unwrap_err().to_string();
     let queue = SqsDelivery::new(client!(aws_sdk_sqs, moto()), "events");
     assert!(problem(&queue).contains("`events`"));

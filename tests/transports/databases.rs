@@ -1,4 +1,4 @@
-//! What is in every build: the wakeups that need no broker.
+//! The wakeups that need no broker, which are part of every build.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ async fn in_process() -> TestedWakeup {
 }
 
 async fn listen_notify() -> TestedWakeup {
-    // Dropped with the process: the contract's tests hold only the connection.
+    // Leak the database, because the contract's tests hold only its connection.
     let t = Box::leak(Box::new(TestDb::new(Backend::Postgres).await));
     TestedWakeup {
         here: Arc::new(ListenNotifyWakeup::new(&t.db)),

@@ -1,4 +1,4 @@
-//! The receiver's side: webhooks verified, changes read, events processed once.
+//! The receiving side: webhook verification, change parsing and idempotent processing.
 
 use std::sync::LazyLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -45,7 +45,7 @@ impl Receiver {
     }
 }
 
-/// What the work of an event does.
+/// Inserts a row, as the side effect of processing an event.
 async fn insert<C: ConnectionTrait>(db: &C, name: &str) -> Result<String, DbErr> {
     let new = plain::ActiveModel {
         name: Set(name.to_owned()),
@@ -69,7 +69,7 @@ fn now(text: &str) -> Processed<String> {
     Processed::Now(text.to_owned())
 }
 
-/// What an application has for its errors.
+/// An application's error type.
 #[derive(Debug, PartialEq)]
 enum AppError {
     Refused(&'static str),
@@ -83,7 +83,7 @@ impl From<DbErr> for AppError {
 }
 
 #[on_every_backend]
-async fn a_repetition_runs_nothing(t: Receiver) {
+async fn a_duplicate_does_not_run_the_handler(t: Receiver) {
     assert_eq!(process(&t.db, EVENT).await.unwrap(), now(EVENT));
     for _ in 0..2 {
         assert_eq!(process(&t.db, EVENT).await.unwrap(), Processed::Before);
@@ -95,7 +95,7 @@ async fn a_repetition_runs_nothing(t: Receiver) {
             .unwrap(),
         Processed::Before
     );
-    // Ids are what they are to the letter.
+    // Ids are compared byte for byte.
     for other in ["e", "E", "e ", "é", &"ä".repeat(255)] {
         assert_eq!(process(&t.db, other).await.unwrap(), now(other));
         assert_eq!(process(&t.db, other).await.unwrap(), Processed::Before);
@@ -122,13 +122,13 @@ async fn each_consumer_processes_an_event_once(t: Receiver) {
 }
 
 #[on_every_backend]
-async fn work_that_fails_leaves_nothing_and_is_done_again(t: Receiver) {
+async fn a_failed_handler_is_rolled_back_and_runs_again(t: Receiver) {
     let failed = billing().process_once(&t.db, EVENT, async |txn| {
         insert(txn, "half").await?;
         Err::<(), _>(AppError::Refused("no such account"))
     });
     assert_eq!(failed.await, Err(AppError::Refused("no such account")));
-    // A statement's own error, which has ended the transaction on PostgreSQL.
+    // A failed statement, which aborts the transaction on PostgreSQL.
     let failed = billing().process_once(&t.db, EVENT, async |txn| {
         insert(txn, "half").await?;
         txn.execute_unprepared("INSERT INTO nothing VALUES (1)")
@@ -144,7 +144,7 @@ async fn work_that_fails_leaves_nothing_and_is_done_again(t: Receiver) {
 }
 
 #[on_every_backend]
-async fn work_that_panics_leaves_nothing(t: Receiver) {
+async fn a_handler_that_panics_is_rolled_back(t: Receiver) {
     let db = t.db.clone();
     let panicked = tokio::spawn(async move {
         let work = billing().process_once(&db, EVENT, async |txn| {
@@ -162,47 +162,48 @@ async fn work_that_panics_leaves_nothing(t: Receiver) {
 }
 
 #[on_every_backend]
-async fn work_that_is_dropped_is_done_whole_or_not_at_all(t: Receiver) {
+async fn cancelled_processing_is_atomic(t: Receiver) {
     slow_down(&t, &[("plain", "INSERT"), ("hare_inbox", "INSERT")]).await;
     let (one, gate) = t.gated_pool(1).await;
     for awaits in 0.. {
         let id = format!("event {awaits}");
-        let ended = drop_after(&gate, awaits, process(&one, &id))
+        let completed = drop_after(&gate, awaits, process(&one, &id))
             .await
             .is_some();
-        // The pool's only connection: a transaction left open in it would swallow this write.
+        // The pool has one connection, so this write would be lost if a transaction were still open
+        // on it.
         insert(&one, "after").await.unwrap();
         let again = process(&one, &id).await.unwrap();
         assert!(
-            !ended || again == Processed::Before,
-            "it was done, and done again"
+            !completed || again == Processed::Before,
+            "a completed event was processed again"
         );
-        let (works, afters) = (
+        let (work_rows, after_rows) = (
             format!("plain WHERE name = '{id}'"),
             "plain WHERE name = 'after'",
         );
         assert_eq!(
-            (t.count(&works).await, t.count(afters).await),
+            (t.count(&work_rows).await, t.count(after_rows).await),
             (1, awaits as i64 + 1),
-            "dropped after {awaits} awaits"
+            "cancelled after {awaits} awaits"
         );
-        if ended {
-            assert!(awaits >= 3, "it was dropped at only {awaits} points");
+        if completed {
+            assert!(awaits >= 3, "only {awaits} cancellation points were tested");
             break;
         }
-        assert!(awaits < 500, "it never ends");
+        assert!(awaits < 500, "processing never completes");
     }
 }
 
 #[on_every_backend]
-async fn dropped_in_a_transaction_of_ours_it_is_lost_alone(t: Receiver) {
+async fn cancelled_processing_keeps_the_other_writes_of_a_capturing_transaction(t: Receiver) {
     slow_down(&t, &[("plain", "INSERT"), ("hare_inbox", "INSERT")]).await;
     let (db, gate) = t.gated_pool(5).await;
     for awaits in 0.. {
         let id = format!("event {awaits}");
         let txn = hare_seaorm::begin(&db).await.unwrap();
         insert(&txn, "before").await.unwrap();
-        let ended = drop_after(&gate, awaits, process(&txn, &id))
+        let completed = drop_after(&gate, awaits, process(&txn, &id))
             .await
             .is_some();
         insert(&txn, "after").await.unwrap();
@@ -213,26 +214,26 @@ async fn dropped_in_a_transaction_of_ours_it_is_lost_alone(t: Receiver) {
         );
         let again = process(&t.db, &id).await.unwrap();
         assert!(
-            !ended || again == Processed::Before,
-            "it was done, and done again"
+            !completed || again == Processed::Before,
+            "a completed event was processed again"
         );
         assert_eq!(
             t.count(&format!("plain WHERE name = '{id}'")).await,
             1,
-            "dropped after {awaits} awaits"
+            "cancelled after {awaits} awaits"
         );
-        if ended {
-            assert!(awaits >= 3, "it was dropped at only {awaits} points");
+        if completed {
+            assert!(awaits >= 3, "only {awaits} cancellation points were tested");
             break;
         }
-        assert!(awaits < 500, "it never ends");
+        assert!(awaits < 500, "processing never completes");
     }
 }
 
 #[on_every_backend]
-async fn in_a_callers_transaction_it_shares_its_fate(t: Receiver) {
+async fn processing_commits_or_rolls_back_with_the_callers_transaction(t: Receiver) {
     for commits in [false, true] {
-        within(t.db.begin().await.unwrap(), commits).await;
+        process_in_transaction(t.db.begin().await.unwrap(), commits).await;
         let rows = if commits { 3 } else { 0 };
         assert_eq!(
             (
@@ -245,7 +246,7 @@ async fn in_a_callers_transaction_it_shares_its_fate(t: Receiver) {
     }
     t.execute("DELETE FROM hare_inbox").await;
     for commits in [false, true] {
-        within(hare_seaorm::begin(&t.db).await.unwrap(), commits).await;
+        process_in_transaction(hare_seaorm::begin(&t.db).await.unwrap(), commits).await;
         let rows = if commits { 6 } else { 3 };
         assert_eq!(
             (t.count("plain").await, t.count("widget").await),
@@ -256,13 +257,18 @@ async fn in_a_callers_transaction_it_shares_its_fate(t: Receiver) {
 }
 
 #[on_every_backend]
-async fn of_several_at_once_one_works_and_the_others_wait(t: Receiver) {
+async fn concurrent_duplicates_wait_and_only_one_is_processed(t: Receiver) {
     for round in 0..6 {
         let first_commits = round % 2 == 0;
         let id = format!("event {round}");
         let (entered, has_entered) = oneshot::channel();
         let (leave, may_leave) = oneshot::channel();
-        let first = tokio::spawn(first(t.db.clone(), id.clone(), entered, may_leave));
+        let first = tokio::spawn(process_when_signalled(
+            t.db.clone(),
+            id.clone(),
+            entered,
+            may_leave,
+        ));
         has_entered.await.unwrap();
         let others = [(); 2].map(|()| {
             let (db, id) = (t.db.clone(), id.clone());
@@ -273,30 +279,33 @@ async fn of_several_at_once_one_works_and_the_others_wait(t: Receiver) {
         }
         assert!(
             others.iter().all(|other| !other.is_finished()),
-            "it did not wait"
+            "a duplicate did not wait for the first call"
         );
         leave.send(first_commits).unwrap();
         assert_eq!(first.await.unwrap().is_ok(), first_commits);
-        let mut worked = usize::from(first_commits);
+        let mut processed_count = usize::from(first_commits);
         for other in others {
-            worked += usize::from(other.await.unwrap().unwrap() == now(&id));
+            processed_count += usize::from(other.await.unwrap().unwrap() == now(&id));
         }
         assert_eq!(
-            (worked, t.count(&format!("plain WHERE name = '{id}'")).await),
+            (
+                processed_count,
+                t.count(&format!("plain WHERE name = '{id}'")).await
+            ),
             (1, 1)
         );
     }
 }
 
 #[on_every_backend]
-async fn a_consumer_forgets_what_is_older_than_its_retention(t: Receiver) {
+async fn cleanup_deletes_a_consumers_entries_after_the_retention(t: Receiver) {
     const DAY: Duration = Duration::from_secs(24 * 60 * 60);
     let days_ago = |days: u32| match t.backend {
         Backend::Postgres => format!("now() - interval '{days} days'"),
         Backend::MariaDb | Backend::MySql => format!("UTC_TIMESTAMP(6) - INTERVAL {days} DAY"),
         Backend::Sqlite => format!("strftime('%Y-%m-%d %H:%M:%f000+00:00', 'now', '-{days} days')"),
     };
-    // More than one batch, many of one time.
+    // More rows than fit in one batch, many with the same timestamp.
     let rows: Vec<String> = (0..2500)
         .map(|row| format!("('billing', 'old {row}', {})", days_ago(3 + row / 1200)))
         .collect();
@@ -306,15 +315,18 @@ async fn a_consumer_forgets_what_is_older_than_its_retention(t: Receiver) {
     ))
     .await;
     t.execute(&format!(
-            "INSERT INTO hare_inbox (consumer, event_id, processed_at) VALUES ('billing', 'recent', {}), ('mail', 'old 1', {})",
-            days_ago(1), days_ago(9),
-        )).await;
+        "INSERT INTO hare_inbox (consumer, event_id, processed_at) \
+         VALUES ('billing', 'recent', {}), ('mail', 'old 1', {})",
+        days_ago(1),
+        days_ago(9),
+    ))
+    .await;
     assert_eq!(process(&t.db, EVENT).await.unwrap(), now(EVENT));
 
     assert_eq!(billing().cleanup(&t.db, 2 * DAY).await.unwrap(), 2500);
     assert_eq!(billing().cleanup(&t.db, 2 * DAY).await.unwrap(), 0);
     assert_eq!(t.count("hare_inbox").await, 3);
-    // Within the retention a repetition is known, after it it is not.
+    // A duplicate is detected within the retention period, but not after it.
     for known in [EVENT, "recent"] {
         assert_eq!(process(&t.db, known).await.unwrap(), Processed::Before);
     }
@@ -323,11 +335,14 @@ async fn a_consumer_forgets_what_is_older_than_its_retention(t: Receiver) {
 }
 
 #[on_every_backend]
-async fn an_id_that_does_not_fit_is_refused_before_anything(t: Receiver) {
+async fn an_invalid_id_or_a_missing_table_fails_before_the_handler_runs(t: Receiver) {
     for wrong in ["", &"x".repeat(256)] {
         let error = process(&t.db, wrong).await.unwrap_err();
         assert!(
-            matches!(Error::find(&error), Some(Error::Validation { what, .. }) if what == "the event's id"),
+            matches!(
+                Error::find(&error),
+                Some(Error::Validation { what, .. }) if what == "the event's id"
+            ),
             "{error:?}"
         );
     }
@@ -343,7 +358,7 @@ async fn an_id_that_does_not_fit_is_refused_before_anything(t: Receiver) {
 
     t.execute("DROP TABLE hare_inbox").await;
     let error = process(&t.db, EVENT).await.unwrap_err();
-    let ours = Error::find(&error).expect("an error of ours");
+    let ours = Error::find(&error).expect("a hare-seaorm error");
     assert!(
         matches!(ours, Error::Database { .. }) && format!("{ours:?}").contains("hare_inbox"),
         "{ours:?}"
@@ -393,7 +408,7 @@ async fn a_captured_write_that_is_delivered_twice_has_its_effect_once(t: Receive
 }
 
 #[on_every_backend]
-async fn the_inbox_comes_and_goes_by_its_own_migrations(t: Receiver) {
+async fn the_inbox_migrations_create_and_drop_only_the_inbox(t: Receiver) {
     let add = "INSERT INTO hare_inbox (consumer, event_id) VALUES ('a', 'b')";
     t.execute(add).await;
     t.db.execute_unprepared(add).await.unwrap_err();
@@ -405,8 +420,9 @@ async fn the_inbox_comes_and_goes_by_its_own_migrations(t: Receiver) {
     }
 }
 
-/// Processes an event, waits inside its work, and succeeds if it is told to.
-async fn first(
+/// Processes an event with a handler that signals `entered` and waits for `may_leave`. The handler
+/// succeeds if it receives `true`.
+async fn process_when_signalled(
     db: DatabaseConnection,
     id: String,
     entered: oneshot::Sender<()>,
@@ -423,9 +439,9 @@ async fn first(
     work.await
 }
 
-/// Two events in a transaction, one of them by another consumer inside the work of the first, and
-/// one that fails.
-async fn within<X: InboxConnection + TransactionSession>(txn: X, commits: bool) {
+/// Processes an event in `txn`: once with a failing handler, then successfully, then as a
+/// duplicate, and then as another consumer. Finally commits or rolls back.
+async fn process_in_transaction<X: InboxConnection + TransactionSession>(txn: X, commits: bool) {
     insert(&txn, "before").await.unwrap();
     let failed = billing().process_once(&txn, EVENT, async |inside| {
         insert(inside, "half").await?;
@@ -456,7 +472,7 @@ fn new_widget(name: &str) -> widget::both::ActiveModel {
 }
 
 #[on_backends(postgres)]
-async fn an_event_that_was_processed_after_the_snapshot_was_processed_before(t: Receiver) {
+async fn an_event_processed_after_the_snapshot_counts_as_a_duplicate(t: Receiver) {
     for level in [IsolationLevel::RepeatableRead, IsolationLevel::Serializable] {
         let id = format!("{level:?}");
         let txn = t.db.begin_with_config(Some(level), None).await.unwrap();
@@ -518,7 +534,7 @@ async fn in_a_callers_transaction_work_that_was_rolled_back_is_not_acknowledged(
 }
 
 mod signed {
-    //! Signatures made by other code than the library's.
+    //! Verifies signatures that are computed independently of the library.
 
     use super::*;
 
@@ -539,7 +555,7 @@ mod signed {
         serde_json::from_value(serde_json::to_value(Column(bytes.to_vec())).unwrap()).unwrap()
     }
 
-    /// A standard webhook, signed so many seconds ago.
+    /// Returns the headers of a Standard Webhooks request that was signed `seconds_ago`.
     fn headers(key: &[u8], seconds_ago: u64) -> HeaderMap {
         let now = SystemTime::now()
             .duration_since(UNIX_EPOCH)
@@ -560,7 +576,7 @@ mod signed {
     }
 
     #[test]
-    fn a_standard_webhook_is_genuine_and_of_now() {
+    fn a_standard_webhook_needs_a_valid_signature_and_a_recent_timestamp() {
         let secrets = [b"the old one", b"the new one"].map(|key| format!("whsec_{}", base64(key)));
         let verifier = WebhookVerifier::standard(&secrets).unwrap();
         for key in [b"the old one", b"the new one"] {
@@ -587,7 +603,7 @@ mod signed {
     }
 
     #[test]
-    fn a_plain_webhook_is_genuine() {
+    fn a_plain_webhook_needs_a_valid_signature() {
         let signature: String = hmac(b"hush", BODY)
             .iter()
             .map(|byte| format!("{byte:02x}"))
@@ -610,7 +626,7 @@ mod signed {
     }
 }
 
-/// Defines an entity, and the type of a receiver that knows nothing of it but its fields.
+/// Defines an entity, and a receiver's type that shares only its fields.
 macro_rules! received {
     ($module:ident, $table:literal, { $($(#[$attribute:meta])* $field:ident: $type:ty,)* }) => {
         mod $module {
@@ -634,9 +650,13 @@ macro_rules! received {
                 $(#[serde(deserialize_with = "hare_seaorm::json::from_column")] $field: $type,)*
             }
 
-            /// Each field beside the row's, as text: NaN is not equal to itself.
+            /// Compares each field with the row's as text, because NaN is not equal to itself.
             pub fn compare(received: &Received, row: &Model) {
-                $(assert_eq!(format!("{:?}", received.$field), format!("{:?}", row.$field), stringify!($field));)*
+                $(assert_eq!(
+                    format!("{:?}", received.$field),
+                    format!("{:?}", row.$field),
+                    stringify!($field)
+                );)*
             }
         }
     };
@@ -716,7 +736,7 @@ async fn received<T: serde::de::DeserializeOwned>(t: &TestDb) -> T {
 }
 
 #[on_every_backend]
-async fn columns_of_every_common_type_come_back(t: TestDb) {
+async fn columns_of_every_common_type_round_trip(t: TestDb) {
     use sea_orm::prelude::{Decimal, TimeDate, TimeDateTime, TimeTime, Uuid};
 
     t.create_table(common::Entity).await;
@@ -755,7 +775,7 @@ async fn columns_of_every_common_type_come_back(t: TestDb) {
 }
 
 #[on_backends(postgres)]
-async fn columns_of_postgres_come_back(t: TestDb) {
+async fn postgres_only_column_types_round_trip(t: TestDb) {
     use sea_orm::prelude::{Decimal, Uuid};
 
     t.create_table(postgres_only::Entity).await;

@@ -1,8 +1,8 @@
 //! `KafkaDelivery` and `KafkaWakeup` against a broker that speaks Kafka's protocol.
 //!
-//! What that broker never answers comes from the cluster that librdkafka brings for such tests: a
-//! lost leader, missing replicas, a refused login. It speaks the protocol on real connections too,
-//! but keeps to no rules of its own, so nothing else is tested there.
+//! librdkafka's mock cluster produces the errors that this broker never returns: a lost leader,
+//! missing replicas and failed authorization. The mock speaks the protocol over real connections,
+//! but enforces none of a broker's rules, so nothing else is tested against it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Child, Command, Stdio};
@@ -31,10 +31,10 @@ use sea_orm::{DatabaseConnection, DbBackend};
 
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
 
-/// The longest wait for anything that must come.
+/// The timeout for operations that are expected to succeed.
 const MINUTE: Duration = Duration::from_secs(60);
 
-type Answer = Result<Receipt, DeliveryError>;
+type DeliveryResult = Result<Receipt, DeliveryError>;
 
 fn brokers() -> String {
     let url = std::env::var("HARE_TEST_KAFKA_URL")
@@ -53,7 +53,7 @@ fn admin(brokers: &str) -> AdminClient<DefaultClientContext> {
     config(brokers).create().unwrap()
 }
 
-/// Creates a topic, as soon as there is a broker.
+/// Creates a topic, and retries until the broker is available.
 async fn create(brokers: &str, topic: &str, partitions: i32) {
     let admin = admin(brokers);
     let options = AdminOptions::new().request_timeout(Some(Duration::from_secs(5)));
@@ -61,9 +61,9 @@ async fn create(brokers: &str, topic: &str, partitions: i32) {
     let created = async {
         loop {
             match admin.create_topics([&new], &options).await {
-                Ok(answers) => match &answers[0] {
+                Ok(results) => match &results[0] {
                     Ok(_) | Err((_, RDKafkaErrorCode::TopicAlreadyExists)) => return,
-                    Err(refusal) => panic!("the topic could not be created: {refusal:?}"),
+                    Err(error) => panic!("the topic could not be created: {error:?}"),
                 },
                 Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
             }
@@ -75,8 +75,9 @@ async fn create(brokers: &str, topic: &str, partitions: i32) {
     });
 }
 
-/// Reads all partitions of a topic from their beginning. There may be more than were asked for: the
-/// broker creates a topic by itself when a producer asks for it first.
+/// Returns a consumer of all partitions of a topic, from the beginning. There may be more
+/// partitions than were requested, because the broker creates a topic automatically if a producer
+/// uses it first.
 fn reader(brokers: &str, topic: &str) -> StreamConsumer {
     let reader: StreamConsumer = config(brokers).create().unwrap();
     let metadata = reader.fetch_metadata(Some(topic), MINUTE).unwrap();
@@ -85,14 +86,14 @@ fn reader(brokers: &str, topic: &str) -> StreamConsumer {
         let beginning = assigned.add_partition_offset(topic, partition.id(), Offset::Beginning);
         beginning.unwrap();
     }
-    assert!(assigned.count() > 0, "the topic `{topic}` is not there");
+    assert!(assigned.count() > 0, "the topic `{topic}` does not exist");
     reader.assign(&assigned).unwrap();
     reader
 }
 
 async fn next(reader: &StreamConsumer) -> OwnedMessage {
     loop {
-        // An error is one of a connection, which is opened again.
+        // Errors are connection errors, after which the consumer reconnects.
         if let Ok(message) = reader.recv().await {
             return message.detach();
         }
@@ -136,12 +137,12 @@ impl TestedDelivery for Tested {
     }
 }
 
-/// Larger than a message may be, unless an option says otherwise.
+/// Returns an event that exceeds the default maximum message size.
 fn too_large() -> outbox::Model {
     event("contract.too.large", &"x".repeat(1_100_000))
 }
 
-/// A delivery to a topic of its own.
+/// Returns a delivery to a new topic.
 pub(crate) async fn tested() -> impl TestedDelivery {
     let topic = unique_name();
     create(&brokers(), &topic, 1).await;
@@ -164,7 +165,7 @@ async fn tested_wakeup() -> TestedWakeup {
 delivery_contract!(delivery, tested);
 wakeup_contract!(wakeup, tested_wakeup);
 
-async fn send(delivery: &KafkaDelivery, events: &[outbox::Model]) -> Vec<Answer> {
+async fn send(delivery: &KafkaDelivery, events: &[outbox::Model]) -> Vec<DeliveryResult> {
     send_within(delivery, events, Duration::from_secs(50)).await
 }
 
@@ -172,17 +173,17 @@ async fn send_within(
     delivery: &KafkaDelivery,
     events: &[outbox::Model],
     timeout: Duration,
-) -> Vec<Answer> {
-    let answers = delivery.deliver_batch(events, BatchLimits::new(10, timeout));
-    within(answers).await
+) -> Vec<DeliveryResult> {
+    let results = delivery.deliver_batch(events, BatchLimits::new(10, timeout));
+    within(results).await
 }
 
-fn is_failed(answer: &Answer) -> bool {
-    answer.as_ref().is_err_and(|error| !error.is_unavailable())
+fn is_failed(result: &DeliveryResult) -> bool {
+    result.as_ref().is_err_and(|error| !error.is_unavailable())
 }
 
-fn is_unavailable(answer: &Answer) -> bool {
-    answer.as_ref().is_err_and(DeliveryError::is_unavailable)
+fn is_unavailable(result: &DeliveryResult) -> bool {
+    result.as_ref().is_err_and(DeliveryError::is_unavailable)
 }
 
 fn with_key(topic: &str, key: &str, payload: usize) -> outbox::Model {
@@ -192,7 +193,7 @@ fn with_key(topic: &str, key: &str, payload: usize) -> outbox::Model {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_events_own_topic_gets_it_with_its_key_and_headers() {
+async fn an_event_arrives_in_its_topic_with_its_key_and_headers() {
     let topic = unique_name();
     create(&brokers(), &topic, 3).await;
     let reader = reader(&brokers(), &topic);
@@ -202,10 +203,10 @@ async fn an_events_own_topic_gets_it_with_its_key_and_headers() {
         let mut events: Vec<_> = (0..8)
             .map(|key| with_key(&topic, &format!("é{key}"), round))
             .collect();
-        // The relay's own events have a key or none; an empty one is none too.
+        // An empty ordering key counts as no key.
         events.push(with_key(&topic, "", round));
-        let answers = send(&delivery, &events).await;
-        assert!(answers.iter().all(Result::is_ok), "{answers:?}");
+        let results = send(&delivery, &events).await;
+        assert!(results.iter().all(Result::is_ok), "{results:?}");
         sent.extend(events);
     }
     let mut partitions: BTreeMap<String, Vec<(i32, String)>> = BTreeMap::new();
@@ -217,8 +218,8 @@ async fn an_events_own_topic_gets_it_with_its_key_and_headers() {
         assert_eq!(arrived.header(&names.topic()), Some(&*topic));
         ids.insert(arrived.header(&names.event_id()).unwrap().to_owned());
         if let Some(key) = arrived.key {
-            let of_key = partitions.entry(key).or_default();
-            of_key.push((message.partition(), arrived.body));
+            let key_messages = partitions.entry(key).or_default();
+            key_messages.push((message.partition(), arrived.body));
         }
     }
     assert_eq!(ids, sent.iter().map(|event| event.id.to_string()).collect());
@@ -229,7 +230,10 @@ async fn an_events_own_topic_gets_it_with_its_key_and_headers() {
         assert_eq!(messages[..], in_order, "{key}");
     }
     let used: BTreeSet<i32> = partitions.values().map(|messages| messages[0].0).collect();
-    assert!(used.len() > 1, "keys are spread: {used:?}");
+    assert!(
+        used.len() > 1,
+        "keys should use several partitions: {used:?}"
+    );
 }
 
 #[tokio::test]
@@ -251,14 +255,16 @@ async fn a_cloud_event_with_filtered_headers_is_read_by_the_official_sdk_in_both
         let arrived = arrived(&next(&reader).await);
         assert_filtered(&arrived);
         assert_eq!(arrived.header("x-topic"), Some(&*topic));
-        let message = serde_json::json!({"through": "kafka", "headers": arrived.headers, "body": arrived.body});
+        let message = serde_json::json!({
+            "through": "kafka", "headers": arrived.headers, "body": arrived.body,
+        });
         crate::cloud_events::assert_python_reads(&event, &message).await;
     }
     assert_rejects_pattern(&KafkaDelivery::new(brokers()).forward_headers(["trace*"]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_refused_fails_alone() {
+async fn a_rejected_event_does_not_fail_its_batch() {
     let topic = unique_name();
     create(&brokers(), &topic, 1).await;
     let reader = reader(&brokers(), &topic);
@@ -271,16 +277,16 @@ async fn what_is_refused_fails_alone() {
         with_key("no topic:é", "c", 2),
         with_key(&topic, "d", 3),
     ];
-    let answers = send(&delivery, &events).await;
-    assert!(answers[0].is_ok() && answers[3].is_ok(), "{answers:?}");
-    assert!(answers[1..3].iter().all(is_failed), "{answers:?}");
+    let results = send(&delivery, &events).await;
+    assert!(results[0].is_ok() && results[3].is_ok(), "{results:?}");
+    assert!(results[1..3].iter().all(is_failed), "{results:?}");
     for body in ["0", "3"] {
         assert_eq!(arrived(&within(next(&reader)).await).body, body);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_producer_of_ones_own_is_left_open() {
+async fn an_external_producer_is_left_open() {
     let topic = unique_name();
     create(&brokers(), &topic, 1).await;
     let reader = reader(&brokers(), &topic);
@@ -300,7 +306,7 @@ async fn a_producer_of_ones_own_is_left_open() {
 }
 
 #[test]
-fn what_cannot_work_is_said_before_anything_is_sent() {
+fn invalid_options_are_reported_without_secrets() {
     fn check(delivery: &KafkaDelivery) -> String {
         let problems = OutboxDelivery::<outbox::Model>::check(delivery);
         problems.map_or_else(|error| error.to_string(), |()| String::new())
@@ -337,27 +343,27 @@ fn what_cannot_work_is_said_before_anything_is_sent() {
             "no effect with `with_producer`",
         ),
     ] {
-        let said = check(&wrong);
-        assert!(said.contains(names), "{names}: {said}");
+        let report = check(&wrong);
+        assert!(report.contains(names), "{names}: {report}");
         assert!(
-            !said.contains("hidden") && !format!("{wrong:?}").contains("hidden"),
-            "{said} {wrong:?}"
+            !report.contains("hidden") && !format!("{wrong:?}").contains("hidden"),
+            "{report} {wrong:?}"
         );
     }
     let wakeup = KafkaWakeup::new("127.0.0.1:1")
         .topic("a b")
         .retention(Duration::ZERO)
         .option("x", "hidden");
-    let said = wakeup.check(DbBackend::Postgres).unwrap_err().to_string();
+    let report = wakeup.check(DbBackend::Postgres).unwrap_err().to_string();
     assert!(
         ["a b", "retention", "`KafkaWakeup`"]
             .iter()
-            .all(|word| said.contains(word)),
-        "{said}"
+            .all(|word| report.contains(word)),
+        "{report}"
     );
     assert!(
-        !said.contains("hidden") && !format!("{wakeup:?}").contains("hidden"),
-        "{said} {wakeup:?}"
+        !report.contains("hidden") && !format!("{wakeup:?}").contains("hidden"),
+        "{report} {wakeup:?}"
     );
     assert!(
         KafkaWakeup::new("127.0.0.1:1")
@@ -367,14 +373,14 @@ fn what_cannot_work_is_said_before_anything_is_sent() {
     );
 }
 
-/// A broker of a test's own, to be stopped and started. It keeps what it has in memory only.
+/// A private broker that a test can stop and start. It stores messages only in memory.
 struct Broker {
     port: u16,
     process: Option<Child>,
 }
 
 impl Broker {
-    /// One that is not there yet.
+    /// Returns a broker that has not been started.
     fn absent() -> Self {
         Self {
             port: free_port(),
@@ -386,7 +392,7 @@ impl Broker {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Starts it, with an empty topic.
+    /// Starts the broker and creates an empty topic.
     async fn start(&mut self, topic: &str) {
         let url = format!("tcp://{}", self.address());
         let process = Command::new("/var/tmp/hare-tansu/tansu")
@@ -400,7 +406,7 @@ impl Broker {
             .stderr(Stdio::null())
             .spawn();
         self.process =
-            Some(process.expect("the broker's program: run `scripts/services up kafka` first"));
+            Some(process.expect("cannot start the broker: run `scripts/services up kafka` first"));
         create(&self.address(), topic, 1).await;
     }
 
@@ -423,7 +429,7 @@ impl Drop for Broker {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_absent_broker_counts_nothing_and_keeps_the_order() {
+async fn an_unavailable_broker_uses_no_attempts_and_order_is_preserved() {
     let t = TestDb::new(Backend::Sqlite).await;
     let (mut broker, topic) = (Broker::absent(), unique_name());
     let messages = (0..20).map(|number| {
@@ -455,9 +461,9 @@ async fn an_absent_broker_counts_nothing_and_keeps_the_order() {
     );
 }
 
-/// The broker forgets everything when it ends, so what was confirmed before cannot be looked for
-/// after. What is shown: nothing is called delivered that the broker had no chance to take, nothing
-/// is counted against an event, and the same delivery finds the new one.
+/// The broker loses its messages when it exits, so the test cannot check earlier acknowledged
+/// events afterwards. It checks that no event counts as delivered while the broker is down, that no
+/// attempt is used, and that the same delivery reconnects after the restart.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_broker_that_hangs_and_dies_during_a_batch_has_confirmed_nothing() {
     let (mut broker, topic) = (Broker::absent(), unique_name());
@@ -466,36 +472,46 @@ async fn a_broker_that_hangs_and_dies_during_a_batch_has_confirmed_nothing() {
     let events: Vec<_> = (0..30)
         .map(|number| with_key("a", &number.to_string(), number))
         .collect();
-    let answers = send(&delivery, &events).await;
-    assert!(answers.iter().all(Result::is_ok), "{answers:?}");
+    let results = send(&delivery, &events).await;
+    assert!(results.iter().all(Result::is_ok), "{results:?}");
 
     broker.freeze();
-    let begun = Instant::now();
-    let answers = send(&delivery, &events).await;
-    assert!(answers.iter().all(is_unavailable), "it hangs: {answers:?}");
+    let started_at = Instant::now();
+    let results = send(&delivery, &events).await;
     assert!(
-        begun.elapsed() < Duration::from_secs(40),
-        "that is noticed before the time is over"
+        results.iter().all(is_unavailable),
+        "while the broker hangs: {results:?}"
+    );
+    assert!(
+        started_at.elapsed() < Duration::from_secs(40),
+        "the hang should be detected before the timeout"
     );
     broker.kill();
-    let answers = send(&delivery, &events).await;
+    let results = send(&delivery, &events).await;
     assert!(
-        answers.iter().all(is_unavailable),
-        "it is gone: {answers:?}"
+        results.iter().all(is_unavailable),
+        "after the broker was killed: {results:?}"
     );
 
     broker.start(&topic).await;
-    let answers = send(&delivery, &events).await;
-    assert!(answers.iter().all(Result::is_ok), "it is back: {answers:?}");
+    let results = send(&delivery, &events).await;
+    assert!(
+        results.iter().all(Result::is_ok),
+        "after the restart: {results:?}"
+    );
     let reader = reader(&broker.address(), &topic);
     let mut bodies = BTreeSet::new();
     for _ in &events {
         bodies.insert(arrived(&within(next(&reader)).await).body);
     }
-    assert_eq!(bodies.len(), events.len(), "nothing old came first");
+    assert_eq!(
+        bodies.len(),
+        events.len(),
+        "no stale message should arrive first"
+    );
 }
 
-/// librdkafka's own cluster, with a topic of one partition on its only broker.
+/// Starts librdkafka's mock cluster, with one broker and a topic with one partition.
 fn cluster(topic: &str) -> MockCluster<'static, rdkafka::producer::DefaultProducerContext> {
     let cluster = MockCluster::new(1).unwrap();
     cluster.create_topic(topic, 1, 1).unwrap();
@@ -503,26 +519,25 @@ fn cluster(topic: &str) -> MockCluster<'static, rdkafka::producer::DefaultProduc
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_set_of_messages_that_is_refused_for_one_is_sent_in_parts() {
+async fn a_rejected_batch_is_split_until_only_the_offending_event_fails() {
     let cluster = cluster("a");
-    // Long enough for all of them to be in one request.
+    // Linger long enough for all events to go into one request.
     let delivery = KafkaDelivery::new(cluster.bootstrap_servers()).option("linger.ms", "500");
     let events: Vec<_> = (0..8)
         .map(|number| with_key("a", &number.to_string(), number))
         .collect();
-    // The whole set, its first half, that one's first half, and the one event in it that is to
-    // blame.
+    // Reject the whole batch, its first half, its first quarter, and then the offending event.
     cluster.request_errors(
         RDKafkaApiKey::Produce,
         &[RDKafkaRespErr::RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE; 4],
     );
-    let answers = send(&delivery, &events).await;
-    assert!(is_failed(&answers[0]), "{answers:?}");
-    assert!(answers[1..].iter().all(Result::is_ok), "{answers:?}");
+    let results = send(&delivery, &events).await;
+    assert!(is_failed(&results[0]), "{results:?}");
+    assert!(results[1..].iter().all(Result::is_ok), "{results:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_not_confirmed_or_not_allowed_has_failed() {
+async fn an_unacknowledged_or_unauthorized_event_fails() {
     let cluster = cluster("a");
     let delivery = KafkaDelivery::new(cluster.bootstrap_servers());
     let event = with_key("a", "a", 1);
@@ -530,20 +545,20 @@ async fn what_is_not_confirmed_or_not_allowed_has_failed() {
         RDKafkaApiKey::Produce,
         &[RDKafkaRespErr::RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS; 1_000],
     );
-    let answers = send_within(
+    let results = send_within(
         &delivery,
         std::slice::from_ref(&event),
         Duration::from_secs(8),
     )
     .await;
-    assert!(is_failed(&answers[0]), "{answers:?}");
+    assert!(is_failed(&results[0]), "{results:?}");
     assert!(
-        answers[0]
+        results[0]
             .as_ref()
             .unwrap_err()
             .to_string()
             .contains("did not acknowledge the message within 8s"),
-        "{answers:?}"
+        "{results:?}"
     );
     cluster.clear_request_errors(RDKafkaApiKey::Produce);
     delivery.deliver(&event).await.unwrap();
@@ -556,22 +571,22 @@ async fn what_is_not_confirmed_or_not_allowed_has_failed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_topic_that_is_not_there_fails_its_events_until_it_is() {
+async fn a_missing_topic_fails_its_events_until_it_exists() {
     let cluster = cluster("a");
     let missing = RDKafkaRespErr::RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
     cluster.topic_error("b", missing).unwrap();
     let delivery = KafkaDelivery::new(cluster.bootstrap_servers());
     let events = ["a", "b"].map(|topic| with_key(topic, topic, 1));
-    let answers = send(&delivery, &events).await;
-    assert!(answers[0].is_ok() && is_failed(&answers[1]), "{answers:?}");
+    let results = send(&delivery, &events).await;
+    assert!(results[0].is_ok() && is_failed(&results[1]), "{results:?}");
     let found = RDKafkaRespErr::RD_KAFKA_RESP_ERR_NO_ERROR;
     cluster.topic_error("b", found).unwrap();
-    let finding = async {
+    let retrying = async {
         while delivery.deliver(&events[1]).await.is_err() {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
-    within(finding).await;
+    within(retrying).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -581,71 +596,81 @@ async fn a_topic_without_a_leader_is_unavailable_and_the_others_are_not() {
     cluster.partition_leader("a", 0, None).unwrap();
     let delivery = KafkaDelivery::new(cluster.bootstrap_servers());
     let events = ["a", "b"].map(|topic| with_key(topic, topic, 1));
-    let answers = send(&delivery, &events).await;
+    let results = send(&delivery, &events).await;
     assert!(
-        is_unavailable(&answers[0]) && answers[1].is_ok(),
-        "{answers:?}"
+        is_unavailable(&results[0]) && results[1].is_ok(),
+        "{results:?}"
     );
     let receiver = |topic| OutboxDelivery::<outbox::Model>::receiver_of(&delivery, topic);
     assert_ne!(receiver("a"), receiver("b"));
     cluster.partition_leader("a", 0, Some(1)).unwrap();
-    let answers = send(&delivery, &events).await;
-    assert!(answers.iter().all(Result::is_ok), "{answers:?}");
+    let results = send(&delivery, &events).await;
+    assert!(results.iter().all(Result::is_ok), "{results:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_topic_that_is_given_up_interrupts_no_other() {
+async fn abandoning_a_leaderless_topic_does_not_interrupt_other_topics() {
     let cluster = cluster("a");
     cluster.create_topic("b", 1, 1).unwrap();
     cluster.partition_leader("a", 0, None).unwrap();
-    // So there is nearly always an event of `b` under way.
+    // The latency keeps an event of `b` in flight nearly all the time.
     let slow = Duration::from_millis(300);
     cluster.broker_round_trip_time(1, slow).unwrap();
     let delivery = Arc::new(KafkaDelivery::new(cluster.bootstrap_servers()));
-    let asking = tokio::spawn({
+    let leaderless_send = tokio::spawn({
         let delivery = Arc::clone(&delivery);
         async move { send(&delivery, &[with_key("a", "a", 1)]).await }
     });
     let mut sent = 0;
-    while !asking.is_finished() {
-        let answers = send(&delivery, &[with_key("b", "b", sent)]).await;
-        assert!(answers[0].is_ok(), "{answers:?}");
+    while !leaderless_send.is_finished() {
+        let results = send(&delivery, &[with_key("b", "b", sent)]).await;
+        assert!(results[0].is_ok(), "{results:?}");
         sent += 1;
     }
-    let answers = asking.await.unwrap();
-    assert!(is_unavailable(&answers[0]), "{answers:?}");
+    let results = leaderless_send.await.unwrap();
+    assert!(is_unavailable(&results[0]), "{results:?}");
     let reader: StreamConsumer = config(&cluster.bootstrap_servers()).create().unwrap();
     let (_, end) = reader.fetch_watermarks("b", 0, MINUTE).unwrap();
-    assert_eq!(usize::try_from(end).unwrap(), sent, "each arrived once");
+    assert_eq!(
+        usize::try_from(end).unwrap(),
+        sent,
+        "each event should arrive once"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_lost_to_another_call_that_is_dropped_is_sent_again() {
+async fn an_event_lost_to_the_cancellation_of_another_call_is_resent() {
     let cluster = cluster("a");
     cluster.create_topic("b", 1, 1).unwrap();
     let delivery = KafkaDelivery::new(cluster.bootstrap_servers());
     let events = ["a", "b"].map(|topic| with_key(topic, topic, 1));
-    let answers = send(&delivery, &events).await;
-    assert!(answers.iter().all(Result::is_ok), "{answers:?}");
+    let results = send(&delivery, &events).await;
+    assert!(results.iter().all(Result::is_ok), "{results:?}");
     let slow = Duration::from_millis(500);
     cluster.broker_round_trip_time(1, slow).unwrap();
-    let dropped = tokio::time::timeout(slow / 5, delivery.deliver(&events[0]));
-    let (dropped, answers) = tokio::join!(dropped, send(&delivery, &events[1..]));
-    assert!(dropped.is_err(), "it is not confirmed so soon");
-    assert!(answers[0].is_ok(), "{answers:?}");
+    let cancelled = tokio::time::timeout(slow / 5, delivery.deliver(&events[0]));
+    let (cancelled, results) = tokio::join!(cancelled, send(&delivery, &events[1..]));
+    assert!(
+        cancelled.is_err(),
+        "the call should time out before the acknowledgement"
+    );
+    assert!(results[0].is_ok(), "{results:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_given_up_is_not_sent_later() {
+async fn a_timed_out_or_cancelled_event_is_not_sent_later() {
     let (mut broker, topic) = (Broker::absent(), unique_name());
     let delivery = KafkaDelivery::new(broker.address()).topic(&topic);
-    let answers = send_within(&delivery, &[event("a", "given up")], Duration::from_secs(1)).await;
-    assert!(is_unavailable(&answers[0]), "{answers:?}");
-    let dropped = event("a", "dropped");
-    let dropped = tokio::time::timeout(Duration::from_secs(1), delivery.deliver(&dropped));
-    assert!(dropped.await.is_err(), "nobody is there to confirm it");
+    let results = send_within(&delivery, &[event("a", "given up")], Duration::from_secs(1)).await;
+    assert!(is_unavailable(&results[0]), "{results:?}");
+    let cancelled = event("a", "dropped");
+    let cancelled = tokio::time::timeout(Duration::from_secs(1), delivery.deliver(&cancelled));
+    assert!(
+        cancelled.await.is_err(),
+        "the call should time out without a broker"
+    );
     broker.start(&topic).await;
-    // Longer than the producers took to connect again, if they were still there.
+    // Wait long enough for the old producers to reconnect, if they still exist.
     tokio::time::sleep(Duration::from_secs(3)).await;
     delivery.deliver(&event("a", "new")).await.unwrap();
     let reader = reader(&broker.address(), &topic);
@@ -661,7 +686,7 @@ async fn what_was_given_up_is_not_sent_later() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_producer_that_gave_up_is_replaced() {
+async fn a_producer_is_replaced_after_a_fatal_error() {
     let cluster = cluster("a");
     let delivery = KafkaDelivery::new(cluster.bootstrap_servers());
     let event = with_key("a", "a", 1);
@@ -669,18 +694,18 @@ async fn a_producer_that_gave_up_is_replaced() {
         RDKafkaApiKey::Produce,
         &[RDKafkaRespErr::RD_KAFKA_RESP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER],
     );
-    let answer = delivery.deliver(&event).await;
-    assert!(is_unavailable(&answer), "{answer:?}");
+    let result = delivery.deliver(&event).await;
+    assert!(is_unavailable(&result), "{result:?}");
     delivery.deliver(&event).await.unwrap();
 }
 
 async fn retention_of(topic: &str) -> Option<String> {
-    let asked = [ResourceSpecifier::Topic(topic)];
-    let answers = admin(&brokers())
-        .describe_configs(&asked, &AdminOptions::new())
+    let resources = [ResourceSpecifier::Topic(topic)];
+    let results = admin(&brokers())
+        .describe_configs(&resources, &AdminOptions::new())
         .await
         .unwrap();
-    let resource = answers.into_iter().next().unwrap().unwrap();
+    let resource = results.into_iter().next().unwrap().unwrap();
     resource
         .get("retention.ms")
         .and_then(|entry| entry.value.clone())
@@ -734,8 +759,7 @@ async fn relays_of_two_processes_are_woken_through_any_partition() {
     let relays = [start("a", &receivers[0]), start("b", &receivers[1])];
     let producer: FutureProducer = config(&brokers()).create().unwrap();
     for round in 0..4 {
-        // Long enough for polls that no signal is the reason of: after the start, and after a
-        // delivery.
+        // Wait for the polls that happen without a signal: after the start and after a delivery.
         tokio::time::sleep(Duration::from_secs(1)).await;
         for topic in ["a", "b"] {
             let message = OutboxMessage::new(topic, &round).unwrap();
@@ -762,7 +786,7 @@ async fn relays_of_two_processes_are_woken_through_any_partition() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_wakeup_outlives_an_absent_broker() {
+async fn a_wakeup_recovers_when_the_broker_becomes_available() {
     let (mut broker, topic) = (Broker::absent(), unique_name());
     let wakeup = KafkaWakeup::new(broker.address()).topic(&topic);
     let signals = hare_seaorm::wakeup::Signals::default();
@@ -778,8 +802,11 @@ async fn a_wakeup_outlives_an_absent_broker() {
     let message = within(next(&reader(&broker.address(), &topic))).await;
     assert_eq!(message.payload(), Some(&b"heard"[..]));
     let mut listening = Box::pin(wakeup.listen(&db, &signals));
-    let heard = tokio::time::timeout(Duration::from_secs(2), &mut listening).await;
-    assert!(heard.is_err(), "it listens: {heard:?}");
+    let ended = tokio::time::timeout(Duration::from_secs(2), &mut listening).await;
+    assert!(
+        ended.is_err(),
+        "the listener should still be running: {ended:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -798,12 +825,12 @@ async fn relays_are_woken_again_after_a_restart_of_the_broker() {
             broker.kill();
             broker.start(&topic).await;
         }
-        // After the polls that no signal is the reason of.
+        // Wait for the polls that happen without a signal.
         tokio::time::sleep(Duration::from_secs(1)).await;
         let message = OutboxMessage::new("a", &count).unwrap();
         outbox::enqueue(&t.db, message).await.unwrap();
         let woken = async {
-            // The first signals may find nobody.
+            // The first signals may be sent before the relay listens.
             while tokio::time::timeout(Duration::from_secs(1), receiver.wait_for(count))
                 .await
                 .is_err()

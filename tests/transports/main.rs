@@ -1,9 +1,9 @@
-//! Deliveries and wakeups against the servers that they talk to.
+//! Tests of deliveries and wakeups against real servers.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::print_stdout,
-    reason = "a test may panic, and tell figures"
+    reason = "tests may panic and print measurements"
 )]
 
 mod amazon;

@@ -1,4 +1,4 @@
-//! That a receiver knows by itself which events it missed: each names the one before it.
+//! Each event names the previous one, so that a receiver can detect missed events.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -24,9 +24,9 @@ impl MigratorTrait for Migrator {
     }
 }
 
-struct Naming;
+struct WithPreviousEvents;
 
-impl Naming {
+impl WithPreviousEvents {
     async fn make(backend: Backend) -> TestDb {
         let t = TestDb::empty(backend).await;
         Migrator::up(&t.db, None).await.unwrap();
@@ -65,12 +65,12 @@ fn previous(event: &Model) -> Option<Uuid> {
 async fn process(t: &TestDb, inbox: &Inbox, id: Uuid) {
     let work = async |_: &_| Ok::<_, DbErr>(());
     let _ = inbox.process_once(&t.db, id, work).await.unwrap();
-    // Ids tell milliseconds.
+    // The timestamp in an id has millisecond resolution.
     tokio::time::sleep(Duration::from_millis(2)).await;
 }
 
 #[on_every_backend]
-async fn each_event_names_the_one_before_it_on_its_topic_and_of_its_key(t: Naming) {
+async fn each_event_names_the_previous_event_of_its_topic_and_key(t: WithPreviousEvents) {
     let mut written = Vec::new();
     for (topic, key) in [
         ("a", "1"),
@@ -95,7 +95,7 @@ async fn each_event_names_the_one_before_it_on_its_topic_and_of_its_key(t: Namin
         Some(written[4]),
     ];
     let receiver = MemoryDelivery::new();
-    // Some stand in one claim, some in several.
+    // Some events are in the same claim as their previous event, and some in a later one.
     let relay = relay(&t, &receiver).batch_size(3);
     relay.flush(100).await.unwrap();
     for _ in 0..2 {
@@ -108,7 +108,7 @@ async fn each_event_names_the_one_before_it_on_its_topic_and_of_its_key(t: Namin
 }
 
 #[on_every_backend]
-async fn a_header_that_was_copied_from_a_received_event_does_not_go_on(t: Naming) {
+async fn a_previous_header_copied_from_a_received_event_is_removed(t: WithPreviousEvents) {
     let copied = message("a", "1")
         .header(PREVIOUS_HEADER, &Uuid::now_v7())
         .unwrap();
@@ -119,14 +119,14 @@ async fn a_header_that_was_copied_from_a_received_event_does_not_go_on(t: Naming
 }
 
 #[on_every_backend]
-async fn a_receiver_knows_what_it_missed_and_takes_nothing_else_for_missed(t: Naming) {
+async fn has_missed_detects_a_lost_event_without_false_positives(t: WithPreviousEvents) {
     let (billing, new) = (Inbox::new("billing"), Inbox::new("new"));
     let first = write(&t, "a", "1").await;
     process(&t, &billing, first).await;
     let lost = write(&t, "a", "1").await;
     assert!(billing.has_missed(&t.db, lost).await.unwrap());
     assert!(!billing.has_missed(&t.db, first).await.unwrap());
-    // Nobody knows of what came before a receiver's first event, nor of what it has forgotten.
+    // An inbox cannot detect a missed event before its first entry, or after cleanup.
     let last = write(&t, "a", "1").await;
     process(&t, &new, last).await;
     assert!(!new.has_missed(&t.db, lost).await.unwrap());
@@ -142,7 +142,7 @@ async fn a_receiver_knows_what_it_missed_and_takes_nothing_else_for_missed(t: Na
 }
 
 #[on_every_backend]
-async fn an_event_that_was_given_up_is_missed(t: Naming) {
+async fn a_skipped_dead_letter_counts_as_missed(t: WithPreviousEvents) {
     let receiver = MemoryDelivery::new();
     receiver.fail_when(|event: &Model| {
         (event.sequence == 2).then(|| DeliveryError::failed("refused").permanent())
@@ -163,9 +163,9 @@ async fn an_event_that_was_given_up_is_missed(t: Naming) {
     assert_eq!(missed, [true]);
 }
 
-// Also where a transaction commits after later ones of its key.
+// This also holds if a transaction commits after later transactions with the same key.
 #[on_every_backend]
-async fn no_event_names_one_that_comes_after_it(t: Naming) {
+async fn the_previous_event_is_always_delivered_first(t: WithPreviousEvents) {
     let receiver = MemoryDelivery::new();
     let relays = [1, 2].map(|_| {
         relay(&t, &receiver)
@@ -208,6 +208,6 @@ async fn no_event_names_one_that_comes_after_it(t: Naming) {
         }
         seen.insert(event.id);
     }
-    // Not the first of each key, nor those that were overtaken by it.
+    // The first event of each key has no previous event, and neither do those that it overtook.
     assert!(named > count / 2, "{named} of {count}");
 }

@@ -24,9 +24,9 @@ use tokio::sync::Mutex;
 use crate::deduplication::replays_arrive_and_retries_do_not;
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
 
-const START: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Killed when dropped.
+/// A private NATS server, which is killed when dropped.
 struct NatsServer {
     port: u16,
     process: Child,
@@ -38,7 +38,8 @@ impl NatsServer {
         Self::with_settings("").await
     }
 
-    /// `settings`: what its file says beside where it keeps its streams.
+    /// Starts a server whose configuration file has `settings` in addition to the storage
+    /// directory.
     async fn with_settings(settings: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let settings = format!(
@@ -55,7 +56,7 @@ impl NatsServer {
         };
         // Another test may have taken the port since.
         for _ in 0..5 {
-            if server.listens().await {
+            if server.wait_until_ready().await {
                 return server;
             }
             server.port = free_port();
@@ -80,17 +81,17 @@ impl NatsServer {
 
     async fn start_again(&mut self) {
         self.process = spawn(self.port, self.folder.path());
-        assert!(self.listens().await, "{}", self.log());
+        assert!(self.wait_until_ready().await, "{}", self.log());
     }
 
-    /// False if it has ended.
-    async fn listens(&mut self) -> bool {
-        let begun = Instant::now();
+    /// Waits until the server is ready. Returns `false` if it has exited.
+    async fn wait_until_ready(&mut self) -> bool {
+        let started_at = Instant::now();
         while self.process.try_wait().unwrap().is_none() {
             if self.log().contains("Server is ready") {
                 return true;
             }
-            assert!(begun.elapsed() < START, "{}", self.log());
+            assert!(started_at.elapsed() < START_TIMEOUT, "{}", self.log());
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         false
@@ -109,7 +110,7 @@ impl NatsServer {
 
 impl Drop for NatsServer {
     fn drop(&mut self) {
-        // It may be dead already.
+        // The server may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
@@ -137,7 +138,7 @@ fn spawn(port: u16, folder: &Path) -> Child {
         })
 }
 
-fn taking(subjects: &str) -> Config {
+fn with_subjects(subjects: &str) -> Config {
     Config {
         subjects: vec![subjects.to_owned()],
         ..Config::default()
@@ -176,8 +177,8 @@ async fn send_all(
 }
 
 async fn error_of(delivery: &NatsDelivery, topic: &str) -> DeliveryError {
-    let answer = send_all(delivery, &[event(topic, &1)]).await.pop().unwrap();
-    answer.expect_err("the event is refused")
+    let result = send_all(delivery, &[event(topic, &1)]).await.pop().unwrap();
+    result.expect_err("the event should be rejected")
 }
 
 struct Tested {
@@ -209,7 +210,7 @@ async fn tested() -> impl TestedDelivery {
     let server = NatsServer::start().await;
     let config = Config {
         max_message_size: 100_000,
-        ..taking("events.>")
+        ..with_subjects("events.>")
     };
     let stream = server.stream(config).await;
     Tested {
@@ -222,9 +223,9 @@ async fn tested() -> impl TestedDelivery {
 delivery_contract!(delivery, tested);
 
 #[tokio::test]
-async fn a_message_says_what_it_is_and_is_kept_once() {
+async fn a_message_has_the_event_headers_and_is_deduplicated() {
     let server = NatsServer::start().await;
-    let mut stream = server.stream(taking("shop.>")).await;
+    let mut stream = server.stream(with_subjects("shop.>")).await;
     let delivery = NatsDelivery::with_context(server.context().await).header_prefix("x-");
     let mut event = event("shop.order", &7);
     event.headers = hare_seaorm::json::JsonText::of(&serde_json::json!({
@@ -256,7 +257,7 @@ async fn a_message_says_what_it_is_and_is_kept_once() {
 #[tokio::test]
 async fn only_the_listed_headers_are_forwarded() {
     let server = NatsServer::start().await;
-    let stream = server.stream(taking("shop.>")).await;
+    let stream = server.stream(with_subjects("shop.>")).await;
     let delivery = NatsDelivery::with_context(server.context().await)
         .forward_headers(FORWARDED)
         .header_prefix("x-");
@@ -272,7 +273,7 @@ async fn only_the_listed_headers_are_forwarded() {
 }
 
 #[tokio::test]
-async fn what_is_unavailable_and_what_has_failed() {
+async fn errors_are_classified_as_unavailable_or_failed() {
     let server = NatsServer::with_settings(
         r#"
         max_payload: 1000
@@ -286,12 +287,12 @@ async fn what_is_unavailable_and_what_has_failed() {
         "#,
     )
     .await;
-    server.stream(taking("a.>")).await;
+    server.stream(with_subjects("a.>")).await;
     let full = Config {
         max_messages: 1,
         discard: DiscardPolicy::New,
         storage: stream::StorageType::Memory,
-        ..taking("full")
+        ..with_subjects("full")
     };
     server.stream(full).await;
     let delivery = NatsDelivery::new(server.url());
@@ -307,16 +308,16 @@ async fn what_is_unavailable_and_what_has_failed() {
         "{error}"
     );
     let long = event("a.long", &"x".repeat(2_000));
-    let answers = send_all(&delivery, &[long, event("a.short", &1)]).await;
+    let results = send_all(&delivery, &[long, event("a.short", &1)]).await;
     assert!(
-        matches!(&answers[..], [Err(error), Ok(_)] if !error.is_unavailable()),
-        "{answers:?}"
+        matches!(&results[..], [Err(error), Ok(_)] if !error.is_unavailable()),
+        "{results:?}"
     );
 
-    let answers = send_all(&delivery, &[event("full", &1), event("full", &2)]).await;
+    let results = send_all(&delivery, &[event("full", &1), event("full", &2)]).await;
     assert!(
-        matches!(&answers[..], [Ok(_), Err(error)] if error.is_busy()),
-        "{answers:?}"
+        matches!(&results[..], [Ok(_), Err(error)] if error.is_busy()),
+        "{results:?}"
     );
 
     let address = format!("127.0.0.1:{}", server.port);
@@ -326,23 +327,23 @@ async fn what_is_unavailable_and_what_has_failed() {
         !error.is_unavailable() && error.to_string().contains("the user may publish"),
         "{error}"
     );
-    let stranger = NatsDelivery::new(format!("nats://some:wr0ng@{address}"));
-    let error = error_of(&stranger, "a").await;
+    let wrong_password = NatsDelivery::new(format!("nats://some:wr0ng@{address}"));
+    let error = error_of(&wrong_password, "a").await;
     assert!(error.is_unavailable(), "{error}");
     assert!(
-        !format!("{error:?} {stranger:?}").contains("wr0ng"),
+        !format!("{error:?} {wrong_password:?}").contains("wr0ng"),
         "{error:?}"
     );
 
-    let without = NatsServer::with_settings("jetstream: disabled").await;
-    let error = error_of(&NatsDelivery::new(without.url()), "a").await;
+    let without_jetstream = NatsServer::with_settings("jetstream: disabled").await;
+    let error = error_of(&NatsDelivery::new(without_jetstream.url()), "a").await;
     assert!(error.is_busy(), "{error}");
 }
 
 #[tokio::test]
 async fn a_replay_is_not_deduplicated() {
     let server = NatsServer::start().await;
-    let mut arriving = arriving(&server.stream(taking("shop.>")).await).await;
+    let mut arriving = arriving(&server.stream(with_subjects("shop.>")).await).await;
     let delivery = NatsDelivery::new(server.url());
     replays_arrive_and_retries_do_not(delivery, async || next(&mut arriving).await).await;
 }
@@ -397,7 +398,7 @@ async fn a_plain_subscriber_does_not_hide_that_the_stream_is_offline() {
     context.set_timeout(Duration::from_millis(500));
     let config = Config {
         name: unique_name(),
-        ..taking("a")
+        ..with_subjects("a")
     };
     // Fails until the cluster has elected a leader.
     let stream = within(async {
@@ -424,7 +425,7 @@ async fn a_plain_subscriber_does_not_hide_that_the_stream_is_offline() {
 #[tokio::test]
 async fn a_silent_server_is_unavailable() {
     let server = NatsServer::start().await;
-    server.stream(taking("a")).await;
+    server.stream(with_subjects("a")).await;
     let delivery = NatsDelivery::new(server.url());
     within(delivery.deliver(&event("a", &1))).await.unwrap();
     freeze(&server.process);
@@ -432,25 +433,25 @@ async fn a_silent_server_is_unavailable() {
     assert!(error.is_unavailable(), "{error}");
 }
 
-/// A context that lets no more than `most` messages wait for their confirmation, and says so or
-/// `waits` where there are more.
-async fn narrow(server: &NatsServer, most: usize, waits: bool) -> Context {
+/// Returns a context that allows `max_pending_acks` unacknowledged messages. At that limit,
+/// publishing blocks if `waits` is true, and fails otherwise.
+async fn limited_context(server: &NatsServer, max_pending_acks: usize, waits: bool) -> Context {
     ContextBuilder::new()
-        .max_ack_inflight(most)
+        .max_ack_inflight(max_pending_acks)
         .backpressure_on_inflight(waits)
         .build(async_nats::connect(server.url()).await.unwrap())
 }
 
 #[tokio::test]
-async fn a_batch_may_be_larger_than_what_the_client_lets_wait() {
+async fn a_batch_may_exceed_the_clients_limit_of_pending_acks() {
     let server = NatsServer::start().await;
-    let stream = server.stream(taking("a")).await;
+    let stream = server.stream(with_subjects("a")).await;
     let mut arriving = arriving(&stream).await;
     for waits in [true, false] {
-        let delivery = NatsDelivery::with_context(narrow(&server, 2, waits).await);
+        let delivery = NatsDelivery::with_context(limited_context(&server, 2, waits).await);
         let events: Vec<_> = (0..5).map(|number| event("a", &number)).collect();
-        let answers = send_all(&delivery, &events).await;
-        assert!(answers.iter().all(Result::is_ok), "{answers:?}");
+        let results = send_all(&delivery, &events).await;
+        assert!(results.iter().all(Result::is_ok), "{results:?}");
         for number in 0..events.len() {
             assert_eq!(next(&mut arriving).await.body, number.to_string());
         }
@@ -458,19 +459,19 @@ async fn a_batch_may_be_larger_than_what_the_client_lets_wait() {
 }
 
 #[tokio::test]
-async fn what_the_client_had_no_room_for_in_time_is_not_sent_and_counts_nothing() {
+async fn an_event_that_gets_no_ack_slot_in_time_is_not_sent_and_reported_as_busy() {
     let server = NatsServer::start().await;
-    let mut stream = server.stream(taking("a")).await;
+    let mut stream = server.stream(with_subjects("a")).await;
     for waits in [true, false] {
-        let context = narrow(&server, 1, waits).await;
-        // It takes up the room until somebody awaits it.
-        let confirmation = context.publish("a", "0".into()).await.unwrap();
+        let context = limited_context(&server, 1, waits).await;
+        // This message occupies the only slot until its acknowledgement is awaited.
+        let ack = context.publish("a", "0".into()).await.unwrap();
         let delivery = NatsDelivery::with_context(context);
-        let answers = send_all(&delivery, &[event("a", &1), event("a", &2)]).await;
+        let results = send_all(&delivery, &[event("a", &1), event("a", &2)]).await;
         let is_busy =
-            |answer: &Result<_, DeliveryError>| answer.as_ref().is_err_and(DeliveryError::is_busy);
-        assert!(answers.iter().all(is_busy), "{answers:?}");
-        confirmation.await.unwrap();
+            |result: &Result<_, DeliveryError>| result.as_ref().is_err_and(DeliveryError::is_busy);
+        assert!(results.iter().all(is_busy), "{results:?}");
+        ack.await.unwrap();
         within(delivery.deliver(&event("a", &3))).await.unwrap();
     }
     assert_eq!(stream.info().await.unwrap().state.messages, 4);
@@ -487,7 +488,7 @@ async fn a_429_stops_the_rest_of_the_batch() {
         let messages = (0..3).map(|number| OutboxMessage::new(subject.as_str(), &number).unwrap());
         outbox::enqueue_many(&t.db, messages).await.unwrap();
         // With one slot, the second event waits for the response to the first.
-        let context = narrow(&server, 1, waits).await;
+        let context = limited_context(&server, 1, waits).await;
         // A subscriber stands in for an overloaded stream. On one connection, the subscription
         // reaches the server before the events.
         let client = context.client();
@@ -512,7 +513,7 @@ async fn a_429_stops_the_rest_of_the_batch() {
 }
 
 #[test]
-fn options_that_cannot_work_are_refused() {
+fn invalid_options_are_rejected() {
     let delivery = NatsDelivery::new("http://s3cret@127.0.0.1:1").subject_prefix("shop.");
     let error = OutboxDelivery::<outbox::Model>::check(&delivery).unwrap_err();
     assert_eq!(error.problems.len(), 2, "{error}");
@@ -520,9 +521,9 @@ fn options_that_cannot_work_are_refused() {
 }
 
 #[tokio::test]
-async fn no_confirmed_event_is_lost_and_none_overtakes_when_the_server_is_killed() {
+async fn killing_the_server_neither_loses_nor_reorders_acknowledged_events() {
     let mut server = NatsServer::start().await;
-    let stream = server.stream(taking("a")).await;
+    let stream = server.stream(with_subjects("a")).await;
     let name = stream.cached_info().config.name.clone();
     let delivery = NatsDelivery::new(server.url());
     let events: Vec<_> = (0..200).map(|number| event("a", &number)).collect();
@@ -534,7 +535,7 @@ async fn no_confirmed_event_is_lost_and_none_overtakes_when_the_server_is_killed
             assert!(error.is_unavailable() && !error.is_busy(), "{error}");
             server.start_again().await;
         }
-        // As a relay sends a key: the next one when the one before is there.
+        // Send each event only after the previous one is acknowledged, as a relay does for a key.
         match within(delivery.deliver(&events[next_event])).await {
             Ok(_) => next_event += 1,
             Err(error) => assert!(error.is_unavailable(), "{error}"),

@@ -1,5 +1,5 @@
-//! A RabbitMQ of a test's own, to be killed, started again and kept short of memory; and a line to
-//! a server, to be cut.
+//! A private RabbitMQ node that a test can kill, restart and starve of memory, and a TCP forwarder
+//! that simulates network failures.
 
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::{MetadataExt, chown};
@@ -15,33 +15,35 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-/// Debian's user and group `nobody`: the server is not to run as root.
+/// Debian's user and group `nobody`. The server must not run as root.
 const NOBODY: u32 = 65_534;
 
-/// Where Debian has the server's programs without what makes them run as its own user.
+/// The directory of the server's programs on Debian, without the wrappers that switch to the
+/// `rabbitmq` user.
 const PROGRAMS: &str = "/usr/lib/rabbitmq/bin";
 
-/// How long it may take to start or to do what it is told, on a busy machine.
-const START: Duration = Duration::from_secs(90);
+/// The time that a start or a `rabbitmqctl` command may take on a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// A node with a data folder and a cookie of its own. Survives a kill of its processes, not of the
-/// machine.
+/// A node with its own data directory and Erlang cookie. Its data survives a kill of its processes,
+/// but not a crash of the machine.
 #[derive(Debug)]
 pub(crate) struct Node {
     port: u16,
     distribution_port: u16,
-    /// The shell that started the server and waits for it; the first of their process group.
+    /// The shell that started the server and waits for it. It leads their process group.
     process: Child,
     folder: TempDir,
 }
 
 impl Node {
-    /// Starts one and waits until it lets clients in.
+    /// Starts a node and waits until it accepts connections.
     pub(crate) async fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let port = free_port();
         let configuration = format!(
-            "listeners.tcp.1 = 127.0.0.1:{port}\ndisk_free_limit.absolute = 1MB\nlog.file = false\nlog.console = true\n"
+            "listeners.tcp.1 = 127.0.0.1:{port}\ndisk_free_limit.absolute = 1MB\n\
+             log.file = false\nlog.console = true\n"
         );
         std::fs::write(folder.path().join("node.conf"), configuration).unwrap();
         std::fs::write(folder.path().join("plugins"), "[].").unwrap();
@@ -55,7 +57,7 @@ impl Node {
             process: spawn(folder.path(), port, distribution_port),
             folder,
         };
-        node.wait_until_it_answers().await;
+        node.wait_until_ready().await;
         node
     }
 
@@ -63,9 +65,9 @@ impl Node {
         format!("amqp://guest:guest@127.0.0.1:{}/%2f", self.port)
     }
 
-    /// Ends it without a warning.
+    /// Kills the node with `SIGKILL`.
     pub(crate) fn kill(&mut self) {
-        // With everything that it has started.
+        // Kill the whole process group.
         let killed = Command::new("sh")
             .args([
                 "-c",
@@ -79,16 +81,17 @@ impl Node {
 
     pub(crate) async fn start_again(&mut self) {
         self.process = spawn(self.folder.path(), self.port, self.distribution_port);
-        self.wait_until_it_answers().await;
+        self.wait_until_ready().await;
     }
 
-    /// Lets it use this part of the machine's memory before it takes no more messages. Its own is
-    /// 0.4.
-    pub(crate) async fn limit_memory(&self, part: &'static str) {
-        self.control(["set_vm_memory_high_watermark", part]).await;
+    /// Sets the fraction of the machine's memory above which the node blocks publishers. The
+    /// default is 0.4.
+    pub(crate) async fn limit_memory(&self, fraction: &'static str) {
+        self.control(["set_vm_memory_high_watermark", fraction])
+            .await;
     }
 
-    /// Has it write what was declared to its disk, which it otherwise does some seconds later.
+    /// Flushes declarations to disk, which the node otherwise does a few seconds later.
     pub(crate) async fn sync(&self) {
         self.control(["eval", "mnesia:sync_log()."]).await;
     }
@@ -101,25 +104,28 @@ impl Node {
             self.distribution_port,
         );
         control.args(arguments);
-        let done = tokio::time::timeout(
-            START,
+        let status = tokio::time::timeout(
+            TIMEOUT,
             tokio::process::Command::from(control)
                 .kill_on_drop(true)
                 .status(),
         )
         .await;
-        let done = done.unwrap_or_else(|_| {
-            panic!("{arguments:?} takes longer than {START:?}: {}", self.log())
+        let status = status.unwrap_or_else(|_| {
+            panic!(
+                "{arguments:?} takes longer than {TIMEOUT:?}: {}",
+                self.log()
+            )
         });
-        assert!(done.unwrap().success(), "{}", self.log());
+        assert!(status.unwrap().success(), "{}", self.log());
     }
 
-    async fn wait_until_it_answers(&self) {
+    async fn wait_until_ready(&self) {
         let url = self.url();
-        let answers = async {
+        let ready = async {
             loop {
                 let connecting = Connection::connect(&url, ConnectionProperties::default());
-                // One that comes while the node starts may never be answered.
+                // A connection attempt during startup may never get a response.
                 if let Ok(Ok(connection)) =
                     tokio::time::timeout(Duration::from_secs(5), connecting).await
                 {
@@ -128,11 +134,11 @@ impl Node {
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         };
-        let started = tokio::time::timeout(START, answers).await;
+        let started = tokio::time::timeout(TIMEOUT, ready).await;
         started.unwrap_or_else(|_| panic!("the node does not start: {}", self.log()));
     }
 
-    /// The end of its log, for a failure.
+    /// Returns the end of the log, for a failure message.
     fn log(&self) -> String {
         let text = std::fs::read_to_string(self.folder.path().join("log")).unwrap();
         let lines: Vec<&str> = text.lines().collect();
@@ -154,7 +160,7 @@ fn spawn(folder: &Path, port: u16, distribution_port: u16) -> Child {
         .unwrap()
 }
 
-/// One of the server's programs, run by the folder's owner.
+/// Prepares one of the server's programs to run as the owner of `folder`.
 fn command(program: &str, folder: &Path, port: u16, distribution_port: u16) -> Command {
     let program = Path::new(PROGRAMS).join(program);
     assert!(
@@ -192,25 +198,25 @@ fn open_log(folder: &Path) -> File {
     log.unwrap()
 }
 
-/// A port that leads to a server, while it is open. What is sent while it is silent arrives when it
-/// is not.
+/// Forwards a local port to a server while it is open. While it is silent, it holds data back and
+/// delivers it afterwards.
 #[derive(Debug)]
-pub(crate) struct Line {
+pub(crate) struct Forwarder {
     pub(crate) port: u16,
     to: String,
     is_silent: watch::Sender<bool>,
-    /// Ends, with every connection, when it is cut.
-    carrying: JoinSet<()>,
+    /// The accept loop, which owns all connections. `cut` aborts it.
+    tasks: JoinSet<()>,
 }
 
-impl Line {
-    /// A line to this host and port, on which nobody answers yet.
+impl Forwarder {
+    /// Creates a forwarder to the address `to`. It refuses connections until it is opened.
     pub(crate) fn closed(to: impl Into<String>) -> Self {
         Self {
             port: free_port(),
             to: to.into(),
             is_silent: watch::Sender::new(false),
-            carrying: JoinSet::new(),
+            tasks: JoinSet::new(),
         }
     }
 
@@ -219,22 +225,22 @@ impl Line {
             .await
             .unwrap();
         let (to, is_silent) = (self.to.clone(), self.is_silent.clone());
-        self.carrying.spawn(async move {
+        self.tasks.spawn(async move {
             let mut connections = JoinSet::new();
             loop {
                 let (client, _) = listener.accept().await.unwrap();
                 let (from_client, to_client) = client.into_split();
                 let server = tokio::net::TcpStream::connect(&to).await.unwrap();
                 let (from_server, to_server) = server.into_split();
-                connections.spawn(carry(from_client, to_server, is_silent.subscribe()));
-                connections.spawn(carry(from_server, to_client, is_silent.subscribe()));
+                connections.spawn(forward(from_client, to_server, is_silent.subscribe()));
+                connections.spawn(forward(from_server, to_client, is_silent.subscribe()));
             }
         });
     }
 
-    /// Ends all connections and refuses new ones.
+    /// Closes all connections and refuses new ones.
     pub(crate) async fn cut(&mut self) {
-        self.carrying.shutdown().await;
+        self.tasks.shutdown().await;
     }
 
     pub(crate) fn silence(&self, is_silent: bool) {
@@ -242,15 +248,15 @@ impl Line {
     }
 }
 
-async fn carry(
+async fn forward(
     mut from: tokio::net::tcp::OwnedReadHalf,
     mut to: tokio::net::tcp::OwnedWriteHalf,
     mut is_silent: watch::Receiver<bool>,
 ) {
     let mut buffer = vec![0; 65_536];
     while let Ok(length @ 1..) = from.read(&mut buffer).await {
-        let heard = is_silent.wait_for(|is_silent| !is_silent).await.is_ok();
-        if !heard || to.write_all(&buffer[..length]).await.is_err() {
+        let is_resumed = is_silent.wait_for(|is_silent| !is_silent).await.is_ok();
+        if !is_resumed || to.write_all(&buffer[..length]).await.is_err() {
             return;
         }
     }

@@ -1,5 +1,5 @@
-//! RabbitMQ: what a message says, which ones are refused, and what becomes of events when the
-//! broker stops, hangs or runs short of memory.
+//! RabbitMQ: message properties, rejected messages, and brokers that stop, hang or run low on
+//! memory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -36,7 +36,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
-use crate::node::{Line, Node};
+use crate::node::{Forwarder, Node};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 
@@ -45,7 +45,7 @@ pub(crate) fn url() -> String {
         .unwrap_or_else(|_| "amqp://guest:guest@127.0.0.1:5672/%2f".to_owned())
 }
 
-/// An error with its causes.
+/// Formats an error with its chain of sources.
 fn chain(error: &(dyn Error + 'static)) -> String {
     let causes = std::iter::successors(Some(error), |error| (**error).source());
     causes
@@ -61,7 +61,7 @@ pub(crate) async fn connect(url: &str) -> Arc<Connection> {
     }))
 }
 
-/// A queue that is gone with its connection, and what arrives there.
+/// An exclusive queue and its consumer. The queue is deleted when its connection closes.
 pub(crate) struct Queue {
     pub(crate) name: String,
     channel: Channel,
@@ -86,7 +86,7 @@ impl Queue {
         }
     }
 
-    /// Makes an exchange that brings everything here, and goes with it.
+    /// Declares an exchange that routes every message to this queue, and is deleted with it.
     pub(crate) async fn bind(&self, exchange: &str) {
         let options = ExchangeDeclareOptions {
             auto_delete: true,
@@ -104,7 +104,7 @@ impl Queue {
         self.bind_to(exchange, "#").await;
     }
 
-    /// Has an exchange that is there bring what has this routing key.
+    /// Binds this queue to an existing exchange with `routing_key`.
     pub(crate) async fn bind_to(&self, exchange: &str, routing_key: &str) {
         let (queue, options) = (self.name.as_str().into(), QueueBindOptions::default());
         let bound = self.channel.queue_bind(
@@ -120,7 +120,7 @@ impl Queue {
     pub(crate) async fn next(&self) -> Delivery {
         within(async { self.arriving.lock().await.next().await })
             .await
-            .expect("the queue is there")
+            .expect("the queue should still exist")
             .unwrap()
     }
 
@@ -152,9 +152,9 @@ async fn send_all(
     events: &[outbox::Model],
 ) -> Vec<Result<Receipt, DeliveryError>> {
     let limits = BatchLimits::new(10, Duration::from_secs(45));
-    let answers = within(delivery.deliver_batch(events, limits)).await;
-    assert_eq!(answers.len(), events.len());
-    answers
+    let results = within(delivery.deliver_batch(events, limits)).await;
+    assert_eq!(results.len(), events.len());
+    results
 }
 
 async fn send(
@@ -164,10 +164,10 @@ async fn send(
     within(delivery.deliver(event)).await
 }
 
-/// That an event failed, which counts, for this reason.
+/// Asserts that the event failed with `reason`. A failure uses an attempt.
 #[track_caller]
-fn assert_failed(answer: &Result<Receipt, DeliveryError>, reason: &str) {
-    let error = answer.as_ref().expect_err("the event is refused");
+fn assert_failed(result: &Result<Receipt, DeliveryError>, reason: &str) {
+    let error = result.as_ref().expect_err("the event should be rejected");
     assert!(
         !error.is_unavailable() && chain(error).contains(reason),
         "{}",
@@ -175,10 +175,12 @@ fn assert_failed(answer: &Result<Receipt, DeliveryError>, reason: &str) {
     );
 }
 
-/// That the broker could not be reached, which counts nothing, for this reason.
+/// Asserts that the broker was unavailable with `reason`. This uses no attempt.
 #[track_caller]
-fn assert_unavailable(answer: &Result<Receipt, DeliveryError>, reason: &str) {
-    let error = answer.as_ref().expect_err("the event is not sent");
+fn assert_unavailable(result: &Result<Receipt, DeliveryError>, reason: &str) {
+    let error = result
+        .as_ref()
+        .expect_err("the broker should be unavailable");
     assert!(
         error.is_unavailable() && chain(error).contains(reason),
         "{}",
@@ -221,7 +223,7 @@ fn with_header(payload: usize, name: &str, value: &str) -> outbox::Model {
     event
 }
 
-/// A delivery to an exchange of its own, and the queue behind it.
+/// Returns a delivery to a new exchange, with a queue bound to it.
 pub(crate) async fn tested() -> impl TestedDelivery {
     let (queue, exchange) = (Queue::new().await, unique_name());
     queue.bind(&exchange).await;
@@ -244,9 +246,9 @@ delivery_contract!(delivery, tested);
 wakeup_contract!(wakeup, wakeups);
 
 #[tokio::test]
-async fn a_message_says_what_it_is() {
+async fn a_message_has_the_properties_and_routing_key_of_its_event() {
     let queue = Queue::new().await;
-    // To the exchange without a name, by default.
+    // Without `exchange`, the delivery uses the default exchange.
     let event_to_queue = event(&queue.name, &serde_json::json!({"id": 7}));
     send(&RabbitMqDelivery::new(&url()), &event_to_queue)
         .await
@@ -308,7 +310,8 @@ async fn a_cloud_event_is_read_by_the_official_sdk_in_both_modes() {
         let arrived = queue.next().await;
         let content_type = arrived.properties.content_type();
         let message = serde_json::json!({
-            "through": "rabbitmq", "headers": headers(&arrived), "body": String::from_utf8(arrived.data.clone()).unwrap(),
+            "through": "rabbitmq", "headers": headers(&arrived),
+            "body": String::from_utf8(arrived.data.clone()).unwrap(),
             "content_type": content_type.as_ref().map(ToString::to_string),
         });
         crate::cloud_events::assert_python_reads(&event, &message).await;
@@ -316,17 +319,17 @@ async fn a_cloud_event_is_read_by_the_official_sdk_in_both_modes() {
 }
 
 #[tokio::test]
-async fn events_that_no_queue_takes_fail_and_no_others() {
+async fn only_unroutable_events_fail() {
     let queue = Queue::new().await;
     let delivery = RabbitMqDelivery::new(&url());
-    let nowhere = unique_name();
+    let missing_queue = unique_name();
     for round in 0..5 {
-        let is_lost = |number: usize| number % 3 == round % 3;
+        let is_unroutable = |number: usize| number % 3 == round % 3;
         let events: Vec<_> = (0..60)
             .map(|number| {
                 event(
-                    if is_lost(number) {
-                        &nowhere
+                    if is_unroutable(number) {
+                        &missing_queue
                     } else {
                         &queue.name
                     },
@@ -335,11 +338,11 @@ async fn events_that_no_queue_takes_fail_and_no_others() {
             })
             .collect();
         let mut arriving = BTreeSet::new();
-        for (number, answer) in send_all(&delivery, &events).await.iter().enumerate() {
-            if is_lost(number) {
-                assert_failed(answer, "not routed to any queue");
+        for (number, result) in send_all(&delivery, &events).await.iter().enumerate() {
+            if is_unroutable(number) {
+                assert_failed(result, "not routed to any queue");
             } else {
-                assert!(answer.is_ok(), "{number}: {answer:?}");
+                assert!(result.is_ok(), "{number}: {result:?}");
                 arriving.insert(number.to_string());
             }
         }
@@ -352,26 +355,26 @@ async fn events_that_no_queue_takes_fail_and_no_others() {
 }
 
 #[tokio::test]
-async fn without_its_exchange_events_fail_until_it_is_there() {
+async fn events_fail_until_their_exchange_exists() {
     let (queue, exchange) = (Queue::new().await, unique_name());
     let delivery = RabbitMqDelivery::new(&url()).exchange(&exchange);
     let events: Vec<_> = (0..30).map(|number| event("a", &number)).collect();
-    for answer in send_all(&delivery, &events).await {
-        assert_failed(&answer, "no exchange");
+    for result in send_all(&delivery, &events).await {
+        assert_failed(&result, "no exchange");
     }
     queue.bind(&exchange).await;
-    for answer in send_all(&delivery, &events).await {
-        assert!(answer.is_ok(), "{answer:?}");
+    for result in send_all(&delivery, &events).await {
+        assert!(result.is_ok(), "{result:?}");
     }
 }
 
 #[tokio::test]
-async fn an_event_over_which_the_broker_closes_the_channel_fails_alone() {
+async fn an_event_that_closes_the_channel_does_not_fail_its_batch() {
     let queue = Queue::new().await;
     let delivery = RabbitMqDelivery::new(&url());
     let mut events: Vec<_> = (0..50).map(|number| event(&queue.name, &number)).collect();
-    // RabbitMQ takes a header of this name for more routing keys, and closes the channel over one
-    // that is no list.
+    // RabbitMQ reads additional routing keys from the `CC` header, and closes the channel if its
+    // value is not a list.
     events[20] = with_header(20, "CC", "somebody");
     events[20].topic.clone_from(&queue.name);
     events[30] = event(&"x".repeat(256), &30);
@@ -381,14 +384,14 @@ async fn an_event_over_which_the_broker_closes_the_channel_fails_alone() {
         (30, "at most 255 bytes"),
         (31, "no NUL"),
     ];
-    let answers = send_all(&delivery, &events).await;
-    for (number, answer) in answers.iter().enumerate() {
-        match wrong.iter().find(|(place, _)| *place == number) {
-            Some((_, reason)) => assert_failed(answer, reason),
-            None => assert!(answer.is_ok(), "{number}: {answer:?}"),
+    let results = send_all(&delivery, &events).await;
+    for (number, result) in results.iter().enumerate() {
+        match wrong.iter().find(|(index, _)| *index == number) {
+            Some((_, reason)) => assert_failed(result, reason),
+            None => assert!(result.is_ok(), "{number}: {result:?}"),
         }
     }
-    // Some may come twice: the channel was closed before they were confirmed.
+    // Some events may arrive twice, because the channel closed before they were confirmed.
     let mut missing: BTreeSet<String> = (0..50).map(|number: usize| number.to_string()).collect();
     for (number, _) in wrong {
         missing.remove(&number.to_string());
@@ -399,7 +402,7 @@ async fn an_event_over_which_the_broker_closes_the_channel_fails_alone() {
 }
 
 #[tokio::test]
-async fn a_queue_that_is_full_is_waited_for() {
+async fn a_full_queue_is_unavailable() {
     let connection = connect(&url()).await;
     let channel = connection.create_channel().await.unwrap();
     let name = unique_name();
@@ -415,12 +418,12 @@ async fn a_queue_that_is_full_is_waited_for() {
         .await
         .unwrap();
     let events: Vec<_> = (0..20).map(|number| event(&name, &number)).collect();
-    let answers = send_all(&RabbitMqDelivery::new(&url()), &events).await;
-    let (taken, refused): (Vec<_>, Vec<_>) = answers.iter().partition(|answer| answer.is_ok());
-    assert!(!refused.is_empty(), "{answers:?}");
+    let results = send_all(&RabbitMqDelivery::new(&url()), &events).await;
+    let (taken, refused): (Vec<_>, Vec<_>) = results.iter().partition(|result| result.is_ok());
+    assert!(!refused.is_empty(), "{results:?}");
     refused
         .into_iter()
-        .for_each(|answer| assert_unavailable(answer, "a queue rejected the message"));
+        .for_each(|result| assert_unavailable(result, "a queue rejected the message"));
     let declared = channel
         .queue_declare(name.as_str().into(), options, arguments)
         .await
@@ -527,7 +530,7 @@ async fn a_delivery_outlives_the_runtime_that_connected_it() {
                 .enable_all()
                 .build();
             runtime.unwrap().block_on(async {
-                // What was left of the last runtime may be found out only now.
+                // The delivery may only now detect that the previous runtime's connection is dead.
                 while let Err(error) = send(&delivery, &event).await {
                     assert!(error.is_unavailable(), "{}", chain(&error));
                 }
@@ -540,13 +543,13 @@ async fn a_delivery_outlives_the_runtime_that_connected_it() {
     }
 }
 
-/// Where the shared broker is, as host and port.
+/// Returns the host and port of the shared broker.
 fn address() -> String {
     let uri: lapin::uri::AMQPUri = url().parse().unwrap();
     format!("{}:{}", uri.authority.host, uri.authority.port)
 }
 
-/// The URL of the shared broker, by this port.
+/// Returns the URL of the shared broker, with its address replaced by a loopback `port`.
 fn url_through(port: u16) -> String {
     let mut uri: lapin::uri::AMQPUri = url().parse().unwrap();
     uri.authority.host = "127.0.0.1".to_owned();
@@ -555,38 +558,38 @@ fn url_through(port: u16) -> String {
 }
 
 #[tokio::test]
-async fn what_is_unavailable_and_what_has_failed() {
+async fn errors_are_classified_as_unavailable_or_failed() {
     let queue = Queue::new().await;
-    let mut line = Line::closed(address());
-    let delivery = RabbitMqDelivery::new(&url_through(line.port));
+    let mut forwarder = Forwarder::closed(address());
+    let delivery = RabbitMqDelivery::new(&url_through(forwarder.port));
     let number = |number: usize| event(&queue.name, &number);
     assert_unavailable(&send(&delivery, &number(0)).await, "refused");
 
-    line.open().await;
+    forwarder.open().await;
     send(&delivery, &number(1)).await.unwrap();
-    line.cut().await;
+    forwarder.cut().await;
     assert_unavailable(&send(&delivery, &number(2)).await, "");
-    line.open().await;
+    forwarder.open().await;
     send(&delivery, &number(3)).await.unwrap();
 
-    // The broker may have it, but does not say so.
-    line.silence(true);
-    let shortly = || BatchLimits::new(10, Duration::from_millis(300));
+    // The broker may have received the messages, but its confirmations do not arrive.
+    forwarder.silence(true);
+    let short_limits = || BatchLimits::new(10, Duration::from_millis(300));
     let late = [number(4), number(5)];
-    for answer in within(delivery.deliver_batch(&late, shortly())).await {
-        assert_failed(&answer, "did not confirm the message within 300ms");
+    for result in within(delivery.deliver_batch(&late, short_limits())).await {
+        assert_failed(&result, "did not confirm the message within 300ms");
     }
-    // A new connection, over which nothing can have been sent.
-    for answer in within(delivery.deliver_batch(&late, shortly())).await {
-        assert_unavailable(&answer, "within 300ms");
+    // This call needs a new connection, so it cannot have sent anything.
+    for result in within(delivery.deliver_batch(&late, short_limits())).await {
+        assert_unavailable(&result, "within 300ms");
     }
-    line.silence(false);
+    forwarder.silence(false);
     send(&delivery, &number(6)).await.unwrap();
     while queue.next_body().await != "6" {}
 }
 
 #[tokio::test]
-async fn no_password_is_told() {
+async fn errors_and_logs_contain_no_password() {
     let uri: lapin::uri::AMQPUri = url().parse().unwrap();
     let (host, port) = (uri.authority.host, uri.authority.port);
     let log = Arc::new(tempfile::tempfile().unwrap());
@@ -602,7 +605,7 @@ async fn no_password_is_told() {
     let wakeup = RabbitMqWakeup::new(&wrong);
     wakeup.signal(&["a".to_owned()]).await.unwrap();
     within(wakeup.close()).await;
-    let unheard =
+    let listen_result =
         within(wakeup.listen(&sea_orm::DatabaseConnection::default(), &Default::default())).await;
 
     let unusable = "amqp:/guest:my-secret@127.0.0.1:1";
@@ -618,8 +621,8 @@ async fn no_password_is_told() {
         problem(&unusable.0),
         unusable.1.check(DbBackend::Sqlite).unwrap_err().to_string(),
     );
-    let said = format!(
-        "{delivery:?} {wakeup:?} {unusable:?} {} {refused:?} {unheard:?} {problems:?}",
+    let shown = format!(
+        "{delivery:?} {wakeup:?} {unusable:?} {} {refused:?} {listen_result:?} {problems:?}",
         chain(refused.as_ref().unwrap_err())
     );
     let mut logged = String::new();
@@ -627,13 +630,13 @@ async fn no_password_is_told() {
     log.rewind().unwrap();
     log.read_to_string(&mut logged).unwrap();
     assert!(logged.contains("relays could not be notified"), "{logged}");
-    for text in [said, logged] {
+    for text in [shown, logged] {
         assert!(!text.contains("my-secret"), "{text}");
     }
 }
 
 #[test]
-fn names_that_cannot_work_are_refused() {
+fn invalid_options_are_rejected() {
     let long = "é".repeat(128);
     let delivery = RabbitMqDelivery::new("http://127.0.0.1:1")
         .exchange(&long)
@@ -669,8 +672,8 @@ fn names_that_cannot_work_are_refused() {
     }
 }
 
-/// What waits in a durable queue, in order.
-async fn taken_from(url: &str, queue: &str, last: &str) -> Vec<String> {
+/// Returns the messages of a durable queue in order, up to and including `last`.
+async fn consume_until(url: &str, queue: &str, last: &str) -> Vec<String> {
     let connection = connect(url).await;
     let channel = connection.create_channel().await.unwrap();
     let mut arriving = consume(&channel, queue).await;
@@ -701,39 +704,39 @@ async fn a_killed_broker_loses_and_reorders_nothing() {
     node.sync().await;
     let delivery = Arc::new(RabbitMqDelivery::new(&node.url()));
 
-    // As a relay does it: the next event of each key in a batch, and again what was not delivered.
-    let (told, mut delivered) = tokio::sync::watch::channel(0);
+    // Like a relay, send the next event of each key in one batch, and retry undelivered events.
+    let (progress, mut delivered) = tokio::sync::watch::channel(0);
     let sending = tokio::spawn({
         let delivery = Arc::clone(&delivery);
         async move {
             let mut next = [0_usize; KEYS];
-            let mut were_lost = 0;
-            while !told.is_closed() {
+            let mut unavailable_count = 0;
+            while !progress.is_closed() {
                 let events: Vec<_> = next
                     .iter()
                     .enumerate()
                     .map(|(key, number)| event("events", &format!("{key} {number}")))
                     .collect();
-                for (next, answer) in next.iter_mut().zip(send_all(&delivery, &events).await) {
-                    match answer {
+                for (next, result) in next.iter_mut().zip(send_all(&delivery, &events).await) {
+                    match result {
                         Ok(_) => *next += 1,
                         Err(error) => {
                             assert!(error.is_unavailable(), "{}", chain(&error));
-                            were_lost += 1;
+                            unavailable_count += 1;
                         }
                     }
                 }
-                told.send_replace(next.iter().sum());
-                // A relay waits longer for a broker that is away.
+                progress.send_replace(next.iter().sum());
+                // A relay would back off for longer while the broker is unavailable.
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
-            (next, were_lost)
+            (next, unavailable_count)
         }
     });
     for _ in 0..2 {
         let before = *delivered.borrow();
-        let moves_on = |now: &usize| *now > before + 20 * KEYS;
-        within(delivered.wait_for(moves_on)).await.unwrap();
+        let has_progressed = |now: &usize| *now > before + 20 * KEYS;
+        within(delivered.wait_for(has_progressed)).await.unwrap();
         node.kill();
         node.start_again().await;
     }
@@ -742,20 +745,20 @@ async fn a_killed_broker_loses_and_reorders_nothing() {
         .await
         .unwrap();
     drop(delivered);
-    let (next, were_lost) = within(sending).await.unwrap();
+    let (next, unavailable_count) = within(sending).await.unwrap();
     assert!(
-        were_lost > 0,
-        "the broker was killed while events were sent"
+        unavailable_count > 0,
+        "the broker should have been killed during a send"
     );
 
     send(&delivery, &event("events", "end")).await.unwrap();
     let mut arrived = [0; KEYS];
-    for body in taken_from(&node.url(), "events", "\"end\"").await {
+    for body in consume_until(&node.url(), "events", "\"end\"").await {
         let Some((key, number)) = body.trim_matches('"').split_once(' ') else {
             continue;
         };
         let (key, number): (usize, usize) = (key.parse().unwrap(), number.parse().unwrap());
-        // Again is harmless; a gap is not.
+        // Duplicates are allowed, but gaps are not.
         assert!(
             number <= arrived[key],
             "{number} of {key} came before {}",
@@ -766,14 +769,14 @@ async fn a_killed_broker_loses_and_reorders_nothing() {
     for (key, next) in next.into_iter().enumerate() {
         assert!(
             arrived[key] >= next,
-            "{next} of {key} were confirmed, {} are there",
+            "key {key}: {next} events were confirmed, but {} arrived",
             arrived[key]
         );
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_broker_without_memory_is_noticed_and_not_waited_for() {
+async fn a_memory_alarm_makes_the_broker_unavailable_without_a_timeout() {
     let node = Node::start().await;
     declare_durable(&node.url(), "events").await;
     let delivery = RabbitMqDelivery::new(&node.url());
@@ -781,25 +784,26 @@ async fn a_broker_without_memory_is_noticed_and_not_waited_for() {
     assert!(send_all(&delivery, &events).await.iter().all(Result::is_ok));
 
     node.limit_memory("0.00001").await;
-    // Its first messages may still be taken. `within` ends before the time of a call does.
-    let patient = || BatchLimits::new(10, HOUR);
+    // The broker may still accept the first messages. `within` expires before the batch timeout, so
+    // the delivery must detect the alarm.
+    let long_limits = || BatchLimits::new(10, HOUR);
     let blocked = within(async {
         loop {
-            let answers = delivery.deliver_batch(&events, patient()).await;
-            if answers.iter().any(Result::is_err) {
-                return answers;
+            let results = delivery.deliver_batch(&events, long_limits()).await;
+            if results.iter().any(Result::is_err) {
+                return results;
             }
         }
     })
     .await;
-    let refused = |answer: &&Result<_, _>| answer.is_err();
+    let refused = |result: &&Result<_, _>| result.is_err();
     blocked
         .iter()
         .filter(refused)
-        .for_each(|answer| assert_unavailable(answer, "low on memory"));
-    // Known now: nothing more is sent.
-    for answer in within(delivery.deliver_batch(&events, patient())).await {
-        assert_unavailable(&answer, "low on memory");
+        .for_each(|result| assert_unavailable(result, "low on memory"));
+    // The delivery now knows about the alarm, and sends nothing more.
+    for result in within(delivery.deliver_batch(&events, long_limits())).await {
+        assert_unavailable(&result, "low on memory");
     }
     within(OutboxDelivery::<outbox::Model>::close(&delivery))
         .await
@@ -808,15 +812,15 @@ async fn a_broker_without_memory_is_noticed_and_not_waited_for() {
     node.limit_memory("0.4").await;
     let last = event("events", "last");
     within(async { while send(&delivery, &last).await.is_err() {} }).await;
-    let arrived = BTreeSet::from_iter(taken_from(&node.url(), "events", "\"last\"").await);
+    let arrived = BTreeSet::from_iter(consume_until(&node.url(), "events", "\"last\"").await);
     assert_eq!(arrived.len(), events.len() + 1);
 }
 
 #[tokio::test]
-async fn a_signal_is_a_message_of_topics_in_order() {
+async fn a_signal_lists_its_topics_in_sorted_order() {
     let (queue, exchange) = (Queue::new().await, unique_name());
     let wakeup = RabbitMqWakeup::new(&url()).exchange(&exchange);
-    // Declares the exchange: nobody hears it.
+    // The first signal declares the exchange. No queue receives it.
     wakeup.signal(&["first".to_owned()]).await.unwrap();
     within(wakeup.close()).await;
     queue.listen_to(&exchange).await;
@@ -829,7 +833,7 @@ async fn a_signal_is_a_message_of_topics_in_order() {
         durable: true,
         ..Default::default()
     };
-    // The broker refuses another declaration than the first.
+    // The broker would reject a declaration that differs from the wakeup's.
     let (kind, none) = (ExchangeKind::Fanout, FieldTable::default());
     let same = queue
         .channel
@@ -847,7 +851,7 @@ async fn delete_exchange(name: &str) {
         .unwrap();
 }
 
-/// Whether any queue is bound to an exchange.
+/// Returns `true` if any queue is bound to the exchange.
 async fn has_queues(exchange: &str) -> bool {
     let connection = connect(&url()).await;
     let channel = connection.create_channel().await.unwrap();
@@ -898,15 +902,15 @@ async fn relays_are_woken_and_leave_no_queue_behind() {
 }
 
 #[tokio::test]
-async fn writers_do_not_mind_a_broker_that_is_away() {
+async fn a_signal_does_not_fail_while_the_broker_is_unavailable() {
     let log = Arc::new(tempfile::tempfile().unwrap());
     let subscriber = tracing_subscriber::fmt()
         .with_writer(Arc::clone(&log))
         .finish();
     let _logging = tracing::subscriber::set_default(subscriber);
     let (queue, exchange) = (Queue::new().await, unique_name());
-    let mut line = Line::closed(address());
-    let wakeup = RabbitMqWakeup::new(&url_through(line.port)).exchange(&exchange);
+    let mut forwarder = Forwarder::closed(address());
+    let wakeup = RabbitMqWakeup::new(&url_through(forwarder.port)).exchange(&exchange);
     let signal = async |topic: &str| {
         wakeup.signal(&[topic.to_owned()]).await.unwrap();
         within(wakeup.close()).await;
@@ -921,35 +925,35 @@ async fn writers_do_not_mind_a_broker_that_is_away() {
         "{logged}"
     );
 
-    line.open().await;
+    forwarder.open().await;
     signal("declares the exchange").await;
     queue.listen_to(&exchange).await;
-    // Without an end in between, so that a connection is there to be lost.
+    // Do not close the wakeup here, so that it has a connection to lose.
     wakeup.signal(&["a".to_owned()]).await.unwrap();
     assert_eq!(queue.next_body().await, "a");
-    line.cut().await;
+    forwarder.cut().await;
     wakeup.signal(&["b".to_owned()]).await.unwrap();
-    line.open().await;
-    // The first ones may go with the connection that was lost.
+    forwarder.open().await;
+    // The first signals may be lost with the old connection.
     let signalling = async {
         loop {
             signal("c").await;
         }
     };
-    let hearing = async { while queue.next_body().await != "c" {} };
+    let receiving = async { while queue.next_body().await != "c" {} };
     within(async {
-        tokio::select! { _ = signalling => {}, () = hearing => {} }
+        tokio::select! { _ = signalling => {}, () = receiving => {} }
     })
     .await;
     delete_exchange(&exchange).await;
 }
 
 #[tokio::test]
-async fn a_listener_that_loses_the_broker_says_so() {
-    let mut line = Line::closed(address());
-    line.open().await;
+async fn a_listener_returns_an_error_when_it_loses_the_broker() {
+    let mut forwarder = Forwarder::closed(address());
+    forwarder.open().await;
     let exchange = unique_name();
-    let wakeup = RabbitMqWakeup::new(&url_through(line.port)).exchange(&exchange);
+    let wakeup = RabbitMqWakeup::new(&url_through(forwarder.port)).exchange(&exchange);
     let (db, signals) = (sea_orm::DatabaseConnection::default(), Default::default());
     let mut listening = std::pin::pin!(wakeup.listen(&db, &signals));
     let is_bound = async { while !has_queues_yet(&exchange).await {} };
@@ -957,22 +961,22 @@ async fn a_listener_that_loses_the_broker_says_so() {
         ended = &mut listening => panic!("{ended:?}"),
         () = within(is_bound) => {}
     }
-    line.cut().await;
+    forwarder.cut().await;
     assert!(within(listening).await.is_err());
     delete_exchange(&exchange).await;
 }
 
-/// The same of an exchange that may not be there yet.
+/// Like [`has_queues`], for an exchange that may not exist yet.
 async fn has_queues_yet(exchange: &str) -> bool {
     let connection = connect(&url()).await;
     let channel = connection.create_channel().await.unwrap();
-    let there = ExchangeDeclareOptions {
+    let passive = ExchangeDeclareOptions {
         passive: true,
         ..Default::default()
     };
     let (kind, none) = (ExchangeKind::Fanout, FieldTable::default());
     let found = channel
-        .exchange_declare(exchange.into(), kind, there, none)
+        .exchange_declare(exchange.into(), kind, passive, none)
         .await;
     found.is_ok() && has_queues(exchange).await
 }

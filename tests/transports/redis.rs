@@ -31,8 +31,8 @@ use uuid::Uuid;
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
 use crate::redis_server::{RedisServer, connect};
 
-/// Longer than anything takes that is expected to come.
-const LIMIT: Duration = Duration::from_secs(60);
+/// The timeout for operations that are expected to succeed.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) fn url() -> String {
     std::env::var("HARE_TEST_REDIS_URL").unwrap_or_else(|_| "redis://127.0.0.1:6379/0".to_owned())
@@ -62,7 +62,7 @@ fn read(entry: &StreamId) -> Entry {
     read
 }
 
-/// The event again, with what a receiver knows of it.
+/// Reconstructs the event from a stream entry, as a receiver sees it.
 fn arrived(entry: &StreamId) -> Arrived {
     let read = read(entry);
     let mut event = event(&read.topic, "");
@@ -153,16 +153,17 @@ pub(crate) async fn tested() -> impl TestedDelivery {
     let stream = unique_name();
     let delivery = RedisStreamsDelivery::new(url()).stream(&stream);
     let mut connection = connect(&url()).await.unwrap();
-    // What the tests leave behind goes by itself.
-    let mut left: redis::Pipeline = redis::pipe();
-    left.cmd("XGROUP")
+    // Create the stream with an expiry, so that it does not stay on the shared server.
+    let mut setup: redis::Pipeline = redis::pipe();
+    setup
+        .cmd("XGROUP")
         .arg("CREATE")
         .arg(&stream)
         .arg("left")
         .arg("$")
         .arg("MKSTREAM");
-    left.cmd("EXPIRE").arg(&stream).arg(3_600);
-    left.exec_async(&mut connection).await.unwrap();
+    setup.cmd("EXPIRE").arg(&stream).arg(3_600);
+    setup.exec_async(&mut connection).await.unwrap();
     Tested::new(&url(), delivery, stream).await
 }
 
@@ -180,19 +181,19 @@ async fn tested_wakeup() -> TestedWakeup {
 
 wakeup_contract!(publish_and_subscribe, tested_wakeup);
 
-type Answer = Result<Receipt, DeliveryError>;
+type DeliveryResult = Result<Receipt, DeliveryError>;
 
 fn limits(timeout: Duration) -> BatchLimits {
     BatchLimits::new(10, timeout)
 }
 
-async fn send(delivery: &RedisStreamsDelivery, topics: &[&str]) -> Vec<Answer> {
+async fn send(delivery: &RedisStreamsDelivery, topics: &[&str]) -> Vec<DeliveryResult> {
     let events: Vec<_> = topics.iter().map(|topic| event(topic, topic)).collect();
-    delivery.deliver_batch(&events, limits(LIMIT)).await
+    delivery.deliver_batch(&events, limits(TIMEOUT)).await
 }
 
-/// What one event is answered.
-async fn send_one(delivery: &RedisStreamsDelivery, topic: &str) -> Answer {
+/// Sends one event and returns its result.
+async fn send_one(delivery: &RedisStreamsDelivery, topic: &str) -> DeliveryResult {
     send(delivery, &[topic]).await.remove(0)
 }
 
@@ -203,16 +204,16 @@ async fn entries(connection: &mut MultiplexedConnection, stream: &str) -> Vec<St
     reply.ids
 }
 
-fn is_unavailable(answer: &Answer) -> bool {
-    answer.as_ref().is_err_and(DeliveryError::is_unavailable)
+fn is_unavailable(result: &DeliveryResult) -> bool {
+    result.as_ref().is_err_and(DeliveryError::is_unavailable)
 }
 
-fn is_failed(answer: &Answer) -> bool {
-    answer.as_ref().is_err_and(|error| !error.is_unavailable())
+fn is_failed(result: &DeliveryResult) -> bool {
+    result.as_ref().is_err_and(|error| !error.is_unavailable())
 }
 
 #[tokio::test]
-async fn an_entry_holds_the_event_to_the_letter() {
+async fn an_entry_holds_the_event_byte_for_byte() {
     let server = RedisServer::start(&[]).await;
     let mut connection = server.connection().await;
     let mut sent = event("shop.order", "");
@@ -282,21 +283,21 @@ async fn a_stream_is_trimmed_to_about_its_length() {
     let server = RedisServer::start(&["--stream-node-max-entries", "10"]).await;
     let topics = ["all"; 500];
     send(&RedisStreamsDelivery::new(server.url()), &topics).await;
-    assert_eq!(server.ask::<usize>("XLEN all").await, 500);
-    let answers = send(
+    assert_eq!(server.query::<usize>("XLEN all").await, 500);
+    let results = send(
         &RedisStreamsDelivery::new(server.url()).max_length(100),
         &topics,
     )
     .await;
-    assert!(answers.iter().all(Result::is_ok));
-    let left: usize = server.ask("XLEN all").await;
+    assert!(results.iter().all(Result::is_ok));
+    let left: usize = server.query("XLEN all").await;
     assert!((100..=110).contains(&left), "{left}");
 }
 
 #[tokio::test]
 async fn a_batch_is_one_pipeline_and_no_transaction() {
     let server = RedisServer::start(&[]).await;
-    let _: i64 = server.ask("RPUSH list 1").await;
+    let _: i64 = server.query("RPUSH list 1").await;
     let delivery = RedisStreamsDelivery::new(server.url());
     send_one(&delivery, "opened").await.unwrap();
     let mut connection = server.connection().await;
@@ -313,32 +314,32 @@ async fn a_batch_is_one_pipeline_and_no_transaction() {
     let before = reads().await;
     let mut topics = vec!["stream"; 50];
     topics[25] = "list";
-    let answers = send(&delivery, &topics).await;
+    let results = send(&delivery, &topics).await;
     let reads = reads().await - before;
     assert!(reads < 10, "{reads} reads for one batch");
-    for (place, answer) in answers.iter().enumerate() {
-        assert_eq!(answer.is_ok(), place != 25, "{place}: {answer:?}");
+    for (index, result) in results.iter().enumerate() {
+        assert_eq!(result.is_ok(), index != 25, "{index}: {result:?}");
     }
-    assert!(is_failed(&answers[25]), "{answers:?}");
+    assert!(is_failed(&results[25]), "{results:?}");
     assert!(
-        answers[25]
+        results[25]
             .as_ref()
             .unwrap_err()
             .to_string()
             .contains("WRONGTYPE")
     );
-    assert_eq!(server.ask::<usize>("XLEN stream").await, 49);
-    let used: String = server.ask("INFO commandstats").await;
+    assert_eq!(server.query::<usize>("XLEN stream").await, 49);
+    let used: String = server.query("INFO commandstats").await;
     assert!(
         used.contains("cmdstat_xadd:calls=51") && !used.contains("cmdstat_multi"),
         "{used}"
     );
 }
 
-/// With streams that the events name, so that one of them can be refused.
+/// Returns a delivery with one stream per topic, so that Redis can reject a single event.
 async fn tested_by_topic() -> impl TestedDelivery {
     let server = RedisServer::start(&[]).await;
-    let _: i64 = server.ask("RPUSH list 1").await;
+    let _: i64 = server.query("RPUSH list 1").await;
     let delivery = RedisStreamsDelivery::new(server.url());
     Tested {
         refused: Some(event("list", &2)),
@@ -357,11 +358,11 @@ impl Tested {
 }
 
 #[tokio::test]
-async fn an_event_for_a_key_that_is_no_stream_fails_alone() {
+async fn an_event_for_a_key_of_the_wrong_type_does_not_fail_its_batch() {
     deliveries::a_refused_event_fails_alone(tested_by_topic().await).await;
 }
 
-/// Waits until the server has this many connections, the one that asks included.
+/// Waits until the server has `wanted` connections, including the one that runs the query.
 async fn until_connections(server: &RedisServer, wanted: usize) {
     let mut connection = server.connection().await;
     let counted = async {
@@ -380,10 +381,10 @@ async fn until_connections(server: &RedisServer, wanted: usize) {
     within(counted).await;
 }
 
-/// A connection of the user's own that comes back.
+/// Returns an application's own connection, which reconnects automatically.
 async fn manager(server: &RedisServer) -> ConnectionManager {
     let config = ConnectionManagerConfig::new()
-        .set_response_timeout(Some(LIMIT))
+        .set_response_timeout(Some(TIMEOUT))
         .set_max_delay(Duration::from_millis(100));
     let client = redis::Client::open(server.url()).unwrap();
     ConnectionManager::new_with_config(client, config)
@@ -392,7 +393,7 @@ async fn manager(server: &RedisServer) -> ConnectionManager {
 }
 
 #[tokio::test]
-async fn it_connects_when_first_used_and_closes_only_what_is_its_own() {
+async fn a_delivery_connects_lazily_and_closes_only_its_own_connection() {
     let server = RedisServer::start(&[]).await;
     let delivery = RedisStreamsDelivery::new(server.url());
     let close = async |delivery: &RedisStreamsDelivery| {
@@ -424,9 +425,9 @@ async fn it_connects_when_first_used_and_closes_only_what_is_its_own() {
     assert_eq!(entries(&mut own, "a").await.len(), 6);
 }
 
-/// The table of what counts and what does not.
+/// Lists the error replies that use no attempt.
 #[tokio::test]
-async fn a_server_that_takes_nothing_for_now_is_unavailable() {
+async fn a_server_that_temporarily_rejects_writes_is_unavailable() {
     let mut server = RedisServer::start(&[]).await;
     let delivery = RedisStreamsDelivery::new(server.url());
     for (reply, begin, end) in [
@@ -438,18 +439,18 @@ async fn a_server_that_takes_nothing_for_now_is_unavailable() {
             "CONFIG SET min-replicas-to-write 0",
         ),
     ] {
-        let _: String = server.ask(begin).await;
-        let answer = send_one(&delivery, "a").await;
-        assert!(is_unavailable(&answer), "{answer:?}");
-        assert!(answer.unwrap_err().to_string().contains(reply));
-        let _: String = server.ask(end).await;
+        let _: String = server.query(begin).await;
+        let result = send_one(&delivery, "a").await;
+        assert!(is_unavailable(&result), "{result:?}");
+        assert!(result.unwrap_err().to_string().contains(reply));
+        let _: String = server.query(end).await;
         let before = connections_made(&server).await;
         send_one(&delivery, "a").await.unwrap();
-        // The name may stand for another server by now.
+        // The delivery reconnects, because the host name may now resolve to another server.
         assert_eq!(
             connections_made(&server).await,
             before + 2,
-            "a new one, and the one that asks"
+            "one connection from the delivery, and one for this query"
         );
     }
 
@@ -461,76 +462,76 @@ async fn a_server_that_takes_nothing_for_now_is_unavailable() {
         .exec_async(&mut server.connection().await)
         .await
         .unwrap();
-    let _: String = server.ask("CONFIG SET rdbcompression no").await;
-    let _: String = server.ask("SAVE").await;
+    let _: String = server.query("CONFIG SET rdbcompression no").await;
+    let _: String = server.query("SAVE").await;
     server.kill();
-    let answers = send(&delivery, &["a", "b"]).await;
-    assert!(answers.iter().all(is_unavailable), "{answers:?}");
-    // Microseconds for each of the keys: minutes.
-    let slowly = [
+    let results = send(&delivery, &["a", "b"]).await;
+    assert!(results.iter().all(is_unavailable), "{results:?}");
+    // The delay is in microseconds per key, so loading takes minutes.
+    let slow_loading = [
         "--key-load-delay",
         "100000",
         "--loading-process-events-interval-bytes",
         "1024",
     ];
-    server.start_again(&slowly).await;
-    let answer = send_one(&delivery, "a").await;
-    assert!(is_unavailable(&answer), "{answer:?}");
-    assert!(answer.unwrap_err().to_string().contains("LOADING"));
+    server.start_again(&slow_loading).await;
+    let result = send_one(&delivery, "a").await;
+    assert!(is_unavailable(&result), "{result:?}");
+    assert!(result.unwrap_err().to_string().contains("LOADING"));
 }
 
 #[tokio::test]
 async fn a_cluster_that_is_down_is_unavailable() {
     let bus = free_port().to_string();
     let server = RedisServer::start(&["--cluster-enabled", "yes", "--cluster-port", &bus]).await;
-    let answer = send_one(&RedisStreamsDelivery::new(server.url()), "a").await;
-    assert!(is_unavailable(&answer), "{answer:?}");
-    assert!(answer.unwrap_err().to_string().contains("CLUSTERDOWN"));
+    let result = send_one(&RedisStreamsDelivery::new(server.url()), "a").await;
+    assert!(is_unavailable(&result), "{result:?}");
+    assert!(result.unwrap_err().to_string().contains("CLUSTERDOWN"));
 }
 
 #[tokio::test]
-async fn any_other_reply_is_a_failure_and_does_not_repeat_the_event() {
+async fn any_other_error_reply_is_a_failure_and_does_not_quote_the_event() {
     let server = RedisServer::start(&["--rename-command", "XADD", ""]).await;
-    let answer = send_one(&RedisStreamsDelivery::new(server.url()), "s3cret").await;
-    assert!(is_failed(&answer), "{answer:?}");
-    let text = format!("{answer:?}");
+    let result = send_one(&RedisStreamsDelivery::new(server.url()), "s3cret").await;
+    assert!(is_failed(&result), "{result:?}");
+    let text = format!("{result:?}");
     assert!(
         text.contains("unknown command") && !text.contains("s3cret"),
         "{text}"
     );
 }
 
-/// An event that was sent to a server which does not answer has failed: it may arrive. Before
-/// anything is sent, the server is away.
+/// An event that was sent and gets no reply fails, because it may still arrive. If nothing was sent
+/// yet, the server counts as unavailable.
 #[tokio::test]
-async fn a_silent_server_holds_nobody_up() {
+async fn a_call_to_an_unresponsive_server_times_out() {
     let server = RedisServer::start(&[]).await;
     let mut connection = server.connection().await;
-    let given = RedisStreamsDelivery::with_connection(connection.clone());
+    let external = RedisStreamsDelivery::with_connection(connection.clone());
     let opened = RedisStreamsDelivery::new(server.url());
     let never_opened = RedisStreamsDelivery::new(server.url());
     send_one(&opened, "opened").await.unwrap();
-    // Long enough for a connection to be asked for a sign of life before it is used.
+    // Idle long enough that the delivery checks the connection with `PING` before using it.
     tokio::time::sleep(Duration::from_millis(1_100)).await;
     server.freeze();
     let short = || limits(Duration::from_secs(1));
-    let answer = given
+    let result = external
         .deliver_batch(&[event("given", &1)], short())
         .await
         .remove(0);
-    assert!(is_failed(&answer), "{answer:?}");
-    for delivery in [&given, &opened, &never_opened] {
-        let answers = delivery
+    assert!(is_failed(&result), "{result:?}");
+    for delivery in [&external, &opened, &never_opened] {
+        let results = delivery
             .deliver_batch(&[event("opened", &1), event("opened", &2)], short())
             .await;
         assert!(
-            answers.len() == 2 && answers.iter().all(is_unavailable),
-            "{answers:?}"
+            results.len() == 2 && results.iter().all(is_unavailable),
+            "{results:?}"
         );
     }
     server.thaw();
     for (delivery, stream, arrived) in [
-        (&given, "given", 2),
+        (&external, "given", 2),
         (&opened, "opened", 2),
         (&never_opened, "opened", 3),
     ] {
@@ -544,24 +545,24 @@ async fn a_silent_server_holds_nobody_up() {
 }
 
 #[tokio::test]
-async fn a_manager_of_the_users_own_comes_back() {
+async fn an_external_connection_manager_reconnects() {
     let mut server = RedisServer::start(&[]).await;
     let delivery = RedisStreamsDelivery::with_connection(manager(&server).await);
     send_one(&delivery, "a").await.unwrap();
     server.kill();
     for _ in 0..2 {
-        let answer = send_one(&delivery, "a").await;
-        assert!(is_unavailable(&answer), "{answer:?}");
+        let result = send_one(&delivery, "a").await;
+        assert!(is_unavailable(&result), "{result:?}");
     }
     server.start_again(&[]).await;
     let back = async { while send_one(&delivery, "a").await.is_err() {} };
     within(back).await;
 }
 
-/// Many keys, each with numbered events of which the next goes out once the one before is
-/// confirmed, as a relay does it.
+/// Sends numbered events for many keys. Like a relay, it sends the next event of a key only after
+/// the previous one is acknowledged.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_confirmed_event_is_lost_and_none_overtakes_when_the_server_is_killed() {
+async fn killing_the_server_neither_loses_nor_reorders_acknowledged_events() {
     const KEYS: usize = 50;
     const DURABLE: [&str; 4] = ["--appendonly", "yes", "--appendfsync", "always"];
     let mut server = RedisServer::start(&DURABLE).await;
@@ -570,23 +571,23 @@ async fn no_confirmed_event_is_lost_and_none_overtakes_when_the_server_is_killed
     let is_over = Arc::new(AtomicBool::new(false));
     let until = Arc::clone(&is_over);
     let sending = tokio::spawn(async move {
-        let (mut next, mut cut) = ([0_usize; KEYS], 0);
+        let (mut next, mut failed_batches) = ([0_usize; KEYS], 0);
         while !until.load(Ordering::Relaxed) {
             let events: Vec<_> = (0..KEYS)
                 .map(|key| event(&key.to_string(), &next[key]))
                 .collect();
-            let answers = delivery.deliver_batch(&events, limits(LIMIT)).await;
-            cut += usize::from(answers.iter().any(Result::is_err));
-            for (next, answer) in next.iter_mut().zip(&answers) {
-                assert!(answer.is_ok() || is_unavailable(answer), "{answer:?}");
-                *next += usize::from(answer.is_ok());
+            let results = delivery.deliver_batch(&events, limits(TIMEOUT)).await;
+            failed_batches += usize::from(results.iter().any(Result::is_err));
+            for (next, result) in next.iter_mut().zip(&results) {
+                assert!(result.is_ok() || is_unavailable(result), "{result:?}");
+                *next += usize::from(result.is_ok());
             }
             confirmed.send_replace(next.iter().sum::<usize>());
-            if answers.iter().any(Result::is_err) {
+            if results.iter().any(Result::is_err) {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         }
-        (next, cut)
+        (next, failed_batches)
     });
     for round in 0..6 {
         let wanted = *seen.borrow() + 20 * KEYS;
@@ -599,15 +600,18 @@ async fn no_confirmed_event_is_lost_and_none_overtakes_when_the_server_is_killed
         }
     }
     is_over.store(true, Ordering::Relaxed);
-    let (next, cut) = within(sending).await.unwrap();
-    assert!(cut > 0, "no batch met a dead server");
+    let (next, failed_batches) = within(sending).await.unwrap();
+    assert!(
+        failed_batches > 0,
+        "no batch was sent while the server was down"
+    );
 
     let mut arrived: HashMap<String, usize> = HashMap::new();
     for entry in entries(&mut server.connection().await, "all").await {
         let Entry { topic, payload, .. } = read(&entry);
         let number: usize = payload.get().parse().unwrap();
         let expected = arrived.entry(topic).or_default();
-        // A copy of one that is there, or the next.
+        // Each entry is a duplicate or the next event.
         assert!(number <= *expected, "{number} came before {expected}");
         *expected = (*expected).max(number + 1);
     }
@@ -621,19 +625,19 @@ async fn no_confirmed_event_is_lost_and_none_overtakes_when_the_server_is_killed
 
 const PASSWORD: &str = "s3cret/é";
 
-/// The address of a server, with a user whose password is not plain ASCII.
+/// Returns the URL of a server, with a user whose password is not plain ASCII.
 fn with_login(scheme: &str, port: u16) -> String {
     format!("{scheme}://writer:s3cret%2F%C3%A9@127.0.0.1:{port}/0")
 }
 
-/// Lets `writer` add and publish, and nothing else.
+/// Creates the user `writer`, who may only run `XADD`, `PUBLISH` and `SUBSCRIBE`.
 async fn allow_writer(server: &RedisServer) {
     let rules = format!("ACL SETUSER writer on >{PASSWORD} ~* &* +xadd +publish +subscribe");
-    let _: String = server.ask(&rules).await;
+    let _: String = server.query(&rules).await;
 }
 
 async fn connections_made(server: &RedisServer) -> usize {
-    let info: String = server.ask("INFO stats").await;
+    let info: String = server.query("INFO stats").await;
     let made = info
         .lines()
         .find_map(|line| line.strip_prefix("total_connections_received:"));
@@ -641,25 +645,25 @@ async fn connections_made(server: &RedisServer) -> usize {
 }
 
 #[tokio::test]
-async fn a_user_who_may_only_write_is_enough_and_no_password_is_shown() {
+async fn write_privileges_are_sufficient_and_no_password_is_shown() {
     let server = RedisServer::start(&[]).await;
     allow_writer(&server).await;
     let good = with_login("redis", server.port);
     let delivery = RedisStreamsDelivery::new(&good);
     send_one(&delivery, "a").await.unwrap();
     let before = connections_made(&server).await;
-    // Long enough for the connection to be asked for a sign of life, which this user may not do.
+    // Idle long enough that the delivery sends a `PING`, which this user may not run.
     tokio::time::sleep(Duration::from_millis(1_100)).await;
     send_one(&delivery, "a").await.unwrap();
     assert_eq!(
         connections_made(&server).await,
         before + 1,
-        "only the one that asks"
+        "only the connection for this query should be new"
     );
 
     let wrong = RedisStreamsDelivery::new(good.replace("s3cret", "s3cret-wrong"));
-    let answer = send_one(&wrong, "a").await;
-    assert!(is_unavailable(&answer), "{answer:?}");
+    let result = send_one(&wrong, "a").await;
+    assert!(is_unavailable(&result), "{result:?}");
     let malformed = good.replace("/0", "/s3cret");
     let delivery_check =
         OutboxDelivery::<outbox::Model>::check(&RedisStreamsDelivery::new(&malformed));
@@ -667,11 +671,12 @@ async fn a_user_who_may_only_write_is_enough_and_no_password_is_shown() {
     let unsent = send_one(&RedisStreamsDelivery::new(&malformed), "a").await;
     assert!(is_failed(&unsent) && delivery_check.is_err(), "{unsent:?}");
     assert!(wakeup.check(DbBackend::Sqlite).is_err());
-    let heard = wakeup
+    let listen_result = wakeup
         .listen(&DatabaseConnection::default(), &Signals::default())
         .await;
     let shown = format!(
-        "{delivery:?} {wrong:?} {answer:?} {wakeup:?} {:?} {delivery_check:?} {unsent:?} {heard:?}",
+        "{delivery:?} {wrong:?} {result:?} {wakeup:?} {:?} {delivery_check:?} {unsent:?} \
+         {listen_result:?}",
         wakeup.check(DbBackend::Sqlite)
     );
     assert!(
@@ -682,11 +687,11 @@ async fn a_user_who_may_only_write_is_enough_and_no_password_is_shown() {
 }
 
 #[test]
-fn options_that_cannot_work_are_refused() {
+fn invalid_options_are_rejected() {
     let check = |delivery: &RedisStreamsDelivery| OutboxDelivery::<outbox::Model>::check(delivery);
     let good = || RedisStreamsDelivery::new("redis://127.0.0.1:1");
     assert!(check(&good().max_length(1).stream("a")).is_ok());
-    for (delivery, told) in [
+    for (delivery, reason) in [
         (good().stream(""), "`stream`"),
         (good().max_length(0), "`max_length`"),
         (good().max_length(u64::MAX), "18446744073709551615"),
@@ -696,22 +701,22 @@ fn options_that_cannot_work_are_refused() {
         ),
     ] {
         let error = check(&delivery).unwrap_err().to_string();
-        assert!(error.contains(told), "{error}");
+        assert!(error.contains(reason), "{error}");
     }
     let good = || RedisWakeup::new("redis://127.0.0.1:1");
     assert!(good().check(DbBackend::Sqlite).is_ok());
-    for (wakeup, told) in [
+    for (wakeup, reason) in [
         (good().channel(""), "channel"),
         (good().health_check(Duration::ZERO), "`health_check`"),
         (good().health_check(Duration::from_secs(86_401)), "86401"),
         (RedisWakeup::new(""), "`rediss://`"),
     ] {
         let error = wakeup.check(DbBackend::Postgres).unwrap_err().to_string();
-        assert!(error.contains(told), "{error}");
+        assert!(error.contains(reason), "{error}");
     }
 }
 
-/// Makes a certificate for 127.0.0.1 in `server.crt`, which is signed by that in `ca.crt`.
+/// Creates `server.crt`, a certificate for 127.0.0.1 that is signed by the CA in `ca.crt`.
 fn make_certificates(folder: &Path) {
     let openssl = |arguments: &str| {
         let made = Command::new("openssl")
@@ -743,10 +748,10 @@ fn make_certificates(folder: &Path) {
     );
 }
 
-/// A process of its own connects, for which alone the test's authority is one that the operating
-/// system trusts.
+/// The client runs in a child process, so that only that process trusts the test's CA as a system
+/// root.
 #[tokio::test]
-async fn tls_is_spoken_where_the_address_says_so() {
+async fn a_rediss_url_uses_tls() {
     const ADDRESS: &str = "HARE_TEST_REDIS_TLS_URL";
     if let Ok(url) = std::env::var(ADDRESS) {
         send_one(&RedisStreamsDelivery::new(&url), "a")
@@ -756,7 +761,7 @@ async fn tls_is_spoken_where_the_address_says_so() {
         wakeup.signal(&["a".to_owned()]).await.unwrap();
         wakeup.close().await;
         let (db, signals) = (DatabaseConnection::default(), Signals::default());
-        // Until the other process cuts it.
+        // Listen until the parent process kills the connection.
         let ended = within(wakeup.listen(&db, &signals)).await;
         assert!(ended.unwrap_err().to_string().contains("closed"));
         return;
@@ -766,41 +771,42 @@ async fn tls_is_spoken_where_the_address_says_so() {
     let authority = folder.path().join("ca.crt");
     let port = free_port();
     let options = format!(
-        "--tls-port {port} --tls-cert-file server.crt --tls-key-file server.key --tls-auth-clients no"
+        "--tls-port {port} --tls-cert-file server.crt --tls-key-file server.key \
+         --tls-auth-clients no"
     );
     let options: Vec<&str> = options.split(' ').collect();
     let server = RedisServer::start_in(folder, &options).await;
     allow_writer(&server).await;
     let url = with_login("rediss", port);
 
-    let answer = send_one(&RedisStreamsDelivery::new(&url), "a").await;
+    let result = send_one(&RedisStreamsDelivery::new(&url), "a").await;
     assert!(
-        is_unavailable(&answer),
-        "nobody trusts this certificate: {answer:?}"
+        is_unavailable(&result),
+        "the certificate should not be trusted: {result:?}"
     );
     let child = tokio::task::spawn_blocking(move || {
         Command::new(std::env::current_exe().unwrap())
-            .args(["redis::tls_is_spoken_where_the_address_says_so", "--exact"])
+            .args(["redis::a_rediss_url_uses_tls", "--exact"])
             .env("SSL_CERT_FILE", authority)
             .env(ADDRESS, url)
             .output()
             .unwrap()
     });
-    until_somebody_listens(&server).await;
-    let _: usize = server.ask("CLIENT KILL TYPE pubsub").await;
+    until_subscribed(&server).await;
+    let _: usize = server.query("CLIENT KILL TYPE pubsub").await;
     let child = within(child).await.unwrap();
     assert!(
         child.status.success(),
         "{}",
         String::from_utf8_lossy(&child.stdout)
     );
-    assert_eq!(server.ask::<usize>("XLEN a").await, 1);
-    let used: String = server.ask("INFO commandstats").await;
+    assert_eq!(server.query::<usize>("XLEN a").await, 1);
+    let used: String = server.query("INFO commandstats").await;
     assert!(used.contains("cmdstat_publish:calls=1"), "{used}");
 }
 
 #[tokio::test]
-async fn a_message_is_its_topics_in_order() {
+async fn a_signal_lists_its_topics_in_sorted_order() {
     let channel = unique_name();
     let mut subscription = redis::Client::open(url())
         .unwrap()
@@ -813,12 +819,12 @@ async fn a_message_is_its_topics_in_order() {
         let topics: Vec<String> = topics.into_iter().map(str::to_owned).collect();
         wakeup.signal(&topics).await.unwrap();
         wakeup.close().await;
-        let heard = within(subscription.on_message().next()).await.unwrap();
-        assert_eq!(heard.get_payload::<String>().unwrap(), message);
+        let received = within(subscription.on_message().next()).await.unwrap();
+        assert_eq!(received.get_payload::<String>().unwrap(), message);
     }
 }
 
-/// Keeps what is logged.
+/// Captures log output.
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Vec<u8>>>);
 
@@ -831,21 +837,21 @@ impl Write for Log {
     }
 }
 
-/// A listener, until it ends.
+/// Spawns a listener. The task returns the error that ends it.
 fn listen(wakeup: &Arc<RedisWakeup>) -> (Signals, tokio::task::JoinHandle<String>) {
     let signals = Signals::default();
-    let (listening, heard) = (Arc::clone(wakeup), signals.clone());
+    let (listening, shared_signals) = (Arc::clone(wakeup), signals.clone());
     let task = tokio::spawn(async move {
         let ended = listening
-            .listen(&DatabaseConnection::default(), &heard)
+            .listen(&DatabaseConnection::default(), &shared_signals)
             .await;
         ended.unwrap_err().to_string()
     });
     (signals, task)
 }
 
-/// Waits until the server has somebody who listens.
-async fn until_somebody_listens(server: &RedisServer) {
+/// Waits until the wakeup channel has a subscriber.
+async fn until_subscribed(server: &RedisServer) {
     let mut connection = server.connection().await;
     let counted = async {
         loop {
@@ -865,7 +871,7 @@ async fn until_somebody_listens(server: &RedisServer) {
 }
 
 #[tokio::test]
-async fn writers_do_not_notice_that_redis_is_away_and_relays_hear_again_once_it_is_back() {
+async fn a_signal_does_not_fail_during_an_outage_and_listeners_recover() {
     let log = Log::default();
     let writer = log.clone();
     let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone());
@@ -878,17 +884,17 @@ async fn writers_do_not_notice_that_redis_is_away_and_relays_hear_again_once_it_
         let (_, ended) = listen(&wakeup);
         within(ended).await.unwrap();
         wakeup.signal(&topic).await.unwrap();
-        // Has sent by then what it can.
+        // `close` waits until pending signals have been sent or have failed.
         within(wakeup.close()).await;
         let logged = String::from_utf8(std::mem::take(&mut *log.0.lock().unwrap())).unwrap();
-        let told = logged.contains("relays could not be notified")
+        let is_logged = logged.contains("relays could not be notified")
             && logged.contains("connection to Redis");
-        assert!(told && !logged.contains("s3cret"), "{round}: {logged}");
+        assert!(is_logged && !logged.contains("s3cret"), "{round}: {logged}");
 
         server.start_again(&[]).await;
         allow_writer(&server).await;
         let (signals, ended) = listen(&wakeup);
-        until_somebody_listens(&server).await;
+        until_subscribed(&server).await;
         let mut observer = redis::Client::open(server.url())
             .unwrap()
             .get_async_pubsub()
@@ -896,8 +902,8 @@ async fn writers_do_not_notice_that_redis_is_away_and_relays_hear_again_once_it_
             .unwrap();
         observer.subscribe("hare_outbox").await.unwrap();
         wakeup.signal(&topic).await.unwrap();
-        let heard = within(observer.on_message().next()).await.unwrap();
-        assert_eq!(heard.get_payload_bytes(), b"a");
+        let received = within(observer.on_message().next()).await.unwrap();
+        assert_eq!(received.get_payload_bytes(), b"a");
         drop(signals);
         server.kill();
         let error = within(ended).await.unwrap();
@@ -906,33 +912,36 @@ async fn writers_do_not_notice_that_redis_is_away_and_relays_hear_again_once_it_
 }
 
 #[tokio::test]
-async fn a_subscription_that_says_nothing_any_more_is_noticed() {
+async fn the_health_check_detects_an_unresponsive_subscription() {
     let server = RedisServer::start(&[]).await;
     allow_writer(&server).await;
     let url = with_login("redis", server.port);
     let wakeup = Arc::new(RedisWakeup::new(url).health_check(Duration::from_secs(3)));
     let (_signals, ended) = listen(&wakeup);
-    until_somebody_listens(&server).await;
+    until_subscribed(&server).await;
     let mut connection = server.connection().await;
-    let asked = async {
+    let pinged_twice = async {
         loop {
             let used: String = redis::cmd("INFO")
                 .arg("commandstats")
                 .query_async(&mut connection)
                 .await
                 .unwrap();
-            // This user may not ask, and is told so, which is an answer.
+            // This user may not run `PING`, but the error reply shows that the server is alive.
             let refused = used.lines().find(|line| line.starts_with("cmdstat_ping:"));
-            if refused.is_some_and(|asked| {
-                !asked.contains("rejected_calls=0") && !asked.contains("rejected_calls=1,")
+            if refused.is_some_and(|stats| {
+                !stats.contains("rejected_calls=0") && !stats.contains("rejected_calls=1,")
             }) {
                 return;
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    within(asked).await;
-    assert!(!ended.is_finished(), "it was answered");
+    within(pinged_twice).await;
+    assert!(
+        !ended.is_finished(),
+        "the listener should keep running while the server replies"
+    );
     server.freeze();
     let error = within(ended).await.unwrap();
     assert!(error.contains("did not respond to `PING`"), "{error}");
@@ -949,9 +958,9 @@ async fn each_stream_of_a_cluster_gets_its_events_in_order() {
     let events: Vec<_> = (0..100)
         .map(|number| event(&topics[number % 20], &number))
         .collect();
-    let limits = || BatchLimits::new(1, LIMIT);
-    let answers = within(delivery.deliver_batch(&events, limits())).await;
-    assert!(answers.iter().all(Result::is_ok), "{answers:?}");
+    let limits = || BatchLimits::new(1, TIMEOUT);
+    let results = within(delivery.deliver_batch(&events, limits())).await;
+    assert!(results.iter().all(Result::is_ok), "{results:?}");
     for (number, topic) in topics.iter().enumerate() {
         let stored: StreamRangeReply = connection.xrange_all(topic).await.unwrap();
         let ids: Vec<Uuid> = stored.ids.iter().map(|entry| read(entry).id).collect();
@@ -959,19 +968,19 @@ async fn each_stream_of_a_cluster_gets_its_events_in_order() {
         assert_eq!(ids, written.map(|event| event.id).collect::<Vec<_>>());
     }
 
-    // One node knows only its own.
+    // A connection to a single node can write only to that node's slots.
     let alone = RedisStreamsDelivery::new(nodes[0].url());
-    let answers = within(alone.deliver_batch(&events, limits())).await;
-    let refused: Vec<_> = answers
+    let results = within(alone.deliver_batch(&events, limits())).await;
+    let refused: Vec<_> = results
         .iter()
-        .filter_map(|answer| answer.as_ref().err())
+        .filter_map(|result| result.as_ref().err())
         .collect();
     assert!(
         !refused.is_empty() && refused.len() < events.len(),
-        "{answers:?}"
+        "{results:?}"
     );
-    let is_told = |error: &&DeliveryError| {
+    let names_the_fix = |error: &&DeliveryError| {
         error.is_unavailable() && error.to_string().contains("`ClusterConnection`")
     };
-    assert!(refused.iter().all(is_told), "{refused:?}");
+    assert!(refused.iter().all(names_the_fix), "{refused:?}");
 }

@@ -79,14 +79,14 @@ async fn assert_unavailable(
 /// Asserts that each of the three keys holds exactly these events, in order.
 async fn assert_stored(node: &RedisServer, events: &[outbox::Model]) {
     let stream = async |key: &str, field: &str| -> Vec<String> {
-        let entries: StreamRangeReply = node.ask(&format!("XRANGE {key} - +")).await;
+        let entries: StreamRangeReply = node.query(&format!("XRANGE {key} - +")).await;
         entries
             .ids
             .iter()
             .map(|entry| entry.get(field).unwrap())
             .collect()
     };
-    let mut list: Vec<String> = node.ask(&format!("LRANGE {TASK_LIST} 0 -1")).await;
+    let mut list: Vec<String> = node.query(&format!("LRANGE {TASK_LIST} 0 -1")).await;
     list.reverse();
     let expected: Vec<Value> = events.iter().map(|event| json!(event.id)).collect();
     for (key, entries, id) in [
@@ -112,22 +112,22 @@ async fn a_slot_migration_neither_duplicates_nor_reorders_entries() {
     deliver(&connection, &events[..5]).await;
 
     // <https://redis.io/docs/latest/commands/cluster-setslot/>
-    let source_id: String = source.ask("CLUSTER MYID").await;
-    let target_id: String = target.ask("CLUSTER MYID").await;
+    let source_id: String = source.query("CLUSTER MYID").await;
+    let target_id: String = target.query("CLUSTER MYID").await;
     let set_slot = |state: &str, id: &str| format!("CLUSTER SETSLOT {SLOT} {state} {id}");
-    target.ask::<()>(&set_slot("IMPORTING", &source_id)).await;
-    source.ask::<()>(&set_slot("MIGRATING", &target_id)).await;
+    target.query::<()>(&set_slot("IMPORTING", &source_id)).await;
+    source.query::<()>(&set_slot("MIGRATING", &target_id)).await;
     deliver(&connection, &events[5..10]).await;
 
     // The source now replies `ASK`.
     let keys = [EVENTS, TASK_STREAM, TASK_LIST].join(" ");
     let migrate = format!("MIGRATE 127.0.0.1 {}  0 50000 KEYS {keys}", target.port);
-    assert_eq!(source.ask::<String>(&migrate).await, "OK");
+    assert_eq!(source.query::<String>(&migrate).await, "OK");
     deliver(&connection, &events[10..15]).await;
 
     // The source now replies `MOVED`.
     for node in [target, source] {
-        node.ask::<()>(&set_slot("NODE", &target_id)).await;
+        node.query::<()>(&set_slot("NODE", &target_id)).await;
     }
     deliver(&connection, &events[15..]).await;
     assert_stored(target, &events).await;

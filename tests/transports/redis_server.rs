@@ -1,4 +1,4 @@
-//! A Redis server of a test's own, to be killed, frozen and started again.
+//! A private Redis server that a test can kill, freeze and restart.
 
 use std::fs::{File, OpenOptions};
 use std::path::Path;
@@ -10,10 +10,10 @@ use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, Client, FromRedisValue};
 use tempfile::TempDir;
 
-/// How long a server may take to answer, on a busy machine.
-const START: Duration = Duration::from_secs(60);
+/// The time that a server may take to respond on a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Keeps nothing on disk, unless its options say so. Killed when dropped.
+/// A server that persists nothing unless its options enable it. It is killed when dropped.
 #[derive(Debug)]
 pub(crate) struct RedisServer {
     pub(crate) port: u16,
@@ -26,7 +26,7 @@ impl RedisServer {
         Self::start_in(tempfile::tempdir().unwrap(), options).await
     }
 
-    /// In a folder of the test's own, which may hold what the options name.
+    /// Starts a server in `folder`, which can hold files that the options refer to.
     pub(crate) async fn start_in(folder: TempDir, options: &[&str]) -> Self {
         let port = free_port();
         let process = spawn(port, folder.path(), options);
@@ -37,7 +37,7 @@ impl RedisServer {
         };
         // Another test may have taken the port since.
         for _ in 0..5 {
-            if server.answers().await {
+            if server.wait_until_ready().await {
                 return server;
             }
             server.port = free_port();
@@ -55,13 +55,13 @@ impl RedisServer {
         self.process.wait().unwrap();
     }
 
-    /// With the data that the one before left on disk.
+    /// Restarts the server with the data that it left on disk.
     pub(crate) async fn start_again(&mut self, options: &[&str]) {
         self.process = spawn(self.port, self.folder.path(), options);
-        assert!(self.answers().await, "{}", self.log());
+        assert!(self.wait_until_ready().await, "{}", self.log());
     }
 
-    /// Lets connections be made and takes what is sent, but does nothing, until it is thawed.
+    /// Suspends the server until it is thawed. The kernel still accepts connections and data.
     pub(crate) fn freeze(&self) {
         freeze(&self.process);
     }
@@ -74,32 +74,33 @@ impl RedisServer {
         connect(&self.url()).await.unwrap()
     }
 
-    /// What it answers to a command, its words with spaces between them.
-    pub(crate) async fn ask<T: FromRedisValue>(&self, command: &str) -> T {
+    /// Runs a command, given as space-separated words, and returns the reply.
+    pub(crate) async fn query<T: FromRedisValue>(&self, command: &str) -> T {
         let mut words = command.split(' ');
-        let mut asked = redis::cmd(words.next().unwrap());
+        let mut request = redis::cmd(words.next().unwrap());
         words.for_each(|word| {
-            asked.arg(word);
+            request.arg(word);
         });
-        let answer = asked.query_async(&mut self.connection().await).await;
-        answer.unwrap_or_else(|error| panic!("{command}: {error}"))
+        let reply = request.query_async(&mut self.connection().await).await;
+        reply.unwrap_or_else(|error| panic!("{command}: {error}"))
     }
 
-    /// Waits until it answers, if only that it is loading its data; false if it has ended.
-    async fn answers(&mut self) -> bool {
-        let begun = Instant::now();
-        let itself = format!("process_id:{}\r\n", self.process.id());
+    /// Waits until the server responds, even if it is still loading its data. Returns `false` if it
+    /// has exited.
+    async fn wait_until_ready(&mut self) -> bool {
+        let started_at = Instant::now();
+        let pid_line = format!("process_id:{}\r\n", self.process.id());
         while self.process.try_wait().unwrap().is_none() {
             if let Ok(mut connection) = connect(&self.url()).await {
                 let info = redis::cmd("INFO")
                     .arg("server")
                     .query_async(&mut connection)
                     .await;
-                if info.is_ok_and(|info: String| info.contains(&itself)) {
+                if info.is_ok_and(|info: String| info.contains(&pid_line)) {
                     return true;
                 }
             }
-            assert!(begun.elapsed() < START, "{}", self.log());
+            assert!(started_at.elapsed() < TIMEOUT, "{}", self.log());
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         false
@@ -112,13 +113,13 @@ impl RedisServer {
 
 impl Drop for RedisServer {
     fn drop(&mut self) {
-        // It may be dead already.
+        // The server may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-/// Three nodes that share all keys.
+/// Starts a cluster of three nodes that cover all slots.
 pub(crate) async fn cluster() -> Vec<RedisServer> {
     let mut nodes = Vec::new();
     let mut addresses = Vec::new();
@@ -136,16 +137,16 @@ pub(crate) async fn cluster() -> Vec<RedisServer> {
         addresses.push(format!("127.0.0.1:{}", node.port));
         nodes.push(node);
     }
-    let made = tokio::process::Command::new("redis-cli")
+    let created = tokio::process::Command::new("redis-cli")
         .args(["--cluster", "create"])
         .args(addresses)
         .arg("--cluster-yes")
         .output();
-    let made = made.await.unwrap();
+    let created = created.await.unwrap();
     assert!(
-        made.status.success(),
+        created.status.success(),
         "{}",
-        String::from_utf8_lossy(&made.stdout)
+        String::from_utf8_lossy(&created.stdout)
     );
     until_cluster_state(&nodes, "ok").await;
     nodes
@@ -154,25 +155,25 @@ pub(crate) async fn cluster() -> Vec<RedisServer> {
 /// Waits until each of these nodes reports the cluster state `ok` or `fail`.
 pub(crate) async fn until_cluster_state(nodes: &[RedisServer], state: &str) {
     for node in nodes {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         while !node
-            .ask::<String>("CLUSTER INFO")
+            .query::<String>("CLUSTER INFO")
             .await
             .contains(&format!("cluster_state:{state}"))
         {
-            assert!(begun.elapsed() < START, "{}", node.log());
+            assert!(started_at.elapsed() < TIMEOUT, "{}", node.log());
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
 }
 
-/// A connection with enough patience for a busy machine.
+/// Connects with timeouts that are long enough for a busy machine.
 pub(crate) async fn connect(url: &str) -> redis::RedisResult<MultiplexedConnection> {
-    let patient = AsyncConnectionConfig::new()
-        .set_connection_timeout(Some(START))
-        .set_response_timeout(Some(START));
+    let config = AsyncConnectionConfig::new()
+        .set_connection_timeout(Some(TIMEOUT))
+        .set_response_timeout(Some(TIMEOUT));
     Client::open(url)?
-        .get_multiplexed_async_connection_with_config(&patient)
+        .get_multiplexed_async_connection_with_config(&config)
         .await
 }
 

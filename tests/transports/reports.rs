@@ -1,4 +1,4 @@
-//! What a delivery reports of its attempts, kept beside the event.
+//! Delivery reports, which are stored in a column of the event.
 
 use hare_seaorm::delivery::{DeliveryError, Receipt};
 use hare_seaorm::{MemoryDelivery, OutboxDelivery, OutboxMessage, OutboxRelay, outbox};
@@ -18,7 +18,7 @@ mod reported {
     }
 }
 
-/// Refuses what has not failed yet, and reports to a column either way.
+/// Fails the first attempt of each event, and returns a report for every attempt.
 struct Reporting {
     column: &'static str,
 }
@@ -38,11 +38,12 @@ impl<M: outbox::OutboxEvent> OutboxDelivery<M> for Reporting {
     }
 }
 
-/// An outbox with two events. `takes_reports`: or the column refuses them.
-async fn create(t: &TestDb, takes_reports: bool) {
+/// Creates an outbox with two events. Unless `accepts_reports` is true, a check constraint rejects
+/// every report.
+async fn create(t: &TestDb, accepts_reports: bool) {
     let mut column = ColumnDef::new("result");
     column.json_binary().null();
-    if !takes_reports {
+    if !accepts_reports {
         column.check(Expr::cust("result IS NULL"));
     }
     OutboxTable::new("reported_outbox")
@@ -66,7 +67,7 @@ async fn events(t: &TestDb) -> Vec<reported::Model> {
 }
 
 #[on_every_backend]
-async fn each_attempt_leaves_its_report(t: TestDb) {
+async fn each_attempt_stores_its_report(t: TestDb) {
     create(&t, true).await;
     let relay = relay(&t, "result");
     for attempts in 0..2 {
@@ -94,7 +95,7 @@ async fn a_report_that_cannot_be_written_changes_nothing_else(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn an_outbox_must_have_the_column(t: TestDb) {
+async fn the_outbox_must_have_the_report_column(t: TestDb) {
     for column in ["nothing", "payload"] {
         let error = relay(&t, column).start().unwrap_err().to_string();
         assert!(

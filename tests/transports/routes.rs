@@ -14,30 +14,30 @@ const EVENTS: usize = 60;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step {
-    Begun(usize),
+    Started(usize),
     Delivered(usize),
 }
 
-/// Notes the steps of each event. One fails at first.
-struct Noting<D> {
+/// Records the steps of each event. Event 10 fails on its first attempt.
+struct Recording<D> {
     delivery: D,
     steps: Arc<Mutex<Vec<Step>>>,
 }
 
 #[async_trait::async_trait]
-impl<D: OutboxDelivery> OutboxDelivery for Noting<D> {
+impl<D: OutboxDelivery> OutboxDelivery for Recording<D> {
     async fn deliver(&self, event: &outbox::Model) -> Result<Receipt, DeliveryError> {
         let number = event.payload.as_str().parse().unwrap();
-        self.steps.lock().unwrap().push(Step::Begun(number));
+        self.steps.lock().unwrap().push(Step::Started(number));
         if number == 10 && event.attempts == 0 {
             return Err(DeliveryError::failed("not yet"));
         }
         let limits = BatchLimits::new(1, Duration::from_secs(30));
-        let mut answers = self
+        let mut results = self
             .delivery
             .deliver_batch(std::slice::from_ref(event), limits)
             .await;
-        let receipt = answers.remove(0)?;
+        let receipt = results.remove(0)?;
         self.steps.lock().unwrap().push(Step::Delivered(number));
         Ok(receipt)
     }
@@ -58,19 +58,19 @@ async fn a_key_that_is_spread_over_routes_keeps_its_order() {
     let redis = Arc::new(crate::redis::tested().await);
     let webhook = Arc::new(crate::webhook::tested().await);
     let steps = Arc::new(Mutex::new(Vec::new()));
-    macro_rules! noting {
+    macro_rules! recording {
         ($tested:ident) => {
-            Noting {
+            Recording {
                 delivery: Shared(Arc::clone(&$tested)),
                 steps: Arc::clone(&steps),
             }
         };
     }
     let router = TopicRouter::new()
-        .route("to.0", noting!(kafka))
-        .route("to.1", noting!(rabbitmq))
-        .route("to.2", noting!(redis))
-        .default_route(noting!(webhook));
+        .route("to.0", recording!(kafka))
+        .route("to.1", recording!(rabbitmq))
+        .route("to.2", recording!(redis))
+        .default_route(recording!(webhook));
     let messages = (0..EVENTS).map(|number| {
         let message = OutboxMessage::new(format!("to.{}", number % 4), &number).unwrap();
         message.ordering_key("one")
@@ -84,9 +84,9 @@ async fn a_key_that_is_spread_over_routes_keeps_its_order() {
     arrives_in_order(&*redis, 2).await;
     arrives_in_order(&*webhook, 3).await;
     relay.stop().await;
-    let mut wanted: Vec<Step> = (0..EVENTS)
-        .flat_map(|number| [Step::Begun(number), Step::Delivered(number)])
+    let mut expected: Vec<Step> = (0..EVENTS)
+        .flat_map(|number| [Step::Started(number), Step::Delivered(number)])
         .collect();
-    wanted.insert(20, Step::Begun(10));
-    assert_eq!(*steps.lock().unwrap(), wanted);
+    expected.insert(20, Step::Started(10));
+    assert_eq!(*steps.lock().unwrap(), expected);
 }

@@ -1,5 +1,5 @@
-//! Many events from the outbox to each receiver: every one arrives, once as nothing fails, and in
-//! order per key. `scripts/soak transports` sends 100,000.
+//! Sends many events from the outbox to each receiver. Nothing fails, so each event must arrive
+//! exactly once, and in order per key. `scripts/soak transports` sends 100,000.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use hare_seaorm_tests::{Backend, TestDb, within};
 
 const KEYS: usize = 1_000;
 
-/// The delivery of what is tested, for a relay to own.
+/// Wraps the delivery of a [`TestedDelivery`], so that a relay can own it.
 pub(crate) struct Shared<T>(pub(crate) Arc<T>);
 
 #[async_trait::async_trait]
@@ -40,8 +40,8 @@ async fn all_arrive(transport: &str, tested: impl TestedDelivery + 'static) {
         .map_or(3_000, |events| events.parse().expect("a number of events"));
     let t = TestDb::new(Backend::Postgres).await;
     let numbers: Vec<usize> = (0..events).collect();
-    for some in numbers.chunks(5_000) {
-        let messages = some.iter().map(|number| {
+    for chunk in numbers.chunks(5_000) {
+        let messages = chunk.iter().map(|number| {
             let key = number % KEYS;
             let message = OutboxMessage::new("volume", &(key, number)).unwrap();
             message.ordering_key(format!("key:{key}"))
@@ -50,7 +50,7 @@ async fn all_arrive(transport: &str, tested: impl TestedDelivery + 'static) {
     }
 
     let tested = Arc::new(tested);
-    let began = Instant::now();
+    let started_at = Instant::now();
     let relay = OutboxRelay::new(t.db.clone(), Shared(Arc::clone(&tested)))
         .batch_size(1_000)
         .concurrency(50)
@@ -62,11 +62,11 @@ async fn all_arrive(transport: &str, tested: impl TestedDelivery + 'static) {
         let (key, number) = serde_json::from_str(&next.body).unwrap();
         arrived.entry(key).or_default().push(number);
     }
-    let took = began.elapsed();
+    let elapsed = started_at.elapsed();
     relay.stop().await;
     for (key, numbers) in &arrived {
-        let wanted: Vec<usize> = (*key..events).step_by(KEYS).collect();
-        assert_eq!(*numbers, wanted, "the key {key}");
+        let expected: Vec<usize> = (*key..events).step_by(KEYS).collect();
+        assert_eq!(*numbers, expected, "the key {key}");
     }
     assert_eq!(arrived.len(), KEYS.min(events));
     assert_eq!(
@@ -75,7 +75,7 @@ async fn all_arrive(transport: &str, tested: impl TestedDelivery + 'static) {
     );
     println!(
         "{transport}: {events} events, {:.0} a second",
-        events as f64 / took.as_secs_f64()
+        events as f64 / elapsed.as_secs_f64()
     );
 }
 

@@ -1,4 +1,4 @@
-//! CloudEvents as their official SDKs read them: the tests are beside those of each delivery.
+//! Helpers that parse CloudEvents with the official SDKs. Each delivery's module has the tests.
 
 use std::process::Stdio;
 
@@ -10,29 +10,33 @@ use serde_json::{Value as Json, json};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
-/// An event as a captured entity writes it.
+/// Returns a CloudEvent like those that a captured entity writes.
 pub(crate) fn written(topic: &str) -> outbox::Model {
     let mut event = event(topic, &0);
     let payload = format!(
-        r#"{{"specversion":"1.0","id":"{}","source":"/shop/Customer","type":"{topic}","subject":"Zoë 7","time":"2026-12-01T08:00:00.5Z","datacontenttype":"application/json","data":{{"pk":7,"after":{{"name":"Zoë"}}}}}}"#,
-        event.id
+        concat!(
+            r#"{{"specversion":"1.0","id":"{}","source":"/shop/Customer","#,
+            r#""type":"{}","subject":"Zoë 7","time":"2026-12-01T08:00:00.5Z","#,
+            r#""datacontenttype":"application/json","data":{{"pk":7,"after":{{"name":"Zoë"}}}}}}"#,
+        ),
+        event.id, topic
     );
     event.payload = JsonText::from_text(payload).unwrap();
     event
 }
 
-/// That the SDK for Python reads this event out of a message: `through` a transport, with
-/// `headers`, a `body` and perhaps a `content_type`.
+/// Asserts that the Python SDK parses `message` as `event`. The message has the fields `through`
+/// (the transport), `headers`, `body` and optionally `content_type`.
 pub(crate) async fn assert_python_reads(event: &outbox::Model, message: &Json) {
-    assert_is(
+    assert_matches_event(
         &read("/var/tmp/hare-taskiq/bin/python", "read.py", message).await,
         event,
     );
 }
 
-/// The same for Node.js, of an HTTP request.
+/// Asserts that the Node.js SDK parses `message`, an HTTP request, as `event`.
 pub(crate) async fn assert_node_reads(event: &outbox::Model, message: &Json) {
-    assert_is(&read("node", "read.js", message).await, event);
+    assert_matches_event(&read("node", "read.js", message).await, event);
 }
 
 async fn read(program: &str, script: &str, message: &Json) -> Json {
@@ -41,20 +45,20 @@ async fn read(program: &str, script: &str, message: &Json) -> Json {
         "{}/transports/cloud_events/{script}",
         env!("CARGO_MANIFEST_DIR")
     ));
-    let reading = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
-    let mut reading = reading.expect("the SDK is there: run `scripts/services up` first");
-    let mut input = reading.stdin.take().unwrap();
+    let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+    let mut child = child.expect("cannot start the SDK: run `scripts/services up` first");
+    let mut input = child.stdin.take().unwrap();
     input
         .write_all(message.to_string().as_bytes())
         .await
         .unwrap();
     drop(input);
-    let output = within(reading.wait_with_output()).await.unwrap();
+    let output = within(child.wait_with_output()).await.unwrap();
     assert!(output.status.success(), "{script} cannot read {message}");
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-fn assert_is(read: &Json, event: &outbox::Model) {
+fn assert_matches_event(read: &Json, event: &outbox::Model) {
     let attribute = |name: &str| {
         read[name]
             .as_str()

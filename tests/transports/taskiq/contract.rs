@@ -1,5 +1,5 @@
-//! What a relay relies on, with the contract's events as tasks: the payload is the argument, the
-//! key another one, headers are labels.
+//! Runs the delivery contract with its events converted to tasks. The payload becomes the
+//! positional argument, the ordering key a keyword argument, and the headers become labels.
 
 use std::collections::BTreeMap;
 
@@ -61,7 +61,7 @@ impl OutboxDelivery for AsTasks {
     }
 }
 
-/// What is read of a message.
+/// The fields of a taskiq message that the tests read.
 #[derive(Deserialize)]
 struct Message {
     args: [Box<RawValue>; 1],
@@ -69,10 +69,10 @@ struct Message {
     labels: BTreeMap<String, String>,
 }
 
-/// Who takes tasks from the queue.
+/// The consumer of the queue.
 enum Receiver {
     List(MultiplexedConnection),
-    /// With the last entry that was read.
+    /// The string is the id of the last entry that was read.
     Stream(MultiplexedConnection, String),
     RabbitMq(Box<Queue>),
 }
@@ -128,7 +128,7 @@ impl TestedDelivery for Tested {
     }
 }
 
-/// An event with one header.
+/// Returns an event with one header.
 fn labelled(name: &str, value: &str) -> outbox::Model {
     let mut event = event("contract.refused", &2);
     event.headers = JsonText::of(&BTreeMap::from([(name, value)])).unwrap();
@@ -138,7 +138,7 @@ fn labelled(name: &str, value: &str) -> outbox::Model {
 async fn on_redis(kind: Kind) -> Tested {
     let broker = Broker::new(kind);
     let mut connection = connect(&url()).await.unwrap();
-    // Neither a list nor a stream.
+    // A string key, to which Redis can add neither list items nor stream entries.
     let text = unique_name();
     let _: () = connection.set_ex(&text, 1, 600).await.unwrap();
     Tested {

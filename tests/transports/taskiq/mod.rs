@@ -33,8 +33,8 @@ fn relay(t: &TestDb, broker: &Broker) -> OutboxRelay {
         .poll_interval(HOUR)
 }
 
-/// Tells the sequences of events with what became of them: delivered, or given back because nobody
-/// could be reached.
+/// Reports the sequence of each event with its outcome: `true` if it was delivered, and `false` if
+/// it was released because the broker was unavailable.
 struct Outcomes(UnboundedSender<(i64, bool)>);
 
 #[async_trait::async_trait]
@@ -82,22 +82,24 @@ async fn a_worker_executes_a_task_after_its_commit_and_never_after_a_rollback(
         .label("other", [1, 2]);
     let task_id = enqueue_task(&txn, task).await.unwrap().event.id;
     txn.commit().await.unwrap();
-    let told = worker.next().await;
-    assert!(told.contains("[1180591620717411303424, "), "{told}");
-    let mut told: Value = serde_json::from_str(&told).unwrap();
-    told["args"][0].take();
+    let call = worker.next().await;
+    assert!(call.contains("[1180591620717411303424, "), "{call}");
+    let mut call: Value = serde_json::from_str(&call).unwrap();
+    call["args"][0].take();
     let expected = json!({
         "id": task_id,
         "args": [null, ["é", "\"\n"]],
         "kwargs": {"to": {"a": [null, 1.5]}, "yes": true},
         "labels": {
-            "text": ["str", "é 5"], "whole": ["int", -5], "part": ["float", 1.5], "yes": ["bool", true], "no": ["bool", false],
+            "text": ["str", "é 5"], "whole": ["int", -5], "part": ["float", 1.5],
+            "yes": ["bool", true], "no": ["bool", false],
             "raw": ["bytes", [0, 255]], "other": ["str", "[1,2]"],
         },
     });
-    assert_eq!(told, expected);
+    assert_eq!(call, expected);
 
-    // Outside of a transaction at once, and by the same key no second time.
+    // Outside a transaction, a task is sent immediately. The same idempotency key does not enqueue
+    // it again.
     for _ in 0..2 {
         let message = Task::new("tell").arg("once").into_message().unwrap();
         outbox::enqueue(&t.db, message.idempotency_key("once"))
@@ -109,7 +111,7 @@ async fn a_worker_executes_a_task_after_its_commit_and_never_after_a_rollback(
         .unwrap();
     // They have no ordering key, so either can arrive first.
     let mut executed =
-        [worker.told().await, worker.told().await].map(|task| task["args"].to_string());
+        [worker.next_call().await, worker.next_call().await].map(|task| task["args"].to_string());
     executed.sort();
     assert_eq!(executed, [r#"["last"]"#, r#"["once"]"#]);
     relay.stop().await;
@@ -130,7 +132,10 @@ async fn a_worker_executes_a_task_after_its_commit_and_never_after_a_rollback(
         &json!({"name": "tell", "labels": {"user": 7}}),
     ));
     broker.delivery().deliver(&task).await.unwrap();
-    assert_eq!(worker.told().await["labels"], json!({"user": ["int", 7]}));
+    assert_eq!(
+        worker.next_call().await["labels"],
+        json!({"user": ["int", 7]})
+    );
     let forwarding = broker
         .delivery()
         .forward_headers(FORWARDED.into_iter().chain(["user"]));
@@ -139,21 +144,21 @@ async fn a_worker_executes_a_task_after_its_commit_and_never_after_a_rollback(
         "user": ["int", 7], "traceparent": ["str", "00-1"], "hare-outbox-replay": ["str", "true"],
         "hare-outbox-event-id": ["str", task.id], "hare-outbox-topic": ["str", TOPIC],
     });
-    assert_eq!(worker.told().await["labels"], labels);
+    assert_eq!(worker.next_call().await["labels"], labels);
     assert_rejects_pattern(&forwarding.forward_headers(["trace*"]));
 }
 
 #[on_every_broker]
-async fn tasks_wait_for_a_broker_that_is_away_and_keep_their_order(broker: Broker, t: TestDb) {
+async fn tasks_wait_for_an_unavailable_broker_and_keep_their_order(broker: Broker, t: TestDb) {
     let mut worker = Worker::start(&broker).await;
-    let (behind_line, mut line) = broker.behind_line();
-    let (outcomes, mut told) = unbounded_channel();
-    let relay = relay(&t, &behind_line)
+    let (behind_forwarder, mut forwarder) = broker.behind_forwarder();
+    let (outcomes, mut reported) = unbounded_channel();
+    let relay = relay(&t, &behind_forwarder)
         .observer(Outcomes(outcomes))
         .start()
         .unwrap();
     let mut until =
-        async |outcome| within(async { while told.recv().await.unwrap() != outcome {} }).await;
+        async |outcome| within(async { while reported.recv().await.unwrap() != outcome {} }).await;
     for round in 0..2 {
         let numbers = round * 10..round * 10 + 10;
         let message = |number| {
@@ -172,13 +177,13 @@ async fn tasks_wait_for_a_broker_that_is_away_and_keep_their_order(broker: Broke
                 .await,
             0
         );
-        line.open().await;
+        forwarder.open().await;
         for number in numbers {
-            assert_eq!(worker.told().await["args"], json!([number]));
+            assert_eq!(worker.next_call().await["args"], json!([number]));
         }
-        // Else the last one, whose confirmation would be lost, came again.
+        // Wait for the last acknowledgement. If it were lost, the task would be sent again.
         until((events[9].event.sequence, true)).await;
-        line.cut().await;
+        forwarder.cut().await;
     }
     relay.stop().await;
 }
@@ -202,7 +207,7 @@ async fn a_message_is_the_one_that_taskiq_sends(broker: Broker, t: TestDb) {
     let event = enqueue_task(&t.db, task()).await.unwrap().event;
     broker.kick(&[&event.id.to_string()]).await;
     delivery.deliver(&event).await.unwrap();
-    same_twice(&waiting(&broker, &broker.queue).await);
+    assert_two_equal(&drain(&broker, &broker.queue).await);
 
     if broker.kind == Kind::RabbitMq {
         let event = enqueue_task(&t.db, task().label("delay", 600.5))
@@ -211,23 +216,24 @@ async fn a_message_is_the_one_that_taskiq_sends(broker: Broker, t: TestDb) {
             .event;
         broker.kick(&[&event.id.to_string(), "delayed"]).await;
         delivery.deliver(&event).await.unwrap();
-        let delayed = waiting(&broker, &format!("{}.delay", broker.queue)).await;
-        same_twice(&delayed);
+        let delayed = drain(&broker, &format!("{}.delay", broker.queue)).await;
+        assert_two_equal(&delayed);
         assert!(delayed[0].contains("600500"), "{delayed:?}");
     }
 }
 
 #[track_caller]
-fn same_twice(messages: &[String]) {
+fn assert_two_equal(messages: &[String]) {
     assert_eq!(messages.len(), 2, "{messages:?}");
     assert_eq!(messages[0], messages[1]);
 }
 
-/// Takes what waits in a queue, as text that tells all that a worker or a broker sees of it.
-async fn waiting(broker: &Broker, queue: &str) -> Vec<String> {
-    let text = |body: &[u8], about: String| {
+/// Removes all messages from a queue. Returns each as text with everything that a worker or a
+/// broker can see of it.
+async fn drain(broker: &Broker, queue: &str) -> Vec<String> {
+    let text = |body: &[u8], metadata: String| {
         let body: Value = serde_json::from_slice(body).unwrap();
-        format!("{body} {about}")
+        format!("{body} {metadata}")
     };
     if broker.kind == Kind::RabbitMq {
         let connection = rabbitmq::connect(&broker.url).await;
@@ -239,35 +245,35 @@ async fn waiting(broker: &Broker, queue: &str) -> Vec<String> {
             .unwrap()
         {
             delivery.ack(BasicAckOptions::default()).await.unwrap();
-            let about = &delivery.properties;
+            let properties = &delivery.properties;
             messages.push(text(
                 &delivery.data,
                 format!(
                     "{} {} {:?} {:?} {:?} {:?} {:?}",
                     delivery.exchange,
                     delivery.routing_key,
-                    about.headers(),
-                    about.delivery_mode(),
-                    about.priority(),
-                    about.expiration(),
-                    about.content_type(),
+                    properties.headers(),
+                    properties.delivery_mode(),
+                    properties.priority(),
+                    properties.expiration(),
+                    properties.content_type(),
                 ),
             ));
         }
         return messages;
     }
     let mut connection = connect(&broker.url).await.unwrap();
-    let mut taken = redis::pipe();
+    let mut pipeline = redis::pipe();
     if broker.kind == Kind::List {
-        taken.lrange(queue, 0, -1).del(queue).ignore();
-        let (bodies,): (Vec<Vec<u8>>,) = taken.query_async(&mut connection).await.unwrap();
+        pipeline.lrange(queue, 0, -1).del(queue).ignore();
+        let (bodies,): (Vec<Vec<u8>>,) = pipeline.query_async(&mut connection).await.unwrap();
         return bodies
             .iter()
             .map(|body| text(body, String::new()))
             .collect();
     }
-    taken.xrange_all(queue).del(queue).ignore();
-    let (entries,): (StreamRangeReply,) = taken.query_async(&mut connection).await.unwrap();
+    pipeline.xrange_all(queue).del(queue).ignore();
+    let (entries,): (StreamRangeReply,) = pipeline.query_async(&mut connection).await.unwrap();
     let fields = entries.ids.iter().map(|entry| {
         let names: Vec<_> = entry.map.keys().collect();
         let data: Vec<u8> = entry.get("data").unwrap();
@@ -276,7 +282,7 @@ async fn waiting(broker: &Broker, queue: &str) -> Vec<String> {
     fields.collect()
 }
 
-/// The label counts where taskiq's broker reads it.
+/// The `queue_name` label applies wherever taskiq's own broker honours it.
 #[tokio::test]
 async fn a_label_chooses_the_queue() {
     let event = |queue: &str| {
@@ -291,7 +297,7 @@ async fn a_label_chooses_the_queue() {
             broker.delivery().deliver(&event(queue)).await.unwrap();
         }
         for broker in [&broker, &other] {
-            assert_eq!(waiting(broker, &broker.queue).await.len(), 1);
+            assert_eq!(drain(broker, &broker.queue).await.len(), 1);
         }
     }
 
@@ -341,7 +347,7 @@ async fn the_applications_own_connection_is_left_open() {
         }
     }
     for broker in [&list, &stream] {
-        assert_eq!(waiting(broker, &broker.queue).await.len(), 2);
+        assert_eq!(drain(broker, &broker.queue).await.len(), 2);
     }
     for _ in 0..2 {
         queue.next().await;
@@ -359,14 +365,14 @@ async fn a_delayed_task_is_executed_too() {
         .deliver(&event(TOPIC, &payload))
         .await
         .unwrap();
-    assert_eq!(worker.told().await["args"], json!(["late"]));
+    assert_eq!(worker.next_call().await["args"], json!(["late"]));
 }
 
 #[tokio::test]
-async fn what_is_no_task_is_refused_before_anything_is_written() {
+async fn an_invalid_task_is_rejected_before_anything_is_written() {
     let t = TestDb::new(Backend::Sqlite).await;
     let long = "x".repeat(256);
-    for (task, told) in [
+    for (task, reason) in [
         (Task::new(""), "the task's name"),
         (
             Task::new("a").arg(1).arg(f64::NAN).kwarg("", 1),
@@ -390,12 +396,12 @@ async fn what_is_no_task_is_refused_before_anything_is_written() {
     ] {
         let error = enqueue_task(&t.db, task).await.unwrap_err();
         assert!(
-            matches!(error, Error::Validation { .. }) && error.to_string().contains(told),
+            matches!(error, Error::Validation { .. }) && error.to_string().contains(reason),
             "{error}"
         );
     }
     assert_eq!(t.count("hare_outbox").await, 0);
-    // An own outbox takes tasks too.
+    // `into_message_for` builds the task for a given outbox entity.
     let message = Task::new("a")
         .arg(1)
         .into_message_for::<outbox::Entity>()
@@ -413,10 +419,10 @@ async fn what_is_no_task_is_refused_before_anything_is_written() {
 }
 
 #[tokio::test]
-async fn an_event_that_cannot_be_a_task_fails_and_says_why() {
+async fn an_event_that_is_not_a_valid_task_fails_with_the_reason() {
     let broker = Broker::new(Kind::RabbitMq);
     let task = |labels: Value| json!({"name": "tell", "labels": labels});
-    for (payload, told) in [
+    for (payload, reason) in [
         (json!({"id": 7}), "the payload is not a task"),
         (
             json!({"name": "tell", "args": {"s3cret": 1}}),
@@ -436,14 +442,14 @@ async fn an_event_that_cannot_be_a_task_fails_and_says_why() {
         let error = delivery.deliver(&event(TOPIC, &payload)).await.unwrap_err();
         let text = error.to_string();
         assert!(
-            !error.is_unavailable() && text.contains(told) && !text.contains("s3cret"),
+            !error.is_unavailable() && text.contains(reason) && !text.contains("s3cret"),
             "{text}"
         );
     }
 }
 
 #[test]
-fn options_that_cannot_work_are_refused() {
+fn invalid_options_are_rejected() {
     let check = |delivery: &TaskiqDelivery| OutboxDelivery::<outbox::Model>::check(delivery);
     let list = || TaskiqDelivery::redis_list("redis://127.0.0.1:1");
     let stream = || TaskiqDelivery::redis_stream("redis://127.0.0.1:1");
@@ -455,7 +461,7 @@ fn options_that_cannot_work_are_refused() {
     ] {
         assert_eq!(check(&good), Ok(()));
     }
-    for (delivery, told) in [
+    for (delivery, reason) in [
         (list().queue(""), "the `queue`"),
         (list().max_length(1), "`max_length`"),
         (stream().max_length(0), "`max_length`"),
@@ -476,7 +482,7 @@ fn options_that_cannot_work_are_refused() {
         ),
     ] {
         let error = check(&delivery).unwrap_err().to_string();
-        assert!(error.contains(told), "{error}");
+        assert!(error.contains(reason), "{error}");
         assert!(
             !format!("{error} {delivery:?}").contains("s3cret"),
             "{error}"

@@ -1,5 +1,5 @@
-//! Taskiq itself, with `worker.py`: brokers, a worker that executes tasks, and its own way of
-//! sending one.
+//! Runs the real taskiq through `worker.py`: its brokers, a worker, and its client for sending
+//! tasks.
 
 use std::fs::File;
 use std::os::unix::process::CommandExt;
@@ -13,7 +13,7 @@ use redis::aio::MultiplexedConnection;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::node::Line;
+use crate::node::Forwarder;
 use crate::redis_server::connect;
 use crate::{rabbitmq, redis as redis_tests};
 
@@ -27,7 +27,7 @@ pub(super) enum Kind {
     RabbitMq,
 }
 
-/// One of taskiq's brokers on the shared server, with a queue of the test's own.
+/// One of taskiq's brokers on the shared server, with a queue that only this test uses.
 #[derive(Debug, Clone)]
 pub(super) struct Broker {
     pub(super) kind: Kind,
@@ -59,37 +59,37 @@ impl Broker {
         delivery.queue(&self.queue)
     }
 
-    /// The same broker behind a line that is not open yet.
-    pub(super) fn behind_line(&self) -> (Self, Line) {
+    /// Returns the same broker behind a forwarder that is not open yet.
+    pub(super) fn behind_forwarder(&self) -> (Self, Forwarder) {
         let mut url: reqwest::Url = self.url.parse().unwrap();
-        let line = Line::closed(format!(
+        let forwarder = Forwarder::closed(format!(
             "{}:{}",
             url.host_str().unwrap(),
             url.port().expect("the URL of the server has a port")
         ));
         url.set_host(Some("127.0.0.1")).unwrap();
-        url.set_port(Some(line.port)).unwrap();
-        let behind = Self {
+        url.set_port(Some(forwarder.port)).unwrap();
+        let forwarded = Self {
             url: url.into(),
             ..self.clone()
         };
-        (behind, line)
+        (forwarded, forwarder)
     }
 
-    /// Has taskiq send its task.
+    /// Sends a task with taskiq's own client.
     pub(super) async fn kick(&self, arguments: &[&str]) {
         let mut python = self.command("python", "");
         python.arg("worker.py").args(arguments);
-        let kicked = tokio::task::spawn_blocking(move || python.output().unwrap());
-        let kicked = within(kicked).await.unwrap();
+        let output = tokio::task::spawn_blocking(move || python.output().unwrap());
+        let output = within(output).await.unwrap();
         assert!(
-            kicked.status.success(),
+            output.status.success(),
             "{}",
-            String::from_utf8_lossy(&kicked.stderr)
+            String::from_utf8_lossy(&output.stderr)
         );
     }
 
-    fn command(&self, program: &str, told: &str) -> Command {
+    fn command(&self, program: &str, report_list: &str) -> Command {
         let program = Path::new(PROGRAMS).join(program);
         assert!(
             program.exists(),
@@ -108,28 +108,28 @@ impl Broker {
             .env("BROKER_URL", &self.url)
             .env("QUEUE", &self.queue)
             .env("TOLD_URL", redis_tests::url())
-            .env("TOLD", told)
+            .env("TOLD", report_list)
             .stdin(Stdio::null());
         command
     }
 }
 
-/// A worker that executes one task after the other, and tells what each got.
+/// A worker that executes one task at a time, and reports each call to a Redis list.
 pub(super) struct Worker {
-    /// The first of its process group.
+    /// The leader of the worker's process group.
     process: Child,
-    told: String,
-    listening: MultiplexedConnection,
+    report_list: String,
+    connection: MultiplexedConnection,
     folder: TempDir,
 }
 
 impl Worker {
-    /// Starts one and waits until its broker is there.
+    /// Starts a worker and waits until its broker has started.
     pub(super) async fn start(broker: &Broker) -> Self {
-        let (folder, told) = (tempfile::tempdir().unwrap(), unique_name());
+        let (folder, report_list) = (tempfile::tempdir().unwrap(), unique_name());
         let log = File::create(folder.path().join("log")).unwrap();
         let process = broker
-            .command("taskiq", &told)
+            .command("taskiq", &report_list)
             .args([
                 "worker",
                 "worker:broker",
@@ -145,36 +145,38 @@ impl Worker {
             .unwrap();
         let mut worker = Self {
             process,
-            told,
-            listening: connect(&redis_tests::url()).await.unwrap(),
+            report_list,
+            connection: connect(&redis_tests::url()).await.unwrap(),
             folder,
         };
         assert_eq!(worker.next().await, "ready");
         if broker.kind == Kind::Stream {
-            // Workers leave what they have done.
-            let _: bool = worker.listening.expire(&broker.queue, 600).await.unwrap();
+            // Workers do not delete processed entries, so let the stream expire.
+            let _: bool = worker.connection.expire(&broker.queue, 600).await.unwrap();
         }
         worker
     }
 
-    /// What the next task got.
-    pub(super) async fn told(&mut self) -> Value {
+    /// Returns the id, arguments and labels of the next executed task.
+    pub(super) async fn next_call(&mut self) -> Value {
         serde_json::from_str(&self.next().await).unwrap()
     }
 
     pub(super) async fn next(&mut self) -> String {
         let mut next = redis::cmd("BLPOP");
-        next.arg(&self.told).arg(50);
-        let told: Option<(String, String)> = next.query_async(&mut self.listening).await.unwrap();
+        next.arg(&self.report_list).arg(50);
+        let report: Option<(String, String)> =
+            next.query_async(&mut self.connection).await.unwrap();
         let log = || std::fs::read_to_string(self.folder.path().join("log")).unwrap();
-        told.unwrap_or_else(|| panic!("the worker tells nothing:\n{}", log()))
+        report
+            .unwrap_or_else(|| panic!("the worker reported nothing:\n{}", log()))
             .1
     }
 }
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        // With the process that it has started.
+        // Kill the whole process group, including the worker's child process.
         let group = self.process.id().to_string();
         let killed = Command::new("sh")
             .args(["-c", "kill -s KILL -- \"-$0\"", &group])

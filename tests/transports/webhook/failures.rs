@@ -1,4 +1,4 @@
-//! What is made of each way in which a receiver can fail.
+//! How the delivery classifies each way in which a receiver can fail.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-use super::receiver::{ClosedPort, IntoAnswer, Peer, Receiver, read_head};
+use super::receiver::{ClosedPort, IntoReply, Peer, Receiver, read_head};
 
 /// Returns a delivery with a target per event, which is always `url`.
 pub(super) fn with_target(url: impl Into<String>) -> WebhookDelivery {
@@ -34,16 +34,16 @@ pub(super) fn http(address: SocketAddr) -> String {
     format!("http://{address}/")
 }
 
-async fn keep(stream: TcpStream) {
+async fn hold_open(stream: TcpStream) {
     std::future::pending::<()>().await;
     drop(stream);
 }
 
-pub(super) async fn answer(mut stream: TcpStream, text: &'static str) {
+pub(super) async fn respond(mut stream: TcpStream, text: &'static str) {
     read_head(&mut stream).await;
     let _ = stream.write_all(text.as_bytes()).await;
     let _ = stream.shutdown().await;
-    // Closed with something unread, the answer could be lost.
+    // Closing a socket with unread data could discard the response.
     let _ = stream.read_to_end(&mut Vec::new()).await;
 }
 
@@ -51,13 +51,13 @@ pub(super) async fn answer(mut stream: TcpStream, text: &'static str) {
 async fn only_a_success_delivers_and_redirects_are_not_followed() {
     let elsewhere = Receiver::new().await;
     let location = elsewhere.url("/");
-    let receiver = Receiver::answering(move |request| {
+    let receiver = Receiver::responding(move |request| {
         let status: u16 = request.path[1..].parse().unwrap();
-        let mut answer = status.into_answer();
-        answer
+        let mut response = status.into_reply();
+        response
             .headers_mut()
             .insert("location", location.parse().unwrap());
-        answer
+        response
     })
     .await;
     for status in [200, 201, 202, 204, 299] {
@@ -80,27 +80,27 @@ async fn only_a_success_delivers_and_redirects_are_not_followed() {
         assert_eq!(error.is_permanent(), status == 410, "{error}");
         assert!(!error.is_unavailable() && !error.is_throttled(), "{error}");
     }
-    assert!(elsewhere.has_nothing().await);
+    assert!(elsewhere.is_empty().await);
 }
 
-/// Finds no name.
-struct NoNames;
+/// A resolver that fails every lookup.
+struct FailingResolver;
 
-impl Resolve for NoNames {
+impl Resolve for FailingResolver {
     fn resolve(&self, _: Name) -> Resolving {
         Box::pin(std::future::ready(Err("no such name".into())))
     }
 }
 
-type Change = fn(WebhookDelivery) -> WebhookDelivery;
+type Configure = fn(WebhookDelivery) -> WebhookDelivery;
 
 #[tokio::test]
-async fn one_receiver_is_unavailable_where_nothing_could_be_sent_and_one_of_many_never() {
-    let as_it_is: Change = |delivery| delivery;
-    let hasty: Change = |delivery| delivery.time_limit(Duration::from_secs(2));
-    let (closed, silent) = (ClosedPort::new(), Peer::new(keep).await);
+async fn only_a_fixed_url_is_unavailable_when_it_cannot_be_reached() {
+    let unchanged: Configure = |delivery| delivery;
+    let short_timeout: Configure = |delivery| delivery.time_limit(Duration::from_secs(2));
+    let (closed, silent) = (ClosedPort::new(), Peer::new(hold_open).await);
     let closing = Peer::new(|mut stream| async move { read_head(&mut stream).await }).await;
-    let babbling = Peer::new(|stream| answer(stream, "who is there?\r\n\r\n")).await;
+    let not_http = Peer::new(|stream| respond(stream, "who is there?\r\n\r\n")).await;
     let plain = Peer::new(|mut stream| async move {
         let _ = stream
             .write_all(
@@ -111,19 +111,19 @@ async fn one_receiver_is_unavailable_where_nothing_could_be_sent_and_one_of_many
         let _ = stream.read_to_end(&mut Vec::new()).await;
     })
     .await;
-    let receiver = Receiver::answering(|_| 500).await;
+    let receiver = Receiver::responding(|_| 500).await;
     // If a delivery ignored its stub resolver, it would reach the receiver or reject its address.
     // Neither counts as unavailable.
     let by_name = format!("http://localhost:{}/", receiver.address.port());
-    let table: [(&str, String, Change, bool); 12] = [
+    let table: [(&str, String, Configure, bool); 12] = [
         (
-            "its name is not found",
+            "the lookup fails",
             by_name.clone(),
-            |delivery| delivery.client(|client| client.dns_resolver(NoNames)),
+            |delivery| delivery.client(|client| client.dns_resolver(FailingResolver)),
             true,
         ),
         (
-            "the policy finds no name",
+            "the policy's lookup fails",
             by_name.clone(),
             |delivery| {
                 let policy = PublicUrlPolicy::new()
@@ -133,67 +133,77 @@ async fn one_receiver_is_unavailable_where_nothing_could_be_sent_and_one_of_many
             true,
         ),
         (
-            "its name has no address",
+            "the name has no address",
             by_name.clone(),
             |delivery| {
                 delivery.allows_url(PublicUrlPolicy::new().resolver(|_| async { Ok(Vec::new()) }))
             },
             true,
         ),
-        ("nobody listens", http(closed.address), as_it_is, true),
+        ("the port is closed", http(closed.address), unchanged, true),
         (
-            "it speaks no TLS",
+            "the peer does not speak TLS",
             format!("https://{}/", plain.address),
-            as_it_is,
+            unchanged,
             true,
         ),
         (
-            "it says nothing of TLS",
+            "the TLS handshake times out",
             format!("https://{}/", silent.address),
-            hasty,
+            short_timeout,
             true,
         ),
-        ("it gives no answer", http(silent.address), hasty, false),
         (
-            "it closes the connection",
-            http(closing.address),
-            as_it_is,
+            "the response times out",
+            http(silent.address),
+            short_timeout,
             false,
         ),
-        ("it speaks no HTTP", http(babbling.address), as_it_is, false),
-        ("it refuses", receiver.url("/"), as_it_is, false),
+        (
+            "the peer closes the connection",
+            http(closing.address),
+            unchanged,
+            false,
+        ),
+        (
+            "the peer does not speak HTTP",
+            http(not_http.address),
+            unchanged,
+            false,
+        ),
+        ("the status is 500", receiver.url("/"), unchanged, false),
         (
             "the URL is not allowed",
             receiver.url("/"),
             |delivery| delivery.allows_url(|_: Url| async { false }),
             false,
         ),
-        ("its URL is none", "http://".to_owned(), as_it_is, false),
+        ("the URL is invalid", "http://".to_owned(), unchanged, false),
     ];
-    for (what, url, change, is_unavailable) in table {
-        let error = error_of(&change(WebhookDelivery::new(&*url))).await;
-        assert_eq!(error.is_unavailable(), is_unavailable, "{what}: {error}");
-        let error = error_of(&change(with_target(url))).await;
-        assert!(!error.is_unavailable(), "{what}: {error}");
+    for (case, url, configure, is_unavailable) in table {
+        let error = error_of(&configure(WebhookDelivery::new(&*url))).await;
+        assert_eq!(error.is_unavailable(), is_unavailable, "{case}: {error}");
+        let error = error_of(&configure(with_target(url))).await;
+        assert!(!error.is_unavailable(), "{case}: {error}");
         assert!(!error.to_string().is_empty());
     }
 }
 
 #[tokio::test]
-async fn a_request_ends_before_the_relay_gives_it_up() {
-    let silent = Peer::new(keep).await;
+async fn a_request_times_out_before_the_relays_delivery_timeout() {
+    let silent = Peer::new(hold_open).await;
     let delivery = WebhookDelivery::new(http(silent.address));
     let limits = hare_seaorm::delivery::BatchLimits::new(1, Duration::from_secs(1));
-    let answers = within(delivery.deliver_batch(&[event("a", &1)], limits)).await;
-    let error = answers[0].as_ref().unwrap_err().to_string();
-    // The relay's own words would not name the receiver.
+    let results = within(delivery.deliver_batch(&[event("a", &1)], limits)).await;
+    let error = results[0].as_ref().unwrap_err().to_string();
+    // The relay's own timeout error would not name the receiver.
     assert!(error.contains(&silent.address.to_string()), "{error}");
 }
 
 #[tokio::test]
 async fn errors_show_no_more_of_a_url_than_its_host() {
-    let receiver = Receiver::answering(|_| (500, "hidden")).await;
-    let (closed, silent) = (ClosedPort::new(), Peer::new(keep).await);
+    let receiver = Receiver::responding(|_| (500, "hidden")).await;
+    let (closed, silent) = (ClosedPort::new(), Peer::new(hold_open).await);
     for (address, limit) in [
         (closed.address, 10_000),
         (receiver.address, 10_000),
@@ -221,17 +231,17 @@ async fn errors_show_no_more_of_a_url_than_its_host() {
 }
 
 #[tokio::test]
-async fn a_wait_that_a_busy_receiver_names_is_kept_to() {
+async fn retry_after_is_honoured_on_429_and_503() {
     let date = chrono::Utc::now() + Duration::from_secs(3600);
     let date = date.format("%a, %d %b %Y %H:%M:%S GMT").to_string();
-    let receiver = Receiver::answering(move |request| {
+    let receiver = Receiver::responding(move |request| {
         let (status, wait) = request.path[1..].split_once('/').unwrap();
-        let mut answer = status.parse::<u16>().unwrap().into_answer();
+        let mut response = status.parse::<u16>().unwrap().into_reply();
         let wait = if wait == "date" { &date } else { wait };
-        answer
+        response
             .headers_mut()
             .insert("retry-after", wait.parse().unwrap());
-        answer
+        response
     })
     .await;
     for (path, seconds) in [
@@ -273,13 +283,13 @@ async fn a_payload_that_is_too_long_is_not_sent() {
         .await
         .unwrap();
     assert_eq!(receiver.next().await.event.body, "\"12345678\"");
-    assert!(receiver.has_nothing().await);
+    assert!(receiver.is_empty().await);
 }
 
-/// The receiver has said that it has the event: what follows cannot change that, nor cost more than
-/// a little.
+/// A success status means that the event is delivered. The response body cannot change that, and
+/// reading it must take limited time and memory.
 #[tokio::test]
-async fn an_answer_without_end_is_left() {
+async fn an_endless_response_body_is_abandoned() {
     let (sender, mut sent) = watch::channel(None);
     let sender = Arc::new(sender);
     let endless = Peer::new(move |mut stream| {
@@ -302,7 +312,7 @@ async fn an_answer_without_end_is_left() {
         .await
         .unwrap()
         .unwrap();
-    // What the system's buffers hold, and no more.
+    // The peer can write only as much as the socket buffers hold.
     assert!(total < 64 * 1024 * 1024, "{total} bytes");
 
     let stuck = Peer::new(|mut stream| async move {
@@ -310,20 +320,20 @@ async fn an_answer_without_end_is_left() {
         let _ = stream
             .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nhalf")
             .await;
-        keep(stream).await;
+        hold_open(stream).await;
     })
     .await;
     let delivery = WebhookDelivery::new(http(stuck.address)).time_limit(Duration::from_secs(2));
     within(delivery.deliver(&event("a", &1))).await.unwrap();
 }
 
-/// A receiver that gives no answer until it is told to.
+/// Starts a receiver that closes each connection without a response until `is_back` is set.
 pub(super) async fn dead_until(is_back: Arc<AtomicBool>) -> Peer {
     Peer::new(move |stream| {
         let is_back = is_back.load(Ordering::SeqCst);
         async move {
             if is_back {
-                answer(
+                respond(
                     stream,
                     "HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n",
                 )
@@ -335,13 +345,13 @@ pub(super) async fn dead_until(is_back: Arc<AtomicBool>) -> Peer {
 }
 
 #[tokio::test]
-async fn a_silent_receiver_is_left_alone_for_a_while_and_the_others_are_not() {
+async fn the_circuit_opens_only_for_the_unresponsive_endpoint() {
     let is_back = Arc::new(AtomicBool::new(false));
     let dead = dead_until(Arc::clone(&is_back)).await;
     let alive = Receiver::new().await;
     let urls = [http(dead.address), alive.url("/")];
     let delivery = WebhookDelivery::with_target(move |event: outbox::Model| {
-        // Parameters make no other endpoint of it.
+        // A different query string does not make it a different endpoint.
         let url = format!("{}?{}", urls[usize::from(event.topic == "alive")], event.id);
         async move { Ok::<_, std::io::Error>(Target::new(url)) }
     })
@@ -351,7 +361,7 @@ async fn a_silent_receiver_is_left_alone_for_a_while_and_the_others_are_not() {
         let error = to_dead().await.unwrap_err();
         assert!(!error.is_untried() && !error.is_unavailable(), "{error}");
     }
-    let asked = dead.connections();
+    let connections = dead.connections();
     for _ in 0..20 {
         let error = to_dead().await.unwrap_err();
         assert!(error.is_untried() && !error.is_unavailable(), "{error}");
@@ -364,14 +374,18 @@ async fn a_silent_receiver_is_left_alone_for_a_while_and_the_others_are_not() {
         );
         within(delivery.deliver(&event("alive", &1))).await.unwrap();
     }
-    assert_eq!(dead.connections(), asked, "nothing is sent to it");
+    assert_eq!(
+        dead.connections(),
+        connections,
+        "no request should be sent while the circuit is open"
+    );
 
     is_back.store(true, Ordering::SeqCst);
     let delivered = async {
         while let Err(error) = to_dead().await {
             assert!(
                 error.is_untried(),
-                "it is asked only when its pause is over: {error}"
+                "the endpoint should be probed only after its pause: {error}"
             );
             tokio::time::sleep(error.wait().unwrap()).await;
         }
@@ -383,8 +397,8 @@ async fn a_silent_receiver_is_left_alone_for_a_while_and_the_others_are_not() {
 }
 
 #[tokio::test]
-async fn a_receiver_that_refuses_is_not_left_alone_and_one_behind_a_gateway_is() {
-    for (status, is_left) in [
+async fn gateway_errors_open_the_circuit_and_other_statuses_do_not() {
+    for (status, opens_circuit) in [
         (400, false),
         (429, false),
         (500, false),
@@ -392,24 +406,28 @@ async fn a_receiver_that_refuses_is_not_left_alone_and_one_behind_a_gateway_is()
         (503, true),
         (504, true),
     ] {
-        let receiver = Receiver::answering(move |_| status).await;
+        let receiver = Receiver::responding(move |_| status).await;
         let delivery = with_target(receiver.url("/")).circuit_breaker(2, Duration::from_secs(3600));
         for _ in 0..2 {
             assert!(!error_of(&delivery).await.is_untried());
         }
-        assert_eq!(error_of(&delivery).await.is_untried(), is_left, "{status}");
+        assert_eq!(
+            error_of(&delivery).await.is_untried(),
+            opens_circuit,
+            "{status}"
+        );
     }
 }
 
 #[tokio::test]
-async fn one_of_many_receivers_that_asks_for_a_pause_has_it_at_once() {
+async fn retry_after_pauses_an_endpoint_immediately() {
     for status in [429, 503] {
-        let receiver = Receiver::answering(move |_| {
-            let mut answer = status.into_answer();
-            answer
+        let receiver = Receiver::responding(move |_| {
+            let mut response = status.into_reply();
+            response
                 .headers_mut()
                 .insert("retry-after", "600".parse().unwrap());
-            answer
+            response
         })
         .await;
         let delivery = with_target(receiver.url("/"));

@@ -47,7 +47,7 @@ impl TestedDelivery for Tested {
 }
 
 pub(crate) async fn tested() -> impl TestedDelivery {
-    let receiver = Receiver::answering(|request| {
+    let receiver = Receiver::responding(|request| {
         if request.event.header("hare-outbox-topic") == Some("refused") {
             422
         } else {
@@ -74,7 +74,7 @@ async fn send(delivery: &WebhookDelivery, event: &outbox::Model) {
 }
 
 #[tokio::test]
-async fn of_one_name_at_every_level_the_nearest_to_the_event_is_sent_once() {
+async fn event_headers_override_target_headers_which_override_delivery_headers() {
     let receiver = Receiver::new().await;
     let url = receiver.url("/hook?shop=1");
     let delivery = WebhookDelivery::with_target(move |_: outbox::Model| {
@@ -97,7 +97,7 @@ async fn of_one_name_at_every_level_the_nearest_to_the_event_is_sent_once() {
     let request = receiver.next().await;
     assert_eq!((&*request.method, &*request.path), ("POST", "/hook?shop=1"));
     assert_eq!(request.event.body, r#"{"id":7}"#);
-    // `header` refuses a name that arrived twice.
+    // `header` panics if a name arrived twice.
     for (name, value) in [
         ("x-three", "event"),
         ("x-two", "target"),
@@ -114,7 +114,7 @@ async fn of_one_name_at_every_level_the_nearest_to_the_event_is_sent_once() {
 }
 
 #[tokio::test]
-async fn the_librarys_headers_can_be_named() {
+async fn header_prefix_renames_the_librarys_headers() {
     let receiver = Receiver::new().await;
     let target = Target::new(receiver.url("/")).secret("secret");
     let delivery = WebhookDelivery::new(target).header_prefix("x-shop-");
@@ -214,7 +214,7 @@ async fn a_cloud_event_is_read_by_the_official_sdks_in_both_modes() {
     }
 }
 
-/// HMAC-SHA256 as RFC 2104 writes it, for keys of up to 64 bytes.
+/// HMAC-SHA256 as defined in RFC 2104, for keys of up to 64 bytes.
 fn hmac(key: &[u8], message: &[u8]) -> Vec<u8> {
     let pad = |with: u8| -> Vec<u8> {
         (0..64)
@@ -231,7 +231,7 @@ fn hex(bytes: &[u8]) -> String {
 
 fn base64(bytes: &[u8]) -> String {
     const LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let of_part = |part: &[u8]| -> String {
+    let encode_chunk = |part: &[u8]| -> String {
         let number = (0..3).fold(0, |number, at| {
             number << 8 | usize::from(part.get(at).copied().unwrap_or(0))
         });
@@ -244,11 +244,11 @@ fn base64(bytes: &[u8]) -> String {
         };
         (0..4).map(letter).collect()
     };
-    bytes.chunks(3).map(of_part).collect()
+    bytes.chunks(3).map(encode_chunk).collect()
 }
 
 #[tokio::test]
-async fn a_body_is_signed_with_the_secret_and_only_with_one() {
+async fn a_body_is_signed_only_if_the_target_has_a_secret() {
     let receiver = Receiver::new().await;
     let event =
         with_headers(json!({"Hare-Outbox-Signature": "forged", "webhook-signature": "forged"}));
@@ -303,7 +303,7 @@ async fn requests_are_signed_as_standard_webhooks_with_every_secret() {
 }
 
 #[tokio::test]
-async fn what_http_cannot_carry_arrives_encoded() {
+async fn headers_that_are_invalid_in_http_are_encoded() {
     let receiver = Receiver::new().await;
     let delivery = WebhookDelivery::new(receiver.url("/"));
     for (headers, name, value) in [
@@ -332,7 +332,7 @@ async fn what_http_cannot_carry_arrives_encoded() {
 }
 
 #[tokio::test]
-async fn headers_that_no_request_can_have_fail_their_event_without_one() {
+async fn unsendable_headers_fail_the_event_without_a_request() {
     let receiver = Receiver::new().await;
     let delivery = WebhookDelivery::new(receiver.url("/"));
     let too_many = (0..40_000)
@@ -347,11 +347,11 @@ async fn headers_that_no_request_can_have_fail_their_event_without_one() {
             "{error}"
         );
     }
-    assert!(receiver.has_nothing().await);
+    assert!(receiver.is_empty().await);
 }
 
 #[tokio::test]
-async fn each_event_goes_where_its_target_says_with_its_own_secret() {
+async fn each_event_uses_the_url_and_secret_of_its_target() {
     let receivers = [Receiver::new().await, Receiver::new().await];
     let urls = [receivers[0].url("/first"), receivers[1].url("/second")];
     let delivery = WebhookDelivery::with_target(move |event: outbox::Model| {
@@ -366,9 +366,9 @@ async fn each_event_goes_where_its_target_says_with_its_own_secret() {
     delivery.check().unwrap();
     let events = ["first", "nobody", "second", "broken"].map(|topic| event(topic, topic));
     let limits = BatchLimits::new(10, Duration::from_secs(30));
-    let answers = within(delivery.deliver_batch(&events, limits)).await;
-    assert!(answers[0].is_ok() && answers[2].is_ok(), "{answers:?}");
-    let error = |at: usize| answers[at].as_ref().unwrap_err().to_string();
+    let results = within(delivery.deliver_batch(&events, limits)).await;
+    assert!(results[0].is_ok() && results[2].is_ok(), "{results:?}");
+    let error = |at: usize| results[at].as_ref().unwrap_err().to_string();
     assert_eq!(error(1), "nobody subscribed");
     assert!(error(3).contains("URL"), "{}", error(3));
     for (receiver, (path, secret, shop)) in receivers
@@ -386,12 +386,12 @@ async fn each_event_goes_where_its_target_says_with_its_own_secret() {
             Some(&*signature)
         );
         assert_eq!(request.event.header("x-shop"), shop);
-        assert!(receiver.has_nothing().await);
+        assert!(receiver.is_empty().await);
     }
 }
 
 #[tokio::test]
-async fn what_cannot_work_is_told_together_and_shows_no_secret() {
+async fn all_invalid_options_are_reported_together_without_secrets() {
     let target = Target::new("ws://name:hidden@127.0.0.1:1/hidden")
         .secret("")
         .standard_secret("hidden!");

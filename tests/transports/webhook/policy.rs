@@ -13,7 +13,7 @@ use hare_seaorm::testing::event;
 use hare_seaorm::{OutboxDelivery, WebhookDelivery, outbox};
 use hare_seaorm_tests::within;
 
-use super::receiver::{HERE, IntoAnswer, Peer, Receiver};
+use super::receiver::{IntoReply, LOOPBACK, Peer, Receiver};
 
 /// A second loopback address. The system resolver does not return it for `localhost`.
 const OTHER_LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
@@ -39,7 +39,7 @@ async fn a_non_public_host_is_rejected_without_a_connection() {
     for host in ["127.0.0.1", "[::ffff:127.0.0.1]", "localhost", "LOCALHOST"] {
         for scheme in ["http", "https"] {
             let url = format!("{scheme}://{host}:{port}/");
-            let policy = PublicUrlPolicy::new().resolver(|_| async { Ok(vec![HERE]) });
+            let policy = PublicUrlPolicy::new().resolver(|_| async { Ok(vec![LOOPBACK]) });
             let (delivery, clients) = counting_clients(&url, policy);
             let error = within(delivery.deliver(&event("a", &1))).await.unwrap_err();
             assert!(!error.is_unavailable(), "{url}: {error}");
@@ -108,7 +108,7 @@ async fn dns_rebinding_after_the_check_has_no_effect() {
     let port = receiver.address.port();
     let url = format!("http://localhost:{port}/");
     // A second lookup for the same request would return the address of the decoy.
-    let (policy, lookups) = resolving_in_turn(&[OTHER_LOOPBACK, HERE]);
+    let (policy, lookups) = resolving_in_turn(&[OTHER_LOOPBACK, LOOPBACK]);
     let delivery = WebhookDelivery::<outbox::Model>::new(url).allows_url(policy);
     within(delivery.deliver(&event("a", &1))).await.unwrap();
     assert_eq!(
@@ -126,7 +126,7 @@ async fn dns_rebinding_after_the_check_has_no_effect() {
         error.to_string().contains("not on the public internet"),
         "{error}"
     );
-    assert!(receiver.has_nothing().await);
+    assert!(receiver.is_empty().await);
     assert_eq!(decoy.connections(), 0);
 }
 
@@ -155,16 +155,16 @@ async fn hosts_with_the_same_address_are_checked_separately() {
 async fn a_redirect_to_a_non_public_address_is_not_followed() {
     let private = Peer::at(SocketAddr::new(OTHER_LOOPBACK, 0), |_| async {}).await;
     let location = format!("http://{}/private", private.address);
-    let receiver = Receiver::answering(move |request| {
-        let mut answer = request.path[1..].parse::<u16>().unwrap().into_answer();
-        answer
+    let receiver = Receiver::responding(move |request| {
+        let mut response = request.path[1..].parse::<u16>().unwrap().into_reply();
+        response
             .headers_mut()
             .insert("location", location.parse().unwrap());
-        answer
+        response
     })
     .await;
     for status in [301, 302, 303, 307, 308] {
-        let (policy, _) = resolving_in_turn(&[HERE]);
+        let (policy, _) = resolving_in_turn(&[LOOPBACK]);
         let url = format!("http://localhost:{}/{status}", receiver.address.port());
         let delivery = WebhookDelivery::new(url).allows_url(policy);
         let error = within(delivery.deliver(&event("a", &1))).await.unwrap_err();

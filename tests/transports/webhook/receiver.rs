@@ -1,5 +1,4 @@
-//! Receivers of webhooks on loopback: one that speaks HTTP, and one that does whatever a broken
-//! peer does.
+//! Webhook receivers on loopback: an HTTP server, and a raw TCP server that simulates broken peers.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -16,18 +15,18 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::JoinHandle;
 
-pub(super) const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+pub(super) const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// A request as it arrived.
 #[derive(Debug, Clone)]
 pub(super) struct Request {
     pub(super) method: String,
-    /// With parameters.
+    /// The path, including the query string.
     pub(super) path: String,
     pub(super) event: Arrived,
 }
 
-/// Answers requests, and keeps them in the order in which they came.
+/// An HTTP server that records the requests that it accepts, in order of arrival.
 #[derive(Debug)]
 pub(super) struct Receiver {
     pub(super) address: SocketAddr,
@@ -42,26 +41,26 @@ impl Drop for Receiver {
 }
 
 impl Receiver {
-    /// Takes everything.
+    /// Starts a receiver that accepts every request.
     pub(super) async fn new() -> Self {
-        Self::answering(|_| 204.into_answer()).await
+        Self::responding(|_| 204.into_reply()).await
     }
 
-    pub(super) async fn answering<A: IntoAnswer>(
-        answer: impl Fn(&Request) -> A + Clone + Send + Sync + 'static,
+    pub(super) async fn responding<A: IntoReply>(
+        respond: impl Fn(&Request) -> A + Clone + Send + Sync + 'static,
     ) -> Self {
-        Self::at(SocketAddr::new(HERE, 0), answer).await
+        Self::at(SocketAddr::new(LOOPBACK, 0), respond).await
     }
 
-    pub(super) async fn at<A: IntoAnswer>(
+    pub(super) async fn at<A: IntoReply>(
         address: SocketAddr,
-        answer: impl Fn(&Request) -> A + Clone + Send + Sync + 'static,
+        respond: impl Fn(&Request) -> A + Clone + Send + Sync + 'static,
     ) -> Self {
         let listener = TcpListener::bind(address).await.expect("a free port");
         let address = listener.local_addr().expect("an address");
         let (sender, arrived) = mpsc::unbounded_channel();
         let app = Router::new().fallback(move |request: axum::extract::Request| {
-            let (sender, answer) = (sender.clone(), answer.clone());
+            let (sender, respond) = (sender.clone(), respond.clone());
             async move {
                 let (parts, body) = request.into_parts();
                 let body = to_bytes(body, usize::MAX).await.expect("a whole body");
@@ -70,22 +69,22 @@ impl Receiver {
                     path: parts.uri.to_string(),
                     event: Arrived {
                         key: None,
-                        headers: texts(&parts.headers),
+                        headers: header_pairs(&parts.headers),
                         body: String::from_utf8(body.into()).expect("a body in UTF-8"),
                     },
                 };
-                let answer = answer(&request).into_answer();
-                if answer.status().is_success() {
+                let response = respond(&request).into_reply();
+                if response.status().is_success() {
                     // Fails only when the test is over.
                     let _ = sender.send(request);
                 }
-                answer
+                response
             }
         });
         let serving = tokio::spawn(async move {
             axum::serve(listener, app)
                 .await
-                .expect("the receiver serves");
+                .expect("the server should keep running");
         });
         Self {
             address,
@@ -98,20 +97,20 @@ impl Receiver {
         format!("http://{}{path}", self.address)
     }
 
-    /// Waits for the next request that was answered with a success.
+    /// Waits for the next request that got a success status.
     pub(super) async fn next(&self) -> Request {
         within(self.arrived.lock().await.recv())
             .await
-            .expect("the receiver is there")
+            .expect("the receiver should still be running")
     }
 
-    /// Whether nothing was answered with a success that was not yet taken.
-    pub(super) async fn has_nothing(&self) -> bool {
+    /// Returns `true` if `next` has already returned every accepted request.
+    pub(super) async fn is_empty(&self) -> bool {
         self.arrived.lock().await.try_recv().is_err()
     }
 }
 
-fn texts(headers: &HeaderMap) -> Vec<(String, String)> {
+fn header_pairs(headers: &HeaderMap) -> Vec<(String, String)> {
     let text = |value: &[u8]| String::from_utf8(value.to_vec()).expect("a value in UTF-8");
     headers
         .iter()
@@ -119,31 +118,31 @@ fn texts(headers: &HeaderMap) -> Vec<(String, String)> {
         .collect()
 }
 
-/// A status alone, or with more.
-pub(super) trait IntoAnswer {
-    fn into_answer(self) -> Response;
+/// A response, given as a status, a status with a body, or a full `Response`.
+pub(super) trait IntoReply {
+    fn into_reply(self) -> Response;
 }
 
-impl IntoAnswer for Response {
-    fn into_answer(self) -> Response {
+impl IntoReply for Response {
+    fn into_reply(self) -> Response {
         self
     }
 }
 
-impl IntoAnswer for u16 {
-    fn into_answer(self) -> Response {
-        (self, "").into_answer()
+impl IntoReply for u16 {
+    fn into_reply(self) -> Response {
+        (self, "").into_reply()
     }
 }
 
-impl<B: Into<String>> IntoAnswer for (u16, B) {
-    fn into_answer(self) -> Response {
+impl<B: Into<String>> IntoReply for (u16, B) {
+    fn into_reply(self) -> Response {
         let status = axum::http::StatusCode::from_u16(self.0).expect("a status");
         (status, self.1.into()).into_response()
     }
 }
 
-/// Accepts connections and does with each what the test says.
+/// A TCP server that passes each connection to the test's handler.
 #[derive(Debug)]
 pub(super) struct Peer {
     pub(super) address: SocketAddr,
@@ -161,7 +160,7 @@ impl Peer {
     pub(super) async fn new<Done: Future<Output = ()> + Send + 'static>(
         handle: impl Fn(TcpStream) -> Done + Send + 'static,
     ) -> Self {
-        Self::at(SocketAddr::new(HERE, 0), handle).await
+        Self::at(SocketAddr::new(LOOPBACK, 0), handle).await
     }
 
     pub(super) async fn at<Done: Future<Output = ()> + Send + 'static>(
@@ -171,10 +170,10 @@ impl Peer {
         let listener = TcpListener::bind(address).await.expect("a free port");
         let address = listener.local_addr().expect("an address");
         let connections = Arc::new(AtomicUsize::new(0));
-        let counted = Arc::clone(&connections);
+        let counter = Arc::clone(&connections);
         let serving = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                counted.fetch_add(1, Ordering::SeqCst);
+                counter.fetch_add(1, Ordering::SeqCst);
                 tokio::spawn(handle(stream));
             }
         });
@@ -185,7 +184,7 @@ impl Peer {
         }
     }
 
-    /// How often it was connected to.
+    /// Returns the number of accepted connections.
     pub(super) fn connections(&self) -> usize {
         self.connections.load(Ordering::SeqCst)
     }
@@ -202,7 +201,7 @@ pub(super) async fn read_head(stream: &mut TcpStream) {
     }
 }
 
-/// A port of this machine where nobody listens, nor will: it is taken until this is dropped.
+/// A loopback port that refuses connections. It stays reserved until this value is dropped.
 pub(super) struct ClosedPort {
     pub(super) address: SocketAddr,
     _socket: TcpSocket,
@@ -211,7 +210,9 @@ pub(super) struct ClosedPort {
 impl ClosedPort {
     pub(super) fn new() -> Self {
         let socket = TcpSocket::new_v4().expect("a socket");
-        socket.bind(SocketAddr::new(HERE, 0)).expect("a free port");
+        socket
+            .bind(SocketAddr::new(LOOPBACK, 0))
+            .expect("a free port");
         Self {
             address: socket.local_addr().expect("an address"),
             _socket: socket,

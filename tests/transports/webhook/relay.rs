@@ -1,4 +1,4 @@
-//! Webhooks behind a relay: what is counted, kept and given up.
+//! Webhooks behind a relay: attempts, reports and dead letters.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,9 +14,9 @@ use sea_orm_migration::prelude::ColumnDef;
 use serde_json::{Value, json};
 
 use super::failures::dead_until;
-use super::receiver::{ClosedPort, IntoAnswer, Receiver};
+use super::receiver::{ClosedPort, IntoReply, Receiver};
 
-mod noted {
+mod reported {
     use sea_orm::entity::prelude::*;
 
     #[hare_seaorm::outbox_event(table_name = "noted_outbox")]
@@ -25,7 +25,7 @@ mod noted {
     }
 }
 
-/// An outbox that keeps reports, with one event for each of these topics.
+/// Creates an outbox with a report column, and one event for each of `topics`.
 async fn create(t: &TestDb, topics: &[&str]) {
     let mut column = ColumnDef::new("result");
     column.json_binary().null();
@@ -33,12 +33,12 @@ async fn create(t: &TestDb, topics: &[&str]) {
     table.create(&SchemaManager::new(&t.db)).await.unwrap();
     let messages = topics
         .iter()
-        .map(|topic| OutboxMessage::for_outbox::<noted::Entity>(*topic, &1).unwrap());
+        .map(|topic| OutboxMessage::for_outbox::<reported::Entity>(*topic, &1).unwrap());
     outbox::enqueue_many(&t.db, messages).await.unwrap();
 }
 
 async fn result_of(t: &TestDb, topic: &str) -> Value {
-    let events = noted::Entity::find().all(&t.db).await.unwrap();
+    let events = reported::Entity::find().all(&t.db).await.unwrap();
     let event = events
         .into_iter()
         .find(|event| event.topic == topic)
@@ -47,17 +47,17 @@ async fn result_of(t: &TestDb, topic: &str) -> Value {
 }
 
 #[on_every_backend]
-async fn each_attempt_leaves_what_came_of_it(t: TestDb) {
+async fn each_attempt_stores_its_response_or_error(t: TestDb) {
     create(&t, &["taken", "refused", "nobody", "not-allowed"]).await;
     let is_first = Arc::new(AtomicBool::new(true));
-    let asked = Arc::clone(&is_first);
-    let receiver = Receiver::answering(move |request| match request.path.as_str() {
-        "/refused" if asked.load(Ordering::SeqCst) => (500, format!("\0{}", "é".repeat(5000))),
+    let flag = Arc::clone(&is_first);
+    let receiver = Receiver::responding(move |request| match request.path.as_str() {
+        "/refused" if flag.load(Ordering::SeqCst) => (500, format!("\0{}", "é".repeat(5000))),
         _ => (200, "thank you".to_owned()),
     })
     .await;
     let (url, closed) = (receiver.url("/"), ClosedPort::new());
-    let delivery = WebhookDelivery::with_target(move |event: noted::Model| {
+    let delivery = WebhookDelivery::with_target(move |event: reported::Model| {
         let url = if event.topic == "nobody" {
             format!("http://{}/", closed.address)
         } else {
@@ -67,12 +67,12 @@ async fn each_attempt_leaves_what_came_of_it(t: TestDb) {
     })
     .allows_url(|url: Url| async move { url.path() != "/not-allowed" })
     .reports_to("result");
-    let relay = OutboxRelay::for_outbox::<noted::Entity>(t.db.clone(), delivery)
+    let relay = OutboxRelay::for_outbox::<reported::Entity>(t.db.clone(), delivery)
         .retry_base(Duration::from_micros(1));
     assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
 
-    let taken = json!({"status_code": 200, "body": "thank you", "error": null});
-    assert_eq!(result_of(&t, "taken").await, taken);
+    let accepted = json!({"status_code": 200, "body": "thank you", "error": null});
+    assert_eq!(result_of(&t, "taken").await, accepted);
     let refused = result_of(&t, "refused").await;
     assert_eq!(refused["status_code"], 500);
     assert_eq!(refused["body"], format!("\u{fffd}{}", "é".repeat(3999)));
@@ -91,16 +91,16 @@ async fn each_attempt_leaves_what_came_of_it(t: TestDb) {
 
     is_first.store(false, Ordering::SeqCst);
     assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
-    assert_eq!(result_of(&t, "refused").await, taken);
+    assert_eq!(result_of(&t, "refused").await, accepted);
 }
 
 #[on_every_backend]
-async fn the_answer_of_a_receiver_that_refuses_is_in_the_last_error(t: TestDb) {
+async fn the_response_to_a_rejected_event_is_in_the_last_error(t: TestDb) {
     outbox::enqueue(&t.db, OutboxMessage::new("a", &1).unwrap())
         .await
         .unwrap();
     let receiver =
-        Receiver::answering(|_| (422, "no such customer,\n asked by s3cret-token".to_owned()))
+        Receiver::responding(|_| (422, "no such customer,\n asked by s3cret-token".to_owned()))
             .await;
     let target = Target::new(receiver.url("/")).header("authorization", "Bearer s3cret-token");
     OutboxRelay::new(t.db.clone(), WebhookDelivery::new(target))
@@ -115,11 +115,11 @@ async fn the_answer_of_a_receiver_that_refuses_is_in_the_last_error(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_column_that_is_gone_undoes_no_delivery(t: TestDb) {
+async fn a_dropped_report_column_does_not_undo_a_delivery(t: TestDb) {
     create(&t, &["a"]).await;
     let receiver = Receiver::new().await;
     let (url, db) = (receiver.url("/"), t.db.clone());
-    let delivery = WebhookDelivery::with_target(move |_: noted::Model| {
+    let delivery = WebhookDelivery::with_target(move |_: reported::Model| {
         let (url, db) = (url.clone(), db.clone());
         async move {
             use sea_orm::ConnectionTrait;
@@ -130,7 +130,7 @@ async fn a_column_that_is_gone_undoes_no_delivery(t: TestDb) {
         }
     })
     .reports_to("result");
-    let relay = OutboxRelay::for_outbox::<noted::Entity>(t.db.clone(), delivery);
+    let relay = OutboxRelay::for_outbox::<reported::Entity>(t.db.clone(), delivery);
     assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
     assert_eq!(
         t.count("noted_outbox WHERE published_at IS NOT NULL").await,
@@ -153,8 +153,8 @@ async fn a_relay_does_not_start_without_the_column_for_reports() {
 async fn a_deferral_without_a_request_keeps_the_last_report() {
     let t = TestDb::new(Backend::Sqlite).await;
     create(&t, &["a"]).await;
-    let receiver = Receiver::answering(|_| {
-        let mut response = 429_u16.into_answer();
+    let receiver = Receiver::responding(|_| {
+        let mut response = 429_u16.into_reply();
         response
             .headers_mut()
             .insert("retry-after", "600".parse().unwrap());
@@ -162,14 +162,14 @@ async fn a_deferral_without_a_request_keeps_the_last_report() {
     })
     .await;
     let url = receiver.url("/");
-    let delivery = WebhookDelivery::with_target(move |_: noted::Model| {
+    let delivery = WebhookDelivery::with_target(move |_: reported::Model| {
         let target = Target::new(&url);
         async move { Ok::<_, std::io::Error>(target) }
     })
     .reports_to("result");
     let clock = hare_seaorm::testing::TestClock::new();
     let relay =
-        OutboxRelay::for_outbox::<noted::Entity>(t.db.clone(), delivery).clock(clock.clone());
+        OutboxRelay::for_outbox::<reported::Entity>(t.db.clone(), delivery).clock(clock.clone());
     // The test clock does not end the endpoint's pause, so only the first poll sends a request.
     for _ in 0..2 {
         assert_eq!(relay.poll_once().await.unwrap().released, 1);
@@ -188,43 +188,43 @@ async fn enqueue(t: &TestDb, max_attempts: u32, count: usize) {
 }
 
 #[tokio::test]
-async fn an_event_that_may_not_be_sent_fails_and_is_asked_for_again() {
+async fn a_url_that_the_policy_rejects_is_checked_again_on_retry() {
     let t = TestDb::new(Backend::Sqlite).await;
     enqueue(&t, 5, 1).await;
     let receiver = Receiver::new().await;
     let is_allowed = Arc::new(AtomicBool::new(false));
-    let asked = Arc::clone(&is_allowed);
+    let flag = Arc::clone(&is_allowed);
     let delivery = WebhookDelivery::new(receiver.url("/"))
-        .allows_url(move |_: Url| std::future::ready(asked.load(Ordering::SeqCst)));
+        .allows_url(move |_: Url| std::future::ready(flag.load(Ordering::SeqCst)));
     let relay = OutboxRelay::new(t.db.clone(), delivery).retry_base(Duration::from_micros(1));
     relay.poll_once().await.unwrap();
     let event = &t.outbox().await[0];
     assert_eq!((event.attempts, event.published_at), (1, None));
-    assert!(receiver.has_nothing().await);
+    assert!(receiver.is_empty().await);
     is_allowed.store(true, Ordering::SeqCst);
     relay.poll_once().await.unwrap();
     assert!(t.outbox().await[0].published_at.is_some());
     receiver.next().await;
 }
 
-/// Half a minute of maintenance, politely told of, costs no event an attempt.
+/// Thirty seconds of maintenance that is announced with `Retry-After` use no attempts.
 #[tokio::test]
-async fn a_receiver_in_maintenance_is_left_alone_for_as_long_as_it_says() {
+async fn a_receiver_in_maintenance_gets_no_requests_until_retry_after() {
     let t = TestDb::new(Backend::Sqlite).await;
     enqueue(&t, 1, 20).await;
     let is_back = Arc::new(AtomicBool::new(false));
-    let asked = Arc::clone(&is_back);
-    let receiver = Receiver::answering(move |_| {
-        let mut answer = if asked.load(Ordering::SeqCst) {
+    let flag = Arc::clone(&is_back);
+    let receiver = Receiver::responding(move |_| {
+        let mut response = if flag.load(Ordering::SeqCst) {
             204
         } else {
             503
         }
-        .into_answer();
-        answer
+        .into_reply();
+        response
             .headers_mut()
             .insert("retry-after", "30".parse().unwrap());
-        answer
+        response
     })
     .await;
     let clock = hare_seaorm::testing::TestClock::new();
@@ -238,17 +238,21 @@ async fn a_receiver_in_maintenance_is_left_alone_for_as_long_as_it_says() {
     clock.advance(Duration::from_secs(29));
     assert_eq!(relay.poll_once().await.unwrap().claimed, 0);
     clock.advance(Duration::from_secs(2));
-    assert_eq!(relay.poll_once().await.unwrap().claimed, 1, "one asks");
+    assert_eq!(
+        relay.poll_once().await.unwrap().claimed,
+        1,
+        "one event should probe the receiver"
+    );
     is_back.store(true, Ordering::SeqCst);
     clock.advance(Duration::from_secs(31));
     assert_eq!(relay.flush(100).await.unwrap().delivered, 20);
     assert!(t.outbox().await.iter().all(|event| event.attempts == 0));
 }
 
-/// Each of these events may fail once. The first is sent and not answered; the second is not sent
-/// for that, and must not be lost for it.
+/// Each event has one attempt. The first is sent and gets no response, which opens the circuit. The
+/// second is therefore not sent, and must not become a dead letter.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_event_is_no_dead_letter_because_the_one_before_got_no_answer() {
+async fn an_open_circuit_does_not_dead_letter_an_unsent_event() {
     let t = TestDb::new(Backend::Sqlite).await;
     enqueue(&t, 1, 2).await;
     let is_back = Arc::new(AtomicBool::new(false));

@@ -21,8 +21,8 @@ use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, within};
 use tokio::sync::watch;
 
-use super::failures::{answer, http, with_target};
-use super::receiver::{IntoAnswer, Peer, Receiver};
+use super::failures::{http, respond, with_target};
+use super::receiver::{IntoReply, Peer, Receiver};
 
 /// The relay's default `concurrency`.
 const CONCURRENCY: usize = 10;
@@ -46,7 +46,7 @@ async fn assert_no_attempts(t: &TestDb) {
 }
 
 fn retry_after(status: u16, seconds: u64) -> Response {
-    let mut response = status.into_answer();
+    let mut response = status.into_reply();
     response.headers_mut().insert("retry-after", seconds.into());
     response
 }
@@ -56,7 +56,7 @@ fn retry_after(status: u16, seconds: u64) -> Response {
 async fn always_throttling(status: u16, seconds: u64) -> (Receiver, Arc<AtomicUsize>) {
     let requests = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&requests);
-    let receiver = Receiver::answering(move |_| {
+    let receiver = Receiver::responding(move |_| {
         counter.fetch_add(1, Ordering::SeqCst);
         retry_after(status, seconds)
     })
@@ -78,7 +78,7 @@ impl HangingEndpoint {
             async move {
                 // Fails only when the test is over.
                 let _ = released.wait_for(|is_released| *is_released).await;
-                answer(stream, NO_CONTENT).await;
+                respond(stream, NO_CONTENT).await;
             }
         })
         .await;
@@ -180,7 +180,7 @@ impl TenPerSecond {
             return retry_after(429, 1);
         }
         self.accepted_since_pause += 1;
-        204_u16.into_answer()
+        204_u16.into_reply()
     }
 }
 
@@ -194,7 +194,7 @@ async fn a_rate_limited_customer_gets_every_event_without_a_failed_attempt() {
     enqueue(&t, "hook", count).await;
     let limit = Arc::new(Mutex::new(TenPerSecond::default()));
     let shared_limit = Arc::clone(&limit);
-    let receiver = Receiver::answering(move |_| shared_limit.lock().unwrap().respond()).await;
+    let receiver = Receiver::responding(move |_| shared_limit.lock().unwrap().respond()).await;
 
     let started_at = Instant::now();
     let relay = OutboxRelay::new(t.db.clone(), with_target(receiver.url("/")));
@@ -258,9 +258,9 @@ async fn a_late_response_does_not_end_a_pause() {
         async move {
             if is_first {
                 let _ = released.wait_for(|is_released| *is_released).await;
-                answer(stream, NO_CONTENT).await;
+                respond(stream, NO_CONTENT).await;
             } else {
-                answer(stream, "HTTP/1.1 429 Slow Down\r\nretry-after: 600\r\n\r\n").await;
+                respond(stream, "HTTP/1.1 429 Slow Down\r\nretry-after: 600\r\n\r\n").await;
             }
         }
     })
