@@ -135,7 +135,7 @@ use sea_orm::{
 };
 use serde_json::json;
 
-/// A function that knows nothing of captures.
+/// Generic code that is unaware of change capture.
 async fn create<A>(
     db: &impl ConnectionTrait,
     row: A,
@@ -164,8 +164,7 @@ async fn database() -> DatabaseConnection {
 }
 
 #[tokio::test]
-async fn each_write_makes_the_event_that_the_page_shows() -> Result<(), Box<dyn std::error::Error>>
-{
+async fn each_write_emits_the_documented_event() -> Result<(), Box<dyn std::error::Error>> {
     let db = database().await;
     let new = loan::ActiveModel {
         status: Set("open".to_owned()),
@@ -210,7 +209,7 @@ async fn each_write_makes_the_event_that_the_page_shows() -> Result<(), Box<dyn 
 }
 
 #[tokio::test]
-async fn who_did_it_is_in_the_headers() -> Result<(), Box<dyn std::error::Error>> {
+async fn context_headers_record_the_user() -> Result<(), Box<dyn std::error::Error>> {
     let db = database().await;
     let user = "Zoë";
     let reader = reader::ActiveModel {
@@ -250,13 +249,13 @@ async fn generic_code_writes_through_a_capturing_connection()
 }
 
 #[tokio::test]
-async fn rows_that_were_there_before_are_told() -> Result<(), Box<dyn std::error::Error>> {
+async fn backfill_emits_events_for_existing_rows() -> Result<(), Box<dyn std::error::Error>> {
     let db = database().await;
-    let there = loan::ActiveModel {
+    let existing = loan::ActiveModel {
         status: Set("open".to_owned()),
         ..Default::default()
     };
-    sea_orm::Insert::one(there).exec(&db).await?;
+    sea_orm::Insert::one(existing).exec(&db).await?;
 
     let rows = backfill::<loan::Entity>(&db).await?;
     println!("{rows} loans");
@@ -273,7 +272,7 @@ async fn rows_that_were_there_before_are_told() -> Result<(), Box<dyn std::error
 }
 
 #[tokio::test]
-async fn a_new_timestamp_alone_makes_no_event() -> Result<(), Box<dyn std::error::Error>> {
+async fn a_new_timestamp_alone_emits_no_event() -> Result<(), Box<dyn std::error::Error>> {
     let db = database().await;
     let tea = |updated_at| product::ActiveModel {
         id: Set(1),

@@ -101,14 +101,14 @@ async fn find_customers_url(topic: &str) -> std::io::Result<String> {
 }
 
 #[test]
-fn every_delivery_can_work_as_it_is_shown() {
+fn every_documented_delivery_has_valid_options() {
     for delivery in all() {
         delivery.check().unwrap();
     }
 }
 
 #[tokio::test]
-async fn a_delivery_of_ones_own_is_used_like_any_other() -> Result<(), Box<dyn std::error::Error>> {
+async fn a_relay_uses_a_custom_delivery() -> Result<(), Box<dyn std::error::Error>> {
     let db = super::database().await;
     let event = outbox::enqueue(&db, OutboxMessage::new("a", &7)?)
         .await?

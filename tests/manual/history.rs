@@ -48,7 +48,7 @@ async fn database() -> Result<DatabaseConnection, DbErr> {
     Ok(db)
 }
 
-/// What a request does: every loan is lost.
+/// A request handler that marks every loan as lost.
 async fn handle(db: &DatabaseConnection) -> Result<(), DbErr> {
     for loan in loan::Entity::find().all(db).await? {
         let mut lost = loan.into_active_model();
@@ -59,8 +59,7 @@ async fn handle(db: &DatabaseConnection) -> Result<(), DbErr> {
 }
 
 #[tokio::test]
-async fn a_row_has_a_history_that_can_be_undone_and_forgotten()
--> Result<(), Box<dyn std::error::Error>> {
+async fn a_rows_history_can_be_read_undone_and_erased() -> Result<(), Box<dyn std::error::Error>> {
     let db = database().await?;
     let new = loan::ActiveModel {
         status: Set("open".to_owned()),

@@ -1,12 +1,12 @@
-//! The code of the pages under `docs/`, run: each page has a module of its name. `pages.rs` looks
-//! whether the pages still say the same.
+//! Runs the code examples of `docs/`, with one module per page. `pages.rs` checks that the pages
+//! still match this code.
 #![allow(
     clippy::unwrap_used,
     clippy::print_stdout,
     clippy::print_stderr,
     missing_docs,
     elided_lifetimes_in_paths,
-    reason = "it is written as users would write it"
+    reason = "the examples are written as users would write them"
 )]
 
 mod capturing;
@@ -32,7 +32,7 @@ impl MigratorTrait for Migrator {
     }
 }
 
-/// A database in memory, with the outbox.
+/// Returns an in-memory database with the outbox table.
 async fn database() -> DatabaseConnection {
     let options = ConnectOptions::new("sqlite::memory:")
         .max_connections(1)

@@ -19,8 +19,7 @@ impl RelayObserver for Alarm {
 }
 
 #[tokio::test]
-async fn a_dead_letter_is_looked_at_and_delivered_again() -> Result<(), Box<dyn std::error::Error>>
-{
+async fn a_dead_letter_is_inspected_and_retried() -> Result<(), Box<dyn std::error::Error>> {
     let db = super::database().await;
     outbox::enqueue(&db, OutboxMessage::new("mail.sent", &7)?).await?;
     let (delivery, clock) = (MemoryDelivery::new(), TestClock::new());
@@ -61,7 +60,7 @@ async fn a_topic_is_paused_and_resumed() -> Result<(), Box<dyn std::error::Error
 }
 
 #[tokio::test]
-async fn what_was_delivered_is_delivered_again() -> Result<(), Box<dyn std::error::Error>> {
+async fn a_replay_redelivers_published_events() -> Result<(), Box<dyn std::error::Error>> {
     let db = super::database().await;
     outbox::enqueue(&db, OutboxMessage::new("library.loan.updated", &7)?).await?;
     outbox::enqueue(&db, OutboxMessage::new("mail.sent", &7)?).await?;

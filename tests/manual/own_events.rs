@@ -99,7 +99,7 @@ async fn bill(db: &DatabaseConnection) -> Result<(), BoxError> {
 }
 
 #[tokio::test]
-async fn an_event_of_ones_own_keeps_the_order_of_its_row() -> Result<(), BoxError> {
+async fn a_custom_event_shares_the_ordering_key_of_its_row() -> Result<(), BoxError> {
     let db = super::database().await;
     let schema = Schema::new(db.get_database_backend());
     db.execute(&schema.create_table_from_entity(order::Entity))
@@ -127,7 +127,7 @@ async fn an_event_of_ones_own_keeps_the_order_of_its_row() -> Result<(), BoxErro
 }
 
 #[tokio::test]
-async fn an_outbox_of_ones_own_has_its_own_relay() -> Result<(), BoxError> {
+async fn a_custom_outbox_has_its_own_relay() -> Result<(), BoxError> {
     let db = super::database().await;
     create_billing_outbox::Migration
         .up(&SchemaManager::new(&db))

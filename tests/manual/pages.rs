@@ -1,49 +1,49 @@
-//! Invariant: links lead somewhere, and what a page shows in Rust or Python is, word by word, in a
-//! source that the tests run. (The blocks of whole files are built and run by `scripts/newcomer`: a
-//! comment above them names the file.)
+//! Invariant: every link resolves, and every Rust or Python block of a page appears verbatim in a
+//! source file that the tests run. Blocks that show a whole file have a comment above them that
+//! names the file. `scripts/newcomer` builds and runs those.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The files below a folder that end so.
-fn files(folder: &Path, endings: &[&str], found: &mut Vec<PathBuf>) {
+/// Recursively collects the files in `folder` whose names end with one of `suffixes`.
+fn files(folder: &Path, suffixes: &[&str], found: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            files(&path, endings, found);
-        } else if endings
+            files(&path, suffixes, found);
+        } else if suffixes
             .iter()
-            .any(|ending| path.to_string_lossy().ends_with(ending))
+            .any(|suffix| path.to_string_lossy().ends_with(suffix))
         {
             found.push(path);
         }
     }
 }
 
-/// A text without spaces and the commas that depend on how lines are broken: a page shows code from
-/// inside of functions, in lines of its own.
-fn squeezed(text: &str) -> String {
+/// Removes whitespace and trailing commas. A page shows code from inside functions, so its
+/// indentation and line breaks differ from the source.
+fn normalized(text: &str) -> String {
     let text: String = text.split_whitespace().collect();
     [")", "]", "}"]
         .iter()
         .fold(text, |text, end| text.replace(&format!(",{end}"), end))
 }
 
-/// The blocks of a page that are code and no files of `scripts/newcomer`, with the lines where they
-/// begin.
+/// Returns the code blocks of a page with their line numbers, except the files of
+/// `scripts/newcomer`.
 fn blocks(page: &str) -> Vec<(usize, String)> {
     let mut blocks = Vec::new();
-    let (mut before, mut block) = ("", None);
+    let (mut previous_line, mut block) = ("", None);
     for (number, line) in page.lines().enumerate() {
         match (&mut block, line.trim()) {
-            (None, "```rust" | "```python") if !before.starts_with("<!-- file:") => {
+            (None, "```rust" | "```python") if !previous_line.starts_with("<!-- file:") => {
                 block = Some((number + 1, String::new()));
             }
             (Some(_), "```") => blocks.extend(block.take()),
             (Some((_, text)), _) => *text += &format!("{line}\n"),
             (None, _) => {}
         }
-        before = line;
+        previous_line = line;
     }
     blocks
 }
@@ -57,17 +57,17 @@ fn every_block_of_code_is_in_a_source_that_is_run() {
     }
     let sources: Vec<String> = sources
         .iter()
-        .map(|path| squeezed(&fs::read_to_string(path).unwrap()))
+        .map(|path| normalized(&fs::read_to_string(path).unwrap()))
         .collect();
     let mut pages = vec![root.join("README.md")];
     files(&root.join("docs"), &[".md"], &mut pages);
     let mut seen = 0;
     for page in pages {
         for (number, block) in blocks(&fs::read_to_string(&page).unwrap()) {
-            let wanted = squeezed(&block);
-            let is_there = sources.iter().any(|source| source.contains(&wanted));
+            let expected = normalized(&block);
+            let is_found = sources.iter().any(|source| source.contains(&expected));
             assert!(
-                is_there,
+                is_found,
                 "{}:{number} is in no source:\n{block}",
                 page.display()
             );
@@ -77,7 +77,7 @@ fn every_block_of_code_is_in_a_source_that_is_run() {
     assert!(seen > 20, "{seen} blocks were found");
 }
 
-/// A heading as GitHub names it in links.
+/// Returns the anchor that GitHub generates for a heading.
 fn anchor(heading: &str) -> String {
     let name = heading.trim_start_matches('#').trim().to_lowercase();
     let kept = name

@@ -13,10 +13,10 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 async fn a_relay_with_options_runs_until_it_is_stopped() -> Result<(), Box<dyn std::error::Error>> {
     let db = super::database().await;
     outbox::enqueue(&db, OutboxMessage::new("mail.sent", &json!({}))?).await?;
-    let (told, mut events) = tokio::sync::mpsc::unbounded_channel();
+    let (sender, mut events) = tokio::sync::mpsc::unbounded_channel();
     let delivery = CallableDelivery::new(move |event: outbox::Model| {
-        let told = told.clone();
-        async move { told.send(event.topic) }
+        let sender = sender.clone();
+        async move { sender.send(event.topic) }
     });
 
     let relay = OutboxRelay::new(db.clone(), delivery)
@@ -32,7 +32,7 @@ async fn a_relay_with_options_runs_until_it_is_stopped() -> Result<(), Box<dyn s
 }
 
 #[tokio::test]
-async fn one_pass_delivers_what_is_due() -> Result<(), Box<dyn std::error::Error>> {
+async fn flush_delivers_the_due_events() -> Result<(), Box<dyn std::error::Error>> {
     let db = super::database().await;
     outbox::enqueue(&db, OutboxMessage::new("mail.sent", &json!({}))?).await?;
     let delivery = MemoryDelivery::new();
