@@ -1,13 +1,13 @@
-//! Random programs of captured writes, in a binary of their own: `scripts/soak` runs them by the
-//! ten thousand.
+//! Random programs of captured writes. They have their own binary because `scripts/soak` runs tens
+//! of thousands of them.
 //!
-//! `HARE_TEST_PROGRAMS` is their number on each database, or for each kind of table there, and
-//! `HARE_TEST_SEED` the first one's seed.
+//! `HARE_TEST_PROGRAMS` sets the number of programs per database, or per database and kind of
+//! table. `HARE_TEST_SEED` sets the seed of the first program.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::print_stdout,
-    reason = "a test may panic, and tell how far it is"
+    reason = "a test may panic, and print its progress"
 )]
 
 mod capture;
@@ -18,22 +18,21 @@ use std::ops::Range;
 
 use hare_seaorm_tests::{Backend, TestDb};
 
-/// Sets something for connections to a PostgreSQL database from now on.
+/// Changes a setting for all future connections to a PostgreSQL database.
 async fn set(t: &TestDb, setting: &str) {
     let database = t.url.rsplit('/').next().expect("a database");
     t.execute(&format!("ALTER DATABASE {database} SET {setting}"))
         .await;
 }
 
-/// PostgreSQL scans what thousands of programs have deleted until it is cleared away: every 200
-/// programs.
+/// Vacuums every 200 programs. PostgreSQL would otherwise scan the dead rows of thousands of them.
 async fn vacuum(t: &TestDb, seed: u64) {
     if t.backend == Backend::Postgres && seed.is_multiple_of(200) {
         t.execute("VACUUM").await;
     }
 }
 
-/// The programs to run on a database, and how far they are.
+/// The programs to run on one database, and the progress so far.
 struct Run {
     on: String,
     seeds: Range<u64>,
@@ -41,20 +40,20 @@ struct Run {
 }
 
 impl Run {
-    /// As many programs as are told, or as usual.
-    fn on(database: impl Into<String>, usual: u64) -> Self {
+    /// Reads the seeds from the environment, and falls back to `default_count` programs.
+    fn on(database: impl Into<String>, default_count: u64) -> Self {
         let number = |variable, default| {
             std::env::var(variable).map_or(default, |number| number.parse().expect("a number"))
         };
         let first = number("HARE_TEST_SEED", 1);
         Self {
             on: database.into(),
-            seeds: first..first + number("HARE_TEST_PROGRAMS", usual),
+            seeds: first..first + number("HARE_TEST_PROGRAMS", default_count),
             events: 0,
         }
     }
 
-    /// Notes that the program of this seed has passed.
+    /// Records that the program with this seed passed.
     fn passed(&mut self, seed: u64, events: usize) {
         self.events += events;
         let passed = seed + 1 - self.seeds.start;

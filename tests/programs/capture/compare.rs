@@ -1,4 +1,4 @@
-//! What the database logged against what was told.
+//! Compares the emitted events with the trigger log.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use super::run::Failure;
 use super::schema::{self, Table};
 use super::write::Write;
 
-/// What became of a row at once.
+/// One change to one row.
 #[derive(Clone, PartialEq)]
 struct Change {
     operation: String,
@@ -24,17 +24,17 @@ impl std::fmt::Debug for Change {
     }
 }
 
-/// A table and the key that a change leaves, or that a delete takes.
+/// Identifies a row by its table and its key after the change, or before it for a delete.
 type Row = (&'static str, String);
 
-/// Compares them, and the rows with what the events come to. Tells how many events there were.
+/// Compares the events with the trigger log and with the stored rows. Returns the number of events.
 pub async fn compare(t: &TestDb, program: &Program) -> Result<usize, Failure> {
     let logged = logged(t).await;
-    let told = told(t).await?;
-    let count = told.len();
-    compare_rows(t, &told).await?;
-    let (mut logged, mut told) = (by_row(logged), by_row(told));
-    let rows: Vec<Row> = logged.keys().chain(told.keys()).cloned().collect();
+    let emitted = emitted(t).await?;
+    let count = emitted.len();
+    compare_rows(t, &emitted).await?;
+    let (mut logged, mut emitted) = (by_row(logged), by_row(emitted));
+    let rows: Vec<Row> = logged.keys().chain(emitted.keys()).cloned().collect();
     for row in rows {
         let writes = program.writes();
         let any = |is: fn(&Write) -> bool| {
@@ -44,25 +44,25 @@ pub async fn compare(t: &TestDb, program: &Program) -> Result<usize, Failure> {
         };
         // MariaDB updates a row to itself in order to skip it.
         let skips = t.backend.is_mysql_family() && any(Write::skips);
-        // An upsert that writes a row twice tells what came of it.
-        let joins = any(Write::writes_a_row_twice);
-        let [logged, told] =
-            [&mut logged, &mut told].map(|changes| changes.remove(&row).unwrap_or_default());
-        let [logged, told] = [logged, told].map(|changes| as_events_tell(changes, skips, joins));
-        let is_whole = if t.backend.is_mysql_family() {
-            // Its triggers do not fire for what foreign keys do: there the events hold more, and
-            // the rows decide.
-            let mut told = told.iter();
-            joins
+        // An upsert that writes a row twice emits one event, with the final result.
+        let merges = any(Write::writes_a_row_twice);
+        let [logged, emitted] =
+            [&mut logged, &mut emitted].map(|changes| changes.remove(&row).unwrap_or_default());
+        let [logged, emitted] = [logged, emitted].map(|changes| normalize(changes, skips, merges));
+        let is_consistent = if t.backend.is_mysql_family() {
+            // Foreign key actions do not fire triggers on MariaDB and MySQL, so the log may lack
+            // some of the events. `compare_rows` checks those.
+            let mut emitted = emitted.iter();
+            merges
                 || logged
                     .iter()
-                    .all(|change| told.any(|event| event == change))
+                    .all(|change| emitted.any(|event| event == change))
         } else {
-            logged == told
+            logged == emitted
         };
-        if !is_whole {
+        if !is_consistent {
             return Err(format!(
-                "{} {}\nthe log has    {logged:#?}\nthe events have {told:#?}",
+                "{} {}\nthe log has    {logged:#?}\nthe events have {emitted:#?}",
                 row.0, row.1
             ));
         }
@@ -109,7 +109,7 @@ async fn logged(t: &TestDb) -> Vec<(Table, Change)> {
         .collect()
 }
 
-async fn told(t: &TestDb) -> Result<Vec<(Table, Change)>, Failure> {
+async fn emitted(t: &TestDb) -> Result<Vec<(Table, Change)>, Failure> {
     let events = t.events().await.into_iter().map(|event| {
         let part = |name: &str| event.payload[name].clone();
         let table = table(&event.topic);
@@ -125,7 +125,7 @@ async fn told(t: &TestDb) -> Result<Vec<(Table, Change)>, Failure> {
         };
         if part("pk") != key(table, image) {
             return Err(format!(
-                "an event tells another key than its row has: {}",
+                "an event's `pk` differs from the key in its image: {}",
                 event.text
             ));
         }
@@ -141,7 +141,7 @@ async fn told(t: &TestDb) -> Result<Vec<(Table, Change)>, Failure> {
                 .any(|(column, value)| after[column] != *value && !is_named(column))
             {
                 return Err(format!(
-                    "an event does not name all that changed: {}",
+                    "an event's `changed` omits a changed column: {}",
                     event.text
                 ));
             }
@@ -151,29 +151,26 @@ async fn told(t: &TestDb) -> Result<Vec<(Table, Change)>, Failure> {
     events.collect()
 }
 
-/// Follows the events from no rows to those that are there.
-async fn compare_rows(t: &TestDb, told: &[(Table, Change)]) -> Result<(), Failure> {
+/// Replays the events on empty tables, and compares the result with the stored rows.
+async fn compare_rows(t: &TestDb, emitted: &[(Table, Change)]) -> Result<(), Failure> {
     let mut rows: BTreeMap<Row, Json> = BTreeMap::new();
-    for (table, change) in told {
+    for (table, change) in emitted {
         let row = |image: &Json| (table.name(), key(*table, image).to_string());
-        let was = if change.before.is_null() {
+        let previous = if change.before.is_null() {
             None
         } else {
             rows.remove(&row(&change.before))
         };
-        if was.as_ref().unwrap_or(&Json::Null) != &change.before {
+        if previous.as_ref().unwrap_or(&Json::Null) != &change.before {
             return Err(format!(
-                "{}: {change:?} does not go on from {was:?}",
+                "{}: {change:?} does not follow from {previous:?}",
                 table.name()
             ));
         }
         if !change.after.is_null()
             && let Some(other) = rows.insert(row(&change.after), change.after.clone())
         {
-            return Err(format!(
-                "{}: {change:?} takes the place of {other}",
-                table.name()
-            ));
+            return Err(format!("{}: {change:?} overwrites {other}", table.name()));
         }
     }
     let mut stored = BTreeMap::new();
@@ -185,7 +182,7 @@ async fn compare_rows(t: &TestDb, told: &[(Table, Change)]) -> Result<(), Failur
     match rows.keys().chain(stored.keys()).find(differs) {
         None => Ok(()),
         Some(row) => Err(format!(
-            "{} {}: the events come to {:?}, but there is {:?}",
+            "{} {}: replaying the events gives {:?}, but the table has {:?}",
             row.0,
             row.1,
             rows.get(row).map(Json::to_string),
@@ -209,21 +206,21 @@ fn by_row(changes: Vec<(Table, Change)>) -> BTreeMap<Row, Vec<Change>> {
     rows
 }
 
-/// Takes what the database did and no event tells out of the changes of a row.
-fn as_events_tell(changes: Vec<Change>, skips: bool, joins: bool) -> Vec<Change> {
-    let mut told: Vec<Change> = Vec::new();
+/// Removes or merges the changes to a row that have no event of their own.
+fn normalize(changes: Vec<Change>, skips: bool, merges: bool) -> Vec<Change> {
+    let mut normalized: Vec<Change> = Vec::new();
     for change in changes {
-        match told.last_mut() {
+        match normalized.last_mut() {
             _ if skips && change.before == change.after => {}
-            Some(last) if joins && change.operation == "update" && last.after == change.before => {
+            Some(last) if merges && change.operation == "update" && last.after == change.before => {
                 last.after = change.after
             }
-            // SQLite logs what a foreign key did before the update that set it off.
-            Some(last) if joins && change.operation == "update" && last.before == change.after => {
+            // SQLite logs a foreign key action before the update that caused it.
+            Some(last) if merges && change.operation == "update" && last.before == change.after => {
                 last.before = change.before
             }
-            _ => told.push(change),
+            _ => normalized.push(change),
         }
     }
-    told
+    normalized
 }

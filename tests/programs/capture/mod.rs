@@ -1,5 +1,5 @@
-//! Each program is compared with a log that the database keeps by triggers: the events are the same
-//! changes of the same rows, in the same order for each row.
+//! Compares each program's events with a log that triggers write. Both must have the same changes
+//! to the same rows, in the same order per row.
 
 mod compare;
 mod program;
@@ -15,33 +15,33 @@ use hare_seaorm_tests::{TestDb, on_every_backend};
 
 use crate::{Run, vacuum};
 use program::Program;
-use run::{Failure, Stage};
+use run::{Failure, Runner};
 
-/// Runs a program on empty tables. Tells how many events it made.
-async fn check(t: &TestDb, stage: &Stage<'_>, program: &Program) -> Result<usize, Failure> {
+/// Runs a program on empty tables, and returns the number of events.
+async fn check(t: &TestDb, runner: &Runner<'_>, program: &Program) -> Result<usize, Failure> {
     schema::clear(t).await;
-    let run = AssertUnwindSafe(stage.run(program)).catch_unwind();
+    let run = AssertUnwindSafe(runner.run(program)).catch_unwind();
     match tokio::time::timeout(Duration::from_secs(60), run).await {
-        Err(_) => return Err("it does not end".to_owned()),
-        Ok(Err(_)) => return Err("it panics".to_owned()),
+        Err(_) => return Err("the program timed out".to_owned()),
+        Ok(Err(_)) => return Err("the program panicked".to_owned()),
         Ok(Ok(ran)) => ran?,
     }
     compare::compare(t, program).await
 }
 
-/// Leaves out steps for as long as the program still fails.
+/// Removes steps for as long as the program still fails.
 async fn shrink(
     t: &TestDb,
-    stage: &Stage<'_>,
+    runner: &Runner<'_>,
     mut program: Program,
     mut failure: Failure,
 ) -> (Program, Failure) {
     let mut index = 0;
     'smaller: while let Some(smaller) = program.without(index) {
-        // Sessions at once do not meet in the same way each time, nor is a write dropped at the
-        // same moment.
+        // Try several times, because the interleaving of sessions and the moment of a cancellation
+        // vary between runs.
         for _ in 0..5 {
-            if let Err(other) = check(t, stage, &smaller).await {
+            if let Err(other) = check(t, runner, &smaller).await {
                 (program, failure) = (smaller, other);
                 continue 'smaller;
             }
@@ -52,17 +52,17 @@ async fn shrink(
 }
 
 #[on_every_backend]
-async fn events_are_what_the_database_logged(t: TestDb) {
+async fn events_match_the_trigger_log(t: TestDb) {
     schema::create(&t).await;
-    let stage = Stage::new(&t).await;
+    let runner = Runner::new(&t).await;
     let mut run = Run::on(format!("{:?}", t.backend), 100);
     for seed in run.seeds.clone() {
         vacuum(&t, seed).await;
         let program = Program::from_seed(seed);
-        match check(&t, &stage, &program).await {
+        match check(&t, &runner, &program).await {
             Ok(events) => run.passed(seed, events),
             Err(failure) => {
-                let (program, failure) = shrink(&t, &stage, program, failure).await;
+                let (program, failure) = shrink(&t, &runner, program, failure).await;
                 panic!(
                     "HARE_TEST_SEED={seed} on {:?}\n{program}\n{failure}",
                     t.backend

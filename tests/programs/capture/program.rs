@@ -1,4 +1,4 @@
-//! A random program of captured writes, made from a seed.
+//! A random program of captured writes, generated from a seed.
 
 use std::fmt;
 
@@ -10,10 +10,10 @@ use serde_json::{Value as Json, json};
 use super::schema::Table;
 use super::write::{Call, Conflict, Filter, Method, Row, Write};
 
-/// One session, or several at once.
+/// One session, or a setup session followed by several concurrent ones.
 #[derive(Debug, Clone)]
 pub struct Program {
-    /// Whether what is written on the pool is written through one of ours.
+    /// Whether writes on the pool go through a capturing `Connection`.
     pub is_capturing: bool,
     pub sessions: Vec<Vec<Step>>,
 }
@@ -22,16 +22,16 @@ pub struct Program {
 pub enum Step {
     Write {
         write: Write,
-        /// After how many of its await points its future is dropped; on a pool, after how many
-        /// statements.
-        cut: Option<usize>,
-        /// In a transaction of ours: given its inner transaction, as a function that takes SeaORM's
-        /// is.
-        passed_on: bool,
+        /// Cancels the write after this many await points, or on a pool after this many statements.
+        cancel_after: Option<usize>,
+        /// In a capturing transaction, runs the write on the inner plain transaction, as a function
+        /// that takes SeaORM's type would.
+        uses_inner: bool,
     },
-    /// On a pool `is_ours` tells whose transaction begins; one inside another is of the same kind.
+    /// On a pool, `is_capturing` selects the kind of transaction. A nested transaction has the same
+    /// kind as its parent.
     Transaction {
-        is_ours: bool,
+        is_capturing: bool,
         steps: Vec<Step>,
         end: End,
     },
@@ -54,16 +54,16 @@ impl Program {
         };
         let is_capturing = random.random_bool(0.5);
         let mut generator = Generator {
-            is_alone: sessions == 1,
-            cuts: sessions == 1 && random.random_bool(0.5),
+            is_single_session: sessions == 1,
+            cancels_writes: sessions == 1 && random.random_bool(0.5),
             random,
         };
         let mut sessions: Vec<_> = (0..sessions).map(|_| generator.steps(4..=10, 0)).collect();
-        let stock = generator.stock();
-        if let [alone] = &mut sessions[..] {
-            alone.splice(0..0, stock);
+        let setup = generator.setup();
+        if let [only_session] = &mut sessions[..] {
+            only_session.splice(0..0, setup);
         } else {
-            sessions.insert(0, stock);
+            sessions.insert(0, setup);
         }
         Self {
             is_capturing,
@@ -71,23 +71,25 @@ impl Program {
         }
     }
 
-    /// Every write, with whatever is around it.
+    /// Returns all writes, including those inside transactions.
     pub fn writes(&self) -> Vec<&Write> {
-        fn of<'a>(steps: &'a [Step], all: &mut Vec<&'a Write>) {
+        fn collect_writes<'a>(steps: &'a [Step], all: &mut Vec<&'a Write>) {
             for step in steps {
                 match step {
                     Step::Write { write, .. } => all.push(write),
-                    Step::Transaction { steps, .. } => of(steps, all),
+                    Step::Transaction { steps, .. } => collect_writes(steps, all),
                 }
             }
         }
         let mut all = Vec::new();
-        self.sessions.iter().for_each(|steps| of(steps, &mut all));
+        self.sessions
+            .iter()
+            .for_each(|steps| collect_writes(steps, &mut all));
         all
     }
 
-    /// The program without its `index`-th step, counted from the outside in. `None` if it has not
-    /// as many.
+    /// Returns the program without step `index`, counted in pre-order, or `None` if there is no
+    /// such step.
     pub fn without(&self, index: usize) -> Option<Self> {
         fn remove(steps: &mut Vec<Step>, left: &mut usize) -> bool {
             for index in 0..steps.len() {
@@ -121,22 +123,30 @@ impl fmt::Display for Program {
                 match step {
                     Step::Write {
                         write,
-                        cut,
-                        passed_on,
+                        cancel_after,
+                        uses_inner,
                     } => {
                         let Write { table, call } = write;
-                        let cut = cut
-                            .map(|polls| format!(", dropped at {polls}"))
+                        let cancel_after = cancel_after
+                            .map(|polls| format!(", cancelled after {polls}"))
                             .unwrap_or_default();
-                        let passed_on = if *passed_on { ", passed on" } else { "" };
-                        writeln!(f, "{indent}{table:?}: {call:?}{cut}{passed_on}")?;
+                        let uses_inner = if *uses_inner {
+                            ", on the inner transaction"
+                        } else {
+                            ""
+                        };
+                        writeln!(f, "{indent}{table:?}: {call:?}{cancel_after}{uses_inner}")?;
                     }
                     Step::Transaction {
-                        is_ours,
+                        is_capturing,
                         steps,
                         end,
                     } => {
-                        writeln!(f, "{indent}{} {{", if *is_ours { "ours" } else { "plain" })?;
+                        writeln!(
+                            f,
+                            "{indent}{} {{",
+                            if *is_capturing { "capturing" } else { "plain" }
+                        )?;
                         lines(steps, depth + 1, f)?;
                         writeln!(f, "{indent}}} {end:?}")?;
                     }
@@ -155,8 +165,8 @@ impl fmt::Display for Program {
         )?;
         for (number, steps) in self.sessions.iter().enumerate() {
             if self.sessions.len() > 1 {
-                let at_once = if number == 0 { "first" } else { "at once" };
-                writeln!(f, "session {number}, {at_once}:")?;
+                let phase = if number == 0 { "first" } else { "concurrent" };
+                writeln!(f, "session {number}, {phase}:")?;
             }
             lines(steps, 1, f)?;
         }
@@ -166,8 +176,8 @@ impl fmt::Display for Program {
 
 struct Generator {
     random: StdRng,
-    is_alone: bool,
-    cuts: bool,
+    is_single_session: bool,
+    cancels_writes: bool,
 }
 
 impl Generator {
@@ -182,8 +192,8 @@ impl Generator {
             .clone()
     }
 
-    /// Rows to begin with.
-    fn stock(&mut self) -> Vec<Step> {
+    /// Returns the steps that insert the initial rows.
+    fn setup(&mut self) -> Vec<Step> {
         let mut steps = Vec::new();
         for table in Table::ALL {
             if self.chance(0.9) {
@@ -209,8 +219,8 @@ impl Generator {
                 };
                 steps.push(Step::Write {
                     write: Write { table, call },
-                    cut: None,
-                    passed_on: false,
+                    cancel_after: None,
+                    uses_inner: false,
                 });
             }
         }
@@ -225,7 +235,7 @@ impl Generator {
     fn step(&mut self, depth: usize) -> Step {
         if depth < 3 && self.chance(0.3) {
             return Step::Transaction {
-                is_ours: self.chance(0.6),
+                is_capturing: self.chance(0.6),
                 steps: self.steps(1..=5, depth + 1),
                 end: self.pick(&[
                     End::Commit,
@@ -237,14 +247,14 @@ impl Generator {
             };
         }
         let write = self.write();
-        // A read that the application itself drops half-way is no captured write.
-        let most = if depth == 0 { 3 } else { 12 };
-        let is_cut = self.cuts && !write.reads() && self.chance(0.25);
-        let cut = is_cut.then(|| self.random.random_range(0..most));
+        // Cancelling the application's own read would not test a captured write.
+        let limit = if depth == 0 { 3 } else { 12 };
+        let is_cancelled = self.cancels_writes && !write.reads() && self.chance(0.25);
+        let cancel_after = is_cancelled.then(|| self.random.random_range(0..limit));
         Step::Write {
             write,
-            cut,
-            passed_on: self.chance(0.2),
+            cancel_after,
+            uses_inner: self.chance(0.2),
         }
     }
 
@@ -261,7 +271,7 @@ impl Generator {
                 returns,
             },
             14 => Call::Copy {
-                higher: self.id(),
+                key_offset: self.id(),
                 filter: self.filter(table),
             },
             15 => {
@@ -314,15 +324,15 @@ impl Generator {
         };
         Call::Model {
             method,
-            // A generic delete of a row that another session inserts at that very moment is an
-            // exception that `docs/guarantees.md` names.
-            generic: self.chance(0.4) && (self.is_alone || method != Method::Delete),
+            // `docs/guarantees.md` lists an exception for a generic delete of a row that another
+            // session is inserting at that moment.
+            generic: self.chance(0.4) && (self.is_single_session || method != Method::Delete),
             fetched: method != Method::Insert && self.chance(0.3),
             row,
         }
     }
 
-    /// One row, or several, gets another key.
+    /// Changes the key of one or more rows.
     fn key_change(&mut self, table: Table, returns: bool) -> Call {
         let column = self.pick(table.key());
         let set = Row(vec![(column, json!(self.id()))]);
@@ -347,7 +357,7 @@ impl Generator {
             .collect())
     }
 
-    /// What a row refers to, and what is unique in it.
+    /// Returns values for a row's foreign keys and unique columns.
     fn references(&mut self, table: Table) -> Vec<(&'static str, Json)> {
         let id = json!(self.id());
         let id_or_null = if self.chance(0.3) {
@@ -402,7 +412,7 @@ impl Generator {
         rows
     }
 
-    /// Any columns but the key, perhaps none.
+    /// Returns values for a random, possibly empty subset of the non-key columns.
     fn changes(&mut self, table: Table) -> Row {
         let mut columns = self.references(table);
         columns.extend(self.values());

@@ -1,4 +1,5 @@
-//! Running a program: its transactions, what is dropped half-way, and what its errors may be.
+//! Runs a program, including its transactions and cancellations, and decides which errors are
+//! expected.
 
 use futures_util::future::{BoxFuture, try_join_all};
 use hare_seaorm::{Connection, Error, Transaction};
@@ -14,70 +15,72 @@ use tokio::sync::watch;
 use super::program::{End, Program, Step};
 use super::write::Write;
 
-/// What must never happen, told.
+/// Describes a violated invariant.
 pub type Failure = String;
 
-/// Where programs run. The first session has a pool of one connection: what it drops there has
-/// ended before its next write.
-pub struct Stage<'t> {
+/// Runs programs. The first session has a pool of one connection, so a write that it cancels has
+/// ended before its next write starts.
+pub struct Runner<'t> {
     t: &'t TestDb,
     one: DatabaseConnection,
     gate: Gate,
-    /// How many statements have ended on it.
+    /// The number of statements that have completed on the pool `one`.
     ended: watch::Receiver<usize>,
     many: DatabaseConnection,
 }
 
-/// What a write is given.
+/// The connection or transaction that a write runs on.
 #[derive(Clone, Copy)]
-enum Place<'a> {
-    Pool(&'a DatabaseConnection),
-    Capturing(&'a Connection),
-    Plain(&'a DatabaseTransaction),
-    Ours(&'a Transaction),
+enum Target<'a> {
+    PlainPool(&'a DatabaseConnection),
+    CapturingPool(&'a Connection),
+    PlainTxn(&'a DatabaseTransaction),
+    CapturingTxn(&'a Transaction),
 }
 
-impl Place<'_> {
+impl Target<'_> {
     fn is_pool(self) -> bool {
-        matches!(self, Self::Pool(_) | Self::Capturing(_))
+        matches!(self, Self::PlainPool(_) | Self::CapturingPool(_))
     }
 
-    async fn answers(self) -> Result<(), DbErr> {
-        let answer = match self {
-            Self::Pool(db) => db.execute_unprepared("SELECT 1").await,
-            Self::Capturing(db) => db.execute_unprepared("SELECT 1").await,
-            Self::Plain(db) => db.execute_unprepared("SELECT 1").await,
-            Self::Ours(db) => db.execute_unprepared("SELECT 1").await,
+    async fn ping(self) -> Result<(), DbErr> {
+        let result = match self {
+            Self::PlainPool(db) => db.execute_unprepared("SELECT 1").await,
+            Self::CapturingPool(db) => db.execute_unprepared("SELECT 1").await,
+            Self::PlainTxn(db) => db.execute_unprepared("SELECT 1").await,
+            Self::CapturingTxn(db) => db.execute_unprepared("SELECT 1").await,
         };
-        answer.map(drop)
+        result.map(drop)
     }
 }
 
-/// What is known of a transaction.
+/// The known state of a transaction.
 #[derive(Debug, Clone, Copy, Default)]
-struct Standing {
+struct TransactionState {
     /// Other sessions write at the same time.
     is_shared: bool,
-    /// PostgreSQL takes no further statement, after one failed that was not in a savepoint.
+    /// A statement failed outside a savepoint, so PostgreSQL rejects all further statements.
     is_aborted: bool,
-    /// A captured write was dropped in it.
-    is_cut: bool,
-    /// One was dropped in it or inside. sqlx tells an error of such a statement to the next one.
-    is_disturbed: bool,
-    /// It was rolled back with all around it: by InnoDB to end a deadlock, or by SeaORM because a
-    /// nested one did not begin. One of ours refuses to go on; a plain one does not notice.
-    is_gone: bool,
+    /// A captured write was cancelled in this transaction.
+    has_cancelled_write: bool,
+    /// A write was cancelled in this transaction or a nested one. sqlx reports the error of a
+    /// cancelled statement to the next statement.
+    may_have_stale_error: bool,
+    /// The transaction was rolled back with all enclosing ones, either by InnoDB to resolve a
+    /// deadlock, or by SeaORM because a nested one failed to begin. A capturing transaction then
+    /// refuses to continue, while a plain one does not notice.
+    is_rolled_back: bool,
 }
 
-impl Standing {
-    /// Whether anything may fail for what happened before.
+impl TransactionState {
+    /// Returns whether any statement may fail because of an earlier failure or cancellation.
     fn may_fail(self) -> bool {
-        self.is_aborted || self.is_disturbed || self.is_gone
+        self.is_aborted || self.may_have_stale_error || self.is_rolled_back
     }
 }
 
 enum Cause {
-    /// A rule of the database, or of the library.
+    /// The database or the library rejected the write.
     Refused,
     Retryable,
     Unexpected,
@@ -86,7 +89,7 @@ enum Cause {
 impl Cause {
     fn of(error: &DbErr) -> Self {
         match Error::find(error) {
-            Some(ours) if ours.is_retryable() => return Self::Retryable,
+            Some(found) if found.is_retryable() => return Self::Retryable,
             Some(Error::Unsupported { .. }) => return Self::Refused,
             Some(_) => return Self::Unexpected,
             None => {}
@@ -110,7 +113,7 @@ impl Cause {
         };
         match (code.parse::<u32>().map(|number| number & 0xff), &*code) {
             (_, "40001" | "40P01") => Self::Retryable,
-            // A constraint; an upsert that meets a row twice.
+            // An upsert affected a row twice (21000), or a constraint was violated (class 23).
             (_, "21000") => Self::Refused,
             (_, code) if code.len() == 5 && code.starts_with("23") => Self::Refused,
             (Ok(5 | 6), _) => Self::Retryable,
@@ -120,7 +123,7 @@ impl Cause {
     }
 }
 
-impl<'t> Stage<'t> {
+impl<'t> Runner<'t> {
     pub async fn new(t: &'t TestDb) -> Self {
         let (mut one, gate) = t.gated_pool(1).await;
         let ended = Statements::count(&mut one);
@@ -134,27 +137,28 @@ impl<'t> Stage<'t> {
         }
     }
 
-    /// Runs the first session, then the others at once.
+    /// Runs the first session, then the others concurrently.
     pub async fn run(&self, program: &Program) -> Result<(), Failure> {
         let (first, others) = program.sessions.split_first().expect("a session");
         let capturing = [&self.one, &self.many].map(|pool| Connection::new(pool.clone()));
         let [one, many] = match program.is_capturing {
             true => [
-                Place::Capturing(&capturing[0]),
-                Place::Capturing(&capturing[1]),
+                Target::CapturingPool(&capturing[0]),
+                Target::CapturingPool(&capturing[1]),
             ],
-            false => [Place::Pool(&self.one), Place::Pool(&self.many)],
+            false => [Target::PlainPool(&self.one), Target::PlainPool(&self.many)],
         };
-        self.steps(one, first, &mut Standing::default()).await?;
-        let at_once = others.iter().map(|steps| async move {
-            let mut standing = Standing {
+        self.steps(one, first, &mut TransactionState::default())
+            .await?;
+        let concurrent = others.iter().map(|steps| async move {
+            let mut state = TransactionState {
                 is_shared: true,
-                ..Standing::default()
+                ..TransactionState::default()
             };
-            self.steps(many, steps, &mut standing).await
+            self.steps(many, steps, &mut state).await
         });
-        try_join_all(at_once).await?;
-        // What was dropped last is rolled back before this has the connection.
+        try_join_all(concurrent).await?;
+        // This gets the connection only after the last dropped transaction has been rolled back.
         let end = self.one.execute_unprepared("SELECT 1").await;
         end.map(drop)
             .map_err(|error| format!("the pool's connection is broken: {error:?}"))
@@ -162,51 +166,56 @@ impl<'t> Stage<'t> {
 
     fn steps<'a>(
         &'a self,
-        place: Place<'a>,
+        target: Target<'a>,
         steps: &'a [Step],
-        standing: &'a mut Standing,
+        state: &'a mut TransactionState,
     ) -> BoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
             for step in steps {
                 match step {
                     Step::Write {
                         write,
-                        cut,
-                        passed_on,
+                        cancel_after,
+                        uses_inner,
                     } => {
-                        self.write(place, write, *cut, *passed_on, standing).await?;
+                        self.write(target, write, *cancel_after, *uses_inner, state)
+                            .await?;
                     }
                     Step::Transaction {
-                        is_ours,
+                        is_capturing,
                         steps,
                         end,
                     } => {
                         macro_rules! inside {
-                            ($begin:expr, $place:ident) => {
+                            ($begin:expr, $target:ident) => {
                                 self.inside(
                                     $begin.await,
-                                    |begun| Place::$place(begun),
+                                    |begun| Target::$target(begun),
                                     steps,
                                     *end,
-                                    *standing,
+                                    *state,
                                 )
                                 .await?
                             };
                         }
-                        let inner = match place {
-                            Place::Pool(db) if *is_ours => inside!(hare_seaorm::begin(db), Ours),
-                            Place::Pool(db) => inside!(db.begin(), Plain),
-                            Place::Capturing(db) if *is_ours => inside!(db.begin(), Ours),
-                            Place::Capturing(db) => inside!(db.plain().begin(), Plain),
-                            Place::Plain(outer) => inside!(outer.begin(), Plain),
-                            Place::Ours(outer) => inside!(outer.begin(), Ours),
+                        let inner = match target {
+                            Target::PlainPool(db) if *is_capturing => {
+                                inside!(hare_seaorm::begin(db), CapturingTxn)
+                            }
+                            Target::PlainPool(db) => inside!(db.begin(), PlainTxn),
+                            Target::CapturingPool(db) if *is_capturing => {
+                                inside!(db.begin(), CapturingTxn)
+                            }
+                            Target::CapturingPool(db) => inside!(db.plain().begin(), PlainTxn),
+                            Target::PlainTxn(outer) => inside!(outer.begin(), PlainTxn),
+                            Target::CapturingTxn(outer) => inside!(outer.begin(), CapturingTxn),
                         };
-                        if !place.is_pool() {
-                            *standing = inner;
+                        if !target.is_pool() {
+                            *state = inner;
                         }
                     }
                 }
-                if standing.is_gone && !matches!(place, Place::Ours(_)) {
+                if state.is_rolled_back && !matches!(target, Target::CapturingTxn(_)) {
                     break;
                 }
             }
@@ -214,137 +223,138 @@ impl<'t> Stage<'t> {
         })
     }
 
-    /// Runs steps in a transaction and ends it. Tells how the transaction around it stands then.
+    /// Runs steps in a transaction and ends it. Returns the new state of the enclosing transaction.
     async fn inside<T: TransactionSession>(
         &self,
         begun: Result<T, DbErr>,
-        place: impl for<'a> Fn(&'a T) -> Place<'a> + Send,
+        target: impl for<'a> Fn(&'a T) -> Target<'a> + Send,
         steps: &[Step],
         end: End,
-        outer: Standing,
-    ) -> Result<Standing, Failure> {
-        let may_fail = |standing: Standing, error: &DbErr| {
-            standing.may_fail()
-                || ((standing.is_cut || standing.is_shared)
+        outer: TransactionState,
+    ) -> Result<TransactionState, Failure> {
+        let may_fail = |state: TransactionState, error: &DbErr| {
+            state.may_fail()
+                || ((state.has_cancelled_write || state.is_shared)
                     && matches!(Cause::of(error), Cause::Retryable))
         };
         let transaction = match begun {
             Ok(transaction) => transaction,
             Err(error) if may_fail(outer, &error) => {
-                return Ok(Standing {
-                    is_gone: true,
+                return Ok(TransactionState {
+                    is_rolled_back: true,
                     ..outer
                 });
             }
-            Err(error) => return Err(format!("a transaction does not begin: {error:?}")),
+            Err(error) => return Err(format!("failed to begin a transaction: {error:?}")),
         };
         let mut inner = outer;
-        self.steps(place(&transaction), steps, &mut inner).await?;
-        // Named exceptions: nobody can forbid these transactions to commit.
-        let is_lost =
-            matches!(place(&transaction), Place::Plain(_)) && (inner.is_cut || inner.is_gone);
+        self.steps(target(&transaction), steps, &mut inner).await?;
+        // A documented exception: the library cannot stop a plain transaction from committing.
+        let must_not_commit = matches!(target(&transaction), Target::PlainTxn(_))
+            && (inner.has_cancelled_write || inner.is_rolled_back);
         match end {
-            End::Commit if !is_lost => match transaction.commit().await {
+            End::Commit if !must_not_commit => match transaction.commit().await {
                 Ok(()) => return Ok(inner),
                 Err(error) if may_fail(inner, &error) => {}
-                Err(error) => return Err(format!("a transaction does not commit: {error:?}")),
+                Err(error) => return Err(format!("failed to commit a transaction: {error:?}")),
             },
             End::Drop => drop(transaction),
             End::Commit | End::RollBack => {
                 let rolled_back = transaction.rollback().await;
-                // InnoDB may have done so, with the transactions around it.
+                // InnoDB may already have rolled it back, together with the enclosing transactions.
                 if let Err(error) = rolled_back
                     && !inner.may_fail()
                 {
-                    return Err(format!("a transaction does not roll back: {error:?}"));
+                    return Err(format!("failed to roll back a transaction: {error:?}"));
                 }
             }
         }
-        Ok(Standing {
-            is_gone: inner.is_gone,
-            is_disturbed: inner.is_disturbed,
+        Ok(TransactionState {
+            is_rolled_back: inner.is_rolled_back,
+            may_have_stale_error: inner.may_have_stale_error,
             ..outer
         })
     }
 
     async fn write(
         &self,
-        place: Place<'_>,
+        target: Target<'_>,
         write: &Write,
-        cut: Option<usize>,
-        passed_on: bool,
-        standing: &mut Standing,
+        cancel_after: Option<usize>,
+        uses_inner: bool,
+        state: &mut TransactionState,
     ) -> Result<(), Failure> {
         let is_mysql_family = self.t.backend.is_mysql_family();
-        let is_plain = matches!(place, Place::Plain(_));
-        let place = match place {
-            // There, SeaORM's own statements must neither be dropped nor end in a deadlock.
-            Place::Ours(ours)
-                if passed_on && !(is_mysql_family && (write.is_generic() || write.reads())) =>
+        let is_plain = matches!(target, Target::PlainTxn(_));
+        let target = match target {
+            // On MariaDB and MySQL, SeaORM's own statements on the inner transaction must not be
+            // cancelled or deadlock.
+            Target::CapturingTxn(txn)
+                if uses_inner && !(is_mysql_family && (write.is_generic() || write.reads())) =>
             {
-                Place::Plain(ours)
+                Target::PlainTxn(txn)
             }
-            place => place,
+            target => target,
         };
         let by_entity;
-        let write = match place {
-            Place::Ours(_) | Place::Capturing(_) => write,
-            Place::Plain(_) | Place::Pool(_) => {
+        let write = match target {
+            Target::CapturingTxn(_) | Target::CapturingPool(_) => write,
+            Target::PlainTxn(_) | Target::PlainPool(_) => {
                 by_entity = write.by_entity();
                 &by_entity
             }
         };
-        let is_ours_passed_on = matches!(place, Place::Plain(_)) && !is_plain;
-        let cut = cut.filter(|_| !(is_mysql_family && is_plain));
-        let outcome = match place {
-            Place::Pool(db) => self.run_on_pool(write.run(db), cut).await,
-            Place::Capturing(db) => self.run_on_pool(write.run(db), cut).await,
-            Place::Plain(db) => self.run_inside(write.run(db), cut).await,
-            Place::Ours(db) => self.run_inside(write.run(db), cut).await,
+        let is_inner_transaction = matches!(target, Target::PlainTxn(_)) && !is_plain;
+        let cancel_after = cancel_after.filter(|_| !(is_mysql_family && is_plain));
+        let outcome = match target {
+            Target::PlainPool(db) => self.run_on_pool(write.run(db), cancel_after).await,
+            Target::CapturingPool(db) => self.run_on_pool(write.run(db), cancel_after).await,
+            Target::PlainTxn(db) => self.run_inside(write.run(db), cancel_after).await,
+            Target::CapturingTxn(db) => self.run_inside(write.run(db), cancel_after).await,
         };
-        let is_pool = place.is_pool();
-        let is_plain_connection = matches!(place, Place::Pool(_) | Place::Plain(_));
+        let is_pool = target.is_pool();
+        let is_plain_connection = matches!(target, Target::PlainPool(_) | Target::PlainTxn(_));
         let Some(outcome) = outcome else {
-            standing.is_cut |= !is_pool;
-            standing.is_disturbed |= !is_pool;
+            state.has_cancelled_write |= !is_pool;
+            state.may_have_stale_error |= !is_pool;
             return Ok(());
         };
         let Err(error) = outcome else { return Ok(()) };
         if write.is_generic() && !is_pool && matches!(error, DbErr::Exec(_) | DbErr::Query(_)) {
-            // Nobody tells a transaction of ours that the statement of SeaORM's that it does not
-            // see has failed.
-            standing.is_cut |= is_ours_passed_on;
-            standing.is_aborted |= self.t.backend == Backend::Postgres;
-            standing.is_gone |= is_mysql_family && matches!(Cause::of(&error), Cause::Retryable);
+            // A capturing transaction does not see SeaORM's statement on its inner transaction, so
+            // it does not learn of the failure.
+            state.has_cancelled_write |= is_inner_transaction;
+            state.is_aborted |= self.t.backend == Backend::Postgres;
+            state.is_rolled_back |=
+                is_mysql_family && matches!(Cause::of(&error), Cause::Retryable);
             return Ok(());
         }
-        if standing.is_cut || standing.may_fail() {
+        if state.has_cancelled_write || state.may_fail() {
             return Ok(());
         }
         match Cause::of(&error) {
-            Cause::Retryable if standing.is_shared => {
-                standing.is_gone |= is_mysql_family && !is_pool;
-                // It was one statement.
-                standing.is_aborted |=
-                    !is_mysql_family && !is_pool && place.answers().await.is_err();
+            Cause::Retryable if state.is_shared => {
+                state.is_rolled_back |= is_mysql_family && !is_pool;
+                // A single-statement write has no savepoint, so it aborts the transaction.
+                state.is_aborted |= !is_mysql_family && !is_pool && target.ping().await.is_err();
             }
-            // `docs/capturing.md` has what is refused there.
+            // `docs/capturing.md` lists the generic writes that are rejected on a plain connection.
             Cause::Refused
                 if write.is_generic() && is_plain_connection && Error::find(&error).is_some() => {}
-            // It would not tell which of the rows it has updated.
+            // The database does not report which of the conflicting rows it updated.
             Cause::Refused
                 if is_mysql_family
-                    && write.may_meet_several_rows()
+                    && write.may_conflict_with_several_rows()
                     && Error::find(&error).is_some() => {}
-            Cause::Refused if Error::find(&error).is_none() => match place.answers().await {
+            Cause::Refused if Error::find(&error).is_none() => match target.ping().await {
                 Ok(()) => {}
-                // It was one statement, as SeaORM's own are.
+                // A single-statement write aborts the transaction, as SeaORM's own writes do.
                 Err(_) if self.t.backend == Backend::Postgres && !is_pool => {
-                    standing.is_aborted = true
+                    state.is_aborted = true
                 }
                 Err(then) => {
                     return Err(format!(
-                        "after {write:?} failed with {error:?}, nothing works: {then:?}"
+                        "after {write:?} failed with {error:?}, the connection is unusable: {then:?}"
                     ));
                 }
             },
@@ -353,10 +363,14 @@ impl<'t> Stage<'t> {
         Ok(())
     }
 
-    /// Drops the work after so many statements. It is a task of its own, for which the caller waits
-    /// but a few times.
-    async fn run_on_pool<T>(&self, work: impl Future<Output = T>, cut: Option<usize>) -> Option<T> {
-        let Some(statements) = cut else {
+    /// Cancels `work` after the given number of statements. A write on a pool runs in its own task,
+    /// so the caller has too few await points to count those instead.
+    async fn run_on_pool<T>(
+        &self,
+        work: impl Future<Output = T>,
+        cancel_after: Option<usize>,
+    ) -> Option<T> {
+        let Some(statements) = cancel_after else {
             return Some(work.await);
         };
         let mut ended = self.ended.clone();
@@ -368,8 +382,12 @@ impl<'t> Stage<'t> {
         }
     }
 
-    async fn run_inside<T>(&self, work: impl Future<Output = T>, cut: Option<usize>) -> Option<T> {
-        match cut {
+    async fn run_inside<T>(
+        &self,
+        work: impl Future<Output = T>,
+        cancel_after: Option<usize>,
+    ) -> Option<T> {
+        match cancel_after {
             Some(polls) => drop_after(&self.gate, polls, work).await,
             None => Some(work.await),
         }

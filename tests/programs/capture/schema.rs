@@ -1,11 +1,12 @@
-//! The tables that the programs write to, and the log that the database keeps of them by triggers.
+//! The tables that the programs write to, and the triggers that log their changes.
 
 use hare_seaorm_tests::{Backend, TestDb};
 use sea_orm::DbErr;
 
 use crate::set;
 
-/// A captured table: a key, perhaps references, and columns that all of them have.
+/// Declares a captured entity with the given key and relations, and the columns common to all
+/// tables.
 macro_rules! table {
     ($module:ident, $table:literal, { $($fields:tt)* }, { $($relations:tt)* }) => {
         pub mod $module {
@@ -116,7 +117,7 @@ macro_rules! with_table {
 pub(super) use with_table;
 
 impl Table {
-    /// What is referred to comes first.
+    /// All tables, with each parent before its children.
     pub const ALL: [Self; 6] = [
         Self::Author,
         Self::Book,
@@ -151,7 +152,7 @@ impl Table {
         )
     }
 
-    /// An expression of a row as JSON, as events have it.
+    /// Returns an SQL expression that formats a row as JSON, like the images in events.
     fn image(self, backend: Backend, row: &str) -> String {
         let value = |column: &str| match (column, backend) {
             ("sold", Backend::MariaDb | Backend::MySql) => format!("{row}.sold = 1"),
@@ -176,7 +177,7 @@ impl Table {
     }
 }
 
-/// The tables, and triggers that write down each change of a row in the transaction that makes it.
+/// Creates the tables, and triggers that log each row change in the transaction that makes it.
 pub async fn create(t: &TestDb) {
     if t.backend == Backend::Postgres {
         set(t, "synchronous_commit = off").await;
@@ -225,7 +226,7 @@ async fn log_changes(t: &TestDb, table: Table, operation: &str, images: [Option<
     .await;
 }
 
-/// Every row of the tables: its table and its image.
+/// Returns the table name and the image of every stored row.
 pub async fn rows(t: &TestDb) -> Vec<(String, String)> {
     let selects = Table::ALL.map(|table| {
         let (image, table) = (table.image(t.backend, table.name()), table.name());
@@ -245,7 +246,7 @@ pub async fn rows(t: &TestDb) -> Vec<(String, String)> {
         .collect()
 }
 
-/// No rows, no log, no events, and generated keys from 1.
+/// Deletes all rows, log entries and events, and restarts the generated keys at 1.
 pub async fn clear(t: &TestDb) {
     let tables = Table::ALL
         .iter()
@@ -258,7 +259,8 @@ pub async fn clear(t: &TestDb) {
     let label = Table::Label.name();
     t.execute(&match t.backend {
         Backend::Postgres => format!("{deletes} SELECT setval('{label}_id_seq', 1, false)"),
-        // A folder may go before the one it is in.
+        // Foreign key checks are off because a parent folder and its children may be deleted in any
+        // order.
         Backend::MariaDb | Backend::MySql => format!(
             "SET foreign_key_checks = 0; BEGIN; {deletes} COMMIT; SET foreign_key_checks = 1; TRUNCATE {label}"
         ),

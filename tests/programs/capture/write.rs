@@ -28,27 +28,27 @@ pub enum Call {
     Model {
         method: Method,
         row: Row,
-        /// By code that knows no entity.
+        /// Called from code that is generic over the entity.
         generic: bool,
-        /// The row is read first, as an application that changes one does.
+        /// Reads the row first, as an application would before changing it.
         fetched: bool,
     },
-    /// `Entity::update`, and `Entity::delete` where nothing is set.
+    /// `Entity::update`, or `Entity::delete` if the row has only its key.
     One(Row),
     InsertMany {
         rows: Vec<Row>,
         conflict: Conflict,
-        /// Its rows are asked for, where the database gives them.
+        /// Requests the inserted rows, if the database supports `RETURNING`.
         returns: bool,
     },
-    /// `insert_select` of rows of the same table, with keys that are so much higher.
+    /// An `insert_select` that copies rows within the table, adding `key_offset` to their keys.
     Copy {
-        higher: i32,
+        key_offset: i32,
         filter: Filter,
     },
     UpdateMany {
         set: Row,
-        /// Makes the size one more than it was.
+        /// Increments `size`.
         grow: bool,
         filter: Filter,
         returns: bool,
@@ -58,7 +58,7 @@ pub enum Call {
         returns: bool,
     },
     UpdateEach(Vec<Row>),
-    /// `sea_orm::{Update, Delete}::many`, which a transaction of ours captures.
+    /// `sea_orm::{Update, Delete}::many`, which only a capturing connection captures.
     Statement {
         set: Option<Row>,
         filter: Filter,
@@ -77,7 +77,7 @@ pub enum Method {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Conflict {
     Fails,
-    /// The row that is there gets the new values.
+    /// Updates the existing row with the new values.
     Replaces,
     Skips,
 }
@@ -135,7 +135,7 @@ impl Row {
         model
     }
 
-    /// The stored row with these values, or these alone if there is none.
+    /// Loads the row and applies these values. If it does not exist, returns only these values.
     async fn fetched<A, C>(&self, table: Table, db: &C) -> Result<A, DbErr>
     where
         A: ActiveModelTrait + ActiveModelBehavior,
@@ -170,7 +170,7 @@ impl Filter {
                 Condition::all().add(column::<E>(name).is_null())
             }
             Self::Equal(name, json) => Condition::all().add(column::<E>(name).eq(value(json))),
-            Self::AtLeast(name, least) => Condition::all().add(column::<E>(name).gte(*least)),
+            Self::AtLeast(name, minimum) => Condition::all().add(column::<E>(name).gte(*minimum)),
         }
     }
 }
@@ -215,12 +215,13 @@ impl Write {
         matches!(self.call, Call::Model { generic: true, .. })
     }
 
-    /// Whether it reads by a statement of the application's own.
+    /// Returns whether the application runs its own SELECT before the write.
     pub fn reads(&self) -> bool {
         matches!(self.call, Call::Model { fetched: true, .. })
     }
 
-    /// The same by `Entity`'s own functions, for where a statement by path is not captured.
+    /// Returns the equivalent write through `Entity`'s methods, for plain connections, which do not
+    /// capture a [`Call::Statement`].
     pub fn by_entity(&self) -> Self {
         let mut write = self.clone();
         if let Call::Statement { set, filter } = &self.call {
@@ -238,7 +239,7 @@ impl Write {
         write
     }
 
-    /// What tells that two new rows are the same one.
+    /// Returns the columns of the conflict target.
     fn conflicts_on(&self) -> &'static [&'static str] {
         match self.table {
             Table::Label => &["code"],
@@ -246,10 +247,11 @@ impl Write {
         }
     }
 
-    /// Whether one statement writes a row more than once, of which its event tells the outcome.
+    /// Returns whether one statement writes a row more than once. The event then has the final
+    /// result.
     pub fn writes_a_row_twice(&self) -> bool {
         if let (Table::Folder, Call::UpdateMany { set, .. }) = (self.table, &self.call) {
-            // One that refers to itself follows its own key.
+            // Changing the key of a folder that is its own parent cascades to the same row.
             return set.get("id").is_some();
         }
         let Call::InsertMany {
@@ -271,8 +273,8 @@ impl Write {
             .any(|(index, row)| rows[..index].iter().any(|other| key(other) == key(row)))
     }
 
-    /// Whether a new row may be there already under one key and under another.
-    pub fn may_meet_several_rows(&self) -> bool {
+    /// Returns whether a new row may conflict with different rows on different unique keys.
+    pub fn may_conflict_with_several_rows(&self) -> bool {
         self.table == Table::Label
             && matches!(
                 &self.call,
@@ -295,7 +297,7 @@ impl Write {
 
     pub async fn run<C: ConnectionTrait>(&self, db: &C) -> Result<(), DbErr> {
         let table = self.table;
-        let gives_rows = db.support_returning();
+        let supports_returning = db.support_returning();
         match &self.call {
             Call::Model {
                 method,
@@ -326,20 +328,30 @@ impl Write {
                 conflict,
                 returns,
             } => {
-                self.insert_many(rows, *conflict, *returns && gives_rows, db)
+                self.insert_many(rows, *conflict, *returns && supports_returning, db)
                     .await
             }
-            Call::Copy { higher, filter } => copy(table, *higher, filter, db).await,
+            Call::Copy { key_offset, filter } => copy(table, *key_offset, filter, db).await,
             Call::UpdateMany {
                 set,
                 grow,
                 filter,
                 returns,
-            } => update_many(table, set, *grow, filter, *returns && gives_rows, db).await,
+            } => {
+                update_many(
+                    table,
+                    set,
+                    *grow,
+                    filter,
+                    *returns && supports_returning,
+                    db,
+                )
+                .await
+            }
             Call::DeleteMany { filter, returns } => with_table!(table, {
                 let delete =
                     entity::Entity::delete_many().filter(filter.condition::<entity::Entity>());
-                if *returns && gives_rows {
+                if *returns && supports_returning {
                     delete.exec_with_returning(db).await.map(drop)
                 } else {
                     delete.exec(db).await.map(drop)
@@ -429,14 +441,14 @@ impl Write {
 
 async fn copy<C: ConnectionTrait>(
     table: Table,
-    higher: i32,
+    key_offset: i32,
     filter: &Filter,
     db: &C,
 ) -> Result<(), DbErr> {
     with_table!(table, {
         let key = *table.key().last().expect("a key");
         let value = |column: entity::Column| match Expr::col(column) {
-            value if column.as_str() == key => value.add(higher),
+            value if column.as_str() == key => value.add(key_offset),
             value => value,
         };
         let select = Query::select()

@@ -1,4 +1,4 @@
-//! Each program goes through both strategies: the same answers, rows and events.
+//! Runs each program with both strategies. The results, rows and events must be equal.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -36,8 +36,8 @@ enum Write {
     Upsert(Vec<Row>, Vec<&'static str>),
     Skip(Vec<Row>),
     Update(Row),
-    UpdateQuietly(Row),
-    /// Of the rows from this key on, their number one higher where it is asked for.
+    UpdateWithoutReturning(Row),
+    /// Updates the rows from this ID upwards. If the flag is set, also increments `small`.
     UpdateMany(i64, Row, bool),
     Move(i64, i64),
     Delete(Row),
@@ -48,13 +48,13 @@ enum Write {
 enum Step {
     Write(Write),
     Transaction {
-        ours: bool,
+        is_capturing: bool,
         steps: Vec<Step>,
         commits: bool,
     },
 }
 
-/// Writes of one entity, each answered with what the caller gets.
+/// Defines a function that runs a write on one entity and formats its result.
 macro_rules! runner {
     ($name:ident, $entity:ident) => {
         async fn $name(write: &Write, db: &DatabaseExecutor<'_>) -> Result<String, DbErr> {
@@ -67,7 +67,7 @@ macro_rules! runner {
                 }
                 model
             };
-            // As of a model that was read.
+            // Marks the key as unchanged, as in a model that was loaded.
             let known = |row: &Row| {
                 let mut model = model(row);
                 model.id = sea_orm::Unchanged(model.id.unwrap());
@@ -96,7 +96,7 @@ macro_rules! runner {
                     format!("{:?}", skip.exec_without_returning(db).await?)
                 }
                 Write::Update(row) => format!("{:?}", known(row).update(db).await?),
-                Write::UpdateQuietly(row) => {
+                Write::UpdateWithoutReturning(row) => {
                     format!("{:?}", known(row).update_without_returning(db).await?)
                 }
                 Write::UpdateMany(from, row, grows) => {
@@ -112,7 +112,7 @@ macro_rules! runner {
                     let update = Entity::update_many().filter(Column::Id.eq(*from));
                     let update = update.col_expr(Column::Id, (*to).into());
                     let mut moved = update.exec_with_returning(db).await?;
-                    // They come in the order in which they are stored.
+                    // Rows are returned in storage order, which can differ.
                     moved.sort_by(|one, other| one.region.cmp(&other.region));
                     format!("{moved:?}")
                 }
@@ -147,9 +147,10 @@ struct Runner {
 }
 
 impl Runner {
-    /// What the caller gets; of an error, which kind it is.
+    /// Runs a write and returns its formatted result. A database error is reduced to its code and
+    /// message.
     async fn write(self, write: &Write, db: &DatabaseExecutor<'_>) -> Result<String, String> {
-        let answer = match (self.mode, self.is_portable) {
+        let result = match (self.mode, self.is_portable) {
             (Mode::Keys, false) => keys(write, db).await,
             (Mode::After, false) => after(write, db).await,
             (Mode::Both, false) => both(write, db).await,
@@ -159,7 +160,7 @@ impl Runner {
             (Mode::After, true) => portable_after(write, db).await,
             (Mode::Both, true) => portable_both(write, db).await,
         };
-        answer.map_err(|error| match &error {
+        result.map_err(|error| match &error {
             DbErr::Exec(RuntimeErr::SqlxError(driver))
             | DbErr::Query(RuntimeErr::SqlxError(driver)) => {
                 let database = driver.as_database_error().expect("the database's error");
@@ -173,54 +174,55 @@ impl Runner {
         })
     }
 
-    /// Runs steps, and tells what each answered. The first that fails in a transaction ends it.
+    /// Runs steps and appends each result to `results`. In a transaction, stops at the first
+    /// failure and returns false.
     fn steps<'a>(
         self,
         db: DatabaseExecutor<'a>,
         steps: &'a [Step],
-        answers: &'a mut Vec<String>,
+        results: &'a mut Vec<String>,
     ) -> BoxFuture<'a, bool> {
         Box::pin(async move {
             for step in steps {
                 match step {
                     Step::Write(write) => {
-                        let answer = self.write(write, &db).await;
-                        let failed = answer.is_err();
-                        answers.push(format!("{answer:?}"));
+                        let result = self.write(write, &db).await;
+                        let failed = result.is_err();
+                        results.push(format!("{result:?}"));
                         if failed && !matches!(db, DatabaseExecutor::Connection(_)) {
                             return false;
                         }
                     }
                     Step::Transaction {
-                        ours,
+                        is_capturing,
                         steps,
                         commits,
                     } => {
                         let pool = match &db {
-                            DatabaseExecutor::Connection(pool) if *ours => Some(*pool),
+                            DatabaseExecutor::Connection(pool) if *is_capturing => Some(*pool),
                             _ => None,
                         };
                         if let Some(pool) = pool {
-                            let begun = hare_seaorm::begin(pool).await.unwrap();
-                            let inside: &DatabaseTransaction = &begun;
+                            let txn = hare_seaorm::begin(pool).await.unwrap();
+                            let inside: &DatabaseTransaction = &txn;
                             let succeeded = self
-                                .steps(DatabaseExecutor::Transaction(inside), steps, answers)
+                                .steps(DatabaseExecutor::Transaction(inside), steps, results)
                                 .await;
                             if succeeded && *commits {
-                                begun.commit().await.unwrap();
+                                txn.commit().await.unwrap();
                             } else {
-                                begun.rollback().await.unwrap();
+                                txn.rollback().await.unwrap();
                             }
                             continue;
                         }
-                        let begun = db.begin().await.unwrap();
+                        let txn = db.begin().await.unwrap();
                         let succeeded = self
-                            .steps(DatabaseExecutor::Transaction(&begun), steps, answers)
+                            .steps(DatabaseExecutor::Transaction(&txn), steps, results)
                             .await;
                         if succeeded && *commits {
-                            begun.commit().await.unwrap();
+                            txn.commit().await.unwrap();
                         } else {
-                            begun.rollback().await.unwrap();
+                            txn.rollback().await.unwrap();
                         }
                     }
                 }
@@ -230,12 +232,13 @@ impl Runner {
     }
 }
 
-/// A first session, and others at once, each with rows of its own and one that all of them update.
+/// A first session, followed by concurrent ones. Each concurrent session has its own rows, and all
+/// of them update one shared row.
 #[derive(Debug)]
 struct Program {
     mode: Mode,
     first: Vec<Step>,
-    at_once: Vec<Vec<Step>>,
+    concurrent: Vec<Vec<Step>>,
 }
 
 impl Program {
@@ -252,19 +255,19 @@ impl Program {
             (1..=3).map(|id| random.row(id, false)).collect(),
         ))];
         first.extend(random.steps(4..=9, 0));
-        let at_once = match random.chance(0.2) {
+        let concurrent = match random.chance(0.2) {
             true => (1..=3)
                 .map(|session| random.session(session * 100))
                 .collect(),
             false => Vec::new(),
         };
-        if !at_once.is_empty() {
+        if !concurrent.is_empty() {
             first.push(Step::Write(Write::Insert(random.row(SHARED, true))));
         }
         Self {
             mode,
             first,
-            at_once,
+            concurrent,
         }
     }
 }
@@ -278,8 +281,8 @@ impl fmt::Display for Program {
         self.first
             .iter()
             .try_for_each(|step| writeln!(f, "{step:?}"))?;
-        for session in &self.at_once {
-            writeln!(f, "at once:")?;
+        for session in &self.concurrent {
+            writeln!(f, "concurrent session:")?;
             session
                 .iter()
                 .try_for_each(|step| writeln!(f, "{step:?}"))?;
@@ -320,7 +323,7 @@ impl Random {
     fn step(&mut self, depth: usize) -> Step {
         if depth < 3 && self.chance(0.25) {
             return Step::Transaction {
-                ours: self.chance(0.5),
+                is_capturing: self.chance(0.5),
                 steps: self.steps(1..=4, depth + 1),
                 commits: self.chance(0.8),
             };
@@ -335,7 +338,7 @@ impl Random {
             ),
             4 => Write::Skip(vec![self.row(id, true), self.row(id + 1, true)]),
             5 | 6 => Write::Update(self.row(id, false)),
-            7 => Write::UpdateQuietly(self.row(id, false)),
+            7 => Write::UpdateWithoutReturning(self.row(id, false)),
             8 => {
                 let grows = self.chance(0.5);
                 let mut row = self.row(id, false);
@@ -348,15 +351,15 @@ impl Random {
         })
     }
 
-    /// Writes of its own rows, and of the common one between them.
-    fn session(&mut self, own: i64) -> Vec<Step> {
+    /// Generates writes to the session's own rows, interleaved with updates of the shared row.
+    fn session(&mut self, first_id: i64) -> Vec<Step> {
         let grow = Step::Write(Write::UpdateMany(SHARED, Vec::new(), true));
         let mut steps = vec![grow.clone()];
-        for id in own..own + 3 {
+        for id in first_id..first_id + 3 {
             steps.push(Step::Write(Write::Insert(self.row(id, false))));
             let change = Step::Write(Write::Update(self.row(id, false)));
             steps.push(Step::Transaction {
-                ours: self.chance(0.5),
+                is_capturing: self.chance(0.5),
                 steps: vec![change, grow.clone()],
                 commits: self.chance(0.8),
             });
@@ -371,7 +374,7 @@ impl Random {
     }
 
     /// The key, and some or all of the other columns.
-    fn row(&mut self, id: i64, whole: bool) -> Row {
+    fn row(&mut self, id: i64, all_columns: bool) -> Row {
         let region = if id % 3 == 0 {
             "ä".repeat(260)
         } else {
@@ -380,7 +383,7 @@ impl Random {
         let mut row: Row = vec![("id", id.into()), ("region", region.into())];
         let share = self.pick(&[0.1, 0.5, 1.0]);
         for name in COLUMNS {
-            if whole || self.chance(share) {
+            if all_columns || self.chance(share) {
                 row.push((name, self.value(name)));
             }
         }
@@ -413,7 +416,7 @@ impl Random {
                     .into()
             }
             "document" | "written" if self.chance(0.03) => {
-                // As deep as every event may hold it, and one less.
+                // The maximum depth that every kind of event allows, and one less.
                 let depth = self.pick(&[123, 124]);
                 (0..depth).fold(json!(1), |inner, _| json!([inner])).into()
             }
@@ -551,19 +554,19 @@ impl Random {
     }
 }
 
-/// What there is after a program, and what its calls were answered.
+/// The results of a program's calls, and the rows and events that it leaves.
 #[derive(Debug, PartialEq)]
 struct Outcome {
-    answers: Vec<String>,
+    results: Vec<String>,
     rows: Vec<String>,
-    /// The events of each key, in order; of the row that sessions share, in the order of what they
-    /// did to it.
+    /// The events of each key, in order. Those of the shared row are sorted by topic and by its
+    /// counter.
     events: BTreeMap<String, Vec<Json>>,
 }
 
 struct Side {
     t: TestDb,
-    /// Whose session has unusual settings.
+    /// A single connection, whose session may have unusual settings.
     one: DatabaseConnection,
     many: DatabaseConnection,
 }
@@ -587,16 +590,16 @@ impl Side {
             mode: program.mode,
             is_portable,
         };
-        let mut answers = Vec::new();
+        let mut results = Vec::new();
         runner
             .steps(
                 DatabaseExecutor::Connection(&self.one),
                 &program.first,
-                &mut answers,
+                &mut results,
             )
             .await;
-        join_all(program.at_once.iter().map(|steps| async {
-            // What is answered depends on who came first.
+        join_all(program.concurrent.iter().map(|steps| async {
+            // The results are discarded, because they depend on the interleaving.
             runner
                 .steps(
                     DatabaseExecutor::Connection(&self.many),
@@ -611,7 +614,7 @@ impl Side {
             .rows("SELECT CAST(every AS text) FROM every ORDER BY id, region")
             .await;
         Outcome {
-            answers,
+            results,
             rows: rows
                 .iter()
                 .map(|row| row.try_get_by_index(0).unwrap())
@@ -643,22 +646,27 @@ impl Side {
                 .unwrap();
             chrono::DateTime::parse_from_rfc3339(occurred_at.as_str().unwrap()).unwrap();
             for image in ["before", "after"] {
-                // PostgreSQL and Rust may take another one of the digits that mean the same `real`.
+                // PostgreSQL and Rust may print the same `real` with different digits.
                 if let Some(single) = payload[image].get_mut("single")
                     && let Some(number) = single.as_f64()
                 {
                     *single = json!(number as f32);
                 }
             }
-            let told = json!([event.topic, payload, event.headers.as_str(), cloud_event]);
+            let summary = json!([event.topic, payload, event.headers.as_str(), cloud_event]);
             events
                 .entry(event.ordering_key.unwrap())
                 .or_default()
-                .push(told);
+                .push(summary);
         }
-        for (key, told) in &mut events {
+        for (key, summaries) in &mut events {
             if key.starts_with(&format!("types.Every:{SHARED}")) {
-                told.sort_by_key(|told| (told[0].to_string(), told[1]["after"]["small"].as_i64()));
+                summaries.sort_by_key(|summary| {
+                    (
+                        summary[0].to_string(),
+                        summary[1]["after"]["small"].as_i64(),
+                    )
+                });
             }
         }
         events
@@ -666,7 +674,7 @@ impl Side {
 }
 
 #[on_backends(postgres, postgres18)]
-async fn both_strategies_tell_the_same(t: TestDb) {
+async fn both_strategies_produce_the_same_results_rows_and_events(t: TestDb) {
     let version = t.rows("SHOW server_version").await[0]
         .try_get_by_index::<String>(0)
         .unwrap();
@@ -699,9 +707,9 @@ fn difference(outcome: &Outcome, expected: &Outcome) -> String {
         let events = outcome
             .events
             .iter()
-            .flat_map(|(key, told)| told.iter().map(move |told| format!("{key}: {told}")));
+            .flat_map(|(key, events)| events.iter().map(move |event| format!("{key}: {event}")));
         outcome
-            .answers
+            .results
             .iter()
             .chain(&outcome.rows)
             .cloned()
@@ -709,13 +717,13 @@ fn difference(outcome: &Outcome, expected: &Outcome) -> String {
             .collect()
     };
     let (one, other) = (lines(outcome), lines(expected));
-    let differs = |place: &usize| one.get(*place) != other.get(*place);
-    let place = (0..one.len().max(other.len()))
+    let differs = |index: &usize| one.get(*index) != other.get(*index);
+    let index = (0..one.len().max(other.len()))
         .find(differs)
         .unwrap_or_default();
     format!(
         "one statement: {:?}\nportable:      {:?}",
-        one.get(place),
-        other.get(place)
+        one.get(index),
+        other.get(index)
     )
 }

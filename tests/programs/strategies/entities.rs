@@ -110,7 +110,7 @@ every!(
     strategy = "portable"
 );
 
-/// The columns beside the key.
+/// The non-key columns.
 pub const COLUMNS: [&str; 39] = [
     "flag",
     "small",
@@ -153,7 +153,8 @@ pub const COLUMNS: [&str; 39] = [
     "secret",
 ];
 
-/// SeaORM's schema does not say all that is wanted here.
+/// Creates the table with raw SQL, because SeaORM's schema builder cannot express all of these
+/// types.
 pub async fn create(t: &TestDb) {
     for sql in [
         "CREATE EXTENSION citext",

@@ -1,5 +1,5 @@
-//! On PostgreSQL, where a write and its events are one statement, the database makes the JSON: that
-//! of the library's own encoder.
+//! With the single-statement strategy, PostgreSQL builds an event's JSON. It must match the output
+//! of the library's encoder.
 
 mod differential;
 mod entities;
@@ -9,7 +9,7 @@ use sea_orm::Set;
 use serde_json::json;
 
 #[on_backends(postgres, postgres18)]
-async fn a_document_that_nests_too_deep_for_its_event_is_refused_alike(t: TestDb) {
+async fn both_strategies_reject_a_document_that_is_nested_too_deeply(t: TestDb) {
     entities::create(&t).await;
     macro_rules! insert {
         ($module:ident, $depth:expr) => {{
@@ -20,10 +20,10 @@ async fn a_document_that_nests_too_deep_for_its_event_is_refused_alike(t: TestDb
                 document: Set(Some(document)),
                 ..Default::default()
             };
-            let answer = new.insert(&t.db).await.map(drop);
+            let result = new.insert(&t.db).await.map(drop);
             t.execute("DELETE FROM every; DELETE FROM hare_outbox")
                 .await;
-            format!("{answer:?}")
+            format!("{result:?}")
         }};
     }
     for depth in 124..=126 {
@@ -40,7 +40,7 @@ async fn a_document_that_nests_too_deep_for_its_event_is_refused_alike(t: TestDb
 }
 
 #[on_backends(postgres, postgres18)]
-async fn what_the_driver_cannot_read_is_told_as_the_database_has_it(t: TestDb) {
+async fn values_that_the_driver_cannot_decode_are_emitted_as_database_text(t: TestDb) {
     entities::create(&t).await;
     t.execute(
         "INSERT INTO every (id, region, date, naive, aware, price, exact, \"time\") \
@@ -51,10 +51,10 @@ async fn what_the_driver_cannot_read_is_told_as_the_database_has_it(t: TestDb) {
     let update = Entity::update_many().col_expr(Column::Small, 1.into());
     assert_eq!(update.exec(&t.db).await.unwrap().rows_affected, 1);
     let after = t.event().await.payload["after"].clone();
-    let told = ["date", "naive", "aware", "price", "exact", "time"]
+    let values = ["date", "naive", "aware", "price", "exact", "time"]
         .map(|column| after[column].as_str().unwrap().to_owned());
     assert_eq!(
-        told,
+        values,
         [
             "infinity",
             "-infinity",

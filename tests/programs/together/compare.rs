@@ -1,4 +1,4 @@
-//! What a captured program did against what it does uncaptured, and its events against the rows.
+//! Compares a program's captured run with its uncaptured run, and its events with the stored rows.
 
 use std::collections::BTreeMap;
 
@@ -6,96 +6,98 @@ use hare_seaorm_tests::{Backend, TestDb};
 use serde_json::Value as Json;
 
 use super::entities::{Mode, Table};
-use super::program::{Meeting, Program};
-use super::run::{Answer, Fault};
+use super::program::{Contention, Program};
+use super::run::{Fault, Response};
 use super::tables::{self, Kind};
 
-/// What must never happen, told.
+/// Describes a violated invariant.
 pub type Failure = String;
 
-/// What the callers of each session were told, and the rows that are left.
+/// The responses that each session received, and the rows that remain.
 pub struct Outcome {
-    pub answers: Vec<Vec<Answer>>,
+    pub responses: Vec<Vec<Response>>,
     pub rows: Vec<Json>,
 }
 
 impl Outcome {
-    fn faults(&self) -> impl Iterator<Item = (&Answer, &Fault)> {
-        let answers = self.answers.iter().flatten();
-        answers.filter_map(|answer| Some((answer, answer.told.as_ref().err()?)))
+    fn faults(&self) -> impl Iterator<Item = (&Response, &Fault)> {
+        let responses = self.responses.iter().flatten();
+        responses.filter_map(|response| Some((response, response.result.as_ref().err()?)))
     }
 
-    /// How many calls the database gave up for others.
-    pub fn given_up(&self) -> usize {
+    /// Returns the number of calls that the database aborted because of contention.
+    pub fn aborted_calls(&self) -> usize {
         self.faults()
-            .filter(|(_, fault)| matches!(fault, Fault::GivenUp(_)))
+            .filter(|(_, fault)| matches!(fault, Fault::Aborted(_)))
             .count()
     }
 
-    /// As far as they do not depend on who came first.
+    /// Returns the rows in sorted order, without the values that depend on the interleaving.
     fn rows(&self, table: Table) -> Vec<String> {
         let rows = self.rows.iter().cloned();
         let mut rows: Vec<_> = rows
-            .map(|row| table.without_made_key(row).to_string())
+            .map(|row| table.without_generated_key(row).to_string())
             .collect();
         rows.sort();
         rows
     }
 }
 
-/// Compares as much as is the same each time that the program runs.
+/// Compares the parts of the two outcomes that are deterministic.
 pub fn compare(
     backend: Backend,
     program: &Program,
     captured: &Outcome,
     plain: &Outcome,
 ) -> Result<(), Failure> {
-    // InnoDB locks gaps, too, and who inserts first into one is chance.
-    let has_met_in_a_gap = backend.is_mysql_family() && plain.given_up() > 0;
-    let is_free_of_deadlocks = program.is_free_of_deadlocks(backend) && !has_met_in_a_gap;
-    if is_free_of_deadlocks && plain.given_up() > 0 {
+    // InnoDB also locks gaps, and the order of inserts into a gap is not deterministic.
+    let has_gap_lock_conflict = backend.is_mysql_family() && plain.aborted_calls() > 0;
+    let is_free_of_deadlocks = program.is_free_of_deadlocks(backend) && !has_gap_lock_conflict;
+    if is_free_of_deadlocks && plain.aborted_calls() > 0 {
         return Err(format!(
-            "this is no failure of the library: uncaptured it should be free of deadlocks, and has {:?}",
+            "not a library bug: the uncaptured run should be free of deadlocks, but has {:?}",
             plain.faults().collect::<Vec<_>>()
         ));
     }
-    for (answer, fault) in captured.faults() {
+    for (response, fault) in captured.faults() {
         let is_known = match fault {
-            Fault::GivenUp(_) => !is_free_of_deadlocks,
+            Fault::Aborted(_) => !is_free_of_deadlocks,
             Fault::Refused { .. } => {
-                (program.meeting != Meeting::Apart && answer.call.may_come_too_late(fault))
+                (program.contention != Contention::Disjoint && response.call.may_lose_race(fault))
                     || plain.faults().any(|(_, known)| known.is_like(fault))
             }
         };
         if !is_known {
             return Err(format!(
-                "uncaptured nothing fails like this: {:?}\n{fault:?}",
-                answer.call
+                "only the captured run has this failure: {:?}\n{fault:?}",
+                response.call
             ));
         }
     }
-    if program.meeting != Meeting::Apart || captured.given_up() + plain.given_up() > 0 {
+    if program.contention != Contention::Disjoint
+        || captured.aborted_calls() + plain.aborted_calls() > 0
+    {
         return Ok(());
     }
-    let answers = captured.answers.iter().flatten();
-    for (one, other) in answers.zip(plain.answers.iter().flatten()) {
-        if one.told != other.told {
+    let responses = captured.responses.iter().flatten();
+    for (one, other) in responses.zip(plain.responses.iter().flatten()) {
+        if one.result != other.result {
             return Err(format!(
                 "{:?}\ncaptured:   {:?}\nuncaptured: {:?}",
-                one.call, one.told, other.told
+                one.call, one.result, other.result
             ));
         }
     }
     let [captured, plain] = [captured, plain].map(|outcome| outcome.rows(program.table));
     if captured != plain {
         return Err(format!(
-            "captured it leaves {captured:#?}\nuncaptured {plain:#?}"
+            "captured rows: {captured:#?}\nuncaptured rows: {plain:#?}"
         ));
     }
     Ok(())
 }
 
-/// What became of a row, which the event tells or those before it do.
+/// One change to a row, reconstructed from its event and the preceding ones.
 struct Change {
     operation: String,
     key: Json,
@@ -103,9 +105,9 @@ struct Change {
     after: Json,
 }
 
-/// Follows the events from no rows to those that are there, and compares them with the database's
-/// log, if it keeps one. Tells how many there are.
-pub async fn follow(
+/// Replays the events on an empty table and compares the result with the stored rows. Also compares
+/// the events with the trigger log, if there is one. Returns the number of events.
+pub async fn replay_events(
     t: &TestDb,
     kind: Kind,
     program: &Program,
@@ -123,20 +125,22 @@ pub async fn follow(
     for event in t.events().await {
         let [before, after] = ["before", "after"].map(|image| event.payload[image].clone());
         let (operation, pk) = (event.operation().to_owned(), event.payload["pk"].clone());
-        let was = rows.remove(&pk.to_string());
-        let goes_on = match (&was, &*operation) {
+        let previous = rows.remove(&pk.to_string());
+        let follows_previous = match (&previous, &*operation) {
             (None, "insert") => before.is_null(),
-            (Some(was), "update" | "delete") => *was == before || !program.mode.tells_before(),
+            (Some(previous), "update" | "delete") => {
+                *previous == before || !program.mode.has_before_image()
+            }
             _ => false,
         };
-        let is_whole = match program.mode {
+        let has_valid_after_image = match program.mode {
             Mode::Keys => after.is_null(),
             _ if operation == "delete" => after.is_null(),
             _ => key(&after) == pk,
         };
-        if !goes_on || !is_whole {
+        if !follows_previous || !has_valid_after_image {
             return Err(format!(
-                "the row was {was:?}, and then comes {}",
+                "the row was {previous:?}, but its next event is {}",
                 event.text
             ));
         }
@@ -146,7 +150,7 @@ pub async fn follow(
         changes.push(Change {
             operation,
             key: pk,
-            before: was.unwrap_or_default(),
+            before: previous.unwrap_or_default(),
             after,
         });
     }
@@ -160,7 +164,7 @@ pub async fn follow(
     }
     if rows != stored {
         return Err(format!(
-            "the events come to {rows:#?}\nthere is {stored:#?}"
+            "replaying the events gives {rows:#?}\nthe table has {stored:#?}"
         ));
     }
     if kind == Kind::Triggers {
@@ -169,7 +173,7 @@ pub async fn follow(
     Ok(changes.len())
 }
 
-/// What became of each row, by its name.
+/// The changes to each row, by row name.
 type Changes = BTreeMap<String, Vec<String>>;
 
 async fn compare_with_log(
@@ -177,7 +181,7 @@ async fn compare_with_log(
     program: &Program,
     changes: &[Change],
 ) -> Result<(), Failure> {
-    let (mut logged, mut told) = (Changes::new(), Changes::new());
+    let (mut logged, mut emitted) = (Changes::new(), Changes::new());
     let has_images = program.mode != Mode::Keys;
     // MariaDB updates a row to itself in order to skip it, which without images looks like any
     // other update.
@@ -199,7 +203,7 @@ async fn compare_with_log(
         let name = row.split('|').next().expect("a name").to_owned();
         add(&mut logged, name, [&operation, &before, &after]);
     }
-    let columns = program.table.told();
+    let columns = program.table.logged_columns();
     for change in changes {
         let [before, after] = [&change.before, &change.after].map(|row| {
             let values = columns.iter().filter_map(|column| text(&row[column]));
@@ -208,15 +212,15 @@ async fn compare_with_log(
         let rows = [&change.after, &change.before, &change.key];
         let name = rows.iter().find_map(|row| text(&row[columns[0]]));
         add(
-            &mut told,
+            &mut emitted,
             name.expect("a name"),
             [&change.operation, &before, &after],
         );
     }
-    match logged == told {
+    match logged == emitted {
         true => Ok(()),
         false => Err(format!(
-            "the log has {logged:#?}\nthe events have {told:#?}"
+            "the log has {logged:#?}\nthe events have {emitted:#?}"
         )),
     }
 }

@@ -1,5 +1,5 @@
-//! Each table through an entity that is captured, in several ways, and through one that is not. The
-//! code that writes is the same.
+//! For each table, an uncaptured entity and captured ones with various options. All of them are
+//! written by the same code.
 
 use hare_seaorm_tests::Backend;
 use sea_orm::prelude::*;
@@ -9,32 +9,32 @@ use serde_json::Value as Json;
 
 use super::program::{Call, Conflict, Filter, Row};
 
-/// What a row has for a key. Programs know it by a number, its name.
+/// The tables, which differ in their primary key. Programs identify a row by a number, its *name*.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Table {
-    /// A UUID that the application makes, beside a unique column.
+    /// A UUID key that the application generates, and a unique column.
     Item,
-    /// As [`Self::Item`], in a schema that the entity names.
-    Abroad,
-    /// A number that the database makes, beside a unique column.
+    /// Like [`Self::Item`], in a schema that the entity names.
+    Qualified,
+    /// An auto-increment key, and a unique column.
     Article,
-    /// Two columns.
+    /// A composite key of two columns.
     Reading,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// By the entity without the derive.
+    /// Uses the entity that does not derive `ChangeCapture`.
     Uncaptured,
     Both,
-    /// As [`Self::Both`], never as one statement.
+    /// Like [`Self::Both`], but always with the multi-statement strategy.
     Portable,
     After,
     Keys,
 }
 
 impl Mode {
-    pub fn tells_before(self) -> bool {
+    pub fn has_before_image(self) -> bool {
         matches!(self, Self::Both | Self::Portable)
     }
 }
@@ -60,7 +60,7 @@ macro_rules! entity {
                 $($key)*
                 pub title: String,
                 pub size: i32,
-                /// What the database fills in, where it does.
+                /// Computed by the database in some kinds of table.
                 pub total: Option<i32>,
             }
 
@@ -126,12 +126,12 @@ item!(
     payload = "after"
 );
 item!(
-    abroad,
+    qualified,
     (schema_name = "hare_test_abroad", table_name = "item"),
     uncaptured
 );
 item!(
-    abroad_both,
+    qualified_both,
     (schema_name = "hare_test_abroad", table_name = "item"),
     name = "Abroad",
     payload = "before_and_after"
@@ -150,28 +150,28 @@ impl Table {
     pub fn name(self) -> &'static str {
         match self {
             Self::Item => "item",
-            Self::Abroad => "hare_test_abroad.item",
+            Self::Qualified => "hare_test_abroad.item",
             Self::Article => "article",
             Self::Reading => "reading",
         }
     }
 
-    /// The ways in which it is captured.
+    /// Returns the capture modes that the table has entities for.
     pub fn modes(self) -> &'static [Mode] {
         match self {
             Self::Item => &[Mode::Both, Mode::Portable, Mode::After],
-            Self::Abroad | Self::Article => &[Mode::Both],
+            Self::Qualified | Self::Article => &[Mode::Both],
             Self::Reading => &[Mode::Both, Mode::Both, Mode::Keys],
         }
     }
 
-    /// Its key columns, and what is unique.
+    /// Returns the DDL of the primary key and the unique column.
     pub fn keys(self, backend: Backend) -> &'static str {
         match (self, backend) {
-            (Self::Item | Self::Abroad, Backend::Postgres) => {
+            (Self::Item | Self::Qualified, Backend::Postgres) => {
                 "id uuid PRIMARY KEY, sku varchar(20) NOT NULL UNIQUE"
             }
-            (Self::Item | Self::Abroad, _) => {
+            (Self::Item | Self::Qualified, _) => {
                 "id binary(16) PRIMARY KEY, sku varchar(20) NOT NULL UNIQUE"
             }
             (Self::Article, Backend::Postgres) => {
@@ -194,12 +194,12 @@ impl Table {
         }
     }
 
-    /// What the database's log tells of a row, its name first.
-    pub fn told(self) -> [&'static str; 4] {
+    /// Returns the columns that the trigger log records, starting with the row's name.
+    pub fn logged_columns(self) -> [&'static str; 4] {
         [self.unique()[0], "title", "size", "total"]
     }
 
-    /// What tells that a new row is there already.
+    /// Returns the columns of the conflict target.
     fn unique(self) -> &'static [&'static str] {
         match self {
             Self::Reading => &["id", "region"],
@@ -219,19 +219,19 @@ impl Table {
 
     fn values(self, row: &Row) -> Vec<(&'static str, Value)> {
         let mut values = self.name_of(row.name);
-        if matches!(self, Self::Item | Self::Abroad) {
+        if matches!(self, Self::Item | Self::Qualified) {
             values.push(("id", Uuid::from_u128(row.id).into()));
         }
         values.extend([("title", row.title.into()), ("size", row.size.into())]);
         values
     }
 
-    fn answer(self, row: &impl serde::Serialize) -> Json {
-        self.without_made_key(json(row))
+    fn comparable(self, row: &impl serde::Serialize) -> Json {
+        self.without_generated_key(json(row))
     }
 
-    /// A key that the database makes depends on who comes first.
-    pub fn without_made_key(self, mut row: Json) -> Json {
+    /// Removes an auto-increment key, because its value depends on the interleaving.
+    pub fn without_generated_key(self, mut row: Json) -> Json {
         if self == Self::Article {
             row.as_object_mut().expect("an object").remove("id");
         }
@@ -243,7 +243,7 @@ fn column<E: EntityTrait>(name: &str) -> E::Column {
     name.parse().ok().expect("a column of the table")
 }
 
-fn is<E: EntityTrait>(table: Table, name: u8) -> Condition {
+fn has_name<E: EntityTrait>(table: Table, name: u8) -> Condition {
     let names = table.name_of(name).into_iter();
     names.fold(Condition::all(), |all, (name, value)| {
         all.add(column::<E>(name).eq(value))
@@ -252,9 +252,11 @@ fn is<E: EntityTrait>(table: Table, name: u8) -> Condition {
 
 impl Filter {
     fn condition<E: EntityTrait>(&self, table: Table) -> Condition {
-        let least = self.least.map(|least| column::<E>("size").gte(least));
+        let min_size = self
+            .min_size
+            .map(|min_size| column::<E>("size").gte(min_size));
         if self.names.0 == self.names.1 {
-            return is::<E>(table, self.names.0).add_option(least);
+            return has_name::<E>(table, self.names.0).add_option(min_size);
         }
         let name = column::<E>(table.unique()[0]);
         let [from, to] =
@@ -262,12 +264,12 @@ impl Filter {
         Condition::all()
             .add(name.gte(from))
             .add(name.lte(to))
-            .add_option(least)
+            .add_option(min_size)
     }
 }
 
-/// Writes by one entity, each answered with what the caller gets.
-macro_rules! write_by {
+/// Runs a call on one entity, and returns its result as JSON.
+macro_rules! write_with {
     ($module:ident, $call:expr, $table:expr, $db:expr) => {{
         use $module::{ActiveModel, Column, Entity};
         let (table, db): (Table, &DatabaseExecutor<'_>) = ($table, $db);
@@ -280,35 +282,35 @@ macro_rules! write_by {
         let new = |row: &Row| changed(<ActiveModel as Default>::default(), &table.values(row));
         let found = async |name: u8| {
             Entity::find()
-                .filter(is::<Entity>(table, name))
+                .filter(has_name::<Entity>(table, name))
                 .one(db)
                 .await
         };
         let values = |row: &Row| [("title", Value::from(row.title)), ("size", row.size.into())];
         Ok(match $call {
-            Call::Insert(row) => table.answer(&new(row).insert(db).await?),
+            Call::Insert(row) => table.comparable(&new(row).insert(db).await?),
             Call::Save(row) => match found(row.name).await? {
-                Some(there) => {
-                    let saved = changed(there.into_active_model(), &values(row))
+                Some(existing) => {
+                    let saved = changed(existing.into_active_model(), &values(row))
                         .save(db)
                         .await?;
-                    table.answer(&saved.try_into_model()?)
+                    table.comparable(&saved.try_into_model()?)
                 }
                 None if table == Table::Article => {
-                    table.answer(&new(row).save(db).await?.try_into_model()?)
+                    table.comparable(&new(row).save(db).await?.try_into_model()?)
                 }
-                None => table.answer(&new(row).insert(db).await?),
+                None => table.comparable(&new(row).insert(db).await?),
             },
             Call::Update(row) => match found(row.name).await? {
-                Some(there) => table.answer(
-                    &changed(there.into_active_model(), &values(row))
+                Some(existing) => table.comparable(
+                    &changed(existing.into_active_model(), &values(row))
                         .update(db)
                         .await?,
                 ),
                 None => Json::Null,
             },
             Call::Delete(name) => match found(*name).await? {
-                Some(there) => there.delete(db).await?.rows_affected.into(),
+                Some(existing) => existing.delete(db).await?.rows_affected.into(),
                 None => Json::Null,
             },
             Call::InsertMany {
@@ -331,7 +333,7 @@ macro_rules! write_by {
                         .exec_with_returning(db)
                         .await?
                         .iter()
-                        .map(|row| table.answer(row))
+                        .map(|row| table.comparable(row))
                         .collect(),
                     Conflict::Fails => insert.exec_without_returning(db).await?.into(),
                     Conflict::Updates => {
@@ -344,7 +346,7 @@ macro_rules! write_by {
                                 .exec_with_returning(db)
                                 .await?
                                 .iter()
-                                .map(|row| table.answer(row))
+                                .map(|row| table.comparable(row))
                                 .collect()
                         } else {
                             upsert.exec_without_returning(db).await?.into()
@@ -362,12 +364,12 @@ macro_rules! write_by {
                     .col_expr(Column::Title, Expr::val(*title))
                     .col_expr(Column::Size, Expr::col(Column::Size).add(1));
                 if *returns && db.support_returning() {
-                    in_any_order(
+                    sorted(
                         update
                             .exec_with_returning(db)
                             .await?
                             .iter()
-                            .map(|row| table.answer(row)),
+                            .map(|row| table.comparable(row)),
                     )
                 } else {
                     update.exec(db).await?.rows_affected.into()
@@ -376,12 +378,12 @@ macro_rules! write_by {
             Call::DeleteMany { filter, returns } => {
                 let delete = Entity::delete_many().filter(filter.condition::<Entity>(table));
                 if *returns && db.support_returning() {
-                    in_any_order(
+                    sorted(
                         delete
                             .exec_with_returning(db)
                             .await?
                             .iter()
-                            .map(|row| table.answer(row)),
+                            .map(|row| table.comparable(row)),
                     )
                 } else {
                     delete.exec(db).await?.rows_affected.into()
@@ -391,8 +393,8 @@ macro_rules! write_by {
     }};
 }
 
-/// A database gives rows that it looked for in the order in which it found them.
-fn in_any_order(rows: impl Iterator<Item = Json>) -> Json {
+/// Sorts returned rows, because the database returns them in scan order.
+fn sorted(rows: impl Iterator<Item = Json>) -> Json {
     let mut rows: Vec<_> = rows.collect();
     rows.sort_by_key(Json::to_string);
     rows.into()
@@ -405,21 +407,21 @@ pub async fn write(
     db: &DatabaseExecutor<'_>,
 ) -> Result<Json, DbErr> {
     match (table, mode) {
-        (Table::Item, Mode::Uncaptured) => write_by!(item, call, table, db),
-        (Table::Item, Mode::Portable) => write_by!(item_portable, call, table, db),
-        (Table::Item, Mode::After) => write_by!(item_after, call, table, db),
-        (Table::Item, _) => write_by!(item_both, call, table, db),
-        (Table::Abroad, Mode::Uncaptured) => write_by!(abroad, call, table, db),
-        (Table::Abroad, _) => write_by!(abroad_both, call, table, db),
-        (Table::Article, Mode::Uncaptured) => write_by!(article, call, table, db),
-        (Table::Article, _) => write_by!(article_both, call, table, db),
-        (Table::Reading, Mode::Uncaptured) => write_by!(reading, call, table, db),
-        (Table::Reading, Mode::Keys) => write_by!(reading_keys, call, table, db),
-        (Table::Reading, _) => write_by!(reading_both, call, table, db),
+        (Table::Item, Mode::Uncaptured) => write_with!(item, call, table, db),
+        (Table::Item, Mode::Portable) => write_with!(item_portable, call, table, db),
+        (Table::Item, Mode::After) => write_with!(item_after, call, table, db),
+        (Table::Item, _) => write_with!(item_both, call, table, db),
+        (Table::Qualified, Mode::Uncaptured) => write_with!(qualified, call, table, db),
+        (Table::Qualified, _) => write_with!(qualified_both, call, table, db),
+        (Table::Article, Mode::Uncaptured) => write_with!(article, call, table, db),
+        (Table::Article, _) => write_with!(article_both, call, table, db),
+        (Table::Reading, Mode::Uncaptured) => write_with!(reading, call, table, db),
+        (Table::Reading, Mode::Keys) => write_with!(reading_keys, call, table, db),
+        (Table::Reading, _) => write_with!(reading_both, call, table, db),
     }
 }
 
-/// Every row of a table, whole.
+/// Returns all rows of a table, with all columns.
 pub async fn rows(table: Table, db: &DatabaseConnection) -> Result<Vec<Json>, DbErr> {
     macro_rules! rows {
         ($module:ident) => {
@@ -433,7 +435,7 @@ pub async fn rows(table: Table, db: &DatabaseConnection) -> Result<Vec<Json>, Db
     }
     Ok(match table {
         Table::Item => rows!(item),
-        Table::Abroad => rows!(abroad),
+        Table::Qualified => rows!(qualified),
         Table::Article => rows!(article),
         Table::Reading => rows!(reading),
     })

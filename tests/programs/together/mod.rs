@@ -1,5 +1,5 @@
-//! Programs of several sessions at once, on tables as people have them. Each runs uncaptured, then
-//! captured: nothing fails, waits or ends in a deadlock because it is captured.
+//! Programs of concurrent sessions on production-like tables. Each runs uncaptured, then captured.
+//! Capture must not cause additional failures, lock waits or deadlocks.
 
 mod compare;
 mod entities;
@@ -18,10 +18,10 @@ use crate::{Run, vacuum};
 use compare::{Failure, Outcome};
 use entities::Mode;
 use program::Program;
-use run::Stage;
+use run::Runner;
 use tables::Kind;
 
-/// How many calls the database gave up for others, and how many events there were.
+/// The number of calls that were aborted by contention in each run, and the number of events.
 struct Passed {
     uncaptured: usize,
     captured: usize,
@@ -34,17 +34,17 @@ async fn run(
     program: &Program,
     mode: Mode,
 ) -> Result<Outcome, Failure> {
-    let stage = Stage { db, program, mode };
-    let running = AssertUnwindSafe(stage.run()).catch_unwind();
-    let answers = match tokio::time::timeout(Duration::from_secs(60), running).await {
-        Err(_) => return Err(format!("{mode:?}: it does not end")),
-        Ok(Err(_)) => return Err(format!("{mode:?}: it panics")),
-        Ok(Ok(answers)) => answers,
+    let runner = Runner { db, program, mode };
+    let running = AssertUnwindSafe(runner.run()).catch_unwind();
+    let responses = match tokio::time::timeout(Duration::from_secs(60), running).await {
+        Err(_) => return Err(format!("{mode:?}: the program timed out")),
+        Ok(Err(_)) => return Err(format!("{mode:?}: the program panicked")),
+        Ok(Ok(responses)) => responses,
     };
     let rows = entities::rows(program.table, t)
         .await
         .expect("the rows can be read");
-    Ok(Outcome { answers, rows })
+    Ok(Outcome { responses, rows })
 }
 
 /// Runs a program twice, each time on empty tables.
@@ -60,13 +60,13 @@ async fn check(
     let captured = run(t, db, program, program.mode).await?;
     compare::compare(t.backend, program, &captured, &uncaptured)?;
     Ok(Passed {
-        events: compare::follow(t, kind, program, &captured).await?,
-        uncaptured: uncaptured.given_up(),
-        captured: captured.given_up(),
+        events: compare::replay_events(t, kind, program, &captured).await?,
+        uncaptured: uncaptured.aborted_calls(),
+        captured: captured.aborted_calls(),
     })
 }
 
-/// Leaves out steps for as long as the program still fails, for a minute at most.
+/// Removes steps for as long as the program still fails, for at most a minute.
 async fn shrink(
     t: &TestDb,
     db: &DatabaseConnection,
@@ -84,7 +84,7 @@ async fn shrink(
         index %= smaller.len();
         let smaller = smaller.swap_remove(index);
         let mut fails = None;
-        // Sessions do not meet in the same way each time.
+        // Try several times, because the interleaving of sessions varies between runs.
         for _ in 0..5 {
             if fails.is_none() {
                 fails = check(t, db, kind, &smaller).await.err();
@@ -100,7 +100,7 @@ async fn shrink(
 }
 
 async fn compare_programs(t: TestDb, kind: Kind) {
-    let turn = tables::create(&t, kind).await;
+    let schema_lock = tables::create(&t, kind).await;
     let db = run::pool(&t).await;
     let mut run = Run::on(format!("{:?}, {kind:?}", t.backend), 10);
     let (mut uncaptured, mut captured) = (0, 0);
@@ -119,15 +119,15 @@ async fn compare_programs(t: TestDb, kind: Kind) {
             }
         }
     }
-    let given_up = format!(
-        "{}: the database gave up {uncaptured} calls, and {captured} captured ones",
+    let summary = format!(
+        "{}: the database aborted {uncaptured} uncaptured calls and {captured} captured calls",
         run.on
     );
-    println!("{given_up}");
-    // Sessions do not meet in the same way each time, and those that take longer meet more often.
-    assert!(captured <= 2 * uncaptured + 10, "{given_up}");
-    if let Some(turn) = turn {
-        turn.give_back(&t).await;
+    println!("{summary}");
+    // The margin allows for varying interleavings, and for slower sessions conflicting more often.
+    assert!(captured <= 2 * uncaptured + 10, "{summary}");
+    if let Some(schema_lock) = schema_lock {
+        schema_lock.release(&t).await;
     }
 }
 
@@ -154,7 +154,7 @@ async fn partitions(t: TestDb) {
 }
 #[on_backends(postgres, postgres18, mariadb, mysql)]
 async fn another_schema(t: TestDb) {
-    compare_programs(t, Kind::Elsewhere).await;
+    compare_programs(t, Kind::OtherSchema).await;
 }
 
 #[on_backends(postgres, postgres18)]

@@ -1,4 +1,4 @@
-//! A random program for several sessions at once, made from a seed.
+//! A random program of concurrent sessions, generated from a seed.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -15,23 +15,23 @@ use super::tables::Kind;
 pub struct Program {
     pub table: Table,
     pub mode: Mode,
-    pub meeting: Meeting,
-    /// What there is to begin with.
-    pub stock: Vec<Row>,
+    pub contention: Contention,
+    /// The rows that are inserted before the sessions start.
+    pub initial_rows: Vec<Row>,
     /// A transaction that writes before the sessions begin, and ends after them.
-    pub around: Option<Step>,
+    pub enclosing: Option<Step>,
     pub sessions: Vec<Vec<Step>>,
 }
 
-/// What the sessions have to do with each other.
+/// How the sessions contend for rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Meeting {
-    /// Each has rows of its own.
-    Apart,
-    /// All write the same rows, each in the order of their names: so none waits for one that waits
-    /// for it.
-    InOrder,
-    Freely,
+pub enum Contention {
+    /// Each session has its own rows.
+    Disjoint,
+    /// All sessions write the same rows in name order, so they cannot deadlock.
+    Ordered,
+    /// All sessions write the same rows in any order.
+    Unordered,
 }
 
 /// Calls on a pool, or those of a transaction.
@@ -45,8 +45,8 @@ pub struct Step {
 pub enum Within {
     Pool,
     Transaction {
-        /// Begun by `hare_seaorm::begin`, where it is captured.
-        is_ours: bool,
+        /// In the captured run, uses `hare_seaorm::begin`.
+        is_capturing: bool,
         commits: bool,
     },
 }
@@ -54,19 +54,19 @@ pub enum Within {
 #[derive(Debug, Clone)]
 pub enum Call {
     Insert(Row),
-    /// The row is read, changed and saved; a new one if there is none.
+    /// Reads, changes and saves the row, or inserts it if it does not exist.
     Save(Row),
-    /// The row is read, changed and updated.
+    /// Reads, changes and updates the row.
     Update(Row),
-    /// The row is read and deleted.
+    /// Reads and deletes the row.
     Delete(u8),
     InsertMany {
         rows: Vec<Row>,
         conflict: Conflict,
-        /// The rows are asked for, where the database gives them.
+        /// Requests the inserted rows, if the database supports `RETURNING`.
         returns: bool,
     },
-    /// Gives each row a title, and makes it one larger.
+    /// Sets each row's `title` and increments its `size`.
     UpdateMany {
         filter: Filter,
         title: &'static str,
@@ -81,7 +81,7 @@ pub enum Call {
 #[derive(Clone)]
 pub struct Row {
     pub name: u8,
-    /// For a key that the application makes: no two new rows have the same.
+    /// The value for an application-generated key. It is unique among new rows.
     pub id: u128,
     pub title: &'static str,
     pub size: i32,
@@ -90,26 +90,26 @@ pub struct Row {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Conflict {
     Fails,
-    /// The row that is there gets the new values.
+    /// Updates the existing row with the new values.
     Updates,
     Skips,
 }
 
-/// Rows from one name to another, perhaps only those of some size.
+/// Matches an inclusive range of row names, and optionally a minimum size.
 #[derive(Clone)]
 pub struct Filter {
     pub names: (u8, u8),
-    pub least: Option<i32>,
+    pub min_size: Option<i32>,
 }
 
 impl Call {
-    /// Whether it reads by a statement of the application's own.
+    /// Returns whether the application runs its own SELECT before the write.
     fn reads(&self) -> bool {
         matches!(self, Self::Save(_) | Self::Update(_) | Self::Delete(_))
     }
 
-    /// Whether rows are deleted, or inserted and taken back.
-    fn may_take_rows_away(&self) -> bool {
+    /// Returns whether the call may delete rows, or insert rows and roll them back.
+    fn may_remove_rows(&self) -> bool {
         match self {
             Self::Delete(_) | Self::DeleteMany { .. } => true,
             Self::InsertMany { conflict, .. } => *conflict == Conflict::Fails,
@@ -121,7 +121,7 @@ impl Call {
 impl Program {
     pub fn from_seed(seed: u64, kind: Kind, backend: Backend) -> Self {
         let mut generator = Generator {
-            // Others for each kind.
+            // Each kind of table gets different programs.
             random: StdRng::seed_from_u64((seed << 8) + kind as u64),
             backend,
             ids: 0,
@@ -129,52 +129,59 @@ impl Program {
         };
         let table = generator.pick(kind.tables());
         generator.upserts_lock_gaps = backend == Backend::MySql && !matches!(table, Table::Reading);
-        let meeting = generator.pick(&[Meeting::Apart, Meeting::InOrder, Meeting::Freely]);
-        // Which rows share a partition there depends on their keys, and so does who locks the gap
-        // before whose row.
-        let meeting = match (backend, kind, meeting) {
-            (Backend::MariaDb | Backend::MySql, Kind::Partitions, Meeting::Apart) => {
-                Meeting::Freely
+        let contention = generator.pick(&[
+            Contention::Disjoint,
+            Contention::Ordered,
+            Contention::Unordered,
+        ]);
+        // On MariaDB and MySQL, the keys decide which rows share a partition, and so which session
+        // locks the gap before another session's row.
+        let contention = match (backend, kind, contention) {
+            (Backend::MariaDb | Backend::MySql, Kind::Partitions, Contention::Disjoint) => {
+                Contention::Unordered
             }
-            _ => meeting,
+            _ => contention,
         };
         let sessions = generator.random.random_range(2..=7);
-        let names = |session: u8| match meeting {
-            Meeting::Apart => session * 10..=session * 10 + 8,
-            Meeting::InOrder | Meeting::Freely => 0..=11,
+        let names = |session: u8| match contention {
+            Contention::Disjoint => session * 10..=session * 10 + 8,
+            Contention::Ordered | Contention::Unordered => 0..=11,
         };
-        let stock = match meeting {
-            Meeting::Apart => {
+        let initial_rows = match contention {
+            Contention::Disjoint => {
                 let all: Vec<u8> = (0..=sessions).flat_map(names).collect();
                 let mut some = generator.some_of(&all);
-                // A row that nobody writes: InnoDB also locks the gap before a row, as far as the
-                // next one.
+                // Separate the sessions with rows that none of them writes, because InnoDB also
+                // locks the gap between a row and its neighbour.
                 some.extend((0..=sessions).map(|session| session * 10 + 9));
                 some
             }
-            Meeting::InOrder | Meeting::Freely => generator.some_of(&names(0).collect::<Vec<_>>()),
+            Contention::Ordered | Contention::Unordered => {
+                generator.some_of(&names(0).collect::<Vec<_>>())
+            }
         };
         // SQLite has one writer at a time.
-        let is_surrounded =
-            meeting == Meeting::Apart && backend != Backend::Sqlite && generator.chance(0.5);
+        let has_enclosing = contention == Contention::Disjoint
+            && backend != Backend::Sqlite
+            && generator.chance(0.5);
         Self {
             table,
             mode: generator.pick(table.modes()),
-            meeting,
-            stock: generator.rows(&stock),
-            around: is_surrounded.then(|| generator.transaction(names(sessions), meeting)),
+            contention,
+            initial_rows: generator.rows(&initial_rows),
+            enclosing: has_enclosing.then(|| generator.transaction(names(sessions), contention)),
             sessions: (0..sessions)
-                .map(|session| generator.session(names(session), meeting))
+                .map(|session| generator.session(names(session), contention))
                 .collect(),
         }
     }
 
-    /// Whether the database gives up none of its calls when they are not captured.
+    /// Returns whether the uncaptured run should complete without any aborted call.
     pub fn is_free_of_deadlocks(&self, backend: Backend) -> bool {
-        backend == Backend::Sqlite || self.meeting != Meeting::Freely
+        backend == Backend::Sqlite || self.contention != Contention::Unordered
     }
 
-    /// The same with one thing less, in each possible way.
+    /// Returns every program that results from removing one element from this one.
     pub fn smaller(&self) -> Vec<Self> {
         let mut all = Vec::new();
         let mut without = |change: &dyn Fn(&mut Self)| {
@@ -182,8 +189,8 @@ impl Program {
             change(&mut smaller);
             all.push(smaller);
         };
-        if self.around.is_some() {
-            without(&|program| program.around = None);
+        if self.enclosing.is_some() {
+            without(&|program| program.enclosing = None);
         }
         for session in 0..self.sessions.len() {
             without(&|program| drop(program.sessions.remove(session)));
@@ -191,14 +198,14 @@ impl Program {
         for (session, steps) in self.sessions.iter().enumerate() {
             for (step, Step { calls, .. }) in steps.iter().enumerate() {
                 without(&|program| drop(program.sessions[session].remove(step)));
-                for (call, what) in calls.iter().enumerate() {
+                for (call, current) in calls.iter().enumerate() {
                     if calls.len() > 1 {
                         without(&|program| {
                             drop(program.sessions[session][step].calls.remove(call))
                         });
                     }
-                    // One that inserts nothing is another call.
-                    let rows = match what {
+                    // Keep at least one row, because an empty insert behaves differently.
+                    let rows = match current {
                         Call::InsertMany { rows, .. } if rows.len() > 1 => rows.len(),
                         _ => 0,
                     };
@@ -214,9 +221,9 @@ impl Program {
                 }
             }
         }
-        for row in 0..self.stock.len() {
+        for row in 0..self.initial_rows.len() {
             without(&|program| {
-                program.stock.remove(row);
+                program.initial_rows.remove(row);
             });
         }
         all
@@ -244,41 +251,45 @@ impl Generator {
             .clone()
     }
 
-    fn session(&mut self, names: RangeInclusive<u8>, meeting: Meeting) -> Vec<Step> {
+    fn session(&mut self, names: RangeInclusive<u8>, contention: Contention) -> Vec<Step> {
         let steps = self.random.random_range(2..=6);
         (0..steps)
             .map(|_| {
-                // InnoDB also locks the gaps between rows, which have no order.
-                let is_kept_apart = self.backend.is_mysql_family() && meeting == Meeting::InOrder;
-                if !is_kept_apart && self.chance(0.35) {
-                    return self.transaction(names.clone(), meeting);
+                // InnoDB also locks the gaps between rows, and those locks follow no order.
+                let avoids_transactions =
+                    self.backend.is_mysql_family() && contention == Contention::Ordered;
+                if !avoids_transactions && self.chance(0.35) {
+                    return self.transaction(names.clone(), contention);
                 }
                 Step {
                     within: Within::Pool,
-                    calls: vec![self.call(names.clone(), meeting, false)],
+                    calls: vec![self.call(names.clone(), contention, false)],
                 }
             })
             .collect()
     }
 
-    fn transaction(&mut self, names: RangeInclusive<u8>, meeting: Meeting) -> Step {
+    fn transaction(&mut self, names: RangeInclusive<u8>, contention: Contention) -> Step {
         let calls = self.random.random_range(1..=4);
         let (first, last) = names.into_inner();
         let calls = (0..calls).map(|call| {
-            let names = match meeting {
-                // Those of one call come after those of the one before.
-                Meeting::InOrder => {
+            let names = match contention {
+                // Each call's rows come after those of the previous call.
+                Contention::Ordered => {
                     let share = (last - first + 1) / calls;
                     first + call * share..=first + (call + 1) * share - 1
                 }
-                Meeting::Apart | Meeting::Freely => first..=last,
+                Contention::Disjoint | Contention::Unordered => first..=last,
             };
-            self.call(names, meeting, true)
+            self.call(names, contention, true)
         });
         let calls = calls.collect();
-        let (is_ours, commits) = (self.chance(0.5), self.chance(0.8));
+        let (is_capturing, commits) = (self.chance(0.5), self.chance(0.8));
         Step {
-            within: Within::Transaction { is_ours, commits },
+            within: Within::Transaction {
+                is_capturing,
+                commits,
+            },
             calls,
         }
     }
@@ -286,32 +297,32 @@ impl Generator {
     fn call(
         &mut self,
         names: RangeInclusive<u8>,
-        meeting: Meeting,
+        contention: Contention,
         is_in_transaction: bool,
     ) -> Call {
         let names: Vec<u8> = names.collect();
         loop {
-            let call = self.any_call(&names, meeting);
-            let may_meet_in_a_deadlock = match self.backend {
+            let call = self.any_call(&names, contention);
+            let may_deadlock = match self.backend {
                 Backend::Postgres => false,
-                // A row that is deleted, or taken back, leaves a gap that several lock and then
-                // wait to fill.
+                // A deleted or rolled-back row leaves a gap that several sessions can lock, and
+                // then wait to insert into.
                 Backend::MariaDb | Backend::MySql => {
-                    meeting == Meeting::InOrder && call.may_take_rows_away()
+                    contention == Contention::Ordered && call.may_remove_rows()
                 }
-                // One that has read cannot write once another has written.
+                // A transaction that has read cannot write once another one has written.
                 Backend::Sqlite => is_in_transaction && call.reads(),
             };
             let is_upsert =
                 matches!(call, Call::InsertMany { conflict, .. } if conflict != Conflict::Fails);
             let blocks_others = self.upserts_lock_gaps && is_upsert && is_in_transaction;
-            if !(may_meet_in_a_deadlock || blocks_others && meeting == Meeting::Apart) {
+            if !(may_deadlock || blocks_others && contention == Contention::Disjoint) {
                 return call;
             }
         }
     }
 
-    fn any_call(&mut self, all: &[u8], meeting: Meeting) -> Call {
+    fn any_call(&mut self, all: &[u8], contention: Contention) -> Call {
         let name = self.pick(all);
         let returns = self.chance(0.3);
         match self.random.random_range(0..12) {
@@ -321,7 +332,7 @@ impl Generator {
             3 => Call::Delete(name),
             4..9 => {
                 let mut names = self.some_of(all);
-                if meeting != Meeting::InOrder && self.chance(0.5) {
+                if contention != Contention::Ordered && self.chance(0.5) {
                     names.shuffle(&mut self.random);
                 }
                 Call::InsertMany {
@@ -337,18 +348,18 @@ impl Generator {
                 }
             }
             9 | 10 => Call::UpdateMany {
-                filter: self.filter(name, all, meeting),
+                filter: self.filter(name, all, contention),
                 title: self.title(),
                 returns,
             },
             _ => Call::DeleteMany {
-                filter: self.filter(name, all, meeting),
+                filter: self.filter(name, all, contention),
                 returns,
             },
         }
     }
 
-    /// In the order in which they are given; at least one.
+    /// Returns a random non-empty subset of `names`, in the same order.
     fn some_of(&mut self, names: &[u8]) -> Vec<u8> {
         let share = self.pick(&[0.2, 0.6, 1.0]);
         let mut some = names.to_vec();
@@ -359,18 +370,18 @@ impl Generator {
         some
     }
 
-    fn filter(&mut self, name: u8, all: &[u8], meeting: Meeting) -> Filter {
-        let is_of_one = match meeting {
-            // Nobody knows in which order a database finds several.
-            Meeting::InOrder => true,
-            // InnoDB locks what it looks at, and may look at every row.
-            Meeting::Apart => self.backend.is_mysql_family(),
-            Meeting::Freely => false,
+    fn filter(&mut self, name: u8, all: &[u8], contention: Contention) -> Filter {
+        let is_single_row = match contention {
+            // The order in which a database locks several matching rows is unspecified.
+            Contention::Ordered => true,
+            // InnoDB locks every row that it scans, and may scan the whole table.
+            Contention::Disjoint => self.backend.is_mysql_family(),
+            Contention::Unordered => false,
         };
-        let other = if is_of_one { name } else { self.pick(all) };
+        let other = if is_single_row { name } else { self.pick(all) };
         Filter {
             names: (name.min(other), name.max(other)),
-            least: self.chance(0.3).then(|| self.random.random_range(0..5)),
+            min_size: self.chance(0.3).then(|| self.random.random_range(0..5)),
         }
     }
 
@@ -398,19 +409,19 @@ impl fmt::Display for Program {
         let Self {
             table,
             mode,
-            meeting,
-            stock,
+            contention,
+            initial_rows,
             ..
         } = self;
         writeln!(
             f,
-            "{table:?}, captured as {mode:?}, {meeting:?}\nfirst: {stock:?}"
+            "{table:?}, captured as {mode:?}, {contention:?}\nfirst: {initial_rows:?}"
         )?;
-        if let Some(around) = &self.around {
-            writeln!(f, "around the others:\n{around}")?;
+        if let Some(enclosing) = &self.enclosing {
+            writeln!(f, "enclosing transaction:\n{enclosing}")?;
         }
         for steps in self.sessions.iter().filter(|steps| !steps.is_empty()) {
-            writeln!(f, "at once:")?;
+            writeln!(f, "concurrent session:")?;
             steps.iter().try_for_each(|step| writeln!(f, "{step}"))?;
         }
         Ok(())
@@ -421,10 +432,13 @@ impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.within {
             Within::Pool => write!(f, "    {:?}", self.calls),
-            Within::Transaction { is_ours, commits } => {
-                let whose = if is_ours { "ours" } else { "plain" };
+            Within::Transaction {
+                is_capturing,
+                commits,
+            } => {
+                let kind = if is_capturing { "capturing" } else { "plain" };
                 let end = if commits { "commit" } else { "roll back" };
-                write!(f, "    {whose} {:?} {end}", self.calls)
+                write!(f, "    {kind} {:?} {end}", self.calls)
             }
         }
     }
@@ -440,8 +454,8 @@ impl fmt::Debug for Filter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (from, to) = self.names;
         write!(f, "{from}..={to}")?;
-        match self.least {
-            Some(least) => write!(f, " of size {least} or more"),
+        match self.min_size {
+            Some(min_size) => write!(f, " of size {min_size} or more"),
             None => Ok(()),
         }
     }

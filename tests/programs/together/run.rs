@@ -1,4 +1,4 @@
-//! Running a program, captured or not, and what its callers were told.
+//! Runs a program, captured or uncaptured, and records the result of each call.
 
 use std::time::Duration;
 
@@ -15,21 +15,21 @@ use serde_json::Value as Json;
 use super::entities::{self, Mode};
 use super::program::{Call, Conflict, Program, Step, Within};
 
-/// The most sessions that a program has, with the transaction around them: whoever takes a second
-/// connection waits for ever.
+/// The maximum number of sessions in a program, including the enclosing transaction. The pool has
+/// no spare connection, so a write that takes a second one can block forever.
 const CONNECTIONS: u32 = 8;
 
 #[derive(Debug, Clone)]
-pub struct Answer {
+pub struct Response {
     pub call: Call,
-    pub told: Result<Json, Fault>,
+    pub result: Result<Json, Fault>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
-    /// A deadlock, a wait that was too long, a serialisation failure.
-    GivenUp(String),
-    /// A rule of the database or of SeaORM, with its SQLSTATE if it has one.
+    /// A deadlock, a lock timeout or a serialisation failure.
+    Aborted(String),
+    /// The database or SeaORM rejected the call. `code` is the SQLSTATE, if there is one.
     Refused { code: String, text: String },
 }
 
@@ -48,9 +48,13 @@ impl Fault {
             && code
                 .parse()
                 .is_ok_and(|code: u32| [5, 6].contains(&(code & 0xff)));
-        let is_ours = Error::find(error).is_some_and(Error::is_retryable);
-        if is_ours || is_busy || is_lock_timeout || ["40001", "40P01", "55P03"].contains(&&*code) {
-            return Self::GivenUp(error.to_string());
+        let is_retryable = Error::find(error).is_some_and(Error::is_retryable);
+        if is_retryable
+            || is_busy
+            || is_lock_timeout
+            || ["40001", "40P01", "55P03"].contains(&&*code)
+        {
+            return Self::Aborted(error.to_string());
         }
         Self::Refused {
             code: code.into_owned(),
@@ -61,10 +65,10 @@ impl Fault {
         }
     }
 
-    /// Whether both are the same but for the values that they name.
+    /// Returns whether both faults are equal, ignoring the quoted values in their messages.
     pub fn is_like(&self, other: &Self) -> bool {
         let kind = |fault: &Self| match fault {
-            Self::GivenUp(_) => String::new(),
+            Self::Aborted(_) => String::new(),
             Self::Refused { code, text } => {
                 let quoted = text.split('\'').step_by(2);
                 format!("{code} {}", quoted.collect::<String>())
@@ -75,19 +79,19 @@ impl Fault {
 }
 
 impl Call {
-    /// Whether it may be refused for what another session has just done, captured or not.
-    pub fn may_come_too_late(&self, fault: &Fault) -> bool {
+    /// Returns whether a race with another session can explain `fault`, with or without capture.
+    pub fn may_lose_race(&self, fault: &Fault) -> bool {
         let Fault::Refused { code, text } = fault else {
             return false;
         };
-        let is_taken = ["23505", "23000", "1555", "2067"].contains(&&**code);
-        let is_gone = ["RecordNotUpdated", "RecordNotFound", "RecordNotInserted"]
+        let is_duplicate = ["23505", "23000", "1555", "2067"].contains(&&**code);
+        let is_missing = ["RecordNotUpdated", "RecordNotFound", "RecordNotInserted"]
             .iter()
-            .any(|gone| text.starts_with(gone));
+            .any(|variant| text.starts_with(variant));
         match self {
-            Self::Insert(_) | Self::Save(_) => is_taken || is_gone,
-            Self::Update(_) | Self::Delete(_) => is_gone,
-            Self::InsertMany { conflict, .. } => is_taken && *conflict == Conflict::Fails,
+            Self::Insert(_) | Self::Save(_) => is_duplicate || is_missing,
+            Self::Update(_) | Self::Delete(_) => is_missing,
+            Self::InsertMany { conflict, .. } => is_duplicate && *conflict == Conflict::Fails,
             Self::UpdateMany { .. } | Self::DeleteMany { .. } => false,
         }
     }
@@ -115,58 +119,59 @@ pub async fn pool(t: &TestDb) -> DatabaseConnection {
         });
     Database::connect(options)
         .await
-        .expect("the database is there")
+        .expect("the database is reachable")
 }
 
-enum Begun {
+enum AnyTransaction {
     Plain(DatabaseTransaction),
-    Ours(hare_seaorm::Transaction),
+    Capturing(hare_seaorm::Transaction),
 }
 
-impl Begun {
-    async fn begin(db: &DatabaseConnection, is_ours: bool) -> Self {
-        match is_ours {
-            true => Self::Ours(hare_seaorm::begin(db).await.expect("a transaction begins")),
+impl AnyTransaction {
+    async fn begin(db: &DatabaseConnection, is_capturing: bool) -> Self {
+        match is_capturing {
+            true => Self::Capturing(hare_seaorm::begin(db).await.expect("a transaction begins")),
             false => Self::Plain(db.begin().await.expect("a transaction begins")),
         }
     }
 
     fn executor(&self) -> DatabaseExecutor<'_> {
         match self {
-            Self::Plain(begun) => begun.into(),
-            Self::Ours(begun) => DatabaseExecutor::Transaction(begun),
+            Self::Plain(txn) => txn.into(),
+            Self::Capturing(txn) => DatabaseExecutor::Transaction(txn),
         }
     }
 
     async fn end(self, commits: bool) {
         let ended = match (self, commits) {
-            (Self::Plain(begun), true) => begun.commit().await,
-            (Self::Plain(begun), false) => begun.rollback().await,
-            (Self::Ours(begun), true) => begun.commit().await,
-            (Self::Ours(begun), false) => begun.rollback().await,
+            (Self::Plain(txn), true) => txn.commit().await,
+            (Self::Plain(txn), false) => txn.rollback().await,
+            (Self::Capturing(txn), true) => txn.commit().await,
+            (Self::Capturing(txn), false) => txn.rollback().await,
         };
         ended.expect("a transaction ends");
     }
 }
 
-/// Where a program runs, and by which entity.
+/// Runs a program on a pool, with the entity that `mode` selects.
 #[derive(Clone, Copy)]
-pub struct Stage<'a> {
+pub struct Runner<'a> {
     pub db: &'a DatabaseConnection,
     pub program: &'a Program,
     pub mode: Mode,
 }
 
-impl Stage<'_> {
-    /// What each session was told, that of the transaction around them first.
-    pub async fn run(self) -> Vec<Vec<Answer>> {
-        let stock = Call::InsertMany {
-            rows: self.program.stock.clone(),
+impl Runner<'_> {
+    /// Returns each session's responses. The first entry has those of the initial insert and the
+    /// enclosing transaction.
+    pub async fn run(self) -> Vec<Vec<Response>> {
+        let initial_rows = Call::InsertMany {
+            rows: self.program.initial_rows.clone(),
             conflict: Conflict::Fails,
             returns: false,
         };
-        let mut first = vec![self.call(&stock, &self.db.into()).await];
-        let around = match &self.program.around {
+        let mut first = vec![self.call(&initial_rows, &self.db.into()).await];
+        let enclosing = match &self.program.enclosing {
             Some(step) => Some(self.begin(step, &mut first).await),
             None => None,
         };
@@ -175,52 +180,59 @@ impl Stage<'_> {
             .sessions
             .iter()
             .map(|steps| self.session(steps));
-        let mut answers = join_all(sessions).await;
-        if let Some((begun, commits)) = around {
-            begun.end(commits).await;
+        let mut responses = join_all(sessions).await;
+        if let Some((txn, commits)) = enclosing {
+            txn.end(commits).await;
         }
-        answers.insert(0, first);
-        answers
+        responses.insert(0, first);
+        responses
     }
 
-    async fn session(self, steps: &[Step]) -> Vec<Answer> {
-        let mut answers = Vec::new();
+    async fn session(self, steps: &[Step]) -> Vec<Response> {
+        let mut responses = Vec::new();
         for step in steps {
             if step.within == Within::Pool {
                 for call in &step.calls {
-                    answers.push(self.call(call, &self.db.into()).await);
+                    responses.push(self.call(call, &self.db.into()).await);
                 }
             } else {
-                let (begun, commits) = self.begin(step, &mut answers).await;
-                begun.end(commits).await;
+                let (txn, commits) = self.begin(step, &mut responses).await;
+                txn.end(commits).await;
             }
         }
-        answers
+        responses
     }
 
-    /// Runs the calls of a transaction up to the first that fails. Tells whether it may commit.
-    async fn begin(self, step: &Step, answers: &mut Vec<Answer>) -> (Begun, bool) {
-        let Within::Transaction { is_ours, commits } = step.within else {
+    /// Runs a transaction's calls until one fails. Returns the transaction and whether to commit
+    /// it.
+    async fn begin(self, step: &Step, responses: &mut Vec<Response>) -> (AnyTransaction, bool) {
+        let Within::Transaction {
+            is_capturing,
+            commits,
+        } = step.within
+        else {
             panic!("a transaction: {step:?}");
         };
-        // One of ours captures a statement on a captured table, by whichever entity it is written.
-        let begun = Begun::begin(self.db, is_ours && self.mode != Mode::Uncaptured).await;
+        // A capturing transaction captures every write to a captured table, even through the
+        // uncaptured entity.
+        let txn =
+            AnyTransaction::begin(self.db, is_capturing && self.mode != Mode::Uncaptured).await;
         for call in &step.calls {
-            let answer = self.call(call, &begun.executor()).await;
-            let failed = answer.told.is_err();
-            answers.push(answer);
+            let response = self.call(call, &txn.executor()).await;
+            let failed = response.result.is_err();
+            responses.push(response);
             if failed {
-                return (begun, false);
+                return (txn, false);
             }
         }
-        (begun, commits)
+        (txn, commits)
     }
 
-    async fn call(self, call: &Call, db: &DatabaseExecutor<'_>) -> Answer {
-        let told = entities::write(call, self.program.table, self.mode, db).await;
-        Answer {
+    async fn call(self, call: &Call, db: &DatabaseExecutor<'_>) -> Response {
+        let result = entities::write(call, self.program.table, self.mode, db).await;
+        Response {
             call: call.clone(),
-            told: told.map_err(|error| Fault::of(&error)),
+            result: result.map_err(|error| Fault::of(&error)),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Tables as people have them: of each kind, every table that can be of it.
+//! Creates production-like tables. Each kind is applied to every table that supports it.
 
 use hare_seaorm_tests::{Backend, TestDb};
 use sea_orm::{ConnectionTrait, DatabaseTransaction, TransactionTrait};
@@ -6,7 +6,7 @@ use sea_orm::{ConnectionTrait, DatabaseTransaction, TransactionTrait};
 use super::entities::Table;
 use crate::set;
 
-/// What a table is beside its rows.
+/// The database feature that the tables use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Plain,
@@ -14,25 +14,25 @@ pub enum Kind {
     View,
     /// The database computes the column `total`.
     Generated,
-    /// One fills in `total`, others write down what becomes of each row.
+    /// One trigger computes `total`, and others log each row change.
     Triggers,
-    /// An update writes to another table, too.
+    /// A rule makes each update also write to another table.
     Rules,
     Partitions,
-    /// In a schema of its own, which on MariaDB is a database.
-    Elsewhere,
+    /// The table is in a separate schema, which on MariaDB is a database.
+    OtherSchema,
 }
 
 impl Kind {
     pub fn tables(self) -> &'static [Table] {
         match self {
             Self::Partitions => &[Table::Reading],
-            Self::Elsewhere => &[Table::Abroad],
+            Self::OtherSchema => &[Table::Qualified],
             _ => &[Table::Item, Table::Article, Table::Reading],
         }
     }
 
-    /// Where the rows are.
+    /// Returns the name of the base table that stores the rows.
     fn stored(self, table: Table) -> String {
         let name = table.name();
         match self {
@@ -42,17 +42,17 @@ impl Kind {
     }
 }
 
-/// Makes the tables. Whose turn it is must be given back, where it is told.
-pub async fn create(t: &TestDb, kind: Kind) -> Option<Turn> {
+/// Creates the tables. If this returns a lock, the caller must release it.
+pub async fn create(t: &TestDb, kind: Kind) -> Option<SchemaLock> {
     if t.backend == Backend::Postgres {
         set(t, "synchronous_commit = off").await;
         set(t, "deadlock_timeout = '20ms'").await;
         set(t, "lock_timeout = '10s'").await;
     }
-    let mut turn = None;
-    if kind == Kind::Elsewhere {
+    let mut schema_lock = None;
+    if kind == Kind::OtherSchema {
         if t.backend.is_mysql_family() {
-            turn = Some(Turn::take(t).await);
+            schema_lock = Some(SchemaLock::acquire(t).await);
         }
         t.execute("CREATE SCHEMA hare_test_abroad").await;
     }
@@ -68,7 +68,7 @@ pub async fn create(t: &TestDb, kind: Kind) -> Option<Turn> {
     for &table in kind.tables() {
         create_table(t, kind, table).await;
     }
-    turn
+    schema_lock
 }
 
 async fn create_table(t: &TestDb, kind: Kind, table: Table) {
@@ -88,7 +88,7 @@ async fn create_table(t: &TestDb, kind: Kind, table: Table) {
     ))
     .await;
     match kind {
-        Kind::Plain | Kind::Generated | Kind::Elsewhere => {}
+        Kind::Plain | Kind::Generated | Kind::OtherSchema => {}
         Kind::View => {
             t.execute(&format!(
                 "CREATE VIEW {name} AS SELECT * FROM {stored} WHERE size >= 0"
@@ -117,7 +117,7 @@ async fn create_table(t: &TestDb, kind: Kind, table: Table) {
     }
 }
 
-/// SQLite has no trigger that changes the row which is being written.
+/// Creates a trigger that computes `total`, except on SQLite, whose triggers cannot modify `NEW`.
 async fn fill_in_total(t: &TestDb, table: &str) {
     match t.backend {
         Backend::Postgres => {
@@ -141,7 +141,9 @@ async fn fill_in_total(t: &TestDb, table: &str) {
 
 async fn log_changes(t: &TestDb, table: Table) {
     let image = |row: &str| {
-        let columns = table.told().map(|column| format!("{row}.{column}"));
+        let columns = table
+            .logged_columns()
+            .map(|column| format!("{row}.{column}"));
         format!("concat_ws('|', {})", columns.join(", "))
     };
     for (operation, before, after) in [
@@ -169,7 +171,7 @@ async fn log_changes(t: &TestDb, table: Table) {
     }
 }
 
-/// No rows, no log and no events, and generated keys from 1.
+/// Deletes all rows, log entries and events, and restarts the generated keys at 1.
 pub async fn clear(t: &TestDb, kind: Kind) {
     let tables = kind.tables().iter().map(|table| kind.stored(*table));
     let tables: Vec<_> = tables
@@ -192,7 +194,7 @@ pub async fn clear(t: &TestDb, kind: Kind) {
     .await;
 }
 
-/// What the database wrote down: each operation, and the row before and after it.
+/// Returns the trigger log: each operation, with the row before and after it.
 pub async fn logged(t: &TestDb) -> Vec<[String; 3]> {
     let log = t
         .rows("SELECT operation, before_image, after_image FROM shadow_log ORDER BY id")
@@ -202,26 +204,28 @@ pub async fn logged(t: &TestDb) -> Vec<[String; 3]> {
         .collect()
 }
 
-/// On MariaDB a schema is one of the whole server: a test has it for itself, by a lock that this
-/// transaction's session holds.
-pub struct Turn(DatabaseTransaction);
+/// Exclusive use of the separate schema, which on MariaDB and MySQL is shared by the whole server.
+/// The transaction's session holds a named lock.
+pub struct SchemaLock(DatabaseTransaction);
 
-impl Turn {
-    async fn take(t: &TestDb) -> Self {
-        let turn = t.begin().await.expect("a transaction begins");
+impl SchemaLock {
+    async fn acquire(t: &TestDb) -> Self {
+        let txn = t.begin().await.expect("a transaction begins");
         let lock = "SELECT GET_LOCK('hare_test_abroad', 3600)";
-        turn.execute_unprepared(lock).await.expect("the lock comes");
+        txn.execute_unprepared(lock)
+            .await
+            .expect("the lock is acquired");
         t.execute("DROP SCHEMA IF EXISTS hare_test_abroad").await;
-        Self(turn)
+        Self(txn)
     }
 
-    pub async fn give_back(self, t: &TestDb) {
+    pub async fn release(self, t: &TestDb) {
         t.execute("DROP SCHEMA hare_test_abroad").await;
         let release = "SELECT RELEASE_LOCK('hare_test_abroad')";
         self.0
             .execute_unprepared(release)
             .await
-            .expect("the lock goes");
+            .expect("the lock is released");
         self.0.rollback().await.expect("a transaction ends");
     }
 }
