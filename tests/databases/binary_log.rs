@@ -1,4 +1,4 @@
-//! MariaDB and MySQL with a binary log of statements.
+//! MariaDB and MySQL with statement-based binary logging.
 
 use hare_seaorm::capture::check_only;
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
@@ -7,7 +7,7 @@ use hare_seaorm_tests::{Private, Server, TestDb, on_backends};
 use sea_orm::Set;
 
 #[on_backends(mariadb, mysql)]
-async fn a_log_of_statements_takes_captured_writes_and_no_claims(backend: Private) {
+async fn statement_based_logging_allows_captured_writes_but_rejects_claims(backend: Private) {
     let server = Server::start_with(
         backend,
         &[

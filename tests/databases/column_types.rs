@@ -9,7 +9,7 @@ use sea_orm::sea_query::OnConflict;
 use sea_orm::{IntoActiveModel, Iterable};
 use serde_json::json;
 
-use crate::entities::{entity, told};
+use crate::entities::{entity, event_summaries};
 
 #[derive(Clone, Debug, PartialEq, Eq, EnumIter, DeriveActiveEnum)]
 #[sea_orm(rs_type = "String", db_type = "Enum", enum_name = "shade")]
@@ -196,7 +196,7 @@ async fn every_write_path_emits_the_same_images(t: TestDb) {
             .exec(&t.db)
             .await
             .unwrap();
-        let events = told(&t.take_events().await);
+        let events = event_summaries(&t.take_events().await);
         let (new_image, old_image) = (&events[0][2], &events[2][2]);
         assert_eq!(events[1], json!(["delete", new_image, null]));
         assert_eq!(
@@ -209,12 +209,12 @@ async fn every_write_path_emits_the_same_images(t: TestDb) {
 
         // Capture wraps the first assignment of an upsert, so each column is first once.
         let mut before = old_image.clone();
-        for (place, column) in Column::iter().enumerate().skip(1) {
+        for (index, column) in Column::iter().enumerate().skip(1) {
             let mut conflict = [(); 2].map(|()| OnConflict::column(Column::Id));
             conflict[0].update_column(column);
             conflict[1].value(column, new.get(column).unwrap());
             let conflict =
-                conflict[(place + usize::from(old.flag.as_ref() == &Some(true))) % 2].clone();
+                conflict[(index + usize::from(old.flag.as_ref() == &Some(true))) % 2].clone();
             let upsert = Entity::insert(new.clone())
                 .on_conflict(conflict)
                 .exec_without_returning(&t.db);
@@ -224,7 +224,7 @@ async fn every_write_path_emits_the_same_images(t: TestDb) {
             let mut after = before.clone();
             after[column.as_str()] = new_image[column.as_str()].clone();
             assert_eq!(
-                told(&t.take_events().await),
+                event_summaries(&t.take_events().await),
                 [json!(["update", before, after])],
                 "{column:?}"
             );
@@ -232,7 +232,7 @@ async fn every_write_path_emits_the_same_images(t: TestDb) {
         }
         Entity::delete_many().exec(&t.db).await.unwrap();
         assert_eq!(
-            told(&t.take_events().await),
+            event_summaries(&t.take_events().await),
             [json!(["delete", new_image, null])]
         );
     }

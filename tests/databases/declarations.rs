@@ -1,5 +1,4 @@
-//! Every row of the table of keys in the documentation of `ChangeCapture`, as it is written there,
-//! and what it does.
+//! Tests each option in the table in the documentation of `ChangeCapture`, spelled as it is there.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use hare_seaorm::capture::{
@@ -12,7 +11,7 @@ use sea_orm::{ActiveModelBehavior, ActiveModelTrait, ConnectionTrait, DbErr, Ent
 use sea_orm_migration::SchemaManager;
 use serde_json::{Value as Json, json};
 
-/// One table, an entity per key; `app` is a key, too.
+/// Declares an entity with the given options. All of these entities share one table.
 macro_rules! declared {
     ($module:ident, $(#[$attribute:meta])*) => {
         mod $module {
@@ -38,7 +37,7 @@ macro_rules! declared {
 declared!(nothing,);
 declared!(app, #[hare(capture(app = "library"))]);
 declared!(name, #[hare(capture(app = "shop", name = "Loan"))]);
-declared!(own_outbox, #[hare(capture(app = "shop", outbox = super::declared_outbox::Entity))]);
+declared!(custom_outbox, #[hare(capture(app = "shop", outbox = super::declared_outbox::Entity))]);
 declared!(payload_keys, #[hare(capture(app = "shop", payload = "keys"))]);
 declared!(payload_after, #[hare(capture(app = "shop", payload = "after"))]);
 declared!(payload_both, #[hare(capture(app = "shop", payload = "before_and_after"))]);
@@ -89,7 +88,7 @@ impl CaptureProfile for Profile {
     const PAYLOAD: Payload = Payload::Keys;
 }
 
-/// The name of the row; one that is called `refused` has neither topic nor key.
+/// Returns the row's name. Fails for the name `refused`, so that row gets no topic or ordering key.
 fn name(change: &CapturedChange<functions::Entity>) -> Result<&str, Error> {
     let name = change.row().map_or("", |row| &row.name);
     match name {
@@ -175,7 +174,7 @@ impl ActiveModelBehavior for hooks::ActiveModel {
     }
 }
 
-/// A new row with this name.
+/// Builds a new row with the given name.
 macro_rules! new {
     ($module:ident, $name:literal) => {
         $module::ActiveModel {
@@ -185,7 +184,7 @@ macro_rules! new {
     };
 }
 
-/// The one event of a row called `nut` that is inserted.
+/// Inserts a row named `nut` and returns its only event.
 macro_rules! inserted {
     ($t:ident, $module:ident) => {{
         new!($module, "nut").insert(&$t.db).await.unwrap();
@@ -206,7 +205,7 @@ fn keys(images: &Json) -> Vec<&String> {
 }
 
 #[on_every_backend]
-async fn names_and_payloads_are_what_their_keys_say(t: TestDb) {
+async fn options_set_the_label_and_the_payload(t: TestDb) {
     t.create_table(nothing::Entity).await;
     assert_eq!(
         inserted!(t, nothing).payload["model"],
@@ -245,13 +244,13 @@ async fn names_and_payloads_are_what_their_keys_say(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn what_makes_events_and_where_they_go_is_what_the_keys_say(t: TestDb) {
+async fn options_select_the_operations_and_the_outbox_or_sink(t: TestDb) {
     t.create_table(nothing::Entity).await;
     OutboxTable::new("declared_outbox")
         .create(&SchemaManager::new(&t.db))
         .await
         .unwrap();
-    new!(own_outbox, "nut").insert(&t.db).await.unwrap();
+    new!(custom_outbox, "nut").insert(&t.db).await.unwrap();
     assert_eq!(
         declared_outbox::Entity::find()
             .all(&t.db)
@@ -281,7 +280,7 @@ async fn what_makes_events_and_where_they_go_is_what_the_keys_say(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn topics_and_ordering_keys_are_what_the_keys_say(t: TestDb) {
+async fn options_set_the_topic_and_the_ordering_key(t: TestDb) {
     t.create_table(nothing::Entity).await;
     assert_eq!(inserted!(t, topic).topic, "shop/topic/declared/inserted");
     let event = inserted!(t, ordering_key);
@@ -291,28 +290,28 @@ async fn topics_and_ordering_keys_are_what_the_keys_say(t: TestDb) {
     );
     assert_eq!(event.ordering_key, Some(key));
     assert_eq!(inserted!(t, unordered).ordering_key, None);
-    let of = |event: hare_seaorm_tests::Event| (event.topic, event.ordering_key);
+    let routing = |event: hare_seaorm_tests::Event| (event.topic, event.ordering_key);
     let expected = |topic: &str, key: Option<&str>| (topic.to_owned(), key.map(str::to_owned));
     assert_eq!(
-        of(inserted!(t, functions)),
+        routing(inserted!(t, functions)),
         expected("named.nut", Some("nut"))
     );
     assert_eq!(
-        of(inserted!(t, plain_functions)),
+        routing(inserted!(t, plain_functions)),
         expected("plain.insert", None)
     );
     assert_eq!(
-        of(inserted!(t, short_functions)),
+        routing(inserted!(t, short_functions)),
         expected("nut", Some("always"))
     );
     assert_eq!(
-        of(inserted!(t, opaque_functions)),
+        routing(inserted!(t, opaque_functions)),
         expected("opaque", Some("opaque"))
     );
 }
 
 #[on_every_backend]
-async fn a_function_of_the_topic_or_key_can_refuse_the_write(t: TestDb) {
+async fn a_topic_or_ordering_key_function_can_reject_the_write(t: TestDb) {
     t.create_table(nothing::Entity).await;
     new!(functions, "loose").insert(&t.db).await.unwrap();
     assert_eq!(t.event().await.ordering_key, None);
@@ -324,7 +323,7 @@ async fn a_function_of_the_topic_or_key_can_refuse_the_write(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn code_and_ways_to_write_are_what_the_keys_say(t: TestDb) {
+async fn options_enable_callbacks_and_select_the_write_path(t: TestDb) {
     t.create_table(nothing::Entity).await;
     let event = inserted!(t, extend).payload;
     assert_eq!(
@@ -344,7 +343,7 @@ async fn code_and_ways_to_write_are_what_the_keys_say(t: TestDb) {
         .collect();
     assert_eq!(together, [2, 2]);
     assert_eq!(inserted!(t, hooks).payload["after"]["name"], "hooked");
-    // SeaORM's own method is what is left, which on a pool is refused.
+    // Without the shadowing method this calls SeaORM's trait method, which is rejected on a pool.
     let error = new!(no_shadow, "nut").insert(&t.db).await.unwrap_err();
     assert!(Error::find(&error).is_some(), "{error:?}");
     assert!(generic_insert(new!(refuse, "nut"), &t.db).await.is_err());

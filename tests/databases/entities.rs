@@ -1,7 +1,6 @@
-//! Entities on tables that the tests make by hand.
+//! Helpers for entities whose tables the tests create with raw SQL.
 
-/// The same entity captured twice, each time in a module of its own: `auto` and `portable`, after
-/// their strategies.
+/// Declares the same entity once per strategy, in the modules `auto` and `portable`.
 macro_rules! both_strategies {
     ($table:literal, [$($capture:tt)*], { $($fields:tt)* }) => {
         $crate::entities::entity!(auto, $table, [$($capture)*], { $($fields)* });
@@ -26,12 +25,12 @@ macro_rules! entity {
     };
 }
 
-/// Runs the same writes in both strategies, on the pool and in both kinds of transaction: `body`
-/// sees the entity's module as its own.
-macro_rules! in_every_way {
+/// Runs `body` with both strategies, each on the pool, in a plain transaction and in a capturing
+/// transaction. The items of the entity's module are in scope in `body`.
+macro_rules! on_every_write_path {
     ($t:ident, $module:ident, |$db:ident| $body:block) => {
-        $crate::entities::in_every_way!(@strategy $t, $module::auto, |$db| $body);
-        $crate::entities::in_every_way!(@strategy $t, $module::portable, |$db| $body);
+        $crate::entities::on_every_write_path!(@strategy $t, $module::auto, |$db| $body);
+        $crate::entities::on_every_write_path!(@strategy $t, $module::portable, |$db| $body);
     };
     (@strategy $t:ident, $module:path, |$db:ident| $body:block) => {{
         use $module::*;
@@ -52,28 +51,28 @@ macro_rules! in_every_way {
     }};
 }
 
-pub(crate) use {both_strategies, entity, in_every_way};
+pub(crate) use {both_strategies, entity, on_every_write_path};
 
 use hare_seaorm_tests::Event;
 use serde_json::{Value as Json, json};
 
-/// How many times [`in_every_way`] runs its writes.
-pub const WAYS: usize = 6;
+/// The number of times that [`on_every_write_path`] runs its body.
+pub const WRITE_PATHS: usize = 6;
 
-/// What is expected of each time, as often as there are ways.
-pub fn of_every_way<T: Clone>(expected: &[T]) -> Vec<T> {
+/// Repeats `expected` once per write path.
+pub fn repeat_per_write_path<T: Clone>(expected: &[T]) -> Vec<T> {
     let all = expected.iter().cycle();
-    all.take(expected.len() * WAYS).cloned().collect()
+    all.take(expected.len() * WRITE_PATHS).cloned().collect()
 }
 
-/// What each event says of its row: operation, before, after.
-pub fn told(events: &[Event]) -> Vec<Json> {
-    let part = |event: &Event| {
+/// Returns `[operation, before, after]` for each event.
+pub fn event_summaries(events: &[Event]) -> Vec<Json> {
+    let summary = |event: &Event| {
         json!([
             event.operation(),
             event.payload["before"],
             event.payload["after"]
         ])
     };
-    events.iter().map(part).collect()
+    events.iter().map(summary).collect()
 }

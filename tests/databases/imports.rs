@@ -1,5 +1,5 @@
-//! The same rows imported by several tasks at once: no write waits for another, or fails for it,
-//! because it is captured.
+//! Several tasks import the same rows concurrently. Capture must not cause additional lock waits or
+//! failures.
 
 use futures_util::future::join_all;
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
@@ -25,7 +25,7 @@ mod article {
     });
 }
 
-/// Its key is a number that the database makes.
+/// An entity with an auto-increment key.
 mod numbered {
     use crate::entities::both_strategies;
 
@@ -42,8 +42,8 @@ const TASKS: usize = 8;
 const ROUNDS: usize = 25;
 const ROWS: usize = 50;
 
-/// Has tasks do something, in rounds and side by side; tells the errors.
-async fn together<F>(task: impl Fn(usize, usize) -> F) -> Vec<DbErr>
+/// Runs `ROUNDS` rounds of `task` in each of `TASKS` concurrent tasks, and returns the errors.
+async fn run_concurrently<F>(task: impl Fn(usize, usize) -> F) -> Vec<DbErr>
 where
     F: Future<Output = Result<(), DbErr>>,
 {
@@ -58,8 +58,7 @@ where
     failed.into_iter().flatten().collect()
 }
 
-/// Every way of importing: by a captured entity of either strategy, or by SeaORM's own call, which
-/// is not captured.
+/// Defines the captured imports for one strategy. [`plain`] is the uncaptured equivalent.
 macro_rules! imports {
     ($strategy:ident) => {
         mod $strategy {
@@ -86,7 +85,7 @@ macro_rules! imports {
                 import.exec_without_returning(db).await.map(drop)
             }
 
-            /// One that is new or not, alone.
+            /// Upserts a single row, which may or may not exist.
             pub async fn one(
                 db: &DatabaseConnection,
                 task: usize,
@@ -112,7 +111,7 @@ async fn plain(db: &DatabaseConnection, round: usize) -> Result<(), DbErr> {
     import.exec_without_returning(db).await.map(drop)
 }
 
-/// The rows that are there, changed one by one in a transaction.
+/// Upserts five rows one by one in a transaction.
 async fn in_a_transaction(db: &DatabaseConnection, round: usize) -> Result<(), DbErr> {
     let txn = db.begin().await?;
     for row in rows(round).into_iter().take(5) {
@@ -137,7 +136,7 @@ async fn update_one(db: &DatabaseConnection, task: usize, round: usize) -> Resul
     changed.update(db).await.map(drop)
 }
 
-async fn make(t: &TestDb) {
+async fn create_articles(t: &TestDb) {
     t.create_table(article::auto::Entity).await;
 }
 
@@ -152,8 +151,8 @@ async fn check_history(t: &TestDb) {
     .await;
 }
 
-/// Every event leads from what the one before it left, and the last of a row to what is stored:
-/// keys as JSON, and titles.
+/// Asserts that each event's before image matches the previous event's after image, and that each
+/// row's last event matches the stored row. `stored` yields each row's key as JSON, and its title.
 async fn check_history_of(t: &TestDb, stored: impl ExactSizeIterator<Item = (String, String)>) {
     let mut titles = std::collections::HashMap::new();
     for event in t.take_events().await {
@@ -175,36 +174,36 @@ async fn check_history_of(t: &TestDb, stored: impl ExactSizeIterator<Item = (Str
 
 #[on_backends(postgres, postgres18, mariadb, mysql)]
 async fn imports_of_the_same_rows_never_deadlock(t: TestDb) {
-    make(&t).await;
-    let failed = together(|_, round| plain(&t.db, round)).await;
+    create_articles(&t).await;
+    let failed = run_concurrently(|_, round| plain(&t.db, round)).await;
     assert_eq!(failed.len(), 0, "SeaORM itself: {:?}", failed.first());
     t.execute("DELETE FROM article").await;
-    let failed = together(|_, round| auto::captured(&t.db, round)).await;
+    let failed = run_concurrently(|_, round| auto::captured(&t.db, round)).await;
     assert_eq!(failed.len(), 0, "{:?}", failed.first());
     check_history(&t).await;
     t.execute("DELETE FROM article").await;
-    let failed = together(|_, round| portable::captured(&t.db, round)).await;
+    let failed = run_concurrently(|_, round| portable::captured(&t.db, round)).await;
     assert_eq!(failed.len(), 0, "{:?}", failed.first());
     check_history(&t).await;
 }
 
 #[on_backends(postgres, postgres18, mariadb, mysql)]
-async fn rows_that_are_new_to_some_are_upserted_without_a_deadlock(t: TestDb) {
-    make(&t).await;
-    let failed = together(|task, round| auto::one(&t.db, task, round)).await;
+async fn concurrent_upserts_of_new_and_existing_rows_do_not_deadlock(t: TestDb) {
+    create_articles(&t).await;
+    let failed = run_concurrently(|task, round| auto::one(&t.db, task, round)).await;
     assert_eq!(failed.len(), 0, "{:?}", failed.first());
-    let failed = together(|task, round| portable::one(&t.db, task, round)).await;
+    let failed = run_concurrently(|task, round| portable::one(&t.db, task, round)).await;
     assert_eq!(failed.len(), 0, "{:?}", failed.first());
-    let failed = together(|_, round| in_a_transaction(&t.db, round)).await;
+    let failed = run_concurrently(|_, round| in_a_transaction(&t.db, round)).await;
     assert_eq!(failed.len(), 0, "{:?}", failed.first());
     check_history(&t).await;
 }
 
 #[on_backends(postgres, postgres18, mariadb, mysql)]
-async fn imports_beside_updates_of_the_same_rows_do_not_deadlock(t: TestDb) {
-    make(&t).await;
+async fn concurrent_imports_and_updates_of_the_same_rows_do_not_deadlock(t: TestDb) {
+    create_articles(&t).await;
     auto::captured(&t.db, 0).await.unwrap();
-    let failed = together(|task, round| {
+    let failed = run_concurrently(|task, round| {
         let db = &t.db;
         async move {
             match task % 4 {
@@ -218,10 +217,10 @@ async fn imports_beside_updates_of_the_same_rows_do_not_deadlock(t: TestDb) {
     check_history(&t).await;
 }
 
-// MariaDB numbers the rows after one whose generated key is assigned as if they came after that
-// one.
+// When an upsert assigns the generated key of a row, MariaDB numbers the following rows as if they
+// came after that row.
 #[on_backends(postgres, mariadb, mysql)]
-async fn an_import_does_not_take_new_rows_for_those_of_others(t: TestDb) {
+async fn an_import_does_not_confuse_its_new_rows_with_concurrent_inserts(t: TestDb) {
     use numbered::auto::{ActiveModel, Column, Entity};
     let row = |sku: &str, title: &str| ActiveModel {
         sku: Set(sku.to_owned()),
@@ -267,13 +266,14 @@ async fn an_import_does_not_take_new_rows_for_those_of_others(t: TestDb) {
                 .map(|row| (row.id.to_string(), row.title)),
         )
         .await;
-        // What is deleted stays for a while, and is locked with the gaps beside it.
+        // Deleted rows remain until they are purged, and are locked together with the adjacent
+        // gaps.
         t.execute("TRUNCATE TABLE numbered").await;
     }
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_row_may_get_the_key_that_a_later_one_of_the_same_import_names(t: TestDb) {
+async fn a_generated_key_may_equal_the_explicit_key_of_a_later_row_in_the_import(t: TestDb) {
     use numbered::auto::{ActiveModel, Column, Entity};
     let row = |sku: &str| ActiveModel {
         sku: Set(sku.to_owned()),
@@ -296,8 +296,8 @@ async fn a_row_may_get_the_key_that_a_later_one_of_the_same_import_names(t: Test
     let import = Entity::insert_many([row("new"), named]).on_conflict(skips);
     import.exec_without_returning(&t.db).await.unwrap();
     let stored = Entity::find().all(&t.db).await.unwrap();
-    let told: Vec<(i32, &str)> = stored.iter().map(|row| (row.id, &*row.sku)).collect();
-    assert_eq!(told, [(known, "known"), (known + 1, "new")]);
+    let ids_and_skus: Vec<(i32, &str)> = stored.iter().map(|row| (row.id, &*row.sku)).collect();
+    assert_eq!(ids_and_skus, [(known, "known"), (known + 1, "new")]);
     check_history_of(
         &t,
         stored

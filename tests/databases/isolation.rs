@@ -1,4 +1,4 @@
-//! Databases whose transactions are stricter than usual.
+//! Transaction isolation levels and snapshots.
 
 use futures_util::future::join_all;
 use hare_seaorm::outbox::enqueue;
@@ -15,8 +15,8 @@ use sea_orm::{
 const WRITERS: usize = 6;
 const WRITES: usize = 100;
 
-/// A pool whose connections are made after the database's default was changed.
-async fn strict_pool(t: &TestDb) -> DatabaseConnection {
+/// Makes SERIALIZABLE the database's default isolation level, then opens a pool that uses it.
+async fn serializable_pool(t: &TestDb) -> DatabaseConnection {
     let name = t.url.rsplit('/').next().unwrap();
     t.execute(&format!(
         "ALTER DATABASE {name} SET default_transaction_isolation = 'serializable'"
@@ -30,8 +30,8 @@ async fn strict_pool(t: &TestDb) -> DatabaseConnection {
 }
 
 #[on_backends(postgres, postgres18)]
-async fn a_relay_disturbs_no_writer_where_transactions_are_serializable_by_default(t: Shop) {
-    let db = strict_pool(&t).await;
+async fn a_relay_causes_no_write_failures_when_the_default_isolation_is_serializable(t: Shop) {
+    let db = serializable_pool(&t).await;
     let deliver =
         || CallableDelivery::new(|_: outbox::Model| async { Ok::<_, std::io::Error>(()) });
     let relays = [(); 2].map(|()| OutboxRelay::new(db.clone(), deliver()).start().unwrap());
@@ -61,14 +61,14 @@ async fn a_relay_disturbs_no_writer_where_transactions_are_serializable_by_defau
 
 /// Runs each write in its own transaction, and returns the names of those that start its snapshot.
 macro_rules! starting_the_snapshot {
-    ($t:ident, $($what:literal: |$txn:ident| $write:expr;)*) => {{
+    ($t:ident, $($label:literal: |$txn:ident| $write:expr;)*) => {{
         let mut starting = Vec::<&str>::new();
         $(
             let $txn = hare_seaorm::begin(&$t.db).await.unwrap();
-            $write.await.unwrap_or_else(|error| panic!("{}: {error:?}", $what));
-            $t.execute(concat!("UPDATE plain SET name = '", $what, "'")).await;
-            if !has_name(&$txn, $what).await {
-                starting.push($what);
+            $write.await.unwrap_or_else(|error| panic!("{}: {error:?}", $label));
+            $t.execute(concat!("UPDATE plain SET name = '", $label, "'")).await;
+            if !has_name(&$txn, $label).await {
+                starting.push($label);
             }
             $txn.commit().await.unwrap();
         )*
@@ -129,7 +129,7 @@ async fn only_a_foreign_key_lookup_on_mysql_starts_the_snapshot_of_a_transaction
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_delete_that_waited_for_a_lock_sees_what_its_holder_committed(t: Shop) {
+async fn a_delete_that_waited_for_a_lock_sees_the_commit_of_the_lock_holder(t: Shop) {
     t.execute("INSERT INTO widget (id, name, size) VALUES (1, 'a', 1)")
         .await;
     let (holder, txn) = (t.db.begin().await.unwrap(), t.db.begin().await.unwrap());

@@ -1,10 +1,10 @@
-//! Captured writes on databases as people have them: partitions, views, rules, strict settings, few
-//! rights, a pooler in between.
+//! Captured writes on production-like databases: partitions, views, rules, strict settings,
+//! restricted privileges and connection poolers.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::print_stdout,
-    reason = "a test may panic, and tell figures"
+    reason = "a test may panic, and print measurements"
 )]
 
 mod binary_log;

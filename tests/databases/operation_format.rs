@@ -12,7 +12,7 @@ use sea_orm::sea_query::OnConflict;
 use sea_orm::{Set, Unchanged};
 use serde_json::json;
 
-use crate::contract::assert_fit;
+use crate::contract::assert_events_match;
 
 /// PostgreSQL builds this entity's envelopes in SQL.
 mod loan {
@@ -131,7 +131,7 @@ async fn every_kind_of_write_follows_the_option_and_the_contract(t: TestDb) {
         received,
         [insert, update, update, insert, Operation::Delete, insert]
     );
-    assert_fit(
+    assert_events_match(
         &t,
         Contract::new("tests", "1")
             .snapshots()

@@ -1,4 +1,4 @@
-//! A PgBouncer of a test's own, between it and the PostgreSQL server that all tests share.
+//! A private PgBouncer between one test and the shared PostgreSQL server.
 
 use std::fs::{File, read_to_string};
 use std::os::unix::fs::{MetadataExt, chown};
@@ -14,24 +14,24 @@ use tempfile::TempDir;
 /// Debian's user and group `nobody`: PgBouncer refuses to run as root.
 const NOBODY: u32 = 65_534;
 
-/// One that knows prepared statements. `scripts/services` puts it there, because Debian 12 has an
-/// older one.
-const NEWER: &str = "/var/tmp/hare-pgbouncer/pgbouncer";
+/// A PgBouncer that supports prepared statements. `scripts/services` installs it, because the
+/// version in Debian 12 is too old.
+const NEWER_PGBOUNCER: &str = "/var/tmp/hare-pgbouncer/pgbouncer";
 
-/// How long it may take to start on a busy machine.
-const START: Duration = Duration::from_secs(30);
+/// The time that PgBouncer may take to start on a busy machine.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How it hands out the server's connections.
+/// PgBouncer's pool mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Pooling {
     Sessions,
-    /// As one without `max_prepared_statements`: every version before 1.21.
+    /// Without `max_prepared_statements`, like every version before 1.21.
     Transactions,
     /// With `max_prepared_statements`.
     TransactionsWithStatements,
 }
 
-/// Killed when it is dropped.
+/// A PgBouncer process, which is killed on drop.
 #[derive(Debug)]
 pub(crate) struct PgBouncer {
     process: Child,
@@ -40,19 +40,19 @@ pub(crate) struct PgBouncer {
 }
 
 impl PgBouncer {
-    /// Starts one before this test's database, with few connections to it, and waits until it
-    /// answers. `settings` are lines of its configuration.
-    pub(crate) async fn before(t: &TestDb, pooling: Pooling, settings: &str) -> Self {
-        let (login, place) = t.url.split_once('@').expect("a url with a login");
-        let (server, database) = place.split_once('/').expect("a url with a database");
+    /// Starts a PgBouncer in front of the test's database, and waits until it accepts connections.
+    /// `settings` are additional lines for its configuration file.
+    pub(crate) async fn start(t: &TestDb, pooling: Pooling, settings: &str) -> Self {
+        let (login, address) = t.url.split_once('@').expect("a url with a login");
+        let (server, database) = address.split_once('/').expect("a url with a database");
         let (host, server_port) = server.split_once(':').expect("a url with a port");
         let program = match pooling {
-            Pooling::TransactionsWithStatements => NEWER,
+            Pooling::TransactionsWithStatements => NEWER_PGBOUNCER,
             _ => "pgbouncer",
         };
         let mode = match pooling {
             Pooling::Sessions => "pool_mode = session",
-            Pooling::Transactions if knows_statements(program) => {
+            Pooling::Transactions if supports_prepared_statements(program) => {
                 "pool_mode = transaction\nmax_prepared_statements = 0"
             }
             Pooling::Transactions => "pool_mode = transaction",
@@ -97,13 +97,17 @@ impl PgBouncer {
     }
 
     async fn wait_until_it_listens(&mut self, port: u16) {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         while tokio::net::TcpStream::connect(("127.0.0.1", port))
             .await
             .is_err()
         {
-            let has_ended = self.process.try_wait().unwrap().is_some();
-            assert!(!has_ended && begun.elapsed() < START, "{}", self.log());
+            let has_exited = self.process.try_wait().unwrap().is_some();
+            assert!(
+                !has_exited && started_at.elapsed() < STARTUP_TIMEOUT,
+                "{}",
+                self.log()
+            );
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }
@@ -112,12 +116,12 @@ impl PgBouncer {
         read_to_string(self.folder.path().join("log")).unwrap()
     }
 
-    /// A pool of so many connections to it, as an application makes it.
+    /// Opens a pool of the given size through PgBouncer, as an application would.
     pub(crate) async fn pool(&self, connections: u32) -> DatabaseConnection {
         self.pool_with(connections, |options| options).await
     }
 
-    /// As [`pool`](Self::pool), with options of sqlx's.
+    /// Like [`pool`](Self::pool), but `change` adjusts the sqlx connection options.
     pub(crate) async fn pool_with(
         &self,
         connections: u32,
@@ -140,13 +144,13 @@ impl Drop for PgBouncer {
     }
 }
 
-/// Whether this program has the setting `max_prepared_statements`, which 1.21 was the first to
-/// have: <https://www.pgbouncer.org/config.html#max_prepared_statements>.
-fn knows_statements(program: &str) -> bool {
-    let told = Command::new(program).arg("--version").output();
-    let told =
-        told.unwrap_or_else(|error| panic!("{program}: run `scripts/services up` first ({error})"));
-    let text = String::from_utf8(told.stdout).unwrap();
+/// Returns whether `program` supports `max_prepared_statements`, which was added in 1.21:
+/// <https://www.pgbouncer.org/config.html#max_prepared_statements>.
+fn supports_prepared_statements(program: &str) -> bool {
+    let output = Command::new(program).arg("--version").output();
+    let output = output
+        .unwrap_or_else(|error| panic!("{program}: run `scripts/services up` first ({error})"));
+    let text = String::from_utf8(output.stdout).unwrap();
     let version = text
         .split_whitespace()
         .nth(1)

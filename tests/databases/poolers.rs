@@ -18,11 +18,11 @@ use crate::pgbouncer::{PgBouncer, Pooling};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 
-const IGNORED: &str = "ignore_startup_parameters = extra_float_digits";
+const IGNORE_FLOAT_DIGITS: &str = "ignore_startup_parameters = extra_float_digits";
 
-/// The server's connections are fewer than the application's, so that its statements come to
-/// another one each time.
-const FEW: &str = "ignore_startup_parameters = extra_float_digits\ndefault_pool_size = 3";
+/// Allows fewer server connections than the application has, so that its statements move between
+/// server connections.
+const SMALL_POOL: &str = "ignore_startup_parameters = extra_float_digits\ndefault_pool_size = 3";
 
 fn widget(name: &str) -> widget::both::ActiveModel {
     widget::both::ActiveModel {
@@ -31,7 +31,7 @@ fn widget(name: &str) -> widget::both::ActiveModel {
     }
 }
 
-/// Inserts, changes and deletes a row on this connection: three events.
+/// Inserts, updates and deletes a row, which emits three events.
 async fn write<C: ConnectionTrait>(db: &C) -> Result<(), DbErr> {
     let mut row = widget("nut").insert(db).await?.into_active_model();
     row.name = Set("bolt".to_owned());
@@ -39,18 +39,19 @@ async fn write<C: ConnectionTrait>(db: &C) -> Result<(), DbErr> {
     Ok(())
 }
 
-/// Writes of every kind: twelve events and the own one of each of two transactions and the pool.
+/// Runs captured writes and an enqueue on the pool and in both kinds of transaction, then a bulk
+/// insert. Emits `WRITE_ALL_EVENTS` events.
 async fn write_all(db: &DatabaseConnection) -> Result<(), DbErr> {
-    let own = || OutboxMessage::new("own", &1).expect("a message");
+    let custom = || OutboxMessage::new("own", &1).expect("a message");
     write(db).await?;
-    enqueue(db, own()).await?;
+    enqueue(db, custom()).await?;
     let txn = db.begin().await?;
     write(&txn).await?;
-    enqueue(&txn, own()).await?;
+    enqueue(&txn, custom()).await?;
     txn.commit().await?;
     let txn = hare_seaorm::begin(db).await?;
     write(&txn).await?;
-    enqueue(&txn, own()).await?;
+    enqueue(&txn, custom()).await?;
     txn.commit().await?;
     let rows = ["a", "b"].map(widget);
     widget::both::Entity::insert_many(rows)
@@ -59,9 +60,9 @@ async fn write_all(db: &DatabaseConnection) -> Result<(), DbErr> {
     Ok(())
 }
 
-const EVENTS_OF_ALL: usize = 14;
+const WRITE_ALL_EVENTS: usize = 14;
 
-async fn works_for_several_at_once(db: &DatabaseConnection, count: usize) {
+async fn assert_concurrent_writes_are_delivered(db: &DatabaseConnection, count: usize) {
     let writers: Vec<_> = (0..count)
         .map(|_| {
             let db = db.clone();
@@ -75,27 +76,27 @@ async fn works_for_several_at_once(db: &DatabaseConnection, count: usize) {
     let relay = OutboxRelay::new(db.clone(), receiver.clone())
         .start()
         .unwrap();
-    within(receiver.wait_for(count * EVENTS_OF_ALL)).await;
+    within(receiver.wait_for(count * WRITE_ALL_EVENTS)).await;
     within(relay.stop()).await;
-    assert_eq!(receiver.events().len(), count * EVENTS_OF_ALL);
+    assert_eq!(receiver.events().len(), count * WRITE_ALL_EVENTS);
 }
 
 #[on_backends(postgres, postgres18)]
-async fn with_prepared_statements_a_pooler_of_transactions_is_as_good_as_the_server(t: Shop) {
-    let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, FEW).await;
-    works_for_several_at_once(&pooler.pool(10).await, 8).await;
+async fn transaction_pooling_works_with_prepared_statements(t: Shop) {
+    let pooler = PgBouncer::start(&t, Pooling::TransactionsWithStatements, SMALL_POOL).await;
+    assert_concurrent_writes_are_delivered(&pooler.pool(10).await, 8).await;
 }
 
 #[on_backends(postgres, postgres18)]
-async fn a_pooler_of_sessions_is_as_good_as_the_server(t: Shop) {
-    let pooler = PgBouncer::before(&t, Pooling::Sessions, IGNORED).await;
-    works_for_several_at_once(&pooler.pool(10).await, 8).await;
+async fn session_pooling_works(t: Shop) {
+    let pooler = PgBouncer::start(&t, Pooling::Sessions, IGNORE_FLOAT_DIGITS).await;
+    assert_concurrent_writes_are_delivered(&pooler.pool(10).await, 8).await;
 }
 
 #[on_backends(postgres)]
-async fn a_pooler_of_transactions_without_prepared_statements_fails_seaorm_itself(t: Shop) {
+async fn transaction_pooling_without_prepared_statements_breaks_plain_seaorm_too(t: Shop) {
     let one = "ignore_startup_parameters = extra_float_digits\ndefault_pool_size = 1";
-    let pooler = PgBouncer::before(&t, Pooling::Transactions, one).await;
+    let pooler = PgBouncer::start(&t, Pooling::Transactions, one).await;
     let [first, second, third] = [
         pooler.pool(1).await,
         pooler.pool(1).await,
@@ -114,21 +115,21 @@ async fn a_pooler_of_transactions_without_prepared_statements_fails_seaorm_itsel
 }
 
 #[on_backends(postgres)]
-async fn without_prepared_statements_and_a_cache_of_them_transactions_work(t: Shop) {
-    let pooler = PgBouncer::before(
+async fn transactions_work_without_prepared_statements_if_the_statement_cache_is_off(t: Shop) {
+    let pooler = PgBouncer::start(
         &t,
         Pooling::Transactions,
-        &format!("{FEW}\nserver_reset_query_always = 1"),
+        &format!("{SMALL_POOL}\nserver_reset_query_always = 1"),
     )
     .await;
     let db = pooler
         .pool_with(10, |options| options.statement_cache_capacity(0))
         .await;
     let writers: Vec<_> = (0..20)
-        .map(|at| {
+        .map(|index| {
             let db = db.clone();
             tokio::spawn(async move {
-                if at % 2 == 0 {
+                if index % 2 == 0 {
                     let txn = db.begin().await?;
                     write(&txn).await?;
                     txn.commit().await
@@ -150,7 +151,7 @@ async fn without_prepared_statements_and_a_cache_of_them_transactions_work(t: Sh
 
 #[on_backends(postgres)]
 async fn a_pooler_refuses_a_setting_that_sqlx_sends_unless_it_is_ignored(t: Shop) {
-    let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, "").await;
+    let pooler = PgBouncer::start(&t, Pooling::TransactionsWithStatements, "").await;
     let error = sea_orm::Database::connect(&pooler.url).await.unwrap_err();
     assert!(error.to_string().contains("extra_float_digits"), "{error}");
     let db = pooler
@@ -160,8 +161,8 @@ async fn a_pooler_refuses_a_setting_that_sqlx_sends_unless_it_is_ignored(t: Shop
 }
 
 #[on_backends(postgres)]
-async fn a_relay_that_cannot_listen_through_a_pooler_says_why(t: Shop) {
-    let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, FEW).await;
+async fn listening_through_a_transaction_pooler_fails_with_an_explanation(t: Shop) {
+    let pooler = PgBouncer::start(&t, Pooling::TransactionsWithStatements, SMALL_POOL).await;
     let db = pooler.pool(3).await;
     let wakeup = ListenNotifyWakeup::new(&db);
     let error = within(wakeup.listen(&db, &Signals::default()))
@@ -175,8 +176,8 @@ async fn a_relay_that_cannot_listen_through_a_pooler_says_why(t: Shop) {
 }
 
 #[on_backends(postgres)]
-async fn a_relay_beside_the_pooler_hears_of_what_is_written_through_it(t: Shop) {
-    let pooler = PgBouncer::before(&t, Pooling::TransactionsWithStatements, FEW).await;
+async fn writes_through_a_pooler_wake_a_directly_connected_relay(t: Shop) {
+    let pooler = PgBouncer::start(&t, Pooling::TransactionsWithStatements, SMALL_POOL).await;
     let db = pooler.pool(3).await;
     let wakeup: Arc<dyn OutboxWakeup> = Arc::new(ListenNotifyWakeup::new(&db));
     let _notifying = Notifying::through(Arc::clone(&wakeup)).await;

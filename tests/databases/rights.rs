@@ -1,4 +1,4 @@
-//! What a role must be allowed to do, for each thing that a writer, a relay and an operator does.
+//! The privileges that each operation of a writer, a relay or an operator requires.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend, un
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, ConnectOptions, Database, DatabaseConnection, DbErr, QueryFilter, Set};
 
-/// A role of this test's own, with a connection as it.
+/// A database role created for one test, and a connection that is logged in as that role.
 struct Role<'t> {
     t: &'t TestDb,
     name: String,
@@ -24,20 +24,21 @@ impl<'t> Role<'t> {
             Backend::Postgres => t.execute(&format!("CREATE ROLE {name} LOGIN")).await,
             _ => {
                 t.execute(&format!("CREATE USER {name}")).await;
+                // A user needs some privilege in the database to connect to it.
                 t.execute(&format!("GRANT SELECT ON customer TO {name}"))
-                    .await; // to be let into the database
+                    .await;
             }
         }
-        let (start, place) = t.url.split_once('@').expect("a url with a login");
+        let (start, address) = t.url.split_once('@').expect("a url with a login");
         let (scheme, _) = start.split_once("://").expect("a url");
-        let mut options = ConnectOptions::new(format!("{scheme}://{name}@{place}"));
+        let mut options = ConnectOptions::new(format!("{scheme}://{name}@{address}"));
         options.max_connections(1).sqlx_logging(false);
         let db = Database::connect(options).await.unwrap();
         Self { t, name, db }
     }
 
-    /// Allows it this, and nothing else.
-    async fn allow(&self, rights: &[&str]) {
+    /// Grants these privileges and revokes all others.
+    async fn grant_only(&self, privileges: &[&str]) {
         let name = &self.name;
         if self.t.backend == Backend::Postgres {
             self.t
@@ -55,8 +56,10 @@ impl<'t> Role<'t> {
                 .execute(&format!("REVOKE ALL PRIVILEGES, GRANT OPTION FROM {name}"))
                 .await;
         }
-        for right in rights {
-            self.t.execute(&format!("GRANT {right} TO {name}")).await;
+        for privilege in privileges {
+            self.t
+                .execute(&format!("GRANT {privilege} TO {name}"))
+                .await;
         }
     }
 
@@ -72,32 +75,33 @@ impl<'t> Role<'t> {
         }
     }
 
-    /// The rights without which it cannot do this, of those that there are.
-    async fn needs(&self, act: &Act) -> Vec<&'static str> {
-        let mut rights = match self.t.backend {
+    /// Returns the minimal privileges for `action`, found by revoking the candidates one at a time.
+    async fn required_privileges(&self, action: &Action) -> Vec<&'static str> {
+        let mut privileges = match self.t.backend {
             Backend::Postgres => POSTGRES.to_vec(),
             _ => MARIADB.to_vec(),
         };
-        self.allow(&rights).await;
-        act.run(self)
+        self.grant_only(&privileges).await;
+        action
+            .run(self)
             .await
-            .unwrap_or_else(|error| panic!("{act:?} with every right: {error}"));
-        for right in rights.clone() {
-            let without: Vec<_> = rights
+            .unwrap_or_else(|error| panic!("{action:?} with every privilege: {error}"));
+        for privilege in privileges.clone() {
+            let without: Vec<_> = privileges
                 .iter()
                 .copied()
-                .filter(|other| *other != right)
+                .filter(|other| *other != privilege)
                 .collect();
-            self.allow(&without).await;
-            if act.run(self).await.is_ok() {
-                rights = without;
+            self.grant_only(&without).await;
+            if action.run(self).await.is_ok() {
+                privileges = without;
             }
         }
-        rights
+        privileges
     }
 }
 
-/// From those that say most to those that say least.
+/// The candidate privileges. Broader ones come before the narrower ones that they include.
 const POSTGRES: &[&str] = &[
     "SELECT ON widget",
     "SELECT (id, name, size, note) ON widget",
@@ -164,13 +168,13 @@ const WRITES: [Write; 6] = [
 ];
 
 #[derive(Debug, Clone, Copy)]
-enum Act {
+enum Action {
     Captured(Payload, Write),
     Enqueue,
     EnqueueOnce,
     Deliver,
     RetryLater,
-    KeepAttempt,
+    RecordAttempt,
     Backlog,
     ListDead,
     RetryDead,
@@ -211,11 +215,11 @@ macro_rules! write {
                 update.filter(Column::Id.eq(id)).exec(db).await?;
             }
             Write::Delete => {
-                let gone = ActiveModel {
+                let deleted = ActiveModel {
                     id: Set(id),
                     ..Default::default()
                 };
-                gone.delete(db).await?;
+                deleted.delete(db).await?;
             }
             Write::DeleteMany => {
                 Entity::delete_many()
@@ -227,7 +231,7 @@ macro_rules! write {
     }};
 }
 
-impl Act {
+impl Action {
     async fn run(&self, role: &Role<'_>) -> Result<(), Box<dyn std::error::Error>> {
         let (db, t) = (&role.db, role.t);
         let before = t.events().await.len();
@@ -241,7 +245,7 @@ impl Act {
                     Payload::After => write!(after, write, role),
                     Payload::Both => write!(both, write, role),
                 }
-                assert!(t.events().await.len() > before, "{self:?} is told");
+                assert!(t.events().await.len() > before, "{self:?} emits an event");
             }
             Self::Enqueue => drop(enqueue(db, OutboxMessage::new("own", &1)?).await?),
             Self::EnqueueOnce => {
@@ -261,7 +265,7 @@ impl Act {
                 receiver.fail_next(1);
                 relay.flush(100).await?;
             }
-            Self::KeepAttempt => {
+            Self::RecordAttempt => {
                 t.take_events().await;
                 t.execute("DELETE FROM hare_attempt").await;
                 let id = match t.backend {
@@ -281,7 +285,7 @@ impl Act {
                     t.count("hare_attempt WHERE error = 'an old one'").await,
                 ];
                 if kept != [1, 0] {
-                    return Err(format!("{kept:?} attempts are kept, and old ones").into());
+                    return Err(format!("[all, old] stored attempts: {kept:?}").into());
                 }
             }
             Self::Backlog => drop(relay.backlog().await?),
@@ -306,8 +310,7 @@ impl Act {
     }
 }
 
-/// Writes an event with an old time in this column, and one that waits behind it, out of the way of
-/// claims.
+/// Inserts an event with an old timestamp in `column`, and a parked event that it blocks.
 async fn insert_before_parked(t: &TestDb, column: &'static str) -> Result<(), DbErr> {
     let key = ("ordering_key", "'k'".to_owned());
     let long_ago = (column, "'2020-01-01 00:00:00'".to_owned());
@@ -317,25 +320,25 @@ async fn insert_before_parked(t: &TestDb, column: &'static str) -> Result<(), Db
     t.insert_event("hare_outbox", &[key, parked]).await
 }
 
-/// What each act needs, as `docs/databases.md` has it.
-fn expected(t: &TestDb, act: Act) -> Vec<&'static str> {
+/// Returns the privileges that `docs/databases.md` documents for `action`.
+fn expected(t: &TestDb, action: Action) -> Vec<&'static str> {
     const WHOLE_TABLE: &str = "SELECT ON widget";
-    const HELD_COLUMNS: &str = "SELECT (id, name, size, note) ON widget";
+    const MODEL_COLUMNS: &str = "SELECT (id, name, size, note) ON widget";
     const KEY: &str = "SELECT (id) ON widget";
-    match act {
-        Act::Captured(payload, write) => {
+    match action {
+        Action::Captured(payload, write) => {
             let reads = match (payload, write) {
-                // SeaORM itself gives the row back.
-                (Payload::Keys, Write::Insert | Write::Update) => HELD_COLUMNS,
+                // SeaORM itself returns the row.
+                (Payload::Keys, Write::Insert | Write::Update) => MODEL_COLUMNS,
                 (Payload::Keys, _) => KEY,
-                // The row is found again by its place in the table, which is no column that can be
-                // allowed alone.
+                // The row is located by its physical position, a system column that needs SELECT on
+                // the whole table.
                 (Payload::Both, Write::Update | Write::UpdateMany)
                     if t.backend == Backend::Postgres =>
                 {
                     WHOLE_TABLE
                 }
-                _ => HELD_COLUMNS,
+                _ => MODEL_COLUMNS,
             };
             let writes = match write {
                 Write::Insert | Write::InsertMany => "INSERT ON widget",
@@ -344,23 +347,25 @@ fn expected(t: &TestDb, act: Act) -> Vec<&'static str> {
             };
             vec![reads, writes, "INSERT ON hare_outbox"]
         }
-        Act::Enqueue | Act::EnqueueOnce => vec!["SELECT ON hare_outbox", "INSERT ON hare_outbox"],
-        Act::Deliver | Act::RetryLater | Act::RetryDead => {
+        Action::Enqueue | Action::EnqueueOnce => {
+            vec!["SELECT ON hare_outbox", "INSERT ON hare_outbox"]
+        }
+        Action::Deliver | Action::RetryLater | Action::RetryDead => {
             vec!["SELECT ON hare_outbox", "UPDATE ON hare_outbox"]
         }
-        Act::KeepAttempt => vec![
+        Action::RecordAttempt => vec![
             "SELECT ON hare_outbox",
             "UPDATE ON hare_outbox",
             "SELECT ON hare_attempt",
             "INSERT ON hare_attempt",
             "DELETE ON hare_attempt",
         ],
-        Act::Backlog | Act::ListDead => vec!["SELECT ON hare_outbox"],
-        // PostgreSQL lets only those lock a row who may change it.
-        Act::CleanUp if t.backend.is_mysql_family() => {
+        Action::Backlog | Action::ListDead => vec!["SELECT ON hare_outbox"],
+        // Only PostgreSQL requires the UPDATE privilege to lock a row.
+        Action::CleanUp if t.backend.is_mysql_family() => {
             vec!["SELECT ON hare_outbox", "DELETE ON hare_outbox"]
         }
-        Act::RemoveDead | Act::CleanUp => {
+        Action::RemoveDead | Action::CleanUp => {
             vec![
                 "SELECT ON hare_outbox",
                 "UPDATE ON hare_outbox",
@@ -371,54 +376,57 @@ fn expected(t: &TestDb, act: Act) -> Vec<&'static str> {
 }
 
 #[on_backends(postgres, postgres18, mariadb, mysql)]
-async fn each_role_needs_these_rights_and_no_others(t: Shop) {
+async fn each_operation_needs_exactly_the_documented_privileges(t: Shop) {
     let role = Role::new(&t).await;
-    let mut acts = vec![
-        Act::Enqueue,
-        Act::EnqueueOnce,
-        Act::Deliver,
-        Act::RetryLater,
-        Act::KeepAttempt,
-        Act::Backlog,
-        Act::ListDead,
-        Act::RetryDead,
-        Act::RemoveDead,
-        Act::CleanUp,
+    let mut actions = vec![
+        Action::Enqueue,
+        Action::EnqueueOnce,
+        Action::Deliver,
+        Action::RetryLater,
+        Action::RecordAttempt,
+        Action::Backlog,
+        Action::ListDead,
+        Action::RetryDead,
+        Action::RemoveDead,
+        Action::CleanUp,
     ];
     for payload in [Payload::Keys, Payload::After, Payload::Both] {
-        acts.extend(WRITES.map(|write| Act::Captured(payload, write)));
+        actions.extend(WRITES.map(|write| Action::Captured(payload, write)));
     }
-    let mut others = Vec::new();
-    for act in acts {
-        let (needed, expected) = (role.needs(&act).await, expected(&t, act));
+    let mut mismatches = Vec::new();
+    for action in actions {
+        let (needed, expected) = (
+            role.required_privileges(&action).await,
+            expected(&t, action),
+        );
         if needed != expected {
-            others.push(format!("{act:?} needs {needed:?}, not {expected:?}"));
+            mismatches.push(format!("{action:?} needs {needed:?}, not {expected:?}"));
         }
     }
     role.drop().await;
-    assert_eq!(others, [] as [String; 0]);
+    assert_eq!(mismatches, [] as [String; 0]);
 }
 
 #[on_backends(postgres, mariadb, mysql)]
 async fn a_cleanup_works_with_any_privileges_on_the_horizon(t: Shop) {
     let role = Role::new(&t).await;
-    for (privileges, recorded) in [
+    for (granted, recorded) in [
         ("INSERT, UPDATE", 0),
         ("SELECT, UPDATE", 0),
         ("SELECT, INSERT", 0),
         ("SELECT, INSERT, UPDATE", 1),
     ] {
-        let on_horizon = format!("{privileges} ON hare_horizon");
-        role.allow(&["SELECT, UPDATE, DELETE ON hare_outbox", on_horizon.as_str()])
+        let on_horizon = format!("{granted} ON hare_horizon");
+        role.grant_only(&["SELECT, UPDATE, DELETE ON hare_outbox", on_horizon.as_str()])
             .await;
-        Act::CleanUp.run(&role).await.unwrap();
-        assert_eq!(t.count("hare_horizon").await, recorded, "{privileges}");
+        Action::CleanUp.run(&role).await.unwrap();
+        assert_eq!(t.count("hare_horizon").await, recorded, "{granted}");
     }
     role.drop().await;
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn what_foreign_keys_delete_is_told_of_with_these_rights(t: Shop) {
+async fn cascaded_deletes_emit_events_with_restricted_privileges(t: Shop) {
     let (order, status, on_customer, on_order) = match t.backend {
         Backend::MariaDb => ("`order`", "varchar(10)", "SELECT, DELETE", "SELECT"),
         // `SELECT ... FOR UPDATE` needs DELETE, UPDATE or LOCK TABLES there.
@@ -449,7 +457,8 @@ async fn what_foreign_keys_delete_is_told_of_with_these_rights(t: Shop) {
         format!("{on_order} ON {order}"),
     );
     if t.backend == Backend::Postgres {
-        role.allow(&[&on_customer, "INSERT ON hare_outbox"]).await;
+        role.grant_only(&[&on_customer, "INSERT ON hare_outbox"])
+            .await;
         let error = customer::Entity::delete_by_id(1)
             .exec(&role.db)
             .await
@@ -461,19 +470,19 @@ async fn what_foreign_keys_delete_is_told_of_with_these_rights(t: Shop) {
             "{error}"
         );
     }
-    let mut rights = vec![
+    let mut privileges = vec![
         on_customer.as_str(),
         on_order.as_str(),
         "INSERT ON hare_outbox",
     ];
-    // MariaDB shows the rules of foreign keys only to those who have a right on the whole
-    // database, other than SELECT.
+    // MariaDB shows foreign key actions only to users who have a database-level privilege other
+    // than SELECT.
     let (_, database) = t.url.rsplit_once('/').expect("a url with a database");
     let on_database = format!("REFERENCES ON {database}.*");
     if t.backend == Backend::MariaDb {
-        rights.push(&on_database);
+        privileges.push(&on_database);
     }
-    role.allow(&rights).await;
+    role.grant_only(&privileges).await;
     customer::Entity::delete_by_id(1)
         .exec(&role.db)
         .await
@@ -490,7 +499,7 @@ async fn what_foreign_keys_delete_is_told_of_with_these_rights(t: Shop) {
 }
 
 #[on_every_backend]
-async fn an_outbox_that_is_not_found_is_named_with_the_way_out(t: Shop) {
+async fn the_error_for_a_missing_outbox_names_the_table_and_the_fix(t: Shop) {
     t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
         .await;
     let insert = || {
@@ -506,7 +515,7 @@ async fn an_outbox_that_is_not_found_is_named_with_the_way_out(t: Shop) {
             .col_expr(widget::after::Column::Size, Expr::value(2))
             .exec(&t.db)
     };
-    let own = enqueue(&t.db, OutboxMessage::new("own", &1).unwrap()).await;
+    let custom = enqueue(&t.db, OutboxMessage::new("own", &1).unwrap()).await;
     let once = enqueue(
         &t.db,
         OutboxMessage::new("own", &1)
@@ -519,7 +528,7 @@ async fn an_outbox_that_is_not_found_is_named_with_the_way_out(t: Shop) {
             .to_string()
             .contains("table `hare_outbox`")
     );
-    let mut errors = vec![own.unwrap_err().to_string()];
+    let mut errors = vec![custom.unwrap_err().to_string()];
     errors.push(insert().await.unwrap_err().to_string());
     t.execute("INSERT INTO widget (name, size) VALUES ('b', 1)")
         .await;
@@ -543,8 +552,8 @@ async fn the_sequence_is_checked_as_far_as_the_role_can_read_it(t: Shop) {
         .await;
     let role = Role::new(&t).await;
     // The numbers of problems, warnings and notes.
-    let found = async |rights: &[&str]| {
-        role.allow(rights).await;
+    let found = async |privileges: &[&str]| {
+        role.grant_only(privileges).await;
         let report = hare_seaorm::admin::OutboxAdmin::new(role.db.clone())
             .check()
             .await
@@ -559,8 +568,8 @@ async fn the_sequence_is_checked_as_far_as_the_role_can_read_it(t: Shop) {
         "SELECT ON SEQUENCE hare_outbox_sequence_seq",
         "USAGE ON SEQUENCE hare_outbox_sequence_seq",
     ];
-    for rights in [&[][..], &[TABLE], &[select]] {
-        assert_eq!(found(rights).await, [1, 0, 1], "{rights:?}");
+    for privileges in [&[][..], &[TABLE], &[select]] {
+        assert_eq!(found(privileges).await, [1, 0, 1], "{privileges:?}");
     }
     assert_eq!(found(&[TABLE, select]).await, [2, 0, 0]);
     assert_eq!(

@@ -36,7 +36,7 @@ async fn upsert(rows: Vec<memo::ActiveModel>, db: &DatabaseConnection) -> Result
     upsert.exec_without_returning(db).await
 }
 
-/// Every table that the library has.
+/// A migrator for all of the library's tables.
 struct AllTables;
 
 impl MigratorTrait for AllTables {

@@ -5,7 +5,10 @@ use sea_orm::sea_query::OnConflict;
 use sea_orm::{ColumnTrait, EntityTrait, IntoActiveModel, QueryFilter, Set};
 use serde_json::{Value as Json, json};
 
-use crate::entities::{WAYS, both_strategies, entity, in_every_way, of_every_way, told};
+use crate::entities::{
+    WRITE_PATHS, both_strategies, entity, event_summaries, on_every_write_path,
+    repeat_per_write_path,
+};
 
 mod reading {
     super::both_strategies!("reading", [name = "Reading", payload = "before_and_after"], {
@@ -17,7 +20,7 @@ mod reading {
     });
 }
 
-async fn make_partitions(t: &TestDb) {
+async fn create_partitions(t: &TestDb) {
     let columns = "CREATE TABLE reading (id bigint, region varchar(20), value int, PRIMARY KEY (id, region)) PARTITION BY LIST";
     if t.backend.is_mysql_family() {
         let partitions = "(PARTITION eu VALUES IN ('eu'), PARTITION us VALUES IN ('us'))";
@@ -78,9 +81,9 @@ mod post {
 }
 
 #[on_backends(postgres, postgres18, mariadb, mysql)]
-async fn rows_in_partitions_are_captured_as_others(t: TestDb) {
-    make_partitions(&t).await;
-    in_every_way!(t, reading, |db| {
+async fn writes_to_a_partitioned_table_are_captured(t: TestDb) {
+    create_partitions(&t).await;
+    on_every_write_path!(t, reading, |db| {
         let row = |id, region: &str, value| ActiveModel {
             id: Set(id),
             region: Set(region.to_owned()),
@@ -121,18 +124,21 @@ async fn rows_in_partitions_are_captured_as_others(t: TestDb) {
         json!(["delete", image(1, "eu", 78), null]),
         json!(["delete", image(2, "us", 5), null]),
     ];
-    assert_eq!(told(&t.take_events().await), of_every_way(&expected));
+    assert_eq!(
+        event_summaries(&t.take_events().await),
+        repeat_per_write_path(&expected)
+    );
 }
 
 #[on_backends(postgres, postgres18, mariadb, mysql)]
-async fn a_view_is_written_as_a_table(t: TestDb) {
+async fn writes_to_an_updatable_view_are_captured(t: TestDb) {
     t.execute("CREATE TABLE widget_data (id int PRIMARY KEY, name varchar(20) NOT NULL, deleted_at timestamp NULL)").await;
     t.execute("CREATE VIEW widget AS SELECT id, name, deleted_at FROM widget_data WHERE deleted_at IS NULL").await;
     if t.backend == Backend::Postgres {
         t.execute("DROP VIEW widget; ALTER TABLE widget_data ALTER deleted_at TYPE timestamptz; \
                        CREATE VIEW widget AS SELECT id, name, deleted_at FROM widget_data WHERE deleted_at IS NULL").await;
     }
-    in_every_way!(t, widget, |db| {
+    on_every_write_path!(t, widget, |db| {
         let row = |id, name: &str| ActiveModel {
             id: Set(id),
             name: Set(name.to_owned()),
@@ -180,16 +186,19 @@ async fn a_view_is_written_as_a_table(t: TestDb) {
         json!(["delete", image(1, "e"), null]),
         json!(["delete", image(2, "x"), null]),
     ];
-    assert_eq!(told(&t.take_events().await), of_every_way(&expected));
+    assert_eq!(
+        event_summaries(&t.take_events().await),
+        repeat_per_write_path(&expected)
+    );
 }
 
 #[on_backends(postgres, postgres18)]
-async fn a_table_with_rules_that_also_do_something_is_captured(t: TestDb) {
+async fn a_table_with_do_also_rules_is_captured(t: TestDb) {
     t.execute("CREATE TABLE symbol (id serial PRIMARY KEY, name text NOT NULL); CREATE TABLE log (name text)").await;
     for (event, row) in [("INSERT", "NEW"), ("UPDATE", "NEW"), ("DELETE", "OLD")] {
         t.execute(&format!("CREATE RULE r_{event} AS ON {event} TO symbol DO ALSO INSERT INTO log VALUES ({row}.name)")).await;
     }
-    in_every_way!(t, symbol, |db| {
+    on_every_write_path!(t, symbol, |db| {
         let mut row = ActiveModel {
             name: Set("a".to_owned()),
             ..Default::default()
@@ -220,8 +229,8 @@ async fn a_table_with_rules_that_also_do_something_is_captured(t: TestDb) {
         ["update", "b", "c"],
         ["delete", "c", ""],
     ];
-    let expected = expected.map(|told| {
-        told.map(|text| {
+    let expected = expected.map(|summary| {
+        summary.map(|text| {
             if text.is_empty() {
                 json!(null)
             } else {
@@ -229,12 +238,12 @@ async fn a_table_with_rules_that_also_do_something_is_captured(t: TestDb) {
             }
         })
     });
-    let events = told(&t.take_events().await);
+    let events = event_summaries(&t.take_events().await);
     assert_eq!(
         events.iter().map(names).collect::<Vec<_>>(),
-        of_every_way(&expected)
+        repeat_per_write_path(&expected)
     );
-    assert_eq!(t.count("log").await, 4 * WAYS as i64);
+    assert_eq!(t.count("log").await, 4 * WRITE_PATHS as i64);
 }
 
 #[on_backends(postgres, postgres18)]
@@ -243,7 +252,7 @@ async fn a_foreign_key_that_sets_one_column_null_changes_no_other(t: TestDb) {
         .await;
     t.execute("CREATE TABLE post (tenant_id int, id int, author_id int, title text NOT NULL, PRIMARY KEY (tenant_id, id), \
                    FOREIGN KEY (tenant_id, author_id) REFERENCES author (tenant_id, id) ON DELETE SET NULL (author_id))").await;
-    in_every_way!(t, author, |db| {
+    on_every_write_path!(t, author, |db| {
         ActiveModel {
             tenant_id: Set(1),
             id: Set(5),
@@ -271,12 +280,15 @@ async fn a_foreign_key_that_sets_one_column_null_changes_no_other(t: TestDb) {
         json!(["delete", author, null]),
         json!(["delete", image(None), null]),
     ];
-    assert_eq!(told(&t.take_events().await), of_every_way(&expected));
+    assert_eq!(
+        event_summaries(&t.take_events().await),
+        repeat_per_write_path(&expected)
+    );
 }
 
-// What is known of a table is kept for the process: one database.
+// Table metadata is cached for the whole process, so this test runs on one database only.
 #[on_backends(postgres)]
-async fn a_table_that_gets_its_rule_later_is_captured_all_the_same(t: TestDb) {
+async fn a_write_after_a_rule_is_added_is_captured_on_retry(t: TestDb) {
     use sign::{ActiveModel, Column, Entity};
     t.execute("CREATE TABLE sign (id serial PRIMARY KEY, name text NOT NULL); CREATE TABLE log (name text)").await;
     let row = ActiveModel {

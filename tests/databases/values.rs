@@ -1,12 +1,12 @@
-//! Values that a model cannot hold as the database does, and names and types of columns that the
-//! statements must not confuse with others.
+//! Values that a model cannot represent exactly, and column names and types that the generated
+//! statements could confuse with others.
 
 use hare_seaorm::capture::CapturedEntity;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::OnConflict;
 use sea_orm::{ColumnTrait, EntityTrait, QueryFilter, Set, Unchanged};
 
-use crate::entities::{in_every_way, of_every_way, told};
+use crate::entities::{event_summaries, on_every_write_path, repeat_per_write_path};
 use serde_json::json;
 
 mod payment {
@@ -20,7 +20,7 @@ mod payment {
     });
 }
 
-/// How a database gives the document out: `jsonb` puts blanks between its parts.
+/// The numbers in the document. They are matched one by one, because `jsonb` adds whitespace.
 const DIGITS: [&str; 3] = ["1234567890123456789012", "0.10", "1.5e+300"];
 
 #[on_every_backend]
@@ -31,7 +31,7 @@ async fn numbers_in_documents_keep_every_digit(t: TestDb) {
         t.execute("ALTER TABLE payment MODIFY body longtext").await;
     }
     let insert = "INSERT INTO payment (id, state, body) VALUES (1, 'new', '{\"wei\": 1234567890123456789012, \"fee\": 0.10, \"x\": 1.5e+300}')";
-    in_every_way!(t, payment, |db| {
+    on_every_write_path!(t, payment, |db| {
         use sea_orm::ConnectionTrait;
         db.execute_unprepared(insert).await.unwrap();
         let row = Entity::find_by_id(1).one(db).await.unwrap().unwrap();
@@ -66,7 +66,7 @@ async fn numbers_in_documents_keep_every_digit(t: TestDb) {
     assert_eq!(events.len(), 6 * 4);
     for event in events {
         let images = if event.operation() == "delete" { 1 } else { 2 };
-        // The time may have the same digits.
+        // The timestamp could contain the same digits.
         let (text, _) = event.text.split_once("occurred_at").unwrap();
         for digits in DIGITS {
             let large = digits == "1.5e+300" && !text.contains(digits);
@@ -91,9 +91,9 @@ mod visit {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn rows_with_dates_that_are_none_are_updated_and_deleted(t: TestDb) {
+async fn rows_with_zero_dates_can_be_updated_and_deleted(t: TestDb) {
     t.execute("CREATE TABLE visit (id int PRIMARY KEY, state varchar(20) NOT NULL, at datetime NOT NULL, day date NOT NULL)").await;
-    in_every_way!(t, visit, |db| {
+    on_every_write_path!(t, visit, |db| {
         use sea_orm::ConnectionTrait;
         let old = "INSERT IGNORE INTO visit VALUES (1, 'old', '0000-00-00', '2026-12-01'), (2, 'old', '2026-12-01 10:00:00', '0000-00-00')";
         db.execute_unprepared(old).await.unwrap();
@@ -116,9 +116,12 @@ async fn rows_with_dates_that_are_none_are_updated_and_deleted(t: TestDb) {
         json!(["delete", image(1, "new"), null]),
         json!(["delete", image(2, "new"), null]),
     ];
-    assert_eq!(told(&t.take_events().await), of_every_way(&expected));
+    assert_eq!(
+        event_summaries(&t.take_events().await),
+        repeat_per_write_path(&expected)
+    );
 
-    // A model cannot hold it, and the error says what it is.
+    // A model cannot represent a zero date. The error names the column and the value.
     t.execute("INSERT IGNORE INTO visit VALUES (1, 'old', '0000-00-00', '2026-12-01')")
         .await;
     let change = visit::auto::ActiveModel {
@@ -133,7 +136,7 @@ async fn rows_with_dates_that_are_none_are_updated_and_deleted(t: TestDb) {
     );
 }
 
-/// Fields with names that a statement could have for parts of its own.
+/// Field names that could collide with aliases in a generated statement.
 mod entry {
     use crate::entities::both_strategies;
 
@@ -155,7 +158,7 @@ mod entry {
     });
 }
 
-/// The same in a CloudEvent.
+/// Field names that could collide with aliases in a statement that builds a CloudEvent.
 mod note {
     use crate::entities::both_strategies;
 
@@ -169,7 +172,7 @@ mod note {
     });
 }
 
-/// A table with a name that a statement could have for a part of its own.
+/// A table name that could collide with a name in a generated statement.
 mod setting {
     use crate::entities::both_strategies;
 
@@ -195,7 +198,7 @@ mod price {
 #[on_every_backend]
 async fn fields_may_have_any_name(t: TestDb) {
     t.create_table(entry::auto::Entity).await;
-    in_every_way!(t, entry, |db| {
+    on_every_write_path!(t, entry, |db| {
         let text = |text: &str| Set(text.to_owned());
         let row = |key| ActiveModel {
             tenant: Set(1),
@@ -242,7 +245,7 @@ async fn fields_may_have_any_name(t: TestDb) {
         json!(["delete", image("changed"), null]),
     ];
     let events = t.take_events().await;
-    assert_eq!(told(&events), of_every_way(&expected));
+    assert_eq!(event_summaries(&events), repeat_per_write_path(&expected));
     for event in events {
         assert_eq!(
             event.payload["pk"],
@@ -257,7 +260,7 @@ async fn fields_may_have_any_name(t: TestDb) {
 #[on_every_backend]
 async fn fields_may_have_any_name_in_a_cloud_event(t: TestDb) {
     t.create_table(note::auto::Entity).await;
-    in_every_way!(t, note, |db| {
+    on_every_write_path!(t, note, |db| {
         let text = |text: &str| Set(text.to_owned());
         let row = ActiveModel {
             id: Set(1),
@@ -272,19 +275,19 @@ async fn fields_may_have_any_name_in_a_cloud_event(t: TestDb) {
     let image =
         json!({"id": 1, "event_id": 2, "envelope": "a", "subject": "b", "cloud_event": "c"});
     let events = t.take_events().await;
-    let told = events
+    let summaries = events
         .iter()
         .map(|event| json!([event.payload["subject"], event.payload["data"]["after"]]));
     assert_eq!(
-        told.collect::<Vec<_>>(),
-        of_every_way(&[json!(["1", image]), json!(["1", null])])
+        summaries.collect::<Vec<_>>(),
+        repeat_per_write_path(&[json!(["1", image]), json!(["1", null])])
     );
 }
 
 #[on_every_backend]
 async fn a_table_may_have_any_name(t: TestDb) {
     t.create_table(setting::auto::Entity).await;
-    in_every_way!(t, setting, |db| {
+    on_every_write_path!(t, setting, |db| {
         let row = |value| ActiveModel {
             id: Set(1),
             value: Set(value),
@@ -306,13 +309,16 @@ async fn a_table_may_have_any_name(t: TestDb) {
         json!(["update", image(1.5), image(2.5)]),
         json!(["delete", image(2.5), null]),
     ];
-    assert_eq!(told(&t.take_events().await), of_every_way(&expected));
+    assert_eq!(
+        event_summaries(&t.take_events().await),
+        repeat_per_write_path(&expected)
+    );
 }
 
 #[on_every_backend]
-async fn a_flag_in_a_key_has_one_text(t: TestDb) {
+async fn a_boolean_key_gives_the_same_ordering_key_on_every_write_path(t: TestDb) {
     t.create_table(price::auto::Entity).await;
-    in_every_way!(t, price, |db| {
+    on_every_write_path!(t, price, |db| {
         let row = |cents| ActiveModel {
             id: Set(1),
             is_net: Set(true),
@@ -342,11 +348,11 @@ async fn a_flag_in_a_key_has_one_text(t: TestDb) {
     let keys = events.iter().map(|event| event.ordering_key.as_deref());
     assert_eq!(
         keys.collect::<Vec<_>>(),
-        of_every_way(&[Some("shop.Price:1:true"); 4])
+        repeat_per_write_path(&[Some("shop.Price:1:true"); 4])
     );
 }
 
-/// A key with a part of many a type.
+/// A composite key with columns of many types.
 mod mark {
     use crate::entities::both_strategies;
 
@@ -370,7 +376,7 @@ mod mark {
     });
 }
 
-/// Columns that the model reads in another type than they have.
+/// Columns whose type in the model differs from their type in the database.
 mod invoice {
     use crate::entities::both_strategies;
 
@@ -398,11 +404,11 @@ mod clipping {
 }
 
 #[on_backends(postgres)]
-async fn every_part_of_a_key_has_one_text(t: TestDb) {
+async fn every_key_type_gives_the_same_ordering_key_on_every_write_path(t: TestDb) {
     t.execute("CREATE TABLE mark (rate double precision, day date, time time, at timestamptz, uuid uuid, price numeric(10, 2), bytes bytea, \
                    padded char(4), PRIMARY KEY (rate, day, time, at, uuid, price, bytes, padded))").await;
     let mut keys = Vec::new();
-    in_every_way!(t, mark, |db| {
+    on_every_write_path!(t, mark, |db| {
         let row = ActiveModel {
             rate: Set(f64::INFINITY),
             day: Set("2026-12-01".parse().unwrap()),
@@ -429,9 +435,9 @@ async fn every_part_of_a_key_has_one_text(t: TestDb) {
 }
 
 #[on_backends(postgres)]
-async fn columns_are_told_as_the_model_reads_them(t: TestDb) {
+async fn images_use_the_select_as_type_of_a_column(t: TestDb) {
     t.execute("CREATE TABLE invoice (id int PRIMARY KEY, state text NOT NULL, total numeric(10, 2) NOT NULL, lines json NOT NULL)").await;
-    in_every_way!(t, invoice, |db| {
+    on_every_write_path!(t, invoice, |db| {
         let text = |text: &str| Set(text.to_owned());
         let row = |state| ActiveModel {
             id: Set(1),
@@ -463,11 +469,14 @@ async fn columns_are_told_as_the_model_reads_them(t: TestDb) {
         json!(["update", image("met"), image("paid")]),
         json!(["delete", image("paid"), null]),
     ];
-    assert_eq!(told(&t.take_events().await), of_every_way(&expected));
+    assert_eq!(
+        event_summaries(&t.take_events().await),
+        repeat_per_write_path(&expected)
+    );
 }
 
 #[on_backends(postgres)]
-async fn a_text_that_is_saved_as_a_document_is_told_as_a_text(t: TestDb) {
+async fn a_string_saved_as_json_is_emitted_as_a_string(t: TestDb) {
     t.execute("CREATE TABLE clipping (id int PRIMARY KEY, body json NOT NULL)")
         .await;
     let row = clipping::captured::ActiveModel {
@@ -496,7 +505,7 @@ mod remark {
 }
 
 #[on_backends(mariadb, mysql)]
-async fn a_text_in_a_column_for_documents_is_told_as_a_text(t: TestDb) {
+async fn a_string_in_a_json_column_is_emitted_as_a_string(t: TestDb) {
     t.execute(
         "CREATE TABLE remark (id int PRIMARY KEY, state varchar(20) NOT NULL, body json NOT NULL)",
     )
@@ -509,7 +518,7 @@ async fn a_text_in_a_column_for_documents_is_told_as_a_text(t: TestDb) {
         remark::auto::Entity::find().all(&t.db).await.unwrap_err();
         t.execute("TRUNCATE remark; ALTER TABLE remark MODIFY body longtext NOT NULL CHECK (JSON_VALID(body))").await;
     }
-    in_every_way!(t, remark, |db| {
+    on_every_write_path!(t, remark, |db| {
         let text = |text: &str| Set(text.to_owned());
         let row = |state| ActiveModel {
             id: Set(1),
@@ -533,5 +542,8 @@ async fn a_text_in_a_column_for_documents_is_told_as_a_text(t: TestDb) {
         json!(["update", image("new"), image("met")]),
         json!(["delete", image("met"), null]),
     ];
-    assert_eq!(told(&t.take_events().await), of_every_way(&expected));
+    assert_eq!(
+        event_summaries(&t.take_events().await),
+        repeat_per_write_path(&expected)
+    );
 }

@@ -1,9 +1,9 @@
-//! Every public function of SeaORM that is given a connection or makes a write, reviewed: a new one
-//! would pass by the capture, and nobody would notice.
+//! Checks that every public SeaORM function that takes a connection or builds a write has been
+//! reviewed. A new one could otherwise bypass capture unnoticed.
 //!
-//! They are read from the source that cargo has of the version in use. A function that is missing
-//! here fails the test: see in which row of the table of writes in `docs/capturing.md` it belongs,
-//! make that row true, and add the function.
+//! The functions are read from Cargo's copy of the source of the SeaORM version in use. A function
+//! that is missing here fails the test. To fix that, find the row that it belongs to in the table
+//! of writes in `docs/capturing.md`, make sure that the row holds for it, and add it to `REVIEWED`.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +37,7 @@ const READ: [&str; 22] = [
     "derive entity_loader",
 ];
 
-/// The others by type or trait, each with the functions that were reviewed.
+/// The reviewed functions of all other types and traits. An owner may have several lines.
 const REVIEWED: &str = "\
 ActiveModelBehavior: after_delete after_save before_delete before_save
 ActiveModelTrait: delete delete_links delete_links_self establish_links establish_links_self establish_links_self_rev insert save
@@ -85,7 +85,7 @@ ValidatedUpdateOne: exec exec_without_returning
 derive active_model_ex: action cascade_delete delete insert save update
 derive model_ex: #delete_method";
 
-/// What a function that reaches a database is given, or is a method of.
+/// A function can reach a database if it takes one of these types, or is a method of one.
 const CONNECTIONS: [&str; 9] = [
     "ConnectionTrait",
     "DatabaseConnection",
@@ -98,7 +98,7 @@ const CONNECTIONS: [&str; 9] = [
     "TransactionTrait",
 ];
 
-/// The beginnings of what a function answers that makes a write.
+/// A function builds a write if its return type starts with one of these prefixes.
 const WRITES: [&str; 7] = [
     "Insert",
     "TryInsert",
@@ -117,7 +117,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
         .filter(|word| !word.is_empty())
 }
 
-/// A function or the head of an item, which may be several lines, as one.
+/// Joins the lines of a function signature or an item header.
 fn head(lines: &[&str]) -> String {
     let end = |line: &&str| line.trim_end().ends_with(['{', ';', '}']);
     let length = lines
@@ -127,7 +127,8 @@ fn head(lines: &[&str]) -> String {
     lines[..length].join(" ")
 }
 
-/// `Insert` of `impl<A> Insert<A> where ...`, `EntityTrait` of `pub trait EntityTrait: ...`.
+/// Returns the type or trait in a header: `Insert` for `impl<A> Insert<A> where ...`, and
+/// `EntityTrait` for `pub trait EntityTrait: ...`.
 fn owner(head: &str) -> &str {
     let mut depth = 0;
     let outside = head.split_inclusive(['<', '>']).filter(|part| {
@@ -141,7 +142,7 @@ fn owner(head: &str) -> &str {
     names.next().unwrap_or_default()
 }
 
-/// Adds the functions of a file that are public and reach a database or make a write.
+/// Adds the public functions in `source` that reach a database or build a write.
 fn read(source: &str, derive: Option<&str>, functions: &mut Functions) {
     let lines: Vec<&str> = source.lines().collect();
     let (mut item, mut is_test) = (String::new(), false);
@@ -157,12 +158,12 @@ fn read(source: &str, derive: Option<&str>, functions: &mut Functions) {
         {
             item = head(&lines[number..]);
         }
-        let is_of_trait =
+        let is_trait_item =
             item.starts_with("pub") && line.starts_with("    ") && !line.starts_with("     ");
         let declared = line.trim_start();
         let declared = match declared.strip_prefix("pub ") {
             Some(declared) => declared,
-            None if is_of_trait => declared,
+            None if is_trait_item => declared,
             None => continue,
         };
         let named = ["", "async ", "const ", "unsafe ", "#async_ "]
@@ -172,13 +173,15 @@ fn read(source: &str, derive: Option<&str>, functions: &mut Functions) {
             continue;
         };
         let function = head(&lines[number..]);
-        let answer = function.split_once("->").map_or("", |(_, answer)| answer);
-        let answer = answer.split(" where ").next().unwrap_or_default();
+        let return_type = function
+            .split_once("->")
+            .map_or("", |(_, return_type)| return_type);
+        let return_type = return_type.split(" where ").next().unwrap_or_default();
         let reaches = |text: &str| words(text).any(|word| CONNECTIONS.contains(&word));
         let is_write = |word: &str| WRITES.iter().any(|write| word.starts_with(write));
-        let makes =
-            words(answer).any(|word| is_write(word) || word == "Self" && is_write(owner(&item)));
-        if reaches(&function) || reaches(&item) || makes {
+        let builds_write = words(return_type)
+            .any(|word| is_write(word) || word == "Self" && is_write(owner(&item)));
+        if reaches(&function) || reaches(&item) || builds_write {
             let owner =
                 derive.map_or_else(|| owner(&item).to_owned(), |file| format!("derive {file}"));
             let name = name.split(['<', '(']).next().unwrap_or_default();
@@ -188,12 +191,12 @@ fn read(source: &str, derive: Option<&str>, functions: &mut Functions) {
 }
 
 fn sources(folder: &Path) -> Vec<PathBuf> {
-    // Its own tables of rights, what is behind a connection, and its own tests.
-    const LEFT_OUT: [&str; 3] = ["rbac", "driver", "tests_cfg"];
+    // SeaORM's access control tables, its drivers and its test fixtures.
+    const EXCLUDED: [&str; 3] = ["rbac", "driver", "tests_cfg"];
     let mut sources = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
-        if path.is_dir() && !LEFT_OUT.iter().any(|name| path.ends_with(name)) {
+        if path.is_dir() && !EXCLUDED.iter().any(|name| path.ends_with(name)) {
             sources.extend(self::sources(&path));
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             sources.push(path);
@@ -202,7 +205,7 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
     sources
 }
 
-/// Where cargo has the source of a package on which this one depends.
+/// Returns the source directory of a dependency.
 fn source_of(package: &str, metadata: &serde_json::Value) -> PathBuf {
     let packages = metadata["packages"].as_array().unwrap();
     let package = packages
@@ -212,7 +215,7 @@ fn source_of(package: &str, metadata: &serde_json::Value) -> PathBuf {
     Path::new(package["manifest_path"].as_str().unwrap()).with_file_name("src")
 }
 
-/// What cargo answers about the package of this test.
+/// Runs Cargo in this test's package and returns its standard output.
 fn cargo(arguments: &[&str]) -> String {
     let mut cargo = Command::new(env!("CARGO"));
     let output = cargo
@@ -226,7 +229,7 @@ fn cargo(arguments: &[&str]) -> String {
 }
 
 fn functions_of_seaorm() -> Functions {
-    // Of packages for other platforms cargo may have no source.
+    // Filter by platform, because Cargo may not have downloaded the packages for other platforms.
     let version = cargo(&["-vV"]);
     let host = version
         .lines()
@@ -280,10 +283,10 @@ fn every_writing_method_of_seaorm_is_reviewed() {
         });
         lines.collect()
     };
-    let (new, gone) = (
+    let (new, removed) = (
         missing(&functions, &reviewed),
         missing(&reviewed, &functions),
     );
     assert!(new.is_empty(), "new in SeaORM, and not reviewed: {new:?}");
-    assert!(gone.is_empty(), "not in SeaORM any more: {gone:?}");
+    assert!(removed.is_empty(), "not in SeaORM any more: {removed:?}");
 }

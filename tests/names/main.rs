@@ -1,11 +1,11 @@
-//! A program whose entities share names, by mistake and rightly. It is one of its own because its
-//! relays do not start.
+//! Entities that share a label, some by mistake and some legitimately. This is a separate binary
+//! because the duplicates prevent relays from starting.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, capture};
 use hare_seaorm_tests::{Backend, TestDb};
 
-/// An entity called `item`, captured in the same words wherever it is.
+/// Declares an entity in a module named `item`, so that every use gets the same label.
 macro_rules! item {
     ($table:literal $($capture:tt)*) => {
         pub mod item {
@@ -34,17 +34,17 @@ mod b {
     item!("item_b");
 }
 
-/// On the table of `a`.
+/// Uses the same table as `a`.
 mod again {
     item!("item_a", payload = "keys");
 }
 
-/// Told elsewhere.
+/// Emits its events to another outbox.
 mod elsewhere {
     item!("item_c", outbox = crate::other_outbox::Entity);
 }
 
-/// Never told.
+/// Emits no events.
 mod silent {
     item!("item_d", operations());
 }
@@ -65,7 +65,7 @@ fn config_problems(error: Error) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn the_check_names_both_entities_and_the_way_out() {
+async fn the_check_names_both_entities_and_the_fix() {
     let t = TestDb::new(Backend::Sqlite).await;
     let report = capture::check_only(&t.db, |label| label == "shop.Item")
         .await
@@ -78,7 +78,7 @@ async fn the_check_names_both_entities_and_the_way_out() {
 }
 
 #[tokio::test]
-async fn a_relay_of_their_outbox_does_not_start_and_can_still_be_asked() {
+async fn a_relay_of_the_affected_outbox_does_not_start_but_reports_its_backlog() {
     let t = TestDb::new(Backend::Sqlite).await;
     let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::default());
     assert_eq!(relay.start().unwrap_err().problems, [PROBLEM]);

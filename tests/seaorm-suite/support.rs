@@ -1,12 +1,13 @@
-//! What the copied tests call beside SeaORM's own: a database name for each, and in the captured
-//! run the outbox table.
+//! Helpers for the copy of SeaORM's tests: a database name for each test, and the outbox table for
+//! the captured run.
 
 use std::io::Write;
 
 use sea_orm::{ConnectionTrait, DatabaseConnection, Statement};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
-/// `scripts/services clean` finds it by its beginning. MySQL takes 64 characters.
+/// Returns a database name with the prefix that `scripts/services clean` looks for. The test's name
+/// is truncated because MySQL allows 64 characters.
 pub fn database(test: &str) -> String {
     format!("hare_test_{}_{test:.40}", std::process::id())
 }
@@ -22,11 +23,11 @@ impl MigratorTrait for Migrator {
 pub async fn create_outbox(db: &DatabaseConnection) {
     Migrator::up(db, None)
         .await
-        .expect("the outbox table is made");
+        .expect("the outbox table is created");
 }
 
-/// Says how many events the test made: to the process's own output, because the test runner keeps
-/// what is printed.
+/// Reports how many events the test emitted. Writes directly to stderr, because the test runner
+/// captures the output of `eprintln!`.
 pub async fn count_events(db: &DatabaseConnection) {
     let count = Statement::from_string(
         db.get_database_backend(),

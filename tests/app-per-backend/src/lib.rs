@@ -1,4 +1,4 @@
-//! An application that knows only the public API. It is compiled with each backend alone, never
+//! An application that uses only the public API. It is compiled with each backend alone, and never
 //! run.
 
 use hare_seaorm::{CallableDelivery, ChangeCapture, OutboxMessage, OutboxRelay, outbox};
@@ -16,12 +16,12 @@ pub mod loan {
     #[sea_orm(table_name = "loan")]
     #[hare(capture(app = "library", payload = "before_and_after"))]
     pub struct Model {
-        /// Its key.
+        /// The primary key.
         #[sea_orm(primary_key)]
         pub id: i32,
-        /// What it costs.
+        /// The fee for the loan.
         pub fee: Decimal,
-        /// Nobody else's business.
+        /// A private note.
         #[hare(sensitive)]
         pub note: Option<String>,
     }
@@ -37,14 +37,14 @@ impl MigratorTrait for Migrator {
     }
 }
 
-/// Everything that an application does with the library.
+/// Runs the migrations, a relay, captured writes and an enqueue.
 ///
 /// # Errors
-/// Whatever goes wrong.
+/// Returns the first error of any step.
 pub async fn run(db: DatabaseConnection) -> Result<(), Box<dyn std::error::Error>> {
     Migrator::up(&db, None).await?;
-    let nowhere = CallableDelivery::new(|_: outbox::Model| async { Ok::<_, std::io::Error>(()) });
-    let relay = OutboxRelay::new(db.clone(), nowhere).start()?;
+    let discard = CallableDelivery::new(|_: outbox::Model| async { Ok::<_, std::io::Error>(()) });
+    let relay = OutboxRelay::new(db.clone(), discard).start()?;
     let txn = hare_seaorm::begin(&db).await?;
     let loan = loan::ActiveModel {
         fee: Set(Decimal::ONE),

@@ -1,5 +1,5 @@
-//! What a contract says of events, beside the events that databases give: the official parser takes
-//! the document, and a validator every event.
+//! Checks contracts against real events. The official AsyncAPI parser must accept the document, and
+//! a JSON Schema validator must accept every event.
 
 use std::process::Stdio;
 
@@ -15,7 +15,7 @@ use serde_json::json;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
-/// Every type that all databases store, each with a value and without.
+/// Declares an entity with a nullable column of each type that all databases support.
 macro_rules! typed {
     ($($field:ident: $kind:ty $([$column:literal])?,)*) => {
         mod typed {
@@ -65,7 +65,7 @@ pub enum Colour {
     Red,
 }
 
-/// What only PostgreSQL stores.
+/// An entity with the types that only PostgreSQL supports.
 mod lists {
     use hare_seaorm::ChangeCapture;
     use sea_orm::entity::prelude::*;
@@ -116,8 +116,8 @@ macro_rules! number {
 number!(keys, "contract_keys", payload = "keys");
 number!(cloudy, "contract_cloudy", envelope = "cloudevents");
 
-/// That there are as many events, and all of them are as the contract says.
-pub(crate) async fn assert_fit(t: &TestDb, contract: Contract, count: usize) {
+/// Asserts that the outbox has `count` events, and that all of them match the contract.
+pub(crate) async fn assert_events_match(t: &TestDb, contract: Contract, count: usize) {
     let events = t.events().await;
     assert_eq!(events.len(), count, "{events:#?}");
     let events: Vec<_> = events
@@ -131,19 +131,19 @@ pub(crate) async fn assert_fit(t: &TestDb, contract: Contract, count: usize) {
         env!("CARGO_MANIFEST_DIR"),
         "/databases/contract/check.js"
     ));
-    let mut checking = command
+    let mut validator = command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut stdin = checking.stdin.take().unwrap();
+    let mut stdin = validator.stdin.take().unwrap();
     stdin.write_all(input.to_string().as_bytes()).await.unwrap();
     drop(stdin);
-    let output = within(checking.wait_with_output()).await.unwrap();
-    let told = String::from_utf8(output.stdout).unwrap();
+    let output = within(validator.wait_with_output()).await.unwrap();
+    let stdout = String::from_utf8(output.stdout).unwrap();
     assert!(
-        output.status.success() && told == format!("{count} events fit\n"),
-        "{told}"
+        output.status.success() && stdout == format!("{count} events fit\n"),
+        "{stdout}"
     );
 }
 
@@ -152,7 +152,7 @@ fn contract() -> Contract {
 }
 
 #[on_every_backend]
-async fn events_of_every_common_type_fit(t: TestDb) {
+async fn events_with_every_common_type_match_the_contract(t: TestDb) {
     t.create_table(typed::Entity).await;
     let day = chrono::NaiveDate::from_ymd_opt(2026, 12, 1).unwrap();
     let noon = day.and_hms_micro_opt(12, 0, 0, 5).unwrap();
@@ -182,11 +182,11 @@ async fn events_of_every_common_type_fit(t: TestDb) {
     };
     let row = empty.insert(&t.db).await.unwrap();
     row.delete(&t.db).await.unwrap();
-    assert_fit(&t, contract().entity::<typed::Entity>(), 3).await;
+    assert_events_match(&t, contract().entity::<typed::Entity>(), 3).await;
 }
 
 #[on_every_backend]
-async fn events_of_every_way_to_write_fit(t: Shop) {
+async fn events_from_every_write_path_match_the_contract(t: Shop) {
     let ada = customer::ActiveModel {
         name: Set("Ada".to_owned()),
         password: Set("?".to_owned()),
@@ -218,11 +218,11 @@ async fn events_of_every_way_to_write_fit(t: Shop) {
         .exec(&t.db)
         .await
         .unwrap();
-    let meeting = OnConflict::columns([line::Column::OrderId, line::Column::Number])
+    let conflict = OnConflict::columns([line::Column::OrderId, line::Column::Number])
         .update_column(line::Column::Quantity)
         .to_owned();
     line::Entity::insert_many([line(2, 3), line(3, 3)])
-        .on_conflict(meeting)
+        .on_conflict(conflict)
         .exec(&t.db)
         .await
         .unwrap();
@@ -236,11 +236,11 @@ async fn events_of_every_way_to_write_fit(t: Shop) {
         .entity::<customer::Entity>()
         .entity::<order::Entity>()
         .entity::<line::Entity>();
-    assert_fit(&t, contract, 15).await;
+    assert_events_match(&t, contract, 15).await;
 }
 
 #[on_every_backend]
-async fn events_of_keys_and_cloud_events_fit(t: TestDb) {
+async fn key_only_events_and_cloud_events_match_the_contract(t: TestDb) {
     t.create_table(keys::Entity).await;
     t.create_table(cloudy::Entity).await;
     keys::ActiveModel { number: Set(3) }
@@ -265,11 +265,11 @@ async fn events_of_keys_and_cloud_events_fit(t: TestDb) {
         messages["contract.Keys.inserted"]["contentType"],
         "application/json"
     );
-    assert_fit(&t, contract, 3).await;
+    assert_events_match(&t, contract, 3).await;
 }
 
 #[on_backends(postgres)]
-async fn events_of_lists_networks_and_what_is_no_number_fit(t: TestDb) {
+async fn events_with_arrays_networks_and_non_finite_floats_match_the_contract(t: TestDb) {
     t.create_table(lists::Entity).await;
     let noon = chrono::NaiveTime::from_hms_opt(12, 0, 0).unwrap();
     let new = lists::ActiveModel {
@@ -294,5 +294,5 @@ async fn events_of_lists_networks_and_what_is_no_number_fit(t: TestDb) {
         ..Default::default()
     };
     change.update(&t.db).await.unwrap();
-    assert_fit(&t, contract().entity::<lists::Entity>(), 2).await;
+    assert_events_match(&t, contract().entity::<lists::Entity>(), 2).await;
 }

@@ -1,4 +1,4 @@
-//! What these tests stand on: SQLite in memory, watched for writes that nothing captured.
+//! Test fixtures: an in-memory SQLite database, with a detector for writes that bypass capture.
 #![deny(warnings)]
 
 use hare_seaorm::capture::BypassDetector;
@@ -17,7 +17,7 @@ impl MigratorTrait for Migrator {
     }
 }
 
-/// A database with an outbox in it.
+/// Returns a database that has an outbox, and its bypass detector.
 pub async fn database() -> (DatabaseConnection, BypassDetector) {
     let options = ConnectOptions::new("sqlite::memory:")
         .max_connections(1)
@@ -36,7 +36,7 @@ pub async fn create_table<E: EntityTrait>(db: &DatabaseConnection, entity: E) {
         .unwrap();
 }
 
-/// Topic and payload of every event, which are then gone.
+/// Deletes all events, and returns the topic and payload of each.
 pub async fn take_events(db: &DatabaseConnection) -> Vec<(String, Json)> {
     let events = outbox::Entity::find().order_by_asc(outbox::Column::Sequence);
     let events = events.all(db).await.unwrap();

@@ -245,17 +245,17 @@ async fn request(app: &Router, method: &str, path: &str, title: &str) -> (Status
     let request = Request::builder().method(method).uri(path);
     let request = request.header("content-type", "application/json");
     let body = Body::from(json!({"title": title}).to_string());
-    let answer = app
+    let response = app
         .clone()
         .oneshot(request.body(body).unwrap())
         .await
         .unwrap();
-    let status = answer.status();
-    let body = to_bytes(answer.into_body(), usize::MAX).await.unwrap();
+    let status = response.status();
+    let body = to_bytes(response.into_body(), usize::MAX).await.unwrap();
     (status, String::from_utf8(body.to_vec()).unwrap())
 }
 
-/// Inserts, updates and deletes a row: what is told of it.
+/// Inserts, updates and deletes a row through the controller, and returns the events.
 async fn cycle(
     app: &Router,
     db: &DatabaseConnection,
@@ -277,13 +277,13 @@ async fn a_controller_for_one_entity_is_captured_on_a_pool() {
     create_table(&db, notes::Entity).await;
     let app = controllers::notes::routes().with_state(AppContext { db: db.clone() });
     let events = cycle(&app, &db, "/notes").await;
-    let told = [
+    let expected = [
         "library.notes.inserted",
         "library.notes.updated",
         "library.notes.deleted",
     ];
-    assert_eq!(topics(&events), told);
-    // What the model's own hook sets is among it.
+    assert_eq!(topics(&events), expected);
+    // `changed` includes the column that the model's hook sets.
     assert_eq!(events[1].1["changed"], json!(["updated_at", "title"]));
     detector.assert_none();
 }
@@ -294,17 +294,17 @@ async fn a_controller_for_any_entity_is_captured_on_a_connection() {
     create_table(&db, tags::Entity).await;
     let app = Crud::<tags::ActiveModel, _>::routes().with_state(Connection::new(db.clone()));
     let events = cycle(&app, &db, "/tags").await;
-    let told = [
+    let expected = [
         "library.tags.inserted",
         "library.tags.updated",
         "library.tags.deleted",
     ];
-    assert_eq!(topics(&events), told);
+    assert_eq!(topics(&events), expected);
     detector.assert_none();
 }
 
 #[tokio::test]
-async fn on_a_pool_its_inserts_and_deletes_are_refused_with_what_to_do() {
+async fn generic_inserts_and_deletes_on_a_pool_fail_with_an_error_that_names_the_fix() {
     let (db, detector) = database().await;
     create_table(&db, tags::Entity).await;
     let app = Crud::<tags::ActiveModel, _>::routes().with_state(db.clone());
@@ -315,13 +315,13 @@ async fn on_a_pool_its_inserts_and_deletes_are_refused_with_what_to_do() {
     tag.insert(&db).await.unwrap();
     take_events(&db).await;
 
-    for (method, path, what) in [
+    for (method, path, operation) in [
         ("POST", "/tags", "a generic insert"),
         ("DELETE", "/tags/1", "a generic delete"),
     ] {
         let (status, refused) = request(&app, method, path, "b").await;
         assert_eq!(status, StatusCode::INTERNAL_SERVER_ERROR);
-        assert!(refused.contains(what), "{refused}");
+        assert!(refused.contains(operation), "{refused}");
         assert!(
             refused.contains("write through a `hare_seaorm::Connection`"),
             "{refused}"

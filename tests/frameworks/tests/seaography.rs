@@ -1,4 +1,5 @@
-//! seaography's own mutations on captured entities: what `docs/capturing.md` says of them.
+//! Checks that Seaography's built-in mutations on captured entities behave as `docs/capturing.md`
+//! describes.
 #![deny(warnings)]
 
 use std::sync::LazyLock;
@@ -41,7 +42,7 @@ mod visit {
     }
 }
 
-/// Mutations of one's own.
+/// Custom mutations.
 struct Desk;
 
 #[CustomFields]
@@ -55,7 +56,8 @@ impl Desk {
     }
 }
 
-/// Whether loans have seaography's mutations is chosen; visits do.
+/// Builds the schema. Visits always have the built-in mutations, and loans if `loan_mutations` is
+/// set.
 async fn schema(db: &DatabaseConnection, loan_mutations: bool) -> Schema {
     static CONTEXT: LazyLock<BuilderContext> = LazyLock::new(BuilderContext::default);
 
@@ -68,17 +70,17 @@ async fn schema(db: &DatabaseConnection, loan_mutations: bool) -> Schema {
     builder.schema_builder().data(db.clone()).finish().unwrap()
 }
 
-/// The answer, or the message of its error.
+/// Runs a mutation and returns its data, or the message of its first error.
 async fn mutate(schema: &Schema, mutation: &str) -> Result<Json, String> {
-    let answer = schema.execute(format!("mutation {{ {mutation} }}")).await;
-    match answer.errors.first() {
+    let response = schema.execute(format!("mutation {{ {mutation} }}")).await;
+    match response.errors.first() {
         Some(error) => Err(error.message.clone()),
-        None => Ok(answer.data.into_json().unwrap()),
+        None => Ok(response.data.into_json().unwrap()),
     }
 }
 
 #[tokio::test]
-async fn the_insert_of_one_row_is_refused_with_what_to_do() {
+async fn create_one_fails_with_an_error_that_names_the_fix() {
     let (db, detector) = database().await;
     let schema = schema(&db, true).await;
     let refused = mutate(&schema, r#"loanCreateOne(data: { status: "open" }) { id }"#).await;
@@ -96,7 +98,7 @@ async fn the_insert_of_one_row_is_refused_with_what_to_do() {
 }
 
 #[tokio::test]
-async fn the_insert_of_one_row_is_captured_where_the_declaration_accepts_the_pool() {
+async fn create_one_is_captured_if_the_entity_allows_non_atomic_writes() {
     let (db, detector) = database().await;
     let schema = schema(&db, true).await;
     let created = mutate(
@@ -109,9 +111,9 @@ async fn the_insert_of_one_row_is_captured_where_the_declaration_accepts_the_poo
     detector.assert_none();
 }
 
-// seaography runs it in a transaction.
+// Seaography runs a batch insert in a transaction.
 #[tokio::test]
-async fn the_insert_of_a_batch_is_captured() {
+async fn create_batch_is_captured() {
     let (db, detector) = database().await;
     let schema = schema(&db, true).await;
     for (entity, topic) in [
@@ -128,7 +130,7 @@ async fn the_insert_of_a_batch_is_captured() {
 }
 
 #[tokio::test]
-async fn an_update_and_a_delete_make_no_event_and_are_found_by_the_detector() {
+async fn update_and_delete_emit_no_event_and_are_detected_as_bypasses() {
     let (db, detector) = database().await;
     let schema = schema(&db, true).await;
     for entity in ["loan", "visit"] {
@@ -166,7 +168,7 @@ async fn an_update_and_a_delete_make_no_event_and_are_found_by_the_detector() {
 }
 
 #[tokio::test]
-async fn a_mutation_of_ones_own_is_captured() {
+async fn a_custom_mutation_is_captured() {
     let (db, detector) = database().await;
     let schema = schema(&db, false).await;
     let open = loan::ActiveModel {

@@ -1,5 +1,5 @@
-//! Entities, an outbox of its own and migrations, as an application has them that takes no warning
-//! and no `unsafe`.
+//! The entities, custom outbox and migrations of an application that denies warnings and forbids
+//! `unsafe`.
 #![deny(warnings)]
 #![forbid(unsafe_code)]
 

@@ -19,7 +19,7 @@ async fn database() -> DatabaseConnection {
     db
 }
 
-/// Topic and payload of every event of an outbox, as a delivery gets them.
+/// Flushes an outbox, and returns the topic and payload of each delivered event.
 async fn delivered<O: OutboxEntity>(db: &DatabaseConnection) -> Vec<(String, serde_json::Value)> {
     let received = Arc::new(Mutex::new(Vec::new()));
     let receiver = Arc::clone(&received);
@@ -34,7 +34,7 @@ async fn delivered<O: OutboxEntity>(db: &DatabaseConnection) -> Vec<(String, ser
 }
 
 #[tokio::test]
-async fn what_is_written_is_delivered() {
+async fn captured_writes_are_delivered() {
     let db = database().await;
     let loan = loan::ActiveModel {
         status: Set("open".to_owned()),
@@ -57,7 +57,7 @@ async fn what_is_written_is_delivered() {
 }
 
 #[tokio::test]
-async fn an_outbox_of_its_own_is_delivered_from() {
+async fn events_in_a_custom_outbox_are_delivered() {
     let db = database().await;
     invoice::ActiveModel::default().insert(&db).await.unwrap();
     assert_eq!(delivered::<outbox::Entity>(&db).await, []);
