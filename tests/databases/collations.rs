@@ -88,7 +88,11 @@ async fn citext_outside_the_search_path_matches_any_case(t: TestDb) {
 
 #[on_backends(postgres)]
 async fn a_nondeterministic_collation_of_the_parent_decides(t: TestDb) {
-    t.execute("CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', deterministic = false)").await;
+    t.execute(
+        "CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', \
+         deterministic = false)",
+    )
+    .await;
     // From version 18 on, both columns must have the collation.
     let child = if t.is_postgres_from(18).await {
         "text COLLATE any_case"

@@ -49,11 +49,12 @@ entity!(sample, "sample", [name = "Sample", payload = "before_and_after"], {
     pub other_time: Option<TimeDateTimeWithTimeZone>,
 });
 
-const SAMPLE: &str = "CREATE TABLE sample (id binary(16) PRIMARY KEY, flag bool, `bit` bit(1), tiny tinyint,
-    large bigint, `natural` bigint unsigned, padded int(8) zerofill, single float, `double` double,
-    price decimal(20, 4), huge decimal(60, 10), text text, western varchar(20) CHARACTER SET latin1,
-    exact char(20) COLLATE utf8mb4_bin, shade enum('dark', 'light'), bytes varbinary(200), `blob` longblob,
-    uuid binary(16), document json, document_text longtext, date date, time time(6), naive datetime(6),
+const SAMPLE: &str = "CREATE TABLE sample (id binary(16) PRIMARY KEY, flag bool, `bit` bit(1),
+    tiny tinyint, large bigint, `natural` bigint unsigned, padded int(8) zerofill, single float,
+    `double` double, price decimal(20, 4), huge decimal(60, 10), text text,
+    western varchar(20) CHARACTER SET latin1, exact char(20) COLLATE utf8mb4_bin,
+    shade enum('dark', 'light'), bytes varbinary(200), `blob` longblob, uuid binary(16),
+    document json, document_text longtext, date date, time time(6), naive datetime(6),
     aware timestamp(6) NULL, other_time timestamp(6) NULL) CHARACTER SET utf8mb4";
 
 /// Returns two rows with the same key that differ in every other column.

@@ -47,20 +47,42 @@ declared!(fields, #[hare(capture(app = "shop", fields(note, id)))]);
 declared!(exclude, #[hare(capture(app = "shop", exclude(note)))]);
 declared!(profile, #[hare(capture(profile = super::Profile))]);
 declared!(topic, #[hare(capture(app = "shop", topic = "{app}/{model}/{table}/{operation}"))]);
-declared!(ordering_key, #[hare(capture(app = "shop", ordering_key = "{label}/{pk}/{app}/{model}/{table}"))]);
+declared!(
+    ordering_key,
+    #[hare(capture(app = "shop", ordering_key = "{label}/{pk}/{app}/{model}/{table}"))]
+);
 declared!(unordered, #[hare(capture(app = "shop", unordered))]);
-declared!(functions, #[hare(capture(app = "shop", topic_with = super::topic, ordering_key_with = super::ordering_key))]);
+declared!(
+    functions,
+    #[hare(capture(
+        app = "shop",
+        topic_with = super::topic,
+        ordering_key_with = super::ordering_key
+    ))]
+);
 declared!(
     plain_functions,
-    #[hare(capture(app = "shop", topic_with = super::plain_topic, ordering_key_with = super::plain_ordering_key))]
+    #[hare(capture(
+        app = "shop",
+        topic_with = super::plain_topic,
+        ordering_key_with = super::plain_ordering_key
+    ))]
 );
 declared!(
     short_functions,
-    #[hare(capture(app = "shop", topic_with = super::short_topic, ordering_key_with = super::short_ordering_key))]
+    #[hare(capture(
+        app = "shop",
+        topic_with = super::short_topic,
+        ordering_key_with = super::short_ordering_key
+    ))]
 );
 declared!(
     opaque_functions,
-    #[hare(capture(app = "shop", topic_with = super::opaque_topic, ordering_key_with = super::opaque_ordering_key))]
+    #[hare(capture(
+        app = "shop",
+        topic_with = super::opaque_topic,
+        ordering_key_with = super::opaque_ordering_key
+    ))]
 );
 declared!(envelope_plain, #[hare(capture(app = "shop", envelope = "plain"))]);
 declared!(cloudevents, #[hare(capture(app = "shop", envelope = "cloudevents"))]);

@@ -4,7 +4,9 @@
 macro_rules! both_strategies {
     ($table:literal, [$($capture:tt)*], { $($fields:tt)* }) => {
         $crate::entities::entity!(auto, $table, [$($capture)*], { $($fields)* });
-        $crate::entities::entity!(portable, $table, [strategy = "portable", $($capture)*], { $($fields)* });
+        $crate::entities::entity!(
+            portable, $table, [strategy = "portable", $($capture)*], { $($fields)* }
+        );
     };
 }
 

@@ -108,10 +108,16 @@ async fn only_a_foreign_key_lookup_on_mysql_starts_the_snapshot_of_a_transaction
         .take();
     let update = Query::update().table("tally").value("n", 1).take();
     let starting = starting_the_snapshot! { t,
-        "rows with generated keys": |txn| Entity::insert_many(["a", "b"].map(row)).exec_without_returning(&txn);
-        "rows with given keys": |txn| Entity::insert_many([50, 51].map(with_id)).exec_without_returning(&txn);
-        "an upsert": |txn| Entity::insert_many([51, 52].map(with_id)).on_conflict(replaced()).exec_without_returning(&txn);
-        "an update of many": |txn| Entity::update_many().col_expr(Column::Size, Expr::value(3)).exec(&txn);
+        "rows with generated keys": |txn|
+            Entity::insert_many(["a", "b"].map(row)).exec_without_returning(&txn);
+        "rows with given keys": |txn|
+            Entity::insert_many([50, 51].map(with_id)).exec_without_returning(&txn);
+        "an upsert": |txn|
+            Entity::insert_many([51, 52].map(with_id))
+                .on_conflict(replaced())
+                .exec_without_returning(&txn);
+        "an update of many": |txn|
+            Entity::update_many().col_expr(Column::Size, Expr::value(3)).exec(&txn);
         "an update": |txn| ActiveModel { size: Set(4), ..with_id(50) }.update(&txn);
         "a delete": |txn| with_id(50).delete(&txn);
         "a delete of many": |txn| Entity::delete_many().exec(&txn);

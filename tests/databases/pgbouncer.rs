@@ -67,7 +67,8 @@ impl PgBouncer {
             &configuration,
             format!(
                 "[databases]\n* = host={host} port={server_port} user=postgres\n\
-                 [pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = any\n{mode}\n{settings}\n"
+                 [pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\n\
+                 unix_socket_dir =\nauth_type = any\n{mode}\n{settings}\n"
             ),
         )
         .unwrap();

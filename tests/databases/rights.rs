@@ -441,10 +441,11 @@ async fn cascaded_deletes_emit_events_with_restricted_privileges(t: Shop) {
     t.execute("DROP TABLE order_line").await;
     t.execute(&format!("DROP TABLE {order}")).await;
     t.execute(&format!(
-            "CREATE TABLE {order} (id int PRIMARY KEY, customer_id int NOT NULL, status {status} NOT NULL, \
-             total decimal(16, 4) NOT NULL, note text, FOREIGN KEY (customer_id) REFERENCES customer (id) ON DELETE CASCADE)"
-        ))
-        .await;
+        "CREATE TABLE {order} (id int PRIMARY KEY, customer_id int NOT NULL, \
+         status {status} NOT NULL, total decimal(16, 4) NOT NULL, note text, \
+         FOREIGN KEY (customer_id) REFERENCES customer (id) ON DELETE CASCADE)"
+    ))
+    .await;
     t.execute("INSERT INTO customer (id, name, password) VALUES (1, 'a', 'x')")
         .await;
     t.execute(&format!(

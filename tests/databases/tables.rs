@@ -21,7 +21,8 @@ mod reading {
 }
 
 async fn create_partitions(t: &TestDb) {
-    let columns = "CREATE TABLE reading (id bigint, region varchar(20), value int, PRIMARY KEY (id, region)) PARTITION BY LIST";
+    let columns = "CREATE TABLE reading (id bigint, region varchar(20), value int, \
+        PRIMARY KEY (id, region)) PARTITION BY LIST";
     if t.backend.is_mysql_family() {
         let partitions = "(PARTITION eu VALUES IN ('eu'), PARTITION us VALUES IN ('us'))";
         t.execute(&format!("{columns} COLUMNS (region) {partitions}"))
@@ -132,11 +133,23 @@ async fn writes_to_a_partitioned_table_are_captured(t: TestDb) {
 
 #[on_backends(postgres, postgres18, mariadb, mysql)]
 async fn writes_to_an_updatable_view_are_captured(t: TestDb) {
-    t.execute("CREATE TABLE widget_data (id int PRIMARY KEY, name varchar(20) NOT NULL, deleted_at timestamp NULL)").await;
-    t.execute("CREATE VIEW widget AS SELECT id, name, deleted_at FROM widget_data WHERE deleted_at IS NULL").await;
+    t.execute(
+        "CREATE TABLE widget_data (id int PRIMARY KEY, name varchar(20) NOT NULL, \
+         deleted_at timestamp NULL)",
+    )
+    .await;
+    t.execute(
+        "CREATE VIEW widget AS SELECT id, name, deleted_at FROM widget_data \
+         WHERE deleted_at IS NULL",
+    )
+    .await;
     if t.backend == Backend::Postgres {
-        t.execute("DROP VIEW widget; ALTER TABLE widget_data ALTER deleted_at TYPE timestamptz; \
-                       CREATE VIEW widget AS SELECT id, name, deleted_at FROM widget_data WHERE deleted_at IS NULL").await;
+        t.execute(
+            "DROP VIEW widget; ALTER TABLE widget_data ALTER deleted_at TYPE timestamptz; \
+             CREATE VIEW widget AS SELECT id, name, deleted_at FROM widget_data \
+             WHERE deleted_at IS NULL",
+        )
+        .await;
     }
     on_every_write_path!(t, widget, |db| {
         let row = |id, name: &str| ActiveModel {
@@ -194,9 +207,17 @@ async fn writes_to_an_updatable_view_are_captured(t: TestDb) {
 
 #[on_backends(postgres, postgres18)]
 async fn a_table_with_do_also_rules_is_captured(t: TestDb) {
-    t.execute("CREATE TABLE symbol (id serial PRIMARY KEY, name text NOT NULL); CREATE TABLE log (name text)").await;
+    t.execute(
+        "CREATE TABLE symbol (id serial PRIMARY KEY, name text NOT NULL); \
+         CREATE TABLE log (name text)",
+    )
+    .await;
     for (event, row) in [("INSERT", "NEW"), ("UPDATE", "NEW"), ("DELETE", "OLD")] {
-        t.execute(&format!("CREATE RULE r_{event} AS ON {event} TO symbol DO ALSO INSERT INTO log VALUES ({row}.name)")).await;
+        t.execute(&format!(
+            "CREATE RULE r_{event} AS ON {event} TO symbol DO ALSO INSERT INTO log \
+             VALUES ({row}.name)"
+        ))
+        .await;
     }
     on_every_write_path!(t, symbol, |db| {
         let mut row = ActiveModel {
@@ -250,8 +271,13 @@ async fn a_table_with_do_also_rules_is_captured(t: TestDb) {
 async fn a_foreign_key_that_sets_one_column_null_changes_no_other(t: TestDb) {
     t.execute("CREATE TABLE author (tenant_id int, id int, PRIMARY KEY (tenant_id, id))")
         .await;
-    t.execute("CREATE TABLE post (tenant_id int, id int, author_id int, title text NOT NULL, PRIMARY KEY (tenant_id, id), \
-                   FOREIGN KEY (tenant_id, author_id) REFERENCES author (tenant_id, id) ON DELETE SET NULL (author_id))").await;
+    t.execute(
+        "CREATE TABLE post (tenant_id int, id int, author_id int, title text NOT NULL, \
+         PRIMARY KEY (tenant_id, id), \
+         FOREIGN KEY (tenant_id, author_id) REFERENCES author (tenant_id, id) \
+         ON DELETE SET NULL (author_id))",
+    )
+    .await;
     on_every_write_path!(t, author, |db| {
         ActiveModel {
             tenant_id: Set(1),
@@ -290,7 +316,11 @@ async fn a_foreign_key_that_sets_one_column_null_changes_no_other(t: TestDb) {
 #[on_backends(postgres)]
 async fn a_write_after_a_rule_is_added_is_captured_on_retry(t: TestDb) {
     use sign::{ActiveModel, Column, Entity};
-    t.execute("CREATE TABLE sign (id serial PRIMARY KEY, name text NOT NULL); CREATE TABLE log (name text)").await;
+    t.execute(
+        "CREATE TABLE sign (id serial PRIMARY KEY, name text NOT NULL); \
+         CREATE TABLE log (name text)",
+    )
+    .await;
     let row = ActiveModel {
         name: Set("a".to_owned()),
         ..Default::default()

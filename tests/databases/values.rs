@@ -30,7 +30,8 @@ async fn numbers_in_documents_keep_every_digit(t: TestDb) {
         // Its `JSON` type rounds numbers when it stores them.
         t.execute("ALTER TABLE payment MODIFY body longtext").await;
     }
-    let insert = "INSERT INTO payment (id, state, body) VALUES (1, 'new', '{\"wei\": 1234567890123456789012, \"fee\": 0.10, \"x\": 1.5e+300}')";
+    let insert = "INSERT INTO payment (id, state, body) VALUES (1, 'new', \
+        '{\"wei\": 1234567890123456789012, \"fee\": 0.10, \"x\": 1.5e+300}')";
     on_every_write_path!(t, payment, |db| {
         use sea_orm::ConnectionTrait;
         db.execute_unprepared(insert).await.unwrap();
@@ -92,10 +93,15 @@ mod visit {
 
 #[on_backends(mariadb, mysql)]
 async fn rows_with_zero_dates_can_be_updated_and_deleted(t: TestDb) {
-    t.execute("CREATE TABLE visit (id int PRIMARY KEY, state varchar(20) NOT NULL, at datetime NOT NULL, day date NOT NULL)").await;
+    t.execute(
+        "CREATE TABLE visit (id int PRIMARY KEY, state varchar(20) NOT NULL, at datetime NOT NULL, \
+         day date NOT NULL)",
+    )
+    .await;
     on_every_write_path!(t, visit, |db| {
         use sea_orm::ConnectionTrait;
-        let old = "INSERT IGNORE INTO visit VALUES (1, 'old', '0000-00-00', '2026-12-01'), (2, 'old', '2026-12-01 10:00:00', '0000-00-00')";
+        let old = "INSERT IGNORE INTO visit VALUES (1, 'old', '0000-00-00', '2026-12-01'), \
+            (2, 'old', '2026-12-01 10:00:00', '0000-00-00')";
         db.execute_unprepared(old).await.unwrap();
         Entity::update_many()
             .col_expr(Column::State, "new".into())
@@ -234,8 +240,8 @@ async fn fields_may_have_any_name(t: TestDb) {
     });
     let image = |key: &str| {
         json!({
-            "tenant": 1, "id": 2, "key": key, "event_id": 3, "envelope": "a", "event": "b", "was": 4, "now_0": 5, "subject": "c",
-            "headers": "d", "topic": "e", "occurred_at": 6,
+            "tenant": 1, "id": 2, "key": key, "event_id": 3, "envelope": "a", "event": "b",
+            "was": 4, "now_0": 5, "subject": "c", "headers": "d", "topic": "e", "occurred_at": 6,
         })
     };
     let expected = [
@@ -405,8 +411,12 @@ mod clipping {
 
 #[on_backends(postgres)]
 async fn every_key_type_gives_the_same_ordering_key_on_every_write_path(t: TestDb) {
-    t.execute("CREATE TABLE mark (rate double precision, day date, time time, at timestamptz, uuid uuid, price numeric(10, 2), bytes bytea, \
-                   padded char(4), PRIMARY KEY (rate, day, time, at, uuid, price, bytes, padded))").await;
+    t.execute(
+        "CREATE TABLE mark (rate double precision, day date, time time, at timestamptz, uuid uuid, \
+         price numeric(10, 2), bytes bytea, padded char(4), \
+         PRIMARY KEY (rate, day, time, at, uuid, price, bytes, padded))",
+    )
+    .await;
     let mut keys = Vec::new();
     on_every_write_path!(t, mark, |db| {
         let row = ActiveModel {
@@ -436,7 +446,11 @@ async fn every_key_type_gives_the_same_ordering_key_on_every_write_path(t: TestD
 
 #[on_backends(postgres)]
 async fn images_use_the_select_as_type_of_a_column(t: TestDb) {
-    t.execute("CREATE TABLE invoice (id int PRIMARY KEY, state text NOT NULL, total numeric(10, 2) NOT NULL, lines json NOT NULL)").await;
+    t.execute(
+        "CREATE TABLE invoice (id int PRIMARY KEY, state text NOT NULL, \
+         total numeric(10, 2) NOT NULL, lines json NOT NULL)",
+    )
+    .await;
     on_every_write_path!(t, invoice, |db| {
         let text = |text: &str| Set(text.to_owned());
         let row = |state| ActiveModel {
@@ -516,7 +530,11 @@ async fn a_string_in_a_json_column_is_emitted_as_a_string(t: TestDb) {
         t.execute("INSERT INTO remark VALUES (1, 'old', '{}')")
             .await;
         remark::auto::Entity::find().all(&t.db).await.unwrap_err();
-        t.execute("TRUNCATE remark; ALTER TABLE remark MODIFY body longtext NOT NULL CHECK (JSON_VALID(body))").await;
+        t.execute(
+            "TRUNCATE remark; ALTER TABLE remark MODIFY body longtext NOT NULL \
+             CHECK (JSON_VALID(body))",
+        )
+        .await;
     }
     on_every_write_path!(t, remark, |db| {
         let text = |text: &str| Set(text.to_owned());

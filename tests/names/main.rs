@@ -54,8 +54,9 @@ mod other_outbox {
     pub struct Model {}
 }
 
-const PROBLEM: &str = "`names::a::item` (table `item_a`) and `names::b::item` (table `item_b`) are called `shop.Item`, so their events have \
-                       the same topics and ordering keys: give each a unique name with `#[hare(capture(name = \"...\"))]`";
+const PROBLEM: &str = "`names::a::item` (table `item_a`) and `names::b::item` \
+    (table `item_b`) are called `shop.Item`, so their events have the same topics and ordering \
+    keys: give each a unique name with `#[hare(capture(name = \"...\"))]`";
 
 fn config_problems(error: Error) -> Vec<String> {
     let Error::Config(error) = error else {

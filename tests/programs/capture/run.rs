@@ -354,7 +354,8 @@ impl<'t> Runner<'t> {
                 }
                 Err(then) => {
                     return Err(format!(
-                        "after {write:?} failed with {error:?}, the connection is unusable: {then:?}"
+                        "after {write:?} failed with {error:?}, the connection is unusable: \
+                         {then:?}"
                     ));
                 }
             },

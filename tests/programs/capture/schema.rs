@@ -40,8 +40,8 @@ table!(book, "press_book", {
     pub author_id: i32,
 }, {
     #[sea_orm(
-        belongs_to = "super::author::Entity", from = "Column::AuthorId", to = "super::author::Column::Id",
-        on_delete = "Cascade", on_update = "Cascade"
+        belongs_to = "super::author::Entity", from = "Column::AuthorId",
+        to = "super::author::Column::Id", on_delete = "Cascade", on_update = "Cascade"
     )]
     Author,
 });
@@ -65,8 +65,8 @@ table!(note, "press_note", {
     pub author_id: Option<i32>,
 }, {
     #[sea_orm(
-        belongs_to = "super::author::Entity", from = "Column::AuthorId", to = "super::author::Column::Id",
-        on_delete = "SetNull", on_update = "Cascade"
+        belongs_to = "super::author::Entity", from = "Column::AuthorId",
+        to = "super::author::Column::Id", on_delete = "SetNull", on_update = "Cascade"
     )]
     Author,
 });
@@ -103,7 +103,10 @@ pub enum Table {
 /// Runs code with the module of a table as `entity`.
 macro_rules! with_table {
     ($table:expr, $code:expr) => {
-        with_table!($table, $code, Author author, Book book, Page page, Note note, Label label, Folder folder)
+        with_table!(
+            $table, $code,
+            Author author, Book book, Page page, Note note, Label label, Folder folder
+        )
     };
     ($table:expr, $code:expr, $($name:ident $module:ident),+) => {
         match $table {
@@ -192,7 +195,8 @@ pub async fn create(t: &TestDb) {
         Backend::Sqlite => "INTEGER PRIMARY KEY AUTOINCREMENT",
     };
     t.execute(&format!(
-        "CREATE TABLE shadow_log (id {id}, entity VARCHAR(20), operation VARCHAR(20), before_image TEXT, after_image TEXT)"
+        "CREATE TABLE shadow_log (id {id}, entity VARCHAR(20), operation VARCHAR(20), \
+         before_image TEXT, after_image TEXT)"
     ))
     .await;
     for table in Table::ALL {
@@ -211,13 +215,15 @@ async fn log_changes(t: &TestDb, table: Table, operation: &str, images: [Option<
         images.map(|row| row.map_or("NULL".to_owned(), |row| table.image(t.backend, row)));
     let table = table.name();
     let log = format!(
-        "INSERT INTO shadow_log (entity, operation, before_image, after_image) VALUES ('{table}', '{operation}', {before}, {after});"
+        "INSERT INTO shadow_log (entity, operation, before_image, after_image) \
+         VALUES ('{table}', '{operation}', {before}, {after});"
     );
     let trigger =
         format!("CREATE TRIGGER log_{table}_{operation} AFTER {operation} ON {table} FOR EACH ROW");
     t.execute(&match t.backend {
         Backend::Postgres => format!(
-            "CREATE FUNCTION log_{table}_{operation}() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN {log} RETURN NULL; END$$; \
+            "CREATE FUNCTION log_{table}_{operation}() RETURNS trigger LANGUAGE plpgsql \
+             AS $$BEGIN {log} RETURN NULL; END$$; \
              {trigger} EXECUTE FUNCTION log_{table}_{operation}()"
         ),
         Backend::MariaDb | Backend::MySql => format!("{trigger} {log}"),
@@ -262,9 +268,12 @@ pub async fn clear(t: &TestDb) {
         // Foreign key checks are off because a parent folder and its children may be deleted in any
         // order.
         Backend::MariaDb | Backend::MySql => format!(
-            "SET foreign_key_checks = 0; BEGIN; {deletes} COMMIT; SET foreign_key_checks = 1; TRUNCATE {label}"
+            "SET foreign_key_checks = 0; BEGIN; {deletes} COMMIT; SET foreign_key_checks = 1; \
+             TRUNCATE {label}"
         ),
-        Backend::Sqlite => format!("BEGIN; {deletes} DELETE FROM sqlite_sequence WHERE name = '{label}'; COMMIT"),
+        Backend::Sqlite => {
+            format!("BEGIN; {deletes} DELETE FROM sqlite_sequence WHERE name = '{label}'; COMMIT")
+        }
     })
     .await;
 }

@@ -160,12 +160,16 @@ pub async fn create(t: &TestDb) {
         "CREATE EXTENSION citext",
         "CREATE TYPE colour AS ENUM ('red', 'dark \"blue\"')",
         "CREATE DOMAIN short_text AS varchar(300) CHECK (value <> 'never')",
-        "CREATE TABLE every (id bigint, region text, flag boolean, small smallint NOT NULL DEFAULT 7, number int, unsigned int, \
-         single real, double double precision, text text, without_case citext, padded char(9), short short_text, colour colour, \
-         level int, bytes bytea, document jsonb, written json, uuid uuid, date date, time time, naive timestamp, aware timestamptz, \
-         \"offset\" timestamptz, price numeric(16, 4), exact numeric, network inet, numbers int[], doubles double precision[], \
-         texts text[], prices numeric(10, 2)[], moments timestamptz[], day date, clock time, local timestamp, instant timestamptz, \
-         colours colour[], flags boolean[], blobs bytea[], days date[], documents jsonb[], secret text, PRIMARY KEY (id, region))",
+        "CREATE TABLE every (id bigint, region text, flag boolean, \
+         small smallint NOT NULL DEFAULT 7, number int, unsigned int, single real, \
+         double double precision, text text, without_case citext, padded char(9), \
+         short short_text, colour colour, level int, \
+         bytes bytea, document jsonb, written json, uuid uuid, date date, time time, \
+         naive timestamp, aware timestamptz, \"offset\" timestamptz, price numeric(16, 4), \
+         exact numeric, network inet, numbers int[], doubles double precision[], texts text[], \
+         prices numeric(10, 2)[], moments timestamptz[], day date, clock time, local timestamp, \
+         instant timestamptz, colours colour[], flags boolean[], blobs bytea[], days date[], \
+         documents jsonb[], secret text, PRIMARY KEY (id, region))",
     ] {
         t.execute(sql).await;
     }

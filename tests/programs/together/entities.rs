@@ -41,7 +41,9 @@ impl Mode {
 
 macro_rules! entity {
     ($module:ident, ($($table:tt)*), { $($key:tt)* }, uncaptured) => {
-        entity!(@ $module, ($($table)*), { $($key)* }, {}, { impl ActiveModelBehavior for ActiveModel {} });
+        entity!(@ $module, ($($table)*), { $($key)* }, {}, {
+            impl ActiveModelBehavior for ActiveModel {}
+        });
     };
     ($module:ident, ($($table:tt)*), { $($key:tt)* }, $($capture:tt)*) => {
         entity!(@ $module, ($($table)*), { $($key)* }, {
@@ -49,7 +51,10 @@ macro_rules! entity {
             #[hare(capture(app = "depot", topic = "{table}", $($capture)*))]
         }, {});
     };
-    (@ $module:ident, ($($table:tt)*), { $($key:tt)* }, { $($attributes:tt)* }, { $($behavior:tt)* }) => {
+    (
+        @ $module:ident, ($($table:tt)*), { $($key:tt)* },
+        { $($attributes:tt)* }, { $($behavior:tt)* }
+    ) => {
         pub mod $module {
             use sea_orm::entity::prelude::*;
 

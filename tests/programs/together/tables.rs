@@ -62,7 +62,8 @@ pub async fn create(t: &TestDb, kind: Kind) -> Option<SchemaLock> {
         Backend::Sqlite => "integer PRIMARY KEY AUTOINCREMENT",
     };
     t.execute(&format!(
-        "CREATE TABLE shadow_log (id {id}, operation varchar(20), before_image text, after_image text)"
+        "CREATE TABLE shadow_log (id {id}, operation varchar(20), before_image text, \
+         after_image text)"
     ))
     .await;
     for &table in kind.tables() {
@@ -84,7 +85,8 @@ async fn create_table(t: &TestDb, kind: Kind, table: Table) {
         _ => "",
     };
     t.execute(&format!(
-        "CREATE TABLE {stored} (title varchar(50) NOT NULL, size int NOT NULL, total {total}, {keys}) {partitions}"
+        "CREATE TABLE {stored} (title varchar(50) NOT NULL, size int NOT NULL, total {total}, \
+         {keys}) {partitions}"
     ))
     .await;
     match kind {
@@ -102,7 +104,8 @@ async fn create_table(t: &TestDb, kind: Kind, table: Table) {
         Kind::Rules => {
             t.execute(&format!(
                 "CREATE TABLE {name}_titles (title text); \
-                 CREATE RULE keep_titles AS ON UPDATE TO {name} DO ALSO INSERT INTO {name}_titles VALUES (NEW.title)"
+                 CREATE RULE keep_titles AS ON UPDATE TO {name} DO ALSO INSERT INTO {name}_titles \
+                 VALUES (NEW.title)"
             ))
             .await;
         }
@@ -122,15 +125,18 @@ async fn fill_in_total(t: &TestDb, table: &str) {
     match t.backend {
         Backend::Postgres => {
             t.execute(&format!(
-                "CREATE FUNCTION fill_in_{table}() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN NEW.total := NEW.size * 3; RETURN NEW; END$$; \
-                 CREATE TRIGGER fill_in BEFORE INSERT OR UPDATE ON {table} FOR EACH ROW EXECUTE FUNCTION fill_in_{table}()"
+                "CREATE FUNCTION fill_in_{table}() RETURNS trigger LANGUAGE plpgsql \
+                 AS $$BEGIN NEW.total := NEW.size * 3; RETURN NEW; END$$; \
+                 CREATE TRIGGER fill_in BEFORE INSERT OR UPDATE ON {table} FOR EACH ROW \
+                 EXECUTE FUNCTION fill_in_{table}()"
             ))
             .await;
         }
         Backend::MariaDb | Backend::MySql => {
             for operation in ["INSERT", "UPDATE"] {
                 t.execute(&format!(
-                    "CREATE TRIGGER fill_in_{table}_{operation} BEFORE {operation} ON {table} FOR EACH ROW SET NEW.total = NEW.size * 3"
+                    "CREATE TRIGGER fill_in_{table}_{operation} BEFORE {operation} ON {table} \
+                     FOR EACH ROW SET NEW.total = NEW.size * 3"
                 ))
                 .await;
             }
@@ -152,7 +158,8 @@ async fn log_changes(t: &TestDb, table: Table) {
         ("delete", image("OLD"), "''".to_owned()),
     ] {
         let log = format!(
-            "INSERT INTO shadow_log (operation, before_image, after_image) VALUES ('{operation}', {before}, {after});"
+            "INSERT INTO shadow_log (operation, before_image, after_image) \
+             VALUES ('{operation}', {before}, {after});"
         );
         let name = format!("log_{}_{operation}", table.name());
         let trigger = format!(
@@ -161,8 +168,8 @@ async fn log_changes(t: &TestDb, table: Table) {
         );
         t.execute(&match t.backend {
             Backend::Postgres => format!(
-                "CREATE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN {log} RETURN NULL; END$$; \
-                 {trigger} EXECUTE FUNCTION {name}()"
+                "CREATE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql \
+                 AS $$BEGIN {log} RETURN NULL; END$$; {trigger} EXECUTE FUNCTION {name}()"
             ),
             Backend::MariaDb | Backend::MySql => format!("{trigger} {log}"),
             Backend::Sqlite => format!("{trigger} BEGIN {log} END"),
