@@ -5,7 +5,7 @@ use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
 use sea_orm_migration::SchemaManager;
 
-use crate::site::{Site, between, named};
+use crate::site::{Site, between, user_from_header};
 
 async fn create_history(t: &TestDb) {
     for migration in hare_seaorm_migration::history_migrations() {
@@ -25,7 +25,12 @@ async fn qualified_name(t: &TestDb) -> String {
 }
 
 async fn serve(t: &TestDb, table: &str) -> Site {
-    Site::of(Dashboard::new(t.db.clone()).tables([table]).operator(named)).await
+    Site::of(
+        Dashboard::new(t.db.clone())
+            .tables([table])
+            .operator(user_from_header),
+    )
+    .await
 }
 
 #[on_every_backend]

@@ -1,4 +1,4 @@
-//! The pages in a browser: on a desk and on a phone, light and dark.
+//! Checks the pages in Chromium, at desktop and phone widths, in light and dark mode.
 
 use std::process::{Child, Command, Stdio};
 
@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 
 use crate::site::{Site, create_subscription_tables, deliver, picky_receiver, write};
 
-/// Ended with the test.
+/// A Chromium process, killed on drop.
 struct Browser(Child);
 
 impl Drop for Browser {
@@ -47,13 +47,13 @@ impl Browser {
     }
 }
 
-/// What is wrong with the pages for who has such a screen.
+/// Returns the layout and contrast problems of the pages, on a screen that is `width` pixels wide.
 async fn problems(width: u32, is_dark: bool) -> Vec<String> {
     let t = TestDb::new(Backend::Sqlite).await;
     let long =
         "a.topic.of.a.very.long.name.that.somebody.has.given.without.a.thought.for.small.screens";
     let dead = write(&t, long, "Customer:7", "gone").await;
-    let behind = write(&t, "mail", "Customer:7", "fine").await;
+    let blocked = write(&t, "mail", "Customer:7", "fine").await;
     for payload in ["busy", "fine"] {
         write(&t, "payment", "", payload).await;
     }
@@ -65,7 +65,7 @@ async fn problems(width: u32, is_dark: bool) -> Vec<String> {
         .subscribe(Subscription::new(long, picky_receiver()))
         .subscribe(Subscription::new("mail", picky_receiver()).topics(["mail"]));
     relay.flush(10).await.unwrap();
-    let (told, mut tells) = mpsc::unbounded_channel();
+    let (sender, mut reports) = mpsc::unbounded_channel();
     let db = t.db.clone();
     let router = Router::new()
         .nest(
@@ -89,8 +89,8 @@ async fn problems(width: u32, is_dark: bool) -> Vec<String> {
             }),
         )
         .route(
-            "/told",
-            post(|problems: String| async move { told.send(problems).unwrap() }),
+            "/report",
+            post(|problems: String| async move { sender.send(problems).unwrap() }),
         );
     let site = Site::serve(router).await;
     let pages = [
@@ -101,7 +101,7 @@ async fn problems(width: u32, is_dark: bool) -> Vec<String> {
         "?show=pauses".to_owned(),
         "?show=operations".to_owned(),
         format!("?event={}", dead.id),
-        format!("?event={}", behind.id),
+        format!("?event={}", blocked.id),
         "?act=delete%26state=dead".to_owned(),
         "?act=pause".to_owned(),
         "?act=pause%26exact_topic=mail*".to_owned(),
@@ -124,16 +124,16 @@ async fn problems(width: u32, is_dark: bool) -> Vec<String> {
         site.address
     );
     let _browser = Browser::open(&url, profile.path(), is_dark);
-    let problems = within(tells.recv()).await.unwrap();
+    let problems = within(reports.recv()).await.unwrap();
     serde_json::from_str(&problems).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pages_fit_a_desk_and_their_text_can_be_read() {
+async fn pages_fit_a_desktop_and_have_enough_contrast() {
     assert_eq!(problems(1200, false).await, Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pages_fit_a_phone_and_their_text_can_be_read_in_the_dark() {
+async fn pages_fit_a_phone_and_have_enough_contrast_in_dark_mode() {
     assert_eq!(problems(360, true).await, Vec::<String>::new());
 }

@@ -1,4 +1,4 @@
-//! What people may do from the pages, and who may not.
+//! The dashboard's actions, and who is allowed to perform them.
 
 use axum::http::StatusCode;
 use hare_seaorm::admin::OutboxAdmin;
@@ -7,7 +7,7 @@ use hare_seaorm::outbox::Status;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm_tests::{TestDb, on_every_backend};
 
-use crate::site::{Site, between, deliver, named, write};
+use crate::site::{Site, between, deliver, user_from_header, write};
 
 const ADA: (&str, &str) = ("x-user", "ada");
 
@@ -16,36 +16,36 @@ async fn statuses(t: &TestDb) -> Vec<Status> {
 }
 
 #[on_every_backend]
-async fn nobody_changes_anything_until_it_is_said_who_may(t: TestDb) {
+async fn changes_are_forbidden_without_an_operator(t: TestDb) {
     let event = write(&t, "mail", "", "gone").await;
     deliver(&t).await;
     let delete = format!("act=delete&state=dead&event={}", event.id);
-    let open = Site::of(Dashboard::new(t.db.clone())).await;
-    let page = open.page(&format!("?event={}", event.id)).await;
+    let read_only = Site::of(Dashboard::new(t.db.clone())).await;
+    let page = read_only.page(&format!("?event={}", event.id)).await;
     assert!(
         page.contains("read-only") && !page.contains("method=\"post\"") && !page.contains("act="),
         "{page}"
     );
     assert_eq!(
-        open.get(&format!("?{delete}")).await.status(),
+        read_only.get(&format!("?{delete}")).await.status(),
         StatusCode::FORBIDDEN
     );
     assert_eq!(
-        open.post(&delete, &[ADA]).await.status(),
+        read_only.post(&delete, &[ADA]).await.status(),
         StatusCode::FORBIDDEN
     );
-    let asking = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
-    let refused = asking.post(&delete, &[]).await;
+    let with_operator = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
+    let refused = with_operator.post(&delete, &[]).await;
     assert_eq!(refused.status(), StatusCode::FORBIDDEN);
     assert!(refused.text().await.unwrap().contains("Read-only access"));
     assert_eq!(statuses(&t).await, [Status::DeadLettered]);
 }
 
 #[on_every_backend]
-async fn another_site_cannot_send_anything(t: TestDb) {
+async fn cross_site_requests_are_rejected(t: TestDb) {
     let event = write(&t, "mail", "", "gone").await;
     deliver(&t).await;
-    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
     let delete = format!("act=delete&state=dead&event={}", event.id);
     for headers in [
         [ADA, ("sec-fetch-site", "cross-site")],
@@ -61,7 +61,7 @@ async fn another_site_cannot_send_anything(t: TestDb) {
                 .contains("Cross-site request rejected")
         );
     }
-    // A link only asks.
+    // A GET request only shows the confirmation page.
     assert!(
         site.page(&format!("?{delete}"))
             .await
@@ -69,36 +69,37 @@ async fn another_site_cannot_send_anything(t: TestDb) {
     );
     assert_eq!(statuses(&t).await, [Status::DeadLettered]);
     assert_eq!(
-        site.done(&delete).await,
+        site.perform(&delete).await,
         "?show=events&done=delete%2D1&state=dead"
     );
     assert_eq!(statuses(&t).await, []);
 }
 
 #[on_every_backend]
-async fn all_that_match_are_retried_once_their_number_was_agreed_to(t: TestDb) {
-    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+async fn a_bulk_retry_requires_confirming_the_current_count(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
     for topic in ["mail.a", "mail.b", "other"] {
         write(&t, topic, "", "gone").await;
     }
     deliver(&t).await;
     let list = site.page("?show=events&state=dead&topic=mail.*").await;
-    let ask = between(
+    let retry_link = between(
         &list,
         "<div class=\"acts\"><a class=\"button\" href=\"",
         "\"",
     )
     .replace("&amp;", "&");
-    let asked = site.page(&ask).await;
+    let confirmation = site.page(&retry_link).await;
     assert!(
-        asked.contains("Retry 2 dead letters?") && asked.contains("name=\"number\" value=\"2\""),
-        "{asked}"
+        confirmation.contains("Retry 2 dead letters?")
+            && confirmation.contains("name=\"number\" value=\"2\""),
+        "{confirmation}"
     );
     write(&t, "mail.c", "", "gone").await;
     deliver(&t).await;
-    let agreed = "act=retry&state=dead&topic=mail.*&number=";
+    let confirmed = "act=retry&state=dead&topic=mail.*&number=";
     let again = site
-        .post(&format!("{agreed}2"), &[ADA])
+        .post(&format!("{confirmed}2"), &[ADA])
         .await
         .text()
         .await
@@ -109,7 +110,7 @@ async fn all_that_match_are_retried_once_their_number_was_agreed_to(t: TestDb) {
         "{again}"
     );
     assert_eq!(statuses(&t).await, [Status::DeadLettered; 4]);
-    let link = site.done(&format!("{agreed}3")).await;
+    let link = site.perform(&format!("{confirmed}3")).await;
     assert!(site.page(&link).await.contains("Queued 3 events for retry"));
     let all = statuses(&t).await;
     assert_eq!(
@@ -121,18 +122,18 @@ async fn all_that_match_are_retried_once_their_number_was_agreed_to(t: TestDb) {
             Status::Pending
         ]
     );
-    let told = site.page("?show=operations").await;
+    let operations = site.page("?show=operations").await;
     assert!(
-        told.contains("<td>ada</td>")
-            && told.contains("Retried 3 events")
-            && told.contains("Topic: mail.*"),
-        "{told}"
+        operations.contains("<td>ada</td>")
+            && operations.contains("Retried 3 events")
+            && operations.contains("Topic: mail.*"),
+        "{operations}"
     );
 }
 
 #[on_every_backend]
-async fn only_those_are_deleted_that_were_agreed_to(t: TestDb) {
-    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+async fn a_bulk_delete_removes_only_the_confirmed_events(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
     write(&t, "mail", "", "gone").await;
     deliver(&t).await;
     let mark = async || {
@@ -143,7 +144,7 @@ async fn only_those_are_deleted_that_were_agreed_to(t: TestDb) {
         )
         .to_owned()
     };
-    let agreed = format!("act=delete&state=dead&number=1&mark={}", mark().await);
+    let confirmed = format!("act=delete&state=dead&number=1&mark={}", mark().await);
     OutboxAdmin::new(t.db.clone())
         .dead_letters()
         .remove(&DeadLetterFilter::all())
@@ -151,13 +152,13 @@ async fn only_those_are_deleted_that_were_agreed_to(t: TestDb) {
         .unwrap();
     write(&t, "mail", "", "gone").await;
     deliver(&t).await;
-    let again = site.post(&agreed, &[ADA]).await.text().await.unwrap();
+    let again = site.post(&confirmed, &[ADA]).await.text().await.unwrap();
     assert!(
         again.contains("The matching events have changed"),
         "{again}"
     );
     assert_eq!(statuses(&t).await, [Status::DeadLettered]);
-    site.done(&format!("act=delete&state=dead&mark={}", mark().await))
+    site.perform(&format!("act=delete&state=dead&mark={}", mark().await))
         .await;
     assert_eq!(statuses(&t).await, []);
     let elsewhere = site
@@ -170,42 +171,42 @@ async fn only_those_are_deleted_that_were_agreed_to(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn who_deletes_an_event_is_told_what_waits_behind_it(t: TestDb) {
-    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+async fn the_delete_confirmation_counts_the_blocked_events(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
     let letter = write(&t, "mail", "Customer:7", "gone").await;
     for key in ["Customer:7", "Customer:7", "Customer:8"] {
         write(&t, "mail", key, "fine").await;
     }
     deliver(&t).await;
-    let ask = format!("?act=delete&state=dead&event={}", letter.id);
-    let page = site.page(&ask).await;
+    let delete_link = format!("?act=delete&state=dead&event={}", letter.id);
+    let page = site.page(&delete_link).await;
     assert!(
         page.contains("2 events are blocked by this dead letter") && page.contains("Retry instead"),
         "{page}"
     );
     assert!(
         page.contains("<b>mail</b>") && page.contains("no such address"),
-        "it says which: {page}"
+        "the page must identify the event: {page}"
     );
     t.execute("UPDATE hare_outbox SET releases_key = true")
         .await;
     assert!(
         !site
-            .page(&ask)
+            .page(&delete_link)
             .await
             .contains("blocked by this dead letter")
     );
-    site.done(&ask[1..]).await;
-    let told = format!(
+    site.perform(&delete_link[1..]).await;
+    let logged = format!(
         "the event {} (topic mail, ordering key Customer:7)",
         letter.id
     );
-    assert!(site.page("?show=operations").await.contains(&told));
+    assert!(site.page("?show=operations").await.contains(&logged));
 }
 
 #[on_every_backend]
-async fn a_failed_event_is_tried_at_once(t: TestDb) {
-    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+async fn retry_now_skips_the_backoff(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
     let event = write(&t, "payment", "", "busy").await;
     deliver(&t).await;
     let page = site.page(&format!("?event={}", event.id)).await;
@@ -215,8 +216,8 @@ async fn a_failed_event_is_tried_at_once(t: TestDb) {
         "{page}"
     );
     deliver(&t).await;
-    assert_eq!(t.outbox().await[0].attempts, 1, "it waits");
-    site.done(&format!("act=retry&state=retrying&event={}", event.id))
+    assert_eq!(t.outbox().await[0].attempts, 1, "the retry is not due yet");
+    site.perform(&format!("act=retry&state=retrying&event={}", event.id))
         .await;
     deliver(&t).await;
     assert_eq!(t.outbox().await[0].attempts, 2);
@@ -232,11 +233,11 @@ async fn a_failed_event_is_tried_at_once(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_topic_is_paused_for_a_reason_and_resumed(t: TestDb) {
-    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+async fn a_topic_is_paused_with_a_reason_and_resumed(t: TestDb) {
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
     let event = write(&t, "mail.sent", "", "fine").await;
     let link = site
-        .done("act=pause&topic=mail.*&reason=the+provider+is+down&minutes=60")
+        .perform("act=pause&topic=mail.*&reason=the+provider+is+down&minutes=60")
         .await;
     for page in [
         site.page(&link).await,
@@ -251,12 +252,12 @@ async fn a_topic_is_paused_for_a_reason_and_resumed(t: TestDb) {
     }
     let pauses = OutboxAdmin::new(t.db.clone()).pauses().await.unwrap();
     assert!(pauses[0].until.is_some());
-    let asked = site.page("?act=resume&topic=mail.*").await;
+    let confirmation = site.page("?act=resume&topic=mail.*").await;
     assert!(
-        asked.contains("Resume mail.*?") && asked.contains("the provider is down"),
-        "{asked}"
+        confirmation.contains("Resume mail.*?") && confirmation.contains("the provider is down"),
+        "{confirmation}"
     );
-    site.done("act=resume&topic=mail.*").await;
+    site.perform("act=resume&topic=mail.*").await;
     assert_eq!(
         site.get("?act=resume&topic=mail.*").await.status(),
         StatusCode::NOT_FOUND

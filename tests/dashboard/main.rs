@@ -1,4 +1,4 @@
-//! The page for operators, as a browser and a program see it.
+//! Tests of the dashboard, with an HTTP client and with a browser.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod audit_log;

@@ -5,11 +5,11 @@ use axum::http::StatusCode;
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm_tests::{TestDb, on_backends};
 
-use crate::site::{Site, named};
+use crate::site::{Site, user_from_header};
 
 #[on_backends(sqlite)]
 async fn nest_service_serves_the_path_with_and_without_a_trailing_slash(t: TestDb) {
-    let dashboard = Dashboard::new(t.db.clone()).operator(named);
+    let dashboard = Dashboard::new(t.db.clone()).operator(user_from_header);
     let site =
         Site::serve(Router::new().nest_service("/ops/outbox", dashboard.into_router())).await;
     for slash in ["", "/"] {

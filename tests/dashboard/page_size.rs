@@ -1,4 +1,4 @@
-//! Pages stay small however much the outbox holds, and say what they leave out.
+//! Pages stay small however much the outbox holds, and state what they omit.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use hare_seaorm::{OutboxMessage, outbox};
 use hare_seaorm_tests::{TestDb, on_backends};
 use serde_json::json;
 
-use crate::site::{Site, between, deliver, named, write};
+use crate::site::{Site, between, deliver, user_from_header, write};
 
 /// Returns the names in the table of topics.
 fn topics(page: &str) -> Vec<String> {
@@ -30,7 +30,7 @@ async fn the_overview_lists_the_most_urgent_topics_and_links_to_the_rest(t: Test
         .map(|n| OutboxMessage::new(format!("tenant.{n}"), "fine").unwrap())
         .collect();
     outbox::enqueue_many(&t.db, messages).await.unwrap();
-    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
 
     let overview = site.page("").await;
     assert!(overview.len() < 100_000, "{} bytes", overview.len());
@@ -77,7 +77,7 @@ async fn pauses_are_paginated_and_their_reasons_truncated(t: TestDb) {
     for n in 0..100 {
         admin.pause(format!("tenant.{n}")).await.unwrap();
     }
-    let site = Site::of(Dashboard::new(t.db.clone()).operator(named)).await;
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
     assert!(site.page("").await.contains("96 more pauses not shown"));
     for (link, pauses) in [("", 5), ("?show=pauses", 100), ("?show=pauses&page=2", 1)] {
         let page = site.page(link).await;

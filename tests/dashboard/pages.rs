@@ -1,4 +1,4 @@
-//! What the pages say.
+//! The content of the dashboard's pages.
 
 use std::time::Duration;
 
@@ -14,13 +14,13 @@ use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{EntityTrait, Set};
 
-use crate::site::{Site, assert_says, between, deliver, write};
+use crate::site::{Site, assert_contains, between, deliver, write};
 
-/// Has all events written, or delivered, so long ago.
+/// Sets these timestamp columns of all events to `ago` before now.
 async fn set_times(t: &TestDb, columns: &[outbox::Column], ago: TimeDelta) {
     let time = Utc::now() - ago;
     let time = match t.backend {
-        // As the library writes it there.
+        // The library's timestamp format for SQLite.
         Backend::Sqlite => Expr::value(time.format("%Y-%m-%d %H:%M:%S%.6f+00:00").to_string()),
         _ => Expr::value(time),
     };
@@ -32,9 +32,9 @@ async fn set_times(t: &TestDb, columns: &[outbox::Column], ago: TimeDelta) {
 }
 
 #[on_every_backend]
-async fn the_first_page_says_what_needs_somebody(t: TestDb) {
+async fn the_overview_shows_alerts_for_failed_events(t: TestDb) {
     let site = Site::of(Dashboard::new(t.db.clone())).await;
-    assert_says(
+    assert_contains(
         &site.page("").await,
         &["No alerts", "No undelivered events"],
     );
@@ -48,9 +48,9 @@ async fn the_first_page_says_what_needs_somebody(t: TestDb) {
     }
     deliver(&t).await;
     write(&t, "order", "", "new").await;
-    // Another page, because figures are kept for a moment.
+    // Use a new dashboard, because statistics are cached briefly.
     let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
-    assert_says(
+    assert_contains(
         &page,
         &[
             "<b>2 dead letters</b> to retry or delete",
@@ -62,14 +62,14 @@ async fn the_first_page_says_what_needs_somebody(t: TestDb) {
         ],
     );
     assert!(!page.contains("s3cret"), "{page}");
-    // Its links lead to what they count.
+    // A count links to the events that it counts.
     let link = between(&page, "data-label=\"Dead letters\"><a href=\"", "\"");
     let listed = site.page(&link.replace("&amp;", "&")).await;
     assert_eq!(listed.matches("<article>").count(), 2, "{listed}");
 }
 
 #[on_every_backend]
-async fn the_last_hour_is_drawn_as_far_as_events_are_kept(t: TestDb) {
+async fn the_charts_cover_the_last_hour_of_retained_events(t: TestDb) {
     write(&t, "order", "", "fine").await;
     deliver(&t).await;
     set_times(
@@ -83,17 +83,18 @@ async fn the_last_hour_is_drawn_as_far_as_events_are_kept(t: TestDb) {
     }
     deliver(&t).await;
     let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
-    // Whatever minute it was.
+    // Sum over all minutes, because the events can fall into any of them.
     let minutes = page
         .split("<title>")
         .skip(2)
-        .map(|told| between(told, ": ", "</title>"));
-    let sum = |what: &str| -> (usize, u64) {
-        let numbers = minutes.clone().filter(|told| told.contains(what));
+        .map(|tooltip| between(tooltip, ": ", "</title>"));
+    let sum = |label: &str| -> (usize, u64) {
+        let numbers = minutes.clone().filter(|tooltip| tooltip.contains(label));
         let numbers: Vec<u64> = numbers
-            .map(|told| {
-                told.split(", ")
-                    .find(|part| part.ends_with(what))
+            .map(|tooltip| {
+                tooltip
+                    .split(", ")
+                    .find(|part| part.ends_with(label))
                     .unwrap()
                     .split(' ')
                     .next()
@@ -116,13 +117,13 @@ async fn the_last_hour_is_drawn_as_far_as_events_are_kept(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn an_event_that_is_late_has_a_link_to_why(t: TestDb) {
+async fn a_backlog_alert_links_to_the_oldest_event(t: TestDb) {
     let event = write(&t, "order", "", "fine").await;
     let site = Site::of(Dashboard::new(t.db.clone())).await;
-    assert_says(&site.page("").await, &["No alerts"]);
+    assert_contains(&site.page("").await, &["No alerts"]);
     set_times(&t, &[outbox::Column::CreatedAt], TimeDelta::minutes(10)).await;
     let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
-    assert_says(
+    assert_contains(
         &page,
         &[
             "<b>order</b> has a backlog: its oldest pending event was due",
@@ -134,11 +135,11 @@ async fn an_event_that_is_late_has_a_link_to_why(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn an_event_that_fails_is_named_with_its_error(t: TestDb) {
+async fn a_retry_alert_shows_the_topic_and_the_error(t: TestDb) {
     write(&t, "order", "", "busy").await;
     deliver(&t).await;
     let page = Site::of(Dashboard::new(t.db.clone())).await.page("").await;
-    assert_says(
+    assert_contains(
         &page,
         &["<b>1 event is retrying</b> in order: <q>the bank answered 503</q>"],
     );
@@ -159,14 +160,14 @@ async fn a_deferred_event_is_shown_as_retrying(t: TestDb) {
     let dashboard = Dashboard::new(t.db.clone()).operator(|_| Some("ada".to_owned()));
     let site = Site::of(dashboard).await;
     let overview = site.page("").await;
-    assert_says(
+    assert_contains(
         &overview,
         &["<b>1 event is retrying</b> in order: <q>deferred: slow down</q>"],
     );
     let list = site.page("?show=events&state=retrying").await;
-    assert_says(&list, &["<span class=\"chip warn\">retrying</span>"]);
+    assert_contains(&list, &["<span class=\"chip warn\">retrying</span>"]);
     let page = site.page(&format!("?event={}", event.id)).await;
-    assert_says(
+    assert_contains(
         &page,
         &[
             "cannot take this event yet",
@@ -178,7 +179,7 @@ async fn a_deferred_event_is_shown_as_retrying(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn events_of_several_topics_that_fail_alike_are_told_and_listed_together(t: TestDb) {
+async fn events_with_the_same_error_are_grouped_across_topics(t: TestDb) {
     for (topic, payload) in [
         ("order", "busy"),
         ("payment", "busy"),
@@ -190,7 +191,7 @@ async fn events_of_several_topics_that_fail_alike_are_told_and_listed_together(t
     deliver(&t).await;
     let site = Site::of(Dashboard::new(t.db.clone())).await;
     let page = site.page("").await;
-    assert_says(
+    assert_contains(
         &page,
         &["<b>2 events are retrying</b> in order and 1 more: <q>the bank answered 503</q>"],
     );
@@ -200,7 +201,7 @@ async fn events_of_several_topics_that_fail_alike_are_told_and_listed_together(t
 }
 
 #[on_every_backend]
-async fn each_attempt_that_failed_is_told(t: TestDb) {
+async fn the_event_page_lists_each_failed_attempt(t: TestDb) {
     let event = write(&t, "order", "", "busy").await;
     for _ in 0..2 {
         deliver(&t).await;
@@ -216,7 +217,7 @@ async fn each_attempt_that_failed_is_told(t: TestDb) {
         .await
         .page(&format!("?event={}", event.id))
         .await;
-    assert_says(
+    assert_contains(
         &page,
         &["<b>Attempt 1 failed</b>", "<b>Attempt 2 failed</b>"],
     );
@@ -224,21 +225,21 @@ async fn each_attempt_that_failed_is_told(t: TestDb) {
         page.matches("<p class=\"error\">the bank answered 503</p>")
             .count(),
         1,
-        "said once: {page}"
+        "a repeated error is shown once: {page}"
     );
     t.execute("DROP TABLE hare_attempt").await;
     let page = Site::of(Dashboard::new(t.db.clone()))
         .await
         .page(&format!("?event={}", event.id))
         .await;
-    assert_says(&page, &["<b>Failed 2 times</b>"]);
+    assert_contains(&page, &["<b>Failed 2 times</b>"]);
 }
 
 #[on_every_backend]
-async fn events_are_found_by_what_people_know_of_them(t: TestDb) {
+async fn events_are_found_by_text_topic_key_state_and_id(t: TestDb) {
     let site = Site::of(Dashboard::new(t.db.clone())).await;
     let dead = write(&t, "mail.sent", "Customer:7", "gone").await;
-    let behind = write(&t, "mail.sent", "Customer:7", "fine").await;
+    let blocked = write(&t, "mail.sent", "Customer:7", "fine").await;
     write(&t, "payment", "Customer:70", "busy").await;
     write(&t, "order", "", "fine").await;
     deliver(&t).await;
@@ -265,7 +266,7 @@ async fn events_are_found_by_what_people_know_of_them(t: TestDb) {
         assert_eq!(page.matches("<article>").count(), events, "{link}: {page}");
     }
     let nothing = site.page("?show=events&q=gone").await;
-    assert_says(
+    assert_contains(
         &nothing,
         &["No matching events", "href=\"?show=events&amp;body=gone\""],
     );
@@ -274,7 +275,7 @@ async fn events_are_found_by_what_people_know_of_them(t: TestDb) {
     let page = site
         .page(by_id.headers()["location"].to_str().unwrap())
         .await;
-    assert_says(
+    assert_contains(
         &page,
         &[
             "became a dead letter after 1 attempt",
@@ -284,17 +285,17 @@ async fn events_are_found_by_what_people_know_of_them(t: TestDb) {
         ],
     );
 
-    let page = site.page(&format!("?event={}", behind.id)).await;
-    assert_says(
+    let page = site.page(&format!("?event={}", blocked.id)).await;
+    assert_contains(
         &page,
         &[
             "This event is blocked by",
             "Blocking event: mail.sent</h3><p>Last error: <q>no such address",
         ],
     );
-    let in_front =
+    let blocker =
         between(&page, "This event is blocked by <a href=\"?event=", "\"").replace("%2D", "-");
-    assert_eq!(in_front, dead.id.to_string());
+    assert_eq!(blocker, dead.id.to_string());
     assert_eq!(
         site.get("?event=018f0000-0000-7000-8000-000000000001")
             .await
@@ -308,23 +309,23 @@ async fn events_are_found_by_what_people_know_of_them(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_change_says_what_was_different_who_and_why(t: Shop) {
+async fn a_change_shows_its_differences_user_and_reason(t: Shop) {
     let site = Site::of(Dashboard::new(t.db.clone())).await;
     let new = widget::both::ActiveModel {
         name: Set("Teapot".to_owned()),
         ..Default::default()
     };
-    let made = new.insert(&t.db).await.unwrap();
+    let inserted = new.insert(&t.db).await.unwrap();
     let headers = ContextHeaders::new()
         .header("user", "barbara")
         .unwrap()
         .header("reason", "winter sale")
         .unwrap();
-    let mut renamed: widget::both::ActiveModel = made.into();
+    let mut renamed: widget::both::ActiveModel = inserted.into();
     renamed.name = Set("Samovar".to_owned());
     with_context(headers, renamed.update(&t.db)).await.unwrap();
     let listed = site.page("?show=events").await;
-    assert_says(
+    assert_contains(
         &listed,
         &[
             "name <del>Teapot</del> <ins>Samovar</ins>",
@@ -335,7 +336,7 @@ async fn a_change_says_what_was_different_who_and_why(t: Shop) {
     );
     let id = t.outbox().await[1].id;
     let page = site.page(&format!("?event={id}")).await;
-    assert_says(
+    assert_contains(
         &page,
         &[
             "<th>Before</th>",
@@ -347,13 +348,13 @@ async fn a_change_says_what_was_different_who_and_why(t: Shop) {
 }
 
 #[on_every_backend]
-async fn a_change_whose_old_row_is_unknown_has_no_column_for_it(t: Shop) {
+async fn a_change_without_a_before_image_has_no_before_column(t: Shop) {
     let new = widget::after::ActiveModel {
         name: Set("Teapot".to_owned()),
         ..Default::default()
     };
-    let made = new.insert(&t.db).await.unwrap();
-    let mut renamed: widget::after::ActiveModel = made.into();
+    let inserted = new.insert(&t.db).await.unwrap();
+    let mut renamed: widget::after::ActiveModel = inserted.into();
     renamed.name = Set("Samovar".to_owned());
     renamed.update(&t.db).await.unwrap();
     let id = t.outbox().await[1].id;
@@ -361,7 +362,7 @@ async fn a_change_whose_old_row_is_unknown_has_no_column_for_it(t: Shop) {
         .await
         .page(&format!("?event={id}"))
         .await;
-    assert_says(
+    assert_contains(
         &page,
         &[
             "<th>After</th>",
@@ -375,23 +376,23 @@ async fn a_change_whose_old_row_is_unknown_has_no_column_for_it(t: Shop) {
 }
 
 #[on_every_backend]
-async fn texts_of_others_stay_text(t: TestDb) {
+async fn untrusted_text_is_escaped(t: TestDb) {
     let hostile = "\"><script>alert(1)</script><img src=x onerror='alert(2)'>{}";
     let event = write(&t, hostile, hostile, &format!("gone {hostile}")).await;
     deliver(&t).await;
     t.execute("UPDATE hare_outbox SET last_error = topic").await;
-    let site = Site::of(Dashboard::new(t.db.clone()).operator(crate::site::named)).await;
-    let asked: String = hostile.bytes().map(|byte| format!("%{byte:02x}")).collect();
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(crate::site::user_from_header)).await;
+    let encoded: String = hostile.bytes().map(|byte| format!("%{byte:02x}")).collect();
     for link in [
         String::new(),
         "?show=events".to_owned(),
         format!("?event={}", event.id),
-        format!("?show=events&q={asked}&key={asked}&state=dead"),
-        format!("?act=retry&state=dead&q={asked}"),
-        format!("?act=pause&topic={asked}"),
+        format!("?show=events&q={encoded}&key={encoded}&state=dead"),
+        format!("?act=retry&state=dead&q={encoded}"),
+        format!("?act=pause&topic={encoded}"),
         "?show=topics".to_owned(),
-        format!("?show=events&exact_topic={asked}"),
-        format!("?act=pause&exact_topic={asked}%3F"),
+        format!("?show=events&exact_topic={encoded}"),
+        format!("?act=pause&exact_topic={encoded}%3F"),
     ] {
         let page = site.page(&link).await;
         assert!(
@@ -406,7 +407,7 @@ async fn texts_of_others_stay_text(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_page_says_whose_it_is_and_nobody_keeps_it(t: TestDb) {
+async fn pages_have_security_headers_and_load_only_their_own_assets(t: TestDb) {
     let site = Site::of(Dashboard::new(t.db.clone())).await;
     let page = site.get("").await;
     let header = |name: &str| page.headers()[name].to_str().unwrap().to_owned();
@@ -440,7 +441,7 @@ async fn a_page_says_whose_it_is_and_nobody_keeps_it(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn several_outboxes_have_a_page_each(t: Shop) {
+async fn each_outbox_has_its_own_pages(t: Shop) {
     t.create_outboxes().await;
     t.insert_event("audit_outbox", &[("topic", "'of.the.other'".to_owned())])
         .await
@@ -459,10 +460,10 @@ async fn several_outboxes_have_a_page_each(t: Shop) {
         other.contains("of.the.other") && !other.contains("of.the.first"),
         "{other}"
     );
-    assert_says(&other, &["?outbox=audit%5Foutbox&amp;event="]);
+    assert_contains(&other, &["?outbox=audit%5Foutbox&amp;event="]);
     let missing = site.get("?outbox=none").await;
     assert_eq!(missing.status(), StatusCode::INTERNAL_SERVER_ERROR);
-    assert_says(
+    assert_contains(
         &missing.text().await.unwrap(),
         &["Cannot read the outbox", "`none`"],
     );
@@ -485,7 +486,7 @@ async fn a_search_is_exact_in_a_database_of_another_charset(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_search_goes_on_through_a_large_table(t: TestDb) {
+async fn a_search_pages_through_a_large_table(t: TestDb) {
     const EVENTS: usize = 120_000;
     let wanted = write(&t, "the.oldest", "Needle:1", "fine").await;
     deliver(&t).await;
@@ -515,10 +516,10 @@ async fn a_search_goes_on_through_a_large_table(t: TestDb) {
         page.contains(&wanted.id.to_string().replace('-', "%2D")),
         "{page}"
     );
-    // More than is counted, and said so.
+    // More events are pending than the overview counts, and the page says so.
     t.execute("UPDATE hare_outbox SET published_at = NULL WHERE sequence > 1")
         .await;
-    assert_says(
+    assert_contains(
         &site.page("").await,
         &[
             "<strong>120,000</strong>",
@@ -535,7 +536,7 @@ async fn a_search_goes_on_through_a_large_table(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn cached_figures_do_not_link_to_another_event_with_the_same_sequence(t: TestDb) {
+async fn cached_statistics_do_not_link_to_another_event_with_the_same_sequence(t: TestDb) {
     let late = write(&t, "mail", "", "a").await;
     t.execute("UPDATE hare_outbox SET created_at = '2020-01-01 00:00:00'")
         .await;

@@ -7,7 +7,7 @@ use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, EntityTrait, QueryFilter};
 
-use crate::site::{Site, between, create_subscription_tables, deliver, named, write};
+use crate::site::{Site, between, create_subscription_tables, deliver, user_from_header, write};
 
 /// Returns names that would select each other if a character were lost or taken for a wildcard.
 fn names(t: &TestDb) -> Vec<&'static str> {
@@ -44,7 +44,7 @@ fn names(t: &TestDb) -> Vec<&'static str> {
 }
 
 async fn site(t: &TestDb) -> Site {
-    Site::of(Dashboard::new(t.db.clone()).operator(named)).await
+    Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await
 }
 
 fn unescape(html: &str) -> String {
@@ -110,7 +110,7 @@ async fn act_on_the_only_match(site: &Site, list: &str, button: &str) {
         "{list}, resubmitted: {page}"
     );
     let confirmation = site.page(&link(&page, button)).await;
-    let done = site.done(&submit(&confirmation)).await;
+    let done = site.perform(&submit(&confirmation)).await;
     assert!(done.contains("%2D1&"), "{list}: {done}");
 }
 
@@ -219,7 +219,7 @@ async fn every_topic_is_paused_exactly_or_with_a_warning(t: TestDb) {
         write(&t, topic, "", "fine").await;
         let site = site(&t).await;
         let form = site.page(&link(&site.page("").await, "Pause")).await;
-        let overview = site.page(&site.done(&submit(&form)).await).await;
+        let overview = site.page(&site.perform(&submit(&form)).await).await;
         let wider = topic
             .split_once(['*', '?'])
             .map(|(prefix, _)| format!("{prefix}*"));
@@ -233,7 +233,7 @@ async fn every_topic_is_paused_exactly_or_with_a_warning(t: TestDb) {
         assert!(pauses[0].includes(topic), "{topic:?}");
 
         let confirmation = site.page(&link(&overview, "Resume")).await;
-        site.done(&submit(&confirmation)).await;
+        site.perform(&submit(&confirmation)).await;
         assert!(admin.pauses().await.unwrap().is_empty(), "{topic:?}");
     }
 }
@@ -262,7 +262,7 @@ async fn every_subscription_is_paused_on_its_own(t: TestDb) {
     for name in names {
         let overview = site.page(&format!("?subscription={}", encode(name))).await;
         let form = site.page(&link(&overview, "Pause all topics")).await;
-        let paused = site.page(&site.done(&submit(&form)).await).await;
+        let paused = site.page(&site.perform(&submit(&form)).await).await;
         let subscription = admin.subscription(name).await.unwrap();
         assert_eq!(
             subscription.pauses().await.unwrap()[0]
@@ -291,7 +291,7 @@ async fn every_subscription_is_paused_on_its_own(t: TestDb) {
         ] {
             assert!(!page.contains("<script>"), "{page}");
         }
-        site.done(&submit(&confirmation)).await;
+        site.perform(&submit(&confirmation)).await;
         assert!(subscription.pauses().await.unwrap().is_empty(), "{name:?}");
     }
 }
@@ -309,7 +309,7 @@ async fn values_without_the_quoted_marker_are_trimmed_and_otherwise_literal(t: T
         ("a%0Ab", "a\nb"),
         ("a%3F", "a?"),
     ] {
-        site.done(&format!("act=retry&state=dead&number=1&topic={sent}"))
+        site.perform(&format!("act=retry&state=dead&number=1&topic={sent}"))
             .await;
         assert!(
             dead_letters(&t)

@@ -1,4 +1,4 @@
-//! A dashboard that is served, and an outbox with something of everything in it.
+//! A dashboard server with its client, and helpers that fill an outbox.
 
 use axum::Router;
 use axum::http::request::Parts;
@@ -11,20 +11,20 @@ use reqwest::{Client, Response, StatusCode};
 use sea_orm_migration::SchemaManager;
 use tokio::net::TcpListener;
 
-/// Served for as long as the test's runtime.
+/// A server on a loopback port, which runs until the test's runtime shuts down.
 pub(crate) struct Site {
     pub(crate) address: String,
     client: Client,
 }
 
-/// Whoever names himself in a header. A real one would ask the login.
-pub(crate) fn named(request: &Parts) -> Option<String> {
+/// Returns the operator's name from the `x-user` header. An application would use its login.
+pub(crate) fn user_from_header(request: &Parts) -> Option<String> {
     let name = request.headers.get("x-user")?.to_str().ok()?;
     (!name.is_empty()).then(|| name.to_owned())
 }
 
 impl Site {
-    /// With the dashboard below a path.
+    /// Serves `dashboard` at `/ops/outbox`.
     pub(crate) async fn of(dashboard: Dashboard) -> Self {
         Self::serve(Router::new().nest("/ops/outbox", dashboard.into_router())).await
     }
@@ -46,14 +46,14 @@ impl Site {
         request.send().await.unwrap()
     }
 
-    /// The page that this link leads to.
+    /// Follows `link`, asserts the status 200 and returns the page.
     pub(crate) async fn page(&self, link: &str) -> String {
-        let answer = self.get(link).await;
-        assert_eq!(answer.status(), StatusCode::OK, "{link}");
-        answer.text().await.unwrap()
+        let response = self.get(link).await;
+        assert_eq!(response.status(), StatusCode::OK, "{link}");
+        response.text().await.unwrap()
     }
 
-    /// What a form of the dashboard sends, with these headers beside those of its browser.
+    /// Posts a form with these additional headers.
     pub(crate) async fn post(&self, form: &str, headers: &[(&str, &str)]) -> Response {
         let mut request = self.client.post(self.url("")).body(form.to_owned());
         for (name, value) in headers {
@@ -62,16 +62,16 @@ impl Site {
         request.send().await.unwrap()
     }
 
-    /// Sends a form as ada, and answers the link that she is led to.
-    pub(crate) async fn done(&self, form: &str) -> String {
-        let answer = self
+    /// Posts a form as the user `ada`, and returns the target of the redirect.
+    pub(crate) async fn perform(&self, form: &str) -> String {
+        let response = self
             .post(
                 form,
                 &[("x-user", "ada"), ("sec-fetch-site", "same-origin")],
             )
             .await;
-        let status = answer.status();
-        let link = answer
+        let status = response.status();
+        let link = response
             .headers()
             .get("location")
             .map(|link| link.to_str().unwrap().to_owned());
@@ -79,13 +79,13 @@ impl Site {
             status,
             StatusCode::SEE_OTHER,
             "{form}: {}",
-            answer.text().await.unwrap()
+            response.text().await.unwrap()
         );
         link.unwrap()
     }
 }
 
-/// An event of this topic and key.
+/// Enqueues an event. An empty `key` means that it has no ordering key.
 pub(crate) async fn write(t: &TestDb, topic: &str, key: &str, payload: &str) -> outbox::Model {
     let message = OutboxMessage::new(topic, payload).unwrap();
     let message = if key.is_empty() {
@@ -119,7 +119,7 @@ pub(crate) fn picky_receiver() -> impl OutboxDelivery {
     })
 }
 
-/// Delivers what is due to a [`picky_receiver`].
+/// Delivers the due events to a [`picky_receiver`].
 pub(crate) async fn deliver(t: &TestDb) {
     let relay = OutboxRelay::new(t.db.clone(), picky_receiver())
         .retry_base(std::time::Duration::from_secs(3600));
@@ -128,13 +128,13 @@ pub(crate) async fn deliver(t: &TestDb) {
 
 /// Asserts that `page` contains each of these texts.
 #[track_caller]
-pub(crate) fn assert_says(page: &str, wanted: &[&str]) {
+pub(crate) fn assert_contains(page: &str, wanted: &[&str]) {
     for wanted in wanted {
         assert!(page.contains(wanted), "`{wanted}` is not in {page}");
     }
 }
 
-/// The first part of a text between two others.
+/// Returns the text between the first `start` and the following `end`.
 pub(crate) fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
     let (_, rest) = text
         .split_once(start)

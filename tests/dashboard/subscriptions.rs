@@ -11,7 +11,8 @@ use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::{Backend, TestDb, numbers, on_every_backend};
 
 use crate::site::{
-    Site, assert_says, between, create_subscription_tables, deliver, named, picky_receiver, write,
+    Site, assert_contains, between, create_subscription_tables, deliver, picky_receiver,
+    user_from_header, write,
 };
 
 const ADA: (&str, &str) = ("x-user", "ada");
@@ -19,10 +20,10 @@ const LONG_AGO: &str = "'2020-01-01 00:00:00'";
 
 /// Returns a new dashboard, which has no cached statistics.
 async fn site(t: &TestDb) -> Site {
-    Site::of(Dashboard::new(t.db.clone()).operator(named)).await
+    Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await
 }
 
-/// Delivers what is due. `mail` and `partner` fail on some payloads, and `search` accepts all.
+/// Delivers the due events. `mail` and `partner` fail on some payloads, and `search` accepts all.
 async fn deliver_to_subscriptions(t: &TestDb) {
     let relay = OutboxRelay::with_subscriptions(t.db.clone())
         .subscribe(Subscription::new("mail", picky_receiver()))
@@ -81,7 +82,7 @@ async fn an_outbox_without_subscriptions_does_not_mention_them(t: TestDb) {
                 "{link}: {page}"
             );
         }
-        assert_says(
+        assert_contains(
             &site.page("?show=subscriptions").await,
             &["This outbox has no subscriptions"],
         );
@@ -97,7 +98,7 @@ async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
     create_subscription_tables(&t).await;
     deliver_to_subscriptions(&t).await;
     let page = site(&t).await.page("").await;
-    assert_says(
+    assert_contains(
         &page,
         &[
             "No alerts",
@@ -141,7 +142,7 @@ async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
         !page.contains("No alerts") && !page.contains("bypassed"),
         "{page}"
     );
-    assert_says(
+    assert_contains(
         &page,
         &[
             "No undispatched events",
@@ -173,11 +174,11 @@ async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
             "{filter}"
         );
     }
-    assert_says(
+    assert_contains(
         &site.page("?subscription=forgotten").await,
         &["No relay serves this subscription", "<dd>never</dd>"],
     );
-    assert_says(
+    assert_contains(
         &site.page("?subscription=archive").await,
         &["This subscription is starting"],
     );
@@ -194,12 +195,12 @@ async fn events_that_reach_no_subscription_are_reported(t: TestDb) {
         .await;
     let link = format!("?event={}", event.id);
     let waiting = site(&t).await;
-    assert_says(&waiting.page("").await, &["<b>user</b> has a backlog"]);
-    assert_says(
+    assert_contains(&waiting.page("").await, &["<b>user</b> has a backlog"]);
+    assert_contains(
         &waiting.page("?subscription=mail").await,
         &["<b>1 event is waiting to be dispatched</b>"],
     );
-    assert_says(
+    assert_contains(
         &waiting.page(&link).await,
         &["waiting to be dispatched to its subscriptions"],
     );
@@ -208,18 +209,18 @@ async fn events_that_reach_no_subscription_are_reported(t: TestDb) {
     deliver_to_subscriptions(&t).await;
     t.execute("UPDATE hare_outbox SET leased_by = NULL").await;
     let bypassed = site(&t).await;
-    assert_says(
+    assert_contains(
         &bypassed.page("").await,
         &["<b>1 event bypassed the subscriptions</b>"],
     );
-    assert_says(&bypassed.page(&link).await, &["<b>Delivered</b>"]);
+    assert_contains(&bypassed.page(&link).await, &["<b>Delivered</b>"]);
 }
 
 #[on_every_backend]
 async fn each_subscription_has_its_own_pages(t: TestDb) {
     fill(&t).await;
     let site = site(&t).await;
-    assert_says(
+    assert_contains(
         &site.page("?subscription=mail").await,
         &[
             "Subscription <b>mail</b>",
@@ -229,11 +230,11 @@ async fn each_subscription_has_its_own_pages(t: TestDb) {
             "href=\"?subscription=mail&amp;show=events&amp;state=dead\"",
         ],
     );
-    assert_says(
+    assert_contains(
         &site.page("?subscription=search").await,
         &["No alerts", "No undelivered events"],
     );
-    assert_says(
+    assert_contains(
         &site.page("?subscription=partner").await,
         &[
             "<span>Pending</span><strong>1</strong>",
@@ -272,7 +273,7 @@ async fn each_subscription_has_its_own_pages(t: TestDb) {
             );
         }
     }
-    assert_says(
+    assert_contains(
         &site.page("?subscription=partner&show=events").await,
         &["&quot;gone&quot;", "no such address"],
     );
@@ -293,7 +294,7 @@ async fn each_subscription_has_its_own_pages(t: TestDb) {
         .topics(["invoice"])
         .await
         .unwrap();
-    assert_says(
+    assert_contains(
         &site.page("?subscription=partner").await,
         &["No alerts", "<code>invoice</code>"],
     );
@@ -334,7 +335,7 @@ async fn the_charts_count_only_the_selected_subscription(t: TestDb) {
         .await
         .page("?subscription=search")
         .await;
-    assert_says(
+    assert_contains(
         &page,
         &[
             "newest 100,000 events are counted",
@@ -348,7 +349,7 @@ async fn an_event_shows_its_state_in_each_subscription(t: TestDb) {
     let [dead, blocked] = fill(&t).await;
     let site = site(&t).await;
     let page = site.page(&format!("?event={}", dead.id)).await;
-    assert_says(
+    assert_contains(
         &page,
         &[
             "<b>Dispatched</b>",
@@ -365,7 +366,7 @@ async fn an_event_shows_its_state_in_each_subscription(t: TestDb) {
 
     let in_mail = between(&page, "<td class=\"name\"><a href=\"", "\"").replace("&amp;", "&");
     let page = site.page(&in_mail).await;
-    assert_says(
+    assert_contains(
         &page,
         &[
             "became a dead letter after 1 attempt",
@@ -376,7 +377,7 @@ async fn an_event_shows_its_state_in_each_subscription(t: TestDb) {
     let page = site
         .page(&format!("?subscription=mail&event={}", blocked.id))
         .await;
-    assert_says(
+    assert_contains(
         &page,
         &["This event is blocked by <a href=\"?subscription=mail&amp;event="],
     );
@@ -434,16 +435,16 @@ async fn retries_and_deletions_affect_only_the_selected_subscription(t: TestDb) 
             Status::Published
         ]
     );
-    assert_says(&site.page("").await, &["2 subscriptions have dead letters"]);
+    assert_contains(&site.page("").await, &["2 subscriptions have dead letters"]);
 
-    assert_says(
+    assert_contains(
         &site.page("?subscription=mail&act=retry&state=dead").await,
         &["only the subscription <b>mail</b>"],
     );
     let link = site
-        .done("subscription=mail&act=retry&state=dead&number=1")
+        .perform("subscription=mail&act=retry&state=dead&number=1")
         .await;
-    assert_says(
+    assert_contains(
         &site.page(&link).await,
         &["Queued 1 event for retry", "Subscription <b>mail</b>"],
     );
@@ -451,13 +452,13 @@ async fn retries_and_deletions_affect_only_the_selected_subscription(t: TestDb) 
         statuses(&t, &dead).await,
         [Status::Pending, Status::DeadLettered, Status::Published]
     );
-    assert_says(&site.page("").await, &["1 subscription has dead letters"]);
+    assert_contains(&site.page("").await, &["1 subscription has dead letters"]);
 
-    assert_says(
+    assert_contains(
         &site.page(&format!("?{delete}")).await,
         &["1 event is blocked by this dead letter"],
     );
-    site.done(&delete).await;
+    site.perform(&delete).await;
     assert_eq!(
         statuses(&t, &dead).await,
         [Status::Pending, Status::Published]
@@ -478,7 +479,7 @@ async fn a_subscription_resumes_only_its_own_pauses(t: TestDb) {
     create_subscription_tables(&t).await;
     let site = site(&t).await;
     deliver_to_subscriptions(&t).await;
-    site.done("subscription=mail&act=pause&topic=user").await;
+    site.perform("subscription=mail&act=pause&topic=user").await;
     let event = write(&t, "user", "", "fine").await;
     deliver_to_subscriptions(&t).await;
     assert_eq!(
@@ -486,22 +487,23 @@ async fn a_subscription_resumes_only_its_own_pauses(t: TestDb) {
         [Status::Pending, Status::Published]
     );
 
-    assert_says(
+    assert_contains(
         &site.page("?act=pause&topic=user").await,
         &["<b>all subscriptions</b>"],
     );
-    site.done("act=pause&topic=user").await;
-    assert_says(
+    site.perform("act=pause&topic=user").await;
+    assert_contains(
         &site.page("?subscription=mail&act=resume&topic=user").await,
         &["Resume user?"],
     );
-    site.done("subscription=mail&act=resume&topic=user").await;
+    site.perform("subscription=mail&act=resume&topic=user")
+        .await;
     for link in [
         "?subscription=mail".to_owned(),
         format!("?subscription=mail&event={}", event.id),
     ] {
         let page = site.page(&link).await;
-        assert_says(
+        assert_contains(
             &page,
             &[
                 "applies to the whole outbox, so it cannot be resumed here",
@@ -529,7 +531,7 @@ async fn a_subscription_resumes_only_its_own_pauses(t: TestDb) {
         "{log}"
     );
 
-    site.done("act=resume&topic=user").await;
+    site.perform("act=resume&topic=user").await;
     deliver_to_subscriptions(&t).await;
     assert_eq!(statuses(&t, &event).await, [Status::Published; 2]);
 }
@@ -587,7 +589,7 @@ async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
         ),
     ] {
         let page = site.page(&link).await;
-        assert_says(&page, &[text]);
+        assert_contains(&page, &[text]);
         assert_eq!(names(&page).len(), rows, "{link}");
         assert!(page.len() < 100_000, "{link}: {} bytes", page.len());
         let queries = statements.take_all();

@@ -1,4 +1,4 @@
-//! The faults, one after the other. What came of them is reckoned up in [`crate::reckoning`].
+//! Injects the faults one after another. [`crate::reckoning`] verifies the results.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::subscribers::Subscriber;
 use crate::topology::{Topology, on_server};
 use crate::writers::Writers;
 
-/// How long the last events may take once all faults are over.
+/// How long the remaining events may take to arrive after the last fault.
 const DRAIN: Duration = Duration::from_secs(90);
 
 #[derive(Debug, Clone, Copy)]
@@ -48,7 +48,7 @@ fn round<T: Topology>() -> Vec<Fault<T::Fault>> {
     round
 }
 
-/// How often each was done.
+/// The number of faults of each kind.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     pub(crate) kills: usize,
@@ -60,8 +60,8 @@ pub(crate) struct Tally {
     pub(crate) failovers: usize,
     pub(crate) switchovers: usize,
     /// Events that became dead letters, and were retried.
-    pub(crate) given_up: usize,
-    /// How often everything was delivered again.
+    pub(crate) dead_letters_retried: usize,
+    /// The number of complete replays.
     pub(crate) replays: usize,
 }
 
@@ -75,13 +75,13 @@ pub(crate) struct Addition {
     pub(crate) deleted: HashSet<Uuid>,
 }
 
-/// Dropped in this order: the servers last.
+/// The fields are dropped in order, so the servers must come last.
 #[derive(Debug)]
 pub(crate) struct Campaign<T> {
     pub(crate) seed: u64,
     length: Duration,
     rng: StdRng,
-    pub(crate) begun: Instant,
+    pub(crate) started_at: Instant,
     pub(crate) tally: Tally,
     pub(crate) consumers: Consumers,
     pub(crate) addition: Option<Addition>,
@@ -113,7 +113,7 @@ impl<T: Topology> Campaign<T> {
             seed,
             length: Duration::from_secs(number("HARE_TEST_FAULT_SECONDS", seconds)),
             rng: StdRng::seed_from_u64(seed),
-            begun: Instant::now(),
+            started_at: Instant::now(),
             tally: Tally::default(),
             consumers,
             addition: None,
@@ -134,23 +134,26 @@ impl<T: Topology> Campaign<T> {
         let cleaner =
             (self.consumers == Consumers::Subscriptions).then(|| Cleaner::start(self.t.db.clone()));
         let round = round::<T>();
-        let mut left = Vec::new();
+        let mut remaining = Vec::new();
         let mut faults = 0;
-        while faults < round.len() || self.begun.elapsed() < self.length || self.is_archive_behind()
+        while faults < round.len()
+            || self.started_at.elapsed() < self.length
+            || self.is_archive_behind()
         {
-            let is_halfway = 2 * faults >= round.len() && 2 * self.begun.elapsed() >= self.length;
+            let is_halfway =
+                2 * faults >= round.len() && 2 * self.started_at.elapsed() >= self.length;
             if let Some(cleaner) = &cleaner
                 && is_halfway
                 && self.addition.is_none()
             {
                 self.add_archive(cleaner).await;
             }
-            if left.is_empty() {
-                left.clone_from(&round);
-                left.shuffle(&mut self.rng);
+            if remaining.is_empty() {
+                remaining.clone_from(&round);
+                remaining.shuffle(&mut self.rng);
                 self.retry_dead_letters().await;
             }
-            self.strike(left.pop().expect("a fault")).await;
+            self.inject(remaining.pop().expect("a fault")).await;
             faults += 1;
             self.pause(500).await;
             self.relays.check();
@@ -173,7 +176,7 @@ impl<T: Topology> Campaign<T> {
         if let Some(cleaner) = cleaner {
             cleaner.stop().await;
         }
-        self.reckon(&transactions).await;
+        self.verify(&transactions).await;
     }
 
     /// Returns a pool for each endpoint.
@@ -215,16 +218,16 @@ impl<T: Topology> Campaign<T> {
         tokio::time::sleep(Duration::from_millis(self.rng.random_range(0..max_ms))).await;
     }
 
-    async fn strike(&mut self, fault: Fault<T::Fault>) {
-        let place = self.rng.random_range(0..self.relays.count());
+    async fn inject(&mut self, fault: Fault<T::Fault>) {
+        let slot = self.rng.random_range(0..self.relays.count());
         match fault {
             Fault::KillRelay => {
-                self.relays.kill(place);
+                self.relays.kill(slot);
                 self.tally.kills += 1;
             }
             Fault::FreezeRelay => {
                 self.relays
-                    .freeze(place, LEASE.mul_f64(self.rng.random_range(1.1..2.0)));
+                    .freeze(slot, LEASE.mul_f64(self.rng.random_range(1.1..2.0)));
                 self.tally.freezes += 1;
             }
             Fault::CutConnections => self.cut_connections().await,
@@ -233,18 +236,18 @@ impl<T: Topology> Campaign<T> {
                 self.receiver.refuse_for(time).await;
             }
             Fault::SilenceConnections => {
-                // The oldest one, and a third of the others.
+                // Silence the oldest connection, and a third of the others.
                 let mut is_first = true;
                 let mut choose = || std::mem::take(&mut is_first) || self.rng.random_ratio(1, 3);
                 for endpoint in self.servers.endpoints() {
                     self.tally.silenced += endpoint.relays.silence(&mut choose);
                 }
             }
-            Fault::Servers(fault) => T::strike(self, fault).await,
+            Fault::Servers(fault) => T::inject(self, fault).await,
         }
     }
 
-    /// Every third one, of relays and writers.
+    /// Terminates a random third of the relays' and writers' connections.
     async fn cut_connections(&mut self) {
         let (all, cut) = match self.t.backend {
             Backend::Postgres => (
@@ -262,15 +265,15 @@ impl<T: Topology> Campaign<T> {
         for connection in self.t.rows(all).await {
             if self.rng.random_ratio(1, 3) {
                 let id: i64 = connection.try_get_by_index(0).unwrap();
-                // It may have ended by itself.
+                // The connection may already be closed.
                 let _ = self.t.db.execute_unprepared(&format!("{cut}({id})")).await;
                 self.tally.cuts += 1;
             }
         }
     }
 
-    /// An event that relays were killed or frozen with again and again is given up; nothing else
-    /// may be.
+    /// Retries all dead letters. An event may become one only because its relays were repeatedly
+    /// killed or frozen.
     pub(crate) async fn retry_dead_letters(&mut self) {
         self.retry_dead_letters_of(None).await;
         for subscriber in self.relays.subscribers.clone() {
@@ -289,29 +292,30 @@ impl<T: Topology> Campaign<T> {
             let history = self.history(letter.id).await;
             let error = letter.last_error.as_deref().unwrap_or_default();
             assert!(error.starts_with("never settled"), "{error}\n{history}");
-            println!("given up, and tried again: {history}");
+            println!("retrying a dead letter: {history}");
         }
-        self.tally.given_up += letters.len();
+        self.tally.dead_letters_retried += letters.len();
         let ids = letters.iter().map(|letter| letter.id);
         dead.retry(&DeadLetterFilter::all().ids(ids)).await.unwrap();
     }
 
     async fn drain(&mut self) {
         let undelivered = self.consumers.undelivered();
-        let begun = Instant::now();
+        let started_at = Instant::now();
         loop {
-            let left = self.t.count(undelivered).await;
-            if left == 0 {
+            let remaining = self.t.count(undelivered).await;
+            if remaining == 0 {
                 return;
             }
             self.relays.check();
             self.retry_dead_letters().await;
-            if begun.elapsed() > DRAIN {
+            if started_at.elapsed() > DRAIN {
                 let first = format!("SELECT id FROM {undelivered} ORDER BY sequence LIMIT 1");
                 let first = self.t.rows(&first).await;
                 let first = self.history(first[0].try_get_by_index(0).unwrap()).await;
                 panic!(
-                    "HARE_TEST_SEED={}: {left} events still wait after {DRAIN:?}, the first is\n{first}",
+                    "HARE_TEST_SEED={}: {remaining} events are undelivered after {DRAIN:?}, \
+                     the first is\n{first}",
                     self.seed
                 );
             }

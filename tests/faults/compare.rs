@@ -1,4 +1,4 @@
-//! What was committed against what arrived. Pure.
+//! Pure functions that compare the committed events with the deliveries.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Instant;
@@ -19,21 +19,25 @@ pub(crate) struct Event {
     pub(crate) previous: Option<Uuid>,
 }
 
-/// Events that something is wrong with, by id.
+/// The ids of the events that violate a delivery guarantee.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Wrong {
+pub(crate) struct Violations {
     /// In the surviving outbox, but never arrived.
     pub(crate) lost: Vec<Uuid>,
     /// Sent, but never committed with this sequence, topic and key.
     pub(crate) invented: Vec<Uuid>,
-    /// Sent before another had arrived, which is before it in its key.
+    /// Pairs of an event and its predecessor in the key, which had not arrived when it was sent.
     pub(crate) out_of_order: Vec<(Uuid, Uuid)>,
 }
 
 /// Compares the outbox with everything that was sent. Events that a failover `discarded` need not
 /// arrive, but those that do must be in order too.
-pub(crate) fn compare(events: &[Event], discarded: &[Event], deliveries: &[Delivery]) -> Wrong {
-    let mut wrong = Wrong::default();
+pub(crate) fn compare(
+    events: &[Event],
+    discarded: &[Event],
+    deliveries: &[Delivery],
+) -> Violations {
+    let mut violations = Violations::default();
     let committed = events.iter().chain(discarded);
     let committed: HashMap<Uuid, &Event> = committed.map(|event| (event.id, event)).collect();
     let mut arrived = HashSet::new();
@@ -48,19 +52,19 @@ pub(crate) fn compare(events: &[Event], discarded: &[Event], deliveries: &[Deliv
                 let missing = event
                     .previous
                     .filter(|previous| !arrived.contains(previous));
-                wrong
+                violations
                     .out_of_order
                     .extend(missing.map(|previous| (sent.id, previous)));
             }
-            _ => wrong.invented.push(sent.id),
+            _ => violations.invented.push(sent.id),
         }
         if delivery.is_accepted() {
             arrived.insert(sent.id);
         }
     }
     let ids = events.iter().map(|event| event.id);
-    wrong.lost = ids.filter(|id| !arrived.contains(id)).collect();
-    wrong
+    violations.lost = ids.filter(|id| !arrived.contains(id)).collect();
+    violations
 }
 
 /// Returns the wanted ones among `events` and among `discarded`. The `previous` of each is the last
@@ -91,14 +95,14 @@ pub(crate) fn select(
     (select_from(events), select_from(discarded))
 }
 
-/// Events that arrived once more, by what had become of the arrival before.
+/// The number of duplicate deliveries, by what happened to the previous delivery of the event.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Duplicates {
-    /// Its relay was killed then.
+    /// Its relay was killed afterwards.
     pub(crate) by_kills: usize,
-    /// The receiver did not answer it.
+    /// The receiver did not respond.
     pub(crate) by_silence: usize,
-    /// Its relay was frozen or without a database.
+    /// Its relay was frozen or could not reach the database.
     pub(crate) by_others: usize,
 }
 
@@ -164,14 +168,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_lost_invented_or_out_of_order_is_found() {
+    fn lost_invented_and_reordered_events_are_detected() {
         let (a, keyless) = (event(1, Some("k")), event(3, None));
         let b = after(&a, 2);
         let c = after(&b, 4);
         let events = [a.clone(), b.clone(), keyless.clone(), c.clone()];
         let accepted = |event| sent(1, event, Answer::Accepted);
         let good = [&keyless, &a, &b, &a, &b, &c].map(accepted);
-        assert_eq!(compare(&events, &[], &good), Wrong::default());
+        assert_eq!(compare(&events, &[], &good), Violations::default());
 
         let refused = [
             accepted(&keyless),
@@ -179,9 +183,9 @@ mod tests {
             sent(1, &b, Answer::Refused),
             accepted(&c),
         ];
-        let wrong = compare(&events, &[], &refused);
+        let violations = compare(&events, &[], &refused);
         assert_eq!(
-            (wrong.lost, wrong.out_of_order),
+            (violations.lost, violations.out_of_order),
             (vec![b.id], vec![(c.id, b.id)])
         );
 
@@ -205,15 +209,15 @@ mod tests {
         let events = [first.clone(), after(&first, 2)];
         let discarded = [after(&first, 2)];
         let (new, old) = (&events[1], &discarded[0]);
-        let wrong = |arrived: &[&Event]| {
+        let violations = |arrived: &[&Event]| {
             let deliveries = arrived.iter().map(|event| sent(1, event, Answer::Accepted));
             compare(&events, &discarded, &Vec::from_iter(deliveries))
         };
-        assert_eq!(wrong(&[&first, new]), Wrong::default());
-        assert_eq!(wrong(&[&first, old, new]), Wrong::default());
-        assert_eq!(wrong(&[&first, old]).lost, [new.id]);
+        assert_eq!(violations(&[&first, new]), Violations::default());
+        assert_eq!(violations(&[&first, old, new]), Violations::default());
+        assert_eq!(violations(&[&first, old]).lost, [new.id]);
         assert_eq!(
-            wrong(&[old, &first, new]).out_of_order,
+            violations(&[old, &first, new]).out_of_order,
             [(old.id, first.id)]
         );
     }
@@ -229,21 +233,21 @@ mod tests {
             std::slice::from_ref(&old),
             |event| event.id != other.id,
         );
-        let wrong = |arrived: &[&Event]| {
+        let violations = |arrived: &[&Event]| {
             let deliveries = arrived.iter().map(|event| sent(1, event, Answer::Accepted));
             compare(&events, &discarded, &Vec::from_iter(deliveries))
         };
-        assert_eq!(wrong(&[&first, &old, &last]), Wrong::default());
-        assert_eq!(wrong(&[&first]).lost, [last.id]);
-        assert_eq!(wrong(&[&first, &other, &last]).invented, [other.id]);
+        assert_eq!(violations(&[&first, &old, &last]), Violations::default());
+        assert_eq!(violations(&[&first]).lost, [last.id]);
+        assert_eq!(violations(&[&first, &other, &last]).invented, [other.id]);
         assert_eq!(
-            wrong(&[&old, &last, &first]).out_of_order,
+            violations(&[&old, &last, &first]).out_of_order,
             [(old.id, first.id), (last.id, first.id)]
         );
     }
 
     #[test]
-    fn duplicates_are_told_apart_by_their_cause() {
+    fn duplicates_are_counted_by_cause() {
         let (a, b) = (event(1, None), event(2, None));
         let first = [
             sent(1, &a, Answer::Accepted),

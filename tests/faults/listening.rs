@@ -1,4 +1,4 @@
-//! A wakeup whose server goes away.
+//! `ListenNotifyWakeup` across restarts of the database server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use sea_orm_migration::MigratorTrait;
 const LIMIT: Duration = Duration::from_secs(60);
 
 #[tokio::test]
-async fn relays_are_woken_again_once_their_server_is_back() {
+async fn wakeups_resume_after_a_server_restart() {
     let mut server = Server::start(Backend::Postgres).await;
     let mut options = ConnectOptions::new(server.url());
     options.max_connections(3).sqlx_logging(false);
@@ -30,11 +30,11 @@ async fn relays_are_woken_again_once_their_server_is_back() {
                 .idempotency_key(format!("round {round}"))
                 .wakeup(wakeup.clone())
         };
-        // The pool's connections are those of the server that is gone, at first.
+        // After a restart, the pool still holds connections to the old server process.
         let written = async { while outbox::enqueue(&db, message()).await.is_err() {} };
         tokio::time::timeout(LIMIT, written)
             .await
-            .expect("the server is back");
+            .expect("the server has restarted");
         let woken = tokio::time::timeout(LIMIT, receiver.wait_for(round)).await;
         woken.expect("only a signal can have woken the relay");
         if round % 2 == 0 {

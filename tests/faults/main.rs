@@ -1,11 +1,10 @@
-//! A campaign of faults against the relay: whatever dies, every committed event arrives, and in the
-//! order of its key.
+//! Fault injection for the relay: whatever fails, every committed event arrives, in order per key.
 //!
-//! Each campaign has a database server of its own. Writers commit and roll back, four relay
-//! processes deliver, one of them with a clock that is an hour wrong, and the receiver fails, hangs
-//! and refuses connections. Meanwhile relays are killed or frozen past their leases, connections
-//! cut, and the server killed or stopped and started again. All the while rows are told as they
-//! are, and a receiver has everything delivered again.
+//! Each campaign has a private database server. Writers commit and roll back. Four relay processes
+//! deliver, one of them with a clock that is off by an hour. The receiver fails, hangs and refuses
+//! connections. Meanwhile, relays are killed or frozen until their leases expire, connections are
+//! terminated, and the server is killed or stopped and then restarted. Backfills and replays run
+//! throughout.
 //!
 //! The relays route events to two more receivers. One often hangs until `delivery_timeout`, and the
 //! other throttles. Some ordering keys span all three.
@@ -26,7 +25,7 @@
     clippy::expect_used,
     clippy::print_stdout,
     clippy::print_stderr,
-    reason = "a test may panic, and tell what happened"
+    reason = "a test may panic, and its output explains a failure"
 )]
 
 mod backlog;

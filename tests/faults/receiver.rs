@@ -31,14 +31,14 @@ pub(crate) struct Sent {
     /// The route whose delivery made the call. For a subscription, it only selects the answers.
     pub(crate) route: Route,
     pub(crate) topic: String,
-    /// By the relay's clock.
+    /// The time of sending, by the relay's clock.
     pub(crate) at: SystemTime,
     pub(crate) sequence: i64,
     pub(crate) id: Uuid,
     pub(crate) key: Option<String>,
 }
 
-/// One event that was sent once.
+/// One attempt to deliver an event.
 #[derive(Debug, Clone)]
 pub(crate) struct Delivery {
     pub(crate) sent: Sent,
@@ -55,18 +55,18 @@ impl Delivery {
 #[derive(Debug)]
 pub(crate) struct Receiver {
     pub(crate) port: u16,
-    notes: Arc<Notes>,
+    state: Arc<State>,
     listening: JoinHandle<()>,
 }
 
 #[derive(Debug)]
-struct Notes {
+struct State {
     is_faulty: AtomicBool,
     misbehaviour: Mutex<Misbehaviour>,
     deliveries: Mutex<Vec<Delivery>>,
 }
 
-impl Notes {
+impl State {
     fn deliveries(&self) -> MutexGuard<'_, Vec<Delivery>> {
         self.deliveries.lock().unwrap()
     }
@@ -92,15 +92,15 @@ impl Notes {
 impl Receiver {
     pub(crate) async fn start() -> Self {
         let port = free_port();
-        let notes = Arc::new(Notes {
+        let state = Arc::new(State {
             is_faulty: AtomicBool::new(true),
             misbehaviour: Mutex::default(),
             deliveries: Mutex::default(),
         });
-        let listening = listen(port, &notes).await;
+        let listening = listen(port, &state).await;
         Self {
             port,
-            notes,
+            state,
             listening,
         }
     }
@@ -109,51 +109,51 @@ impl Receiver {
     pub(crate) async fn refuse_for(&mut self, time: Duration) {
         self.listening.abort();
         tokio::time::sleep(time).await;
-        self.listening = listen(self.port, &self.notes).await;
+        self.listening = listen(self.port, &self.state).await;
     }
 
-    /// From now on it accepts everything.
+    /// Makes the receiver accept every event from now on.
     pub(crate) fn recover(&self) {
-        self.notes.is_faulty.store(false, Ordering::Relaxed);
+        self.state.is_faulty.store(false, Ordering::Relaxed);
     }
 
-    /// Everything that was sent so far, in the order in which it came.
+    /// Returns all deliveries so far, in the order of arrival.
     pub(crate) fn deliveries(&self) -> Vec<Delivery> {
-        self.notes.deliveries().clone()
+        self.state.deliveries().clone()
     }
 }
 
-async fn listen(port: u16, notes: &Arc<Notes>) -> JoinHandle<()> {
+async fn listen(port: u16, state: &Arc<State>) -> JoinHandle<()> {
     let listener = TcpListener::bind(("127.0.0.1", port)).await.unwrap();
-    let notes = Arc::clone(notes);
+    let state = Arc::clone(state);
     tokio::spawn(async move {
         loop {
             let (connection, _) = listener.accept().await.unwrap();
-            // An error is a relay that was killed or did not wait.
-            tokio::spawn(receive(connection, Arc::clone(&notes)));
+            // An error means that the relay was killed or timed out.
+            tokio::spawn(receive(connection, Arc::clone(&state)));
         }
     })
 }
 
-async fn receive(connection: TcpStream, notes: Arc<Notes>) -> io::Result<()> {
+async fn receive(connection: TcpStream, state: Arc<State>) -> io::Result<()> {
     let mut connection = BufReader::new(connection);
     let mut line = String::new();
     connection.read_line(&mut line).await?;
-    // Of a relay that was killed meanwhile there is only a part, or nothing.
+    // The line is truncated or empty if the relay was killed while sending it.
     let Ok(sent) = serde_json::from_str::<Sent>(&line) else {
         return Ok(());
     };
-    let answer = notes.answer(sent.route);
-    // It takes its time before and after it has the event: most kills come in the midst of it.
+    let answer = state.answer(sent.route);
+    // Sleep before and after recording the event, so that most kills hit a delivery in flight.
     tokio::time::sleep(Duration::from_millis(2)).await;
-    notes.add(sent, answer);
+    state.add(sent, answer);
     tokio::time::sleep(Duration::from_millis(2)).await;
     match answer {
         Answer::Accepted => connection.write_all(ACCEPTED.as_bytes()).await,
         Answer::Refused => connection.write_all(b"refused\n").await,
         Answer::Throttled => connection.write_all(THROTTLED.as_bytes()).await,
         Answer::Unavailable => connection.write_all(UNAVAILABLE.as_bytes()).await,
-        // Until the relay does not wait any longer.
+        // Hang until the relay times out and closes the connection.
         Answer::None | Answer::AcceptedInSilence => connection.read_u8().await.map(drop),
     }
 }

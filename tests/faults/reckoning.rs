@@ -1,5 +1,5 @@
-//! What came of a campaign: the outbox against what arrived, and both against what the writers
-//! know.
+//! Verifies a campaign: compares the outbox with the deliveries, and both with the writers'
+//! records.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt::Write;
@@ -16,18 +16,18 @@ use sea_orm::{
 use uuid::Uuid;
 
 use crate::campaign::{Campaign, Tally};
-use crate::compare::{Event, Wrong, compare, duplicates};
+use crate::compare::{Event, Violations, compare, duplicates};
 use crate::consumers::Consumers;
 use crate::receiver::Delivery;
-use crate::replaying::everything;
+use crate::replaying::replay_all;
 use crate::routes::{Answer, HANGING_TOPIC, Route, THROTTLING_TOPIC};
 use crate::subscribers::Subscriber;
 use crate::topology::Topology;
-use crate::writers::{End, Transaction, account};
+use crate::writers::{Outcome, Transaction, account};
 
 impl<T: Topology> Campaign<T> {
-    /// Compares what was committed with what arrived.
-    pub(crate) async fn reckon(mut self, transactions: &[Transaction]) {
+    /// Compares the committed events with the deliveries.
+    pub(crate) async fn verify(mut self, transactions: &[Transaction]) {
         let events = read_events(&self.t.db, self.consumers).await;
         self.check_commits(&events, transactions).await;
         let deliveries = self.receiver.deliveries();
@@ -64,16 +64,16 @@ impl<T: Topology> Campaign<T> {
             silenced,
             failovers,
             switchovers,
-            given_up,
+            dead_letters_retried,
             replays,
         } = self.tally;
         let rolled_back = transactions
             .iter()
-            .filter(|transaction| transaction.end == End::RolledBack);
+            .filter(|transaction| transaction.outcome == Outcome::RolledBack);
         println!(
             "{:?}, seed {}: {} events committed, {} rolled back; {kills} relays killed, \
              {freezes} frozen, {restarts} restarts of the server, {cuts} connections cut; \
-             {given_up} given up and retried; {replays} replays",
+             {dead_letters_retried} dead letters retried; {replays} replays",
             self.t.backend,
             self.seed,
             events.len(),
@@ -99,27 +99,27 @@ impl<T: Topology> Campaign<T> {
         discarded: &[Event],
         deliveries: &[Delivery],
     ) {
-        let wrong = compare(events, discarded, deliveries);
+        let violations = compare(events, discarded, deliveries);
         let duplicates = duplicates(deliveries, &self.relays.killed);
         println!(
-            "{consumer}: {} delivered; {} duplicates by kills ({:.1} per kill), {} by answers that \
-             did not come, {} by the rest; lost {}, invented {}, out of order {}",
-            events.len() - wrong.lost.len(),
+            "{consumer}: {} delivered; {} duplicates by kills ({:.1} per kill), {} by missing \
+             responses, {} by other causes; lost {}, invented {}, out of order {}",
+            events.len() - violations.lost.len(),
             duplicates.by_kills,
             duplicates.by_kills as f64 / self.tally.kills.max(1) as f64,
             duplicates.by_silence,
             duplicates.by_others,
-            wrong.lost.len(),
-            wrong.invented.len(),
-            wrong.out_of_order.len(),
+            violations.lost.len(),
+            violations.invented.len(),
+            violations.out_of_order.len(),
         );
-        if wrong != Wrong::default() {
-            let pairs = wrong
+        if violations != Violations::default() {
+            let pairs = violations
                 .out_of_order
                 .iter()
                 .take(3)
                 .flat_map(|(event, before)| [event, before]);
-            let others = [&wrong.lost, &wrong.invented]
+            let others = [&violations.lost, &violations.invented]
                 .into_iter()
                 .flat_map(|events| events.iter().take(3));
             let mut histories = String::new();
@@ -136,7 +136,7 @@ impl<T: Topology> Campaign<T> {
     /// Checks that a replay delivers all events of its queue that the outbox still holds.
     async fn check_replay(&self) {
         let queue = self.replayed_queue().await;
-        let replayed = everything(&queue).await;
+        let replayed = replay_all(&queue).await;
         let replayed = BTreeSet::from_iter(replayed.iter().map(|event| event.sequence));
         let mut retained = self.t.outbox().await;
         if let Some(subscriber) = self.replayed() {
@@ -145,7 +145,7 @@ impl<T: Topology> Campaign<T> {
         let retained = BTreeSet::from_iter(retained.iter().map(|event| event.sequence));
         assert_eq!(
             replayed, retained,
-            "a replay delivers all that was delivered"
+            "a replay must deliver every retained event"
         );
     }
 
@@ -204,35 +204,35 @@ impl<T: Topology> Campaign<T> {
         rows[0].try_get_by_index(0).unwrap()
     }
 
-    /// The table must hold what the writers know of, or it is not what the receiver can be compared
-    /// with.
+    /// Checks the outbox against the writers' records. Otherwise it would be no valid reference for
+    /// the deliveries.
     async fn check_commits(&self, events: &[Event], transactions: &[Transaction]) {
         let ids = |events: &[Event]| events.iter().map(|event| event.id).collect::<HashSet<_>>();
         let (surviving, discarded) = (ids(events), ids(&self.discarded));
         for transaction in transactions {
-            let among = |ids: &HashSet<Uuid>| {
+            let count_in = |ids: &HashSet<Uuid>| {
                 transaction
                     .ids
                     .iter()
                     .filter(|id| ids.contains(*id))
                     .count()
             };
-            let (all, there) = (
+            let (all, found) = (
                 transaction.ids.len(),
-                (among(&surviving), among(&discarded)),
+                (count_in(&surviving), count_in(&discarded)),
             );
-            let is_whole = there == (all, 0) || there == (0, all);
-            let is_right = match transaction.end {
-                End::Committed => is_whole,
-                End::RolledBack => there == (0, 0),
-                End::Unknown => is_whole || there == (0, 0),
+            let is_complete = found == (all, 0) || found == (0, all);
+            let is_right = match transaction.outcome {
+                Outcome::Committed => is_complete,
+                Outcome::RolledBack => found == (0, 0),
+                Outcome::Unknown => is_complete || found == (0, 0),
             };
             assert!(
                 is_right,
-                "{there:?} events survived and were discarded of {transaction:?}"
+                "{found:?} events survived and were discarded of {transaction:?}"
             );
         }
-        let mut of_keys = BTreeMap::new();
+        let mut count_by_key = BTreeMap::new();
         let keyed = format!(
             "SELECT ordering_key, topic, payload FROM {} \
              WHERE ordering_key IS NOT NULL ORDER BY sequence",
@@ -244,9 +244,9 @@ impl<T: Topology> Campaign<T> {
                 event.try_get_by_index(0).unwrap(),
                 event.try_get_by_index(1).unwrap(),
             );
-            let count = of_keys.get(&key).copied().unwrap_or(0);
+            let count = count_by_key.get(&key).copied().unwrap_or(0);
             if !topic.starts_with("shop.account.") {
-                of_keys.insert(key, count + 1);
+                count_by_key.insert(key, count + 1);
                 continue;
             }
             let payload: JsonText = event.try_get_by_index(2).unwrap();
@@ -281,13 +281,13 @@ impl<T: Topology> Campaign<T> {
             )
         });
         assert_eq!(
-            of_keys,
+            count_by_key,
             accounts.collect::<BTreeMap<String, i64>>(),
             "a row and its events commit together"
         );
     }
 
-    /// Everything that became of an event, and its row as it is now.
+    /// Describes an event for a failure message: its current row and all of its deliveries.
     pub(crate) async fn history(&self, id: Uuid) -> String {
         let row = outbox::Entity::find()
             .filter(outbox::Column::Id.eq(id))
@@ -303,12 +303,12 @@ impl<T: Topology> Campaign<T> {
         }
         for Delivery { sent, at, answer } in self.receiver.deliveries() {
             if sent.id == id {
-                let seconds = (at - self.begun).as_secs_f64();
+                let seconds = (at - self.started_at).as_secs_f64();
                 let killed = self
                     .relays
                     .killed
                     .get(&sent.relay)
-                    .map(|killed| *killed - self.begun);
+                    .map(|killed| *killed - self.started_at);
                 let killed = killed.map_or(String::new(), |killed| {
                     format!(", which was killed at {killed:.3?}")
                 });

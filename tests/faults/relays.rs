@@ -1,4 +1,4 @@
-//! The relay processes: started, killed, frozen.
+//! Starts, kills and freezes the relay processes.
 
 use std::collections::HashMap;
 use std::io::Read;
@@ -31,9 +31,9 @@ const NUMBER: &str = "HARE_TEST_RELAY_NUMBER";
 /// A JSON array of the subscriptions to declare. If it is empty, the relay has a router.
 const SUBSCRIBERS: &str = "HARE_TEST_RELAY_SUBSCRIBERS";
 
-/// Such a process: relays until its input ends.
+/// The entry point of a relay process. It runs until its stdin is closed.
 #[test]
-#[ignore = "run by the campaign, in processes of their own"]
+#[ignore = "run by the campaign, in a separate process"]
 fn relay_process() {
     let (Ok(url), Ok(receiver), Ok(number), Ok(subscribers)) = (
         std::env::var(URL),
@@ -165,18 +165,18 @@ async fn deliver(
     }
 }
 
-/// As many as there should be, whatever becomes of them.
+/// A fixed number of relay processes. A process that is killed is replaced.
 #[derive(Debug)]
 pub(crate) struct Relays {
     /// The processes are spread over these.
     urls: Vec<String>,
     receiver: u16,
-    /// The subscriptions so far. A new process declares those that belong to its place.
+    /// The subscriptions so far. A new process declares those that belong to its slot.
     pub(crate) subscribers: Vec<Subscriber>,
     log: NamedTempFile,
     started: u32,
     processes: Vec<Relay>,
-    /// When each was killed, by number.
+    /// When each relay was killed, by its number.
     pub(crate) killed: HashMap<u32, Instant>,
 }
 
@@ -201,8 +201,8 @@ impl Relays {
             processes: Vec::new(),
             killed: HashMap::new(),
         };
-        for place in 0..PROCESSES {
-            let relay = relays.start_one(place);
+        for slot in 0..PROCESSES {
+            let relay = relays.start_one(slot);
             relays.processes.push(relay);
         }
         relays
@@ -212,11 +212,11 @@ impl Relays {
         self.processes.len()
     }
 
-    /// The clock of the one at place 0 is an hour ahead, or behind.
-    fn start_one(&mut self, place: usize) -> Relay {
+    /// Starts a relay process. The clock of the one in slot 0 is an hour ahead or behind.
+    fn start_one(&mut self, slot: usize) -> Relay {
         self.started += 1;
         let mut declared = self.subscribers.clone();
-        declared.retain(|subscriber| subscriber.places().contains(&place));
+        declared.retain(|subscriber| subscriber.slots().contains(&slot));
         let mut command = Command::new(std::env::current_exe().unwrap());
         command
             .args([
@@ -225,16 +225,16 @@ impl Relays {
                 "--ignored",
                 "--nocapture",
             ])
-            .env(URL, &self.urls[place % self.urls.len()])
+            .env(URL, &self.urls[slot % self.urls.len()])
             .env(RECEIVER, self.receiver.to_string())
             .env(NUMBER, self.started.to_string())
             .env(SUBSCRIBERS, serde_json::to_string(&declared).unwrap())
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(self.log.as_file().try_clone().unwrap());
-        if place == 0 {
+        if slot == 0 {
             command
-                .env("LD_PRELOAD", wrong_clock())
+                .env("LD_PRELOAD", find_libfaketime())
                 .env(
                     "FAKETIME",
                     if self.started % 2 == 1 { "+1h" } else { "-1h" },
@@ -248,24 +248,24 @@ impl Relays {
         }
     }
 
-    /// Kills the one at this place, as it is, and starts another.
-    pub(crate) fn kill(&mut self, place: usize) {
-        self.processes[place].kill();
+    /// Kills the relay in `slot`, and starts its replacement.
+    pub(crate) fn kill(&mut self, slot: usize) {
+        self.processes[slot].kill();
         self.killed
-            .insert(self.processes[place].number, Instant::now());
-        self.processes[place] = self.start_one(place);
+            .insert(self.processes[slot].number, Instant::now());
+        self.processes[slot] = self.start_one(slot);
     }
 
-    pub(crate) fn freeze(&mut self, place: usize, time: Duration) {
-        let relay = &mut self.processes[place];
+    pub(crate) fn freeze(&mut self, slot: usize, time: Duration) {
+        let relay = &mut self.processes[slot];
         send("STOP", &relay.process);
         relay.frozen_until = Some(Instant::now() + time);
     }
 
     /// Freezes all relays until [`thaw_all`](Self::thaw_all).
     pub(crate) fn freeze_all(&mut self) {
-        for place in 0..self.count() {
-            self.freeze(place, MAX_FREEZE);
+        for slot in 0..self.count() {
+            self.freeze(slot, MAX_FREEZE);
         }
     }
 
@@ -273,7 +273,7 @@ impl Relays {
         self.thaw(Instant::now() + MAX_FREEZE);
     }
 
-    /// Lets those go on whose time has come by `now`.
+    /// Resumes the relays whose freeze has ended by `now`.
     pub(crate) fn thaw(&mut self, now: Instant) {
         for relay in &mut self.processes {
             if relay.frozen_until.is_some_and(|until| until <= now) {
@@ -283,19 +283,19 @@ impl Relays {
         }
     }
 
-    /// Fails if one has ended by itself.
+    /// Panics if a relay has exited unexpectedly.
     pub(crate) fn check(&mut self) {
         for relay in &mut self.processes {
-            let ended = relay.process.try_wait().unwrap();
+            let exit_status = relay.process.try_wait().unwrap();
             assert!(
-                ended.is_none(),
-                "relay {} ended by itself: {ended:?}",
+                exit_status.is_none(),
+                "relay {} exited unexpectedly: {exit_status:?}",
                 relay.number
             );
         }
     }
 
-    /// Has all of them stop in good order.
+    /// Shuts down all relays gracefully.
     pub(crate) async fn stop(&mut self) {
         for relay in &mut self.processes {
             drop(relay.process.stdin.take());
@@ -327,12 +327,12 @@ impl Drop for Relays {
 
 impl Relay {
     fn kill(&mut self) {
-        // It may have ended.
+        // The process may already have exited.
         let _ = self.process.kill();
         let _ = self.process.wait();
-        // What libfaketime leaves behind would keep a later process of the same id from starting.
-        for left in ["faketime_shm_", "sem.faketime_sem_"] {
-            let _ = std::fs::remove_file(format!("/dev/shm/{left}{}", self.process.id()));
+        // The files that libfaketime leaves would stop a later process with this id from starting.
+        for prefix in ["faketime_shm_", "sem.faketime_sem_"] {
+            let _ = std::fs::remove_file(format!("/dev/shm/{prefix}{}", self.process.id()));
         }
     }
 }
@@ -343,8 +343,8 @@ impl Drop for Relay {
     }
 }
 
-/// The library that tells a process another time.
-fn wrong_clock() -> PathBuf {
+/// Returns the path of libfaketime, which shifts the clock of a process.
+fn find_libfaketime() -> PathBuf {
     std::fs::read_dir("/usr/lib")
         .into_iter()
         .flatten()

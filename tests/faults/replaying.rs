@@ -1,4 +1,4 @@
-//! A receiver that wants everything again, over and over.
+//! Replays all delivered events repeatedly during a campaign.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,46 +12,47 @@ use tokio::task::JoinHandle;
 
 #[derive(Debug)]
 pub(crate) struct Replaying {
-    is_over: Arc<AtomicBool>,
+    should_stop: Arc<AtomicBool>,
     task: JoinHandle<usize>,
 }
 
 impl Replaying {
     /// Starts replaying `queue`, which is the outbox or a subscription.
     pub(crate) fn start(queue: OutboxAdmin) -> Self {
-        let is_over = Arc::new(AtomicBool::new(false));
+        let should_stop = Arc::new(AtomicBool::new(false));
         Self {
-            task: tokio::spawn(again_and_again(queue, Arc::clone(&is_over))),
-            is_over,
+            task: tokio::spawn(replay_repeatedly(queue, Arc::clone(&should_stop))),
+            should_stop,
         }
     }
 
-    /// How often it got everything.
+    /// Stops replaying, and returns the number of complete replays.
     pub(crate) async fn stop(self) -> usize {
-        self.is_over.store(true, Ordering::Relaxed);
+        self.should_stop.store(true, Ordering::Relaxed);
         self.task.await.unwrap()
     }
 }
 
-async fn again_and_again(queue: OutboxAdmin, is_over: Arc<AtomicBool>) -> usize {
+async fn replay_repeatedly(queue: OutboxAdmin, should_stop: Arc<AtomicBool>) -> usize {
     let mut times = 0;
-    while !is_over.load(Ordering::Relaxed) {
-        everything(&queue).await;
+    while !should_stop.load(Ordering::Relaxed) {
+        replay_all(&queue).await;
         times += 1;
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
     times
 }
 
-/// All events that were delivered, in order per key. A replay that was cut goes on where it was.
-pub(crate) async fn everything(queue: &OutboxAdmin) -> Vec<Model> {
+/// Replays and returns all delivered events, and asserts their order per key. An interrupted replay
+/// resumes from its last position.
+pub(crate) async fn replay_all(queue: &OutboxAdmin) -> Vec<Model> {
     let receiver = MemoryDelivery::new();
     let relay = queue.relay_to(receiver.clone()).batch_size(500);
     let mut last = 0;
     while let Err(error) = relay
         .replay()
         .sequences(last + 1..)
-        .on_progress(|so_far| last = so_far.last())
+        .on_progress(|progress| last = progress.last())
         .await
     {
         assert!(
@@ -64,10 +65,10 @@ pub(crate) async fn everything(queue: &OutboxAdmin) -> Vec<Model> {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     let events = receiver.take();
-    let mut of_keys = HashMap::new();
+    let mut last_by_key = HashMap::new();
     for event in &events {
         if let Some(key) = &event.ordering_key {
-            let before = of_keys.insert(key, event.sequence);
+            let before = last_by_key.insert(key, event.sequence);
             assert!(
                 before < Some(event.sequence),
                 "`{key}` is out of order at {}",

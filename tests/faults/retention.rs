@@ -56,7 +56,7 @@ pub(crate) async fn record_deletions(t: &TestDb) {
 /// The task that runs the cleanups.
 #[derive(Debug)]
 pub(crate) struct Cleaner {
-    is_over: Arc<AtomicBool>,
+    should_stop: Arc<AtomicBool>,
     /// Held during each cleanup.
     lock: Arc<Mutex<()>>,
     task: JoinHandle<()>,
@@ -64,11 +64,11 @@ pub(crate) struct Cleaner {
 
 impl Cleaner {
     pub(crate) fn start(db: DatabaseConnection) -> Self {
-        let is_over = Arc::new(AtomicBool::new(false));
+        let should_stop = Arc::new(AtomicBool::new(false));
         let lock = Arc::new(Mutex::new(()));
         Self {
-            task: tokio::spawn(clean(db, Arc::clone(&is_over), Arc::clone(&lock))),
-            is_over,
+            task: tokio::spawn(clean(db, Arc::clone(&should_stop), Arc::clone(&lock))),
+            should_stop,
             lock,
         }
     }
@@ -82,13 +82,13 @@ impl Cleaner {
     }
 
     pub(crate) async fn stop(self) {
-        self.is_over.store(true, Ordering::Relaxed);
+        self.should_stop.store(true, Ordering::Relaxed);
         self.task.await.unwrap();
     }
 }
 
-async fn clean(db: DatabaseConnection, is_over: Arc<AtomicBool>, lock: Arc<Mutex<()>>) {
-    while !is_over.load(Ordering::Relaxed) {
+async fn clean(db: DatabaseConnection, should_stop: Arc<AtomicBool>, lock: Arc<Mutex<()>>) {
+    while !should_stop.load(Ordering::Relaxed) {
         for (pattern, keep) in RETENTIONS {
             let admin = OutboxAdmin::new(db.clone()).topics([pattern]);
             let _guard = lock.lock().await;

@@ -60,7 +60,7 @@ impl Subscriber {
     }
 
     /// Returns the indexes of the relay processes that declare it. No process declares all four.
-    pub(crate) fn places(self) -> &'static [usize] {
+    pub(crate) fn slots(self) -> &'static [usize] {
         match self {
             Self::Search => &[0, 2, 3],
             Self::Partner => &[0, 1, 3],

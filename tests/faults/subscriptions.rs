@@ -27,8 +27,8 @@ impl<T: Topology> Campaign<T> {
         self.relays.thaw_all();
         let last_sequence = self.last_sequence().await;
         self.relays.subscribers.push(Subscriber::Archive);
-        for &place in Subscriber::Archive.places() {
-            self.relays.kill(place);
+        for &slot in Subscriber::Archive.slots() {
+            self.relays.kill(slot);
             self.tally.kills += 1;
         }
         let t = &self.t;

@@ -1,4 +1,4 @@
-//! Those who write events, in transactions that commit or roll back.
+//! The tasks that write events, in transactions that commit or roll back.
 //!
 //! A writer first makes a captured update of the key's `account` row, and then enqueues events of
 //! that key. The row's counter therefore shows the order of the commits.
@@ -31,7 +31,7 @@ pub(crate) mod account {
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub name: String,
-        /// How many it has.
+        /// The number of events that were enqueued with this key.
         pub events: i64,
     }
 
@@ -41,7 +41,7 @@ pub(crate) mod account {
 
 const WRITERS: u64 = 6;
 const KEYS: u32 = 40;
-/// Written more often than the others.
+/// The number of keys that are written more often than the others.
 const HOT_KEYS: u32 = 3;
 /// The number of keys whose events go to all three receivers. These are the last keys, because a
 /// hot key that waited for hangs would fill the backlog on its own.
@@ -49,26 +49,26 @@ const SPANNING_KEYS: u32 = 8;
 /// How often a writer exceeds the throttling receiver's quota, starting with its first commit.
 const COMMITS_PER_BURST: u32 = 50;
 
-/// What a writer knows of a transaction.
+/// A writer's record of a transaction.
 #[derive(Debug)]
 pub(crate) struct Transaction {
     pub(crate) ids: Vec<Uuid>,
-    pub(crate) end: End,
+    pub(crate) outcome: Outcome,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum End {
+pub(crate) enum Outcome {
     Committed,
     RolledBack,
-    /// The answer to its commit did not come.
+    /// The commit returned an error, so it may or may not have taken effect.
     Unknown,
 }
 
 #[derive(Debug)]
 pub(crate) struct Writers {
-    is_over: Arc<AtomicBool>,
+    should_stop: Arc<AtomicBool>,
     tasks: Vec<JoinHandle<Vec<Transaction>>>,
-    filling: Option<JoinHandle<()>>,
+    backfill_task: Option<JoinHandle<()>>,
 }
 
 impl Writers {
@@ -86,7 +86,7 @@ impl Writers {
             t.execute(&format!("INSERT INTO account VALUES ('{}', 0)", name(key)))
                 .await;
         }
-        let is_over = Arc::new(AtomicBool::new(false));
+        let should_stop = Arc::new(AtomicBool::new(false));
         let tasks = (0..WRITERS)
             .zip(pools.iter().cycle())
             .map(|(number, pool)| {
@@ -94,25 +94,35 @@ impl Writers {
                     pool.clone(),
                     StdRng::seed_from_u64(seed ^ (number + 1) << 32),
                 );
-                tokio::spawn(write(db, rng, Arc::clone(&is_over), Arc::clone(&backlog)))
+                tokio::spawn(write(
+                    db,
+                    rng,
+                    Arc::clone(&should_stop),
+                    Arc::clone(&backlog),
+                ))
             });
         Self {
             tasks: tasks.collect(),
-            filling: (pools.len() == 1)
-                .then(|| tokio::spawn(fill(t.db.clone(), Arc::clone(&is_over), backlog))),
-            is_over,
+            backfill_task: (pools.len() == 1).then(|| {
+                tokio::spawn(backfill_repeatedly(
+                    t.db.clone(),
+                    Arc::clone(&should_stop),
+                    backlog,
+                ))
+            }),
+            should_stop,
         }
     }
 
-    /// Lets them end what they have begun, and answers all that they did.
+    /// Waits for the transactions in flight, and returns the records of all transactions.
     pub(crate) async fn stop(self) -> Vec<Transaction> {
-        self.is_over.store(true, Ordering::Relaxed);
+        self.should_stop.store(true, Ordering::Relaxed);
         let mut transactions = Vec::new();
         for task in self.tasks {
             transactions.extend(task.await.unwrap());
         }
-        if let Some(filling) = self.filling {
-            filling.await.unwrap();
+        if let Some(backfill_task) = self.backfill_task {
+            backfill_task.await.unwrap();
         }
         transactions
     }
@@ -135,48 +145,52 @@ fn any_topic(rng: &mut StdRng, usual: &'static str) -> &'static str {
 async fn write(
     db: DatabaseConnection,
     mut rng: StdRng,
-    is_over: Arc<AtomicBool>,
+    should_stop: Arc<AtomicBool>,
     backlog: Arc<Backlog>,
 ) -> Vec<Transaction> {
     let mut transactions = Vec::new();
     let mut commits = 0_u32;
-    while !is_over.load(Ordering::Relaxed) {
+    while !should_stop.load(Ordering::Relaxed) {
         tokio::time::sleep(Duration::from_millis(rng.random_range(0..20))).await;
         if backlog.has_room() {
             let has_burst = commits.is_multiple_of(COMMITS_PER_BURST);
             let transaction = transact(&db, &mut rng, has_burst).await;
-            commits += u32::from(transaction.end == End::Committed);
+            commits += u32::from(transaction.outcome == Outcome::Committed);
             transactions.push(transaction);
         }
     }
     transactions
 }
 
-/// Tells every account as it is, again and again.
-async fn fill(db: DatabaseConnection, is_over: Arc<AtomicBool>, backlog: Arc<Backlog>) {
+/// Runs one backfill of the accounts after another.
+async fn backfill_repeatedly(
+    db: DatabaseConnection,
+    should_stop: Arc<AtomicBool>,
+    backlog: Arc<Backlog>,
+) {
     let mut last = None;
-    while !is_over.load(Ordering::Relaxed) {
+    while !should_stop.load(Ordering::Relaxed) {
         tokio::time::sleep(Duration::from_millis(100)).await;
         if !backlog.has_room() {
             continue;
         }
         let mut reached = last.clone();
-        let fill = backfill::<account::Entity>(&db).batch_size(7);
-        let fill = match last {
-            Some(last) => fill.after(last),
-            None => fill,
+        let run = backfill::<account::Entity>(&db).batch_size(7);
+        let run = match last {
+            Some(last) => run.after(last),
+            None => run,
         };
-        let ended = fill
-            .on_progress(|so_far| reached = Some(so_far.last()))
+        let result = run
+            .on_progress(|progress| reached = Some(progress.last()))
             .await;
-        // One that was cut goes on where it was.
-        last = reached.filter(|_| ended.is_err());
+        // An interrupted backfill resumes from its last position.
+        last = reached.filter(|_| result.is_err());
     }
 }
 
 async fn transact(db: &DatabaseConnection, rng: &mut StdRng, has_burst: bool) -> Transaction {
     let mut ids = Vec::new();
-    let end = match begin_and_write(db, rng, has_burst, &mut ids).await {
+    let outcome = match begin_and_write(db, rng, has_burst, &mut ids).await {
         Err(error) => {
             let ours = Error::find(&error);
             let is_expected = matches!(
@@ -184,24 +198,24 @@ async fn transact(db: &DatabaseConnection, rng: &mut StdRng, has_burst: bool) ->
                 None | Some(Error::Database { .. } | Error::Retryable { .. })
             );
             assert!(is_expected, "{error:?}");
-            End::RolledBack
+            Outcome::RolledBack
         }
         Ok(transaction) => match rng.random_range(0..10) {
             0 => {
                 drop(transaction);
-                End::RolledBack
+                Outcome::RolledBack
             }
             1 => {
                 let _ = transaction.rollback().await;
-                End::RolledBack
+                Outcome::RolledBack
             }
             _ => match transaction.commit().await {
-                Ok(()) => End::Committed,
-                Err(_) => End::Unknown,
+                Ok(()) => Outcome::Committed,
+                Err(_) => Outcome::Unknown,
             },
         },
     };
-    Transaction { ids, end }
+    Transaction { ids, outcome }
 }
 
 async fn begin_and_write(
@@ -211,7 +225,7 @@ async fn begin_and_write(
     ids: &mut Vec<Uuid>,
 ) -> Result<hare_seaorm::Transaction, DbErr> {
     let transaction = hare_seaorm::begin(db).await?;
-    // In one order, so that no two wait for each other.
+    // Lock the keys in sorted order, to avoid deadlocks.
     let keys: BTreeSet<u32> = (0..rng.random_range(0..4))
         .map(|_| {
             let among = if rng.random_ratio(1, 10) {

@@ -1,4 +1,4 @@
-//! What is too old, and what people have a right to have forgotten.
+//! Retention and erasure of history.
 
 use std::sync::Once;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use sea_orm::{ConnectionTrait, Database, DatabaseConnection, IntoActiveModel, Se
 use crate::library::*;
 
 #[on_every_backend]
-async fn of_an_erased_person_is_known_that_something_happened(t: Library) {
+async fn erasing_removes_the_values_and_keeps_the_metadata(t: Library) {
     let ada = in_request("one", add_author(&t, "Ada")).await;
     let bob = add_author(&t, "Bob").await;
     let renamed = author::ActiveModel {
@@ -26,8 +26,8 @@ async fn of_an_erased_person_is_known_that_something_happened(t: Library) {
         .delete(&t.db)
         .await
         .unwrap();
-    let known = history::of(&ada, &t.db).await.unwrap().changes;
-    history::erase(&known, &t.db).await.unwrap();
+    let original = history::of(&ada, &t.db).await.unwrap().changes;
+    history::erase(&original, &t.db).await.unwrap();
 
     let payloads = t.rows("SELECT payload FROM hare_history").await;
     let payloads: Vec<String> = payloads
@@ -43,13 +43,13 @@ async fn of_an_erased_person_is_known_that_something_happened(t: Library) {
         "{payloads:?}"
     );
     let history = history::of(&ada, &t.db).await.unwrap();
-    let told = |changes: &[history::Change]| {
+    let metadata = |changes: &[history::Change]| {
         changes
             .iter()
             .map(|change| (change.operation, change.occurred_at, change.changed.clone()))
             .collect::<Vec<_>>()
     };
-    assert_eq!(told(&history.changes), told(&known));
+    assert_eq!(metadata(&history.changes), metadata(&original));
     assert_eq!(
         history.changes[0]
             .header::<String>("request")
@@ -58,7 +58,7 @@ async fn of_an_erased_person_is_known_that_something_happened(t: Library) {
         Some("one")
     );
     assert!(matches!(
-        history.at(known[0].occurred_at),
+        history.at(original[0].occurred_at),
         Err(Error::Unsupported { .. })
     ));
     let reason = history::undo(&history.changes, &t.db)
@@ -66,13 +66,13 @@ async fn of_an_erased_person_is_known_that_something_happened(t: Library) {
         .unwrap_err()
         .to_string();
     assert!(reason.contains("erased"), "{reason}");
-    // Others are as they were.
+    // Other rows are unaffected.
     assert!(
         history::of(&bob, &t.db).await.unwrap().changes[0]
             .after
             .is_some()
     );
-    history::erase(&known, &t.db).await.unwrap();
+    history::erase(&original, &t.db).await.unwrap();
     history::erase(&[], &t.db).await.unwrap();
 }
 
@@ -120,7 +120,7 @@ async fn an_event_is_delivered_before_it_is_erased(t: Library) {
 }
 
 #[on_every_backend]
-async fn what_is_older_than_the_retention_goes(t: Library) {
+async fn cleanup_deletes_events_older_than_the_retention(t: Library) {
     const DAY: Duration = Duration::from_secs(24 * 60 * 60);
     let shelf = add_shelf(&t.db, "cellar").await;
     let days_ago = |days: u32| match t.backend {
@@ -132,7 +132,7 @@ async fn what_is_older_than_the_retention_goes(t: Library) {
         Backend::Postgres => format!("'00000000-0000-0000-0000-{row:012}'"),
         _ => format!("X'{row:032}'"),
     };
-    // More than one batch, in whose order one transaction came late.
+    // More rows than one batch holds. One of them is newer than its neighbours in the sequence.
     let rows: Vec<String> = (0..2500)
         .map(|row| {
             format!(

@@ -1,4 +1,4 @@
-//! The history of rows: reading it, undoing changes, forgetting them.
+//! Row history: reading, undoing and erasing changes.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may panic")]
 
 mod both;

@@ -1,4 +1,4 @@
-//! Who changed a row, when, from what to what.
+//! Reading history: who changed a row, when, and how.
 
 use chrono::TimeDelta;
 use hare_seaorm::capture::{self, ContextHeaders, Operation, backfill, with_context};
@@ -15,7 +15,7 @@ use serde_json::{Value as Json, json};
 
 use crate::library::*;
 
-fn told(differences: Vec<Difference>) -> Json {
+fn to_json(differences: Vec<Difference>) -> Json {
     serde_json::from_str(&serde_json::to_string(&differences).unwrap()).unwrap()
 }
 
@@ -28,7 +28,7 @@ fn difference(column: &str, before: impl Into<Json>, after: impl Into<Json>) -> 
 }
 
 #[on_every_backend]
-async fn a_row_tells_who_changed_it_and_from_what_to_what(t: Library) {
+async fn history_lists_each_change_with_its_user_and_differences(t: Library) {
     let ada = add_author(&t, "Ada").await;
     let other = add_author(&t, "Bob").await;
     let user = ContextHeaders::new().header("user", &17).unwrap();
@@ -37,7 +37,7 @@ async fn a_row_tells_who_changed_it_and_from_what_to_what(t: Library) {
         ..ada.clone().into_active_model()
     };
     let ada = with_context(user, renamed.update(&t.db)).await.unwrap();
-    // Many rows at once, and one that nothing but its email is changed of.
+    // A bulk update, then an update of only the sensitive column `email`.
     author::Entity::update_many()
         .col_expr(author::Column::Name, Expr::val("Anon"))
         .exec(&t.db)
@@ -79,7 +79,7 @@ async fn a_row_tells_who_changed_it_and_from_what_to_what(t: Library) {
     );
     let differences: Vec<Json> = changes
         .iter()
-        .map(|change| told(change.differences()))
+        .map(|change| to_json(change.differences()))
         .collect();
     assert_eq!(
         differences,
@@ -97,7 +97,7 @@ async fn a_row_tells_who_changed_it_and_from_what_to_what(t: Library) {
             ]),
         ]
     );
-    // Of another row only its own.
+    // Another row's history has only its own changes.
     let others = history::of_id::<author::Entity>(other.id, &t.db)
         .await
         .unwrap();
@@ -105,7 +105,7 @@ async fn a_row_tells_who_changed_it_and_from_what_to_what(t: Library) {
         operations(&others.changes),
         [Operation::Insert, Operation::Update]
     );
-    // Values are in no log.
+    // Neither `Debug` output nor errors contain values.
     assert!(!format!("{history:?} {:?}", changes[1].differences()).contains("Ada"));
     let wrong = changes[1]
         .header::<Vec<String>>("user")
@@ -118,7 +118,7 @@ async fn a_row_tells_who_changed_it_and_from_what_to_what(t: Library) {
 }
 
 #[on_every_backend]
-async fn the_table_is_as_captured_writes_need_it(t: Library) {
+async fn the_schema_check_requires_the_history_table(t: Library) {
     let report = capture::check_only(&t.db, |label| label.starts_with("archive."))
         .await
         .unwrap();
@@ -134,7 +134,7 @@ async fn the_table_is_as_captured_writes_need_it(t: Library) {
 }
 
 #[on_every_backend]
-async fn a_row_is_there_again_as_it_was_at_a_time(t: Library) {
+async fn at_returns_the_row_as_it_was_at_that_time(t: Library) {
     let shelf = add_shelf(&t.db, "cellar").await;
     let first = add_book(&t.db, shelf.id, "Notes").await;
     let second = book::ActiveModel {
@@ -168,24 +168,27 @@ async fn a_row_is_there_again_as_it_was_at_a_time(t: Library) {
         .map(|difference| difference.column.as_str())
         .collect();
     assert_eq!(columns, ["cover", "details", "genre", "price"]);
-    assert_eq!(told(differences)[2], difference("genre", "novel", "essay"));
+    assert_eq!(
+        to_json(differences)[2],
+        difference("genre", "novel", "essay")
+    );
     assert_eq!(history.differences(updated, updated).unwrap(), []);
     assert_eq!(history.differences(updated, deleted).unwrap().len(), 8);
 
-    // The row itself comes back by what SeaORM has for it.
-    let back = history
+    // SeaORM's `insert` restores the row.
+    let restored = history
         .at(inserted)
         .unwrap()
         .unwrap()
         .insert(&t.db)
         .await
         .unwrap();
-    assert_eq!(back, first);
+    assert_eq!(restored, first);
     assert_eq!(history::of(&first, &t.db).await.unwrap().changes.len(), 4);
 }
 
 #[on_every_backend]
-async fn what_events_do_not_hold_is_not_set(t: Library) {
+async fn columns_omitted_from_events_are_not_set(t: Library) {
     let ada = add_author(&t, "Ada").await;
     let history = history::of(&ada, &t.db).await.unwrap();
     let row = history.at(history.changes[0].occurred_at).unwrap().unwrap();
@@ -197,7 +200,7 @@ async fn what_events_do_not_hold_is_not_set(t: Library) {
             email: sea_orm::NotSet
         }
     );
-    // Put back, it leaves the email alone.
+    // Restoring that version leaves the email unchanged.
     author::ActiveModel {
         name: Set("?".to_owned()),
         ..ada.clone().into_active_model()
@@ -259,7 +262,7 @@ async fn a_row_that_predates_its_events_is_known_only_since_them(t: Library) {
         Some(Set("New".to_owned()))
     );
 
-    // A first fill tells it as it is, and changes nothing.
+    // A backfill records the current row as a snapshot.
     let another = add_shelf(&t.db, "attic").await;
     t.execute("DELETE FROM hare_history").await;
     backfill::<shelf::Entity>(&t.db).await.unwrap();
@@ -274,13 +277,13 @@ async fn a_row_that_predates_its_events_is_known_only_since_them(t: Library) {
             .unwrap(),
         another
     );
-    // Of a row that never was there is nothing.
+    // A row that never existed has an empty history.
     let nobody = history::of_id::<author::Entity>(999, &t.db).await.unwrap();
     assert_eq!((nobody.changes.len(), nobody.at(now).unwrap()), (0, None));
 }
 
 #[on_every_backend]
-async fn a_row_with_a_key_of_several_columns_has_a_history(t: Library) {
+async fn a_row_with_a_composite_key_has_a_history(t: Library) {
     let (ada, shelf) = (
         add_author(&t, "Ada").await,
         add_shelf(&t.db, "cellar").await,
@@ -292,7 +295,7 @@ async fn a_row_with_a_key_of_several_columns_has_a_history(t: Library) {
     for book in [&one, &two] {
         add_authorship(&t.db, ada.id, book.id).await;
     }
-    // What foreign keys take along is told.
+    // A cascading delete is recorded.
     one.clone().delete(&t.db).await.unwrap();
     let history = history::of_id::<authorship::Entity>((ada.id, one.id), &t.db)
         .await
@@ -308,7 +311,7 @@ async fn a_row_with_a_key_of_several_columns_has_a_history(t: Library) {
 }
 
 #[on_every_backend]
-async fn a_row_has_its_whole_history_under_another_key(t: Library) {
+async fn history_follows_a_change_of_the_primary_key(t: Library) {
     let cellar = add_shelf(&t.db, "cellar").await;
     let attic = shelf::ActiveModel {
         id: Unchanged(cellar.id),
@@ -348,20 +351,20 @@ async fn a_row_has_its_whole_history_under_another_key(t: Library) {
     );
     assert_eq!(at(&old, updated), Some(attic));
     assert_eq!(at(&old, chrono::Utc::now()), None);
-    // Since when it is gone, no event under its key tells.
+    // No event under the old key records when the row left it.
     let refused = old.at(updated + moment).unwrap_err();
     assert!(
         matches!(refused, Error::Unsupported { .. }) && refused.to_string().contains("another key"),
         "{refused}"
     );
-    // As for one that is deleted behind the library's back.
+    // A row that an uncaptured write deleted is also absent now.
     t.execute("DELETE FROM archive_shelf").await;
     let history = history::of_id::<shelf::Entity>(77, &t.db).await.unwrap();
     assert_eq!(at(&history, chrono::Utc::now()), None);
 }
 
 #[on_every_backend]
-async fn a_key_that_several_rows_had_tells_of_the_last_one(t: Library) {
+async fn a_reused_key_has_the_history_of_its_latest_row(t: Library) {
     let cellar = add_shelf(&t.db, "cellar").await;
     let rooms = async |id: i32| {
         let history = history::of_id::<shelf::Entity>(id, &t.db).await.unwrap();
@@ -381,7 +384,7 @@ async fn a_key_that_several_rows_had_tells_of_the_last_one(t: Library) {
     .insert(&t.db)
     .await
     .unwrap();
-    // There and back again.
+    // Change the key, then change it back.
     renumber(&t, 77, 78).await;
     renumber(&t, 78, 77).await;
     assert_eq!(rooms(77).await, ["cellar"; 4]);
@@ -390,7 +393,7 @@ async fn a_key_that_several_rows_had_tells_of_the_last_one(t: Library) {
     renumber(&t, 77, cellar.id).await;
     assert_eq!(rooms(cellar.id).await, ["cellar"; 5]);
 
-    // One part of a key is changed.
+    // Change one column of a composite key.
     let (ada, shelf) = (add_author(&t, "Ada").await, cellar.id);
     let (one, two) = (
         add_book(&t.db, shelf, "One").await,
@@ -416,7 +419,7 @@ async fn a_key_that_several_rows_had_tells_of_the_last_one(t: Library) {
 }
 
 #[on_every_backend]
-async fn a_transaction_sees_what_was_written_in_it(t: Library) {
+async fn a_transaction_sees_its_own_changes(t: Library) {
     let txn = t.db.begin().await.unwrap();
     let shelf = add_shelf(&txn, "cellar").await;
     assert_eq!(history::of(&shelf, &txn).await.unwrap().changes.len(), 1);
@@ -429,7 +432,7 @@ async fn a_transaction_sees_what_was_written_in_it(t: Library) {
 }
 
 #[on_every_backend]
-async fn all_that_a_request_did_is_found_in_its_order(t: Library) {
+async fn with_header_returns_the_changes_of_a_request_in_order(t: Library) {
     let shelf = add_shelf(&t.db, "cellar").await;
     in_request("a'b\\", async {
         let ada = add_author(&t, "Ada").await;
@@ -440,7 +443,7 @@ async fn all_that_a_request_did_is_found_in_its_order(t: Library) {
             .exec(&t.db)
             .await
             .unwrap();
-        // An event of one's own is no change.
+        // A custom event is not a change.
         outbox::enqueue(
             &t.db,
             OutboxMessage::new("archive.mail", &json!({"model": 1})).unwrap(),
@@ -472,7 +475,7 @@ async fn all_that_a_request_did_is_found_in_its_order(t: Library) {
 }
 
 #[on_every_backend]
-async fn any_event_that_is_found_is_a_change(t: Library) {
+async fn from_event_converts_only_captured_events(t: Library) {
     let (cellar, attic) = (
         add_shelf(&t.db, "cellar").await,
         add_shelf(&t.db, "attic").await,
@@ -497,7 +500,7 @@ async fn any_event_that_is_found_is_a_change(t: Library) {
 }
 
 #[on_every_backend]
-async fn a_headers_value_is_compared_as_it_is(t: Library) {
+async fn header_values_are_compared_exactly(t: Library) {
     let values = [
         json!(17),
         json!(171),
@@ -527,7 +530,7 @@ async fn a_headers_value_is_compared_as_it_is(t: Library) {
 }
 
 #[on_every_backend]
-async fn the_default_payload_tells_new_values(t: Library) {
+async fn the_default_payload_records_only_new_values(t: Library) {
     let new = loan::ActiveModel {
         status: Set("open".to_owned()),
         ..Default::default()
@@ -542,7 +545,7 @@ async fn the_default_payload_tells_new_values(t: Library) {
     .unwrap();
     let history = history::of(&loan, &t.db).await.unwrap();
     assert_eq!(
-        told(history.changes[1].differences()),
+        to_json(history.changes[1].differences()),
         json!([difference("status", Json::Null, "lost")])
     );
     assert_eq!(
@@ -554,7 +557,7 @@ async fn the_default_payload_tells_new_values(t: Library) {
             .unwrap(),
         loan
     );
-    // With nothing but keys it is known who and when, and no row.
+    // With `payload = "keys"`, the history has the headers and the time, but no values.
     let renamed = key_only::ActiveModel {
         id: Unchanged(loan.id),
         status: Set("found".to_owned()),
@@ -565,7 +568,7 @@ async fn the_default_payload_tells_new_values(t: Library) {
         .await
         .unwrap();
     assert_eq!(
-        told(history.changes[0].differences()),
+        to_json(history.changes[0].differences()),
         json!([difference("status", Json::Null, Json::Null)])
     );
     let refused = history.at(chrono::Utc::now()).unwrap_err();
@@ -577,7 +580,7 @@ async fn the_default_payload_tells_new_values(t: Library) {
 }
 
 #[on_every_backend]
-async fn cloud_events_are_read(t: Library) {
+async fn history_reads_cloudevents_envelopes(t: Library) {
     let new = cloud::ActiveModel {
         status: Set("open".to_owned()),
         ..Default::default()
@@ -596,7 +599,7 @@ async fn cloud_events_are_read(t: Library) {
 }
 
 #[on_every_backend]
-async fn rows_that_cannot_be_found_by_their_events_are_refused(t: Library) {
+async fn history_refuses_entities_without_the_default_ordering_key(t: Library) {
     let refusals = [
         history::of_id::<unordered::Entity>(1, &t.db).await.err(),
         history::of_id::<keyed::Entity>(1, &t.db).await.err(),
@@ -610,7 +613,7 @@ async fn rows_that_cannot_be_found_by_their_events_are_refused(t: Library) {
         let text = refused.unwrap().to_string();
         assert!(text.contains(name) && text.contains(reason), "{text}");
     }
-    // But who did it is known.
+    // Their changes can still be found by header.
     let new = unordered::ActiveModel {
         status: Set("open".to_owned()),
         ..Default::default()
@@ -625,9 +628,9 @@ async fn rows_that_cannot_be_found_by_their_events_are_refused(t: Library) {
     );
 }
 
-// Each of the others has as many events.
+// The table also has 20,000 events of other ordering keys.
 #[on_every_backend]
-async fn a_row_is_found_by_an_index(t: Library) {
+async fn reading_a_history_uses_an_index(t: Library) {
     let shelf = add_shelf(&t.db, "cellar").await;
     let (id, key) = match t.backend {
         Backend::Postgres => ("gen_random_uuid()", "'k' || n"),
@@ -642,7 +645,7 @@ async fn a_row_is_found_by_an_index(t: Library) {
         "INSERT INTO hare_history (id, topic, payload, headers, ordering_key) {copies}"
     ))
     .await;
-    // Delivered ones, too, as in an outbox that a relay serves.
+    // Publish half of them, as in an outbox that a relay serves.
     t.execute("UPDATE hare_history SET published_at = created_at WHERE sequence % 2 = 0")
         .await;
     t.execute(match t.backend {
@@ -659,7 +662,7 @@ async fn a_row_is_found_by_an_index(t: Library) {
         .iter()
         .filter(|statement| statement.contains("o.payload"))
         .collect();
-    let [asked] = reads[..] else {
+    let [query] = reads[..] else {
         panic!("{statements:?}")
     };
     let explain = match t.backend {
@@ -670,7 +673,7 @@ async fn a_row_is_found_by_an_index(t: Library) {
     let values = ["archive.Shelf:1".into(), 0_i64.into()];
     let plan = Statement::from_sql_and_values(
         db.get_database_backend(),
-        format!("{explain}{asked}"),
+        format!("{explain}{query}"),
         values,
     );
     let plan = db.query_all_raw(plan).await.unwrap();
@@ -700,10 +703,7 @@ async fn a_row_is_found_by_an_index(t: Library) {
     }
 }
 
-#[expect(
-    dead_code,
-    reason = "only compiled: a server awaits these on any of its threads"
-)]
+#[expect(dead_code, reason = "only compiled: the futures must be `Send`")]
 fn is_send(t: &TestDb, ada: &author::Model) -> impl Send {
     async move {
         history::of(ada, &t.db).await.unwrap();

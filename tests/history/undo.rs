@@ -1,4 +1,4 @@
-//! Changes undone whole, or not at all.
+//! `history::undo` reverts all of the given changes, or none.
 
 use hare_seaorm::capture::Operation;
 use hare_seaorm::history::{self, Change};
@@ -13,33 +13,37 @@ use sea_orm::{
 
 use crate::library::*;
 
-async fn of_request(t: &TestDb, request: &str) -> Vec<Change> {
+async fn changes_of(t: &TestDb, request: &str) -> Vec<Change> {
     history::with_header("request", request, &t.db)
         .await
         .unwrap()
 }
 
-/// How many events there are.
-async fn events(t: &TestDb) -> i64 {
+/// Returns the number of events in both tables.
+async fn count_events(t: &TestDb) -> i64 {
     t.count("hare_history").await + t.count("hare_outbox").await
 }
 
-/// Asserts that nothing is undone, and gives the reason.
-async fn refused(t: &TestDb, changes: &[Change]) -> String {
-    let before = (rows(t).await.unwrap(), events(t).await);
+/// Asserts that the undo is refused and changes nothing. Returns the error message.
+async fn refused_undo(t: &TestDb, changes: &[Change]) -> String {
+    let before = (rows(t).await.unwrap(), count_events(t).await);
     let error = history::undo(changes, &t.db).await.unwrap_err();
     assert!(
         matches!(Error::find(&error), Some(Error::Unsupported { .. })),
         "{error:?}"
     );
-    assert_eq!((rows(t).await.unwrap(), events(t).await), before, "{error}");
+    assert_eq!(
+        (rows(t).await.unwrap(), count_events(t).await),
+        before,
+        "{error}"
+    );
     let text = error.to_string();
     let prefix = "Error converting `event` into `undo`: cannot undo event ";
     assert!(text.starts_with(prefix), "{text}");
     text
 }
 
-/// Two shelves, each with books, whose authors are known.
+/// Creates two shelves with books, and links each book to two authors.
 async fn fill(t: &TestDb) -> (shelf::Model, shelf::Model) {
     let shelves = (
         add_shelf(&t.db, "cellar").await,
@@ -60,16 +64,16 @@ async fn fill(t: &TestDb) -> (shelf::Model, shelf::Model) {
 }
 
 #[on_every_backend]
-async fn all_that_a_request_did_is_undone_with_links_and_what_went_along(t: Library) {
+async fn a_request_is_undone_with_its_links_and_cascades(t: Library) {
     let (cellar, attic) = fill(&t).await;
     let before = rows(&t).await.unwrap();
     in_request("one", async {
-        // Its books go with it, and their links.
+        // The delete cascades to the shelf's books and their authorships.
         cellar.clone().delete(&t.db).await.unwrap();
         let new = add_shelf(&t.db, "hall").await;
         let book = add_book(&t.db, new.id, "New").await;
         add_authorship(&t.db, 1, book.id).await;
-        // The same row several times, and many rows at once.
+        // Bulk writes, which change some rows several times.
         book::Entity::update_many()
             .col_expr(book::Column::Title, Expr::val("?"))
             .exec(&t.db)
@@ -90,28 +94,28 @@ async fn all_that_a_request_did_is_undone_with_links_and_what_went_along(t: Libr
     })
     .await;
     let after = rows(&t).await.unwrap();
-    let changes = of_request(&t, "one").await;
+    let changes = changes_of(&t, "one").await;
     assert_ne!(before, after);
 
     in_request("two", history::undo(&changes, &t.db))
         .await
         .unwrap();
     assert_eq!(rows(&t).await.unwrap(), before);
-    // That was written like anything else, so it can be undone, too.
-    let undone = of_request(&t, "two").await;
+    // The undo is captured like any other write, so it can be undone too.
+    let undone = changes_of(&t, "two").await;
     assert!(undone.len() >= 12, "{}", undone.len());
     in_request("three", history::undo(&undone, &t.db))
         .await
         .unwrap();
     assert_eq!(rows(&t).await.unwrap(), after);
-    in_request("four", history::undo(&of_request(&t, "three").await, &t.db))
+    in_request("four", history::undo(&changes_of(&t, "three").await, &t.db))
         .await
         .unwrap();
     assert_eq!(rows(&t).await.unwrap(), before);
 }
 
 #[on_every_backend]
-async fn what_went_along_comes_back_after_its_parent_from_whatever_outbox(t: Library) {
+async fn dependent_rows_are_restored_after_their_parent_across_outboxes(t: Library) {
     let shelf = add_shelf(&t.db, "cellar").await;
     for title in ["One", "Two"] {
         let book = add_book(&t.db, shelf.id, title).await;
@@ -121,11 +125,11 @@ async fn what_went_along_comes_back_after_its_parent_from_whatever_outbox(t: Lib
     in_request("one", book::Entity::delete_many().exec(&t.db))
         .await
         .unwrap();
-    let changes = of_request(&t, "one").await;
+    let changes = changes_of(&t, "one").await;
     assert_eq!(changes.len(), 4);
     history::undo(&changes, &t.db).await.unwrap();
     assert_eq!(rows(&t).await.unwrap(), before);
-    // Parents are looked for at once again.
+    // After an undo, foreign keys are still checked immediately.
     let txn = t.db.begin().await.unwrap();
     history::undo(&history::of(&shelf, &txn).await.unwrap().changes, &txn)
         .await
@@ -155,7 +159,7 @@ async fn the_last_changes_of_a_row_are_undone(t: Library) {
         .unwrap();
     }
     let history = history::of(&shelf, &t.db).await.unwrap();
-    // In whatever order they are given, and twice.
+    // The changes may be in any order, and may contain duplicates.
     let mut last = [&history.changes[1..], &history.changes[2..]].concat();
     last.reverse();
     history::undo(&last, &t.db).await.unwrap();
@@ -171,7 +175,7 @@ async fn the_last_changes_of_a_row_are_undone(t: Library) {
             .collect::<Vec<_>>(),
         [Operation::Update; 2]
     );
-    // None are none.
+    // An empty list is a no-op.
     history::undo(&[], &t.db).await.unwrap();
     // The updates and their undo cancel out, so the insert can be undone alone.
     history::undo(&now[..1], &t.db).await.unwrap();
@@ -196,7 +200,7 @@ async fn a_refusal_names_the_event_to_include(t: Library) {
              the row was changed again by event {}; include that event in the undo",
         changes[1].event_id, changes[2].event_id,
     );
-    assert_eq!(refused(&t, &changes[1..2]).await, expected);
+    assert_eq!(refused_undo(&t, &changes[1..2]).await, expected);
 
     let txn = t.db.begin().await.unwrap();
     let error = history::undo(&changes[1..2], &txn).await.unwrap_err();
@@ -209,7 +213,7 @@ async fn a_refusal_names_the_event_to_include(t: Library) {
 }
 
 #[on_every_backend]
-async fn many_rows_take_few_statements(t: Library) {
+async fn undoing_many_rows_takes_few_statements(t: Library) {
     add_shelf(&t.db, "cellar").await;
     let before = rows(&t).await.unwrap();
     let new = shelf::Column::Room.eq("new");
@@ -235,7 +239,7 @@ async fn many_rows_take_few_statements(t: Library) {
     let mut db = t.another_pool(1).await;
     let statements = Statements::watch(&mut db);
     let undo = async |request: &str, undoing: &str| {
-        let changes = of_request(&t, request).await;
+        let changes = changes_of(&t, request).await;
         assert_eq!(changes.len(), 1200);
         in_request(undoing, history::undo(&changes, &db))
             .await
@@ -255,7 +259,7 @@ async fn many_rows_take_few_statements(t: Library) {
     assert_eq!(rows(&t).await.unwrap(), imported);
     let mut all = Vec::new();
     for request in ["import", "close", "open", "delete", "restore"] {
-        all.extend(of_request(&t, request).await);
+        all.extend(changes_of(&t, request).await);
     }
     history::undo(&all, &db).await.unwrap();
     assert_eq!(rows(&t).await.unwrap(), before);
@@ -275,18 +279,18 @@ async fn a_tree_is_undone_from_its_leaves(t: Library) {
     })
     .await;
     let whole = rows(&t).await.unwrap();
-    in_request("two", history::undo(&of_request(&t, "one").await, &t.db))
+    in_request("two", history::undo(&changes_of(&t, "one").await, &t.db))
         .await
         .unwrap();
     assert_eq!(rows(&t).await.unwrap(), empty);
-    history::undo(&of_request(&t, "two").await, &t.db)
+    history::undo(&changes_of(&t, "two").await, &t.db)
         .await
         .unwrap();
     assert_eq!(rows(&t).await.unwrap(), whole);
 }
 
 #[on_every_backend]
-async fn a_document_comes_back_with_every_digit(t: Library) {
+async fn json_numbers_are_restored_with_every_digit(t: Library) {
     let shelf = add_shelf(&t.db, "cellar").await;
     let book = add_book(&t.db, shelf.id, "Sums").await;
     if t.backend == Backend::MySql {
@@ -297,7 +301,7 @@ async fn a_document_comes_back_with_every_digit(t: Library) {
     t.execute("UPDATE archive_book SET details = '{\"sum\":123456789012345678901234567890.10}'")
         .await;
     in_request("one", book.delete(&t.db)).await.unwrap();
-    history::undo(&of_request(&t, "one").await, &t.db)
+    history::undo(&changes_of(&t, "one").await, &t.db)
         .await
         .unwrap();
     let text = match t.backend {
@@ -309,7 +313,7 @@ async fn a_document_comes_back_with_every_digit(t: Library) {
 }
 
 #[on_every_backend]
-async fn a_key_that_was_passed_on_is_undone(t: Library) {
+async fn a_cascaded_key_change_is_undone(t: Library) {
     let (cellar, _) = fill(&t).await;
     let before = rows(&t).await.unwrap();
     let renumbered = shelf::Entity::update_many()
@@ -317,14 +321,14 @@ async fn a_key_that_was_passed_on_is_undone(t: Library) {
         .filter(shelf::Column::Id.eq(cellar.id));
     in_request("one", renumbered.exec(&t.db)).await.unwrap();
     assert_eq!(t.count("archive_book WHERE shelf_id = 77").await, 2);
-    let changes = of_request(&t, "one").await;
+    let changes = changes_of(&t, "one").await;
     assert_eq!(changes.len(), 3);
     history::undo(&changes, &t.db).await.unwrap();
     assert_eq!(rows(&t).await.unwrap(), before);
 }
 
 #[on_every_backend]
-async fn a_row_goes_back_to_the_key_that_it_had(t: Library) {
+async fn undo_restores_the_former_primary_key(t: Library) {
     let cellar = add_shelf(&t.db, "cellar").await;
     let before = rows(&t).await.unwrap();
     shelf::ActiveModel {
@@ -335,10 +339,10 @@ async fn a_row_goes_back_to_the_key_that_it_had(t: Library) {
     .await
     .unwrap();
     renumber(&t, cellar.id, 77).await;
-    // Under its old key it is no more.
+    // The row no longer exists under its old key.
     let old = history::of(&cellar, &t.db).await.unwrap().changes;
     assert!(
-        refused(&t, &old[1..])
+        refused_undo(&t, &old[1..])
             .await
             .contains("changed again by an unknown write")
     );
@@ -349,8 +353,8 @@ async fn a_row_goes_back_to_the_key_that_it_had(t: Library) {
     history::undo(&changes[1..], &t.db).await.unwrap();
     assert_eq!(rows(&t).await.unwrap(), before);
 
-    // What somebody else has done under the old key counts, also to a column that events do not
-    // hold.
+    // Another write under the old key is a conflict, even if it changes only a column that events
+    // omit.
     let ada = add_author(&t, "Ada").await;
     let renamed = author::ActiveModel {
         id: Unchanged(ada.id),
@@ -373,7 +377,7 @@ async fn a_row_goes_back_to_the_key_that_it_had(t: Library) {
         .unwrap()
         .changes[2]
         .event_id;
-    let reason = refused(&t, &of_request(&t, "one").await).await;
+    let reason = refused_undo(&t, &changes_of(&t, "one").await).await;
     assert!(
         reason.ends_with(&format!("{event}; include that event in the undo")),
         "{reason}"
@@ -395,7 +399,7 @@ async fn generated_columns_are_left_to_the_database(t: Library) {
         ..Default::default()
     };
     in_request("one", heavier.update(&t.db)).await.unwrap();
-    history::undo(&of_request(&t, "one").await, &t.db)
+    history::undo(&changes_of(&t, "one").await, &t.db)
         .await
         .unwrap();
     assert_eq!(
@@ -403,7 +407,7 @@ async fn generated_columns_are_left_to_the_database(t: Library) {
         std::slice::from_ref(&bale)
     );
     in_request("two", bale.clone().delete(&t.db)).await.unwrap();
-    history::undo(&of_request(&t, "two").await, &t.db)
+    history::undo(&changes_of(&t, "two").await, &t.db)
         .await
         .unwrap();
     assert_eq!(
@@ -413,7 +417,7 @@ async fn generated_columns_are_left_to_the_database(t: Library) {
 }
 
 #[on_every_backend]
-async fn a_row_that_somebody_else_has_changed_is_left_alone(t: Library) {
+async fn undo_refuses_a_row_with_a_conflicting_change(t: Library) {
     let (cellar, attic) = fill(&t).await;
     in_request("one", async {
         for id in [cellar.id, attic.id] {
@@ -432,21 +436,21 @@ async fn a_row_that_somebody_else_has_changed_is_left_alone(t: Library) {
             .unwrap();
     })
     .await;
-    let changes = of_request(&t, "one").await;
+    let changes = changes_of(&t, "one").await;
     let shelves = changes
         .iter()
         .filter(|change| change.model == "archive.Shelf")
         .cloned()
         .collect::<Vec<_>>();
 
-    // With an event, of a column that events do not hold.
+    // A captured write conflicts, even if it changes only a column that events omit.
     let email = author::ActiveModel {
         id: Unchanged(1),
         email: Set(None),
         ..Default::default()
     };
     email.update(&t.db).await.unwrap();
-    let reason = refused(&t, &changes).await;
+    let reason = refused_undo(&t, &changes).await;
     let event = history::of_id::<author::Entity>(1, &t.db)
         .await
         .unwrap()
@@ -455,7 +459,7 @@ async fn a_row_that_somebody_else_has_changed_is_left_alone(t: Library) {
         .unwrap()
         .event_id;
     assert!(reason.contains(&event.to_string()), "{reason}");
-    // Also before the last of the changes.
+    // It also conflicts if it precedes the last of the changes to undo.
     in_request(
         "one",
         author::Entity::update_many()
@@ -465,22 +469,22 @@ async fn a_row_that_somebody_else_has_changed_is_left_alone(t: Library) {
     .await
     .unwrap();
     assert!(
-        refused(&t, &of_request(&t, "one").await)
+        refused_undo(&t, &changes_of(&t, "one").await)
             .await
             .ends_with(&format!("{event}; include that event in the undo"))
     );
-    // Without one.
+    // An uncaptured write conflicts.
     t.execute("UPDATE archive_shelf SET room = 'yard' WHERE id = 1")
         .await;
-    let reason = refused(&t, &shelves).await;
+    let reason = refused_undo(&t, &shelves).await;
     assert!(
         reason.contains("changed again by an unknown write") && !reason.contains("yard"),
         "{reason}"
     );
     t.execute("DELETE FROM archive_shelf WHERE id = 1").await;
-    refused(&t, &shelves).await;
+    refused_undo(&t, &shelves).await;
 
-    // In between two of them.
+    // A write between two of the changes conflicts.
     let set = |room: &str| shelf::ActiveModel {
         id: Unchanged(attic.id),
         room: Set(room.to_owned()),
@@ -488,7 +492,7 @@ async fn a_row_that_somebody_else_has_changed_is_left_alone(t: Library) {
     in_request("two", set("a").update(&t.db)).await.unwrap();
     set("b").update(&t.db).await.unwrap();
     in_request("two", set("c").update(&t.db)).await.unwrap();
-    let reason = refused(&t, &of_request(&t, "two").await).await;
+    let reason = refused_undo(&t, &changes_of(&t, "two").await).await;
     assert!(
         reason.contains("between this event and the next one in the list"),
         "{reason}"
@@ -496,7 +500,7 @@ async fn a_row_that_somebody_else_has_changed_is_left_alone(t: Library) {
 }
 
 #[on_every_backend]
-async fn what_events_do_not_tell_is_not_made_up(t: Library) {
+async fn undo_refuses_to_restore_values_that_events_omit(t: Library) {
     let ada = in_request("new", add_author(&t, "Ada")).await;
     in_request("email", async {
         author::ActiveModel {
@@ -509,17 +513,17 @@ async fn what_events_do_not_tell_is_not_made_up(t: Library) {
         .unwrap()
     })
     .await;
-    let reason = refused(&t, &of_request(&t, "email").await).await;
+    let reason = refused_undo(&t, &changes_of(&t, "email").await).await;
     assert!(
         reason.contains("`email`") && reason.contains("sensitive"),
         "{reason}"
     );
     in_request("gone", ada.delete(&t.db)).await.unwrap();
-    let reason = refused(&t, &of_request(&t, "gone").await).await;
+    let reason = refused_undo(&t, &changes_of(&t, "gone").await).await;
     assert!(reason.contains("`email`"), "{reason}");
-    // A row that was inserted needs none of it.
+    // Undoing an insert needs none of the omitted values.
     let bob = in_request("bob", add_author(&t, "Bob")).await;
-    history::undo(&of_request(&t, "bob").await, &t.db)
+    history::undo(&changes_of(&t, "bob").await, &t.db)
         .await
         .unwrap();
     assert_eq!(history::of(&bob, &t.db).await.unwrap().changes.len(), 2);
@@ -534,7 +538,7 @@ async fn what_events_do_not_tell_is_not_made_up(t: Library) {
         ..loan.into_active_model()
     };
     in_request("lost", lost.update(&t.db)).await.unwrap();
-    let reason = refused(&t, &of_request(&t, "lost").await).await;
+    let reason = refused_undo(&t, &changes_of(&t, "lost").await).await;
     assert!(
         reason.contains("before_and_after") && !reason.contains("open"),
         "{reason}"
@@ -542,9 +546,9 @@ async fn what_events_do_not_tell_is_not_made_up(t: Library) {
 }
 
 #[on_every_backend]
-async fn what_others_have_added_does_not_go_with_a_row(t: Library) {
+async fn undoing_an_insert_does_not_cascade_to_rows_added_later(t: Library) {
     let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
-    let changes = of_request(&t, "one").await;
+    let changes = changes_of(&t, "one").await;
     let label = label::ActiveModel {
         shelf_id: Set(shelf.id),
         ..Default::default()
@@ -552,11 +556,11 @@ async fn what_others_have_added_does_not_go_with_a_row(t: Library) {
     .insert(&t.db)
     .await
     .unwrap();
-    let reason = refused(&t, &changes).await;
+    let reason = refused_undo(&t, &changes).await;
     assert!(reason.contains("archive_label"), "{reason}");
     label.delete(&t.db).await.unwrap();
     let book = add_book(&t.db, shelf.id, "Theirs").await;
-    let reason = refused(&t, &changes).await;
+    let reason = refused_undo(&t, &changes).await;
     assert!(reason.contains("archive_book"), "{reason}");
     book.delete(&t.db).await.unwrap();
     history::undo(&changes, &t.db).await.unwrap();
@@ -564,9 +568,9 @@ async fn what_others_have_added_does_not_go_with_a_row(t: Library) {
 }
 
 #[on_every_backend]
-async fn in_a_transaction_it_shares_its_fate_and_a_refusal_costs_nothing_else(t: Library) {
+async fn undo_joins_the_callers_transaction_and_a_refusal_leaves_it_usable(t: Library) {
     let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
-    let changes = of_request(&t, "one").await;
+    let changes = changes_of(&t, "one").await;
     let txn = t.db.begin().await.unwrap();
     history::undo(&changes, &txn).await.unwrap();
     assert_eq!(shelf::Entity::find().all(&txn).await.unwrap(), []);
@@ -597,7 +601,7 @@ async fn in_a_transaction_it_shares_its_fate_and_a_refusal_costs_nothing_else(t:
 }
 
 #[on_every_backend]
-async fn what_the_database_refuses_leaves_nothing(t: Library) {
+async fn a_constraint_violation_rolls_back_the_whole_undo(t: Library) {
     t.execute("CREATE UNIQUE INDEX one_room ON archive_shelf (room)")
         .await;
     let (one, two) = (add_shelf(&t.db, "one").await, add_shelf(&t.db, "two").await);
@@ -607,8 +611,8 @@ async fn what_the_database_refuses_leaves_nothing(t: Library) {
     })
     .await;
     add_shelf(&t.db, "two").await;
-    let before = events(&t).await;
-    let error: DbErr = history::undo(&of_request(&t, "a").await, &t.db)
+    let before = count_events(&t).await;
+    let error: DbErr = history::undo(&changes_of(&t, "a").await, &t.db)
         .await
         .unwrap_err();
     assert!(
@@ -619,19 +623,19 @@ async fn what_the_database_refuses_leaves_nothing(t: Library) {
         "{error:?}"
     );
     assert_eq!(
-        (t.count("archive_shelf").await, events(&t).await),
+        (t.count("archive_shelf").await, count_events(&t).await),
         (1, before)
     );
     assert_eq!(outbox::Entity::find().all(&t.db).await.unwrap(), []);
 }
 
 #[on_every_backend]
-async fn a_row_that_somebody_is_changing_is_waited_for(t: Library) {
+async fn undo_waits_for_a_concurrent_update(t: Library) {
     if t.backend == Backend::Sqlite {
-        return; // It has one writer at a time anyway.
+        return; // SQLite has one writer at a time.
     }
     let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
-    let changes = of_request(&t, "one").await;
+    let changes = changes_of(&t, "one").await;
     let txn = t.db.begin().await.unwrap();
     shelf::ActiveModel {
         id: Unchanged(shelf.id),
@@ -661,7 +665,7 @@ async fn a_row_that_somebody_is_changing_is_waited_for(t: Library) {
 #[on_every_backend]
 async fn a_change_lost_in_a_restore_is_not_undone_on_a_later_row(t: Library) {
     let ada = in_request("lost", add_author(&t, "Ada")).await;
-    let lost = of_request(&t, "lost").await;
+    let lost = changes_of(&t, "lost").await;
     t.execute("DELETE FROM hare_history").await;
     t.execute("DELETE FROM archive_author").await;
     // Another author gets the same id, and her event the same sequence.
@@ -672,7 +676,7 @@ async fn a_change_lost_in_a_restore_is_not_undone_on_a_later_row(t: Library) {
     };
     namesake.insert(&t.db).await.unwrap();
     t.execute("UPDATE hare_history SET sequence = 1").await;
-    let reason = refused(&t, &lost).await;
+    let reason = refused_undo(&t, &lost).await;
     assert!(
         reason.contains("the row was changed again by event"),
         "{reason}"

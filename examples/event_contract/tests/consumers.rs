@@ -13,13 +13,13 @@ fn run(folder: &Path, program: &str, arguments: &[&str]) -> String {
     let output = command.output();
     let output = output
         .unwrap_or_else(|error| panic!("{program}: {error}: run `scripts/services up` first"));
-    let [told, errors] =
+    let [stdout, stderr] =
         [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
     assert!(
         output.status.success(),
-        "{program} {arguments:?}: {told}{errors}"
+        "{program} {arguments:?}: {stdout}{stderr}"
     );
-    told
+    stdout
 }
 
 /// Creates a directory with the schemas, the events and the consumers.
@@ -40,7 +40,7 @@ fn folder() -> tempfile::TempDir {
 }
 
 #[test]
-fn a_receiver_in_typescript_reads_real_events_by_generated_types() {
+fn a_typescript_consumer_reads_real_events_with_generated_types() {
     let folder = folder();
     let folder = folder.path();
     std::os::unix::fs::symlink(format!("{TOOLS}/node_modules"), folder.join("node_modules"))
@@ -59,16 +59,16 @@ fn a_receiver_in_typescript_reads_real_events_by_generated_types() {
         &tool("tsc"),
         &["--strict", "--types", "node", "consumer.ts"],
     );
-    let told = run(
+    let stdout = run(
         folder,
         "node",
         &["consumer.js", "target/event-contract/events.jsonl"],
     );
-    assert_eq!(told, "Walden: open, then returned (a page is missing)\n");
+    assert_eq!(stdout, "Walden: open, then returned (a page is missing)\n");
 }
 
 #[test]
-fn a_receiver_in_python_reads_real_events_by_generated_types() {
+fn a_python_consumer_reads_real_events_with_generated_types() {
     let folder = folder();
     let folder = folder.path();
     let tool = |name: &str| format!("{TOOLS}/python/bin/{name}");
@@ -89,13 +89,13 @@ fn a_receiver_in_python_reads_real_events_by_generated_types() {
         &tool("datamodel-codegen"),
         &[schema, types].concat(),
     );
-    let told = run(
+    let stdout = run(
         folder,
         &tool("python"),
         &["consumer.py", "target/event-contract/events.jsonl"],
     );
     assert!(
-        told.starts_with("Walden: open, then returned after "),
-        "{told}"
+        stdout.starts_with("Walden: open, then returned after "),
+        "{stdout}"
     );
 }

@@ -4,11 +4,11 @@
 use std::process::Command;
 
 #[test]
-fn the_receiver_notices_the_lost_event_and_gets_it_again() {
+fn the_consumer_detects_a_lost_event_and_a_replay_recovers_it() {
     let output = Command::new(env!("CARGO_BIN_EXE_missed-events"))
         .output()
         .unwrap();
-    let told = String::from_utf8(output.stdout).unwrap();
+    let stdout = String::from_utf8(output.stdout).unwrap();
     let expected = "\
         1. shop.payment.inserted: processed\n\
         2. shop.payment.updated: processed\n\
@@ -19,7 +19,7 @@ fn the_receiver_notices_the_lost_event_and_gets_it_again() {
         7. shop.payment.updated: processed\n\
         8. shop.payment.updated: duplicate\n";
     assert_eq!(
-        told,
+        stdout,
         expected,
         "{}",
         String::from_utf8_lossy(&output.stderr)

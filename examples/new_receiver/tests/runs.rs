@@ -4,14 +4,14 @@
 use std::process::Command;
 
 #[test]
-fn the_search_is_whole_at_first_after_changes_and_after_an_accident() {
+fn the_index_is_complete_after_a_backfill_changes_and_a_replay() {
     let output = Command::new(env!("CARGO_BIN_EXE_new-receiver"))
         .output()
         .unwrap();
-    let told = String::from_utf8(output.stdout).unwrap();
+    let stdout = String::from_utf8(output.stdout).unwrap();
     assert!(
         output.status.success(),
-        "{told}{}",
+        "{stdout}{}",
         String::from_utf8_lossy(&output.stderr)
     );
     for line in [
@@ -20,6 +20,6 @@ fn the_search_is_whole_at_first_after_changes_and_after_an_accident() {
         "after data loss: []",
         "after a replay of 5 events: [Emma, Walden; or, Life in the Woods]",
     ] {
-        assert!(told.contains(line), "{told}");
+        assert!(stdout.contains(line), "{stdout}");
     }
 }

@@ -62,20 +62,20 @@ fn run(redis_url: &str) -> (bool, String) {
 }
 
 #[test]
-fn a_python_worker_executes_the_task_of_the_row() {
+fn a_python_worker_runs_the_committed_task() {
     let folder = tempfile::tempdir().unwrap();
     let socket = folder.path().join("redis.sock");
     let url = format!("unix://{}", socket.display());
-    let (is_sent, told) = run(&url);
-    assert!(!is_sent && told.contains("0 sent"), "{told}");
+    let (is_sent, stdout) = run(&url);
+    assert!(!is_sent && stdout.contains("0 sent"), "{stdout}");
 
     let _redis = start_redis(&socket);
-    let (is_sent, told) = run(&url);
+    let (is_sent, stdout) = run(&url);
     assert!(
-        is_sent && told.contains("Bob cancelled: no task\n1 sent\n"),
-        "{told}"
+        is_sent && stdout.contains("Bob cancelled: no task\n1 sent\n"),
+        "{stdout}"
     );
-    let task_id = told.lines().next().unwrap().rsplit(' ').next().unwrap();
+    let task_id = stdout.lines().next().unwrap().rsplit(' ').next().unwrap();
 
     let mut worker = Command::new(TASKIQ);
     worker

@@ -4,18 +4,18 @@
 use std::process::Command;
 
 #[test]
-fn it_runs_by_one_command_and_ends() {
+fn the_example_delivers_its_events_and_exits() {
     let output = Command::new(env!("CARGO_BIN_EXE_quickstart"))
         .output()
         .unwrap();
-    let told = String::from_utf8(output.stdout).unwrap();
+    let stdout = String::from_utf8(output.stdout).unwrap();
     assert!(
         output.status.success(),
-        "{told}{}",
+        "{stdout}{}",
         String::from_utf8_lossy(&output.stderr)
     );
     assert!(
-        told.contains("5 events delivered, 2 attempts failed"),
-        "{told}"
+        stdout.contains("5 events delivered, 2 attempts failed"),
+        "{stdout}"
     );
 }

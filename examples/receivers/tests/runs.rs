@@ -26,19 +26,19 @@ use tokio::process::Command;
 const PYTHON: &str = "/var/tmp/hare-taskiq/bin/python";
 const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
-fn variable(name: &str, default: &str) -> String {
+fn env_or(name: &str, default: &str) -> String {
     std::env::var(name).unwrap_or_else(|_| default.to_owned())
 }
 
 fn rabbitmq() -> String {
-    variable(
+    env_or(
         "HARE_TEST_RABBITMQ_URL",
         "amqp://guest:guest@127.0.0.1:5672/%2f",
     )
 }
 
 fn redis() -> String {
-    variable("HARE_TEST_REDIS_URL", "redis://127.0.0.1:6379")
+    env_or("HARE_TEST_REDIS_URL", "redis://127.0.0.1:6379")
 }
 
 fn rust(source: &str) -> Command {
@@ -68,7 +68,7 @@ async fn deliver(delivery: &dyn OutboxDelivery, event: &outbox::Model) {
 }
 
 /// Sends an event, a duplicate of it and a second event, then checks the consumer's output.
-async fn hears_each_once(mut program: Command, queue: &str, delivery: impl OutboxDelivery) {
+async fn assert_processed_once(mut program: Command, queue: &str, delivery: impl OutboxDelivery) {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("reminders.db");
     program
@@ -108,7 +108,7 @@ async fn hears_each_once(mut program: Command, queue: &str, delivery: impl Outbo
 }
 
 #[tokio::test]
-async fn through_rabbitmq() {
+async fn rabbitmq_consumers_skip_duplicates() {
     let url = rabbitmq();
     let connection = Connection::connect(&url, ConnectionProperties::default())
         .await
@@ -123,16 +123,16 @@ async fn through_rabbitmq() {
         let declared = channel.queue_declare(queue.as_str().into(), options, FieldTable::default());
         declared.await.unwrap();
         let delivery = RabbitMqDelivery::new(&url).routing_key(&queue);
-        hears_each_once(program, &queue, delivery).await;
+        assert_processed_once(program, &queue, delivery).await;
     }
 }
 
 #[tokio::test]
-async fn through_a_redis_stream() {
+async fn redis_stream_consumers_skip_duplicates() {
     for program in [rust("redis"), python("from_redis")] {
         let stream = unique_name();
         let delivery = RedisStreamsDelivery::new(redis()).stream(&stream);
-        hears_each_once(program, &stream, delivery).await;
+        assert_processed_once(program, &stream, delivery).await;
         let client = redis::Client::open(redis()).unwrap();
         let mut connection = client.get_multiplexed_async_connection().await.unwrap();
         let _: i32 = redis::cmd("DEL")
@@ -144,7 +144,7 @@ async fn through_a_redis_stream() {
 }
 
 #[tokio::test]
-async fn through_kafka() {
+async fn the_kafka_consumer_skips_duplicates() {
     let topic = unique_name();
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", kafka_broker());
@@ -153,14 +153,14 @@ async fn through_kafka() {
     let created = admin.create_topics([&new], &AdminOptions::new()).await;
     created.unwrap()[0].as_ref().unwrap();
     let delivery = KafkaDelivery::new(kafka_broker()).topic(&topic);
-    hears_each_once(python("from_kafka"), &topic, delivery).await;
+    assert_processed_once(python("from_kafka"), &topic, delivery).await;
 }
 
 #[tokio::test]
-async fn through_a_webhook() {
+async fn the_webhook_consumer_skips_duplicates() {
     let port = hare_seaorm_tests::free_port();
     let mut program = python("from_webhook");
     program.env("PORT", port.to_string());
     let target = Target::new(format!("http://127.0.0.1:{port}/")).standard_secret(SECRET);
-    hears_each_once(program, "", WebhookDelivery::new(target)).await;
+    assert_processed_once(program, "", WebhookDelivery::new(target)).await;
 }

@@ -26,7 +26,7 @@ fn get_health(address: &str) -> String {
 }
 
 #[test]
-fn it_delivers_and_is_healthy_until_a_signal_stops_it() {
+fn the_service_delivers_and_is_healthy_until_a_signal_stops_it() {
     for signal in ["-TERM", "-INT"] {
         let mut service = Service(
             Command::new(env!("CARGO_BIN_EXE_relay-service"))

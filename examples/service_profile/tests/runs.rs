@@ -5,7 +5,7 @@ use hare_seaorm_tests::service::kafka_broker;
 use hare_seaorm_tests::{Backend, Service, TestDb};
 
 #[tokio::test]
-async fn events_go_where_their_topic_says_with_their_author() {
+async fn events_are_routed_by_topic_and_carry_their_author() {
     let t = TestDb::empty(Backend::Postgres).await;
     let (broker, topic) = (
         kafka_broker(),

@@ -51,13 +51,13 @@ fn send(address: &str, target: &str, host: &str, password: Option<&str>) -> Stri
     let request = format!("{target} HTTP/1.1\r\nHost: {host}\r\n{login}Connection: close\r\n\r\n");
     let mut stream = TcpStream::connect(address).unwrap();
     stream.write_all(request.as_bytes()).unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response
 }
 
 #[test]
-fn it_requires_the_password_and_its_own_host_name() {
+fn the_dashboard_requires_the_password_and_an_allowed_host() {
     let (_shop, address, password) = start();
     for target in [
         "GET /outbox",
@@ -70,21 +70,21 @@ fn it_requires_the_password_and_its_own_host_name() {
             ("localhost", Some("wrong"), 401),
             ("other.example", Some(password.as_str()), 403),
         ] {
-            let answer = send(&address, target, host, password);
+            let response = send(&address, target, host, password);
             assert!(
-                answer.starts_with(&format!("HTTP/1.1 {status}")),
-                "{target} {host}: {answer}"
+                response.starts_with(&format!("HTTP/1.1 {status}")),
+                "{target} {host}: {response}"
             );
         }
     }
     for target in ["GET /outbox?act=pause", "GET /outbox/?act=pause"] {
-        let answer = send(&address, target, "localhost", Some(&password));
-        assert!(answer.contains("Pause a topic"), "{target}: {answer}");
+        let response = send(&address, target, "localhost", Some(&password));
+        assert!(response.contains("Pause a topic"), "{target}: {response}");
     }
 }
 
 #[test]
-fn it_says_why_an_event_is_stuck_and_who_changed_a_price() {
+fn the_dashboard_shows_why_an_event_is_stuck_and_who_changed_a_price() {
     let (_shop, address, password) = start();
     let page = |query| {
         send(

@@ -12,8 +12,8 @@ use tempfile::TempDir;
 use tenants::{Budget, Share, Storage, TenantError, Tenants};
 use tokio::sync::Notify;
 
-/// Returns no tenants yet, with 1,000 bytes of memory per connection, and the directory for their
-/// SQLite files.
+/// Returns an empty set of tenants, with 1,000 bytes of memory per connection, and the directory
+/// for their SQLite files.
 fn no_tenants(t: &TestDb, connections: u32) -> (Tenants, TempDir) {
     let directory = tempfile::tempdir().unwrap();
     let storage = match t.backend {

@@ -5,15 +5,15 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
 #[test]
-fn it_runs_by_one_command_and_ends() {
+fn the_demo_delivers_its_events_and_exits() {
     let output = Command::new(env!("CARGO_BIN_EXE_timer-flush"))
         .env_remove("DATABASE_URL")
         .output()
         .unwrap();
-    let told = String::from_utf8(output.stdout).unwrap();
+    let stdout = String::from_utf8(output.stdout).unwrap();
     assert!(
         output.status.success(),
-        "{told}{}",
+        "{stdout}{}",
         String::from_utf8_lossy(&output.stderr)
     );
     for line in [
@@ -25,12 +25,12 @@ fn it_runs_by_one_command_and_ends() {
         "published: 3",
         "dead_lettered: 0",
     ] {
-        assert!(told.contains(line), "{line} is missing in:\n{told}");
+        assert!(stdout.contains(line), "{line} is missing in:\n{stdout}");
     }
 }
 
 #[test]
-fn a_pass_that_cannot_be_done_fails_the_job() {
+fn an_unreachable_database_fails_the_job() {
     let output = Command::new(env!("CARGO_BIN_EXE_timer-flush"))
         .env("DATABASE_URL", "sqlite://no/such/folder.db")
         .output()
@@ -39,7 +39,7 @@ fn a_pass_that_cannot_be_done_fails_the_job() {
 }
 
 #[test]
-fn a_missing_table_is_named() {
+fn the_error_names_a_missing_table() {
     let folder = tempfile::tempdir().unwrap();
     let url = format!(
         "sqlite://{}?mode=rwc",
@@ -50,14 +50,14 @@ fn a_missing_table_is_named() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut told = String::new();
+    let mut first_error = String::new();
     BufReader::new(job.stderr.take().unwrap())
-        .read_line(&mut told)
+        .read_line(&mut first_error)
         .unwrap();
     job.kill().unwrap();
     job.wait().unwrap();
     assert!(
-        told.contains("the outbox table `hare_outbox` is missing"),
-        "{told}"
+        first_error.contains("the outbox table `hare_outbox` is missing"),
+        "{first_error}"
     );
 }

@@ -37,7 +37,7 @@ impl Topology for Galera {
         &self.endpoints
     }
 
-    async fn strike(campaign: &mut Campaign<Self>, fault: Fault) {
+    async fn inject(campaign: &mut Campaign<Self>, fault: Fault) {
         campaign.relays.thaw_all();
         let node = campaign.tally.restarts % NODES;
         match fault {

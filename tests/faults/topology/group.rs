@@ -36,7 +36,7 @@ impl Topology for Group {
         std::slice::from_ref(&self.endpoint)
     }
 
-    async fn strike(campaign: &mut Campaign<Self>, fault: Fault) {
+    async fn inject(campaign: &mut Campaign<Self>, fault: Fault) {
         campaign.relays.thaw_all();
         let group = &campaign.servers;
         let primary = group.primary(0).await;

@@ -38,7 +38,7 @@ pub(crate) trait Topology: Debug + Sized {
     fn endpoints(&self) -> &[Endpoint];
 
     /// Injects a fault, and returns once every endpoint accepts writes again.
-    async fn strike(campaign: &mut Campaign<Self>, fault: Self::Fault);
+    async fn inject(campaign: &mut Campaign<Self>, fault: Self::Fault);
 
     /// Waits until the first endpoint has applied the commits of the others.
     async fn catch_up(&self) {}
@@ -68,14 +68,14 @@ impl Endpoint {
 
     /// Waits until the relays have stopped using a server that has become read-only.
     async fn until_relays_leave(&self, server: &Server, seed: u64) {
-        let begun = Instant::now();
+        let started_at = Instant::now();
         while self
             .relays
             .idle_time(server)
             .is_some_and(|idle| idle < IDLE)
         {
             assert!(
-                begun.elapsed() < RECONNECT_TIMEOUT,
+                started_at.elapsed() < RECONNECT_TIMEOUT,
                 "HARE_TEST_SEED={seed}: relays still use the read-only server after {RECONNECT_TIMEOUT:?}"
             );
             tokio::time::sleep(POLL_INTERVAL).await;

@@ -30,7 +30,7 @@ impl Topology for Replicated {
         std::slice::from_ref(&self.endpoint)
     }
 
-    async fn strike(campaign: &mut Campaign<Self>, fault: Fault) {
+    async fn inject(campaign: &mut Campaign<Self>, fault: Fault) {
         match fault {
             Fault::Failover => return campaign.fail_over().await,
             Fault::Switchover => return campaign.switch_over().await,

@@ -50,7 +50,7 @@ async fn relays_only_widen_the_topics_and_an_operator_narrows_them(t: Migrated) 
     // The old version restarts during the deploy.
     let old = version(&["order"]);
     let refund = write(&t, "refund", Some("k")).await;
-    let behind = write(&t, "order", Some("k")).await;
+    let blocked = write(&t, "order", Some("k")).await;
     let other = write(&t, "order", None).await;
     flush(&old).await;
     assert_eq!(taken(&delivery), [other]);
@@ -62,11 +62,11 @@ async fn relays_only_widen_the_topics_and_an_operator_narrows_them(t: Migrated) 
         "refund"
     );
     flush(&new).await;
-    assert_eq!(taken(&delivery), [refund, behind]);
+    assert_eq!(taken(&delivery), [refund, blocked]);
 
     // The deploy is rolled back.
     write(&t, "refund", Some("k")).await;
-    let behind = write(&t, "order", Some("k")).await;
+    let blocked = write(&t, "order", Some("k")).await;
     assert_eq!(flush(&old).await.claimed, 0);
     assert_eq!(
         admin(&t)
@@ -78,7 +78,7 @@ async fn relays_only_widen_the_topics_and_an_operator_narrows_them(t: Migrated) 
     write(&t, "refund", Some("k")).await;
     let later = write(&t, "order", Some("k")).await;
     flush(&old).await;
-    assert_eq!(taken(&delivery), [behind, later]);
+    assert_eq!(taken(&delivery), [blocked, later]);
     assert_eq!(status_of(&t, &name).await.pending, 0);
 }
 

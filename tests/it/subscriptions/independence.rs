@@ -64,7 +64,7 @@ async fn each_subscription_retries_on_its_own_schedule(t: Migrated) {
 
 #[on_every_backend]
 async fn each_subscription_has_its_own_dead_letters_and_policy(t: Migrated) {
-    let [dead, behind] = write_keys(&t, ["a", "a"]).await;
+    let [dead, blocked] = write_keys(&t, ["a", "a"]).await;
     let (mut relay, [healthy]) = relay_for(&t.db, ["healthy"]);
     let blocking = MemoryDelivery::new();
     let skipping = MemoryDelivery::new();
@@ -82,7 +82,7 @@ async fn each_subscription_has_its_own_dead_letters_and_policy(t: Migrated) {
     assert_eq!(flush(&relay).await.dead_lettered, 2);
     assert_eq!(
         [taken(&healthy), taken(&blocking), taken(&skipping)],
-        [vec![dead, behind], vec![], vec![behind]]
+        [vec![dead, blocked], vec![], vec![blocked]]
     );
     assert!(dead_letters_of(&t, "healthy").await.is_empty());
     let id = row(&t, dead).await.id;
@@ -100,7 +100,7 @@ async fn each_subscription_has_its_own_dead_letters_and_policy(t: Migrated) {
     assert_eq!((shown.attempts, shown.payload.as_str()), (1, r#""body""#));
     assert_eq!(handle.dead_letters().retry(&all).await.unwrap(), 1);
     assert_eq!(flush(&relay).await.claimed, 2);
-    assert_eq!(taken(&blocking), [dead, behind]);
+    assert_eq!(taken(&blocking), [dead, blocked]);
 
     let handle = admin(&t).subscription("skipping").await.unwrap();
     assert_eq!(handle.dead_letters().remove(&all).await.unwrap(), 1);
@@ -165,7 +165,7 @@ async fn a_pause_applies_to_one_subscription_or_to_the_whole_outbox(t: Migrated)
 }
 
 #[on_every_backend]
-async fn a_replay_repeats_only_what_its_subscription_has_received(t: Migrated) {
+async fn a_replay_repeats_only_the_events_that_its_subscription_received(t: Migrated) {
     let first = write(&t, "mail", Some("a")).await;
     write(&t, "other", Some("a")).await;
     let second = write(&t, "mail", Some("a")).await;

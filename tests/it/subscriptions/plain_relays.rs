@@ -195,7 +195,7 @@ async fn events_that_a_released_relay_took_are_reported(t: Migrated) {
     assert_eq!(flush(&relay).await.delivered, 1);
     admin(&t).check().await.unwrap().into_result().unwrap();
 
-    // The log is shared by all tests, so each database has another number of events.
+    // The log is shared by all tests, so each database uses a different number of events.
     let mut bypassed = Vec::new();
     for _ in 0..2 + t.backend as usize {
         let sequence = write(&t, "bypassed", None).await;

@@ -200,7 +200,7 @@ async fn the_page_shows_changes_as_text_and_resumes_after_a_restart() {
 }
 
 #[tokio::test]
-async fn it_needs_no_setup_and_rejects_bad_input() {
+async fn the_example_needs_no_setup_and_rejects_bad_input() {
     let mut desk = Helpdesk::start(&[]).await;
     assert!(desk.url.starts_with("http://127.0.0.1:"), "{}", desk.url);
     desk.wait_for("partner: down for 20s", 1).await;
