@@ -490,15 +490,23 @@ async fn a_search_pages_through_a_large_table(t: TestDb) {
     const EVENTS: usize = 120_000;
     let wanted = write(&t, "the.oldest", "Needle:1", "fine").await;
     deliver(&t).await;
-    let numbers = "WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 400)";
+    let numbers = "WITH RECURSIVE numbers (n) AS \
+                   (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 400)";
+    let insert = "INSERT INTO hare_outbox (id, topic, payload, headers, published_at)";
+    let from = "FROM numbers AS a, numbers AS b WHERE a.n <= 300";
     let rows = match t.backend {
-            Backend::Postgres => format!("{numbers} INSERT INTO hare_outbox (id, topic, payload, headers, published_at)
-                SELECT gen_random_uuid(), 't', '{{}}', '{{}}', now() FROM numbers AS a, numbers AS b WHERE a.n <= 300"),
-            Backend::MariaDb | Backend::MySql => format!("INSERT INTO hare_outbox (id, topic, payload, headers, published_at) {numbers}
-                SELECT unhex(lpad(hex(a.n * 1000 + b.n), 32, '0')), 't', '{{}}', '{{}}', UTC_TIMESTAMP(6) FROM numbers AS a, numbers AS b WHERE a.n <= 300"),
-            Backend::Sqlite => format!("{numbers} INSERT INTO hare_outbox (id, topic, payload, headers, published_at)
-                SELECT randomblob(16), 't', '{{}}', '{{}}', strftime('%Y-%m-%d %H:%M:%f000+00:00', 'now') FROM numbers AS a, numbers AS b WHERE a.n <= 300"),
-        };
+        Backend::Postgres => format!(
+            "{numbers} {insert} SELECT gen_random_uuid(), 't', '{{}}', '{{}}', now() {from}"
+        ),
+        Backend::MariaDb | Backend::MySql => format!(
+            "{insert} {numbers} SELECT unhex(lpad(hex(a.n * 1000 + b.n), 32, '0')), \
+             't', '{{}}', '{{}}', UTC_TIMESTAMP(6) {from}"
+        ),
+        Backend::Sqlite => format!(
+            "{numbers} {insert} SELECT randomblob(16), 't', '{{}}', '{{}}', \
+             strftime('%Y-%m-%d %H:%M:%f000+00:00', 'now') {from}"
+        ),
+    };
     t.execute(&rows).await;
     assert_eq!(t.count("hare_outbox").await as usize, EVENTS + 1);
     let site = Site::of(Dashboard::new(t.db.clone())).await;

@@ -549,7 +549,12 @@ async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
         "CONCAT(name, '-', n)"
     };
     let columns = "outbox, topics, revision, created_at, start_mode, is_started";
-    t.execute(&format!("INSERT INTO hare_subscription (name, {columns}) SELECT {name}, {columns} FROM hare_subscription, {}", numbers(996))).await;
+    t.execute(&format!(
+        "INSERT INTO hare_subscription (name, {columns}) \
+         SELECT {name}, {columns} FROM hare_subscription, {}",
+        numbers(996)
+    ))
+    .await;
     let event = write(&t, "order.paid", "", "gone").await;
     deliver_to_subscriptions(&t).await;
     t.execute(&format!(

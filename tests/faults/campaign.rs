@@ -251,12 +251,14 @@ impl<T: Topology> Campaign<T> {
     async fn cut_connections(&mut self) {
         let (all, cut) = match self.t.backend {
             Backend::Postgres => (
-                "SELECT CAST(pid AS bigint) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()",
+                "SELECT CAST(pid AS bigint) FROM pg_stat_activity \
+                 WHERE datname = current_database() AND pid <> pg_backend_pid()",
                 "SELECT pg_terminate_backend",
             ),
             _ => (
                 &*format!(
-                    "SELECT CAST(ID AS SIGNED) FROM {} WHERE USER = 'app' AND ID <> CONNECTION_ID()",
+                    "SELECT CAST(ID AS SIGNED) FROM {} \
+                     WHERE USER = 'app' AND ID <> CONNECTION_ID()",
                     self.t.backend.processlist()
                 ),
                 "KILL ",

@@ -82,7 +82,8 @@ impl<T: Topology> Campaign<T> {
                 .sum::<usize>(),
         );
         println!(
-            "{silenced} connections silenced, {switchovers} switchovers, {failovers} failovers that discarded {} events; \
+            "{silenced} connections silenced, {switchovers} switchovers, \
+             {failovers} failovers that discarded {} events; \
              peak backlog {} events, longest delay {} s",
             self.discarded.len(),
             self.backlog.peak(),
@@ -127,7 +128,8 @@ impl<T: Topology> Campaign<T> {
                 histories += &self.history(*event).await;
             }
             panic!(
-                "HARE_TEST_SEED={}: events of `{consumer}` are lost, invented or out of order\n{histories}",
+                "HARE_TEST_SEED={}: events of `{consumer}` are lost, invented or \
+                 out of order\n{histories}",
                 self.seed
             );
         }
@@ -318,7 +320,8 @@ impl<T: Topology> Campaign<T> {
                     (sent.sequence, sent.key.unwrap_or_default(), sent.relay);
                 writeln!(
                     text,
-                    "  {seconds:.3}s: {answer:?} by {consumer} on route {route:?} from relay {relay}{killed} (sequence {sequence}, key `{key}`)"
+                    "  {seconds:.3}s: {answer:?} by {consumer} on route {route:?} \
+                     from relay {relay}{killed} (sequence {sequence}, key `{key}`)"
                 )
                 .unwrap();
             }

@@ -14,7 +14,11 @@ mod comment {
 
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "cases_comment")]
-    #[hare(capture(app = "cases", payload = "before_and_after", outbox = hare_seaorm::history::Entity))]
+    #[hare(capture(
+        app = "cases",
+        payload = "before_and_after",
+        outbox = hare_seaorm::history::Entity
+    ))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,
@@ -52,11 +56,13 @@ async fn create_tables(t: &TestDb, schema: Schema) {
         ""
     };
     t.execute(&format!(
-        "CREATE TABLE cases_post (id INTEGER PRIMARY KEY, pos INT NOT NULL, cover_id INT{constraint})"
+        "CREATE TABLE cases_post \
+         (id INTEGER PRIMARY KEY, pos INT NOT NULL, cover_id INT{constraint})"
     ))
     .await;
     t.execute(&format!(
-        "CREATE TABLE cases_comment (id INTEGER PRIMARY KEY, post_id INT NOT NULL, reply_to INT {not_null}, \
+        "CREATE TABLE cases_comment \
+         (id INTEGER PRIMARY KEY, post_id INT NOT NULL, reply_to INT {not_null}, \
          FOREIGN KEY (post_id) REFERENCES cases_post (id) ON DELETE CASCADE, \
          FOREIGN KEY (reply_to) REFERENCES cases_comment (id) ON DELETE CASCADE)"
     ))
@@ -403,7 +409,8 @@ async fn undo_leaves_a_deferrable_constraint_immediate_in_the_callers_transactio
 /// Creates `cases_post`, and `cases_comment` with a nullable reference in `reply_to`.
 async fn create_with(t: &TestDb, post_constraints: &str, comment_constraints: &str) {
     t.execute(&format!(
-        "CREATE TABLE cases_post (id INTEGER PRIMARY KEY, pos INT NOT NULL, cover_id INT, {post_constraints})"
+        "CREATE TABLE cases_post \
+         (id INTEGER PRIMARY KEY, pos INT NOT NULL, cover_id INT, {post_constraints})"
     ))
     .await;
     t.execute(&format!(

@@ -135,7 +135,10 @@ async fn clear(t: &TestDb) {
 
 fn is_incomplete_at(history: &History<loan::Entity>, time: DateTimeUtc) -> bool {
     let result = history.at(time);
-    matches!(result, Err(error @ Error::Unsupported { .. }) if error.to_string().contains("incomplete"))
+    matches!(
+        result,
+        Err(error @ Error::Unsupported { .. }) if error.to_string().contains("incomplete")
+    )
 }
 
 async fn has_horizon_table(manager: &SchemaManager<'_>) -> bool {

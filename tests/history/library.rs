@@ -15,7 +15,11 @@ pub(crate) mod author {
 
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "archive_author")]
-    #[hare(capture(app = "archive", payload = "before_and_after", outbox = hare_seaorm::history::Entity))]
+    #[hare(capture(
+        app = "archive",
+        payload = "before_and_after",
+        outbox = hare_seaorm::history::Entity
+    ))]
     pub struct Model {
         #[sea_orm(primary_key)]
         pub id: i32,
@@ -43,7 +47,11 @@ pub(crate) mod book {
 
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "archive_book")]
-    #[hare(capture(app = "archive", payload = "before_and_after", outbox = hare_seaorm::history::Entity))]
+    #[hare(capture(
+        app = "archive",
+        payload = "before_and_after",
+        outbox = hare_seaorm::history::Entity
+    ))]
     pub struct Model {
         #[sea_orm(primary_key)]
         pub id: i32,
@@ -77,7 +85,11 @@ pub(crate) mod shelf {
 
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "archive_shelf")]
-    #[hare(capture(app = "archive", payload = "before_and_after", outbox = hare_seaorm::history::Entity))]
+    #[hare(capture(
+        app = "archive",
+        payload = "before_and_after",
+        outbox = hare_seaorm::history::Entity
+    ))]
     pub struct Model {
         #[sea_orm(primary_key)]
         pub id: i32,
@@ -156,7 +168,11 @@ pub(crate) mod section {
 
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "archive_section")]
-    #[hare(capture(app = "archive", payload = "before_and_after", outbox = hare_seaorm::history::Entity))]
+    #[hare(capture(
+        app = "archive",
+        payload = "before_and_after",
+        outbox = hare_seaorm::history::Entity
+    ))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,
@@ -177,7 +193,11 @@ pub(crate) mod bale {
 
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "archive_bale")]
-    #[hare(capture(app = "archive", payload = "before_and_after", outbox = hare_seaorm::history::Entity))]
+    #[hare(capture(
+        app = "archive",
+        payload = "before_and_after",
+        outbox = hare_seaorm::history::Entity
+    ))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,

@@ -28,7 +28,11 @@ mod ticket {
 
     #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "cases_ticket")]
-    #[hare(capture(app = "cases", payload = "before_and_after", outbox = super::shared_outbox::Entity))]
+    #[hare(capture(
+        app = "cases",
+        payload = "before_and_after",
+        outbox = super::shared_outbox::Entity
+    ))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,

@@ -26,7 +26,11 @@ mod sample {
 
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "cases_sample")]
-    #[hare(capture(app = "cases", payload = "before_and_after", outbox = hare_seaorm::history::Entity))]
+    #[hare(capture(
+        app = "cases",
+        payload = "before_and_after",
+        outbox = hare_seaorm::history::Entity
+    ))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,

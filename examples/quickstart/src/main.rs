@@ -84,7 +84,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         tokio::time::sleep(Duration::from_millis(10)).await; // wait for the retry backoff
     }
     println!(
-        "\n{delivered} events delivered, {failed} attempts failed; the rolled-back loan has no event."
+        "\n{delivered} events delivered, {failed} attempts failed; \
+         the rolled-back loan has no event."
     );
     Ok(())
 }

@@ -89,7 +89,8 @@ async fn assert_processed_once(mut program: Command, queue: &str, delivery: impl
     let change = |status: &str| {
         let payload = json!({
             "model": "library.Loan", "operation": "update", "pk": 7, "changed": ["status"],
-            "before": null, "after": {"id": 7, "status": status}, "occurred_at": "2026-12-01T12:00:00+00:00",
+            "before": null, "after": {"id": 7, "status": status},
+            "occurred_at": "2026-12-01T12:00:00+00:00",
         });
         event("library.loan.updated", &payload)
     };

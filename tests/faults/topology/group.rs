@@ -112,7 +112,8 @@ impl Group {
     /// Waits until `member` sees a group of `size` members that are all online and have a primary.
     async fn until_online(&self, member: usize, size: usize) {
         let is_online = format!(
-            "SELECT COUNT(*) = {size} AND MIN(member_state = 'ONLINE') AND MAX(member_role = 'PRIMARY') \
+            "SELECT COUNT(*) = {size} AND MIN(member_state = 'ONLINE') \
+             AND MAX(member_role = 'PRIMARY') \
              FROM performance_schema.replication_group_members"
         );
         until(&admin(&self.members[member]).await, &is_online).await;

@@ -76,7 +76,8 @@ impl Endpoint {
         {
             assert!(
                 started_at.elapsed() < RECONNECT_TIMEOUT,
-                "HARE_TEST_SEED={seed}: relays still use the read-only server after {RECONNECT_TIMEOUT:?}"
+                "HARE_TEST_SEED={seed}: relays still use the read-only server \
+                 after {RECONNECT_TIMEOUT:?}"
             );
             tokio::time::sleep(POLL_INTERVAL).await;
         }

@@ -41,7 +41,11 @@ pub mod node {
 
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "random_node")]
-    #[hare(capture(app = "random", payload = "before_and_after", outbox = hare_seaorm::history::Entity))]
+    #[hare(capture(
+        app = "random",
+        payload = "before_and_after",
+        outbox = hare_seaorm::history::Entity
+    ))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,

@@ -165,7 +165,8 @@ async fn run_programs(t: &TestDb, schema: &Schema, seeds: &[u64], totals: &mut T
             );
             panic!(
                 "seed {seed} failed on {backend:?}\n\n{ddl}\n\n{log}\n\n{failure}\n\nTo rerun it:\n\
-                 HARE_TEST_SEED={seed} HARE_TEST_PROGRAMS=1 cargo test --workspace --locked --test history \
+                 HARE_TEST_SEED={seed} HARE_TEST_PROGRAMS=1 \
+                 cargo test --workspace --locked --test history \
                  random::history_and_undo_match_snapshots::{test}"
             );
         }

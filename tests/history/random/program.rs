@@ -273,7 +273,8 @@ impl<'a> Program<'a> {
                 };
                 if !is_acceptable {
                     return Err(format!(
-                        "wrong answer for {key:?} at snapshot {number}, known since {known_since:?}\n\
+                        "wrong answer for {key:?} at snapshot {number}, \
+                         known since {known_since:?}\n\
                          expected: {expected:?}\nfound: {answer:?}"
                     )
                     .into());

@@ -37,11 +37,13 @@ async fn a_poll_reads_neither_the_history_nor_the_backlog_of_another_subscriptio
     ))
     .await;
     t.execute(
-            "INSERT INTO hare_delivery (sequence, subscription_id, id, topic, ordering_key, created_at, published_at) \
-             SELECT o.sequence, s.id, o.id, o.topic, o.ordering_key, o.created_at, CASE WHEN s.name = 'current' THEN o.published_at END \
-             FROM hare_outbox AS o, hare_subscription AS s",
-        )
-        .await;
+        "INSERT INTO hare_delivery \
+         (sequence, subscription_id, id, topic, ordering_key, created_at, published_at) \
+         SELECT o.sequence, s.id, o.id, o.topic, o.ordering_key, o.created_at, \
+         CASE WHEN s.name = 'current' THEN o.published_at END \
+         FROM hare_outbox AS o, hare_subscription AS s",
+    )
+    .await;
 
     for has_statistics in [false, true] {
         if has_statistics {

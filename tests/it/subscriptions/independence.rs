@@ -89,7 +89,10 @@ async fn each_subscription_has_its_own_dead_letters_and_policy(t: Migrated) {
     for (name, releases_key) in [("blocking", false), ("skipping", true)] {
         let listed = dead_letters_of(&t, name).await;
         assert!(
-            matches!(&listed[..], [letter] if letter.id == id && letter.releases_key == releases_key),
+            matches!(
+                &listed[..],
+                [letter] if letter.id == id && letter.releases_key == releases_key
+            ),
             "{listed:?}"
         );
     }

@@ -180,7 +180,10 @@ async fn the_admin_the_observer_and_the_log_show_each_subscription(t: Migrated) 
         .unwrap()
         .unwrap();
     assert!(
-        matches!(&shown.waits_for, Some(WaitsFor::Earlier { event, .. }) if event.sequence == first),
+        matches!(
+            &shown.waits_for,
+            Some(WaitsFor::Earlier { event, .. }) if event.sequence == first
+        ),
         "{shown:?}"
     );
 }

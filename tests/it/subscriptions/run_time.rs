@@ -186,11 +186,13 @@ async fn a_thousand_idle_subscriptions_cost_about_as_many_statements_as_one(t: M
         .unwrap();
     let alone = statements_of_a_run(&t).await;
     t.execute(&format!(
-            r#"INSERT INTO hare_subscription (outbox, name, topics, start_mode, is_started, revision, created_at)
-               SELECT s.outbox, n, '["idle"]', s.start_mode, s.is_started, n, s.created_at FROM hare_subscription AS s, {}"#,
-            numbers(1_000)
-        ))
-        .await;
+        "INSERT INTO hare_subscription \
+         (outbox, name, topics, start_mode, is_started, revision, created_at) \
+         SELECT s.outbox, n, '[\"idle\"]', s.start_mode, s.is_started, n, s.created_at \
+         FROM hare_subscription AS s, {}",
+        numbers(1_000)
+    ))
+    .await;
     let with_idle = statements_of_a_run(&t).await;
     assert!(
         with_idle <= alone + 20,
