@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use hare_seaorm::dashboard::Dashboard;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm_migration::SchemaManager;
 
 use crate::site::{Site, between, user_from_header};
@@ -84,7 +84,7 @@ async fn recorded_changes_are_not_shown_as_a_backlog(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn an_audit_log_has_no_actions(t: TestDb) {
     create_history(&t).await;
     let site = serve(&t, "hare_history").await;

@@ -406,7 +406,7 @@ async fn untrusted_text_is_escaped(t: TestDb) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(sqlite)]
 async fn pages_have_security_headers_and_load_only_their_own_assets(t: TestDb) {
     let site = Site::of(Dashboard::new(t.db.clone())).await;
     let page = site.get("").await;

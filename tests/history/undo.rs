@@ -4,7 +4,7 @@ use hare_seaorm::capture::Operation;
 use hare_seaorm::history::{self, Change};
 use hare_seaorm::{Error, outbox};
 use hare_seaorm_tests::statements::Statements;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{
     ActiveModelTrait, ColumnTrait, DbErr, EntityTrait, IntoActiveModel, ModelTrait, QueryFilter,
@@ -629,11 +629,9 @@ async fn a_constraint_violation_rolls_back_the_whole_undo(t: Library) {
     assert_eq!(outbox::Entity::find().all(&t.db).await.unwrap(), []);
 }
 
-#[on_every_backend]
+// SQLite has one writer at a time.
+#[on_backends(postgres, mariadb, mysql)]
 async fn undo_waits_for_a_concurrent_update(t: Library) {
-    if t.backend == Backend::Sqlite {
-        return; // SQLite has one writer at a time.
-    }
     let shelf = in_request("one", add_shelf(&t.db, "cellar")).await;
     let changes = changes_of(&t, "one").await;
     let txn = t.db.begin().await.unwrap();

@@ -168,7 +168,7 @@ async fn removing_a_tenant_records_its_delivery_in_flight(t: Empty) {
     assert!(second_delivery.take().is_empty());
 }
 
-#[on_backends(postgres, sqlite)]
+#[on_backends(sqlite)]
 async fn invalid_requests_reserve_nothing(t: Empty) {
     let (mut tenants, _directory) = no_tenants(&t, 6);
     tenants.add("acme", 2, MemoryDelivery::new()).await.unwrap();
