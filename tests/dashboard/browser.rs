@@ -36,6 +36,9 @@ impl Browser {
                 "--no-first-run",
                 &scheme,
             ])
+            // Keep the browser's own requests, such as update checks, off the network.
+            .args(["--no-proxy-server", "--disable-background-networking"])
+            .arg("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
             .arg(format!("--user-data-dir={}", profile.display()))
             .arg(url)
             .stdout(Stdio::null())

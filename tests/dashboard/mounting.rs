@@ -12,6 +12,7 @@ async fn nest_service_serves_the_path_with_and_without_a_trailing_slash(t: TestD
     let dashboard = Dashboard::new(t.db.clone()).operator(user_from_header);
     let site =
         Site::serve(Router::new().nest_service("/ops/outbox", dashboard.into_router())).await;
+    let client = reqwest::Client::builder().no_proxy().build().unwrap();
     for slash in ["", "/"] {
         assert!(site.page(slash).await.contains("No undelivered events"));
         assert!(
@@ -20,8 +21,7 @@ async fn nest_service_serves_the_path_with_and_without_a_trailing_slash(t: TestD
                 .contains("No matching events")
         );
         site.page(&format!("{slash}?file=dashboard.css")).await;
-        let request =
-            reqwest::Client::new().post(format!("http://{}/ops/outbox{slash}", site.address));
+        let request = client.post(format!("http://{}/ops/outbox{slash}", site.address));
         let response = request
             .header("x-user", "ada")
             .body("act=resume&topic=mail")

@@ -38,8 +38,9 @@ impl Browser {
                 "--disable-gpu",
                 "--no-first-run",
             ])
-            .args(["--remote-debugging-pipe", "--no-proxy-server"])
+            .arg("--remote-debugging-pipe")
             // Keep the browser's own requests, such as update checks, off the network.
+            .args(["--no-proxy-server", "--disable-background-networking"])
             .arg("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
             .arg(format!("--user-data-dir={}", profile.path().display()))
             .stdin(Stdio::piped())
