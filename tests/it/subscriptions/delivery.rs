@@ -25,7 +25,7 @@ use super::fixtures::{
     taken_by_key, write_bulk,
 };
 use crate::relay::bench::{
-    MINUTE, UNPUBLISHED, asking, message, sequences, write, write_and_wake, write_keys,
+    MINUTE, UNPUBLISHED, manual_delivery, message, sequences, write, write_and_wake, write_keys,
     write_messages,
 };
 
@@ -317,7 +317,7 @@ async fn an_event_is_found_behind_more_unwanted_events_than_one_dispatch_takes(t
 #[on_every_backend]
 async fn stopping_finishes_the_sends_in_flight_and_releases_the_other_events(t: Migrated) {
     let written = write_keys(&t, ["k"; 3]).await;
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let relay = empty_relay(&t.db).subscribe(Subscription::new("mail", delivery));
     let handle = relay.start().unwrap();
     let mut send = sends.next().await;

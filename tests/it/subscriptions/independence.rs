@@ -16,7 +16,7 @@ use super::fixtures::{
     taken_by_key,
 };
 use crate::relay::bench::{
-    MINUTE, SECOND, asking, message, row, sequences, write, write_and_wake, write_keys,
+    MINUTE, SECOND, manual_delivery, message, row, sequences, write, write_and_wake, write_keys,
 };
 
 #[on_every_backend]
@@ -246,7 +246,7 @@ async fn a_rate_limit_slows_only_its_subscription(t: Migrated) {
 async fn a_subscription_that_hangs_or_is_unavailable_delays_no_other(t: Migrated) {
     let (relay, [healthy, down]) = relay_for(&t.db, ["healthy", "down"]);
     down.fail_when(|_: &Model| Some(DeliveryError::unavailable("refused").retry_after(MINUTE)));
-    let (hanging, mut sends) = asking();
+    let (hanging, mut sends) = manual_delivery();
     let wakeup = Arc::new(InProcessWakeup::new());
     let clock = TestClock::new();
     let relay = relay

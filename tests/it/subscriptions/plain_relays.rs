@@ -13,7 +13,7 @@ use super::fixtures::{
     HOUR, Migrated, admin, dead_letters_of, flush, migrate, relay_for, taken, taken_by_key,
 };
 use crate::relay::bench::{
-    MINUTE, SECOND, UNPUBLISHED, asking, at, foreign_token, message, relay, set, write,
+    MINUTE, SECOND, UNPUBLISHED, at, foreign_token, manual_delivery, message, relay, set, write,
     write_and_wake, write_keys,
 };
 use crate::relay::logs;
@@ -142,7 +142,7 @@ async fn zero_retention_spares_an_event_that_was_dispatched_during_its_plain_del
             write(&t, "short", None).await,
             write(&t, "long", None).await,
         ];
-        let (delivery, mut sends) = asking();
+        let (delivery, mut sends) = manual_delivery();
         let plain = relay(&t.db, delivery)
             .topic_retention(pattern, Retention::new().published(Duration::ZERO));
         let (subscribed, [mail]) = relay_for(&t.db, ["mail"]);

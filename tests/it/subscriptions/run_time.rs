@@ -14,7 +14,7 @@ use super::fixtures::{
     Migrated, admin, empty_relay, flush, health_of, relay_for, status_of, taken,
 };
 use crate::relay::bench::{
-    MINUTE, UNPUBLISHED, asking, is_for, message, write_and_wake, write_keys,
+    MINUTE, UNPUBLISHED, is_for, manual_delivery, message, write_and_wake, write_keys,
 };
 use crate::relay::logs;
 
@@ -60,7 +60,7 @@ async fn statements_of_a_run(t: &TestDb) -> usize {
 
 #[on_every_backend]
 async fn a_running_relay_serves_a_subscription_from_its_creation_to_its_removal(t: Migrated) {
-    let (delivery, mut sends) = asking();
+    let (delivery, mut sends) = manual_delivery();
     let delivery = Arc::new(delivery);
     let definitions = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&definitions);
