@@ -223,9 +223,7 @@ impl CheckedEntity<'_> {
 
     /// Generates one link method, with `bounds` added to its `where` clause.
     ///
-    /// The method calls SeaORM's trait method of the same name. If the junction entity is captured,
-    /// the generated method first wraps `db` in a connection that writes events for the junction
-    /// rows that SeaORM inserts or deletes.
+    /// The method forwards to the function of the same name in `__private::links`.
     fn link_method(
         &self,
         name: &str,
@@ -262,12 +260,7 @@ impl CheckedEntity<'_> {
                 // call site. As in SeaORM, such a model compiles but cannot use the link methods.
                 for<'__hare> Self: ::core::marker::Sync,
             {
-                match #private::links::capturing::<J, C>(db) {
-                    ::core::option::Option::Some(db) => ::std::boxed::Box::pin(async move {
-                        #sea_orm::ActiveModelTrait::#name(self, junction, #arguments &db).await
-                    }),
-                    _ => #sea_orm::ActiveModelTrait::#name(self, junction, #arguments db),
-                }
+                #private::links::#name(self, junction, #arguments db)
             }
         }
     }

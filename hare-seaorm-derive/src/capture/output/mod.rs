@@ -59,45 +59,61 @@ impl CheckedEntity<'_> {
     ///
     /// The library's hooks call the user's `CaptureBehavior`. They also capture writes from generic
     /// code, which calls SeaORM's trait methods instead of the generated inherent methods.
+    ///
+    /// The signatures are what `#[async_trait]` makes of SeaORM's `async fn`s. They are written out
+    /// so that each method can return the library's boxed future, without an `async` block of its
+    /// own to compile and to allocate.
     fn active_model_behavior_impl(&self) -> TokenStream {
         let private = &self.private;
         let sea_orm = quote!(#private::sea_orm);
-        let result = quote!(::core::result::Result);
+        let hook = |name, parameters, arguments, ok_type| {
+            quote! {
+                fn #name<'db, 'future, C>(
+                    #parameters
+                ) -> #private::BoxFuture<'future, ::core::result::Result<#ok_type, #sea_orm::DbErr>>
+                where
+                    C: #sea_orm::ConnectionTrait + 'future,
+                    'db: 'future,
+                    Self: 'future,
+                {
+                    #private::hooks::#name::<Self, C>(#arguments)
+                }
+            }
+        };
+        let hooks = [
+            hook(
+                quote!(before_save),
+                quote!(self, db: &'db C, insert: bool),
+                quote!(self, db, insert),
+                quote!(Self),
+            ),
+            hook(
+                quote!(after_save),
+                quote!(model: Model, db: &'db C, insert: bool),
+                quote!(model, db, insert),
+                quote!(Model),
+            ),
+            hook(
+                quote!(before_delete),
+                quote!(self, db: &'db C),
+                quote!(self, db),
+                quote!(Self),
+            ),
+            hook(
+                quote!(after_delete),
+                quote!(self, db: &'db C),
+                quote!(self, db),
+                quote!(Self),
+            ),
+        ];
         quote! {
-            #[#private::async_trait]
             #[automatically_derived]
             impl #sea_orm::ActiveModelBehavior for ActiveModel {
                 fn new() -> Self {
                     <Self as #private::CaptureBehavior>::new()
                 }
 
-                async fn before_save<C>(self, db: &C, insert: bool) -> #result<Self, #sea_orm::DbErr>
-                where
-                    C: #sea_orm::ConnectionTrait,
-                {
-                    #private::hooks::before_save(self, db, insert).await
-                }
-
-                async fn after_save<C>(model: Model, db: &C, insert: bool) -> #result<Model, #sea_orm::DbErr>
-                where
-                    C: #sea_orm::ConnectionTrait,
-                {
-                    #private::hooks::after_save::<ActiveModel, C>(model, db, insert).await
-                }
-
-                async fn before_delete<C>(self, db: &C) -> #result<Self, #sea_orm::DbErr>
-                where
-                    C: #sea_orm::ConnectionTrait,
-                {
-                    #private::hooks::before_delete(self, db).await
-                }
-
-                async fn after_delete<C>(self, db: &C) -> #result<Self, #sea_orm::DbErr>
-                where
-                    C: #sea_orm::ConnectionTrait,
-                {
-                    #private::hooks::after_delete(self, db).await
-                }
+                #(#hooks)*
             }
         }
     }

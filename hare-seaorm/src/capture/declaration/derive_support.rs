@@ -30,13 +30,19 @@ pub fn name_of_module(module_path: &str) -> String {
 pub fn sensitive_key<E: EntityTrait>(
     sensitive: &[(&'static str, E::Column)],
 ) -> Option<ConfigError> {
-    let is_key = |column: &E::Column| E::PrimaryKey::from_column(*column).is_some();
-    let (field, _) = sensitive.iter().find(|(_, column)| is_key(column))?;
-    Some(ConfigError::new(format!(
-        "cannot mark `{field}` of the table `{}` as `sensitive`: it is part of the primary key, \
-         which every event includes as `pk`",
-        E::default().table_name()
-    )))
+    for (field, column) in sensitive {
+        if E::PrimaryKey::from_column(*column).is_some() {
+            return Some(sensitive_key_error(field, E::default().table_name()));
+        }
+    }
+    None
+}
+
+fn sensitive_key_error(field: &str, table: &str) -> ConfigError {
+    ConfigError::new(format!(
+        "cannot mark `{field}` of the table `{table}` as `sensitive`: it is part of the primary \
+         key, which every event includes as `pk`"
+    ))
 }
 
 /// Describes an entry of `outbox_columns`, which copies `source` to the column `target` of the

@@ -1,30 +1,36 @@
 //! Erases the type of a captured entity, so that the engine is compiled only once.
+//!
+//! The generic code here is compiled for every captured entity, in the user's crate. It therefore
+//! uses plain loops, and leaves the rest to functions that are not generic. A closure in a generic
+//! function has a new type per entity, and so does every iterator adapter that takes it.
 
 use std::any::TypeId;
 use std::marker::PhantomData;
-use std::mem::take;
 
 use itertools::Itertools;
-use sea_orm::sea_query::{Expr, IntoValueTuple};
+use sea_orm::sea_query::{DynIden, Expr, IntoValueTuple};
 use sea_orm::{
-    ColumnTrait, ColumnType, DbBackend, DbErr, EntityTrait, FromQueryResult, IdenStatic, Iterable,
-    ModelTrait, PrimaryKeyToColumn, PrimaryKeyTrait, QueryResult, TryFromU64, TryGetableMany,
-    Value,
+    ColumnDef, ColumnTrait, ColumnType, DbBackend, DbErr, EntityTrait, FromQueryResult, IdenStatic,
+    Iterable, ModelTrait, PrimaryKeyToColumn, PrimaryKeyTrait, QueryResult, TryFromU64,
+    TryGetableMany, Value,
 };
 
 use super::captured_change::CapturedChange;
-use super::{CapturedEntity, Declaration, JsonForm};
+use super::extension::Extension;
+use super::{CapturedEntity, JsonForm};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_model::{AnyModel, EntityModel, expect_downcast};
 use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::data::column::{Column, JsonWith, TypedColumn};
 use crate::capture::data::key::Key;
 use crate::capture::data::options::Code;
+use crate::capture::data::outbox_column::OutboxColumn;
 use crate::capture::data::row::Row;
 use crate::capture::data::table_name::TableName;
 use crate::capture::data::typed_entity::{
     AdditionsPerChange, AnyChange, CallbackFuture, ChangeCallback, ChangeParts, TypedEntity,
 };
+use crate::capture::data::value_kind::ValueKind;
 use crate::connection::CallbackConn;
 use crate::error::Error;
 use crate::outbox::OutboxEntity;
@@ -36,40 +42,33 @@ impl AnyEntity {
     /// here would create a cycle: `H` is defined in the `history` module, which depends on
     /// `capture`.
     pub fn of<E: CapturedEntity, H: OutboxEntity>() -> Self {
-        let mut declaration = E::declaration();
+        let declaration = E::declaration();
         let outbox = AnyOutbox::of::<E::Outbox>();
         let has_sink = declaration.code == Code::Sink;
         let is_history_only = !has_sink && outbox.table == TableName::of::<H>();
         let has_history_copies = declaration.history && !has_sink && !is_history_only;
-        let columns: Vec<Column> = E::Column::iter()
-            .map(|column| Column::of(column, &declaration))
-            .collect();
-        let index_of = |name: &str| columns.iter().position(|column| column.name == name);
-        let indexes_of = |fields: &[(&str, E::Column)]| -> Vec<usize> {
-            fields
-                .iter()
-                .filter_map(|(_, column)| index_of(column.as_str()))
-                .collect()
-        };
-        let key_indexes: Vec<usize> = E::PrimaryKey::iter()
-            .filter_map(|key| index_of(key.into_column().as_str()))
-            .collect();
-        let compared_indexes: Option<Vec<usize>> = declaration.compared.map(|compared| {
+
+        let mut columns = Columns::default();
+        for column in E::Column::iter() {
+            columns.0.push(Column::of::<E>(column));
+        }
+        let stored = field_names(declaration.stored);
+        columns.assign_fields(&stored, declaration.kinds, declaration.former_fields);
+        for (field, function) in declaration.json_with {
+            columns.assign_json_with(field, erase_json_with::<E>(*function));
+        }
+        let mut key_indexes = Vec::new();
+        for key in E::PrimaryKey::iter() {
+            key_indexes.extend(columns.index_of(key.into_column().as_str()));
+        }
+        let compared = match declaration.compared {
             // `hare_history` records a change of any column, even if it is the entity's outbox.
-            let fields = if is_history_only {
-                declaration.stored
-            } else {
-                compared
-            };
-            let key = key_indexes.iter().copied();
-            key.chain(indexes_of(fields)).unique().collect()
-        });
-        let copied_columns = take(&mut declaration.outbox_columns)
-            .into_iter()
-            .filter_map(|column| index_of(column.source).map(|source| (column, source)))
-            .sorted_by_key(|(column, _)| column.name)
-            .collect();
+            Some(_) if is_history_only => Some(stored.clone()),
+            Some(compared) => Some(field_names(compared)),
+            None => None,
+        };
         let module = std::any::type_name::<E>();
+        let label = declaration.label();
         Self {
             id: TypeId::of::<E>(),
             module: module.strip_suffix("::Entity").unwrap_or(module),
@@ -77,14 +76,14 @@ impl AnyEntity {
             table_ref: E::default().table_ref(),
             outbox,
             history: has_history_copies.then(AnyOutbox::of::<H>),
+            model_indexes: columns.indexes_of(&stored),
+            image_indexes: columns.indexes_of(&field_names(declaration.held)),
+            compared_indexes: columns.compared_indexes(&key_indexes, compared.as_deref()),
             key_indexes,
-            model_indexes: indexes_of(declaration.stored),
-            image_indexes: indexes_of(declaration.held),
-            compared_indexes,
-            copied_columns,
+            copied_columns: columns.with_sources(declaration.outbox_columns),
             generates_keys: E::PrimaryKey::auto_increment(),
-            label: declaration.label(),
-            former_labels: declaration.former_labels(),
+            former_labels: former_labels(declaration.app, &label, declaration.renamed_from),
+            label,
             removed_fields: declaration.removed_fields,
             app: declaration.app,
             name: declaration.name,
@@ -92,9 +91,9 @@ impl AnyEntity {
             operations: declaration.operations,
             config_error: declaration.refusal,
             topic: declaration.topic,
-            topic_with: declaration.topic_with.map(erase_callback::<E, _>),
+            topic_with: erase_callback::<E, _>(declaration.topic_with),
             ordering_key: declaration.ordering_key,
-            ordering_key_with: declaration.ordering_key_with.map(erase_callback::<E, _>),
+            ordering_key_with: erase_callback::<E, _>(declaration.ordering_key_with),
             code: declaration.code,
             envelope: declaration.envelope,
             operation_format: declaration.operation_format,
@@ -102,42 +101,130 @@ impl AnyEntity {
             strategy: declaration.strategy,
 
             typed: const { &EntityAdapter::<E>(PhantomData) },
-            columns,
+            columns: columns.0,
         }
     }
 }
 
+/// The name of a model's field, and the name of its column.
+#[derive(Clone, Copy)]
+struct FieldName {
+    field: &'static str,
+    column: &'static str,
+}
+
+/// Replaces each field's typed column with its name.
+fn field_names<C: IdenStatic>(fields: &[(&'static str, C)]) -> Vec<FieldName> {
+    let mut names = Vec::with_capacity(fields.len());
+    for (field, column) in fields {
+        let column = column.as_str();
+        names.push(FieldName { field, column });
+    }
+    names
+}
+
+/// Returns the labels that older events may have. A name in `renamed_from` that has no dot belongs
+/// to `app`.
+fn former_labels(app: &str, label: &str, renamed_from: &[&str]) -> Vec<String> {
+    let labels = renamed_from.iter().map(|former| {
+        if former.contains('.') {
+            (*former).to_owned()
+        } else {
+            format!("{app}.{former}")
+        }
+    });
+    labels.filter(|former| former != label).unique().collect()
+}
+
+/// The columns of an entity, while its [`AnyEntity`] is being built.
+#[derive(Default)]
+struct Columns(Vec<Column>);
+
+impl Columns {
+    /// Records the field of each column that has one. `kinds` is parallel to `fields`.
+    fn assign_fields(
+        &mut self,
+        fields: &[FieldName],
+        kinds: &[fn() -> ValueKind],
+        former_fields: &[(&str, &'static [&'static str])],
+    ) {
+        for (names, kind) in fields.iter().zip(kinds) {
+            let Some(index) = self.index_of(names.column) else {
+                continue;
+            };
+            let column = &mut self.0[index];
+            column.field = names.field;
+            column.kind = Some(kind());
+            if let Some((_, former)) = former_fields.iter().find(|(of, _)| *of == names.field) {
+                column.former_fields = former;
+            }
+        }
+    }
+
+    /// Records the `json_with` function of `field`.
+    fn assign_json_with(&mut self, field: &str, function: JsonWith) {
+        let has_field = |column: &&mut Column| column.kind.is_some() && column.field == field;
+        if let Some(column) = self.0.iter_mut().find(has_field) {
+            column.json_with = Some(function);
+        }
+    }
+
+    fn index_of(&self, name: &str) -> Option<usize> {
+        self.0.iter().position(|column| column.name == name)
+    }
+
+    fn indexes_of(&self, fields: &[FieldName]) -> Vec<usize> {
+        fields
+            .iter()
+            .filter_map(|names| self.index_of(names.column))
+            .collect()
+    }
+
+    /// Returns the indexes of the key's columns, followed by those of the other `compared` fields.
+    fn compared_indexes(
+        &self,
+        key: &[usize],
+        compared: Option<&[FieldName]>,
+    ) -> Option<Vec<usize>> {
+        let compared = self.indexes_of(compared?);
+        Some(key.iter().copied().chain(compared).unique().collect())
+    }
+
+    /// Pairs each outbox column with the index of its source, and sorts the pairs by name.
+    fn with_sources(&self, outbox_columns: Vec<OutboxColumn>) -> Vec<(OutboxColumn, usize)> {
+        outbox_columns
+            .into_iter()
+            .filter_map(|column| self.index_of(column.source).map(|source| (column, source)))
+            .sorted_by_key(|(column, _)| column.name)
+            .collect()
+    }
+}
+
 impl Column {
-    /// Erases the type of `column`, and looks up its field and options in `declaration`.
-    fn of<E: EntityTrait>(column: E::Column, declaration: &Declaration<E>) -> Self {
-        let name = column.as_str();
-        let model_field = declaration
-            .stored
-            .iter()
-            .zip(declaration.kinds)
-            .find(|((_, candidate), _)| candidate.as_str() == name);
-        let (field, kind) = match model_field {
-            Some(((field, _), value_kind)) => (*field, Some(value_kind())),
-            None => (name, None),
-        };
-        let former_fields = declaration
-            .former_fields
-            .iter()
-            .find(|(candidate, _)| *candidate == field)
-            .map(|(_, former_fields)| *former_fields)
-            .unwrap_or_default();
-        let json_with = declaration
-            .json_with
-            .iter()
-            .find(|(candidate, _)| *candidate == field)
-            .map(|(_, function)| erase_json_with::<E>(*function));
-        let def = column.def();
+    /// Erases the type of `column`. The result has no field until [`Columns::assign_fields`].
+    fn of<E: EntityTrait>(column: E::Column) -> Self {
+        Self::without_field(
+            column.as_str(),
+            &column.def(),
+            E::PrimaryKey::from_column(column).is_some(),
+            column.as_column_ref(),
+            Box::new(ColumnAdapter::<E>(column)),
+        )
+    }
+
+    fn without_field(
+        name: &'static str,
+        def: &ColumnDef,
+        is_key: bool,
+        reference: (DynIden, DynIden),
+        typed: Box<dyn TypedColumn>,
+    ) -> Self {
         Self {
             name,
-            field,
-            former_fields,
-            kind,
-            is_key: E::PrimaryKey::from_column(column).is_some(),
+            field: name,
+            former_fields: &[],
+            kind: None,
+            is_key,
             is_unique: def.is_unique(),
             may_be_null: def.is_null(),
             is_date: matches!(
@@ -147,9 +234,9 @@ impl Column {
                     | ColumnType::Timestamp
                     | ColumnType::TimestampWithTimeZone
             ),
-            json_with,
-            reference: column.as_column_ref(),
-            typed: Box::new(ColumnAdapter::<E>(column)),
+            json_with: None,
+            reference,
+            typed,
         }
     }
 }
@@ -164,11 +251,17 @@ impl Row {
     }
 }
 
+/// A `topic_with` or `ordering_key_with` function of the entity `E`.
+type TypedCallback<E, T> = fn(&CapturedChange<E>) -> Result<T, Error>;
+
 /// Wraps a topic or ordering key function of the entity `E`, so that it takes an [`AnyChange`].
 fn erase_callback<E: CapturedEntity, T: 'static>(
-    function: fn(&CapturedChange<E>) -> Result<T, Error>,
-) -> ChangeCallback<T> {
-    Box::new(move |change| function(expect_downcast((**change).downcast_ref())))
+    function: Option<TypedCallback<E, T>>,
+) -> Option<ChangeCallback<T>> {
+    let function = function?;
+    Some(Box::new(move |change| {
+        function(expect_downcast((**change).downcast_ref()))
+    }))
 }
 
 /// Wraps a `json_with` function of the entity `E`, so that it takes an [`AnyModel`].
@@ -178,10 +271,23 @@ fn erase_json_with<E: EntityTrait>(function: JsonForm<E>) -> JsonWith {
 
 /// Restores the type of `changes`. Panics if a change belongs to an entity other than `E`.
 fn downcast_changes<E: CapturedEntity>(changes: Vec<AnyChange>) -> Vec<CapturedChange<E>> {
-    changes
-        .into_iter()
-        .map(|change| *expect_downcast(change.downcast().ok()))
-        .collect()
+    let mut typed = Vec::with_capacity(changes.len());
+    for change in changes {
+        typed.push(*expect_downcast(change.downcast().ok()));
+    }
+    typed
+}
+
+/// Erases the outbox type `O` from the results of an `extend` function.
+fn into_additions<O: OutboxEntity>(
+    extensions: CallbackFuture<'_, Vec<Option<Extension<O>>>>,
+) -> CallbackFuture<'_, AdditionsPerChange> {
+    Box::pin(async move {
+        let extensions = extensions.await?.into_iter();
+        Ok(extensions
+            .map(|extension| extension.map(Into::into))
+            .collect())
+    })
 }
 
 /// Implements [`TypedEntity`] for the entity `E`.
@@ -194,9 +300,10 @@ impl<E: CapturedEntity> TypedEntity for EntityAdapter<E> {
     }
 
     fn read_key(&self, row: &QueryResult) -> Result<Key, DbErr> {
-        let columns: Vec<String> = E::PrimaryKey::iter()
-            .map(|key| key.as_str().to_owned())
-            .collect();
+        let mut columns = Vec::new();
+        for key in E::PrimaryKey::iter() {
+            columns.push(key.as_str().to_owned());
+        }
         let key = <E::PrimaryKey as PrimaryKeyTrait>::ValueType::try_get_many(row, "", &columns)?;
         Ok(key.into_value_tuple().into_iter().collect())
     }
@@ -215,15 +322,7 @@ impl<E: CapturedEntity> TypedEntity for EntityAdapter<E> {
         db: &'c CallbackConn<'c>,
         changes: Vec<AnyChange>,
     ) -> CallbackFuture<'c, AdditionsPerChange> {
-        let extensions = E::extend_changes(db, downcast_changes(changes));
-        Box::pin(async move {
-            let additions: AdditionsPerChange = extensions
-                .await?
-                .into_iter()
-                .map(|extension| extension.map(Into::into))
-                .collect();
-            Ok(additions)
-        })
+        into_additions(E::extend_changes(db, downcast_changes(changes)))
     }
 
     fn sink<'c>(

@@ -16,7 +16,6 @@ pub(crate) mod template;
 use std::borrow::Cow;
 
 use futures_util::future::BoxFuture;
-use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbErr, EntityTrait};
 
 use self::captured_change::CapturedChange;
@@ -124,8 +123,7 @@ pub trait CapturedEntity: EntityTrait {
         changes: Vec<CapturedChange<Self>>,
     ) -> BoxFuture<'c, Result<Extensions<Self>, DbErr>> {
         let _ = db;
-        let extensions: Extensions<Self> = changes.iter().map(|_| None).collect();
-        Box::pin(std::future::ready(Ok(extensions)))
+        no_extensions(changes.len())
     }
 
     /// Passes `changes` to the entity's sink.
@@ -139,6 +137,14 @@ pub trait CapturedEntity: EntityTrait {
         let _ = (db, changes);
         Box::pin(std::future::ready(Ok(())))
     }
+}
+
+/// Returns `count` empty extensions. Generic only over the outbox, which most entities share.
+fn no_extensions<'c, O: OutboxEntity>(
+    count: usize,
+) -> BoxFuture<'c, Result<Vec<Option<Extension<O>>>, DbErr>> {
+    let extensions = (0..count).map(|_| None).collect();
+    Box::pin(std::future::ready(Ok(extensions)))
 }
 
 /// The capture options of an entity, as the derive generates them from `#[hare(capture(...))]`.
@@ -200,23 +206,6 @@ impl<E: EntityTrait> Declaration<E> {
     /// Returns the name that identifies the entity in events, such as `library.Loan`.
     pub fn label(&self) -> String {
         format!("{}.{}", self.app, self.name)
-    }
-
-    /// Returns `renamed_from` as full labels, without duplicates and without the current label.
-    ///
-    /// An entry without a dot is a former name in the current app.
-    fn former_labels(&self) -> Vec<String> {
-        let labels = self.renamed_from.iter().map(|former| {
-            if former.contains('.') {
-                (*former).to_owned()
-            } else {
-                format!("{}.{former}", self.app)
-            }
-        });
-        labels
-            .filter(|label| *label != self.label())
-            .unique()
-            .collect()
     }
 }
 

@@ -19,6 +19,10 @@
 //! functions then only run the entity's `CaptureBehavior` hooks and record the *expected
 //! statement*: the SQL that SeaORM is about to run, which lets the connection identify the entity.
 //!
+//! The hooks return boxed futures, which the derive passes on unchanged. If the generated code
+//! awaited an `async fn` instead, the compiler would prove the engine's whole future `Send` four
+//! times per entity. `benchmarks/build_time.py` measures this.
+//!
 //! # Limitations
 //!
 //! - On a plain pool, an insert or delete cannot share a transaction with its event. The write is
@@ -64,141 +68,158 @@ use crate::transaction::{ResumedWrite, Savepoint, Written, atomic, deliver_signa
 ///
 /// On a plain pool or in a plain transaction, this function runs a captured update itself. It
 /// returns the updated row with every column `Unchanged`, so that SeaORM runs no second `UPDATE`.
-pub async fn before_save<A, C>(active_model: A, db: &C, insert: bool) -> Result<A, DbErr>
+pub fn before_save<'a, A, C>(
+    active_model: A,
+    db: &'a C,
+    insert: bool,
+) -> BoxFuture<'a, Result<A, DbErr>>
 where
     A: ActiveModelTrait + CaptureBehavior + Send + 'static,
     A::Entity: CapturedEntity,
     ModelOf<A>: IntoActiveModel<A> + 'static,
     C: ConnectionTrait,
 {
-    let conn = Conn::new(db);
-    let entity = A::Entity::captured();
-    if insert {
-        let mode = hook_mode(conn, entity, Operation::Insert)?;
-        let active_model = CaptureBehavior::before_save(active_model, db, true).await?;
-        if mode == HookMode::Savepoint {
-            let exclusive = ExclusiveConn::acquire(conn).await?;
-            Savepoint::open_between_hooks(&exclusive).await?.suspend();
+    Box::pin(async move {
+        let conn = Conn::new(db);
+        let entity = A::Entity::captured();
+        if insert {
+            let mode = hook_mode(conn, entity, Operation::Insert)?;
+            let active_model = CaptureBehavior::before_save(active_model, db, true).await?;
+            if mode == HookMode::Savepoint {
+                let exclusive = ExclusiveConn::acquire(conn).await?;
+                Savepoint::open_between_hooks(&exclusive).await?.suspend();
+            }
+            if mode != HookMode::Passthrough || conn.captures_statements() {
+                expect_statement(conn, &active_model, Operation::Insert);
+            }
+            return Ok(active_model);
         }
-        if mode != HookMode::Passthrough || conn.captures_statements() {
-            expect_statement(conn, &active_model, Operation::Insert);
-        }
-        return Ok(active_model);
-    }
 
-    // The write is an update. A capturing connection captures it when SeaORM runs it.
-    if conn.captures_statements() {
-        let active_model = CaptureBehavior::before_save(active_model, db, false).await?;
-        expect_statement(conn, &active_model, Operation::Update);
-        return Ok(active_model);
-    }
-    // Call `route` only for its errors. It rejects an unsupported or forbidden update before the
-    // entity's hook can have side effects.
-    route(conn, entity, Operation::Update)?;
-    let active_model = CaptureBehavior::before_save(active_model, db, false).await?;
-    // If the primary key is not set, SeaORM returns an error and writes nothing.
-    if !active_model.is_update() {
-        return Ok(active_model);
-    }
-    let statement = Update::one(active_model.clone()).validate()?.into_query();
-    if statement.get_values().is_empty() {
-        return Ok(active_model);
-    }
-    match capture(conn, entity, Write::Update(statement), ResultMode::Rows).await? {
-        Handled::Captured(outcome) => {
-            let updated = outcome.into_model::<A::Entity>()?;
-            Ok(updated.ok_or(DbErr::RecordNotUpdated)?.into_active_model())
+        // The write is an update. A capturing connection captures it when SeaORM runs it.
+        if conn.captures_statements() {
+            let active_model = CaptureBehavior::before_save(active_model, db, false).await?;
+            expect_statement(conn, &active_model, Operation::Update);
+            return Ok(active_model);
         }
-        Handled::Passthrough => Ok(active_model),
-    }
+        // Call `route` only for its errors. It rejects an unsupported or forbidden update before the
+        // entity's hook can have side effects.
+        route(conn, entity, Operation::Update)?;
+        let active_model = CaptureBehavior::before_save(active_model, db, false).await?;
+        // If the primary key is not set, SeaORM returns an error and writes nothing.
+        if !active_model.is_update() {
+            return Ok(active_model);
+        }
+        let statement = Update::one(active_model.clone()).validate()?.into_query();
+        if statement.get_values().is_empty() {
+            return Ok(active_model);
+        }
+        match capture(conn, entity, Write::Update(statement), ResultMode::Rows).await? {
+            Handled::Captured(outcome) => {
+                let updated = outcome.into_model::<A::Entity>()?;
+                Ok(updated.ok_or(DbErr::RecordNotUpdated)?.into_active_model())
+            }
+            Handled::Passthrough => Ok(active_model),
+        }
+    })
 }
 
 /// Emits the event of an insert on a plain connection, and then runs the entity's `after_save`
 /// hook. Implements `ActiveModelBehavior::after_save`.
-pub async fn after_save<A, C>(row: ModelOf<A>, db: &C, insert: bool) -> Result<ModelOf<A>, DbErr>
+pub fn after_save<'a, A, C>(
+    row: ModelOf<A>,
+    db: &'a C,
+    insert: bool,
+) -> BoxFuture<'a, Result<ModelOf<A>, DbErr>>
 where
     A: ActiveModelTrait + CaptureBehavior + Send + 'static,
     A::Entity: CapturedEntity,
     C: ConnectionTrait,
 {
-    if insert {
-        let conn = Conn::new(db);
-        let entity = A::Entity::captured();
-        forget_statement(conn, entity, Operation::Insert);
-        let mode = hook_mode(conn, entity, Operation::Insert)?;
-        if mode != HookMode::Passthrough {
-            // Fetch the JSON columns as the database stores them, for use in the event. `row` holds
-            // parsed JSON, in which a long number may have lost precision.
-            let stored = with_stored_json(conn, Row::of::<A::Entity>(row.clone())).await?;
-            finish_write(conn, mode, RowChange::inserted(&stored)).await?;
+    Box::pin(async move {
+        if insert {
+            let conn = Conn::new(db);
+            let entity = A::Entity::captured();
+            forget_statement(conn, entity, Operation::Insert);
+            let mode = hook_mode(conn, entity, Operation::Insert)?;
+            if mode != HookMode::Passthrough {
+                // Fetch the JSON columns as the database stores them, for use in the event. `row` holds
+                // parsed JSON, in which a long number may have lost precision.
+                let stored = with_stored_json(conn, Row::of::<A::Entity>(row.clone())).await?;
+                finish_write(conn, mode, RowChange::inserted(&stored)).await?;
+            }
         }
-    }
-    <A as CaptureBehavior>::after_save(row, db, insert).await
+        <A as CaptureBehavior>::after_save(row, db, insert).await
+    })
 }
 
 /// Runs the entity's `before_delete` hook. Implements `ActiveModelBehavior::before_delete`.
 ///
 /// On a plain connection, a captured delete also locks the row. If the row exists, it is returned
 /// with every column `Unchanged`, and [`after_delete`] uses it as the before image.
-pub async fn before_delete<A, C>(active_model: A, db: &C) -> Result<A, DbErr>
+pub fn before_delete<'a, A, C>(active_model: A, db: &'a C) -> BoxFuture<'a, Result<A, DbErr>>
 where
     A: ActiveModelTrait + CaptureBehavior + Send + 'static,
     A::Entity: CapturedEntity,
     ModelOf<A>: IntoActiveModel<A> + 'static,
     C: ConnectionTrait,
 {
-    let conn = Conn::new(db);
-    let entity = A::Entity::captured();
-    let mode = hook_mode(conn, entity, Operation::Delete)?;
-    let active_model = CaptureBehavior::before_delete(active_model, db).await?;
-    if conn.captures_statements() {
+    Box::pin(async move {
+        let conn = Conn::new(db);
+        let entity = A::Entity::captured();
+        let mode = hook_mode(conn, entity, Operation::Delete)?;
+        let active_model = CaptureBehavior::before_delete(active_model, db).await?;
+        if conn.captures_statements() {
+            expect_statement(conn, &active_model, Operation::Delete);
+            return Ok(active_model);
+        }
+        // If the primary key is not set, SeaORM returns an error and deletes nothing.
+        let Some(key) = primary_key(&active_model) else {
+            return Ok(active_model);
+        };
+        // Check for a cascade even in `Passthrough` mode, where this row gets no event. The delete can
+        // still cascade to rows of another entity that is captured.
+        reject_cascading_delete(conn, entity, &key).await?;
+        if mode == HookMode::Passthrough {
+            return Ok(active_model);
+        }
+        let active_model = match begin_delete(conn, entity, mode, &key).await? {
+            Some(row) => row.into_model::<A::Entity>()?.into_active_model(),
+            // The row does not exist. `reset_all` turns every `Unchanged` column into `Set`, which
+            // tells `after_delete` to emit no event.
+            None => active_model.reset_all(),
+        };
         expect_statement(conn, &active_model, Operation::Delete);
-        return Ok(active_model);
-    }
-    // If the primary key is not set, SeaORM returns an error and deletes nothing.
-    let Some(key) = primary_key(&active_model) else {
-        return Ok(active_model);
-    };
-    // Check for a cascade even in `Passthrough` mode, where this row gets no event. The delete can
-    // still cascade to rows of another entity that is captured.
-    reject_cascading_delete(conn, entity, &key).await?;
-    if mode == HookMode::Passthrough {
-        return Ok(active_model);
-    }
-    let active_model = match begin_delete(conn, entity, mode, &key).await? {
-        Some(row) => row.into_model::<A::Entity>()?.into_active_model(),
-        // The row does not exist. `reset_all` turns every `Unchanged` column into `Set`, which
-        // tells `after_delete` to emit no event.
-        None => active_model.reset_all(),
-    };
-    expect_statement(conn, &active_model, Operation::Delete);
-    Ok(active_model)
+        Ok(active_model)
+    })
 }
 
 /// Emits the event of a delete on a plain connection, and then runs the entity's `after_delete`
 /// hook. Implements `ActiveModelBehavior::after_delete`.
-pub async fn after_delete<A, C>(active_model: A, db: &C) -> Result<A, DbErr>
+pub fn after_delete<'a, A, C>(active_model: A, db: &'a C) -> BoxFuture<'a, Result<A, DbErr>>
 where
     A: ActiveModelTrait + CaptureBehavior + TryIntoModel<ModelOf<A>> + Send + 'static,
     A::Entity: CapturedEntity,
     C: ConnectionTrait,
 {
-    let conn = Conn::new(db);
-    let entity = A::Entity::captured();
-    forget_statement(conn, entity, Operation::Delete);
-    let mode = hook_mode(conn, entity, Operation::Delete)?;
-    // Emit an event only if the row existed. `before_delete` signals that by returning the row with
-    // every column `Unchanged`.
-    let is_unchanged = |column| matches!(active_model.get(column), ActiveValue::Unchanged(_));
-    if mode != HookMode::Passthrough && <A::Entity as EntityTrait>::Column::iter().all(is_unchanged)
-    {
-        let row = Row::of::<A::Entity>(active_model.clone().try_into_model()?);
-        let finish = finish_write(conn, mode, RowChange::deleted(&row));
-        // Drop the row before the await. `finish_write` has already built the event from it.
-        drop(row);
-        finish.await?;
-    }
-    CaptureBehavior::after_delete(active_model, db).await
+    Box::pin(async move {
+        let conn = Conn::new(db);
+        let entity = A::Entity::captured();
+        forget_statement(conn, entity, Operation::Delete);
+        let mode = hook_mode(conn, entity, Operation::Delete)?;
+        // Emit an event only if the row existed. `before_delete` signals that by returning the row with
+        // every column `Unchanged`.
+        let is_unchanged = |column| matches!(active_model.get(column), ActiveValue::Unchanged(_));
+        if mode != HookMode::Passthrough
+            && <A::Entity as EntityTrait>::Column::iter().all(is_unchanged)
+        {
+            let row = Row::of::<A::Entity>(active_model.clone().try_into_model()?);
+            let finish = finish_write(conn, mode, RowChange::deleted(&row));
+            // Drop the row before the await. `finish_write` has already built the event from it.
+            drop(row);
+            finish.await?;
+        }
+        CaptureBehavior::after_delete(active_model, db).await
+    })
 }
 
 /// How the hooks capture a generic insert or delete.
