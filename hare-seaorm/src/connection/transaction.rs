@@ -12,6 +12,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use sea_orm::{
     ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr, TransactionOptions,
     TransactionSession, TransactionTrait,
@@ -35,7 +36,9 @@ use crate::logs::Chain;
 /// # Cancel safety
 /// If cancelled, the transaction is rolled back and its connection is returned to the pool.
 pub async fn begin(db: &DatabaseConnection) -> Result<Transaction, DbErr> {
-    begin_with_options(db, TransactionOptions::default(), Arc::default()).await
+    begin_with_options(db, TransactionOptions::default(), Arc::default())
+        .boxed()
+        .await
 }
 
 /// Like [`begin`], but with custom options and an existing schema cache.
@@ -109,7 +112,11 @@ impl Transaction {
     /// # Cancel safety
     /// This method is not cancel safe. As with any transaction, the outcome is unknown if it is
     /// cancelled while `COMMIT` is in flight.
-    pub async fn commit(mut self) -> Result<(), DbErr> {
+    pub async fn commit(self) -> Result<(), DbErr> {
+        self.commit_and_signal().boxed().await
+    }
+
+    async fn commit_and_signal(mut self) -> Result<(), DbErr> {
         // Lock before checking: a cancelled statement may still be in flight, and may yet cause the
         // database to roll the transaction back.
         let lock = Arc::new(self.session.acquire_lock().await);
@@ -146,7 +153,11 @@ impl Transaction {
     ///
     /// # Cancel safety
     /// If cancelled, the transaction is still rolled back.
-    pub async fn rollback(mut self) -> Result<(), DbErr> {
+    pub async fn rollback(self) -> Result<(), DbErr> {
+        self.roll_back().boxed().await
+    }
+
+    async fn roll_back(mut self) -> Result<(), DbErr> {
         let lock = Arc::new(self.session.acquire_lock().await);
         // SQLite may have rolled back by itself after an error, and would then reject `ROLLBACK`.
         // In that case this call makes sure that an empty replacement transaction is open to roll

@@ -1,5 +1,6 @@
 //! Removes column values from stored events, for erasure requests (GDPR).
 
+use futures_util::FutureExt;
 use itertools::Itertools;
 use sea_orm::ConnectionTrait;
 use serde_json::value::RawValue;
@@ -54,7 +55,11 @@ use crate::store::table::TableNames;
     alias = "forget"
 )]
 pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), Error> {
-    let conn = Conn::new(db);
+    erase_on(Conn::new(db), changes).boxed().await
+}
+
+/// Implements [`erase`].
+async fn erase_on(conn: Conn<'_>, changes: &[Change]) -> Result<(), Error> {
     check_tenants_of(conn, changes).await?;
     let erase_error = |source| Error::database("erasing a history", source);
     let snapshots = unlisted_snapshots(conn, changes)

@@ -8,6 +8,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::marker::PhantomData;
 
+use futures_util::FutureExt;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::IntoValueTuple;
 use sea_orm::{ConnectionTrait, DbErr, ModelTrait, PrimaryKeyTrait, QueryResult};
@@ -107,8 +108,16 @@ pub async fn with_header<T: Serialize + ?Sized>(
     value: &T,
     db: &impl ConnectionTrait,
 ) -> Result<Vec<Change>, Error> {
-    let conn = Conn::new(db);
     let value = JsonText::of(value)?;
+    load_with_header(Conn::new(db), name, value).boxed().await
+}
+
+/// Implements [`with_header`].
+async fn load_with_header(
+    conn: Conn<'_>,
+    name: &str,
+    value: JsonText,
+) -> Result<Vec<Change>, Error> {
     let mut changes = Vec::new();
     for outbox in event_tables(conn).await? {
         let names = table_names(conn, outbox);
@@ -181,16 +190,14 @@ pub(super) fn keep_time_monotonic(change: &mut Change, latest: &mut DateTimeUtc)
 /// Loads the history of the row with this primary key.
 async fn load<E: CapturedEntity>(key: Key, conn: Conn<'_>) -> Result<History<E>, Error> {
     let entity = E::captured();
-    // Box the nested futures. Unboxed, they could make the caller's future type exceed the
-    // compiler's recursion limit.
-    let (changes, current) = Box::pin(load_changes_and_state(conn, entity, &key)).await?;
+    let (changes, current) = load_changes_and_state(conn, entity, &key).boxed().await?;
     Ok(History {
         changes,
         current,
         // The horizon is the time up to which events may have been deleted. Read it after the
         // events: a cleanup raises the horizon before it deletes, so this horizon covers every
         // deleted event that is missing from `changes`.
-        horizon: Box::pin(load_horizon(conn, entity)).await?,
+        horizon: load_horizon(conn, entity).boxed().await?,
         loaded_at: chrono::Utc::now(),
         entity: PhantomData,
     })

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use sea_orm::ConnectionTrait;
 
 use super::entity::Entity;
@@ -32,7 +33,11 @@ const BATCH_SIZE: usize = 1_000;
 /// If cancelled, some events may already be deleted. Call it again to delete the rest.
 #[doc(alias = "retention", alias = "prune", alias = "purge")]
 pub async fn cleanup(older_than: Duration, db: &impl ConnectionTrait) -> Result<u64, Error> {
-    let conn = Conn::new(db);
+    cleanup_on(Conn::new(db), older_than).boxed().await
+}
+
+/// Implements [`cleanup`].
+async fn cleanup_on(conn: Conn<'_>, older_than: Duration) -> Result<u64, Error> {
     let cleanup_error = |source| Error::database("cleaning up the history", source);
     let table = TableName::of::<Entity>();
     #[cfg(feature = "rbac")]

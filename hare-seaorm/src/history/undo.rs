@@ -9,6 +9,7 @@ use std::any::TypeId;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 use uuid::Uuid;
 
@@ -79,7 +80,11 @@ use crate::transaction::{Written, atomic};
 /// rolled back.
 #[doc(alias = "revert", alias = "restore", alias = "undelete")]
 pub async fn undo<C: ConnectionTrait>(changes: &[Change], db: &C) -> Result<(), DbErr> {
-    let conn = Conn::new(db);
+    undo_on(Conn::new(db), changes).boxed().await
+}
+
+/// Implements [`undo`].
+async fn undo_on(conn: Conn<'_>, changes: &[Change]) -> Result<(), DbErr> {
     if changes.is_empty() || conn.is_mock() {
         return Ok(());
     }

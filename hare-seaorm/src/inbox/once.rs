@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr};
 use uuid::Uuid;
@@ -157,16 +158,16 @@ impl Inbox {
         W: AsyncFnOnce(&C::Transaction) -> Result<T, E>,
     {
         let event_id = event_id.to_string();
-        let Some(scope) = self.begin_if_new(db, &event_id).await? else {
+        let Some(scope) = self.begin_if_new(db, &event_id).boxed().await? else {
             return Ok(Processed::Before);
         };
         match work(scope.transaction()).await {
             Ok(value) => {
-                scope.commit().await?;
+                scope.commit().boxed().await?;
                 Ok(Processed::Now(value))
             }
             Err(error) => {
-                scope.roll_back().await;
+                scope.roll_back().boxed().await;
                 Err(error)
             }
         }
@@ -269,6 +270,7 @@ impl Inbox {
             )
         })?;
         let lookup = inbox::lookup(Conn::new(db), &self.consumer, &id, written_at)
+            .boxed()
             .await
             .map_err(|source| Error::database("looking up a received event", source))?;
         // An unprocessed event counts as missed only if the inbox still has an id that was

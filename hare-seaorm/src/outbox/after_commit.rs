@@ -1,5 +1,6 @@
 //! Signalling relays explicitly, for commits that the library cannot observe.
 
+use futures_util::FutureExt;
 use sea_orm::ConnectionTrait;
 
 use super::entity::Entity;
@@ -42,7 +43,7 @@ where
     if let Some(wakeup) = Entity::wakeup() {
         signals.add(&wakeup, topics);
     }
-    signal(Conn::new(db), signals).await
+    signal(Conn::new(db), signals).boxed().await
 }
 
 /// Calls [`deliver_signals`], and converts its error. [`signal_after_commit`] describes the effect

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures_util::TryFutureExt;
+use futures_util::{FutureExt, TryFutureExt};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use super::after_commit::signal;
@@ -89,7 +89,14 @@ where
     C: ConnectionTrait,
     E: OutboxEntity,
 {
-    let conn = Conn::new(db);
+    enqueue_on(Conn::new(db), message).boxed().await
+}
+
+/// Implements [`enqueue`].
+async fn enqueue_on<E: OutboxEntity>(
+    conn: Conn<'_>,
+    message: OutboxMessage<E>,
+) -> Result<Enqueued<E::Model>, Error> {
     let PreparedMessages { events, wakeups } = PreparedMessages::new(conn, [message])?;
     let events = Arc::new(events);
     let mut written = retry_on_conflict(conn, || write_one::<E>(conn, Arc::clone(&events))).await?;
@@ -227,6 +234,14 @@ where
 {
     let conn = Conn::new(db);
     let prepared = PreparedMessages::new(conn, messages)?;
+    write_many::<E>(conn, prepared).boxed().await
+}
+
+/// Writes all events atomically.
+async fn write_many<E: OutboxEntity>(
+    conn: Conn<'_>,
+    prepared: PreparedMessages,
+) -> Result<Vec<Enqueued<E::Model>>, Error> {
     if prepared.events.is_empty() {
         return Ok(Vec::new());
     }

@@ -34,6 +34,7 @@ mod horizon;
 mod lane;
 mod lease;
 pub(crate) mod listen;
+mod loops;
 mod marks;
 mod monitor;
 mod notices;
@@ -62,7 +63,6 @@ mod topics;
 use std::fmt;
 use std::sync::Arc;
 
-use futures_util::FutureExt;
 use parking_lot::Mutex;
 use sea_orm::sea_query::TableRef;
 use sea_orm::{DatabaseConnection, EntityTrait, IdenStatic, Iterable};
@@ -88,6 +88,7 @@ pub use handle::RelayHandle;
 use health::HealthSource;
 pub use health::{ReceiverHealth, ReceiverState, RelayHealth};
 pub(crate) use hold::require_outbox_name;
+use loops::Loops;
 pub use marks::{PREVIOUS_HEADER, REPLAY_HEADER};
 pub use observer::{
     DeadLettered, Delivered, Failed, LeasesLost, PollFailed, RelayObserver, Released,
@@ -96,7 +97,6 @@ use options::RelayOptions;
 pub use policy::DeadLetterPolicy;
 pub use replay::{Progress, Replay};
 pub use retention::Retention;
-use run::Run;
 use state::RelayState;
 use subscriptions::Declarations;
 pub use subscriptions::Subscription;
@@ -149,6 +149,7 @@ pub struct OutboxRelay<E: OutboxEntity = outbox::Entity> {
     declarations: Declarations<E::Model>,
     /// The subscription that this value manages, if it is only a handle for that.
     subscription: Option<SubscriptionRef>,
+    loops: Loops<E>,
 }
 
 impl<E: OutboxEntity> fmt::Debug for OutboxRelay<E> {
@@ -190,7 +191,7 @@ impl std::ops::AddAssign for PollOutcome {
 impl OutboxRelay {
     /// Creates a relay for the built-in outbox. The relay does nothing until it is started.
     pub fn new(db: DatabaseConnection, delivery: impl OutboxDelivery<outbox::Model>) -> Self {
-        Self::for_outbox(db, delivery)
+        Self::with_loops(db, Arc::new(delivery), loops::BUILT_IN)
     }
 
     /// Creates a relay for a custom outbox:
@@ -199,11 +200,21 @@ impl OutboxRelay {
         db: DatabaseConnection,
         delivery: impl OutboxDelivery<E::Model>,
     ) -> OutboxRelay<E> {
-        OutboxRelay {
+        OutboxRelay::with_loops(db, Arc::new(delivery), Loops::new())
+    }
+}
+
+impl<E: OutboxEntity> OutboxRelay<E> {
+    fn with_loops(
+        db: DatabaseConnection,
+        delivery: Arc<dyn OutboxDelivery<E::Model>>,
+        loops: Loops<E>,
+    ) -> Self {
+        Self {
             db,
             table: None,
             state: Arc::new(RelayState::new(delivery.receivers())),
-            delivery: Arc::new(delivery),
+            delivery,
             options: RelayOptions::default(),
             clock: Clock::default(),
             wakeup: None,
@@ -213,11 +224,10 @@ impl OutboxRelay {
             operator: None,
             declarations: Declarations::default(),
             subscription: None,
+            loops,
         }
     }
-}
 
-impl<E: OutboxEntity> OutboxRelay<E> {
     /// Starts the relay in a task on the current tokio runtime.
     ///
     /// The relay runs until you call [`RelayHandle::stop`] or drop its last handle.
@@ -245,7 +255,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
                  `run_until`",
             )
         })?;
-        let run = |stop| self.run(wakeups).until(stop);
+        let run = |stop| (self.loops.run)(self, wakeups, stop);
         Ok(self
             .last_run
             .lock()
@@ -277,7 +287,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     pub async fn run_until(&self, shutdown: impl Future<Output = ()>) -> Result<(), ConfigError> {
         let wakeups = self.checked_wakeups(self.run_problem())?;
         let stop = StopSignal::default();
-        let running = self.run(wakeups).until(stop.clone());
+        let running = (self.loops.run)(self, wakeups, stop.clone());
         tokio::pin!(running, shutdown);
         tokio::select! {
             () = &mut running => {}
@@ -319,7 +329,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     pub async fn poll_once(&self) -> Result<PollOutcome, Error> {
         self.check_for_delivery(self.run_problem())?;
         telemetry::describe();
-        self.poll(&self.context(), self.options.batch_size).await
+        (self.loops.poll)(self, &self.context(), self.options.batch_size).await
     }
 
     /// Delivers the events that are due, up to `limit`, and then returns.
@@ -348,7 +358,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         let mut total = PollOutcome::default();
         while total.claimed < limit {
             let batch_size = self.options.batch_size.min(limit - total.claimed);
-            let outcome = self.poll(&context, batch_size).await?;
+            let outcome = (self.loops.poll)(self, &context, batch_size).await?;
             total += outcome;
             if outcome.claimed == 0 {
                 break;
@@ -377,21 +387,6 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     pub async fn backlog(&self) -> Result<Backlog, Error> {
         self.check_options([])?;
         monitor::backlog(&self.store(), &self.options.topics.filter(), &self.state).await
-    }
-
-    fn run(&self, wakeups: Vec<Arc<dyn OutboxWakeup>>) -> Run<E> {
-        let declarations = self.has_subscriptions().then(|| self.declarations.clone());
-        Run::new(self.context(), wakeups, declarations)
-    }
-
-    async fn poll(&self, context: &RunContext<E>, limit: usize) -> Result<PollOutcome, Error> {
-        if self.has_subscriptions() {
-            subscriptions::poll(context, &self.declarations, limit)
-                .boxed()
-                .await
-        } else {
-            poll::poll(context, limit).await
-        }
     }
 
     fn store(&self) -> Store {
@@ -423,7 +418,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
             table: self.table.clone(),
             options: self.options.clone(),
             subscription: self.subscription.clone(),
-            ..OutboxRelay::for_outbox(self.db.clone(), delivery)
+            ..Self::with_loops(self.db.clone(), Arc::new(delivery), self.loops)
         }
     }
 

@@ -276,6 +276,7 @@ impl Store {
                 async move { Ok(supervise(&db, outbox, deadline, during, work).await) },
             );
         let value = task
+            .boxed()
             .await
             .map_err(|error| Error::database(during, error))??;
         if let Some(deadline) = &self.deadline {

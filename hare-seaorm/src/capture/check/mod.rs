@@ -12,6 +12,7 @@ mod outbox_table;
 mod report;
 mod settings;
 
+use futures_util::FutureExt;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr};
 
 use self::checker::Checker;
@@ -86,6 +87,7 @@ pub async fn check_only<C: ConnectionTrait>(
     entities.sort_by(|a, b| (&a.label, &a.table).cmp(&(&b.label, &b.table)));
     let mut checker = Checker::new(Conn::new(db));
     run_all_checks(&mut checker, &entities)
+        .boxed()
         .await
         .map_err(catalog_error)?;
     Ok(checker.report)

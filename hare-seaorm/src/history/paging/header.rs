@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use futures_util::FutureExt;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 use serde::Serialize;
 use uuid::Uuid;
@@ -59,7 +60,7 @@ pub async fn with_header_paged<T: Serialize + ?Sized>(
     db: &impl ConnectionTrait,
 ) -> Result<ChangePage, Error> {
     let value = JsonText::of(value)?;
-    Box::pin(load(Conn::new(db), name, &value, &options)).await
+    load(Conn::new(db), name, &value, &options).boxed().await
 }
 
 async fn load(

@@ -7,6 +7,7 @@
 use std::marker::PhantomData;
 
 use derive_where::derive_where;
+use futures_util::FutureExt;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::IntoValueTuple;
 use sea_orm::{ConnectionTrait, EntityTrait, ModelTrait, PrimaryKeyTrait};
@@ -162,12 +163,12 @@ async fn load<E: CapturedEntity>(
         Some(Cursor(Position::Row(position))) => Some(position),
         Some(_) => return Err(mismatch_error()),
     };
-    // Box the nested futures. Unboxed, they could make the caller's future type exceed the
-    // compiler's recursion limit.
-    let window = Box::pin(read_window(conn, entity, key, position, &options)).await?;
+    let window = read_window(conn, entity, key, position, &options)
+        .boxed()
+        .await?;
     // Read the horizon after the events. A cleanup raises the horizon before it deletes, so this
     // horizon covers every deleted event that is missing from the page.
-    let horizon = Box::pin(load_horizon(conn, entity)).await?;
+    let horizon = load_horizon(conn, entity).boxed().await?;
     let mut history = History::<E> {
         changes: window.changes,
         current: window.current,

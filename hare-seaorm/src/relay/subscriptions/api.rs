@@ -31,18 +31,14 @@ impl OutboxRelay {
     /// Stop their relays and cleanups before you create the first subscription.
     #[doc(alias = "fan-out")]
     pub fn with_subscriptions(db: DatabaseConnection) -> Self {
-        Self::with_subscriptions_for_outbox(db)
+        Self::new(db, MemoryDelivery::new()).into_dispatcher()
     }
 
     /// Like [`with_subscriptions`](Self::with_subscriptions), but for a custom outbox.
     pub fn with_subscriptions_for_outbox<E: OutboxEntity>(
         db: DatabaseConnection,
     ) -> OutboxRelay<E> {
-        OutboxRelay {
-            state: Arc::new(RelayState::with_subscriptions()),
-            // Nothing is ever sent to this delivery.
-            ..OutboxRelay::for_outbox(db, MemoryDelivery::<E::Model>::default())
-        }
+        OutboxRelay::for_outbox(db, MemoryDelivery::<E::Model>::default()).into_dispatcher()
     }
 }
 
@@ -139,6 +135,14 @@ impl<E: OutboxEntity> OutboxRelay<E> {
             delivery: Arc::clone(&definition.delivery),
             ..self.managing(Some(stored.reference()))
         })
+    }
+
+    /// Turns a new relay into one with subscriptions. Nothing is ever sent to its own delivery.
+    fn into_dispatcher(self) -> Self {
+        Self {
+            state: Arc::new(RelayState::with_subscriptions()),
+            ..self
+        }
     }
 
     /// Returns a relay with the same table, options and wakeups that manages `subscription`, or the
