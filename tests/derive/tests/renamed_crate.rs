@@ -4,12 +4,12 @@
     dead_code,
     missing_debug_implementations,
     missing_docs,
-    reason = "much of it is only compiled"
+    reason = "most items are only compiled"
 )]
 
 extern crate hare_seaorm as hare;
 
-/// A crate of one's own that re-exports what the entities use.
+/// Stands in for a user's crate that re-exports the library.
 pub mod prelude {
     pub use hare::*;
 }

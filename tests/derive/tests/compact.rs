@@ -1,6 +1,6 @@
 //! The compact format: `DeriveEntityModel` with a `Relation` enum.
 #![deny(warnings, missing_docs, unreachable_pub)]
-#![allow(dead_code, reason = "much of it is only compiled")]
+#![allow(dead_code, reason = "most items are only compiled")]
 
 use hare_seaorm::capture::{CapturedEntity, OnPool, Operations, Payload, Piece, Strategy};
 
@@ -190,7 +190,7 @@ fn every_key_and_every_default_is_declared() {
     assert_eq!(
         names(loan.held),
         ["type", "state", "id"],
-        "in their order, each once, sensitive when named"
+        "`fields` sets the order, ignores repeats and can include a sensitive column"
     );
     assert!(matches!(loan.held[1].1, loan_item::Column::Status));
     assert_eq!(
@@ -224,7 +224,7 @@ fn every_key_and_every_default_is_declared() {
     assert_eq!(
         names(member.held),
         ["id", "_private"],
-        "neither excluded nor sensitive ones"
+        "excluded and sensitive columns are omitted"
     );
     assert!(member.ordering_key.is_none());
 

@@ -1,10 +1,10 @@
-//! Outboxes of one's own: with everything, with nothing, in a module that imports nothing, under
-//! names that mean something else.
+//! Custom outboxes: with every option, with none, in a module without imports, and next to items
+//! that shadow the library's names.
 #![deny(warnings, missing_docs, unreachable_pub)]
 #![allow(
     dead_code,
     missing_debug_implementations,
-    reason = "much of it is only compiled"
+    reason = "most items are only compiled"
 )]
 
 extern crate hare_seaorm as hare;
@@ -12,7 +12,7 @@ extern crate hare_seaorm as hare;
 use hare_seaorm::outbox::OutboxEntity;
 use sea_orm::{EntityName, EntityTrait, IdenStatic, Iterable, PrimaryKeyToColumn, RelationTrait};
 
-/// Whose events they are.
+/// The owner of events.
 pub mod tenant {
     use sea_orm::entity::prelude::*;
 
@@ -87,7 +87,7 @@ mod keyless {
     pub(super) struct Model {}
 }
 
-/// `hare_seaorm` under another name, hooks of one's own.
+/// `hare_seaorm` under another name, and custom hooks.
 pub mod hooked {
     use sea_orm::entity::prelude::*;
 
@@ -165,7 +165,7 @@ fn conflict<E: OutboxEntity>() -> Vec<&'static str> {
 }
 
 #[test]
-fn an_outbox_has_the_librarys_columns_before_its_own() {
+fn the_standard_columns_precede_the_custom_ones() {
     let library = names::<hare_seaorm::outbox::Entity>();
     assert_eq!(names::<bare::Entity>(), library);
     assert_eq!(

@@ -1,6 +1,6 @@
-//! The expanded format: `DeriveModel`, with all else written by hand.
+//! The expanded format: `DeriveModel`, with the other items written by hand.
 #![deny(warnings, missing_docs, unreachable_pub)]
-#![allow(dead_code, reason = "much of it is only compiled")]
+#![allow(dead_code, reason = "most items are only compiled")]
 
 use hare_seaorm::capture::CapturedEntity;
 

@@ -1,10 +1,10 @@
-//! Hooks of one's own, with `#[behavior]` in every place it can have beside `#[async_trait]`.
+//! Custom hooks, with `#[behavior]` in every position relative to `#[async_trait]`.
 #![deny(warnings)]
 #![allow(
     dead_code,
     missing_debug_implementations,
     missing_docs,
-    reason = "much of it is only compiled"
+    reason = "most items are only compiled"
 )]
 
 macro_rules! entity {
@@ -38,7 +38,7 @@ entity! { alone, ,
             Self { status: sea_orm::Set("new".to_owned()), ..ActiveModelTrait::default() }
         }
 
-        async fn before_save<C: ConnectionTrait>(self, _db: &C, _insert: bool) -> Result<Self, DbErr> {
+        async fn before_save<C: ConnectionTrait>(self, _: &C, _: bool) -> Result<Self, DbErr> {
             Ok(self)
         }
 
@@ -63,7 +63,7 @@ entity! { above, async_trait::async_trait,
     #[hare_seaorm::behavior]
     #[async_trait]
     impl ActiveModelBehavior for ActiveModel {
-        async fn before_save<C: ConnectionTrait>(self, _db: &C, _insert: bool) -> Result<Self, DbErr> {
+        async fn before_save<C: ConnectionTrait>(self, _: &C, _: bool) -> Result<Self, DbErr> {
             Ok(self)
         }
     }
@@ -73,7 +73,7 @@ entity! { below, hare_seaorm::behavior,
     #[async_trait::async_trait]
     #[behavior]
     impl sea_orm::ActiveModelBehavior for ActiveModel {
-        async fn before_save<C: ConnectionTrait>(self, _db: &C, _insert: bool) -> Result<Self, DbErr> {
+        async fn before_save<C: ConnectionTrait>(self, _: &C, _: bool) -> Result<Self, DbErr> {
             Ok(self)
         }
     }
@@ -116,8 +116,7 @@ entity! { by_hand, hare_seaorm::CaptureBehavior,
 }
 
 #[test]
-fn the_new_model_of_a_hook_is_seaorms() {
-    // SeaORM's `new` is the hook.
+fn seaorms_new_calls_the_custom_hook() {
     let new = <alone::ActiveModel as sea_orm::ActiveModelBehavior>::new();
     assert_eq!(new.status, sea_orm::Set("new".to_owned()));
 }

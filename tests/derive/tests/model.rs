@@ -1,6 +1,6 @@
 //! `#[sea_orm::model]`, which puts the derive on `Model` and on `ModelEx`.
 #![deny(warnings, missing_docs, unreachable_pub)]
-#![allow(dead_code, reason = "much of it is only compiled")]
+#![allow(dead_code, reason = "most items are only compiled")]
 
 use hare_seaorm::capture::CapturedEntity;
 
@@ -95,7 +95,7 @@ fn names<C: Copy>(columns: &[(&'static str, C)]) -> Vec<&'static str> {
 }
 
 #[test]
-fn relations_are_no_columns() {
+fn relations_are_not_columns() {
     assert_eq!(
         names(book::Entity::declaration().stored),
         ["shelf", "place", "price"]
