@@ -5,11 +5,11 @@ use std::process::Stdio;
 
 use hare_seaorm_tests::{Backend, TestDb, within};
 use sea_orm::ConnectionTrait;
-use sea_orm_migration::MigratorTrait;
+use sea_orm_migration::{MigratorTrait, SchemaManager};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
-use crate::tables::Migrator;
+use crate::{shipping, tables};
 
 /// Returns the path of a program in Cargo's output directory.
 pub(crate) fn program(name: &str) -> PathBuf {
@@ -17,7 +17,7 @@ pub(crate) fn program(name: &str) -> PathBuf {
 }
 
 /// A released commit.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Baseline(&'static str);
 
 impl Baseline {
@@ -33,6 +33,23 @@ impl Baseline {
             .collect();
         let first = all.iter().position(|baseline| baseline.0 == commit);
         all[first.expect("a recorded baseline")..].to_vec()
+    }
+
+    /// Like [`since`](Self::since), for a test that starts the baselines' programs.
+    ///
+    /// `scripts/test` builds only the newest program. `scripts/soak baselines` builds all of them,
+    /// and sets `HARE_TEST_BASELINES=all`.
+    pub(crate) fn programs_since(commit: &str) -> Vec<Self> {
+        let mut baselines = Self::since(commit);
+        if !std::env::var("HARE_TEST_BASELINES").is_ok_and(|value| value == "all") {
+            baselines.drain(..baselines.len() - 1);
+        }
+        baselines
+    }
+
+    /// Returns true if the baseline has subscriptions and rate limits.
+    pub(crate) fn has_subscriptions(self) -> bool {
+        Self::since("e9e1b68").contains(&self)
     }
 
     pub(crate) fn read(self, file: &str) -> String {
@@ -61,7 +78,11 @@ impl Baseline {
         let session = t.another_pool(1).await;
         session.execute_unprepared(&dump).await.unwrap();
         session.close().await.unwrap();
-        Migrator::up(&t.db, None).await.unwrap();
+        if self.has_subscriptions() {
+            shipping::Migrator::up(&t.db, None).await.unwrap();
+        } else {
+            tables::Migrator::up(&t.db, None).await.unwrap();
+        }
         t
     }
 
@@ -73,7 +94,7 @@ impl Baseline {
             .stdout(Stdio::piped())
             .kill_on_drop(true)
             .spawn()
-            .expect("the released version: run `scripts/released` first");
+            .expect("the baseline's program is built; run `scripts/released` first");
         Process {
             input: child.stdin.take().unwrap(),
             lines: BufReader::new(child.stdout.take().unwrap()).lines(),
@@ -108,6 +129,22 @@ impl DumpsSince31edf3e {
     }
 }
 
+/// Like [`EveryDump`], for the baselines that have subscriptions, rate limits and horizons.
+pub(crate) struct DumpsSinceE9e1b68;
+
+impl DumpsSinceE9e1b68 {
+    pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
+        restore(Baseline::since("e9e1b68"), backend).await
+    }
+}
+
+/// Runs the migrations `M`, unless the dump already has `table`.
+pub(crate) async fn add_table<M: MigratorTrait>(t: &TestDb, table: &str) {
+    if !SchemaManager::new(&t.db).has_table(table).await.unwrap() {
+        M::up(&t.db, None).await.unwrap();
+    }
+}
+
 /// A process of a released version. It exits when its input is closed.
 pub(crate) struct Process {
     child: Child,
@@ -120,7 +157,7 @@ impl Process {
         within(self.lines.next_line())
             .await
             .unwrap()
-            .expect("it runs")
+            .expect("the process is running")
     }
 
     /// Waits for a successful exit and returns the remaining output.

@@ -1,22 +1,23 @@
-//! A rolling deploy: writers and relays of the released version beside today's, on a table that was
-//! migrated.
+//! A rolling deploy: a baseline's writers and relays run next to current ones, on migrated tables.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
+use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Subscription, outbox};
 use hare_seaorm_tests::{TestDb, on_every_backend};
+use sea_orm_migration::MigratorTrait;
 use serde_json::Value as Json;
 
 use crate::baseline::Baseline;
+use crate::subscriptions::WithSubscriptions;
 
-/// So many events that the released version has written when it stops.
+/// The minimum number of events that each version writes.
 const EVENTS: i64 = 200;
 
-/// What one relay delivered: each key's numbers, in order.
+/// The numbers that one relay delivered for each key, in order.
 type Delivered = BTreeMap<String, Vec<i64>>;
 
-/// The number in an event: its own payload, or what the captured row holds.
+/// Returns an event's number: the payload of a custom event, or the status of the captured row.
 fn number(payload: &str) -> i64 {
     let payload: Json = serde_json::from_str(payload).unwrap();
     match &payload["after"]["status"] {
@@ -25,7 +26,7 @@ fn number(payload: &str) -> i64 {
     }
 }
 
-/// Each is delivered in order, and none is missing from both.
+/// Checks that each relay kept the order of `key`, and that together they delivered `expected`.
 fn check(relays: &[Delivered], key: &str, expected: impl Iterator<Item = i64>) {
     let mut all = Vec::new();
     for delivered in relays {
@@ -38,14 +39,19 @@ fn check(relays: &[Delivered], key: &str, expected: impl Iterator<Item = i64>) {
     assert!(all.iter().copied().eq(expected), "{key}: {all:?}");
 }
 
-async fn deploy_beside(baseline: Baseline, t: &TestDb) {
+/// Runs the baseline's writer and its `command` next to a current writer and `relay`.
+async fn deploy_beside(
+    baseline: Baseline,
+    t: &TestDb,
+    command: &str,
+    relay: impl Fn(MemoryDelivery) -> OutboxRelay,
+) {
     let mut old_writer = baseline.start("write", t);
     old_writer.line().await;
-    let mut old_relay = baseline.start("relay", t);
+    let mut old_relay = baseline.start(command, t);
     let first = old_relay.line().await;
     let delivery = MemoryDelivery::new();
-    let new_relay = OutboxRelay::new(t.db.clone(), delivery.clone());
-    let new_relay = new_relay
+    let new_relay = relay(delivery.clone())
         .poll_interval(Duration::from_millis(10))
         .start()
         .unwrap();
@@ -63,18 +69,17 @@ async fn deploy_beside(baseline: Baseline, t: &TestDb) {
         .map_or(EVENTS, |last| last.parse().unwrap());
 
     let mut old = Delivered::new();
-    let tell = |line: String| {
+    let record = |line: String| {
         let mut parts = line.splitn(3, ' ');
         let (_, key, payload) = (parts.next(), parts.next().unwrap(), parts.next().unwrap());
         old.entry(key.to_owned()).or_default().push(number(payload));
     };
-    // The old relay goes first, as it does in a deploy.
+    // The old relay stops first, as it does in a deploy.
     std::iter::once(first)
         .chain(old_relay.end().await)
-        .for_each(tell);
+        .for_each(record);
     new_relay.stop().await;
-    let rest = OutboxRelay::new(t.db.clone(), delivery.clone());
-    rest.flush(usize::MAX).await.unwrap();
+    relay(delivery.clone()).flush(usize::MAX).await.unwrap();
     let mut new = Delivered::new();
     for event in delivery.take() {
         new.entry(event.ordering_key.unwrap())
@@ -89,7 +94,22 @@ async fn deploy_beside(baseline: Baseline, t: &TestDb) {
 
 #[on_every_backend]
 async fn old_and_new_processes_lose_nothing(t: TestDb) {
-    for baseline in Baseline::all() {
-        deploy_beside(baseline, &t.twin().await).await;
+    for baseline in Baseline::programs_since("543e947") {
+        let t = t.twin().await;
+        let relay = |delivery| OutboxRelay::new(t.db.clone(), delivery);
+        deploy_beside(baseline, &t, "relay", relay).await;
+    }
+}
+
+#[on_every_backend]
+async fn old_and_new_relays_share_a_subscription(t: TestDb) {
+    for baseline in Baseline::programs_since("e9e1b68") {
+        let t = t.twin().await;
+        WithSubscriptions::up(&t.db, None).await.unwrap();
+        let relay = |delivery| {
+            let search = Subscription::new("search", delivery);
+            OutboxRelay::with_subscriptions(t.db.clone()).subscribe(search)
+        };
+        deploy_beside(baseline, &t, "subscribe", relay).await;
     }
 }

@@ -2,11 +2,11 @@
 
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::dashboard::Dashboard;
-use hare_seaorm_tests::on_backends;
+use hare_seaorm_tests::{TestDb, on_backends};
 use reqwest::Client;
 use tokio::net::TcpListener;
 
-use crate::baseline::DumpsSince31edf3e;
+use crate::baseline::{DumpsSince31edf3e, DumpsSinceE9e1b68};
 
 /// A link, a text that its page shows, and one that it does not. `DEAD` is a dead letter's id.
 const LINKS: [(&str, &str, Option<&str>); 9] = [
@@ -29,16 +29,47 @@ const LINKS: [(&str, &str, Option<&str>); 9] = [
     ),
 ];
 
+/// Serves a dashboard for `tables`, and returns its URL and a client.
+async fn serve<const N: usize>(t: &TestDb, tables: [&str; N]) -> (String, Client) {
+    let dashboard = Dashboard::new(t.db.clone())
+        .tables(tables)
+        .operator(|_| Some("bob".to_owned()));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}/", listener.local_addr().unwrap());
+    tokio::spawn(async move { axum::serve(listener, dashboard.into_router()).await });
+    (url, Client::builder().no_proxy().build().unwrap())
+}
+
+#[on_backends(sqlite)]
+async fn released_subscription_links_and_forms_still_work(dumps: DumpsSinceE9e1b68) {
+    for t in dumps {
+        let (url, client) = serve(&t, ["shipping_outbox"]).await;
+        for (link, shown) in [
+            ("?show=subscriptions", "courier"),
+            (
+                "?subscription=courier&show=events&state=dead",
+                "no such address",
+            ),
+            ("?subscription=tracking&show=operations", "moving"),
+        ] {
+            let response = client.get(format!("{url}{link}")).send().await.unwrap();
+            let page = response.error_for_status().unwrap().text().await.unwrap();
+            assert!(page.contains(shown), "{link}: {page}");
+        }
+
+        let form = "subscription=tracking&act=resume&topic=label";
+        let response = client.post(&url).body(form).send().await.unwrap();
+        response.error_for_status().unwrap();
+        let admin = OutboxAdmin::new(t.db.clone()).table("shipping_outbox");
+        let tracking = admin.subscription("tracking").await.unwrap();
+        assert!(tracking.pauses().await.unwrap().is_empty());
+    }
+}
+
 #[on_backends(sqlite)]
 async fn released_links_and_forms_still_work(dumps: DumpsSince31edf3e) {
     for t in dumps {
-        let dashboard = Dashboard::new(t.db.clone())
-            .tables(["hare_outbox", "billing_outbox"])
-            .operator(|_| Some("bob".to_owned()));
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let url = format!("http://{}/", listener.local_addr().unwrap());
-        tokio::spawn(async move { axum::serve(listener, dashboard.into_router()).await });
-        let client = Client::builder().no_proxy().build().unwrap();
+        let (url, client) = serve(&t, ["hare_outbox", "billing_outbox"]).await;
         let dead = t
             .outbox()
             .await

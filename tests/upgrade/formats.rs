@@ -1,4 +1,4 @@
-//! Tables that a later version made: each later format is marked by a column of its own,
+//! Tables that a later version has migrated. Each later format adds a marker column, such as
 //! `hare_format_2`.
 
 use hare_seaorm::admin::OutboxAdmin;
@@ -7,7 +7,7 @@ use hare_seaorm_tests::{Empty, Migrator, TestDb, on_every_backend};
 use sea_orm::ConnectionTrait;
 use sea_orm_migration::MigratorTrait;
 
-/// Marks the table, which has an event, as a version does that is so many formats further.
+/// Adds the marker of the format that is `further` formats ahead. The table must have an event.
 async fn mark(t: &TestDb, further: u32) {
     let row = &t.rows("SELECT * FROM hare_outbox").await[0];
     let marks = row
@@ -15,7 +15,7 @@ async fn mark(t: &TestDb, further: u32) {
         .into_iter()
         .filter_map(|column| column.strip_prefix("hare_format_")?.parse().ok());
     let format = further + marks.max().unwrap_or(1);
-    // SQLite's other connections would know of it after their next statement only.
+    // On SQLite, other connections notice the new column only after their next statement.
     let session = t.another_pool(1).await;
     session
         .execute_unprepared(&format!(
@@ -32,7 +32,7 @@ async fn write(t: &TestDb) {
 }
 
 #[on_every_backend]
-async fn the_next_format_is_worked_on_with_a_warning(t: TestDb) {
+async fn the_next_format_works_with_a_warning(t: TestDb) {
     write(&t).await;
     mark(&t, 1).await;
     let report = OutboxAdmin::new(t.db.clone()).check().await.unwrap();
@@ -51,7 +51,7 @@ async fn the_next_format_is_worked_on_with_a_warning(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_relay_leaves_alone_what_it_does_not_know(t: TestDb) {
+async fn a_relay_refuses_a_format_that_is_two_ahead(t: TestDb) {
     write(&t).await;
     mark(&t, 2).await;
     let report = OutboxAdmin::new(t.db.clone()).check().await.unwrap();
@@ -77,7 +77,7 @@ async fn a_relay_names_the_migration_that_is_missing(t: Empty) {
         refused.contains("`hare_outbox` is missing: run the migrations of `hare-seaorm-migration`"),
         "{refused}"
     );
-    // It goes on as soon as they have run.
+    // The same relay works once the migrations have run.
     Migrator::up(&t.db, None).await.unwrap();
     relay.flush(10).await.unwrap();
 }

@@ -1,5 +1,5 @@
-//! What people have of the released version: tables that it filled, and processes of it that still
-//! run while the new ones start.
+//! Upgrades from the baselines: opens the tables that they filled, and runs their processes next to
+//! current ones, as in a rolling deploy.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may panic")]
 
 mod baseline;
@@ -10,9 +10,16 @@ mod names;
 mod operations;
 mod pauses;
 mod rate_limits;
+#[path = "../released/src/shipping.rs"]
+#[expect(
+    elided_lifetimes_in_paths,
+    reason = "migrations are written as SeaORM's examples do"
+)]
+mod shipping;
 mod stored;
+mod stored_subscriptions;
 mod subscriptions;
-/// The application's own, which it keeps when it upgrades.
+/// The application's entities and migrations, which an upgrade does not change.
 #[path = "../released/src/tables.rs"]
 #[expect(
     elided_lifetimes_in_paths,

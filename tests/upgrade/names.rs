@@ -1,4 +1,4 @@
-//! Names that people have in their scripts, alarms and dashboards.
+//! The released names that users have in their scripts, alerts and dashboards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Stdio;
@@ -8,27 +8,26 @@ use hare_seaorm_tests::{TestDb, on_backends, within};
 use serde_json::Value as Json;
 use tokio::process::Command;
 
-use crate::baseline::{Baseline, DumpsSince31edf3e, EveryDump, program};
+use crate::baseline::{Baseline, DumpsSince31edf3e, DumpsSinceE9e1b68, EveryDump, program};
 
-/// The rows of a page's tables that begin with a name of the library's: what stands in code marks,
-/// cell by cell.
+/// Maps each log event, metric or span in a page's tables to its level or kind and its fields.
 fn names(page: &str) -> BTreeMap<&str, BTreeSet<&str>> {
     let rows = page.lines().filter(|line| line.starts_with("| `hare"));
     let row = |line| {
         let mut cells = str::split(line, '|').skip(1).map(str::trim);
         let name = cells.next().unwrap();
         // The level or kind, and the fields or labels.
-        let told = cells
+        let details = cells
             .take(2)
             .flat_map(|cell| cell.split(", "))
             .map(str::trim);
-        (name, told.filter(|word| !word.is_empty()).collect())
+        (name, details.filter(|word| !word.is_empty()).collect())
     };
     rows.map(row).collect()
 }
 
 #[test]
-fn every_name_of_logs_metrics_and_spans_is_still_told() {
+fn every_log_event_metric_and_span_keeps_its_name_and_fields() {
     let pages = [
         (
             "logs.md",
@@ -44,10 +43,12 @@ fn every_name_of_logs_metrics_and_spans_is_still_told() {
             let released = baseline.read(file);
             let (released, today) = (names(&released), names(today));
             assert!(released.len() > 10, "{released:?}");
-            for (name, told) in released {
+            for (name, details) in released {
                 assert!(
-                    today.get(name).is_some_and(|today| told.is_subset(today)),
-                    "{baseline:?}: {name}: {told:?}"
+                    today
+                        .get(name)
+                        .is_some_and(|today| details.is_subset(today)),
+                    "{baseline:?}: {name}: {details:?}"
                 );
             }
         }
@@ -77,7 +78,7 @@ fn every_subcommand_and_flag_is_still_accepted() {
     }
 }
 
-/// The words after `hare-outbox`, and the names in the first object that is printed.
+/// The arguments of `hare-outbox`, and the fields of the first object that it prints.
 const COMMANDS: [(&str, &str); 12] = [
     (
         "status --by-topic -t paid --topic retried",
@@ -93,7 +94,8 @@ const COMMANDS: [(&str, &str); 12] = [
     ),
     (
         "dead list -n 5 --after 0 --topic blocking",
-        "sequence id topic ordering_key created_at dead_lettered_at attempts last_error releases_key",
+        "sequence id topic ordering_key created_at dead_lettered_at attempts last_error \
+         releases_key",
     ),
     ("dead list --limit 5 -t skipped", "sequence"),
     ("dead retry -t blocking", "retried"),
@@ -131,6 +133,21 @@ const COMMANDS_OF_31EDF3E: [(&str, &str); 7] = [
     ("resume paid", "resumed"),
 ];
 
+/// The same for e9e1b68. The commands run on `shipping_outbox`, which has subscriptions.
+const COMMANDS_OF_E9E1B68: [(&str, &str); 4] = [
+    (
+        "subscriptions list",
+        "name state topics start_at created_at served_at pending lag_seconds dead_lettered",
+    ),
+    (
+        "status",
+        "audit_log undispatched/pending subscriptions/0/name subscriptions/0/state \
+         subscriptions/0/pending subscriptions/0/dead_lettered",
+    ),
+    ("dead list", "subscription sequence"),
+    ("dead retry --all --subscription courier", "retried"),
+];
+
 async fn assert_prints(t: &TestDb, words: &str, names: &str) {
     let run = Command::new(program("outbox-program"))
         .args(words.split(' '))
@@ -154,7 +171,7 @@ async fn assert_prints(t: &TestDb, words: &str, names: &str) {
 }
 
 #[on_backends(sqlite)]
-async fn the_program_takes_the_same_words_and_prints_the_same_names(dumps: EveryDump) {
+async fn the_cli_accepts_the_same_arguments_and_prints_the_same_fields(dumps: EveryDump) {
     for t in dumps {
         for (words, names) in COMMANDS {
             assert_prints(&t, words, names).await;
@@ -176,6 +193,15 @@ async fn pauses_and_attempts_are_printed_under_the_same_names(dumps: DumpsSince3
             .to_string();
         for (words, names) in COMMANDS_OF_31EDF3E {
             assert_prints(&t, &words.replace("DEAD", &dead), names).await;
+        }
+    }
+}
+
+#[on_backends(sqlite)]
+async fn subscriptions_are_printed_under_the_same_names(dumps: DumpsSinceE9e1b68) {
+    for t in dumps {
+        for (words, names) in COMMANDS_OF_E9E1B68 {
+            assert_prints(&t, &format!("{words} --table shipping_outbox"), names).await;
         }
     }
 }

@@ -25,7 +25,7 @@ async fn flush(t: &TestDb) -> Vec<String> {
 
 #[on_every_backend]
 async fn a_running_released_relay_obeys_a_current_pause(t: TestDb) {
-    for baseline in Baseline::since("31edf3e") {
+    for baseline in Baseline::programs_since("31edf3e") {
         let admin = OutboxAdmin::new(t.db.clone());
         let mut relay = baseline.start("relay", &t);
         enqueue(&t, "mail.before").await;
@@ -51,7 +51,7 @@ async fn a_running_released_relay_obeys_a_current_pause(t: TestDb) {
 
 #[on_every_backend]
 async fn the_current_relay_obeys_a_released_pause(t: TestDb) {
-    for baseline in Baseline::since("31edf3e") {
+    for baseline in Baseline::programs_since("31edf3e") {
         baseline.start("pause", &t).end().await;
         enqueue(&t, "mail.sent").await;
         enqueue(&t, "paid").await;
@@ -63,7 +63,7 @@ async fn the_current_relay_obeys_a_released_pause(t: TestDb) {
 
 #[on_every_backend]
 async fn a_released_resume_ends_a_current_pause(t: TestDb) {
-    for baseline in Baseline::since("31edf3e") {
+    for baseline in Baseline::programs_since("31edf3e") {
         OutboxAdmin::new(t.db.clone())
             .pause("mail.*")
             .await
@@ -76,7 +76,7 @@ async fn a_released_resume_ends_a_current_pause(t: TestDb) {
 
 #[on_every_backend]
 async fn a_current_resume_ends_a_released_pause(t: TestDb) {
-    for baseline in Baseline::since("31edf3e") {
+    for baseline in Baseline::programs_since("31edf3e") {
         baseline.start("pause", &t).end().await;
         enqueue(&t, "mail.sent").await;
         let mut relay = baseline.start("relay", &t);

@@ -7,7 +7,7 @@ use hare_seaorm::{MemoryDelivery, OutboxRelay, Receiver};
 use hare_seaorm_tests::{TestDb, on_every_backend};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
-use crate::baseline::EveryDump;
+use crate::baseline::{EveryDump, add_table};
 use crate::tables::Migrator;
 
 /// The application's migrations after it has added a rate limit.
@@ -41,7 +41,7 @@ async fn the_migration_keeps_the_stored_data_and_the_limit_applies_to_it(dumps: 
     for t in dumps {
         let events = t.outbox().await;
         let counts = row_counts(&t).await;
-        WithRateLimits::up(&t.db, None).await.unwrap();
+        add_table::<WithRateLimits>(&t, "hare_rate_limit").await;
         assert_eq!(t.outbox().await, events);
         assert_eq!(row_counts(&t).await, counts);
         let report = OutboxAdmin::new(t.db.clone()).check().await.unwrap();

@@ -14,7 +14,7 @@ use tokio::process::Command;
 use crate::baseline::EveryDump;
 use crate::tables::billing_outbox;
 
-/// What each event is and has come to, without what differs from run to run.
+/// Returns each event's topic, key and state, without the values that differ between runs.
 fn states(events: &[outbox::Model]) -> Vec<String> {
     let state = |event: &outbox::Model| {
         let has_lease = event.lease_until.is_some();
@@ -32,16 +32,16 @@ fn states(events: &[outbox::Model]) -> Vec<String> {
     events.iter().map(state).collect()
 }
 
-/// Topic and number of each event.
-pub(crate) fn told(events: &[outbox::Model]) -> Vec<String> {
-    let told = |event: &outbox::Model| {
+/// Returns the topic and number of each event.
+pub(crate) fn summaries(events: &[outbox::Model]) -> Vec<String> {
+    let summary = |event: &outbox::Model| {
         let payload: Json = serde_json::from_str(event.payload.as_str()).unwrap();
         format!("{} {}", event.topic, payload["number"])
     };
-    events.iter().map(told).collect()
+    events.iter().map(summary).collect()
 }
 
-async fn outbox_is_whole(t: &TestDb, table: &str) {
+async fn assert_check_passes(t: &TestDb, table: &str) {
     let report = OutboxAdmin::new(t.db.clone())
         .table(table)
         .check()
@@ -57,12 +57,12 @@ async fn outbox_is_whole(t: &TestDb, table: &str) {
 #[on_every_backend]
 async fn every_event_is_delivered_retried_and_cleaned_up(dumps: EveryDump) {
     for t in dumps {
-        outbox_is_whole(&t, "hare_outbox").await;
+        assert_check_passes(&t, "hare_outbox").await;
         let delivery = MemoryDelivery::new();
         let relay = OutboxRelay::new(t.db.clone(), delivery.clone());
         relay.flush(1_000).await.unwrap();
         let mut delivered = delivery.take();
-        // A key keeps its order; between keys there is none.
+        // Events are ordered only within a key.
         delivered.sort_by(|one, other| one.ordering_key.cmp(&other.ordering_key));
         let expected = [
             "paid 2",
@@ -72,7 +72,7 @@ async fn every_event_is_delivered_retried_and_cleaned_up(dumps: EveryDump) {
             "retried 2",
             "skipped 2",
         ];
-        assert_eq!(told(&delivered), expected);
+        assert_eq!(summaries(&delivered), expected);
         assert_eq!(
             delivered[0].payload.as_str(),
             r#"{"number":2,"text":"Zoë's \"tea\" \\ 茶"}"#
@@ -87,12 +87,15 @@ async fn every_event_is_delivered_retried_and_cleaned_up(dumps: EveryDump) {
         relay.flush(1_000).await.unwrap();
         let mut delivered = delivery.take();
         delivered.sort_by(|one, other| one.ordering_key.cmp(&other.ordering_key));
-        assert_eq!(told(&delivered), ["blocking 1", "blocking 2", "skipped 1"]);
+        assert_eq!(
+            summaries(&delivered),
+            ["blocking 1", "blocking 2", "skipped 1"]
+        );
 
         relay.cleanup_published(Duration::ZERO).await.unwrap();
         let left = t.outbox().await;
-        assert_eq!(told(&left), ["later 1"]);
-        // The upgrade added this table, and the cleanup recorded the baseline's events in it.
+        assert_eq!(summaries(&left), ["later 1"]);
+        // The cleanup raised the horizon for the baseline's events.
         assert_eq!(
             t.count("hare_horizon WHERE outbox = 'hare_outbox' AND topic = 'paid'")
                 .await,
@@ -102,13 +105,13 @@ async fn every_event_is_delivered_retried_and_cleaned_up(dumps: EveryDump) {
 }
 
 #[on_every_backend]
-async fn an_idempotency_key_is_known_again(dumps: EveryDump) {
+async fn a_stored_idempotency_key_still_deduplicates(dumps: EveryDump) {
     for t in dumps {
         for (key, number) in [("invoice:1", 1), ("invoice:2", 2)] {
             let message = OutboxMessage::new("paid", &0).unwrap().idempotency_key(key);
             let paid = outbox::enqueue(&t.db, message).await.unwrap();
             assert!(!paid.is_new);
-            assert_eq!(told(&[paid.event]), [format!("paid {number}")]);
+            assert_eq!(summaries(&[paid.event]), [format!("paid {number}")]);
         }
         let message = OutboxMessage::new("paid", &0)
             .unwrap()
@@ -118,9 +121,9 @@ async fn an_idempotency_key_is_known_again(dumps: EveryDump) {
 }
 
 #[on_every_backend]
-async fn an_outbox_of_ones_own_goes_on(dumps: EveryDump) {
+async fn a_custom_outbox_keeps_its_keys_and_columns(dumps: EveryDump) {
     for t in dumps {
-        outbox_is_whole(&t, "billing_outbox").await;
+        assert_check_passes(&t, "billing_outbox").await;
         let message = |tenant: &str, key: &str| {
             let message =
                 OutboxMessage::for_outbox::<billing_outbox::Entity>("invoice", &3).unwrap();
@@ -148,12 +151,12 @@ async fn an_outbox_of_ones_own_goes_on(dumps: EveryDump) {
             .map(|event| (event.tenant, event.answer, event.payload))
             .collect();
         delivered.sort_by(|one, other| one.0.cmp(&other.0));
-        let told: Vec<_> = delivered
+        let columns: Vec<_> = delivered
             .iter()
             .map(|(tenant, answer, payload)| (&**tenant, answer.as_deref(), payload.as_str()))
             .collect();
         assert_eq!(
-            told,
+            columns,
             [
                 ("Acme", Some("yes"), "1"),
                 ("Acme", None, "3"),
@@ -164,7 +167,7 @@ async fn an_outbox_of_ones_own_goes_on(dumps: EveryDump) {
 }
 
 #[on_every_backend]
-async fn what_was_received_is_known_again(dumps: EveryDump) {
+async fn the_inbox_still_recognises_processed_events(dumps: EveryDump) {
     for t in dumps {
         let event = "0190163d-8694-739b-aea5-966c26f8ad91";
         for (consumer, known) in [("billing", true), ("mail", true), ("other", false)] {
@@ -177,9 +180,9 @@ async fn what_was_received_is_known_again(dumps: EveryDump) {
     }
 }
 
-// The program that filled them, built with this version.
+// Runs the program that filled the dumps, built with the current library.
 #[on_every_backend]
-async fn what_was_written_against_it_does_the_same(dumps: EveryDump) {
+async fn a_released_program_stores_the_same_events(dumps: EveryDump) {
     for t in dumps {
         let today = TestDb::empty(t.backend).await;
         let run = Command::new(env!("CARGO_BIN_EXE_upgraded"))

@@ -8,9 +8,9 @@ use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Start, Subscriptio
 use hare_seaorm_tests::{TestDb, on_every_backend};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
-use crate::baseline::{Baseline, EveryDump};
+use crate::baseline::{Baseline, EveryDump, add_table};
 use crate::rate_limits::row_counts;
-use crate::stored::told;
+use crate::stored::summaries;
 use crate::tables::Migrator;
 
 /// The events of each dump that are due, in the order of [`flush`].
@@ -24,7 +24,7 @@ const DUE: [&str; 6] = [
 ];
 
 /// The application's migrations after it has added subscriptions.
-struct WithSubscriptions;
+pub(crate) struct WithSubscriptions;
 
 impl MigratorTrait for WithSubscriptions {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
@@ -36,7 +36,7 @@ impl MigratorTrait for WithSubscriptions {
 
 /// Runs the migration, and returns a relay with the subscription `search`.
 async fn subscribe(t: &TestDb, delivery: &MemoryDelivery, start: Start) -> OutboxRelay {
-    WithSubscriptions::up(&t.db, None).await.unwrap();
+    add_table::<WithSubscriptions>(t, "hare_subscription").await;
     let search = Subscription::new("search", delivery.clone()).start_at(start);
     OutboxRelay::with_subscriptions(t.db.clone()).subscribe(search)
 }
@@ -50,7 +50,7 @@ async fn flush(relay: &OutboxRelay, delivery: &MemoryDelivery) -> Vec<String> {
         Some(key) => (Some(key.clone()), 0),
         None => (None, event.sequence),
     });
-    told(&events)
+    summaries(&events)
 }
 
 async fn assert_check_passes(t: &TestDb) {
@@ -94,7 +94,7 @@ async fn a_first_subscription_takes_over_pending_events_and_dead_letters(dumps: 
 
         admin.cleanup_published(Duration::ZERO).await.unwrap();
         let needed = ["blocking 1", "skipped 1", "blocking 2", "later 1"];
-        assert_eq!(told(&t.outbox().await), needed);
+        assert_eq!(summaries(&t.outbox().await), needed);
         assert_eq!(search.dead_letters().retry(&all).await.unwrap(), 2);
         assert_eq!(
             flush(&relay, &delivery).await,
@@ -129,8 +129,12 @@ async fn the_retained_events_include_those_that_the_baseline_delivered(dumps: Ev
 }
 
 #[on_every_backend]
+#[ignore = "run by `scripts/soak baselines`, which builds the older programs"]
 async fn the_check_reports_a_released_relay_that_bypasses_subscriptions(t: TestDb) {
     for baseline in Baseline::all() {
+        if baseline.has_subscriptions() {
+            continue;
+        }
         let t = t.twin().await;
         let delivery = MemoryDelivery::new();
         let relay = subscribe(&t, &delivery, Start::Now).await;

@@ -1,9 +1,8 @@
-//! Whoever wrote a program against a released version compiles it with this one: each public item
-//! and cargo feature is still there, and said in the same words. What a change in the words means
-//! to users is for a person to tell; `CHANGED` has those that harm nobody.
+//! Checks that every public item and Cargo feature of each baseline still exists, with the same
+//! signature. `CHANGED` lists the signatures that have changed without breaking any caller.
 //!
-//! What such a list cannot say (attributes, flags, names in JSON) is used by the program in
-//! `tests/released` and by the examples.
+//! A listing does not cover attributes, flags or JSON names. The program in `tests/released` and
+//! the tests in `tests/upgrade` use those.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::BTreeSet;
@@ -15,15 +14,15 @@ const CRATES: [&str; 3] = ["hare-seaorm", "hare-seaorm-derive", "hare-seaorm-mig
 
 const BASELINES: &str = include_str!("../../released/baselines");
 
-/// The released words of items that are told in other ones today, and why no program notices.
+/// Released signatures that are different today, each with the reason why no caller breaks.
 const CHANGED: [(&str, &str); 0] = [];
 
 fn rustdoc_json(target: &Path, name: &str) -> PathBuf {
     target.join("doc").join(name.replace('-', "_") + ".json")
 }
 
-/// Has rustdoc describe the workspace in `folder` as JSON, which the stable one does if it is asked
-/// as the nightly one is.
+/// Generates rustdoc's JSON for the workspace in `folder`. The format is unstable, so the script
+/// `rustdoc` enables nightly features.
 fn describe(folder: &Path, target: &Path) {
     // Every version writes to the same files, so Cargo could take another version's for fresh.
     for name in CRATES {
@@ -53,7 +52,7 @@ fn describe(folder: &Path, target: &Path) {
     assert!(described.unwrap().success());
 }
 
-/// A line for each item, and for each feature.
+/// Returns a line for each public item and each feature of a crate.
 fn offered(folder: &Path, target: &Path, name: &str) -> BTreeSet<String> {
     let api = public_api::Builder::from_rustdoc_json(rustdoc_json(target, name))
         .omit_blanket_impls(true)
@@ -62,7 +61,7 @@ fn offered(folder: &Path, target: &Path, name: &str) -> BTreeSet<String> {
         .build()
         .unwrap();
     let items = api.items().map(ToString::to_string);
-    // What macros call is named so, and is no promise.
+    // Only the macros use `__private`, so it may change.
     let items = items.filter(|item| !item.contains("::__private"));
     let manifest = std::fs::read_to_string(folder.join(name).join("Cargo.toml")).unwrap();
     let features = manifest
@@ -92,7 +91,7 @@ fn listing(baseline: &str, name: &str) -> PathBuf {
 }
 
 #[test]
-fn what_was_released_is_still_offered() {
+fn every_released_item_and_feature_still_exists() {
     describe(&workspace(), &target());
     let mut missing = Vec::new();
     for name in CRATES {
@@ -107,7 +106,7 @@ fn what_was_released_is_still_offered() {
     }
     assert!(
         missing.is_empty(),
-        "released, and gone or told in other words: programs of users may not compile any more\n{}",
+        "these released items were removed or changed, which may break callers:\n{}",
         missing.join("\n")
     );
 }

@@ -153,6 +153,11 @@ fn backend_tests(
         .map(backend_value)
         .collect::<syn::Result<_>>()?;
     let backends = backends.iter();
+    // `#[ignore]` belongs on each test. Other attributes, such as comments, stay on the module.
+    let (ignore, attributes): (Vec<_>, Vec<_>) = attributes
+        .iter()
+        .partition(|attribute| attribute.path().is_ident("ignore"));
+    let ignore = quote!(#(#ignore)*);
     // Hygienic, so that the body cannot see it.
     let backend = Ident::new("backend", Span::mixed_site());
     Ok(quote! {
@@ -169,6 +174,7 @@ fn backend_tests(
 
             #(
                 #[test]
+                #ignore
                 fn #backends() {
                     on_backend(::hare_seaorm_tests::#values);
                 }

@@ -1,4 +1,4 @@
-//! Every key of every attribute, as that version's documentation lists them.
+//! Uses every key of every attribute that the baselines document.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use sea_orm::ConnectionTrait;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// An entity of this form under each of some declarations.
+/// Declares the same entity once for each list of capture options.
 macro_rules! entities {
     ($($name:ident, $table:literal: [$($capture:tt)*];)*) => {$(
         pub mod $name {
@@ -37,22 +37,49 @@ macro_rules! entities {
 }
 
 entities! {
-    named, "named": [app = "library", name = "Named", payload = "keys", operations(insert, update, delete), strategy = "portable"];
-    chosen, "chosen": [outbox = hare_seaorm::outbox::Entity, payload = "after", fields(id, secret), on_pool = "refuse", strategy = "auto"];
-    left_out, "left_out": [exclude(name), operations(), unordered, on_pool = "non_atomic", envelope = "plain"];
-    templates, "templates": [
-        topic = "{app}.{model}.{table}.{operation}", ordering_key = "{label}:{pk}:{app}:{model}:{table}", envelope = "cloudevents",
+    named, "named": [
+        app = "library", name = "Named", payload = "keys", operations(insert, update, delete),
+        strategy = "portable",
     ];
-    functions, "functions": [topic_with = super::topic, ordering_key_with = super::ordering_key, extend = super::extend];
+    chosen, "chosen": [
+        outbox = hare_seaorm::outbox::Entity, payload = "after", fields(id, secret),
+        on_pool = "refuse", strategy = "auto",
+    ];
+    left_out, "left_out": [
+        exclude(name), operations(), unordered, on_pool = "non_atomic", envelope = "plain",
+    ];
+    templates, "templates": [
+        topic = "{app}.{model}.{table}.{operation}",
+        ordering_key = "{label}:{pk}:{app}:{model}:{table}", envelope = "cloudevents",
+    ];
+    functions, "functions": [
+        topic_with = super::topic, ordering_key_with = super::ordering_key, extend = super::extend,
+    ];
     many, "many": [extend_many = super::extend_many];
     of_profile, "of_profile": [profile = super::Library];
     trail, "trail": [sink = super::Trail];
     hooked, "hooked": [hooks];
     unshadowed, "unshadowed": [no_shadow(
-        insert, update, save, delete, update_without_returning, delete_links, delete_links_self, establish_links, establish_links_self,
-        establish_links_self_rev, model_delete, entity_insert, insert_many, entity_update, update_many, entity_delete, delete_many,
+        insert, update, save, delete, update_without_returning, delete_links, delete_links_self,
+        establish_links, establish_links_self, establish_links_self_rev, model_delete,
+        entity_insert, insert_many, entity_update, update_many, entity_delete, delete_many,
         delete_by_id,
     )];
+}
+
+/// The keys that e9e1b68 added.
+#[cfg(not(feature = "before-e9e1b68"))]
+mod since_e9e1b68 {
+    use super::length;
+
+    entities! {
+        audited, "audited": [history, renamed_from("Checked"), removed_fields("fax")];
+        past_tense, "past_tense": [operation_format = "past_tense", skip_unchanged];
+        ignoring, "ignoring": [operation_format = "imperative", skip_unchanged(ignore(name))];
+        copied, "copied": [
+            outbox = crate::tables::billing_outbox::Entity, outbox_columns(tenant = name),
+        ];
+    }
 }
 
 fn length(text: &str) -> usize {

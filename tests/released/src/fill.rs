@@ -1,4 +1,4 @@
-//! A row in each state, all brought there by the library itself.
+//! Uses the library to leave an event in each state.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use tokio::sync::mpsc;
 use crate::Outcome;
 use crate::tables::{Migrator, billing_outbox, loan};
 
-/// Over soon, and not before the event is parked behind.
+/// The retry delay. It outlasts `parked`, and has passed by the time a test reads the dump.
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// A relay parks events only where many are in the way.
+/// A relay parks blocked events only if there are many of them.
 const MANY: i32 = 300;
 
 pub async fn fill(db: &DatabaseConnection) -> Outcome {
@@ -32,6 +32,8 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
     pending(db).await?;
     #[cfg(not(feature = "before-31edf3e"))]
     crate::operations::fill(db).await?;
+    #[cfg(not(feature = "before-e9e1b68"))]
+    crate::subscriptions::fill(db).await?;
     leased(db).await
 }
 
@@ -71,8 +73,8 @@ async fn delivered(db: &DatabaseConnection) -> Outcome {
     Ok(())
 }
 
-/// A dead letter that holds back its key, one that does not, and an event that waits for its second
-/// attempt.
+/// Leaves a dead letter that blocks its key, one that does not, and an event that waits for its
+/// second attempt.
 async fn failed(db: &DatabaseConnection) -> Outcome {
     for number in 1..=2 {
         let last = i32::try_from(number)?;
@@ -113,7 +115,7 @@ async fn parked(db: &DatabaseConnection) -> Outcome {
     while parked().count(db).await? == 0 {
         failing(db).topics(["retried"]).flush(1).await?;
     }
-    // As few of them as tell the same.
+    // A few parked events are enough for the dump.
     let some = parked()
         .order_by_asc(outbox::Column::Sequence)
         .one(db)
@@ -180,7 +182,7 @@ async fn pending(db: &DatabaseConnection) -> Outcome {
     Ok(())
 }
 
-/// The process ends while its relay has the event.
+/// Exits while a relay holds the lease of an event.
 async fn leased(db: &DatabaseConnection) -> Outcome {
     outbox::enqueue(db, message("leased", 1)?.ordering_key("leased")).await?;
     let (begun, mut has_begun) = mpsc::channel(1);

@@ -1,12 +1,13 @@
 //! An application written against the released versions. `scripts/released` builds it with each
 //! baseline, and the `upgraded` binary builds it with the current code.
 //!
-//!   released fill URL       migrates, and leaves a row in each state
-//!   released write URL      alternates captured writes and custom events, until its input ends
-//!   released relay URL      prints each delivered event and each pause, until its input ends
-//!   released pause URL      pauses `mail.*`
-//!   released resume URL     resumes `mail.*`
-//!   released contract URL   prints the AsyncAPI document
+//!   released fill URL        migrates, and leaves a row in each state
+//!   released write URL       alternates captured writes and custom events, until its input ends
+//!   released relay URL       prints each delivered event and each pause, until its input ends
+//!   released subscribe URL   the same, for the subscription `search`
+//!   released pause URL       pauses `mail.*`
+//!   released resume URL      resumes `mail.*`
+//!   released contract URL    prints the AsyncAPI document
 //!
 //! An older baseline is built with the feature `before-COMMIT` for each later baseline.
 
@@ -18,7 +19,8 @@
     clippy::print_stdout,
     dead_code,
     elided_lifetimes_in_paths,
-    reason = "it prints what it does, only declares what `attributes` has, and writes migrations as SeaORM's examples do"
+    reason = "the tests read its output, `attributes` is only compiled, and its migrations are \
+              written like SeaORM's examples"
 )]
 #![allow(deprecated, reason = "it uses the names of the released versions")]
 
@@ -26,12 +28,16 @@ mod attributes;
 mod fill;
 #[cfg(not(feature = "before-31edf3e"))]
 mod operations;
+#[cfg(not(feature = "before-e9e1b68"))]
+mod shipping;
+#[cfg(not(feature = "before-e9e1b68"))]
+mod subscriptions;
 mod tables;
 
 use std::error::Error;
 use std::time::Duration;
 
-use hare_seaorm::{CallableDelivery, OutboxMessage, OutboxRelay, outbox};
+use hare_seaorm::{CallableDelivery, OutboxDelivery, OutboxMessage, OutboxRelay, outbox};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, IntoActiveModel, Schema, Set};
 use serde_json::json;
 use tokio::io::AsyncReadExt;
@@ -85,15 +91,18 @@ impl<S: tracing::Subscriber> Layer<S> for PrintPauses {
     }
 }
 
-async fn relay(db: DatabaseConnection) -> Outcome {
-    tracing::subscriber::set_global_default(tracing_subscriber::registry().with(PrintPauses))?;
-    let print = CallableDelivery::new(|event: outbox::Model| async move {
+fn print_events() -> impl OutboxDelivery<outbox::Model> {
+    CallableDelivery::new(|event: outbox::Model| async move {
         let key = event.ordering_key.unwrap_or_default();
         println!("{} {key} {}", event.topic, event.payload.as_str());
         Ok::<_, std::io::Error>(())
-    });
-    // Nobody wakes it, and it shall meet the newer one often.
-    let relay = OutboxRelay::new(db, print).poll_interval(Duration::from_millis(10));
+    })
+}
+
+async fn run(relay: OutboxRelay) -> Outcome {
+    tracing::subscriber::set_global_default(tracing_subscriber::registry().with(PrintPauses))?;
+    // No wakeup reaches this process. Frequent polls make it compete with the newer relay.
+    let relay = relay.poll_interval(Duration::from_millis(10));
     relay.run_until(input_ends()).await?;
     Ok(())
 }
@@ -101,20 +110,25 @@ async fn relay(db: DatabaseConnection) -> Outcome {
 #[tokio::main]
 async fn main() -> Outcome {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let [what, url] = &arguments[..] else {
+    let [command, url] = &arguments[..] else {
         return Err("usage: released COMMAND URL".into());
     };
     let db = Database::connect(url).await?;
-    match &**what {
+    match &**command {
         "fill" => fill::fill(&db).await,
         "write" => write(&db).await,
-        "relay" => relay(db).await,
+        "relay" => run(OutboxRelay::new(db, print_events())).await,
+        #[cfg(not(feature = "before-e9e1b68"))]
+        "subscribe" => {
+            let search = hare_seaorm::Subscription::new("search", print_events());
+            run(OutboxRelay::with_subscriptions(db).subscribe(search)).await
+        }
         #[cfg(not(feature = "before-31edf3e"))]
         "pause" => operations::pause(&db).await,
         #[cfg(not(feature = "before-31edf3e"))]
         "resume" => operations::resume(&db).await,
         #[cfg(not(feature = "before-31edf3e"))]
         "contract" => operations::contract(),
-        other => Err(format!("released: there is no `{other}`").into()),
+        other => Err(format!("released: unknown command `{other}`").into()),
     }
 }

@@ -1,4 +1,4 @@
-//! What the application stores: a captured table, and an outbox of its own.
+//! The application's captured tables, its custom outbox and its migrations.
 
 use hare_seaorm_migration::OutboxTable;
 use sea_orm::Schema;
@@ -27,7 +27,11 @@ pub mod reader {
     #[sea_orm::model]
     #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
     #[sea_orm(table_name = "reader")]
-    #[hare(capture(app = "library", payload = "before_and_after", outbox = hare_seaorm::history::Entity))]
+    #[hare(capture(
+        app = "library",
+        payload = "before_and_after",
+        outbox = hare_seaorm::history::Entity
+    ))]
     pub struct Model {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,
