@@ -19,6 +19,7 @@ env:
   CARGO_INCREMENTAL: "0"
   CARGO_PROFILE_DEV_DEBUG: "false"
   CARGO_PROFILE_TEST_DEBUG: "false"
+  CFLAGS: "-O0 -g0"
 
 # The Rust version is pinned because Clippy's lints and the compiler messages that the UI tests
 # compare change between releases.
@@ -55,6 +56,7 @@ jobs:
         with:
           tool: cargo-nextest
       - run: scripts/in-memory scripts/test
+      - run: scripts/soak baselines
       - run: scripts/soak applications --no-loco
 
   features:

@@ -2,7 +2,7 @@
 
 A block of a page belongs to an application if the comment above it says so: `<!-- run: new -->` is run in its folder, and
 `<!-- file: new/src/main.rs -->` is that file. Blocks run exactly as written, with `HARE` set to a
-clone. `<!-- run: git -->` runs in an empty package, and `<!-- run: cli -->` installs `hare-outbox`.
+clone. `<!-- run: git -->` replaces the path dependencies of `new`, and `<!-- run: cli -->` installs `hare-outbox`.
 """
 
 import asyncio
@@ -112,12 +112,34 @@ def commands(name):
     return text
 
 
-def git_dependency_resolves(clone):
-    """Resolves the README's git dependencies. The same sources are built as path dependencies."""
-    with tempfile.TemporaryDirectory() as folder:
-        run("cargo", "init", "--quiet", "--vcs", "none", "--name", "from-git", cwd=folder)
-        run("bash", "-ec", commands("git"), cwd=folder, HARE=str(clone))
-        run("cargo", "tree", "--depth", "1", cwd=folder)
+def readme():
+    """Builds and runs the README's example twice: from the packaged crates, and from a git URL.
+
+    It starts from the workspace's lock file and builds in its target directory, so that only the
+    dependencies whose features differ are compiled again.
+    """
+    target = HOME.parent
+    [source] = [text for kind, place, text in blocks() if (kind, place) == ("file", "new/src/main.rs")]
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        packages = folder / "packages"
+        for crate, path in packaged().items():
+            shutil.copytree(path, packages / crate)
+        applications = folder / "applications"
+        applications.mkdir()
+        patch = f'hare-seaorm-derive = {{ path = "{packages / "hare-seaorm-derive"}" }}'
+        (applications / "Cargo.toml").write_text(f'[workspace]\nresolver = "3"\n\n[patch.crates-io]\n{patch}\n')
+        shutil.copy(ROOT / "Cargo.lock", applications)
+
+        run("bash", "-ec", commands("new"), cwd=applications, HARE=str(packages))
+        create, *others = (line for line in commands("new").splitlines(True) if "--path" not in line)
+        from_git = create.replace("library", "from-git") + commands("git") + "".join(others)
+        run("bash", "-ec", from_git, cwd=applications, HARE=str(repository()))
+        for application in ("library", "from-git"):
+            (applications / application / "src/main.rs").write_text(source)
+        run("cargo", "build", "--workspace", cwd=applications, CARGO_TARGET_DIR=str(target))
+    for application in ("library", "from-git"):
+        readme_example_delivers(target / "debug" / application)
 
 
 def cli_installs(clone, database):
@@ -176,13 +198,18 @@ def program(name):
     return HOME / "target/debug" / name
 
 
-def new_delivers():
+def readme_example_delivers(path):
+    """Runs a build of the README's example. Its topics start with the name of its package."""
     (HOME / "library.db").unlink(missing_ok=True)
-    library = Program(program("library"))
-    library.line("library.loan.inserted {")
-    library.line("library.loan.updated {")
+    library = Program(path)
+    library.line(f"{path.name}.loan.inserted {{")
+    library.line(f"{path.name}.loan.updated {{")
     if library.process.wait(LIMIT) != 0:
-        sys.exit("the program of the README did not end well")
+        sys.exit(f"{path}: the README's example failed")
+
+
+def new_delivers():
+    readme_example_delivers(program("library"))
 
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
@@ -238,6 +265,8 @@ def main():
     HOME.mkdir(parents=True, exist_ok=True)
     postgres, maria = (url.rsplit("/", 1)[0] + f"/{NAME}" for url in (POSTGRES, MARIADB))
     os.environ.update(CARGO_TARGET_DIR=str(HOME / "target"), CARGO_INCREMENTAL="0", CARGO_PROFILE_DEV_DEBUG="false")
+    if "--readme" in sys.argv:
+        return readme()
     if "--newest" in sys.argv:
         return newest()
     tools = HOME / "tools"
@@ -251,7 +280,6 @@ def main():
         table = "CREATE TABLE product (id serial PRIMARY KEY, name text NOT NULL)"
         run("psql", "-qc", table, postgres)
         clone = repository()
-        git_dependency_resolves(clone)
         prepare(packaged(), clone, postgres)
         run("cargo", "build", "--workspace", cwd=APPLICATIONS, RUSTFLAGS="-D warnings")
         # Of the whole workspace, or they would be built with other features.
