@@ -1,5 +1,5 @@
-//! What released migrations do, which never changes: a difference here is a format that users do
-//! not have.
+//! Snapshots of the released migrations' statements. They must never change, because users have
+//! already run them.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use sea_orm_migration::sea_orm::{
     DatabaseConnection, DbBackend, MockDatabase, MockExecResult, Value,
 };
 
-/// As many as a migration has at most.
+/// The most statements that one migration runs.
 const STATEMENTS: usize = 20;
 
 /// A server that has none of the tables. If `has_index` is true, it has every index.
@@ -34,7 +34,7 @@ fn server(backend: DbBackend, version: &str, has_index: bool) -> DatabaseConnect
         .into_connection()
 }
 
-/// An outbox of a user's own.
+/// Returns a custom outbox.
 fn own() -> OutboxTable {
     OutboxTable::new("billing_outbox")
         .column(ColumnDef::new("tenant").string_len(40).not_null())
@@ -44,8 +44,8 @@ fn own() -> OutboxTable {
 
 async fn statements(backend: DbBackend, version: &str) -> String {
     let mut text = String::new();
-    let mut tell = |what: &str, db: DatabaseConnection| {
-        text.push_str(&format!("-- {what}\n"));
+    let mut record = |title: &str, db: DatabaseConnection| {
+        text.push_str(&format!("-- {title}\n"));
         for transaction in db.into_transaction_log() {
             for statement in transaction.statements() {
                 text.push_str(&format!("{}\n\n", statement.sql));
@@ -63,17 +63,17 @@ async fn statements(backend: DbBackend, version: &str) -> String {
     for migration in all.iter().flatten() {
         let db = server(backend, version, migration.name().contains("_drop_"));
         migration.up(&SchemaManager::new(&db)).await.unwrap();
-        tell(migration.name(), db);
+        record(migration.name(), db);
     }
     let db = server(backend, version, false);
     own().create(&SchemaManager::new(&db)).await.unwrap();
-    tell("an outbox of one's own", db);
+    record("an outbox of one's own", db);
     let db = server(backend, version, false);
     own()
         .add_idempotency_key(&SchemaManager::new(&db))
         .await
         .unwrap();
-    tell("its idempotency key, added later", db);
+    record("its idempotency key, added later", db);
     text
 }
 

@@ -40,27 +40,18 @@ impl<'t> Role<'t> {
     /// Grants these privileges and revokes all others.
     async fn grant_only(&self, privileges: &[&str]) {
         let name = &self.name;
-        if self.t.backend == Backend::Postgres {
-            self.t
-                .execute(&format!(
-                    "REVOKE ALL ON ALL TABLES IN SCHEMA public FROM {name}"
-                ))
-                .await;
-            self.t
-                .execute(&format!(
-                    "REVOKE ALL ON ALL SEQUENCES IN SCHEMA public FROM {name}"
-                ))
-                .await;
+        let mut script = if self.t.backend == Backend::Postgres {
+            format!(
+                "REVOKE ALL ON ALL TABLES IN SCHEMA public FROM {name}; \
+                 REVOKE ALL ON ALL SEQUENCES IN SCHEMA public FROM {name}"
+            )
         } else {
-            self.t
-                .execute(&format!("REVOKE ALL PRIVILEGES, GRANT OPTION FROM {name}"))
-                .await;
-        }
+            format!("REVOKE ALL PRIVILEGES, GRANT OPTION FROM {name}")
+        };
         for privilege in privileges {
-            self.t
-                .execute(&format!("GRANT {privilege} TO {name}"))
-                .await;
+            script += &format!("; GRANT {privilege} TO {name}");
         }
+        self.t.execute(&script).await;
     }
 
     async fn drop(self) {
@@ -234,7 +225,7 @@ macro_rules! write {
 impl Action {
     async fn run(&self, role: &Role<'_>) -> Result<(), Box<dyn std::error::Error>> {
         let (db, t) = (&role.db, role.t);
-        let before = t.events().await.len();
+        let before = t.count("hare_outbox").await;
         let receiver = MemoryDelivery::new();
         let relay = OutboxRelay::new(db.clone(), receiver.clone()).max_delivery_attempts(1);
         let all = DeadLetterFilter::all();
@@ -245,7 +236,8 @@ impl Action {
                     Payload::After => write!(after, write, role),
                     Payload::Both => write!(both, write, role),
                 }
-                assert!(t.events().await.len() > before, "{self:?} emits an event");
+                let after = t.count("hare_outbox").await;
+                assert!(after > before, "{self:?} emits an event");
             }
             Self::Enqueue => drop(enqueue(db, OutboxMessage::new("own", &1)?).await?),
             Self::EnqueueOnce => {

@@ -116,8 +116,7 @@ struct Documents;
 
 impl Documents {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::empty(backend).await;
-        Migrator::up(&t.db, None).await.unwrap();
+        let t = TestDb::migrated::<Migrator>(backend).await;
         t.create_table(folder::Entity).await;
         t.create_table(note::Entity).await;
         t.create_table(cloud::Entity).await;

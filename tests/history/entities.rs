@@ -69,9 +69,7 @@ pub(crate) struct Outboxes;
 
 impl Outboxes {
     pub(crate) async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::empty(backend).await;
-        Migrator::up(&t.db, None).await.unwrap();
-        t
+        TestDb::migrated::<Migrator>(backend).await
     }
 }
 

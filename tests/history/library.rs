@@ -276,8 +276,7 @@ pub(crate) struct Library;
 
 impl Library {
     pub(crate) async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::empty(backend).await;
-        Migrator::up(&t.db, None).await.unwrap();
+        let t = TestDb::migrated::<Migrator>(backend).await;
         t.create_table(author::Entity).await;
         t.create_table(shelf::Entity).await;
         t.create_table(book::Entity).await;

@@ -74,8 +74,7 @@ struct Pages;
 
 impl Pages {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::empty(backend).await;
-        Migrator::up(&t.db, None).await.unwrap();
+        let t = TestDb::migrated::<Migrator>(backend).await;
         let outbox = OutboxTable::new("unchanged_outbox")
             .column(ColumnDef::new("tenant_id").integer().not_null());
         outbox.create(&SchemaManager::new(&t.db)).await.unwrap();

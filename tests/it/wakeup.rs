@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use hare_seaorm::outbox::enqueue;
 use hare_seaorm::{ConfigError, Error, InProcessWakeup, MemoryDelivery, OutboxMessage};
-use hare_seaorm_tests::shop::outbox::{Heard, Notifying};
+use hare_seaorm_tests::shop::outbox::{Notifying, RecordedSignals};
 use hare_seaorm_tests::shop::widget::{after, notified, recorded, refused};
 use hare_seaorm_tests::wakeup::RecordingWakeup;
 use hare_seaorm_tests::{Shop, TestDb, on_backends, on_every_backend, within};
@@ -49,7 +49,7 @@ async fn a_failing_signal_is_logged_and_does_not_fail_the_write(t: TestDb) {
         panics: true,
         ..Default::default()
     };
-    for (wakeup, expected) in [(fails, "told to fail"), (panics, "the wakeup panicked")] {
+    for (wakeup, expected) in [(fails, "set to fail"), (panics, "the wakeup panicked")] {
         let topic = Uuid::now_v7().to_string();
         let message = || {
             OutboxMessage::new(&*topic, &1)
@@ -96,7 +96,7 @@ async fn a_wakeup_may_refuse_the_database_before_anything_is_written(t: TestDb) 
 
 #[on_every_backend]
 async fn a_captured_write_on_the_pool_signals_once_after_its_commit(t: Shop) {
-    let signals = Heard::from_now_on().await;
+    let signals = RecordedSignals::from_now_on().await;
     let row = new().insert(&t.db).await.unwrap();
     assert_eq!(signals.take(), [["shop.widget.inserted"]]);
     let change = |size| recorded::ActiveModel {
@@ -124,7 +124,7 @@ async fn a_captured_write_on_the_pool_signals_once_after_its_commit(t: Shop) {
 
 #[on_every_backend]
 async fn captured_writes_in_a_transaction_signal_together_after_its_commit(t: Shop) {
-    let signals = Heard::from_now_on().await;
+    let signals = RecordedSignals::from_now_on().await;
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     let row = new().insert(&txn).await.unwrap();
     ActiveModelTrait::insert(new(), &txn).await.unwrap();
@@ -142,7 +142,7 @@ async fn captured_writes_in_a_transaction_signal_together_after_its_commit(t: Sh
 
 #[on_every_backend]
 async fn captured_writes_that_are_rolled_back_signal_nothing(t: Shop) {
-    let signals = Heard::from_now_on().await;
+    let signals = RecordedSignals::from_now_on().await;
     let txn = hare_seaorm::begin(&t.db).await.unwrap();
     new().insert(&txn).await.unwrap();
     ActiveModelTrait::insert(new(), &txn).await.unwrap();
@@ -162,7 +162,7 @@ async fn captured_writes_that_are_rolled_back_signal_nothing(t: Shop) {
 
 #[on_every_backend]
 async fn captured_writes_in_a_plain_transaction_signal_nothing(t: Shop) {
-    let signals = Heard::from_now_on().await;
+    let signals = RecordedSignals::from_now_on().await;
     let txn = t.db.begin().await.unwrap();
     let row = new().insert(&txn).await.unwrap();
     ActiveModelTrait::insert(new(), &txn).await.unwrap();

@@ -41,7 +41,7 @@ mod create_billing_outbox {
             let outbox = OutboxTable::new("billing_outbox")
                 .column(ColumnDef::new("tenant_id").integer().not_null());
             outbox.create(manager).await?;
-            outbox.set_fillfactor(manager).await // sets fillfactor 50 on PostgreSQL, for faster relay updates
+            outbox.set_fillfactor(manager).await // PostgreSQL: 50, for faster relay updates
         }
 
         async fn down(&self, manager: &SchemaManager) -> Result<(), DbErr> {

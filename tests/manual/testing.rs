@@ -39,7 +39,7 @@ async fn lend(db: &DatabaseConnection) -> Result<loan::Model, DbErr> {
 }
 
 #[tokio::test]
-async fn lending_tells_of_the_loan() {
+async fn lending_emits_an_event() {
     let db = test_database().await; // runs the application's migrations
     let loan = lend(&db).await.unwrap();
 

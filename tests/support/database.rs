@@ -1,4 +1,4 @@
-//! A database of its own for each test, on each backend.
+//! A separate database for each test, on each backend.
 
 use std::cell::Cell;
 use std::net::SocketAddr;
@@ -77,7 +77,7 @@ thread_local! {
     static IS_NEWEST: Cell<bool> = const { Cell::new(false) };
 }
 
-/// PostgreSQL, for the test of this thread; the newest version, for what older ones cannot do.
+/// Returns [`Backend::Postgres`]. If `is_newest` is true, this thread's test uses PostgreSQL 18.
 pub fn postgres(is_newest: bool) -> Backend {
     IS_NEWEST.set(is_newest);
     Backend::Postgres
@@ -93,7 +93,7 @@ impl MigratorTrait for Migrator {
     }
 }
 
-/// A database that exists for one test. Dropped with it.
+/// A database for one test. Dropping this value drops the database.
 #[derive(Debug)]
 pub struct TestDb {
     pub db: DatabaseConnection,
@@ -115,7 +115,7 @@ impl std::ops::Deref for TestDb {
     }
 }
 
-/// A name for a database, a queue or a topic that no other test has.
+/// Returns a name for a database, a queue or a topic that no other test uses.
 pub fn unique_name() -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     format!(
@@ -137,24 +137,20 @@ async fn admin_connection(url: &str) -> DatabaseConnection {
 }
 
 impl TestDb {
-    /// A database with the outbox table in it.
+    /// Returns a database with the library's default tables.
     pub async fn new(backend: Backend) -> Self {
-        let empty = Self::empty(backend).await;
-        Migrator::up(&empty.db, None)
-            .await
-            .expect("the library's migrations apply");
-        empty
+        Self::migrated::<Migrator>(backend).await
     }
 
-    /// What the test macros call.
+    /// The same as [`new`](Self::new), for the test attributes.
     pub async fn make(backend: Backend) -> Self {
         Self::new(backend).await
     }
 
-    /// A database with nothing in it.
+    /// Returns a database without tables.
     pub async fn empty(backend: Backend) -> Self {
         let (url, home) = match backend.server_url() {
-            Some(server) => create_on_server(server).await,
+            Some(server) => create_on_server(server, "").await.unwrap(),
             None => {
                 let folder = tempfile::tempdir().expect("a folder for the database file");
                 let url = format!(
@@ -167,6 +163,13 @@ impl TestDb {
         Self::in_home(backend, url, home).await
     }
 
+    /// Returns a copy of a database on the shared PostgreSQL server.
+    pub(crate) async fn copy_of(template: &str) -> Result<Self, String> {
+        let server = Backend::Postgres.server_url().unwrap();
+        let (url, home) = create_on_server(server, &format!("TEMPLATE {template}")).await?;
+        Ok(Self::in_home(Backend::Postgres, url, home).await)
+    }
+
     async fn in_home(backend: Backend, url: String, home: Home) -> Self {
         Self {
             db: connect(&url, 10).await,
@@ -176,7 +179,7 @@ impl TestDb {
         }
     }
 
-    /// Another database on the same server, with the outbox table in it.
+    /// Returns another database on the same server, with the library's default tables.
     pub async fn twin(&self) -> Self {
         match &self.home {
             Home::Server { admin, .. } => Self::on_server(self.backend, admin.clone()).await,
@@ -184,9 +187,9 @@ impl TestDb {
         }
     }
 
-    /// A database with the outbox table in it, on the server that `admin` is a database of.
+    /// Returns a database with the library's default tables, on the server of the URL `admin`.
     pub async fn on_server(backend: Backend, admin: String) -> Self {
-        let (url, home) = create_on_server(admin).await;
+        let (url, home) = create_on_server(admin, "").await.unwrap();
         let made = Self::in_home(backend, url, home).await;
         Migrator::up(&made.db, None)
             .await
@@ -194,12 +197,12 @@ impl TestDb {
         made
     }
 
-    /// Another pool on the same database, of at most `connections`.
+    /// Returns another pool for this database, with at most `connections`.
     pub async fn another_pool(&self, connections: u32) -> DatabaseConnection {
         connect(&self.url, connections).await
     }
 
-    /// A pool whose answers pass a gate.
+    /// Returns a pool whose responses pass through a gate.
     pub async fn gated_pool(&self, connections: u32) -> (DatabaseConnection, Gate) {
         if self.backend == Backend::Sqlite {
             let gate = Gate::unused();
@@ -277,51 +280,37 @@ impl TestDb {
     }
 }
 
-#[expect(clippy::print_stderr, reason = "who reads a test's output should know")]
-async fn create_on_server(admin: String) -> (String, Home) {
+/// Creates a database, with `options` at the end of the statement, and returns its URL.
+async fn create_on_server(admin: String, options: &str) -> Result<(String, Home), String> {
     let name = unique_name();
     let statements = [
         format!("DROP DATABASE IF EXISTS {name}"),
-        format!("CREATE DATABASE {name}"),
+        format!("CREATE DATABASE {name} {options}"),
     ];
-    // Connecting has hung for minutes, about once in ten thousand tests, and no timeout of that
-    // runtime ended it. So it is given up from outside, and begun anew.
-    let mut made = None;
-    for _ in 0..2 {
-        let (tell, told) = tokio::sync::oneshot::channel();
-        let (server, statements) = (admin.clone(), statements.clone());
-        std::thread::spawn(move || tell.send(on_server(&server, &statements)));
-        made = tokio::time::timeout(Duration::from_secs(40), told)
-            .await
-            .ok();
-        if made.is_some() {
-            break;
-        }
-        eprintln!("{admin} did not answer for 40 s");
-    }
-    made.expect("the server answers")
-        .expect("the thread answers")
-        .expect("a database can be created");
+    run_on_server(&admin, &statements).await?;
     let (host, _) = admin
         .rsplit_once('/')
         .expect("the url ends in a database name");
-    (format!("{host}/{name}"), Home::Server { admin, name })
+    Ok((format!("{host}/{name}"), Home::Server { admin, name }))
 }
 
-/// Runs these on a server, on a runtime of their own.
-pub(crate) fn on_server(admin: &str, statements: &[String]) -> Result<(), String> {
+/// Runs statements on a new connection to `url`, and stops at the first error.
+pub(crate) async fn run_on_server(url: &str, statements: &[String]) -> Result<(), String> {
+    let server = admin_connection(url).await;
+    for statement in statements {
+        let done = server.execute_unprepared(statement).await;
+        done.map_err(|error| format!("{statement}: {error}"))?;
+    }
+    server.close().await.map_err(|error| error.to_string())
+}
+
+/// Like [`run_on_server`], for a thread without a runtime.
+pub(crate) fn on_server(url: &str, statements: &[String]) -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .expect("a runtime");
-    runtime.block_on(async {
-        let server = admin_connection(admin).await;
-        for statement in statements {
-            let done = server.execute_unprepared(statement).await;
-            done.map_err(|error| format!("{statement}: {error}"))?;
-        }
-        server.close().await.map_err(|error| error.to_string())
-    })
+    runtime.block_on(run_on_server(url, statements))
 }
 
 async fn connect(url: &str, connections: u32) -> DatabaseConnection {
@@ -359,8 +348,8 @@ fn options(url: &str, connections: u32) -> ConnectOptions {
     options
 }
 
-/// Whether MariaDB loses a transaction that writes a row which others have changed since its
-/// snapshot, as versions from 11.6 do by default: with `HARE_TEST_SNAPSHOT_ISOLATION=ON`.
+/// Returns true if `HARE_TEST_SNAPSHOT_ISOLATION` is `ON`. MariaDB then aborts a transaction that
+/// writes a row which has changed since its snapshot, as it does by default from 11.6 on.
 pub fn isolates_snapshots() -> bool {
     std::env::var("HARE_TEST_SNAPSHOT_ISOLATION").is_ok_and(|setting| setting == "ON")
 }
@@ -373,7 +362,7 @@ async fn connect_with(options: ConnectOptions) -> DatabaseConnection {
 }
 
 impl Drop for TestDb {
-    /// On a thread of its own, because the test's runtime is ending.
+    /// Uses another thread, because the test's runtime is shutting down.
     fn drop(&mut self) {
         let Home::Server { admin, name } = &self.home else {
             return;
@@ -381,7 +370,7 @@ impl Drop for TestDb {
         let admin = admin.clone();
         let statements = match self.backend {
             Backend::Postgres => vec![format!("DROP DATABASE IF EXISTS {name} WITH (FORCE)")],
-            // It waits for every open transaction in the database, by default for a day.
+            // `DROP DATABASE` waits for open transactions, by default for a day.
             Backend::MariaDb | Backend::MySql | Backend::Sqlite => vec![
                 "SET lock_wait_timeout = 30".to_owned(),
                 format!("DROP DATABASE IF EXISTS {name}"),
@@ -396,7 +385,7 @@ impl Drop for TestDb {
     }
 }
 
-/// A database with nothing in it, for the test macros.
+/// A fixture with an empty database.
 #[derive(Debug)]
 pub struct Empty;
 
@@ -406,7 +395,7 @@ impl Empty {
     }
 }
 
-/// No database, for the test macros: the test gets the backend and starts a private server.
+/// A fixture without a database. The test gets the backend, and starts a private server.
 #[derive(Debug)]
 pub struct Private;
 
@@ -428,16 +417,15 @@ pub fn run_test(test: futures_util::future::LocalBoxFuture<'_, ()>) {
         .block_on(test);
 }
 
-/// Waits until some session of the server waits for a lock in this database, told by the server
-/// itself.
+/// Waits until the server reports a session that waits for a lock in this database.
 pub async fn until_someone_waits_for_a_lock(t: &TestDb) {
-    until_so_many_wait_for_a_lock(t, 1).await;
+    until_sessions_wait_for_a_lock(t, 1).await;
 }
 
-/// The same for several.
-pub async fn until_so_many_wait_for_a_lock(t: &TestDb, sessions: i64) {
+/// Waits until the server reports this many sessions that wait for a lock.
+pub async fn until_sessions_wait_for_a_lock(t: &TestDb, sessions: i64) {
     let waits = async {
-        while so_many_wait_for_a_lock(t).await < sessions {
+        while count_lock_waits(t).await < sessions {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
@@ -446,17 +434,21 @@ pub async fn until_so_many_wait_for_a_lock(t: &TestDb, sessions: i64) {
         .expect("a session waits for a lock");
 }
 
-async fn so_many_wait_for_a_lock(t: &TestDb) -> i64 {
+async fn count_lock_waits(t: &TestDb) -> i64 {
     match t.backend {
         Backend::Postgres => {
-            t.count("pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'")
-                .await
+            t.count(
+                "pg_stat_activity WHERE datname = current_database() \
+                 AND wait_event_type = 'Lock'",
+            )
+            .await
         }
         Backend::MySql => {
             t.count(
                 "performance_schema.threads WHERE processlist_db = DATABASE() \
                  AND (processlist_state = 'Waiting for table metadata lock' \
-                 OR thread_id IN (SELECT requesting_thread_id FROM performance_schema.data_lock_waits))",
+                 OR thread_id IN \
+                 (SELECT requesting_thread_id FROM performance_schema.data_lock_waits))",
             )
             .await
         }
@@ -467,15 +459,15 @@ async fn so_many_wait_for_a_lock(t: &TestDb) -> i64 {
             )
             .await
         }
-        Backend::Sqlite => panic!("SQLite does not tell who waits"),
+        Backend::Sqlite => panic!("SQLite does not report lock waits"),
     }
 }
 
-/// MariaDB: how many sessions `p` of this database are as `wanted`, where `x` is the open
-/// transaction of each, if it has one.
+/// Counts MariaDB's sessions `p` of this database that match `wanted`. `x` is the session's open
+/// transaction, if it has one.
 ///
-/// InnoDB knows of transactions from a copy, which it renews only if [nobody has read it for a
-/// tenth of a second][copy]. So the tests take turns.
+/// InnoDB lists transactions from a cache, which it refreshes only [after 100 ms without a
+/// reader][copy]. The tests therefore read it one at a time, under a lock.
 ///
 /// [copy]: https://github.com/MariaDB/server/blob/mariadb-10.11.14/storage/innobase/trx/trx0i_s.cc
 pub async fn count_innodb_sessions(t: &TestDb, wanted: &str) -> i64 {
@@ -483,16 +475,17 @@ pub async fn count_innodb_sessions(t: &TestDb, wanted: &str) -> i64 {
     session
         .execute_unprepared("DO GET_LOCK('the copy of transactions', 60), SLEEP(0.11)")
         .await
-        .expect("a turn");
+        .expect("the lock");
     let sql = format!(
-        "SELECT COUNT(*) FROM information_schema.PROCESSLIST p LEFT JOIN information_schema.INNODB_TRX x \
-         ON p.ID = x.trx_mysql_thread_id WHERE p.DB = DATABASE() AND ({wanted})"
+        "SELECT COUNT(*) FROM information_schema.PROCESSLIST p \
+         LEFT JOIN information_schema.INNODB_TRX x ON p.ID = x.trx_mysql_thread_id \
+         WHERE p.DB = DATABASE() AND ({wanted})"
     );
     let count = session
         .query_one_raw(Statement::from_string(DbBackend::MySql, sql))
         .await
         .expect("the sessions");
-    // The turn ends with the session.
+    // Closing the session releases the lock.
     session.close().await.expect("the session ends");
     count.expect("a row").try_get_by_index(0).expect("a number")
 }

@@ -1,4 +1,4 @@
-//! Reading the outbox as a test wants to see it.
+//! Reads and writes the rows of an outbox directly.
 
 use hare_seaorm::outbox;
 use sea_orm::{ConnectionTrait, DbErr, EntityTrait, QueryOrder};
@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use crate::{Backend, TestDb};
 
-/// An event, its envelope parsed.
+/// An event with its parsed payload.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Event {
     pub topic: String,
@@ -61,7 +61,7 @@ impl TestDb {
         self.db.execute_unprepared(&sql).await.map(drop)
     }
 
-    /// Every event so far, which are then gone.
+    /// Returns all events and deletes them.
     pub async fn take_events(&self) -> Vec<Event> {
         let events = self.events().await;
         outbox::Entity::delete_many()
@@ -71,10 +71,10 @@ impl TestDb {
         events
     }
 
-    /// The only event there is.
+    /// Takes the only event, and panics unless there is exactly one.
     pub async fn event(&self) -> Event {
         let events = self.take_events().await;
-        assert_eq!(events.len(), 1, "one event and no more: {events:#?}");
+        assert_eq!(events.len(), 1, "expected exactly one event: {events:#?}");
         events.into_iter().next().expect("one")
     }
 }

@@ -1,10 +1,9 @@
-//! Servers of a test's own that stand still for a while: they take connections and what is sent,
-//! and do nothing.
+//! Suspends a test's private server. The kernel still accepts connections and buffers their input.
 
 use std::process::{Child, Command};
 
-/// Stops a process. `SIGSTOP` is taken by one of its threads, and the others go on until that has
-/// told them: none runs any more once this returns.
+/// Suspends a process, and returns when all of its threads have stopped. One thread receives
+/// `SIGSTOP`, and the others keep running for a moment.
 pub fn freeze(process: &Child) {
     send("STOP", process);
     let runs = |task: std::io::Result<std::fs::DirEntry>| {
@@ -25,7 +24,7 @@ pub fn freeze(process: &Child) {
     }
 }
 
-/// Lets it go on.
+/// Resumes a suspended process.
 pub fn thaw(process: &Child) {
     send("CONT", process);
 }

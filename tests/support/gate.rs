@@ -1,4 +1,4 @@
-//! A gate between a client and its database: answers pass only while it is open.
+//! A gate between a client and its database. Responses pass only while it is open.
 
 use std::future::poll_fn;
 use std::net::SocketAddr;
@@ -15,16 +15,16 @@ use tokio::sync::watch;
 
 use crate::{Backend, TestDb};
 
-/// Whether answers pass. Open at first.
+/// Controls whether responses reach the client. A new gate is open.
 #[derive(Debug, Clone)]
 pub struct Gate {
     open: Arc<watch::Sender<bool>>,
-    /// How many statements that write have ended behind it.
+    /// The number of write statements that have completed on the gated pool.
     writes: Arc<AtomicUsize>,
 }
 
 impl Gate {
-    /// A server in front of `server`, on a thread of its own, and the gate that its answers pass.
+    /// Starts a proxy for `server` on its own thread. Returns its address and its gate.
     pub fn before(server: SocketAddr) -> (SocketAddr, Self) {
         let gate = Self::unused();
         let open = gate.open.subscribe();
@@ -38,16 +38,16 @@ impl Gate {
                 let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
                 sender
                     .send(listener.local_addr().expect("an address"))
-                    .expect("someone waits for it");
+                    .expect("the caller waits for the address");
                 while let Ok((client, _)) = listener.accept().await {
                     tokio::spawn(pass(client, server, open.clone()));
                 }
             });
         });
-        (receiver.recv().expect("the gate stands"), gate)
+        (receiver.recv().expect("the proxy has started"), gate)
     }
 
-    /// A gate that nothing passes.
+    /// Returns a gate without a proxy.
     pub fn unused() -> Self {
         Self {
             open: Arc::new(watch::Sender::new(true)),
@@ -55,7 +55,7 @@ impl Gate {
         }
     }
 
-    /// Counts what is written on this pool, for [`Cut::AfterWrite`].
+    /// Counts the write statements on this pool, for [`Cut::AfterWrite`].
     pub fn count_writes(&self, db: &mut DatabaseConnection) {
         let writes = Arc::clone(&self.writes);
         db.set_metric_callback(move |info| {
@@ -71,13 +71,13 @@ impl Gate {
         });
     }
 
-    /// Has this connection's statements end only while the gate is open.
+    /// Makes this connection's statements complete only while the gate is open.
     pub async fn before_sqlite(
         &self,
         connection: &mut SqliteConnection,
     ) -> Result<(), sea_orm::sqlx::Error> {
         let open = self.open.subscribe();
-        // SQLite asks on the connection's own thread, at the latest when a statement returns.
+        // SQLite calls the handler on the connection's thread, at least once per statement.
         connection
             .lock_handle()
             .await?
@@ -110,23 +110,23 @@ async fn pass(client: TcpStream, server: SocketAddr, mut open: watch::Receiver<b
         let _ = tokio::io::copy(&mut from_client, &mut to_server).await;
         let _ = to_server.shutdown().await;
     });
-    let mut answer = vec![0; 64 * 1024];
-    while let Ok(length @ 1..) = from_server.read(&mut answer).await {
+    let mut response = vec![0; 64 * 1024];
+    while let Ok(length @ 1..) = from_server.read(&mut response).await {
         if open.wait_for(|open| *open).await.is_err()
-            || to_client.write_all(&answer[..length]).await.is_err()
+            || to_client.write_all(&response[..length]).await.is_err()
         {
             break;
         }
     }
 }
 
-/// Where work is dropped: always at an await.
+/// The await point at which a future is cancelled.
 #[derive(Debug, Clone, Copy)]
 pub enum Cut {
-    /// The first, second, ... time that it is pending. A statement may be waited for more than
-    /// once, so no number stands for a place.
+    /// When it has been pending this many times before. A statement can be pending more than once,
+    /// so the number does not identify a place in the code.
     AfterAwaits(usize),
-    /// As soon as it has written something, and waits for what comes next.
+    /// At the first await point after a write statement has completed.
     AfterWrite,
 }
 
@@ -136,10 +136,10 @@ impl From<usize> for Cut {
     }
 }
 
-/// Polls `work` and drops it at `cut`. `None` if it was dropped.
+/// Polls `work` and cancels it at `cut`. Returns `None` if it was cancelled.
 ///
-/// No answer of the server passes while it is polled, so each round trip is a point to be dropped
-/// at, however fast the server.
+/// The gate is closed during each poll, so every round trip is an await point, however fast the
+/// server is.
 pub async fn drop_after<T>(
     gate: &Gate,
     cut: impl Into<Cut>,
@@ -170,16 +170,17 @@ pub async fn drop_after<T>(
     outcome.await
 }
 
-/// Makes SQLite's writes slow enough to be waited for: its answers do not come over a socket, so
-/// they cannot be held back.
+/// Slows SQLite's writes down, so that their futures are pending. SQLite has no socket on which a
+/// response could be delayed.
 pub async fn slow_down(t: &TestDb, writes: &[(&str, &str)]) {
     if t.backend != Backend::Sqlite {
         return;
     }
     for (table, operation) in writes {
         t.execute(&format!(
-            "CREATE TRIGGER IF NOT EXISTS slow_{table}_{operation} AFTER {operation} ON {table} BEGIN \
-             SELECT COUNT(*) FROM (WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT i FROM n); END"
+            "CREATE TRIGGER IF NOT EXISTS slow_{table}_{operation} AFTER {operation} ON {table} \
+             BEGIN SELECT COUNT(*) FROM (WITH RECURSIVE n(i) AS \
+             (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT i FROM n); END"
         ))
         .await;
     }

@@ -1,10 +1,9 @@
-//! What the tests stand on: a database of its own for each, and the small shop with relations that
-//! they share.
+//! The tests' fixtures: a database for each test, private servers, proxies and shared entities.
 #![allow(
     missing_docs,
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "a test's own support may panic"
+    reason = "test fixtures may panic"
 )]
 
 pub mod admin;
@@ -21,6 +20,7 @@ pub mod service;
 pub mod shop;
 pub mod silence;
 pub mod statements;
+mod template;
 pub mod waiting;
 pub mod wakeup;
 

@@ -1,8 +1,9 @@
-//! Ports for servers of a test's own.
+//! Ports for private servers.
 
 use std::net::TcpListener;
 
-/// A port that nobody listens on, and that no outgoing connection is given while its owner is away.
+/// Returns an unused port below the ephemeral range, so that no outgoing connection can take it
+/// while its server restarts.
 pub fn free_port() -> u16 {
     let first_outgoing = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range")
         .ok()

@@ -176,8 +176,9 @@ async fn start_mysql_replica(primary: &Server) -> Server {
     let file: String = position.try_get_by_index(0).unwrap();
     let offset: i64 = position.try_get_by_index(1).unwrap();
     let source = format!(
-        "CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = {}, SOURCE_USER = 'root', \
-         SOURCE_LOG_FILE = '{file}', SOURCE_LOG_POS = {offset}; START REPLICA",
+        "CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = {}, \
+         SOURCE_USER = 'root', SOURCE_LOG_FILE = '{file}', SOURCE_LOG_POS = {offset}; \
+         START REPLICA",
         primary.port()
     );
     execute(&db, &source).await;

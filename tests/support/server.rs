@@ -1,5 +1,4 @@
-//! A database server of a test's own, to be killed and started again, or with settings that the
-//! shared ones do not have.
+//! A private database server, which a test can kill and restart, or start with custom settings.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::{MetadataExt, chown};
@@ -19,24 +18,24 @@ const NOBODY: u32 = 65_534;
 /// How long a server may take to start, on a busy machine and after a crash.
 const START: Duration = Duration::from_secs(60);
 
-/// Survives a kill of its processes, not of the machine: nothing waits for the disk.
+/// A server that does not flush to disk. Its data survives a killed process, but not a power loss.
 #[derive(Debug)]
 pub struct Server {
     backend: Backend,
     port: u16,
-    /// Arguments of its own.
+    /// Additional command-line arguments.
     settings: Vec<String>,
     process: Child,
     folder: Folder,
 }
 
 impl Server {
-    /// Makes an empty server and waits until it answers.
+    /// Starts an empty server and waits until it accepts connections.
     pub async fn start(backend: Backend) -> Self {
         Self::start_with(backend, &[]).await
     }
 
-    /// As [`start`](Self::start), with these arguments beside its own.
+    /// Like [`start`](Self::start), with additional command-line arguments.
     pub async fn start_with(backend: Backend, settings: &[&str]) -> Self {
         let folder = Folder::new();
         let install = match backend {
@@ -80,7 +79,7 @@ impl Server {
         server
     }
 
-    /// Where it is, with a database that is always there.
+    /// Returns the URL of a database that always exists on this server.
     pub fn url(&self) -> String {
         match self.backend {
             Backend::Postgres => format!("postgres://postgres@127.0.0.1:{}/postgres", self.port),
@@ -105,7 +104,7 @@ impl Server {
         self.process.wait().unwrap();
     }
 
-    /// Has it end its connections and stop in good order.
+    /// Shuts the server down cleanly, without waiting for its clients.
     pub fn stop(&mut self) {
         let signal = match self.backend {
             Backend::Postgres => "INT", // does not wait for clients
@@ -148,7 +147,7 @@ impl Server {
 }
 
 impl Drop for Server {
-    #[expect(clippy::print_stderr, reason = "it tells where to look")]
+    #[expect(clippy::print_stderr, reason = "prints the path of the log")]
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.folder.0.disable_cleanup(true);

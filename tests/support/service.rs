@@ -1,5 +1,4 @@
-//! A service that runs beside the test, known by the lines that it prints. The first one says where
-//! it listens.
+//! Runs an example service next to a test, and reads its output. The first line has its address.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -7,7 +6,7 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 
-/// Killed when it is dropped.
+/// A running service. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Service {
     process: Child,
@@ -19,6 +18,8 @@ impl Service {
     /// Starts the program on a free port, with these variables in its environment.
     pub async fn start(program: &str, settings: &[(&str, &str)]) -> Self {
         let mut process = Command::new(program)
+            // The `service_profile` example would send webhooks to this URL.
+            .env_remove("BILLING_URL")
             .envs(settings.iter().copied())
             .env("LISTEN", "127.0.0.1:0")
             .stdout(Stdio::piped())
@@ -39,14 +40,14 @@ impl Service {
         service
     }
 
-    /// The next line.
+    /// Returns the next line of output.
     pub async fn line(&mut self) -> String {
         let line = tokio::time::timeout(Duration::from_secs(60), self.lines.next_line()).await;
-        let line = line.expect("the service tells something within a minute");
+        let line = line.expect("the service prints a line within a minute");
         line.unwrap().expect("the service runs")
     }
 
-    /// Sends JSON, and gives the status and the body of the answer.
+    /// Sends JSON, and returns the status and the body of the response.
     pub async fn request(
         &self,
         method: &str,
@@ -55,17 +56,18 @@ impl Service {
         json: &str,
     ) -> (u16, String) {
         let url = format!("{}{path}", self.url);
-        let mut request = reqwest::Client::new()
+        let client = reqwest::Client::builder().no_proxy().build().unwrap();
+        let mut request = client
             .request(method.parse().unwrap(), url)
             .header("content-type", "application/json");
         for (name, value) in headers {
             request = request.header(*name, value.as_bytes());
         }
-        let answer = request.body(json.to_owned()).send().await.unwrap();
-        (answer.status().as_u16(), answer.text().await.unwrap())
+        let response = request.body(json.to_owned()).send().await.unwrap();
+        (response.status().as_u16(), response.text().await.unwrap())
     }
 
-    /// Ends it as a service manager does, and waits until it has ended with success.
+    /// Sends `SIGTERM`, as a service manager does, and waits for a successful exit.
     #[cfg(unix)]
     pub async fn stop(mut self) {
         let id = self.process.id().expect("the service runs").to_string();

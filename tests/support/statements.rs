@@ -1,4 +1,4 @@
-//! Which statements a connection ran.
+//! Records the statements that a pool runs.
 
 use std::sync::{Arc, Mutex, Once};
 
@@ -30,8 +30,8 @@ impl Statements {
         receiver
     }
 
-    /// What was run, which is then forgotten, but for questions about foreign keys: how many those
-    /// are depends on when others changed one.
+    /// Takes the recorded statements, without the foreign key lookups. Their number depends on the
+    /// schema changes of concurrent tests.
     pub fn take(&self) -> Vec<String> {
         self.take_all()
             .into_iter()
@@ -68,7 +68,7 @@ pub fn is_about_foreign_keys(sql: &str) -> bool {
     if sql == "SHOW WARNINGS" || sql.starts_with("SHOW CREATE TABLE") {
         return true;
     }
-    // One that writes may look into them itself.
+    // A write may contain a catalog query of its own.
     if !sql.starts_with("SELECT") && !sql.starts_with("WITH named") {
         return false;
     }

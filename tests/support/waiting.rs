@@ -1,15 +1,15 @@
-//! Waiting for what must come.
+//! Waits with a time limit.
 
 use std::panic::Location;
 use std::time::Duration;
 
-/// Fails a test that would wait for ever: after a minute, with the place of this call.
+/// Awaits `future`. Panics with the caller's location if it takes more than a minute.
 #[track_caller]
-pub fn within<F: Future>(coming: F) -> impl Future<Output = F::Output> {
+pub fn within<F: Future>(future: F) -> impl Future<Output = F::Output> {
     let place = Location::caller();
     async move {
-        let waited = tokio::time::timeout(Duration::from_secs(60), coming).await;
-        waited.unwrap_or_else(|_| panic!("what {place} waits for did not come within a minute"))
+        let waited = tokio::time::timeout(Duration::from_secs(60), future).await;
+        waited.unwrap_or_else(|_| panic!("the wait at {place} timed out after a minute"))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Wakeups that note what they were told.
+//! A wakeup that records its signals.
 
 use std::sync::{Arc, Mutex};
 
@@ -6,10 +6,10 @@ use hare_seaorm::ConfigError;
 use hare_seaorm::wakeup::{OutboxWakeup, Signals, WakeupError};
 use sea_orm::{DatabaseConnection, DbBackend};
 
-/// Notes every signal; fails, panics or refuses when told to.
+/// Records every signal. It can be set to fail, to panic or to refuse the database.
 #[derive(Debug, Clone, Default)]
 pub struct RecordingWakeup {
-    pub heard: Arc<Mutex<Vec<Vec<String>>>>,
+    pub signals: Arc<Mutex<Vec<Vec<String>>>>,
     pub fails: bool,
     pub panics: bool,
     pub refuses: bool,
@@ -17,17 +17,17 @@ pub struct RecordingWakeup {
 
 impl RecordingWakeup {
     pub fn take(&self) -> Vec<Vec<String>> {
-        std::mem::take(&mut self.heard.lock().unwrap())
+        std::mem::take(&mut self.signals.lock().unwrap())
     }
 }
 
 #[async_trait::async_trait]
 impl OutboxWakeup for RecordingWakeup {
     async fn signal(&self, topics: &[String]) -> Result<(), WakeupError> {
-        self.heard.lock().unwrap().push(topics.to_vec());
-        assert!(!self.panics, "the wakeup is told to panic");
+        self.signals.lock().unwrap().push(topics.to_vec());
+        assert!(!self.panics, "the wakeup is set to panic");
         if self.fails {
-            Err(WakeupError::new("the wakeup is told to fail"))
+            Err(WakeupError::new("the wakeup is set to fail"))
         } else {
             Ok(())
         }

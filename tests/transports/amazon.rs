@@ -32,6 +32,8 @@ macro_rules! client {
             .region(Region::new("eu-central-1"))
             .credentials_provider(Credentials::new("some", "s3cret", None, None, "test"))
             .retry_config(RetryConfig::disabled())
+            // The default client would use a proxy from the environment.
+            .http_client(aws_smithy_http_client::Builder::new().build_http())
             .endpoint_url($url);
         $service::Client::from_conf(config.build())
     }};

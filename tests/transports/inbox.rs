@@ -37,8 +37,7 @@ struct Receiver;
 
 impl Receiver {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::empty(backend).await;
-        Migrator::up(&t.db, None).await.unwrap();
+        let t = TestDb::migrated::<Migrator>(backend).await;
         t.create_table(plain::Entity).await;
         t.create_table(widget::both::Entity).await;
         t

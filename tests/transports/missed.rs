@@ -28,8 +28,7 @@ struct WithPreviousEvents;
 
 impl WithPreviousEvents {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::empty(backend).await;
-        Migrator::up(&t.db, None).await.unwrap();
+        let t = TestDb::migrated::<Migrator>(backend).await;
         t
     }
 }

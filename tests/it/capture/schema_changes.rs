@@ -4,7 +4,7 @@ use std::sync::Once;
 
 use hare_seaorm::capture::{ContextHeaders, with_context};
 use hare_seaorm::{Connection, Error, OutboxMessage, history, outbox};
-use hare_seaorm_tests::database::{until_so_many_wait_for_a_lock, until_someone_waits_for_a_lock};
+use hare_seaorm_tests::database::{until_sessions_wait_for_a_lock, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 use sea_orm::sea_query::{Expr, OnConflict};
 use sea_orm::{
@@ -163,7 +163,7 @@ async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
                 .await
         });
         let waiting = i64::from(!is_mysql);
-        until_so_many_wait_for_a_lock(&t, waiting).await;
+        until_sessions_wait_for_a_lock(&t, waiting).await;
         let db = t.another_pool(1).await;
         let deleting = tokio::spawn(async move {
             match parent_event {
@@ -171,7 +171,7 @@ async fn a_delete_that_waits_for_a_new_foreign_key_follows_it(t: Market) {
                 Some(_) => folder::Entity::delete_by_id(5).exec(&db).await,
             }
         });
-        until_so_many_wait_for_a_lock(&t, waiting + 1).await;
+        until_sessions_wait_for_a_lock(&t, waiting + 1).await;
         may_add.send(()).unwrap();
         writing.commit().await.unwrap();
         within(adding).await.unwrap().unwrap();
@@ -222,7 +222,7 @@ impl PendingDdl {
         tokio::select! {
             _ = &mut write => panic!("the write did not wait for the table"),
             _ = logs::named("hare.schema_changing", &database) => {}
-            () = until_so_many_wait_for_a_lock(t, 2) => {}
+            () = until_sessions_wait_for_a_lock(t, 2) => {}
         }
         self.end().await;
         within(write).await

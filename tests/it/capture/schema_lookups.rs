@@ -1,7 +1,7 @@
 //! A write looks up each fact about the schema once, under a lock that blocks new foreign keys.
 
 use hare_seaorm::Error;
-use hare_seaorm_tests::database::until_so_many_wait_for_a_lock;
+use hare_seaorm_tests::database::until_sessions_wait_for_a_lock;
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 use sea_orm::sea_query::OnConflict;
@@ -64,9 +64,9 @@ async fn while_a_foreign_key_is_added<T>(t: &TestDb, write: impl Future<Output =
         }
     });
     let waiting = i64::from(!matches!(backend, Backend::Postgres | Backend::MySql));
-    until_so_many_wait_for_a_lock(t, waiting).await;
+    until_sessions_wait_for_a_lock(t, waiting).await;
     let finish = async {
-        until_so_many_wait_for_a_lock(t, waiting + 1).await;
+        until_sessions_wait_for_a_lock(t, waiting + 1).await;
         // Only the task on MySQL still listens.
         let _ = allow.send(());
         transaction.commit().await.unwrap();
@@ -118,7 +118,7 @@ async fn an_upsert_on_a_pool_sees_a_foreign_key_that_is_being_added(t: Market) {
         code: Set(20),
     });
     let finish = async {
-        until_so_many_wait_for_a_lock(&t, 1).await;
+        until_sessions_wait_for_a_lock(&t, 1).await;
         adding.commit().await.unwrap();
     };
     let both = async { tokio::join!(upsert.on_conflict(conflict).exec(&db), finish) };

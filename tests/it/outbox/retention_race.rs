@@ -2,7 +2,7 @@
 
 use hare_seaorm::OutboxMessage;
 use hare_seaorm::outbox::{enqueue, enqueue_many};
-use hare_seaorm_tests::database::until_so_many_wait_for_a_lock;
+use hare_seaorm_tests::database::until_sessions_wait_for_a_lock;
 use hare_seaorm_tests::statements::pool_interrupted_by;
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::{ConnectionTrait, DatabaseConnection, TransactionTrait};
@@ -63,7 +63,7 @@ async fn a_serialization_failure_on_a_pool_is_retried(t: TestDb) {
     let other = t.db.begin().await.unwrap();
     let first = enqueue(&other, message("k")).await.unwrap().event;
     let (second, ()) = tokio::join!(enqueue(&db, message("k")), async {
-        until_so_many_wait_for_a_lock(&t, 1).await;
+        until_sessions_wait_for_a_lock(&t, 1).await;
         other.commit().await.unwrap();
     });
     assert_eq!(second.unwrap().event, first);
@@ -99,7 +99,7 @@ async fn only_one_of_two_calls_that_wait_for_the_delete_writes_the_event(t: Test
         enqueue(&t.db, message("k")),
         enqueue_many(&t.db, [message("k")]),
         async {
-            until_so_many_wait_for_a_lock(&t, 2).await;
+            until_sessions_wait_for_a_lock(&t, 2).await;
             retention.commit().await.unwrap();
         }
     );
@@ -115,7 +115,7 @@ async fn a_deadlock_on_a_pool_is_retried(t: TestDb) {
         .await
         .unwrap();
     let (written, ()) = tokio::join!(enqueue_many(&t.db, ["k", "0"].map(message)), async {
-        until_so_many_wait_for_a_lock(&t, 1).await;
+        until_sessions_wait_for_a_lock(&t, 1).await;
         enqueue(&other, message("k")).await.unwrap();
         other.commit().await.unwrap();
     });

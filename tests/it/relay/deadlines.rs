@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hare_seaorm::{Error, InProcessWakeup, MemoryDelivery, OutboxRelay, OutboxWakeup};
-use hare_seaorm_tests::database::{until_so_many_wait_for_a_lock, until_someone_waits_for_a_lock};
+use hare_seaorm_tests::database::{until_sessions_wait_for_a_lock, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::silence::Silence;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, Server, TestDb, on_backends, on_every_backend, within};
@@ -131,7 +131,7 @@ async fn a_relay_stops_behind_a_table_lock(t: TestDb) {
     wakeup.signal(&[]).await.unwrap();
     until_someone_waits_for_a_lock(&t).await;
     clock.advance(2 * MINUTE);
-    until_so_many_wait_for_a_lock(&t, 2).await;
+    until_sessions_wait_for_a_lock(&t, 2).await;
     within(handle.stop()).await;
     // The relay holds no connection that would keep the pool from closing.
     within(pool.close()).await.unwrap();

@@ -9,7 +9,7 @@ use hare_seaorm::relay::Retention;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
-use hare_seaorm_tests::shop::outbox::{Heard, recording};
+use hare_seaorm_tests::shop::outbox::{RecordedSignals, recording};
 use hare_seaorm_tests::wakeup::RecordingWakeup;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
 use sea_orm::{ConnectionTrait, TransactionTrait};
@@ -67,7 +67,7 @@ async fn retention_deletes_only_expired_events(t: TestDb) {
 
 #[on_every_backend]
 async fn deleting_an_expired_dead_letter_wakes_relays_for_the_unblocked_events(t: TestDb) {
-    let heard = Heard::from_now_on().await;
+    let heard = RecordedSignals::from_now_on().await;
     let [dead, behind] = write_keys(&t, ["a", "a"]).await;
     set(&t, dead, &format!("dead_lettered_at = {}", at(&t, -7200.0))).await;
     let clock = TestClock::new();

@@ -79,8 +79,7 @@ pub(super) struct Notebook;
 
 impl Notebook {
     pub(super) async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::empty(backend).await;
-        Migrator::up(&t.db, None).await.unwrap();
+        let t = TestDb::migrated::<Migrator>(backend).await;
         t.create_table(note::Entity).await;
         t
     }

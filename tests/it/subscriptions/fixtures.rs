@@ -8,10 +8,10 @@ use hare_seaorm::outbox::{DeadLetter, Model};
 use hare_seaorm::relay::{DeadLetterFilter, ReceiverHealth, RelayHealth};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, PollOutcome, Subscription};
-use hare_seaorm_migration::{rate_limit_migrations, subscription_migrations};
+use hare_seaorm_migration::{migrations, rate_limit_migrations, subscription_migrations};
 use hare_seaorm_tests::{Backend, TestDb, numbers, within};
 use sea_orm::DatabaseConnection;
-use sea_orm_migration::SchemaManager;
+use sea_orm_migration::{MigrationTrait, MigratorTrait, SchemaManager};
 
 use crate::relay::bench::{MINUTE, SECOND, sequences};
 
@@ -22,9 +22,18 @@ pub(super) struct Migrated;
 
 impl Migrated {
     pub(super) async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::new(backend).await;
-        migrate(&t).await;
-        t
+        TestDb::migrated::<Self>(backend).await
+    }
+}
+
+impl MigratorTrait for Migrated {
+    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
+        let lists = [
+            migrations(),
+            subscription_migrations(),
+            rate_limit_migrations(),
+        ];
+        lists.into_iter().flatten().collect()
     }
 }
 

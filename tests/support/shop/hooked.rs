@@ -1,4 +1,4 @@
-//! An entity with hooks of its own, which note that they ran and fail on demand.
+//! An entity with custom hooks, which record their calls and can be made to fail.
 
 use std::sync::Mutex;
 
@@ -19,11 +19,11 @@ pub struct Model {
 pub enum Relation {}
 
 tokio::task_local! {
-    /// What ran in this task, in order.
+    /// The hooks that ran in this task, in order.
     static RAN: Mutex<Vec<String>>;
 }
 
-/// Runs `work` and tells which hooks ran in it.
+/// Runs `work` and also returns the hooks that ran in it.
 pub async fn hooks_of<T>(work: impl Future<Output = T>) -> (T, Vec<String>) {
     RAN.scope(Mutex::default(), async {
         let value = work.await;

@@ -1,8 +1,8 @@
 //! A small shop with relations: the entities that the tests share.
 //!
-//! `customer` and `order` are in the format of `#[sea_orm::model]`, `line` in the expanded one with
-//! a key of two columns, the rest in the compact one. `widget` is one table seen through an entity
-//! per way of capturing it.
+//! `customer` and `order` use `#[sea_orm::model]`. `line` uses the expanded format and has a
+//! composite key. The others use the compact format. `widget` is one table with an entity for each
+//! set of capture options.
 
 use sea_orm::{ConnectionTrait, EntityTrait, Schema};
 

@@ -1,6 +1,5 @@
-//! Outboxes of the shop's own. Three are on the built-in one's table: the wakeup of the built-in
-//! one is the whole process's, theirs are the tests'. The others have tables of their own, with
-//! columns of their own.
+//! Custom outboxes. Three use the built-in table with a wakeup that the test controls, because the
+//! built-in outbox's wakeup is shared by the whole process. The others have their own tables.
 
 use std::sync::{Arc, LazyLock};
 
@@ -14,25 +13,25 @@ use tokio::sync::{Mutex, MutexGuard};
 use crate::TestDb;
 use crate::wakeup::RecordingWakeup;
 
-/// Its wakeup notes the signals, for whoever holds a [`Heard`].
+/// An outbox whose signals are recorded in [`RecordedSignals`].
 pub mod recording {
     #[hare_seaorm::outbox_event(table_name = "hare_outbox", wakeup = super::recorded)]
     pub struct Model {}
 }
 
-/// Its wakeup refuses every database.
+/// An outbox whose wakeup refuses every database.
 pub mod refusing {
     #[hare_seaorm::outbox_event(table_name = "hare_outbox", wakeup = super::refused)]
     pub struct Model {}
 }
 
-/// Its wakeup is the one that a [`Notifying`] was given.
+/// An outbox whose wakeup is set by [`Notifying`].
 pub mod notifying {
     #[hare_seaorm::outbox_event(table_name = "hare_outbox", wakeup = super::given)]
     pub struct Model {}
 }
 
-/// Events that may be a customer's. Its wakeup is its own.
+/// An outbox with a relation to customers and an in-process wakeup.
 pub mod billing {
     use sea_orm::entity::prelude::*;
 
@@ -46,7 +45,7 @@ pub mod billing {
     }
 }
 
-/// Without a wakeup: its relays only poll.
+/// An outbox without a wakeup, whose relays only poll.
 pub mod audit {
     #[hare_seaorm::outbox_event(table_name = "audit_outbox")]
     pub struct Model {}
@@ -60,7 +59,7 @@ pub mod tenants {
     }
 }
 
-/// In a schema of its own, where the database has schemas.
+/// An outbox in another schema, for the databases that have schemas.
 pub mod accounts {
     #[hare_seaorm::outbox_event(table_name = "outbox", schema_name = "accounts")]
     pub struct Model {}
@@ -70,7 +69,7 @@ fn in_process() -> Arc<dyn OutboxWakeup> {
     Arc::new(InProcessWakeup::new())
 }
 
-/// The tables of those that have one in every database.
+/// Returns the custom tables that can be created on every database.
 pub fn tables() -> [OutboxTable; 3] {
     [
         OutboxTable::new("billing_outbox")
@@ -111,8 +110,8 @@ fn given() -> Arc<dyn OutboxWakeup> {
     Arc::new(Given)
 }
 
-/// Passes everything to the wakeup that is given at that moment: an outbox has one for as long as
-/// the process lives.
+/// Forwards to the wakeup that [`Notifying`] has set. An outbox creates its wakeup only once per
+/// process.
 struct Given;
 
 impl Given {
@@ -141,34 +140,32 @@ impl OutboxWakeup for Given {
     }
 }
 
-/// Gives the outbox [`notifying`] its wakeup, for as long as it is held. One at a time in a
-/// process.
+/// Sets the wakeup of [`notifying`]. It holds a lock, so only one exists at a time in a process.
 #[derive(Debug)]
-pub struct Notifying(#[expect(dead_code, reason = "the turn")] MutexGuard<'static, ()>);
+pub struct Notifying(#[expect(dead_code, reason = "holds the lock")] MutexGuard<'static, ()>);
 
 impl Notifying {
     pub async fn through(wakeup: Arc<dyn OutboxWakeup>) -> Self {
-        static TURN: Mutex<()> = Mutex::const_new(());
-        let turn = TURN.lock().await;
+        static LOCK: Mutex<()> = Mutex::const_new(());
+        let guard = LOCK.lock().await;
         *GIVEN.lock().expect("no test panics in here") = Some(wakeup);
-        Self(turn)
+        Self(guard)
     }
 }
 
-/// What the wakeup of [`recording`] heard. One at a time in a process, so that no test hears
-/// another's.
+/// The signals of [`recording`]. It holds a lock, so that no test sees the signals of another.
 #[derive(Debug)]
-pub struct Heard(#[expect(dead_code, reason = "the turn")] MutexGuard<'static, ()>);
+pub struct RecordedSignals(#[expect(dead_code, reason = "holds the lock")] MutexGuard<'static, ()>);
 
-impl Heard {
+impl RecordedSignals {
     pub async fn from_now_on() -> Self {
-        static TURN: Mutex<()> = Mutex::const_new(());
-        let heard = Self(TURN.lock().await);
-        heard.take();
-        heard
+        static LOCK: Mutex<()> = Mutex::const_new(());
+        let signals = Self(LOCK.lock().await);
+        signals.take();
+        signals
     }
 
-    /// The signals since the last time, each with its topics.
+    /// Takes the topics of each signal since the last call.
     pub fn take(&self) -> Vec<Vec<String>> {
         RECORDED.take()
     }

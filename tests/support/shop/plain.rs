@@ -1,4 +1,4 @@
-//! The widget's twin, without capture: what SeaORM does by itself.
+//! The widget without capture, for comparisons with plain SeaORM.
 
 use sea_orm::entity::prelude::*;
 
