@@ -10,8 +10,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use sea_orm::sea_query::{Expr, Query, ReturningClause, UpdateStatement};
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, Value};
+use sea_orm::sea_query::{Query, ReturningClause, UpdateStatement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, Statement, Value};
 
 use super::errors::{concurrent_change_error, unsupported_statement};
 use super::target::{Scope, Target, primary_keys, with_condition};
@@ -444,14 +444,20 @@ impl<'s> Update<'s> {
     /// Returns the `ExecResult` of the `UPDATE ... RETURNING` that has just run on SQLite, or
     /// `None` if the caller does not need it. The result is always `None` on PostgreSQL.
     ///
-    /// SQLite keeps the row count until the next write, so executing `SELECT 1` reports it
-    /// (<https://www.sqlite.org/c3ref/changes.html>).
+    /// SQLite [keeps the row count][changes] until the next `INSERT`, `UPDATE` or `DELETE`, so a
+    /// statement that does nothing reports it. That cannot be a `SELECT`, because sqlx reports zero
+    /// for [read-only statements][readonly] from 0.9.1 on.
+    ///
+    /// [changes]: https://www.sqlite.org/c3ref/changes.html
+    /// [readonly]: https://www.sqlite.org/c3ref/stmt_readonly.html
     async fn last_exec_result(&self) -> Result<Option<ExecResult>, DbErr> {
         if !self.writer.needs_result() {
             return Ok(None);
         }
-        let no_op = Query::select().expr(Expr::cust("1")).take();
-        self.writer.conn.execute(&no_op).await.map(Some)
+        // No other connection sees the `temp` schema, so this takes no lock.
+        let no_op = "DROP INDEX IF EXISTS temp.hare_no_such_index";
+        let no_op = Statement::from_string(DbBackend::Sqlite, no_op);
+        self.writer.conn.execute_raw(no_op).await.map(Some)
     }
 
     fn changes_key(&self) -> bool {
