@@ -17,6 +17,7 @@ mod imports;
 mod isolation;
 mod operation_format;
 mod pgbouncer;
+mod pool;
 mod poolers;
 mod rights;
 mod server_settings;

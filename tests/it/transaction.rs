@@ -166,7 +166,9 @@ async fn a_failed_nested_begin_does_not_leave_the_outer_transaction_in_autocommi
     // PostgreSQL now accepts only a rollback. SeaORM rolls back both transactions without updating
     // either handle.
     inner.begin().await.unwrap_err();
-    inner.rollback().await.unwrap();
+    // sqlx has tried to roll back to the savepoint that it failed to create, and reports that now.
+    let error = inner.rollback().await.unwrap_err();
+    assert!(error.to_string().contains("does not exist"), "{error}");
     // This statement would otherwise run in autocommit mode.
     outer
         .execute_unprepared("INSERT INTO thing VALUES (2)")

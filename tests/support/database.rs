@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use futures_util::future::{BoxFuture, LocalBoxFuture};
 use sea_orm::{
     ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbBackend, QueryResult,
     Statement,
@@ -125,13 +126,18 @@ pub fn unique_name() -> String {
     )
 }
 
+/// Boxed, because sqlx's future is nested so deeply that callers would reach the recursion limit.
+fn open_pool(options: ConnectOptions) -> BoxFuture<'static, Result<DatabaseConnection, DbErr>> {
+    Box::pin(Database::connect(options))
+}
+
 async fn admin_connection(url: &str) -> DatabaseConnection {
     let mut options = ConnectOptions::new(url);
     options
         .max_connections(1)
         .connect_timeout(Duration::from_secs(10))
         .sqlx_logging(false);
-    Database::connect(options).await.unwrap_or_else(|error| {
+    open_pool(options).await.unwrap_or_else(|error| {
         panic!("no database server at {url}: run `scripts/services up` first ({error})")
     })
 }
@@ -356,7 +362,7 @@ pub fn isolates_snapshots() -> bool {
 
 async fn connect_with(options: ConnectOptions) -> DatabaseConnection {
     let url = options.get_url().to_owned();
-    Database::connect(options)
+    open_pool(options)
         .await
         .unwrap_or_else(|error| panic!("no connection to {url}: {error}"))
 }
@@ -407,7 +413,7 @@ impl Private {
 
 /// Runs a test as `tokio::test` does, on two threads.
 #[doc(hidden)]
-pub fn run_test(test: futures_util::future::LocalBoxFuture<'_, ()>) {
+pub fn run_test(test: LocalBoxFuture<'_, ()>) {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     runtime
         .worker_threads(2)

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use sea_orm::{ConnectOptions, Database};
 use tempfile::TempDir;
 
+use crate::template::template_name;
 use crate::{Backend, free_port};
 
 /// Debian's user and group `nobody`: the servers refuse to run as root.
@@ -38,29 +39,7 @@ impl Server {
     /// Like [`start`](Self::start), with additional command-line arguments.
     pub async fn start_with(backend: Backend, settings: &[&str]) -> Self {
         let folder = Folder::new();
-        let install = match backend {
-            Backend::Postgres => {
-                let mut install = folder.command("initdb");
-                install.args(["--username=postgres", "--auth=trust", "--locale=C"]);
-                install.args(["--encoding=UTF8", "--no-sync", "-D"]);
-                install.arg(folder.data());
-                install
-            }
-            Backend::MySql => {
-                let mut install = folder.mysqld();
-                install.arg("--initialize-insecure");
-                install
-            }
-            _ => {
-                let mut install = folder.command("mariadb-install-db");
-                install.args(["--no-defaults", "--auth-root-authentication-method=normal"]);
-                install.arg("--skip-test-db");
-                install.arg(folder.tmpdir_option());
-                install.arg(format!("--datadir={}", folder.data().display()));
-                install
-            }
-        };
-        folder.run(install).await;
+        folder.copy_empty_data(backend).await;
         Self::start_in(backend, folder, settings).await
     }
 
@@ -174,6 +153,55 @@ impl Folder {
 
     pub(crate) fn data(&self) -> PathBuf {
         self.0.path().join("data")
+    }
+
+    /// Fills the data directory from a template, which the first caller creates. Initialising MySQL
+    /// takes ten seconds of CPU time.
+    async fn copy_empty_data(&self, backend: Backend) {
+        let program = find(match backend {
+            Backend::Postgres => "postgres",
+            Backend::MySql => "mysqld",
+            _ => "mariadbd",
+        });
+        let template = std::env::temp_dir().join(template_name(&program, ()));
+        if !template.exists() {
+            let source = Self::new();
+            source.initialise(backend).await;
+            // This fails if another test has created the template in the meantime.
+            let renamed = std::fs::rename(source.data(), &template);
+            assert!(template.exists(), "{renamed:?}");
+        }
+        let mut copy = self.command("cp");
+        copy.arg("-a").arg(template).arg(self.data());
+        self.run(copy).await;
+    }
+
+    async fn initialise(&self, backend: Backend) {
+        let mut install;
+        match backend {
+            Backend::Postgres => {
+                install = self.command("initdb");
+                install.args(["--username=postgres", "--auth=trust", "--locale=C"]);
+                install.args(["--encoding=UTF8", "--no-sync", "-D"]);
+                install.arg(self.data());
+            }
+            Backend::MySql => {
+                install = self.mysqld();
+                install.arg("--initialize-insecure");
+            }
+            _ => {
+                install = self.command("mariadb-install-db");
+                install.args(["--no-defaults", "--auth-root-authentication-method=normal"]);
+                install.arg("--skip-test-db");
+                install.arg(self.tmpdir_option());
+                install.arg(format!("--datadir={}", self.data().display()));
+            }
+        }
+        self.run(install).await;
+        if backend == Backend::MySql {
+            // It has the server's UUID, which must differ between a primary and its replicas.
+            std::fs::remove_file(self.data().join("auto.cnf")).unwrap();
+        }
     }
 
     /// A starting server deletes every `#sql*` file in its `tmpdir`, including those that another

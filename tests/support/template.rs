@@ -8,7 +8,9 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Write;
+use std::path::Path;
 
+use futures_util::future::BoxFuture;
 use sea_orm_migration::MigratorTrait;
 use tempfile::NamedTempFile;
 
@@ -16,21 +18,23 @@ use crate::database::{Backend, TestDb, run_on_server};
 
 impl TestDb {
     /// Returns a database on which the migrations of `M` have run. They must not insert any rows.
-    pub async fn migrated<M: MigratorTrait>(backend: Backend) -> Self {
-        let template = template_name::<M>(backend);
-        match backend {
-            Backend::Postgres => from_database::<M>(&template).await,
-            _ => from_script::<M>(backend, &template).await,
-        }
+    pub fn migrated<M: MigratorTrait + 'static>(backend: Backend) -> BoxFuture<'static, Self> {
+        let variant = (std::any::type_name::<M>(), backend.server_url());
+        let template = template_name(&std::env::current_exe().unwrap(), variant);
+        Box::pin(async move {
+            match backend {
+                Backend::Postgres => from_database::<M>(&template).await,
+                _ => from_script::<M>(backend, &template).await,
+            }
+        })
     }
 }
 
-fn template_name<M>(backend: Backend) -> String {
-    let binary = std::env::current_exe().unwrap();
-    let built_at = binary.metadata().unwrap().modified().unwrap();
-    let migrator = std::any::type_name::<M>();
+/// Returns a name for a template that `program` makes. It changes when the program is rebuilt.
+pub(crate) fn template_name(program: &Path, variant: impl Hash) -> String {
+    let built_at = program.metadata().unwrap().modified().unwrap();
     let mut hasher = DefaultHasher::new();
-    (binary, built_at, migrator, backend.server_url()).hash(&mut hasher);
+    (program, built_at, variant).hash(&mut hasher);
     format!("hare_test_template_{:016x}", hasher.finish())
 }
 

@@ -32,7 +32,16 @@ async fn a_running_released_relay_obeys_a_current_pause(t: TestDb) {
         assert_eq!(relay.line().await, "mail.before mail.before 1");
 
         admin.pause("mail.*").await.unwrap();
-        assert_eq!(relay.line().await, "hare.topics_paused");
+        // An idle relay looks up the pauses only when it has an event to claim.
+        loop {
+            enqueue(&t, "tick").await;
+            let line = relay.line().await;
+            if line != "tick tick 1" {
+                assert_eq!(line, "hare.topics_paused");
+                break;
+            }
+        }
+        assert_eq!(relay.line().await, "tick tick 1");
         enqueue(&t, "mail.sent").await;
         enqueue(&t, "paid").await;
         assert_eq!(relay.line().await, "paid paid 1");

@@ -53,7 +53,7 @@ async fn stored_subscriptions_keep_their_topics_and_backlogs(dumps: DumpsSinceE9
             ("archive", "sms".into(), (Start::Retained, false), (0, 0)),
             ("courier", "label".into(), now, (2, 1)),
             ("sms", "sms".into(), now, (1, 0)),
-            ("tracking", "label library.parcel.*".into(), now, (0, 0)),
+            ("tracking", "library.parcel.* label".into(), now, (0, 0)),
         ];
         assert_eq!(stored, expected);
         let report = admin(&t).check().await.unwrap();
