@@ -115,7 +115,7 @@ def commands(name):
 def readme():
     """Builds and runs the README's example twice: from the packaged crates, and from a git URL.
 
-    It starts from the workspace's lock file and builds in its target directory, so that only the
+    It uses the workspace's lock file, profiles and target directory, so that only the
     dependencies whose features differ are compiled again.
     """
     target = HOME.parent
@@ -128,7 +128,8 @@ def readme():
         applications = folder / "applications"
         applications.mkdir()
         patch = f'hare-seaorm-derive = {{ path = "{packages / "hare-seaorm-derive"}" }}'
-        (applications / "Cargo.toml").write_text(f'[workspace]\nresolver = "3"\n\n[patch.crates-io]\n{patch}\n')
+        profiles = "[profile." + (ROOT / "Cargo.toml").read_text().split("\n[profile.", 1)[1]
+        (applications / "Cargo.toml").write_text(f'[workspace]\nresolver = "3"\n\n[patch.crates-io]\n{patch}\n\n{profiles}')
         shutil.copy(ROOT / "Cargo.lock", applications)
 
         run("bash", "-ec", commands("new"), cwd=applications, HARE=str(packages))

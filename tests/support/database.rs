@@ -330,8 +330,7 @@ fn options(url: &str, connections: u32) -> ConnectOptions {
         .min_connections(0)
         .acquire_timeout(Duration::from_secs(20))
         .sqlx_logging(false)
-        // With its cache full, sqlx sends two packets for a new statement, and Nagle's algorithm
-        // holds back the second for 40 ms.
+        // Some tests have more distinct statements than the default cache holds.
         .map_sqlx_mysql_opts(|mysql| mysql.statement_cache_capacity(2000))
         .map_sqlx_mysql_pool_opts(|pool| {
             if !isolates_snapshots() {

@@ -116,7 +116,7 @@ async fn connect(t: &TestDb) -> DatabaseConnection {
         .max_connections(1)
         .test_before_acquire(false)
         .sqlx_logging(false)
-        // With a full cache, Nagle's algorithm delays each new statement by 40 ms.
+        // The programs have more distinct statements than the default cache holds.
         .map_sqlx_mysql_opts(|mysql| mysql.statement_cache_capacity(2000))
         .map_sqlx_sqlite_opts(|sqlite| {
             sqlite

@@ -101,8 +101,8 @@ where
             expect_statement(conn, &active_model, Operation::Update);
             return Ok(active_model);
         }
-        // Call `route` only for its errors. It rejects an unsupported or forbidden update before the
-        // entity's hook can have side effects.
+        // Call `route` only for its errors. It rejects an unsupported or forbidden update before
+        // the entity's hook can have side effects.
         route(conn, entity, Operation::Update)?;
         let active_model = CaptureBehavior::before_save(active_model, db, false).await?;
         // If the primary key is not set, SeaORM returns an error and writes nothing.
@@ -142,8 +142,8 @@ where
             forget_statement(conn, entity, Operation::Insert);
             let mode = hook_mode(conn, entity, Operation::Insert)?;
             if mode != HookMode::Passthrough {
-                // Fetch the JSON columns as the database stores them, for use in the event. `row` holds
-                // parsed JSON, in which a long number may have lost precision.
+                // Fetch the JSON columns as the database stores them, for use in the event. `row`
+                // holds parsed JSON, in which a long number may have lost precision.
                 let stored = with_stored_json(conn, Row::of::<A::Entity>(row.clone())).await?;
                 finish_write(conn, mode, RowChange::inserted(&stored)).await?;
             }
@@ -176,8 +176,8 @@ where
         let Some(key) = primary_key(&active_model) else {
             return Ok(active_model);
         };
-        // Check for a cascade even in `Passthrough` mode, where this row gets no event. The delete can
-        // still cascade to rows of another entity that is captured.
+        // Check for a cascade even in `Passthrough` mode, where this row gets no event. The delete
+        // can still cascade to rows of another entity that is captured.
         reject_cascading_delete(conn, entity, &key).await?;
         if mode == HookMode::Passthrough {
             return Ok(active_model);
@@ -206,8 +206,8 @@ where
         let entity = A::Entity::captured();
         forget_statement(conn, entity, Operation::Delete);
         let mode = hook_mode(conn, entity, Operation::Delete)?;
-        // Emit an event only if the row existed. `before_delete` signals that by returning the row with
-        // every column `Unchanged`.
+        // Emit an event only if the row existed. `before_delete` signals that by returning the row
+        // with every column `Unchanged`.
         let is_unchanged = |column| matches!(active_model.get(column), ActiveValue::Unchanged(_));
         if mode != HookMode::Passthrough
             && <A::Entity as EntityTrait>::Column::iter().all(is_unchanged)
