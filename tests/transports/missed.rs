@@ -28,8 +28,7 @@ struct WithPreviousEvents;
 
 impl WithPreviousEvents {
     async fn make(backend: Backend) -> TestDb {
-        let t = TestDb::migrated::<Migrator>(backend).await;
-        t
+        TestDb::migrated::<Migrator>(backend).await
     }
 }
 
