@@ -13,6 +13,7 @@ mod column_types;
 mod contract;
 mod declarations;
 mod entities;
+mod fixture;
 mod imports;
 mod isolation;
 mod operation_format;

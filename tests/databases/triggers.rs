@@ -394,11 +394,14 @@ async fn the_check_warns_about_a_trigger_that_raises_ignore(t: TestDb) {
 async fn a_view_with_instead_of_triggers_is_captured(t: TestDb) {
     t.execute("CREATE TABLE entries (id integer PRIMARY KEY, name text NOT NULL)")
         .await;
-    t.execute("CREATE VIEW ledger AS SELECT id, name FROM entries")
-        .await;
+    // One transaction, because a connection that has cached the view without its trigger rejects
+    // the insert, with or without capture.
     t.execute(
-        "CREATE TRIGGER stores INSTEAD OF INSERT ON ledger BEGIN INSERT INTO entries \
-         VALUES (NEW.id, NEW.name); END",
+        "BEGIN IMMEDIATE; \
+         CREATE VIEW ledger AS SELECT id, name FROM entries; \
+         CREATE TRIGGER stores INSTEAD OF INSERT ON ledger BEGIN INSERT INTO entries \
+         VALUES (NEW.id, NEW.name); END; \
+         COMMIT",
     )
     .await;
     assert_eq!(warnings(&t).await, [] as [String; 0]);

@@ -253,9 +253,20 @@ impl TestDb {
         connect(&format!("{url}{ssl}"), connections).await
     }
 
+    /// Runs one or more statements on one connection of the pool.
+    ///
+    /// SQLite compiles a statement against the connection's cached schema, and [notices a change]
+    /// when it runs one. Some errors, such as "index already exists", come before that check. A
+    /// query therefore refreshes the cache first, in case another connection has run DDL.
+    ///
+    /// [notices a change]: https://www.sqlite.org/fileformat2.html#schema_cookie
     pub async fn execute(&self, sql: &str) {
+        let refresh = match self.backend {
+            Backend::Sqlite => "SELECT 1 FROM sqlite_schema LIMIT 0; ",
+            _ => "",
+        };
         self.db
-            .execute_unprepared(sql)
+            .execute_unprepared(&format!("{refresh}{sql}"))
             .await
             .unwrap_or_else(|error| panic!("{sql}: {error}"));
     }
