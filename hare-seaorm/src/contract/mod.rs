@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn a_declaration_tells_its_events() {
+    fn a_declaration_describes_its_events() {
         insta::assert_snapshot!(format!(
             "{:#}",
             contract().entity::<book::Entity>().async_api()
