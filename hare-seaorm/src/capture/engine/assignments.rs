@@ -1,11 +1,12 @@
 //! Inspects the columns that an UPDATE or an upsert assigns.
 
+use sea_orm::DbBackend;
 use sea_orm::sea_query::{Expr, Query, TableRef, UpdateStatement};
 
 use super::find::LockFor;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
-use crate::capture::sql::Assignment;
+use crate::capture::sql::{Assignment, may_change};
 
 /// Returns the expression that `statement` assigns to `column`, if any.
 ///
@@ -32,10 +33,14 @@ pub(super) fn updated_fields(entity: &AnyEntity, statement: &UpdateStatement) ->
 ///
 /// An update of the primary key needs the same lock as a delete, so that no other transaction can
 /// add a reference to the old key.
-pub(super) fn lock_for(entity: &AnyEntity, statement: &UpdateStatement) -> LockFor {
+pub(super) fn lock_for(
+    entity: &AnyEntity,
+    statement: &UpdateStatement,
+    backend: DbBackend,
+) -> LockFor {
     if entity
         .key()
-        .any(|column| assigned_expr(statement, column).is_some())
+        .any(|column| may_change(statement, column.name, backend))
     {
         LockFor::Delete
     } else {
@@ -52,21 +57,13 @@ pub(super) fn without_condition(table: TableRef, statement: &UpdateStatement) ->
     unconditional
 }
 
-/// Returns the names of the columns that an upsert assigns on a conflict.
-pub(super) fn upserted_columns(assignments: &[Assignment]) -> Vec<String> {
-    assignments
-        .iter()
-        .map(|assignment| assignment.column.clone())
-        .collect()
-}
-
 /// Returns the field names of the columns that an upsert assigns on a conflict.
 pub(super) fn upserted_fields(entity: &AnyEntity, assignments: &[Assignment]) -> Vec<&'static str> {
     entity.fields_where(|column| is_assigned(column, assignments))
 }
 
 /// Returns true if an upsert assigns `column` on a conflict.
-pub(super) fn is_assigned(column: &Column, assignments: &[Assignment]) -> bool {
+fn is_assigned(column: &Column, assignments: &[Assignment]) -> bool {
     assignments
         .iter()
         .any(|assignment| assignment.column == column.name)

@@ -55,7 +55,7 @@ impl Plan {
         write: Write,
     ) -> Result<Option<Self>, DbErr> {
         let is_captured = is_captured(conn, entity, &write)?;
-        let lookup = match write.parent_change() {
+        let lookup = match write.parent_change(conn.backend()) {
             None => CascadeLookup::Done(None),
             Some(change) => match deferred_lookup(conn, entity, &change, is_captured) {
                 Some(deferred) => deferred,
@@ -76,7 +76,7 @@ impl Plan {
     /// Looks up the foreign keys that the write triggers, in the transaction of `conn`. Returns
     /// `None` if the write cannot cascade to captured rows.
     pub(super) async fn look_up_cascades(&self, conn: Conn<'_>) -> Result<Option<Cascades>, DbErr> {
-        match self.write.parent_change() {
+        match self.write.parent_change(conn.backend()) {
             Some(change) => cascades(conn, self.entity, change).await,
             None => Ok(None),
         }

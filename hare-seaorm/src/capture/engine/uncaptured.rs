@@ -13,14 +13,15 @@ use std::sync::Arc;
 use sea_orm::sea_query::{InsertStatement, Query};
 use sea_orm::{Condition, DbErr, ExecResult, QueryResult};
 
-use super::assignments::{upserted_columns, without_condition};
+use super::assignments::without_condition;
 use super::cascade::lock_and_count;
 use super::retry::retry_if;
 use super::write::Write;
 use crate::capture::data::table_name::{TableName, table_ref};
+use crate::capture::schema::catalog::columns_changed_by_upsert;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::{Cascades, cascades_of_uncaptured};
-use crate::capture::sql::{Conflict, InsertParts, RowFilter};
+use crate::capture::sql::{InsertParts, RowFilter};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::transaction::Written;
@@ -66,7 +67,7 @@ pub(crate) async fn look_up_cascades(
     if let Write::Insert(statement) = write {
         reject_cascading_insert(conn, table, statement).await?;
     }
-    match write.parent_change() {
+    match write.parent_change(conn.backend()) {
         Some(parent_change) => cascades_of_uncaptured(conn, table, parent_change).await,
         None => Ok(None),
     }
@@ -80,20 +81,24 @@ async fn reject_cascading_insert(
     table: &TableName,
     statement: &InsertStatement,
 ) -> Result<(), DbErr> {
-    let conflict = InsertParts::of(statement, conn.backend()).map(|parts| parts.conflict);
-    let (verb, parent_change) = match conflict {
-        // The statement could not be parsed. It may be a `REPLACE`, which deletes conflicting rows.
-        None => ("replaces", ParentChange::Delete),
-        Some(Conflict::Updates(assignments)) => (
-            "changes",
-            ParentChange::update_of(&upserted_columns(&assignments)),
-        ),
-        Some(_) => return Ok(()),
+    let may_cascade = |change| async {
+        Ok::<_, DbErr>(cascades_of_uncaptured(conn, table, change).await?.is_some())
     };
-    let cascades = cascades_of_uncaptured(conn, table, parent_change).await?;
-    if cascades.is_none() {
-        return Ok(());
-    }
+    let verb = match InsertParts::of(statement, conn.backend()) {
+        // The statement could not be parsed. It may be a `REPLACE`, which deletes conflicting rows.
+        None if may_cascade(ParentChange::Delete).await? => "replaces",
+        Some(parts)
+            if parts.may_update()
+                && may_cascade(ParentChange::update_of(&parts.changed_columns)).await? =>
+        {
+            let changed = columns_changed_by_upsert(conn, table, &parts).await?;
+            if !may_cascade(ParentChange::update_of(&changed)).await? {
+                return Ok(());
+            }
+            "changes"
+        }
+        _ => return Ok(()),
+    };
     Err(Error::unsupported(
         format!("an insert that {verb} rows of `{table}` referenced by captured rows"),
         "the affected rows cannot be determined in advance; insert the new rows and update the \

@@ -7,7 +7,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, Value}
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::schema::foreign_keys::ParentChange;
-use crate::capture::sql::SqlFragment;
+use crate::capture::sql::{SqlFragment, may_change};
 use crate::connection::{Conn, DataStatement};
 
 /// An INSERT, UPDATE or DELETE statement.
@@ -38,17 +38,21 @@ impl Write {
     }
 
     /// Returns the change to existing rows that may trigger `ON UPDATE` or `ON DELETE` actions.
-    /// Returns `None` for every insert, including an upsert.
-    pub(crate) fn parent_change(&self) -> Option<ParentChange> {
+    /// Returns `None` for every insert, including an upsert, and for an update that only assigns
+    /// columns to themselves.
+    pub(crate) fn parent_change(&self, backend: DbBackend) -> Option<ParentChange> {
         match self {
             Self::Insert(_) => None,
             Self::Update(statement) => {
-                let assignments = statement
+                let assignments: Vec<_> = statement
                     .get_values()
                     .iter()
                     .map(|(column, expr)| (column.to_string(), known_value(expr)))
+                    .filter(|(column, value)| {
+                        value.is_some() || may_change(statement, column, backend)
+                    })
                     .collect();
-                Some(ParentChange::Update(assignments))
+                (!assignments.is_empty()).then_some(ParentChange::Update(assignments))
             }
             Self::Delete(_) => Some(ParentChange::Delete),
         }
@@ -133,10 +137,10 @@ impl ResultMode {
     }
 }
 
-/// Returns the value of `expr` if it is a bound value, or `None` for any other expression.
+/// Returns the value of `expr` if it is a plain value, or `None` for any other expression.
 pub(super) fn known_value(expr: &Expr) -> Option<Value> {
     match expr {
-        Expr::Value(value) => Some(value.clone()),
+        Expr::Value(value) | Expr::Constant(value) => Some(value.clone()),
         // SeaORM wraps an enum value in a cast to the column's type.
         Expr::AsEnum(_, inner) => known_value(inner),
         _ => None,

@@ -160,13 +160,20 @@ pub(crate) async fn reject_cascading_upsert(
     entity: &AnyEntity,
     updated: &[String],
 ) -> Result<(), DbErr> {
-    if updated.is_empty() {
-        return Ok(());
+    if upsert_may_cascade(conn, entity, updated).await? {
+        return Err(cascading_upsert_error(entity).into());
     }
-    match cascades(conn, entity, ParentChange::update_of(updated)).await? {
-        Some(_) => Err(cascading_upsert_error(entity).into()),
-        None => Ok(()),
-    }
+    Ok(())
+}
+
+/// Returns true if assigning the `updated` columns may cascade to captured rows.
+pub(crate) async fn upsert_may_cascade(
+    conn: Conn<'_>,
+    entity: &AnyEntity,
+    updated: &[String],
+) -> Result<bool, DbErr> {
+    let change = ParentChange::update_of(updated);
+    Ok(!updated.is_empty() && cascades(conn, entity, change).await?.is_some())
 }
 
 /// Like [`reject_cascading_upsert`] on MariaDB or MySQL, and also returns the table's indexes.
@@ -221,7 +228,10 @@ pub(crate) fn lookup_needs_transaction(conn: Conn<'_>) -> bool {
 ///
 /// The lock does not block other writers, and the write would take the same lock anyway. On
 /// MariaDB, a session that has `foreign_key_checks` off can add a foreign key despite the lock.
-async fn block_new_foreign_keys(conn: Conn<'_>, entity: &AnyEntity) -> Result<(), DbErr> {
+pub(crate) async fn block_new_foreign_keys(
+    conn: Conn<'_>,
+    entity: &AnyEntity,
+) -> Result<(), DbErr> {
     match (conn.kind(), conn.backend()) {
         // <https://www.postgresql.org/docs/current/explicit-locking.html#LOCKING-TABLES>
         (Kind::Transaction(_) | Kind::CapturingTransaction(_), DbBackend::Postgres) => {

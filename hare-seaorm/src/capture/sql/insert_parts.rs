@@ -3,6 +3,7 @@
 use sea_orm::DbBackend;
 use sea_orm::sea_query::InsertStatement;
 
+use super::assigned_value::{AssignedValue, table_after};
 use super::sql_fragment::{SqlFragment, starts_with_keyword};
 
 /// The parts of an INSERT statement.
@@ -14,6 +15,11 @@ pub(crate) struct InsertParts {
     /// come from a SELECT, or if the statement inserts only default values.
     pub(crate) rows: Option<Vec<Vec<SqlFragment>>>,
     pub(crate) conflict: Conflict,
+    /// The columns to which an upsert assigns anything other than their own value.
+    pub(crate) changed_columns: Vec<String>,
+    /// The `changed_columns` that are in the conflict target and get the proposed value. On MySQL,
+    /// which has no conflict target, all that get the proposed value.
+    pub(crate) matched_columns: Vec<String>,
     /// The query of an `INSERT ... SELECT`.
     pub(crate) select: Option<SqlFragment>,
 }
@@ -45,12 +51,47 @@ impl InsertParts {
         if rows.iter().flatten().any(|row| row.len() != columns.len()) {
             return None;
         }
-        Some(Self {
+        let mut parts = Self {
             columns,
             rows,
             conflict,
+            changed_columns: Vec::new(),
+            matched_columns: Vec::new(),
             select: is_select.then_some(source),
-        })
+        };
+        parts.classify_assignments(&head, &conflict_clause, backend);
+        Some(parts)
+    }
+
+    /// Fills `changed_columns` and `matched_columns`. `head` is the text before the rows.
+    fn classify_assignments(
+        &mut self,
+        head: &SqlFragment,
+        conflict_clause: &SqlFragment,
+        backend: DbBackend,
+    ) {
+        let Conflict::Updates(assignments) = &self.conflict else {
+            return;
+        };
+        let table = table_after("into", head.text(), backend);
+        let (target, _) = conflict_clause.split_at_keyword(&["WHERE", "DO UPDATE"]);
+        let target = parse_column_list(&target).unwrap_or_default();
+        let mut unmatched = Vec::new();
+        for Assignment { column, expr } in assignments {
+            match AssignedValue::of(&table, column, expr.text(), backend) {
+                AssignedValue::Existing => continue,
+                AssignedValue::Proposed
+                    if backend == DbBackend::MySql || target.contains(column) =>
+                {
+                    self.matched_columns.push(column.clone());
+                }
+                _ => unmatched.push(column),
+            }
+            self.changed_columns.push(column.clone());
+        }
+        // A column can be assigned twice.
+        self.matched_columns
+            .retain(|column| !unmatched.contains(&column));
     }
 
     /// Returns true if the statement is an upsert, which updates conflicting rows.

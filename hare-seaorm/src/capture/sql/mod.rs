@@ -7,6 +7,7 @@
 //! [`written_tables`] and [`redact_literals`] accept any SQL text, including raw SQL from the
 //! application.
 
+mod assigned_value;
 mod insert_parts;
 mod quote;
 mod redact;
@@ -17,6 +18,7 @@ mod token_cursor;
 mod tokens;
 mod written_table;
 
+pub(crate) use assigned_value::may_change;
 pub(crate) use insert_parts::{Assignment, Conflict, InsertParts};
 pub(crate) use quote::{quoted, quoted_table};
 pub(crate) use redact::redact_literals;

@@ -16,15 +16,15 @@ use sea_orm::{DbBackend, DbErr};
 use super::errors::unsupported_statement;
 use super::target::Target;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::engine::assignments::{is_assigned, upserted_columns};
 use crate::capture::engine::find::LockedRows;
 use crate::capture::engine::plan::{CascadeLookup, Plan};
 use crate::capture::engine::write::{ResultMode, Write};
-use crate::capture::schema::catalog::may_be_referenced;
+use crate::capture::schema::catalog::{columns_changed_by_upsert, may_be_referenced};
 use crate::capture::schema::lookup::{
-    Cascades, cascades_of_locked, check_upsert_and_read_indexes, reject_cascading_upsert,
+    Cascades, block_new_foreign_keys, cascades_of_locked, check_upsert_and_read_indexes,
+    reject_cascading_upsert,
 };
-use crate::capture::sql::{Assignment, Conflict, InsertParts};
+use crate::capture::sql::{Conflict, InsertParts};
 use crate::connection::{Conn, MysqlIndex};
 use crate::error::Error;
 
@@ -101,7 +101,7 @@ async fn lock_rows_and_look_up(
     mode: ResultMode,
 ) -> Result<(Option<Cascades>, Option<LockedRows>), DbErr> {
     let entity = plan.entity;
-    let Some(cause) = plan.write.parent_change() else {
+    let Some(cause) = plan.write.parent_change(conn.backend()) else {
         return Ok((None, None));
     };
     if !may_be_referenced(conn, entity, &cause).await? {
@@ -132,27 +132,47 @@ async fn resolve_insert<'p>(
     let parts = InsertParts::of(statement, conn.backend()).ok_or_else(|| {
         unsupported_statement(entity, "a REPLACE or an insert with a WITH clause")
     })?;
-    let is_mysql = conn.backend() == DbBackend::MySql;
-    if is_mysql {
+    if conn.backend() == DbBackend::MySql {
         check_mysql_insert(entity, statement, &parts)?;
     }
-    // Only PostgreSQL can identify the old row after an upsert has changed its key.
-    if conn.backend() != DbBackend::Postgres {
-        reject_key_change(entity, parts.assignments())?;
-    }
-    let updated = upserted_columns(parts.assignments());
-    let has_several_rows = parts.rows.as_ref().is_some_and(|rows| rows.len() > 1);
-    let indexes = if is_mysql && has_several_rows && parts.conflict != Conflict::Fails {
-        Some(check_upsert_and_read_indexes(conn, entity, &updated).await?)
-    } else {
-        reject_cascading_upsert(conn, entity, &updated).await?;
-        None
+    let is_refusal = |error: &DbErr| matches!(Error::find(error), Some(Error::Unsupported { .. }));
+    let indexes = match check_upsert(conn, entity, &parts, &parts.changed_columns).await {
+        // The catalog may show that the offending column keeps its value.
+        Err(error) if is_refusal(&error) && !parts.matched_columns.is_empty() => {
+            // This lock also blocks new unique indexes.
+            block_new_foreign_keys(conn, entity).await?;
+            let changed = columns_changed_by_upsert(conn, &entity.table, &parts).await?;
+            check_upsert(conn, entity, &parts, &changed).await?
+        }
+        result => result?,
     };
     Ok(ResolvedInsert {
         statement,
         parts,
         indexes,
     })
+}
+
+/// Rejects an upsert if a change of the `changed` columns cannot be captured. Returns
+/// [`ResolvedInsert::indexes`].
+async fn check_upsert(
+    conn: Conn<'_>,
+    entity: &AnyEntity,
+    parts: &InsertParts,
+    changed: &[String],
+) -> Result<Option<Vec<MysqlIndex>>, DbErr> {
+    // Only PostgreSQL can identify the old row after an upsert has changed its key.
+    if conn.backend() != DbBackend::Postgres {
+        reject_key_change(entity, changed)?;
+    }
+    let has_several_rows = parts.rows.as_ref().is_some_and(|rows| rows.len() > 1);
+    if conn.backend() == DbBackend::MySql && has_several_rows && parts.conflict != Conflict::Fails {
+        return check_upsert_and_read_indexes(conn, entity, changed)
+            .await
+            .map(Some);
+    }
+    reject_cascading_upsert(conn, entity, changed).await?;
+    Ok(None)
 }
 
 /// Rejects the inserts whose rows cannot be read back without `RETURNING`.
@@ -193,9 +213,10 @@ fn targets_entity_table(entity: &AnyEntity, statement: &InsertStatement) -> bool
     }
 }
 
-/// Rejects an upsert that assigns a primary key column, because the row could not be found again.
-fn reject_key_change(entity: &AnyEntity, assignments: &[Assignment]) -> Result<(), Error> {
-    match entity.key().find(|column| is_assigned(column, assignments)) {
+/// Rejects an upsert that changes a primary key column, because the row could not be found again.
+fn reject_key_change(entity: &AnyEntity, changed: &[String]) -> Result<(), Error> {
+    let is_changed = |name| changed.iter().any(|column| column == name);
+    match entity.key().find(|column| is_changed(column.name)) {
         Some(column) => Err(Error::unsupported(
             format!(
                 "an upsert of `{}` that changes the primary key column `{}`",

@@ -39,7 +39,7 @@ impl<'c> Target<'c> {
                 whole_rows,
             },
             filter: RowFilter::of_update(statement, &unconditional, conn.backend())?,
-            lock_for: lock_for(entity, statement),
+            lock_for: lock_for(entity, statement, conn.backend()),
         })
     }
 

@@ -31,7 +31,7 @@ use crate::capture::engine::find::{
 };
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::{ResultMode, Write, known_value};
-use crate::capture::sql::{RowFilter, SqlFragment};
+use crate::capture::sql::{RowFilter, SqlFragment, may_change};
 use crate::error::{Error, is_unknown_index};
 use crate::transaction::Written;
 
@@ -65,7 +65,7 @@ struct Update<'s> {
     key_assignments: Vec<KeyAssignment>,
 }
 
-/// An assignment to a column of the primary key.
+/// An assignment that may change a column of the primary key.
 struct KeyAssignment {
     /// The index of the column within the key.
     index: usize,
@@ -78,7 +78,8 @@ impl<'s> Update<'s> {
         let entity = writer.entity;
         let key_assignments = entity.key().enumerate().filter_map(|(index, column)| {
             let value = known_value(assigned_expr(statement, column)?);
-            Some(KeyAssignment { index, value })
+            may_change(statement, column.name, writer.conn.backend())
+                .then_some(KeyAssignment { index, value })
         });
         Self {
             writer,
@@ -339,7 +340,7 @@ impl<'s> Update<'s> {
             return Ok(old_keys.iter().cloned().map(RowOrKey::Key).collect());
         }
         let new_keys: Vec<Key> = old_keys.iter().map(|key| self.new_key(key)).collect();
-        let lock = Some(lock_for(entity, self.statement));
+        let lock = Some(lock_for(entity, self.statement, self.writer.conn.backend()));
         let after = self.writer.reader().read_in_order(&new_keys, lock).await?;
         if after.len() < old_keys.len() {
             return Err(updated_row_not_found(entity).into());

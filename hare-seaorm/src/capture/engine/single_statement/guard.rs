@@ -77,11 +77,11 @@ pub(super) async fn fired_silently(conn: Conn<'_>, request: &Request<'_>) -> Res
 
 /// Returns a condition that is true if the write triggers no foreign key action.
 ///
-/// Returns `None` if the write is an INSERT, or if its foreign keys were already looked up.
+/// Returns `None` if the write cannot trigger one, or if its foreign keys were already looked up.
 fn guard_condition(request: &Request<'_>) -> Option<Expr> {
     let cause = request
         .write
-        .parent_change()
+        .parent_change(DbBackend::Postgres)
         .filter(|_| request.checks_cascades)?;
     Some(no_cascade_condition(request.entity, &cause))
 }

@@ -50,7 +50,7 @@ use super::write::{ResultMode, Write};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::schema::catalog::may_change_a_key;
 use crate::capture::schema::foreign_keys::ParentChange;
-use crate::capture::schema::lookup::reject_cascading_upsert;
+use crate::capture::schema::lookup::upsert_may_cascade;
 use crate::connection::Conn;
 use crate::transaction::{Written, in_one_statement};
 
@@ -85,7 +85,10 @@ pub(super) async fn run(conn: Conn<'_>, request: &Request<'_>) -> Result<Attempt
     if cache.has_guard_fired(&cached) {
         return Ok(Attempt::Fallback);
     }
-    reject_cascading_upsert(conn, entity, &cached.upserted_columns).await?;
+    if upsert_may_cascade(conn, entity, &cached.upserted_columns).await? {
+        // The multi-statement strategy rejects the upsert, unless it can rule the cascade out.
+        return Ok(Attempt::Fallback);
+    }
 
     let assembled = assemble(conn, entity, &cached, &parameters)?;
     if assembled.exceeds_bind_limit() {

@@ -20,13 +20,13 @@ use crate::capture::data::column::Column;
 use crate::capture::data::operation::Operation;
 use crate::capture::data::options::Payload;
 use crate::capture::engine::assignments::{
-    lock_for, updated_fields, upserted_columns, upserted_fields, without_condition,
+    lock_for, updated_fields, upserted_fields, without_condition,
 };
 use crate::capture::engine::find::keys::is_key_condition;
 use crate::capture::engine::postgres::json::json_of;
 use crate::capture::engine::postgres::old_row::{self, OldRowSql, PLACEHOLDER_IMAGE, upsert_table};
 use crate::capture::engine::write::Write;
-use crate::capture::sql::{Assignment, Conflict, InsertParts, RowFilter, SqlFragment};
+use crate::capture::sql::{InsertParts, RowFilter, SqlFragment};
 use crate::capture::sql::{quoted, quoted_table};
 
 /// The name of a setting that does not exist. An UPDATE reads it to raise a recognisable error if
@@ -111,10 +111,11 @@ fn rewrite_insert<'e>(
     let mut insert = statement.clone();
     insert.returning(returned.returning_clause(returning_written, returning_old, None));
     let sql = SqlFragment::of(&insert, POSTGRES);
-    if sql.has_keyword("ON CONFLICT")
-        && let Conflict::Updates(assignments) = InsertParts::of(statement, POSTGRES)?.conflict
-    {
-        return rewrite_upsert(request, shape, statement, &assignments, returned);
+    if sql.has_keyword("ON CONFLICT") {
+        let parts = InsertParts::of(statement, POSTGRES)?;
+        if parts.may_update() {
+            return rewrite_upsert(request, shape, statement, &parts, returned);
+        }
     }
     let event = EventSpec::for_all_rows(Operation::Insert, None);
     Some(RewrittenWrite::new(&sql, returned, event))
@@ -132,10 +133,11 @@ fn rewrite_upsert<'e>(
     request: &Request<'_>,
     shape: &StatementShape,
     statement: &InsertStatement,
-    assignments: &[Assignment],
+    parts: &InsertParts,
     mut returned: ReturnedColumns<'e>,
 ) -> Option<RewrittenWrite<'e>> {
     let entity = request.entity;
+    let assignments = parts.assignments();
     let table = upsert_table(entity, statement);
     let before_image = if entity.payload == Payload::BeforeAndAfter {
         Some(UpsertBeforeImage::new(entity, &table)?)
@@ -159,7 +161,7 @@ fn rewrite_upsert<'e>(
     let mut upsert = statement.clone();
     let was = Expr::cust(old_row.returning);
     upsert.returning(returned.returning_clause(returning_written, returning_old, Some(was)));
-    let columns = upserted_columns(assignments);
+    let columns = parts.changed_columns.clone();
     let guard = guard::for_upsert(request, shape, &columns);
     let condition = match &guard {
         Some(guard) => format!("{guard} AND {}", old_row.condition),
@@ -333,7 +335,7 @@ fn select_and_lock(
         .exprs(returned.old.iter().map(|column| column.select_expr()))
         .expr(Expr::cust(format!("{table}.tableoid")))
         .expr(Expr::cust(format!("{table}.ctid")))
-        .lock(lock_for(entity, statement).lock(POSTGRES)?);
+        .lock(lock_for(entity, statement, POSTGRES).lock(POSTGRES)?);
     if let Some(condition) = filter.condition {
         select.cond_where(Condition::all().add(condition.parenthesized().into_expr(POSTGRES)));
     }

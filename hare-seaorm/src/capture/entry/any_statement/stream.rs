@@ -91,9 +91,12 @@ where
     let has_writing_cte = tables.len() > data_statement.map_or(0, target_table_count);
     // Determine which foreign key actions the write may trigger. An insert has no `parent_change`.
     // Treat it as a delete, because a `REPLACE` deletes the rows that it conflicts with.
-    let parent_change = data_statement
-        .and_then(Write::of)
-        .map(|write| write.parent_change().unwrap_or(ParentChange::Delete));
+    let parent_change = data_statement.and_then(Write::of).map(|write| {
+        write.parent_change(backend).unwrap_or(match write {
+            Write::Update(_) => ParentChange::Update(Vec::new()),
+            _ => ParentChange::Delete,
+        })
+    });
     let statement = backend.build(statement);
     Box::pin(async move {
         if has_writing_cte {
