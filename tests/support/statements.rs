@@ -69,7 +69,10 @@ pub fn is_about_foreign_keys(sql: &str) -> bool {
         return true;
     }
     // A write may contain a catalog query of its own.
-    if !sql.starts_with("SELECT") && !sql.starts_with("WITH named") {
+    if !sql.starts_with("SELECT")
+        && !sql.starts_with("WITH named")
+        && !sql.starts_with("WITH collated")
+    {
         return false;
     }
     let catalogues = [
@@ -79,7 +82,7 @@ pub fn is_about_foreign_keys(sql: &str) -> bool {
         "INNODB_SYS_FOREIGN",
         "referential_constraints",
         "key_column_usage",
-        "pragma_foreign_keys",
+        ".sqlite_schema",
         "referable",
     ];
     catalogues.iter().any(|catalogue| sql.contains(catalogue))

@@ -141,6 +141,11 @@ pub(crate) fn is_read_only(error: &DbErr) -> bool {
     details.code.as_deref() == Some("25006") || matches!(details.mysql_number, Some(1290 | 1836))
 }
 
+/// Returns true for `SQLITE_READONLY`, which a write gets under `PRAGMA query_only`.
+pub(crate) fn is_sqlite_read_only(error: &DbErr) -> bool {
+    driver_details(error).code.as_deref() == Some("8")
+}
+
 /// Returns true if PostgreSQL rejected a statement because an earlier one aborted the transaction.
 pub(crate) fn is_aborted(error: &DbErr) -> bool {
     driver_details(error).postgres_code == "25P02"

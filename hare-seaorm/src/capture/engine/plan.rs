@@ -11,7 +11,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::schema::catalog::may_change_a_key;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::{Cascades, cascades, lookup_needs_transaction};
-use crate::connection::Conn;
+use crate::connection::{Conn, Kind};
 
 /// A write that may produce events, with everything that is known before it runs.
 #[derive(Debug)]
@@ -93,13 +93,14 @@ fn deferred_lookup(
     if is_captured && conn.backend() == DbBackend::MySql {
         return Some(CascadeLookup::AfterLockingRows);
     }
+    if is_captured && matches!(conn.kind(), Kind::Pool(_)) {
+        return Some(CascadeLookup::PerAttempt);
+    }
     if lookup_needs_transaction(conn) {
-        // `conn` is a pool, so defer the lookup to the transaction that the write will open. Only
-        // there can a lock block a foreign key that another session is adding. An uncaptured write
-        // needs this too if it deletes rows or changes a key, because it could cascade to captured
-        // rows through that new foreign key.
-        let may_emit = is_captured || may_change_a_key(entity, change);
-        return may_emit.then_some(CascadeLookup::PerAttempt);
+        // An uncaptured write that deletes rows or changes a key could cascade to captured rows
+        // through a foreign key that another session is adding. Only a lock in the write's
+        // transaction can block that foreign key.
+        return may_change_a_key(entity, change).then_some(CascadeLookup::PerAttempt);
     }
     let expects_no_cascade =
         is_captured && single_statement::expects_no_cascade(conn, entity, change);

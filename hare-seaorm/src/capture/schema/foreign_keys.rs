@@ -4,6 +4,9 @@
 //! The *parent* of a foreign key is the referenced table, and its *child* is the referencing table.
 //! [`catalog`](super::catalog) reads the keys from the database.
 
+use std::collections::HashMap;
+
+use itertools::Itertools;
 use sea_orm::sea_query::{BinOper, Expr, ExprTrait, Func};
 use sea_orm::{DbBackend, Value};
 
@@ -17,23 +20,51 @@ use crate::capture::data::table_name::{TableName, same_name};
 pub(crate) struct ForeignKeys {
     pub(crate) all: Vec<ForeignKey>,
     pub(crate) backend: DbBackend,
+    by_parent: TableIndex,
+    by_child: TableIndex,
 }
 
+/// Maps a table's name, in ASCII lower case, to positions in [`ForeignKeys::all`].
+type TableIndex = HashMap<String, Vec<usize>>;
+
 impl ForeignKeys {
+    /// Keeps those of `all` that can delete or update child rows.
+    pub(super) fn cascading(mut all: Vec<ForeignKey>, backend: DbBackend) -> Self {
+        all.retain(|key| key.on_delete != Action::Restrict || key.on_update != Action::Restrict);
+        let index = |table: fn(&ForeignKey) -> &Table| {
+            (0..all.len())
+                .into_group_map_by(|&key| table(&all[key]).name.table.to_ascii_lowercase())
+        };
+        Self {
+            by_parent: index(|key| &key.parent),
+            by_child: index(|key| &key.child),
+            all,
+            backend,
+        }
+    }
+
+    /// Returns the keys that `index` lists under the name of `table`, in any schema.
+    fn candidates<'k>(
+        &'k self,
+        index: &'k TableIndex,
+        table: &TableName,
+    ) -> impl Iterator<Item = &'k ForeignKey> {
+        let positions = index.get(&table.table.to_ascii_lowercase());
+        positions.into_iter().flatten().map(|&key| &self.all[key])
+    }
+
     /// Returns the keys that reference `parent`.
     pub(crate) fn referencing<'k>(
         &'k self,
         parent: &'k TableName,
     ) -> impl Iterator<Item = &'k ForeignKey> {
-        self.all
-            .iter()
+        self.candidates(&self.by_parent, parent)
             .filter(move |key| key.parent.is(parent, self.backend))
     }
 
     /// Returns the columns of `child` that belong to one of these keys, possibly with duplicates.
     pub(crate) fn child_columns(&self, child: &TableName) -> Vec<String> {
-        self.all
-            .iter()
+        self.candidates(&self.by_child, child)
             .filter(|key| key.child.is(child, self.backend))
             .flat_map(|key| key.columns.iter().cloned())
             .collect()
@@ -50,6 +81,9 @@ impl ForeignKeys {
         table: &'k TableName,
         cause: &ParentChange,
     ) -> Option<&'k ForeignKey> {
+        if self.backend != DbBackend::MySql {
+            return None;
+        }
         self.referencing(table)
             .find(|key| cause.triggered_action(key, self.backend) == Some(Action::Hidden))
             .or_else(|| self.all.iter().find(|key| key.has_hidden_actions()))
@@ -157,7 +191,7 @@ impl ForeignKey {
 /// A table as the catalog names it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Table {
-    /// Includes the schema, except on SQLite.
+    /// Includes the schema, except for a visible table of SQLite's main database.
     pub(crate) name: TableName,
     /// Whether the name resolves to this table without its schema.
     pub(crate) is_visible: bool,
@@ -169,7 +203,7 @@ impl Table {
         same_name(&self.name.table, &name.table, backend)
             && match (&self.name.schema, &name.schema) {
                 (Some(schema), Some(other)) => same_name(schema, other, backend),
-                (None, _) => true,
+                (None, Some(other)) => same_name("main", other, backend),
                 (_, None) => self.is_visible,
             }
     }

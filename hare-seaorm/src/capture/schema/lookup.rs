@@ -29,7 +29,7 @@ use crate::error::Error;
 /// The foreign keys through which a write may cascade to captured rows.
 #[derive(Debug, Clone)]
 pub(crate) struct Cascades {
-    /// All cascading foreign keys of the database, not only those that the write triggers.
+    /// All cascading foreign keys of the table's database, not only those that the write triggers.
     pub(crate) keys: Arc<ForeignKeys>,
     /// The written table.
     pub(crate) table: TableName,
@@ -71,7 +71,7 @@ pub(crate) async fn cascades_of_locked(
     if catalog::is_unreferenced_on_mysql(conn, &entity.table).await? {
         return Ok(None);
     }
-    let keys = catalog::foreign_keys(conn).await?;
+    let keys = catalog::foreign_keys_for(conn, &entity.table).await?;
     cascades_from_keys(conn, keys, entity.table.clone(), cause)
 }
 

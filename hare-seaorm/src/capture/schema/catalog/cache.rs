@@ -1,8 +1,8 @@
 //! A process-wide cache of foreign keys, validated on every use.
 //!
 //! Entries are keyed by a *version*: a fingerprint of the foreign keys that the database computes
-//! in one short query. PostgreSQL and MariaDB can compute a version. MySQL and SQLite cannot, so
-//! their foreign keys are not cached here.
+//! in one short query. PostgreSQL and MariaDB can compute a version. MySQL cannot, so its foreign
+//! keys are not cached. SQLite has a [cache of its own](sqlite).
 //!
 //! Invariant: cached keys are never older than the last change to a foreign key. Upheld by
 //! [`current_version`]; tested in `tests/it/capture/cascade.rs` and `schema_changes.rs` beside it.
@@ -11,11 +11,14 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use sea_orm::{DbBackend, DbErr, Statement};
 
 use super::query::query_value;
-use super::read::read_cascading_keys;
+use super::read::{read_cascading_keys, read_server_keys};
+use super::sqlite;
+use crate::capture::data::table_name::TableName;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys};
 use crate::connection::Conn;
 use crate::logs::Chain;
@@ -33,6 +36,9 @@ static MYSQL_VERSION_FAILED: AtomicBool = AtomicBool::new(false);
 ///
 /// The result is empty if the session does not enforce foreign keys.
 pub(crate) async fn foreign_keys(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbErr> {
+    if conn.backend() == DbBackend::Sqlite {
+        return sqlite::cascading_keys(conn, None).boxed().await;
+    }
     let version = current_version(conn).await?;
     if let Some(cached) = version
         .as_ref()
@@ -57,6 +63,26 @@ pub(crate) async fn foreign_keys(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbE
         cache.insert(version, Arc::clone(&keys));
     }
     Ok(keys)
+}
+
+/// Like [`foreign_keys`], but may omit keys that a write to `table` cannot trigger.
+pub(crate) async fn foreign_keys_for(
+    conn: Conn<'_>,
+    table: &TableName,
+) -> Result<Arc<ForeignKeys>, DbErr> {
+    match conn.backend() {
+        DbBackend::Sqlite => sqlite::cascading_keys(conn, Some(table)).boxed().await,
+        _ => foreign_keys(conn).await,
+    }
+}
+
+/// Returns all enforced foreign keys, including `RESTRICT` and `NO ACTION` keys. They are cached
+/// only on SQLite.
+pub(crate) async fn all_foreign_keys(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
+    match conn.backend() {
+        DbBackend::Sqlite => sqlite::all_keys(conn).await,
+        _ => read_server_keys(conn, "").await,
+    }
 }
 
 /// Returns true if the query in [`mysql_version`] has failed in this process.

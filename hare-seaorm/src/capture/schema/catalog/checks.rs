@@ -101,21 +101,26 @@ async fn may_be_referenced_on_sqlite(
     cause: &ParentChange,
 ) -> Result<bool, DbErr> {
     let assigned = cause.assigned();
-    let placeholders = vec!["?"; assigned.len()].join(", ");
+    let placeholders = (0..assigned.len())
+        .map(|index| format!("?{}", index + 3))
+        .join(", ");
     // List the columns of the unique indexes, and add the primary key from `pragma_table_info`. The
     // index list omits an `INTEGER PRIMARY KEY`, which is the rowid and has no index.
     let sql = format!(
         "SELECT COUNT(*) FROM (\
-            SELECT c.name FROM pragma_index_list(?) i JOIN pragma_index_info(i.name) c \
+            SELECT c.name FROM pragma_index_list(?1, ?2) i JOIN pragma_index_info(i.name, ?2) c \
                 WHERE i.\"unique\" \
-            UNION ALL SELECT name FROM pragma_table_info(?) WHERE pk > 0) AS \"referable\" \
+            UNION ALL SELECT name FROM pragma_table_info(?1, ?2) WHERE pk > 0) AS \"referable\" \
          WHERE name COLLATE NOCASE IN ({placeholders})"
     );
-    let names = [&table.table; 2]
+    let names = [Some(&table.table), table.schema.as_ref()]
         .into_iter()
-        .chain(assigned.iter().map(|(name, _)| name));
-    let statement =
-        Statement::from_sql_and_values(conn.backend(), sql, names.cloned().map(Value::from));
+        .chain(assigned.iter().map(|(name, _)| Some(name)));
+    let statement = Statement::from_sql_and_values(
+        conn.backend(),
+        sql,
+        names.map(|name| Value::from(name.cloned())),
+    );
     Ok(query_value::<i64>(conn, statement).await? != Some(0))
 }
 

@@ -9,11 +9,11 @@ mod checks;
 mod exact_keys;
 mod query;
 mod read;
+mod sqlite;
 
-pub(crate) use cache::foreign_keys;
+pub(crate) use cache::{all_foreign_keys, foreign_keys, foreign_keys_for};
 pub(super) use checks::{
     is_unreferenced_on_mysql, may_assign_indexed_column, may_be_referenced_on_mysql,
 };
 pub(crate) use checks::{may_be_referenced, may_change_a_key, no_cascade_condition};
 pub(crate) use exact_keys::columns_changed_by_upsert;
-pub(crate) use read::all_foreign_keys;

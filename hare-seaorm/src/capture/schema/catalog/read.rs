@@ -1,8 +1,8 @@
 //! Reads foreign keys from the catalogs of PostgreSQL, MariaDB, MySQL and SQLite.
 //!
 //! Each database has a query that returns one row per column of a foreign key. The rows are decoded
-//! as [`KeyColumn`]s and then merged into whole keys. A session that does not enforce foreign keys
-//! gets no rows.
+//! as [`KeyColumn`]s and then merged into whole keys. On a server, a session that does not enforce
+//! foreign keys gets no rows.
 
 use std::collections::HashMap;
 
@@ -12,42 +12,34 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
 use crate::capture::data::table_name::TableName;
 use crate::capture::schema::foreign_keys::{Action, Comparison, ForeignKey, ForeignKeys, Table};
 use crate::capture::schema::registry;
+use crate::capture::sql::quoted;
 use crate::connection::{CatalogScope, Conn};
 
-/// Reads the foreign keys that can delete or update referencing rows.
+/// Reads a server's foreign keys that can delete or update referencing rows.
 pub(super) async fn read_cascading_keys(conn: Conn<'_>) -> Result<ForeignKeys, DbErr> {
-    let backend = conn.backend();
     let postgres_filter =
         "AND (k.confdeltype IN ('c', 'n', 'd') OR k.confupdtype IN ('c', 'n', 'd'))";
-    let mut all = read_keys(conn, postgres_filter).await?;
-    all.retain(|key| key.on_delete != Action::Restrict || key.on_update != Action::Restrict);
-    Ok(ForeignKeys { all, backend })
+    let keys = read_server_keys(conn, postgres_filter).await?;
+    Ok(ForeignKeys::cascading(keys, conn.backend()))
 }
 
-/// Reads all enforced foreign keys, including `RESTRICT` and `NO ACTION` keys. The result is not
-/// cached.
-pub(crate) async fn all_foreign_keys(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
-    read_keys(conn, "").await
-}
-
-/// Reads the enforced foreign keys. `postgres_filter` is passed to [`read_postgres`], and ignored
-/// on other databases.
-async fn read_keys(conn: Conn<'_>, postgres_filter: &str) -> Result<Vec<ForeignKey>, DbErr> {
-    match conn.backend() {
-        DbBackend::Postgres => read_postgres(conn, postgres_filter).await,
-        DbBackend::MySql => {
-            let keys = read_mysql(conn).await?;
-            if keys.iter().any(ForeignKey::has_hidden_actions) {
-                // Read once more, because the actions may only appear to be hidden. `read_mysql`
-                // queries the actions first and the columns second, and marks a key as hidden if
-                // only the second query returns it. That also happens to a key that is created
-                // between the two queries.
-                return read_mysql(conn).await;
-            }
-            Ok(keys)
-        }
-        _ => read_sqlite(conn).await,
+/// Reads a server's enforced foreign keys. `postgres_filter` is passed to [`read_postgres`], and
+/// ignored on MariaDB and MySQL.
+pub(super) async fn read_server_keys(
+    conn: Conn<'_>,
+    postgres_filter: &str,
+) -> Result<Vec<ForeignKey>, DbErr> {
+    if conn.backend() == DbBackend::Postgres {
+        return read_postgres(conn, postgres_filter).await;
     }
+    let keys = read_mysql(conn).await?;
+    if keys.iter().any(ForeignKey::has_hidden_actions) {
+        // Read once more, because the actions may only appear to be hidden. `read_mysql` queries
+        // the actions first and the columns second, and marks a key as hidden if only the second
+        // query returns it. That also happens to a key that is created between the two queries.
+        return read_mysql(conn).await;
+    }
+    Ok(keys)
 }
 
 /// Reads PostgreSQL's foreign keys. `filter` is empty, or `AND` followed by a condition on the
@@ -203,8 +195,9 @@ async fn read_mysql(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
     Ok(merge_columns(columns))
 }
 
-/// Reads the foreign keys of SQLite's main database. A key cannot reference another database.
-async fn read_sqlite(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
+/// Reads the foreign keys of one SQLite database, whether or not they are enforced. The tables in
+/// the result have no schema.
+pub(super) async fn read_sqlite(conn: Conn<'_>, database: &str) -> Result<Vec<ForeignKey>, DbErr> {
     // - `f."to"` is NULL for a key that names no referenced columns. Such a key references the
     //   parent's primary key, so `COALESCE` substitutes that column.
     // - The last result column is the collation of the referenced column. It is read from the
@@ -212,28 +205,29 @@ async fn read_sqlite(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
     // - The collation is NULL if neither table declares one. The library's queries for child rows
     //   then have no `COLLATE` clause. An unnecessary one can keep SQLite from using the child's
     //   index.
-    let sql = "\
-        SELECT k.*, (\
-            SELECT x.coll FROM pragma_index_list(k.parent) l JOIN pragma_index_xinfo(l.name) x \
+    let sql = format!(
+        "WITH collated AS MATERIALIZED (\
+            SELECT name FROM {schema}.sqlite_schema WHERE type = 'table' AND sql LIKE '%COLLATE%') \
+        SELECT k.*, CASE WHEN k.name IN collated OR k.parent COLLATE NOCASE IN collated THEN (\
+            SELECT x.coll FROM pragma_index_list(k.parent, ?1) l \
+            JOIN pragma_index_xinfo(l.name, ?1) x \
             WHERE l.\"unique\" AND NOT l.partial AND x.key \
                 AND x.name = k.referenced COLLATE NOCASE \
-                AND (SELECT COUNT(*) FROM pragma_index_info(l.name)) = \
-                    (SELECT COUNT(*) FROM pragma_foreign_key_list(k.name) WHERE id = k.number) \
-                AND EXISTS (SELECT 1 FROM sqlite_master \
-                    WHERE type = 'table' AND sql LIKE '%COLLATE%' \
-                    AND (name = k.name OR name = k.parent COLLATE NOCASE)) \
-            ORDER BY l.origin = 'c' LIMIT 1) \
+                AND (SELECT COUNT(*) FROM pragma_index_info(l.name, ?1)) = \
+                    (SELECT COUNT(*) FROM pragma_foreign_key_list(k.name, ?1) WHERE id = k.number) \
+            ORDER BY l.origin = 'c' LIMIT 1) END \
         FROM (\
             SELECT m.name || '/' || f.id AS id, NULL, m.name, 1, NULL, f.\"table\" AS parent, 1, \
                 f.\"from\", \
-                COALESCE(f.\"to\", (SELECT i.name FROM pragma_table_info(f.\"table\") i \
+                COALESCE(f.\"to\", (SELECT i.name FROM pragma_table_info(f.\"table\", ?1) i \
                     WHERE i.pk = f.seq + 1)) AS referenced, \
                 f.on_delete, f.on_update, f.seq, f.id AS number \
-            FROM sqlite_master m JOIN pragma_foreign_key_list(m.name) f \
-            JOIN pragma_foreign_keys e ON e.foreign_keys = 1 \
+            FROM {schema}.sqlite_schema m JOIN pragma_foreign_key_list(m.name, ?1) f \
             WHERE m.type = 'table') k \
-        ORDER BY k.name, k.number, k.seq";
-    let statement = Statement::from_string(conn.backend(), sql);
+        ORDER BY k.name, k.number, k.seq",
+        schema = quoted(database)
+    );
+    let statement = Statement::from_sql_and_values(conn.backend(), sql, [database.into()]);
     let mut columns = Vec::new();
     for row in &conn.query_all_raw(statement).await? {
         let mut column = KeyColumn::decode(row, Actions::decode(row, 9)?)?;

@@ -1,0 +1,260 @@
+//! Caches SQLite's foreign keys, and validates them in constant time.
+//!
+//! The keys of a database are cached under the text of its `CREATE` statements. Reading that text
+//! is linear in the size of the schema, so the main database has a shortcut. Its [`schema_version`]
+//! is not enough for that: other databases have the same version, and a rollback makes a version
+//! available for another schema. A connection that has read the text therefore stores a *stamp*,
+//! which names the cache entry, as the [`application_id`] of its `temp` database. The stamp is
+//! private to the connection, and is rolled back together with the DDL that preceded it.
+//!
+//! An attached database has no shortcut, because `DETACH` and `ATTACH` leave no trace.
+//!
+//! Invariant: the result describes the schema that the connection sees now. Tested in
+//! `tests/adoption/sqlite_schema.rs`.
+//!
+//! [`schema_version`]: https://www.sqlite.org/pragma.html#pragma_schema_version
+//! [`application_id`]: https://www.sqlite.org/pragma.html#pragma_application_id
+
+use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TransactionTrait};
+
+use super::read::read_sqlite;
+use crate::capture::data::table_name::TableName;
+use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys};
+use crate::capture::sql::quoted;
+use crate::connection::{Conn, Kind, run_to_completion};
+use crate::error::is_sqlite_read_only;
+use crate::logs::Chain;
+
+const SQLITE: DbBackend = DbBackend::Sqlite;
+
+const MAX_ENTRIES: usize = 64;
+
+/// The cached schemas, newest first.
+static CACHE: Mutex<VecDeque<Entry>> = Mutex::new(VecDeque::new());
+
+#[derive(Clone)]
+struct Entry {
+    /// A random positive number. A connection without a stamp has 0.
+    stamp: i32,
+    version: i32,
+    schema: Arc<Schema>,
+}
+
+/// The tables and foreign keys of one database. A key cannot reference another database.
+struct Schema {
+    /// The `CREATE` statements.
+    text: String,
+    /// The names of the tables and views, in ASCII lower case.
+    tables: HashSet<String>,
+    keys: Vec<ForeignKey>,
+    cascading_keys: Arc<ForeignKeys>,
+}
+
+impl Schema {
+    fn has_table(&self, name: &TableName) -> bool {
+        self.tables.contains(&name.table.to_ascii_lowercase())
+    }
+}
+
+/// Returns the enforced foreign keys that can delete or update referencing rows. If `table` is
+/// given, the result may omit the keys of the databases that do not contain it.
+pub(super) async fn cascading_keys(
+    conn: Conn<'_>,
+    table: Option<&TableName>,
+) -> Result<Arc<ForeignKeys>, DbErr> {
+    let state = ConnectionState::read(conn, table).await?;
+    let Some(main) = state.main_schema(conn).await? else {
+        return Ok(Arc::new(ForeignKeys::cascading(Vec::new(), SQLITE)));
+    };
+    let is_in_main = table.is_some_and(|table| match &table.schema {
+        Some(schema) => schema.eq_ignore_ascii_case("main"),
+        None => !state.is_temp_table && main.has_table(table),
+    });
+    if !is_in_main && let Some(keys) = with_other_databases(conn, &main).await? {
+        return Ok(Arc::new(ForeignKeys::cascading(keys, SQLITE)));
+    }
+    Ok(Arc::clone(&main.cascading_keys))
+}
+
+/// Returns the enforced foreign keys of all databases.
+pub(super) async fn all_keys(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
+    let state = ConnectionState::read(conn, None).await?;
+    let Some(main) = state.main_schema(conn).await? else {
+        return Ok(Vec::new());
+    };
+    let keys = with_other_databases(conn, &main).await?;
+    Ok(keys.unwrap_or_else(|| main.keys.clone()))
+}
+
+/// The facts that every lookup reads from its connection.
+struct ConnectionState {
+    enforces_keys: bool,
+    /// Whether a temporary table has the name of the written table.
+    is_temp_table: bool,
+    /// The schema of the main database, if the connection's stamp is current.
+    stamped: Option<Arc<Schema>>,
+}
+
+impl ConnectionState {
+    async fn read(conn: Conn<'_>, table: Option<&TableName>) -> Result<Self, DbErr> {
+        let sql = "SELECT foreign_keys, schema_version, \
+                EXISTS (SELECT 1 FROM temp.sqlite_schema WHERE name = ? COLLATE NOCASE) \
+            FROM pragma_foreign_keys, pragma_schema_version; PRAGMA temp.application_id";
+        let name = table.map(|table| table.table.clone());
+        let query = Statement::from_sql_and_values(SQLITE, sql, [name.into()]);
+        let [state, stamp] = &conn.query_all_raw(query).await?[..] else {
+            return Err(missing_row());
+        };
+        let wanted = (stamp.try_get_by_index(0)?, state.try_get_by_index(1)?);
+        let entry = find(|entry| (entry.stamp, entry.version) == wanted);
+        Ok(Self {
+            enforces_keys: state.try_get_by_index(0)?,
+            is_temp_table: state.try_get_by_index(2)?,
+            stamped: entry.map(|entry| entry.schema),
+        })
+    }
+
+    /// Returns the schema of the main database, or `None` if foreign keys are not enforced.
+    async fn main_schema(&self, conn: Conn<'_>) -> Result<Option<Arc<Schema>>, DbErr> {
+        let schema = match (&self.stamped, conn.kind()) {
+            _ if !self.enforces_keys => return Ok(None),
+            (Some(schema), _) => Arc::clone(schema),
+            // The stamp must be stored on the connection that has read the schema.
+            (None, Kind::Pool(pool)) => {
+                let pool = pool.clone();
+                run_to_completion(async move {
+                    let transaction = pool.begin().await?;
+                    let conn = Conn::new(&transaction);
+                    let schema = match Self::read(conn, None).await?.stamped {
+                        Some(schema) => schema,
+                        None => load_and_stamp(conn).await?,
+                    };
+                    transaction.commit().await.map(|()| schema)
+                })
+                .await?
+            }
+            (None, Kind::Unknown(_)) => load(conn, "main").await?.schema,
+            (None, _) => load_and_stamp(conn).await?,
+        };
+        Ok(Some(schema))
+    }
+}
+
+fn find(is_wanted: impl Fn(&&Entry) -> bool) -> Option<Entry> {
+    CACHE.lock().iter().find(is_wanted).cloned()
+}
+
+async fn load_and_stamp(conn: Conn<'_>) -> Result<Arc<Schema>, DbErr> {
+    let Entry { stamp, schema, .. } = load(conn, "main").await?;
+    let sql = format!("PRAGMA temp.application_id = {stamp}");
+    match conn.execute_unprepared(&sql).await {
+        Err(error) if is_sqlite_read_only(&error) => tracing::debug!(
+            name: "hare.foreign_key_cache_disabled",
+            error = %Chain(&error),
+            "the SQLite connection is read-only, so each foreign key lookup reads the schema"
+        ),
+        result => drop(result?),
+    }
+    Ok(schema)
+}
+
+/// Returns the cache entry for the current schema of `database`, and adds it if it is missing.
+async fn load(conn: Conn<'_>, database: &str) -> Result<Entry, DbErr> {
+    loop {
+        let (version, text) = read_text(conn, database).await?;
+        if let Some(entry) = find(|entry| entry.version == version && entry.schema.text == text) {
+            return Ok(entry);
+        }
+        let keys = read_sqlite(conn, database).await?;
+        let sql = format!(
+            "SELECT name FROM {}.sqlite_schema WHERE type IN ('table', 'view')",
+            quoted(database)
+        );
+        let mut tables = read_names(conn, sql).await?;
+        // Outside a transaction, the schema can change between these queries.
+        if read_text(conn, database).await?.1 != text {
+            continue;
+        }
+        tables
+            .iter_mut()
+            .for_each(|name| name.make_ascii_lowercase());
+        let entry = Entry {
+            stamp: rand::random_range(1..i32::MAX),
+            version,
+            schema: Arc::new(Schema {
+                text,
+                tables: tables.into_iter().collect(),
+                cascading_keys: Arc::new(ForeignKeys::cascading(keys.clone(), SQLITE)),
+                keys,
+            }),
+        };
+        let mut cache = CACHE.lock();
+        cache.push_front(entry.clone());
+        cache.truncate(MAX_ENTRIES);
+        return Ok(entry);
+    }
+}
+
+/// Returns the schema version of the main database, and the `CREATE` statements of `database`.
+async fn read_text(conn: Conn<'_>, database: &str) -> Result<(i32, String), DbErr> {
+    let sql = format!(
+        "SELECT schema_version, (SELECT coalesce(group_concat(sql, ';'), '') \
+            FROM {}.sqlite_schema) FROM pragma_schema_version",
+        quoted(database)
+    );
+    let rows = conn
+        .query_all_raw(Statement::from_string(SQLITE, sql))
+        .await?;
+    rows.first()
+        .ok_or_else(missing_row)?
+        .try_get_many_by_index()
+}
+
+async fn read_names(conn: Conn<'_>, sql: impl Into<String>) -> Result<Vec<String>, DbErr> {
+    let rows = conn
+        .query_all_raw(Statement::from_string(SQLITE, sql))
+        .await?;
+    rows.iter().map(|row| row.try_get_by_index(0)).collect()
+}
+
+/// Returns the foreign keys of all databases, or `None` if there is only the main one.
+async fn with_other_databases(
+    conn: Conn<'_>,
+    main: &Arc<Schema>,
+) -> Result<Option<Vec<ForeignKey>>, DbErr> {
+    // SQLite searches for a table in this order: <https://www.sqlite.org/lang_naming.html>.
+    let sql = "SELECT name FROM pragma_database_list \
+        WHERE name <> 'temp' OR EXISTS (SELECT 1 FROM temp.sqlite_schema) \
+        ORDER BY name <> 'temp', seq";
+    let databases = read_names(conn, sql).await?;
+    if databases.len() == 1 {
+        return Ok(None);
+    }
+    let mut keys = Vec::new();
+    let mut searched: Vec<Arc<Schema>> = Vec::new();
+    for database in databases {
+        let schema = match &*database {
+            "main" => Arc::clone(main),
+            other => load(conn, other).await?.schema,
+        };
+        for mut key in schema.keys.iter().cloned() {
+            for table in [&mut key.child, &mut key.parent] {
+                table.is_visible = !searched.iter().any(|first| first.has_table(&table.name));
+                if database != "main" || !table.is_visible {
+                    table.name.schema = Some(database.clone());
+                }
+            }
+            keys.push(key);
+        }
+        searched.push(schema);
+    }
+    Ok(Some(keys))
+}
+
+fn missing_row() -> DbErr {
+    DbErr::RecordNotFound("SQLite's schema version".to_owned())
+}
