@@ -181,7 +181,7 @@ pub use delivery::SqsDelivery;
 #[cfg(feature = "webhook")]
 pub use delivery::WebhookDelivery;
 pub use delivery::{CallableDelivery, MemoryDelivery, OutboxDelivery, Receiver, TopicRouter};
-pub use error::{Cause, ConfigError, Error};
+pub use error::{Cause, ConfigError, Error, is_retryable};
 pub use feed::LiveFeed;
 #[cfg(feature = "macros")]
 pub use hare_seaorm_derive::{ChangeCapture, behavior, outbox_event};

@@ -11,13 +11,14 @@
 
 use futures_util::future::BoxFuture;
 use sea_orm::{
-    AccessMode, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr, IsolationLevel,
-    RuntimeErr, SqliteTransactionMode, TransactionOptions, TransactionTrait,
+    AccessMode, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr, RuntimeErr,
+    SqliteTransactionMode, TransactionOptions, TransactionTrait,
 };
 use tokio::sync::oneshot;
 use tracing::Instrument;
 
 use super::attribution;
+use super::reservation::{ReservationGuard, Reserve};
 use super::rollback::{log_rollback_failure, reopen_on_sqlite};
 use crate::context::inherit_context;
 
@@ -89,6 +90,20 @@ pub(crate) async fn begin_in_current_task(
     pool.begin_with_options(options).await
 }
 
+/// Like [`begin_in_current_task`], but first reserves the pool as `reserve` says. Keep the guard
+/// until the transaction has ended.
+pub(crate) async fn begin_reserved(
+    pool: &DatabaseConnection,
+    reserve: Reserve,
+    options: TransactionOptions,
+) -> Result<(DatabaseTransaction, Option<ReservationGuard>), DbErr> {
+    let Some(reservation) = reserve.acquire(pool).await? else {
+        return Ok((begin_in_current_task(pool, options).await?, None));
+    };
+    let (transaction, guard) = reservation.begin().await?;
+    Ok((transaction, Some(guard)))
+}
+
 /// Runs `work` in a new transaction, in a spawned task. Commits if `work` succeeds, and rolls back
 /// if it fails.
 ///
@@ -97,7 +112,7 @@ pub(crate) async fn begin_in_current_task(
 /// has started, it runs to completion before the rollback. If it has not started, it is skipped.
 pub(crate) async fn in_new_transaction<T, W>(
     pool: &DatabaseConnection,
-    isolation_level: Option<IsolationLevel>,
+    reserve: Reserve,
     work: W,
 ) -> Result<T, DbErr>
 where
@@ -109,10 +124,6 @@ where
     // future, `_receiver` is dropped, and the task sees that the channel is closed.
     let (cancel_probe, _receiver) = oneshot::channel::<()>();
     run_to_completion(async move {
-        let options = TransactionOptions {
-            isolation_level,
-            ..TransactionOptions::default()
-        };
         let check_not_cancelled = || {
             if cancel_probe.is_closed() {
                 Err(DbErr::Custom(
@@ -122,7 +133,8 @@ where
                 Ok(())
             }
         };
-        let transaction = begin_in_current_task(&pool, options).await?;
+        let (transaction, _guard) =
+            begin_reserved(&pool, reserve, TransactionOptions::default()).await?;
         let outcome = async {
             check_not_cancelled()?;
             let value = work(&transaction).await?;

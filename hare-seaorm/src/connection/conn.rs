@@ -13,6 +13,7 @@ use sea_orm::{
 
 use super::downcast::{self, DataStatement, downcast_statement};
 use super::kind::Kind;
+use super::reservation::Reserve;
 #[cfg(feature = "rbac")]
 use super::restricted::Restricted;
 use super::schema_cache::SchemaCache;
@@ -42,6 +43,8 @@ pub(crate) struct Conn<'a> {
     captures_statements: bool,
     /// See [`Self::preferred_entity`].
     preferred_entity: Option<TypeId>,
+    /// See [`Self::reserve`].
+    reserve: Reserve,
     /// The pool's schema cache. `None` for connection types that have none, such as SeaORM's.
     schema_cache: Option<&'a SchemaCache>,
     /// See [`Self::user`].
@@ -85,6 +88,7 @@ impl<'a> Conn<'a> {
             depth: 0,
             captures_statements,
             preferred_entity: None,
+            reserve: Reserve::Never,
             schema_cache,
             #[cfg(feature = "rbac")]
             user: None,
@@ -181,6 +185,16 @@ impl<'a> Conn<'a> {
     pub(crate) fn with_statement_capture(mut self, captures_statements: bool) -> Self {
         self.captures_statements = captures_statements;
         self
+    }
+
+    /// Sets [`Self::reserve`], for writes that run in the background.
+    pub(crate) fn with_reserve(self, reserve: Reserve) -> Self {
+        Self { reserve, ..self }
+    }
+
+    /// Returns whether a write reserves the pool for its transaction.
+    pub(crate) fn reserve(&self) -> Reserve {
+        self.reserve
     }
 
     /// Sets [`Self::preferred_entity`].

@@ -15,8 +15,11 @@ mod downcast;
 mod exclusive;
 mod indexes;
 mod kind;
+#[cfg(any(feature = "sqlx-postgres", feature = "sqlx-sqlite"))]
+mod per_pool;
 mod pool;
 mod recovery;
+pub(crate) mod reservation;
 #[cfg(feature = "rbac")]
 mod restricted;
 mod rollback;
@@ -30,7 +33,9 @@ use sea_orm::DbBackend;
 
 use crate::error::ConfigError;
 
-pub(crate) use cancellation::{begin_in_current_task, in_new_transaction, run_to_completion};
+pub(crate) use cancellation::{
+    begin_in_current_task, begin_reserved, in_new_transaction, run_to_completion,
+};
 pub(crate) use catalog::CatalogScope;
 pub(crate) use conn::{CallbackConn, Conn, unknown_connection};
 pub use downcast::{ConnectionRef, register};

@@ -3,12 +3,14 @@
 //! Each property is read once per pool and then cached.
 
 #[cfg(feature = "sqlx-postgres")]
-use std::sync::{Arc, Weak};
+use std::sync::OnceLock;
 
 use sea_orm::DatabaseConnection;
 #[cfg(feature = "sqlx-postgres")]
-use sea_orm::sqlx::{PgPool, postgres::PgConnectOptions};
+use sea_orm::sqlx::PgPool;
 
+#[cfg(feature = "sqlx-postgres")]
+use super::per_pool::PerPool;
 #[cfg(feature = "sqlx-postgres")]
 use crate::logs::Chain;
 
@@ -20,17 +22,13 @@ pub(crate) const MIN_VERSION_FOR_RETURNING_OLD: u32 = 180_000;
 pub(super) const UNKNOWN_VERSION: u32 = 0;
 
 /// Caches one value per pool.
-///
-/// A pool keeps its connect options in an `Arc`, whose address serves as the cache key. Each entry
-/// holds a `Weak` to that `Arc`. The `Weak` keeps the address reserved after the pool is dropped,
-/// so a later pool cannot get the same key.
 #[cfg(feature = "sqlx-postgres")]
-struct PerPoolCache<T>(parking_lot::Mutex<Vec<(Weak<PgConnectOptions>, T)>>);
+struct PerPoolCache<T>(PerPool<OnceLock<T>>);
 
 #[cfg(feature = "sqlx-postgres")]
 impl<T: Copy> PerPoolCache<T> {
     const fn new() -> Self {
-        Self(parking_lot::Mutex::new(Vec::new()))
+        Self(PerPool::new())
     }
 
     /// Returns the value cached for `pool`, or awaits `load` and caches its value.
@@ -41,8 +39,8 @@ impl<T: Copy> PerPoolCache<T> {
         pool: &PgPool,
         load: impl Future<Output = Result<T, E>>,
     ) -> Option<T> {
-        let key = Arc::downgrade(&pool.connect_options());
-        if let Some((_, value)) = self.0.lock().iter().find(|(other, _)| other.ptr_eq(&key)) {
+        let cached = self.0.get(pool);
+        if let Some(value) = cached.get() {
             return Some(*value);
         }
         let value = match load.await {
@@ -56,11 +54,7 @@ impl<T: Copy> PerPoolCache<T> {
                 return None;
             }
         };
-        let mut entries = self.0.lock();
-        // Evicts the entries of pools that have been dropped.
-        entries.retain(|(other, _)| other.strong_count() > 0);
-        entries.push((key, value));
-        Some(value)
+        Some(*cached.get_or_init(|| value))
     }
 }
 

@@ -26,6 +26,28 @@ pub(crate) use self::database::{
 use self::database::{is_lock_timeout, retry_reason};
 use crate::logs::Chain;
 
+/// Returns true if the transaction that failed with `error` may succeed when it is run again.
+///
+/// Unlike [`Error::is_retryable`], this function also recognizes SeaORM's own errors: deadlocks,
+/// serialization failures, lock timeouts, and SQLite's "database is locked".
+///
+/// ```
+/// # async fn transfer() -> Result<(), sea_orm::DbErr> { Ok(()) }
+/// # async fn run() -> Result<(), sea_orm::DbErr> {
+/// match transfer().await {
+///     Err(error) if hare_seaorm::is_retryable(&error) => transfer().await,
+///     result => result,
+/// }
+/// # }
+/// ```
+#[doc(alias = "SQLITE_BUSY", alias = "deadlock")]
+pub fn is_retryable(error: &DbErr) -> bool {
+    match Error::find(error) {
+        Some(inner) => inner.is_retryable(),
+        None => is_lock_timeout(error) || ErrorClass::of(error) == Some(ErrorClass::Retryable),
+    }
+}
+
 /// The error type of this library.
 ///
 /// `enqueue` and the relay return it directly. A captured write returns SeaORM's [`DbErr`] instead;

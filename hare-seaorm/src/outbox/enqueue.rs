@@ -9,6 +9,7 @@ use super::after_commit::signal;
 use super::enqueued::Enqueued;
 use super::idempotency::{self, DURING};
 use super::message::OutboxMessage;
+use crate::connection::reservation::Reserve;
 use crate::connection::{
     Conn, Kind, check_driver, in_new_transaction, run_to_completion, unknown_connection,
 };
@@ -121,7 +122,7 @@ async fn write_one<E: OutboxEntity>(
         // MySQL has no `RETURNING`, so `idempotency::write` runs an INSERT and then reads the event
         // back. Run both in one transaction, so that a failed read rolls the INSERT back. Without
         // that, the caller would get an error for a stored event, and might write it again.
-        in_new_transaction(pool, None, move |transaction| {
+        in_new_transaction(pool, Reserve::Never, move |transaction| {
             Box::pin(async move {
                 Ok(
                     idempotency::write::<E>(Conn::from_write_transaction(transaction), &events)

@@ -390,7 +390,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     }
 
     fn store(&self) -> Store {
-        let store = Store::new::<E>(self.db.clone(), self.table.clone(), self.clock.clone());
+        let store = Store::new::<E>(self.db.clone(), self.table.clone(), self.clock.clone())
+            .with_reserve(self.options.reserve());
         match &self.subscription {
             Some(subscription) => store.for_subscription(subscription.clone()),
             None => store,

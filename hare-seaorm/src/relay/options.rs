@@ -10,6 +10,7 @@ use super::observer::RelayObserver;
 use super::policy::{DeadLetterPolicy, Policies};
 use super::retention::{Retention, Retentions};
 use super::topics::Topics;
+use crate::connection::reservation::Reserve;
 use crate::error::ConfigError;
 use crate::event::DEFAULT_MEMORY_BUDGET;
 use crate::outbox::OutboxEntity;
@@ -39,6 +40,7 @@ pub(super) struct RelayOptions {
     pub(super) name: String,
     /// Whether to add the id of the previous event to each delivered event.
     pub(super) previous_events: bool,
+    pub(super) reserves_pool: bool,
 }
 
 /// Returns a relay name made of the host name, the process id and a random suffix.
@@ -62,6 +64,15 @@ impl RelayOptions {
     /// all the events.
     pub(super) fn lanes_may_grow(&self) -> bool {
         self.lane_length.is_none()
+    }
+
+    /// Returns how long a write waits for a SQLite pool. A claim and its first renewal can both
+    /// wait that long before the lease expires.
+    pub(super) fn reserve(&self) -> Reserve {
+        if !self.reserves_pool {
+            return Reserve::Never;
+        }
+        Reserve::Within(Reserve::MAX_WAIT.min(self.lease.min(self.statement_timeout) / 4))
     }
 
     pub(super) fn max_attempts(&self) -> i32 {
@@ -162,6 +173,7 @@ impl Default for RelayOptions {
             retentions: Retentions::default(),
             name: default_name(),
             previous_events: false,
+            reserves_pool: true,
         }
     }
 }
@@ -381,6 +393,18 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     #[doc(alias = "gap detection")]
     pub fn previous_events(self) -> Self {
         self.with(|options| options.previous_events = true)
+    }
+
+    /// Makes the relay write to SQLite without reserving the pool. It has no effect on other
+    /// databases.
+    ///
+    /// By default the relay holds all of the pool's connections during each of its writes, so that
+    /// it cannot fail a deferred transaction with "database is locked". That briefly delays the
+    /// pool's readers. Call this method if every transaction that writes is immediate, as those of
+    /// [`Connection`](crate::Connection) and [`begin`](crate::begin) are.
+    #[doc(alias = "SQLITE_BUSY", alias = "database is locked")]
+    pub fn without_pool_reservation(self) -> Self {
+        self.with(|options| options.reserves_pool = false)
     }
 
     /// Sets whether dead letters of the matching topics block their ordering keys.

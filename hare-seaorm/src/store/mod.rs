@@ -65,6 +65,7 @@ pub(crate) mod insert;
 pub(crate) mod layout;
 pub(crate) mod leases;
 pub(crate) mod operations;
+mod pool;
 mod previous;
 pub(crate) mod publish;
 pub(crate) mod rate_limit;

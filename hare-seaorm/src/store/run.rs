@@ -6,8 +6,10 @@
 //! (<https://www.postgresql.org/docs/current/transaction-iso.html#XACT-SERIALIZABLE>). The `claim`
 //! module explains why READ COMMITTED is sufficient for a relay.
 //!
-//! Invariant: a relay never makes a *writer* (a transaction that inserts events) fail. Tested in
-//! `tests/databases/isolation.rs`.
+//! Invariant: a relay never makes a *writer* (a transaction that inserts events) fail. On SQLite,
+//! this holds for a deferred transaction only while the relay can
+//! [reserve its pool](crate::connection::reservation). Tested in `tests/databases/isolation.rs` and
+//! `tests/adoption/`.
 //!
 //! Invariant: dropping a relay does not cancel a running statement. Only a [`Deadline`] cancels
 //! one, and the statement's connection is then closed. Tested in `tests/it/relay/cancel.rs`.
@@ -27,10 +29,12 @@ use sea_orm::{
 use super::charset::Charset;
 use super::clock::Clock;
 use super::deadline::{Deadline, Expiry, RoundTrip};
+use super::pool::StorePool;
 use super::sql::max_list_len;
 use super::table::TableNames;
+use crate::connection::reservation::Reserve;
 use crate::connection::{
-    begin_in_current_task, close_idle_connections, has_strict_default_isolation,
+    Conn, begin_reserved, close_idle_connections, has_strict_default_isolation,
     log_rollback_failure, run_to_completion,
 };
 use crate::error::{Error, is_read_only};
@@ -45,6 +49,7 @@ use crate::logs::Chain;
 #[derive(Debug, Clone)]
 pub(crate) struct Store {
     db: DatabaseConnection,
+    reserve: Reserve,
     pub(super) names: TableNames,
     outbox: &'static str,
     /// `None` for operators' calls, which may scan the whole table.
@@ -68,6 +73,7 @@ impl Store {
         let outbox = E::default().table_name();
         Self {
             db,
+            reserve: Reserve::DEFAULT,
             names,
             outbox,
             deadline: None,
@@ -79,6 +85,11 @@ impl Store {
     pub(crate) fn with_deadline(mut self, deadline: Deadline) -> Self {
         self.deadline = Some(deadline);
         self
+    }
+
+    /// Sets whether writes reserve a SQLite pool.
+    pub(crate) fn with_reserve(self, reserve: Reserve) -> Self {
+        Self { reserve, ..self }
     }
 
     /// Returns a copy with ten times the timeout, for background work that may scan much of the
@@ -124,6 +135,19 @@ impl Store {
         &self.db
     }
 
+    /// Returns the pool for the statements of [`run`](Self::run).
+    pub(super) fn pool(&self) -> StorePool {
+        StorePool {
+            db: self.db.clone(),
+            reserve: self.reserve,
+        }
+    }
+
+    /// Returns the pool for a backfill that this store's relay runs.
+    pub(crate) fn conn(&self) -> Conn<'_> {
+        Conn::new(&self.db).with_reserve(self.reserve)
+    }
+
     pub(crate) fn clock(&self) -> &Clock {
         &self.names.clock
     }
@@ -146,14 +170,14 @@ impl Store {
         during: &'static str,
         statement: Statement,
     ) -> Result<u64, Error> {
-        let db = self.db.clone();
+        let pool = self.pool();
         let statement = with_label(during, statement);
         let timeout = self.server_timeout(during);
         let result = self.run(during, async move {
-            if timeout.is_some() || has_strict_default_isolation(&db).await {
-                read_committed(&db, timeout, |txn| txn.execute_raw(statement)).await
+            if timeout.is_some() || has_strict_default_isolation(&pool.db).await {
+                read_committed(&pool, timeout, |txn| txn.execute_raw(statement)).await
             } else {
-                db.execute_raw(statement).await
+                pool.execute_raw(statement).await
             }
         });
         Ok(result.await?.rows_affected())
@@ -178,14 +202,14 @@ impl Store {
         during: &'static str,
         statement: Statement,
     ) -> Result<Vec<QueryResult>, Error> {
-        let db = self.db.clone();
+        let pool = self.pool();
         let statement = with_label(during, statement);
         let timeout = self.server_timeout(during);
         self.run(during, async move {
-            if timeout.is_some() || has_strict_default_isolation(&db).await {
-                read_committed(&db, timeout, |txn| txn.query_all_raw(statement)).await
+            if timeout.is_some() || has_strict_default_isolation(&pool.db).await {
+                read_committed(&pool, timeout, |txn| txn.query_all_raw(statement)).await
             } else {
-                db.query_all_raw(statement).await
+                pool.query_all_raw(statement).await
             }
         })
         .await
@@ -248,11 +272,11 @@ impl Store {
         + Send
         + 'static,
     ) -> Result<T, Error> {
-        let db = self.db.clone();
+        let pool = self.pool();
         let timeout = self.server_timeout(during);
         self.run(
             during,
-            async move { read_committed(&db, timeout, work).await },
+            async move { read_committed(&pool, timeout, work).await },
         )
         .await
     }
@@ -355,15 +379,17 @@ async fn supervise<T: Send + 'static>(
 ///
 /// `server_timeout` comes from [`Deadline::server_timeout`].
 async fn read_committed<T>(
-    db: &DatabaseConnection,
+    pool: &StorePool,
     server_timeout: Option<Duration>,
     work: impl for<'t> FnOnce(&'t DatabaseTransaction) -> BoxFuture<'t, Result<T, DbErr>>,
 ) -> Result<T, DbErr> {
+    // SeaORM logs a warning if a SQLite transaction has an isolation level.
+    let is_server = pool.get_database_backend() != DbBackend::Sqlite;
     let options = TransactionOptions {
-        isolation_level: Some(IsolationLevel::ReadCommitted),
+        isolation_level: is_server.then_some(IsolationLevel::ReadCommitted),
         ..TransactionOptions::default()
     };
-    let transaction = begin_in_current_task(db, options).await?;
+    let (transaction, _guard) = begin_reserved(&pool.db, pool.reserve, options).await?;
     let outcome = match server_timeout {
         Some(timeout) => with_server_timeout(&transaction, timeout, work).await,
         None => work(&transaction).await,

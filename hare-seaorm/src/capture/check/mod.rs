@@ -149,6 +149,7 @@ async fn run_all_checks(
         checker.check_entity(entity, entities).await?;
     }
     checker.note_rejected_generic_writes(entities);
+    checker.check_deferred_transactions();
     checker.check_cascades(entities).await?;
     checker.check_binlog_format().await?;
     checker.check_foreign_key_enforcement().await

@@ -28,7 +28,8 @@ impl Report {
     }
 
     /// Returns the notes, which are informational. They list the writes that are rejected in
-    /// generic code, and the checks that were skipped because the role lacks privileges.
+    /// generic code, the SQLite transactions that a relay can fail, and the checks that were
+    /// skipped because the role lacks privileges.
     pub fn notes(&self) -> &[String] {
         &self.notes
     }

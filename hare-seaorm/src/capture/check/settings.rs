@@ -4,7 +4,10 @@ use sea_orm::{DbBackend, DbErr};
 
 use super::catalog;
 use super::checker::Checker;
-use crate::connection;
+use crate::connection::reservation::{
+    IMMEDIATE_TRANSACTIONS, MAX_RESERVED_CONNECTIONS, sqlite_pool_size,
+};
+use crate::connection::{self, Kind};
 
 impl Checker<'_> {
     /// Reports a problem if this crate's Cargo feature for the connection's database is disabled.
@@ -30,6 +33,27 @@ impl Checker<'_> {
             );
         }
         Ok(())
+    }
+
+    /// Reports when a relay can fail the deferred transactions of a plain SQLite pool.
+    pub(super) fn check_deferred_transactions(&mut self) {
+        let size = match self.conn.kind() {
+            Kind::Pool(pool) if !self.conn.captures_statements() => sqlite_pool_size(pool),
+            _ => None,
+        };
+        let effect =
+            "a transaction that reads before it writes can fail with \"database is locked\"";
+        match size {
+            Some(size) if size > MAX_RESERVED_CONNECTIONS => self.report.add_warning(format!(
+                "a relay cannot reserve a SQLite pool of {size} connections, so {effect}: lower \
+                 `max_connections` to {MAX_RESERVED_CONNECTIONS}, or {IMMEDIATE_TRANSACTIONS}"
+            )),
+            Some(_) => self.report.add_note(format!(
+                "if a relay runs in another process or on another pool, or a connection stays in \
+                 use for seconds, {effect}: {IMMEDIATE_TRANSACTIONS}"
+            )),
+            None => {}
+        }
     }
 
     /// Warns if a SQLite connection does not enforce foreign keys.

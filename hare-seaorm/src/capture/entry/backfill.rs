@@ -22,6 +22,7 @@ use crate::capture::engine::find::keys::MAX_CHUNK_ROWS;
 use crate::capture::engine::find::paging::{Cursor, Pager};
 use crate::capture::engine::route;
 use crate::capture::engine::snapshot::{BackfillSpec, emit_snapshots};
+use crate::connection::reservation::Reserve;
 use crate::connection::{Conn, Kind, unknown_connection};
 use crate::error::Error;
 use crate::event::DEFAULT_MEMORY_BUDGET;
@@ -116,7 +117,7 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 )]
 pub fn backfill<E: CapturedEntity>(db: &impl ConnectionTrait) -> Backfill<'_, E> {
     Backfill {
-        conn: Conn::new(db),
+        conn: Conn::new(db).with_reserve(Reserve::DEFAULT),
         scan: TableScan::new(E::captured()),
         on_progress: Box::new(|_| {}),
     }

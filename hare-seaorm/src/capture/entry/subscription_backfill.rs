@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 
 use itertools::Itertools;
 use parking_lot::Mutex;
-use sea_orm::{Condition, DatabaseConnection, DbErr};
+use sea_orm::{Condition, DbErr};
 use serde::{Deserialize, Serialize};
 
 use super::backfill::TableScan;
@@ -49,13 +49,12 @@ pub(crate) fn problem(outbox: &TableName, topics: &TopicFilter) -> Option<String
 /// # Cancel safety
 /// If cancelled, the last batch may commit without being part of `position`. It is then repeated.
 pub(crate) async fn run(
-    db: &DatabaseConnection,
+    conn: Conn<'_>,
     outbox: &TableName,
     topics: &TopicFilter,
     subscription_id: i64,
     position: &Mutex<Option<String>>,
 ) -> Result<(), Error> {
-    let conn = Conn::new(db);
     let backfill_error = |source| Error::database("backfilling a subscription", source);
     let entities = matching_entities(outbox, topics);
     if entities.is_empty() {

@@ -92,7 +92,8 @@ async fn work<E: OutboxEntity>(
             *position.lock() = saved;
             let outbox = TableName::of::<E>();
             let topics = stored.topic_filter();
-            subscription_backfill::run(root.store.db(), &outbox, &topics, stored.id, position).await
+            let conn = root.store.conn();
+            subscription_backfill::run(conn, &outbox, &topics, stored.id, position).await
         }
     }
 }

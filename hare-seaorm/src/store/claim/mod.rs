@@ -90,7 +90,7 @@ impl Store {
                 last_charset.with_fallback(claim).await
             }
             _ => {
-                let db = self.db().clone();
+                let db = self.pool();
                 let names = self.names.clone();
                 let request = request.clone();
                 let claim = async move { steps::claim(&db, &names, &request).await };

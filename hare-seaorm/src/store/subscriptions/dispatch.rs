@@ -79,7 +79,7 @@ impl Store {
             let names = self.names.clone();
             let cached = Arc::clone(set);
             let dispatched = if self.backend() == DbBackend::Sqlite {
-                let db = self.db().clone();
+                let db = self.pool();
                 let steps = async move { dispatch(&db, &names, &cached, options).await };
                 self.run(DURING, steps).await?
             } else {

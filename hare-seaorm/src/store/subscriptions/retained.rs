@@ -80,7 +80,7 @@ impl Store {
         idle_timeout: Duration,
     ) -> Result<(), Error> {
         let advanced = if self.backend() == DbBackend::Sqlite {
-            let db = self.db().clone();
+            let db = self.pool();
             self.run(DURING, async move { execute_all(&db, statements).await })
                 .await?
         } else {
