@@ -6,10 +6,12 @@
 //! - [`ChangeCapture`] writes an outbox event for every insert, update and delete of an entity.
 //! - [`behavior`](macro@behavior) keeps your `ActiveModelBehavior` hooks on a captured entity.
 //! - [`outbox_event`](macro@outbox_event) defines a custom outbox table with extra columns.
+//! - [`ConnectionWrapper`] lets captured writes run on a custom connection type.
 
-// `capture`, `behavior` and `outbox_event` each implement one macro. The other modules support
-// them: `keys` parses attribute arguments, `attributes` turns `#[hare(...)]` into typed values with
-// spans, `sea_orm` reads SeaORM's attributes, and `item` checks the annotated item.
+// `capture`, `behavior`, `outbox_event` and `connection_wrapper` each implement one macro. The
+// other modules support them: `keys` parses attribute arguments, `attributes` turns `#[hare(...)]`
+// into typed values with spans, `sea_orm` reads SeaORM's attributes, and `item` checks the
+// annotated item.
 //
 // A macro reports all errors at once, each at the offending token. Unless it is on the wrong kind
 // of item, the macro still generates its impls, so that follow-on errors do not hide the cause.
@@ -19,6 +21,7 @@ use proc_macro::TokenStream;
 mod attributes;
 mod behavior;
 mod capture;
+mod connection_wrapper;
 mod crate_path;
 mod diagnostics;
 mod item;
@@ -324,4 +327,22 @@ pub fn behavior(arguments: TokenStream, item: TokenStream) -> TokenStream {
 #[proc_macro_attribute]
 pub fn outbox_event(arguments: TokenStream, item: TokenStream) -> TokenStream {
     outbox_event::expand(arguments.into(), item.into()).into()
+}
+
+/// Declares that a custom connection type wraps a SeaORM pool or transaction.
+///
+/// Pass the type to `hare_seaorm::connection::register_wrapper`, which has an example.
+///
+/// The type can be a struct or an enum, and can be generic. If the struct or a variant has several
+/// fields, mark the connection with `#[hare(connection)]`. That field holds a `DatabaseConnection`,
+/// a `DatabaseTransaction`, a `DatabaseExecutor` or another wrapper, either directly or behind `&`,
+/// `Box` or `Arc`.
+///
+/// If `hare_seaorm` has another name, add `#[hare(crate = "path")]` to the type.
+#[proc_macro_derive(ConnectionWrapper, attributes(hare))]
+pub fn derive_connection_wrapper(input: TokenStream) -> TokenStream {
+    match syn::parse(input) {
+        Ok(input) => connection_wrapper::expand(&input).into(),
+        Err(error) => error.into_compile_error().into(),
+    }
 }

@@ -20,6 +20,7 @@ pub use crate::capture::{
     Piece, ProfileFunctions, Registered, Strategy, builders, hooks, links, refused, value_kind,
     write,
 };
+pub use crate::connection::wrapper::{ConnectionWrapper, Wrapped};
 pub use crate::history::Entity as HistoryEntity;
 pub use crate::json::JsonText;
 pub use crate::outbox::{OutboxEntity, OutboxEvent};

@@ -375,7 +375,8 @@ pub(crate) fn unknown_connection(type_name: &str) -> Error {
     Error::unsupported(
         format!("the connection type `{type_name}`"),
         "the library must know whether it is a pool or a transaction to keep a captured write atomic; \
-         register it at startup with `hare_seaorm::connection::register`",
+         derive `hare_seaorm::connection::ConnectionWrapper` on it, and call \
+         `hare_seaorm::connection::register_wrapper` at startup",
     )
 }
 

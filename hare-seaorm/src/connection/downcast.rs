@@ -13,6 +13,7 @@
 
 use std::any::TypeId;
 use std::collections::HashMap;
+use std::marker::PhantomData;
 use std::sync::LazyLock;
 
 use parking_lot::RwLock;
@@ -28,6 +29,7 @@ use super::restricted::Restricted;
 use super::schema_cache::SchemaCache;
 use super::session::Session;
 use super::transaction::Transaction;
+use super::wrapper::{ConnectionWrapper, Wrapped};
 
 /// Identifies a custom connection as a pool or a transaction. See [`register`].
 #[derive(Debug)]
@@ -40,28 +42,35 @@ pub enum ConnectionRef<'a> {
     Transaction,
 }
 
-/// Takes a pointer to a connection of a registered type. Returns the pool behind it, or `None` if
-/// the connection is a transaction. [`kind_of`] turns the returned pointer back into a reference
-/// with the connection's lifetime.
-type PoolGetter = Box<dyn Fn(*const ()) -> Option<*const DatabaseConnection> + Send + Sync>;
+/// The address of a borrowed connection.
+struct Borrowed<'a>(*const (), PhantomData<&'a ()>);
 
-/// The custom connection types that were passed to [`register`].
-static REGISTERED_TYPES: LazyLock<RwLock<HashMap<TypeId, PoolGetter>>> =
+/// Classifies a connection. It must only be called with the type that it was registered for.
+type Classifier = Box<dyn for<'a> Fn(Borrowed<'a>) -> Kind<'a> + Send + Sync>;
+
+/// The custom connection types.
+static REGISTERED_TYPES: LazyLock<RwLock<HashMap<TypeId, Classifier>>> =
     LazyLock::new(RwLock::default);
 
 /// Registers a custom connection type, so that captured writes can use it.
 ///
-/// Call it once at startup, before the first write. A second call for the same type replaces the
-/// first.
+/// Call it before the first write. Calling it again is harmless. A registration covers all
+/// lifetimes of the type, but only the given type arguments.
 ///
-/// `classify` returns whether a given connection is a pool or a transaction. For a transaction,
-/// statements run through your type. For a pool, captured writes and custom events run directly on
-/// the pool that `classify` returns.
+/// The wrapper then behaves like the plain SeaORM connection inside it. For a transaction,
+/// statements run through your type. For a pool, captured writes and custom events can run directly
+/// on the pool.
 ///
 /// ```
-/// use hare_seaorm::connection::{ConnectionRef, register};
+/// use hare_seaorm::connection::{ConnectionWrapper, register_wrapper};
 /// # use sea_orm::*;
-/// struct Audited { pool: DatabaseConnection }
+///
+/// #[derive(ConnectionWrapper)]
+/// struct Audited {
+///     #[hare(connection)]
+///     pool: DatabaseConnection,
+///     user: String,
+/// }
 /// # #[async_trait::async_trait]
 /// # impl ConnectionTrait for Audited {
 /// #   fn get_database_backend(&self) -> DbBackend { self.pool.get_database_backend() }
@@ -71,25 +80,51 @@ static REGISTERED_TYPES: LazyLock<RwLock<HashMap<TypeId, PoolGetter>>> =
 /// #   async fn query_all_raw(&self, s: Statement) -> Result<Vec<QueryResult>, DbErr> { self.pool.query_all_raw(s).await }
 /// # }
 ///
-/// // SAFETY: `Audited` has no lifetime parameter.
-/// unsafe { register::<Audited>(|audited| ConnectionRef::Pool(&audited.pool)) };
+/// register_wrapper::<Audited>();
 /// ```
+#[doc(alias = "custom connection")]
+pub fn register_wrapper<C: ConnectionTrait + ConnectionWrapper + 'static>() {
+    let classifier: Classifier = Box::new(|connection| {
+        // SAFETY: `kind_of` calls this closure only with a borrowed `C`, possibly with shorter
+        // lifetimes. `ConnectionWrapper` guarantees that `wrapped` is valid for those too.
+        match kind_of_wrapped(unsafe { &*connection.0.cast::<C>() }.wrapped()) {
+            // Keep streamed statements from bypassing the wrapper.
+            Kind::Transaction(plain) => Kind::Transaction(PlainTransaction {
+                sea_orm: None,
+                ..plain
+            }),
+            kind => kind,
+        }
+    });
+    REGISTERED_TYPES
+        .write()
+        .insert(TypeId::of::<C>(), classifier);
+}
+
+/// Registers a custom connection type that cannot use the safe [`register_wrapper`], for example
+/// because it chooses a pool at run time.
+///
+/// `classify` returns whether a given connection is a pool or a transaction. A second call for the
+/// same type replaces the first.
 ///
 /// # Safety
 /// `C` must not have a lifetime parameter. The library identifies types without their lifetimes, so
 /// `classify` could otherwise receive a `C` with a shorter lifetime than it expects.
-#[doc(alias = "custom connection")]
 pub unsafe fn register<C: ConnectionTrait + 'static>(classify: fn(&C) -> ConnectionRef<'_>) {
-    let get_pool: PoolGetter = Box::new(move |connection| {
-        // SAFETY: `kind_of` calls this closure only for the `TypeId` of `C`, with a pointer made
-        // from a live `&C`. The caller of `register` guarantees that `C` has no lifetime that could
-        // be lost in between.
-        match classify(unsafe { &*connection.cast::<C>() }) {
-            ConnectionRef::Pool(pool) => Some(std::ptr::from_ref(pool)),
-            ConnectionRef::Transaction => None,
+    let classifier: Classifier = Box::new(move |connection| {
+        // SAFETY: `kind_of` calls this closure only with a borrowed `C`. The caller of `register`
+        // guarantees that `C` has no lifetime that could be lost in between.
+        match classify(unsafe { &*connection.0.cast::<C>() }) {
+            ConnectionRef::Pool(pool) => Kind::Pool(pool),
+            ConnectionRef::Transaction => Kind::Transaction(PlainTransaction {
+                address: connection.0.addr(),
+                sea_orm: None,
+            }),
         }
     });
-    REGISTERED_TYPES.write().insert(TypeId::of::<C>(), get_pool);
+    REGISTERED_TYPES
+        .write()
+        .insert(TypeId::of::<C>(), classifier);
 }
 
 /// Returns `value` as a `&T` if `V` is `T`.
@@ -122,24 +157,18 @@ pub(super) fn kind_of<C: ConnectionTrait>(connection: &C) -> Kind<'_> {
         // is covariant in `'x`, which it uses only in `&'x` references, so it may be viewed with
         // the shorter lifetime of the borrow.
         let executor: &DatabaseExecutor<'_> = unsafe { &*address.cast() };
-        return match executor {
-            DatabaseExecutor::Connection(pool) => Kind::Pool(pool),
-            DatabaseExecutor::Transaction(transaction) => kind_of_transaction(transaction),
-            DatabaseExecutor::OwnedTransaction(transaction) => kind_of_transaction(transaction),
-        };
+        return kind_of_wrapped(executor.wrapped());
     }
-    let registered_types = REGISTERED_TYPES.read();
-    let Some(get_pool) = registered_types.get(&id) else {
-        return Kind::Unknown(std::any::type_name::<C>());
-    };
-    match get_pool(address) {
-        // SAFETY: `get_pool` made the pointer from a reference with the lifetime of `connection`,
-        // and that is the lifetime returned here.
-        Some(pool) => Kind::Pool(unsafe { &*pool }),
-        None => Kind::Transaction(PlainTransaction {
-            address: address.addr(),
-            sea_orm: None,
-        }),
+    match REGISTERED_TYPES.read().get(&id) {
+        Some(classify) => classify(Borrowed(address, PhantomData)),
+        None => Kind::Unknown(std::any::type_name::<C>()),
+    }
+}
+
+fn kind_of_wrapped(wrapped: Wrapped<'_>) -> Kind<'_> {
+    match wrapped {
+        Wrapped::Pool(pool) => Kind::Pool(pool),
+        Wrapped::Transaction(transaction) => kind_of_transaction(transaction),
     }
 }
 

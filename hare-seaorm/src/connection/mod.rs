@@ -3,7 +3,7 @@
 //! A captured write accepts any [`sea_orm::ConnectionTrait`], but it must know what kind of
 //! connection it has in order to stay atomic. A write that takes several statements opens its own
 //! transaction on a pool, and uses a savepoint in a transaction. A write on an unknown connection
-//! type is rejected until you [`register`] the type.
+//! type is rejected until you [register](register_wrapper) the type.
 //!
 //! [`Connection`] wraps a SeaORM pool so that writes from generic code are captured too.
 
@@ -28,6 +28,7 @@ mod server;
 mod session;
 pub(crate) mod transaction;
 mod transaction_state;
+pub(crate) mod wrapper;
 
 use sea_orm::DbBackend;
 
@@ -38,9 +39,11 @@ pub(crate) use cancellation::{
 };
 pub(crate) use catalog::CatalogScope;
 pub(crate) use conn::{CallbackConn, Conn, unknown_connection};
-pub use downcast::{ConnectionRef, register};
+pub use downcast::{ConnectionRef, register, register_wrapper};
 pub(crate) use downcast::{DataStatement, downcast_statement};
 pub(crate) use exclusive::ExclusiveConn;
+#[cfg(feature = "macros")]
+pub use hare_seaorm_derive::ConnectionWrapper;
 pub(crate) use indexes::MysqlIndex;
 pub(crate) use kind::Kind;
 pub use pool::Connection;
@@ -53,6 +56,7 @@ pub(crate) use server::postgres_pool;
 pub(crate) use server::{MIN_VERSION_FOR_RETURNING_OLD, has_strict_default_isolation};
 pub(crate) use transaction::{Transaction, begin};
 pub(crate) use transaction_state::RollbackReason;
+pub use wrapper::ConnectionWrapper;
 
 /// Fails if this crate's driver feature for `backend`, such as `sqlx-postgres`, is disabled. The
 /// caller has a connection to `backend`, so SeaORM's feature of the same name is enabled.
