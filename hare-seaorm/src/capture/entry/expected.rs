@@ -99,6 +99,11 @@ impl DetectorGuard {
         DETECTOR_COUNT.fetch_add(1, Ordering::Relaxed);
         Self(())
     }
+
+    /// Returns true if any detector is installed in this process.
+    pub(super) fn exists() -> bool {
+        DETECTOR_COUNT.load(Ordering::Relaxed) > 0
+    }
 }
 
 impl Drop for DetectorGuard {
@@ -148,7 +153,7 @@ fn needs_tracking(conn: Conn<'_>, entity: &AnyEntity) -> bool {
     if conn.captures_statements() {
         registry::is_shared(entity)
     } else {
-        DETECTOR_COUNT.load(Ordering::Relaxed) > 0
+        DetectorGuard::exists()
     }
 }
 

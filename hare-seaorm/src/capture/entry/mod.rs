@@ -21,3 +21,4 @@ pub mod links;
 pub(super) mod many;
 pub mod methods;
 pub(crate) mod subscription_backfill;
+pub(super) mod unprepared;

@@ -8,6 +8,7 @@ use sea_orm::{
 use super::capturing_connection::{CapturingConnection, ReturnKind};
 use crate::capture::engine::run::Handled;
 use crate::capture::engine::uncaptured::StatementOutput;
+use crate::capture::entry::unprepared::announce;
 use crate::connection::{CallbackConn, Connection, Transaction, downcast_statement};
 
 /// Implements `ConnectionTrait` for `$connection`.
@@ -38,6 +39,7 @@ macro_rules! impl_connection_trait {
             }
 
             async fn execute_unprepared(&self, sql: &str) -> Result<ExecResult, DbErr> {
+                announce($capturing(self).conn(), sql).await;
                 self.$inner().execute_unprepared(sql).await
             }
 

@@ -10,16 +10,21 @@
 //! - Code that is generic over `ActiveModelTrait` writes a captured model. SeaORM then runs the
 //!   statement, and the entity's `ActiveModelBehavior` hooks emit the event.
 
+mod report;
+
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use sea_orm::metric::Info;
 use sea_orm::{DatabaseConnection, DbBackend};
 
+pub use self::report::Bypass;
+use self::report::report;
 use crate::capture::data::operation::Operations;
 use crate::capture::entry::expected::{self, DetectorGuard};
+use crate::capture::entry::unprepared::announced_sql;
 use crate::capture::schema::registry;
-use crate::capture::sql::{BypassKind, WrittenTable, redact_literals, written_tables};
+use crate::capture::sql::{WrittenTable, redact_literals, written_tables};
 use crate::connection::attribution;
 
 /// The maximum number of distinct statements that a detector records.
@@ -79,7 +84,9 @@ const MAX_RECORDED_BYPASSES: usize = 1_000;
 /// # Limitations
 /// The detector uses SeaORM's metric callback, so it does not see:
 ///
-/// - statements run with `execute_unprepared`;
+/// - statements run with `execute_unprepared` on a plain SeaORM connection (it does see them on a
+///   [`Connection`](crate::Connection) or a [`Transaction`](crate::Transaction), at the cost of one
+///   more query);
 /// - writes by other processes;
 /// - writes by triggers, stored procedures or foreign key cascades;
 /// - statements on a connection that was cloned before the detector was installed;
@@ -102,6 +109,7 @@ pub struct BypassDetector {
     found: Arc<Mutex<Vec<Bypass>>>,
     /// The callbacks added with [`and_then`](Self::and_then), combined into one.
     user_callback: Option<MetricCallback>,
+    panics: bool,
 }
 
 type MetricCallback = Arc<dyn Fn(&Info<'_>) + Send + Sync>;
@@ -119,6 +127,19 @@ impl BypassDetector {
     #[must_use]
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// Makes each uncaptured write panic, so that the test that runs it fails. Call this method
+    /// before [`install`](Self::install), and only in tests.
+    ///
+    /// The message is the statement's [report](Self::report), and `RUST_BACKTRACE=1` normally shows
+    /// its call site. The statement may already have taken effect. If the application catches the
+    /// panic, [`assert_none`](Self::assert_none) still reports the statement.
+    #[must_use]
+    #[doc(alias = "strict", alias = "deny", alias = "fail")]
+    pub fn panic_on_bypass(mut self) -> Self {
+        self.panics = true;
+        self
     }
 
     /// Adds a custom metric callback, which is called after each statement.
@@ -165,7 +186,9 @@ impl BypassDetector {
             // Moves the guard into the closure, so that it lives as long as the callback.
             let _ = &guard;
             detector.inspect(info);
-            if let Some(user_callback) = &detector.user_callback {
+            if let Some(user_callback) = &detector.user_callback
+                && announced_sql(info.statement).is_none()
+            {
                 user_callback(info);
             }
         }
@@ -183,18 +206,20 @@ impl BypassDetector {
         std::mem::take(&mut *self.lock())
     }
 
+    /// Returns the statements detected so far as text, grouped by table and kind, with the fix for
+    /// each group.
+    pub fn report(&self) -> String {
+        report(&self.lock())
+    }
+
     /// Asserts that no uncaptured write was detected. Call it at the end of a test.
     ///
     /// # Panics
-    /// Panics if any statement was detected. The message lists all of them.
+    /// Panics if any statement was detected. The message is the [report](Self::report).
     #[track_caller]
     pub fn assert_none(&self) {
-        let found: Vec<String> = self.lock().iter().map(Bypass::to_string).collect();
-        assert!(
-            found.is_empty(),
-            "captured tables were changed without an event:\n{}",
-            found.join("\n")
-        );
+        let found = self.found();
+        assert!(found.is_empty(), "{}", report(&found));
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Bypass>> {
@@ -208,7 +233,9 @@ impl BypassDetector {
             return;
         }
         let statement = info.statement;
-        for written in written_tables(&statement.sql, statement.db_backend) {
+        let sql = announced_sql(statement).unwrap_or(&statement.sql);
+        let mut bypasses = Vec::new();
+        for written in written_tables(sql, statement.db_backend) {
             let Some(table) = find_affected_table(&written, statement.db_backend) else {
                 continue;
             };
@@ -218,59 +245,40 @@ impl BypassDetector {
             if expected::mark_as_run(statement, info.failed) {
                 return;
             }
-            let sql = redact_literals(&statement.sql, statement.db_backend);
-            self.record(table.name, table.entities, written.kind, sql);
+            bypasses.push(Bypass {
+                table: table.name,
+                entities: table.entities,
+                kind: written.kind,
+                sql: redact_literals(sql, statement.db_backend),
+                times: 1,
+            });
+        }
+        bypasses.iter().for_each(|bypass| self.record(bypass));
+        // SeaORM reports a stream when it is dropped. A second panic there would abort the process.
+        if self.panics && !std::thread::panicking() {
+            assert!(bypasses.is_empty(), "{}", report(&bypasses));
         }
     }
 
     /// Counts another run of a known bypass, or logs and stores a new one. A new bypass is neither
     /// logged nor stored once the detector holds [`MAX_RECORDED_BYPASSES`].
-    fn record(&self, table: String, entities: Vec<String>, kind: BypassKind, sql: String) {
+    fn record(&self, bypass: &Bypass) {
+        let Bypass {
+            table,
+            entities,
+            kind,
+            sql,
+            ..
+        } = bypass;
         let mut found = self.lock();
         let is_same =
-            |known: &&mut Bypass| known.table == table && known.kind == kind && known.sql == sql;
+            |known: &&mut Bypass| known.table == *table && known.kind == *kind && known.sql == *sql;
         if let Some(known) = found.iter_mut().find(is_same) {
             known.times += 1;
         } else if found.len() < MAX_RECORDED_BYPASSES {
             tracing::warn!(name: "hare.bypass_found", target: "hare_seaorm::capture::bypass", %table, ?entities, %kind, %sql, "a captured table was changed without an event");
-            found.push(Bypass {
-                table,
-                entities,
-                kind,
-                sql,
-                times: 1,
-            });
+            found.push(bypass.clone());
         }
-    }
-}
-
-/// A statement that wrote to a captured table without producing an event. See [`BypassDetector`].
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Bypass {
-    /// The name of the table, as its entity declares it.
-    pub table: String,
-    /// The labels of the entities whose events are missing, such as `library.Loan`.
-    pub entities: Vec<String>,
-    /// The kind of statement.
-    pub kind: BypassKind,
-    /// The SQL text without parameter values, literals or comments, truncated to about 1,000 bytes.
-    pub sql: String,
-    /// The number of times that the statement was run.
-    pub times: usize,
-}
-
-impl fmt::Display for Bypass {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            table, kind, sql, ..
-        } = self;
-        let entities = self.entities.join(", ");
-        write!(
-            f,
-            "{kind} on `{table}` ({entities}), {} times: {sql}",
-            self.times
-        )
     }
 }
 
