@@ -7,7 +7,7 @@
 use std::time::{Duration, Instant};
 
 use sea_orm::prelude::*;
-use sea_orm::{DatabaseTransaction, QuerySelect, Set, TransactionTrait, Unchanged};
+use sea_orm::{DatabaseTransaction, DbBackend, QuerySelect, Set, TransactionTrait, Unchanged};
 use serde_json::json;
 
 use crate::comparison::Comparison;
@@ -59,17 +59,18 @@ async fn insert_event(
     db: &DatabaseTransaction,
     operation: &str,
     before: Option<&plain::Model>,
-    after: &plain::Model,
+    after: Option<&plain::Model>,
 ) -> Result<(), DbErr> {
+    let id = after.or(before).unwrap().id;
     let event = outbox::ActiveModel {
         id: Set(Uuid::now_v7()),
         topic: Set(format!("library.loan.{operation}")),
         payload: Set(json!({
-            "model": "library.Loan", "operation": operation, "pk": after.id, "before": before, "after": after,
+            "model": "library.Loan", "operation": operation, "pk": id, "before": before, "after": after,
             "occurred_at": chrono::Utc::now(),
         })),
         headers: Set(json!({})),
-        ordering_key: Set(Some(format!("library.Loan:{}", after.id))),
+        ordering_key: Set(Some(format!("library.Loan:{id}"))),
         ..Default::default()
     };
     event.insert(db).await.map(drop)
@@ -78,7 +79,7 @@ async fn insert_event(
 /// Inserts a loan and its event without change capture.
 async fn insert_by_hand(db: &DatabaseTransaction) -> Result<(), DbErr> {
     let row = new_loan!(plain).insert(db).await?;
-    insert_event(db, "inserted", None, &row).await
+    insert_event(db, "inserted", None, Some(&row)).await
 }
 
 /// Updates a loan and inserts its event without change capture. Locks and reads the row first,
@@ -89,149 +90,138 @@ async fn update_by_hand(db: &DatabaseTransaction, id: i32) -> Result<(), DbErr> 
         .one(db)
         .await?;
     let after = loan_update!(plain, id).update(db).await?;
-    insert_event(db, "updated", before.as_ref(), &after).await
+    insert_event(db, "updated", before.as_ref(), Some(&after)).await
+}
+
+/// Deletes a loan and inserts its event without change capture. Locks and reads the row first,
+/// because the event contains the old values.
+async fn delete_by_hand(db: &DatabaseTransaction, id: i32) -> Result<(), DbErr> {
+    let before = plain::Entity::find_by_id(id)
+        .lock_exclusive()
+        .one(db)
+        .await?;
+    plain::Entity::delete_by_id(id).exec(db).await?;
+    insert_event(db, "deleted", before.as_ref(), None).await
+}
+
+pub async fn truncate(db: &DatabaseConnection, tables: [&str; 2]) -> Result<(), DbErr> {
+    let command = match db.get_database_backend() {
+        DbBackend::Sqlite => "DELETE FROM",
+        _ => "TRUNCATE",
+    };
+    for table in tables {
+        db.execute_unprepared(&format!("{command} {table}")).await?;
+    }
+    Ok(())
 }
 
 /// Empties the `loan` table and the outbox.
 async fn truncate_tables(db: &DatabaseConnection) -> Result<(), DbErr> {
-    db.execute_unprepared("TRUNCATE loan; TRUNCATE hare_outbox")
-        .await
-        .map(drop)
+    truncate(db, ["loan", "hare_outbox"]).await
 }
 
-/// The mean time of one kind of write in each variant.
-struct WriteTimes {
-    plain_on_pool: Duration,
-    /// A hand-written outbox always needs a transaction, so this one time is used in both the pool
-    /// comparison and the transaction comparison.
-    by_hand: Duration,
-    captured_on_pool: Duration,
-    plain_in_transaction: Duration,
-    captured_in_transaction: Duration,
+#[derive(Clone, Copy)]
+enum Write {
+    Insert,
+    Update,
+    Delete,
 }
 
-impl WriteTimes {
-    /// Records these times as one round of the two comparisons.
-    fn add_to(&self, on_pool: &mut Comparison, in_transaction: &mut Comparison) {
-        on_pool.add("plain", self.plain_on_pool);
-        on_pool.add("by hand", self.by_hand);
-        on_pool.add("captured", self.captured_on_pool);
-        in_transaction.add("plain", self.plain_in_transaction);
-        in_transaction.add("by hand", self.by_hand);
-        in_transaction.add("captured", self.captured_in_transaction);
+/// Runs a [`Write`] with the entity `$entity`. An insert ignores `$id`.
+macro_rules! write_loan {
+    ($entity:ident, $db:expr, $write:ident, $id:ident) => {
+        match $write {
+            Write::Insert => new_loan!($entity).insert($db).await.map(drop),
+            Write::Update => loan_update!($entity, $id).update($db).await.map(drop),
+            Write::Delete => $entity::Entity::delete_by_id($id).exec($db).await.map(drop),
+        }
+    };
+}
+
+#[derive(Clone, Copy)]
+enum Variant {
+    PlainOnPool,
+    CapturedOnPool,
+    /// A hand-written outbox always needs a transaction, so both comparisons use this variant.
+    ByHand,
+    PlainInTransaction,
+    CapturedInTransaction,
+}
+
+impl Variant {
+    const ALL: [Self; 5] = [
+        Self::PlainOnPool,
+        Self::CapturedOnPool,
+        Self::ByHand,
+        Self::PlainInTransaction,
+        Self::CapturedInTransaction,
+    ];
+
+    async fn run(self, db: &DatabaseConnection, write: Write, id: i32) -> Result<(), DbErr> {
+        let txn = match self {
+            Self::PlainOnPool => return write_loan!(plain, db, write, id),
+            Self::CapturedOnPool => return write_loan!(captured, db, write, id),
+            _ => db.begin().await?,
+        };
+        match (self, write) {
+            (Self::ByHand, Write::Insert) => insert_by_hand(&txn).await?,
+            (Self::ByHand, Write::Update) => update_by_hand(&txn, id).await?,
+            (Self::ByHand, Write::Delete) => delete_by_hand(&txn, id).await?,
+            (Self::PlainInTransaction, _) => write_loan!(plain, &txn, write, id)?,
+            _ => write_loan!(captured, &txn, write, id)?,
+        }
+        txn.commit().await
     }
 }
 
-/// Times `REPEATS` inserts in each variant.
-async fn time_inserts(db: &DatabaseConnection) -> Result<WriteTimes, DbErr> {
-    Ok(WriteTimes {
-        plain_on_pool: mean_time(REPEATS, async || {
-            new_loan!(plain).insert(db).await.map(drop)
-        })
-        .await?,
-        by_hand: mean_time(REPEATS, async || {
-            let txn = db.begin().await?;
-            insert_by_hand(&txn).await?;
-            txn.commit().await
-        })
-        .await?,
-        captured_on_pool: mean_time(REPEATS, async || {
-            new_loan!(captured).insert(db).await.map(drop)
-        })
-        .await?,
-        plain_in_transaction: mean_time(REPEATS, async || {
-            let txn = db.begin().await?;
-            new_loan!(plain).insert(&txn).await?;
-            txn.commit().await
-        })
-        .await?,
-        captured_in_transaction: mean_time(REPEATS, async || {
-            let txn = db.begin().await?;
-            new_loan!(captured).insert(&txn).await?;
-            txn.commit().await
-        })
-        .await?,
-    })
-}
-
-/// Times `REPEATS` updates of the loan `id` in each variant.
-async fn time_updates(db: &DatabaseConnection, id: i32) -> Result<WriteTimes, DbErr> {
-    Ok(WriteTimes {
-        plain_on_pool: mean_time(REPEATS, async || {
-            loan_update!(plain, id).update(db).await.map(drop)
-        })
-        .await?,
-        by_hand: mean_time(REPEATS, async || {
-            let txn = db.begin().await?;
-            update_by_hand(&txn, id).await?;
-            txn.commit().await
-        })
-        .await?,
-        captured_on_pool: mean_time(REPEATS, async || {
-            loan_update!(captured, id).update(db).await.map(drop)
-        })
-        .await?,
-        plain_in_transaction: mean_time(REPEATS, async || {
-            let txn = db.begin().await?;
-            loan_update!(plain, id).update(&txn).await?;
-            txn.commit().await
-        })
-        .await?,
-        captured_in_transaction: mean_time(REPEATS, async || {
-            let txn = db.begin().await?;
-            loan_update!(captured, id).update(&txn).await?;
-            txn.commit().await
-        })
-        .await?,
-    })
+/// Returns the mean time of `write` in each of [`Variant::ALL`], on the rows from `first_id` on.
+/// The variants take turns, so that a slow phase of the machine affects all of them.
+async fn time_variants(
+    db: &DatabaseConnection,
+    write: Write,
+    first_id: i32,
+) -> Result<[Duration; 5], DbErr> {
+    const TURNS: u32 = 10;
+    let mut ids = first_id..;
+    let mut times = [Duration::ZERO; 5];
+    for _ in 0..TURNS {
+        for (variant, time) in Variant::ALL.into_iter().zip(&mut times) {
+            let work = async || variant.run(db, write, ids.next().unwrap()).await;
+            *time += mean_time(REPEATS / TURNS, work).await? / TURNS;
+        }
+    }
+    Ok(times)
 }
 
 /// Runs `capture-single`, which times single-row inserts, updates and deletes.
 pub async fn single(db: &DatabaseConnection, rounds: usize) -> Result<Vec<Comparison>, DbErr> {
-    let mut pool_inserts = Comparison::new("insert on the pool", "captured");
-    let mut transaction_inserts = Comparison::new("begin, insert, commit", "captured");
-    let mut pool_updates = Comparison::new("update on the pool, before and after", "captured");
-    let mut transaction_updates =
-        Comparison::new("begin, update, commit, before and after", "captured");
-    let mut deletes = Comparison::new("delete_by_id on the pool", "captured");
+    let mut comparisons = [
+        ["insert on the pool", "begin, insert, commit"],
+        [
+            "update on the pool, before and after",
+            "begin, update, commit, before and after",
+        ],
+        ["delete_by_id on the pool", "begin, delete_by_id, commit"],
+    ]
+    .map(|titles| titles.map(|title| Comparison::new(title, "captured")));
     for round in 0..=rounds {
         truncate_tables(db).await?;
-        let id = new_loan!(plain).insert(db).await?.id;
-        let insert_times = time_inserts(db).await?;
-        let update_times = time_updates(db, id).await?;
-
-        // Delete rows that `time_inserts` created, a different one each time.
-        let mut ids = id + 1..;
-        let mut next_id = || ids.next().unwrap();
-        let delete_plain = async || {
-            plain::Entity::delete_by_id(next_id())
-                .exec(db)
-                .await
-                .map(drop)
-        };
-        let plain_delete_time = mean_time(REPEATS, delete_plain).await?;
-        let delete_captured = async || {
-            captured::Entity::delete_by_id(next_id())
-                .exec(db)
-                .await
-                .map(drop)
-        };
-        let captured_delete_time = mean_time(REPEATS, delete_captured).await?;
-
-        if round > 0 {
-            insert_times.add_to(&mut pool_inserts, &mut transaction_inserts);
-            update_times.add_to(&mut pool_updates, &mut transaction_updates);
-            deletes.add("plain", plain_delete_time);
-            deletes.add("captured", captured_delete_time);
+        let first_id = new_loan!(plain).insert(db).await?.id;
+        let writes = [Write::Insert, Write::Update, Write::Delete];
+        for (write, [on_pool, in_transaction]) in writes.into_iter().zip(&mut comparisons) {
+            let [plain, captured, by_hand, plain_inside, captured_inside] =
+                time_variants(db, write, first_id).await?;
+            if round > 0 {
+                on_pool.add("plain", plain);
+                on_pool.add("by hand", by_hand);
+                on_pool.add("captured", captured);
+                in_transaction.add("plain", plain_inside);
+                in_transaction.add("by hand", by_hand);
+                in_transaction.add("captured", captured_inside);
+            }
         }
     }
-    Ok(vec![
-        pool_inserts,
-        transaction_inserts,
-        pool_updates,
-        transaction_updates,
-        deletes,
-    ])
+    Ok(comparisons.into_iter().flatten().collect())
 }
 
 /// Runs `capture-many`, which times a transaction of 100 single-row inserts.
@@ -279,8 +269,7 @@ pub async fn many(db: &DatabaseConnection, rounds: usize) -> Result<Vec<Comparis
 macro_rules! time_writes {
     ($entity:ident, $db:ident) => {{
         truncate_tables($db).await?;
-        $db.execute_unprepared("TRUNCATE audited_loan; TRUNCATE hare_history")
-            .await?;
+        truncate($db, ["audited_loan", "hare_history"]).await?;
         let insert = mean_time(REPEATS, async || {
             new_loan!($entity).insert($db).await.map(drop)
         })
@@ -349,7 +338,7 @@ enum BulkVariant {
     Captured,
 }
 
-/// Runs `capture-bulk`, which times one update of 10,000 rows. Requires PostgreSQL.
+/// Runs `capture-bulk`, which times one update of 10,000 rows. Requires PostgreSQL or SQLite.
 pub async fn bulk(db: &DatabaseConnection, rounds: usize) -> Result<Vec<Comparison>, DbErr> {
     let mut comparison = Comparison::new("an update of 10,000 rows, before and after", "captured");
     for round in 0..=rounds {
@@ -358,6 +347,9 @@ pub async fn bulk(db: &DatabaseConnection, rounds: usize) -> Result<Vec<Comparis
             ("trigger", BulkVariant::Trigger),
             ("captured", BulkVariant::Captured),
         ] {
+            if variant == BulkVariant::Trigger && db.get_database_backend() != DbBackend::Postgres {
+                continue;
+            }
             let time = time_bulk_update(db, variant).await?;
             if round > 0 {
                 comparison.add(name, time);
@@ -374,12 +366,17 @@ async fn time_bulk_update(
 ) -> Result<Duration, DbErr> {
     truncate_tables(db).await?;
     db.execute_unprepared(
-        "INSERT INTO loan (status, reader, fee, due_at) SELECT 'open', 'reader ' || n, 12.5, now() FROM generate_series(1, 10000) n",
+        "WITH RECURSIVE numbers (n) AS (\
+            SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 10000) \
+         INSERT INTO loan (status, reader, fee, due_at) \
+         SELECT 'open', 'reader ' || n, 12.5, CURRENT_TIMESTAMP FROM numbers",
     )
     .await?;
-    // Vacuum first, so that autovacuum does not do this work during the measurement.
-    db.execute_unprepared("VACUUM ANALYZE loan, hare_outbox")
-        .await?;
+    if db.get_database_backend() == DbBackend::Postgres {
+        // Vacuum first, so that autovacuum does not do this work during the measurement.
+        db.execute_unprepared("VACUUM ANALYZE loan, hare_outbox")
+            .await?;
+    }
     if variant == BulkVariant::Trigger {
         db.execute_unprepared(CREATE_TRIGGER).await?;
     }

@@ -9,6 +9,9 @@ pub const POSTGRES_LOAN_TABLE: &str = "CREATE TABLE loan (id serial PRIMARY KEY,
 pub const MYSQL_LOAN_TABLE: &str = "CREATE TABLE loan (id int AUTO_INCREMENT PRIMARY KEY, status text NOT NULL, \
     reader text NOT NULL, fee decimal(10, 2) NOT NULL, due_at datetime(6), note text)";
 
+pub const SQLITE_LOAN_TABLE: &str = "CREATE TABLE loan (id integer PRIMARY KEY, \
+    status text NOT NULL, reader text NOT NULL, fee real NOT NULL, due_at text, note text)";
+
 /// Declares a module with a loan entity. The arguments are the module name, the table name, an
 /// optional derive macro from `hare_seaorm`, and attributes for the model.
 macro_rules! loan {

@@ -10,6 +10,7 @@ use sea_orm::{
 };
 use serde_json::json;
 
+use crate::capture::truncate;
 use crate::comparison::Comparison;
 use crate::entities::outbox;
 use crate::error::to_db_err;
@@ -123,7 +124,8 @@ async fn time_concurrent_imports(
 pub async fn run(db: &DatabaseConnection, rounds: usize) -> Result<Vec<Comparison>, DbErr> {
     let id_type = match db.get_database_backend() {
         DbBackend::Postgres => "uuid",
-        _ => "binary(16)",
+        DbBackend::MySql => "binary(16)",
+        _ => "blob",
     };
     let create_table = format!(
         "CREATE TABLE article (id {id_type} PRIMARY KEY, sku varchar(255) NOT NULL UNIQUE, title text NOT NULL)"
@@ -139,10 +141,7 @@ pub async fn run(db: &DatabaseConnection, rounds: usize) -> Result<Vec<Compariso
             ("by hand", Variant::ByHand),
             ("captured", Variant::Captured),
         ] {
-            for table in ["article", "hare_outbox"] {
-                db.execute_unprepared(&format!("TRUNCATE TABLE {table}"))
-                    .await?;
-            }
+            truncate(db, ["article", "hare_outbox"]).await?;
             // Insert the rows first, so that every measured upsert is an update.
             import(db, 0, Variant::Plain).await?;
             let elapsed = time_concurrent_imports(db, variant).await?;

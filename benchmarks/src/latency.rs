@@ -27,12 +27,16 @@ pub struct Commit {
     duration: Duration,
 }
 
-/// Enqueues one writer's share of the events at a steady rate, one event per commit.
-async fn run_writer(db: DatabaseConnection, rate: u32, seconds: u32) -> Result<Vec<Commit>, DbErr> {
-    let mut ticks = tokio::time::interval(Duration::from_secs(1) * WRITERS / rate);
+/// Enqueues `rate` events a second, one event per commit.
+pub async fn run_writer(
+    db: DatabaseConnection,
+    rate: u32,
+    seconds: u32,
+) -> Result<Vec<Commit>, DbErr> {
+    let mut ticks = tokio::time::interval(Duration::from_secs(1) / rate);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     let mut commits = Vec::new();
-    for _ in 0..seconds * rate / WRITERS {
+    for _ in 0..seconds * rate {
         ticks.tick().await;
         let start = Instant::now();
         let message = OutboxMessage::new("library.loan.updated", &"x".repeat(170))?;
@@ -54,7 +58,7 @@ pub async fn run_writers(
     seconds: u32,
 ) -> Result<Vec<Commit>, DbErr> {
     let writers: Vec<_> = (0..WRITERS)
-        .map(|_| tokio::spawn(run_writer(db.clone(), rate, seconds)))
+        .map(|_| tokio::spawn(run_writer(db.clone(), rate / WRITERS, seconds)))
         .collect();
     let mut commits = Vec::new();
     for writer in writers {

@@ -21,6 +21,7 @@ mod import;
 mod latency;
 mod memory;
 mod pool;
+mod readers;
 mod receivers;
 mod relay;
 mod scaling;
@@ -37,7 +38,7 @@ use crate::selection::Selection;
 /// What is measured.
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Scenario {
-    /// One insert, update or delete, in a database with 100 other tables.
+    /// One insert, update or delete, in a database with `--tables` other tables.
     #[value(name = "capture-single")]
     Single,
     /// 100 inserts in one transaction.
@@ -61,6 +62,9 @@ enum Scenario {
     /// The latency from commit to delivery, on PostgreSQL with LISTEN and NOTIFY.
     #[value(name = "relay-latency")]
     Latency,
+    /// The latency of a SQLite pool's readers while a relay reserves the pool for its writes.
+    #[value(name = "relay-readers")]
+    Readers,
     /// The CPU usage of 200 idle relays.
     #[value(name = "relay-idle")]
     Idle,
@@ -86,6 +90,9 @@ struct Arguments {
     /// The number of times that each variant is measured.
     #[arg(long, default_value_t = 9)]
     rounds: usize,
+    /// The number of unrelated tables in `capture-single`.
+    #[arg(long, default_value_t = 65)]
+    tables: u32,
     /// How many events the queue holds in `relay`, `relay-long` and the variants of
     /// `relay-scaling` that have an instant receiver. In `subscriptions`, the number of deliveries
     /// per variant.
@@ -103,10 +110,10 @@ struct Arguments {
     #[arg(long)]
     json: bool,
     /// The database server. The benchmark creates a database on it, and drops it afterwards.
-    /// All scenarios except `capture-bulk`, `relay-latency` and `relay-scaling` also run on MariaDB
-    /// and MySQL (mysql://root@127.0.0.1:3306/mysql).
-    /// `relay`, `relay-memory` and `subscriptions` also run on SQLite, in a new file:
-    /// sqlite:/tmp/new.db?mode=rwc
+    /// All scenarios except `capture-bulk`, `relay-latency`, `relay-readers` and `relay-scaling`
+    /// also run on MariaDB and MySQL (mysql://root@127.0.0.1:3306/mysql).
+    /// The `capture-` scenarios, `relay`, `relay-memory`, `relay-readers` and `subscriptions` run
+    /// on SQLite, in a new file: sqlite:/tmp/new.db?mode=rwc
     #[arg(
         long,
         env = "HARE_TEST_POSTGRES_URL",
@@ -153,25 +160,19 @@ async fn drop_database(server: &DatabaseConnection) -> Result<(), DbErr> {
 
 /// Returns an error if the scenario cannot run on this kind of database.
 fn check_supported(scenario: Scenario, backend: DbBackend) -> Result<(), DbErr> {
-    let runs_on_sqlite = matches!(
-        scenario,
-        Scenario::Relay | Scenario::Memory | Scenario::Subscriptions
-    );
-    if backend == DbBackend::Sqlite && !runs_on_sqlite {
-        return Err(DbErr::Custom(
-            "on SQLite only `relay`, `relay-memory` and `subscriptions` are measured".to_owned(),
-        ));
+    let is_supported = match scenario {
+        Scenario::Latency | Scenario::Scaling => backend == DbBackend::Postgres,
+        Scenario::LongTable | Scenario::Idle | Scenario::Receivers => backend != DbBackend::Sqlite,
+        Scenario::Bulk => backend != DbBackend::MySql,
+        Scenario::Readers => backend == DbBackend::Sqlite,
+        _ => true,
+    };
+    if is_supported {
+        return Ok(());
     }
-    let needs_postgres = matches!(
-        scenario,
-        Scenario::Bulk | Scenario::Latency | Scenario::Scaling
-    );
-    if needs_postgres && backend != DbBackend::Postgres {
-        return Err(DbErr::Custom(
-            "this is measured on PostgreSQL only".to_owned(),
-        ));
-    }
-    Ok(())
+    Err(DbErr::Custom(format!(
+        "this scenario does not run on {backend:?}: see `--url` in `--help`"
+    )))
 }
 
 /// Creates the benchmark database with the scenario's tables, and returns a pool for it. On SQLite,
@@ -184,13 +185,16 @@ async fn prepare_database(
         server
             .execute_unprepared("PRAGMA journal_mode = WAL")
             .await?;
-        Migrator::up(server, None).await?;
-        return Ok(server.clone());
+    } else {
+        recreate_database(server, arguments.synchronous_commit).await?;
     }
-    recreate_database(server, arguments.synchronous_commit).await?;
     let url = database_url(&arguments.url, server.get_database_backend());
-    let db = pool::connect(&url, pool_size(arguments.scenario)).await?;
-    create_tables(&db, arguments.scenario).await?;
+    let db = pool::connect(
+        &url,
+        pool_size(arguments.scenario, server.get_database_backend()),
+    )
+    .await?;
+    create_tables(&db, arguments.scenario, arguments.tables).await?;
     Ok(db)
 }
 
@@ -222,8 +226,11 @@ async fn recreate_database(
 }
 
 /// Returns the maximum number of connections for a scenario.
-fn pool_size(scenario: Scenario) -> u32 {
+fn pool_size(scenario: Scenario, backend: DbBackend) -> u32 {
     match scenario {
+        Scenario::Readers => 4,
+        // SeaORM's default for SQLite.
+        _ if backend == DbBackend::Sqlite => 1,
         Scenario::Relay | Scenario::LongTable | Scenario::Idle => pool::TYPICAL_SIZE,
         Scenario::Latency | Scenario::Subscriptions => pool::TYPICAL_SIZE + latency::WRITERS,
         // The extra connection is for the writer.
@@ -237,12 +244,16 @@ fn pool_size(scenario: Scenario) -> u32 {
 }
 
 /// Runs the migrations, and creates the `loan` table and any extra tables that the scenario uses.
-async fn create_tables(db: &DatabaseConnection, scenario: Scenario) -> Result<(), DbErr> {
+async fn create_tables(
+    db: &DatabaseConnection,
+    scenario: Scenario,
+    other_tables: u32,
+) -> Result<(), DbErr> {
     Migrator::up(db, None).await?;
-    let create_loan = if db.get_database_backend() == DbBackend::Postgres {
-        entities::POSTGRES_LOAN_TABLE
-    } else {
-        entities::MYSQL_LOAN_TABLE
+    let create_loan = match db.get_database_backend() {
+        DbBackend::Postgres => entities::POSTGRES_LOAN_TABLE,
+        DbBackend::MySql => entities::MYSQL_LOAN_TABLE,
+        _ => entities::SQLITE_LOAN_TABLE,
     };
     db.execute_unprepared(create_loan).await?;
     if matches!(scenario, Scenario::History) {
@@ -250,18 +261,23 @@ async fn create_tables(db: &DatabaseConnection, scenario: Scenario) -> Result<()
             .await?;
     }
     if matches!(scenario, Scenario::Single) {
-        create_other_tables(db).await?;
+        create_other_tables(db, other_tables).await?;
     }
     Ok(())
 }
 
-/// Creates a chain of 100 tables with foreign keys, so that catalog lookups have a realistic cost.
-async fn create_other_tables(db: &DatabaseConnection) -> Result<(), DbErr> {
-    for number in 0..100_u32 {
+/// Creates tables with 40 columns and two foreign keys each, so that catalog lookups have a
+/// realistic cost.
+async fn create_other_tables(db: &DatabaseConnection, count: u32) -> Result<(), DbErr> {
+    let columns = Vec::from_iter((0..37).map(|number| format!("c{number} int"))).join(", ");
+    for number in 0..count {
         let create = format!(
-            "CREATE TABLE other_{number} (id int PRIMARY KEY, parent int, \
-             FOREIGN KEY (parent) REFERENCES other_{} (id) ON DELETE CASCADE)",
-            number.saturating_sub(1)
+            "CREATE TABLE other_{number} (\
+             id varchar(36) PRIMARY KEY, parent varchar(36), owner varchar(36), {columns}, \
+             FOREIGN KEY (parent) REFERENCES other_{} (id) ON DELETE CASCADE, \
+             FOREIGN KEY (owner) REFERENCES other_{} (id) ON DELETE SET NULL)",
+            number / 2,
+            number / 3
         );
         db.execute_unprepared(&create).await?;
     }
@@ -289,6 +305,7 @@ async fn run_scenario(
         Scenario::Relay => relay::drain(db, rounds, events, batch_size, selection).await,
         Scenario::LongTable => relay::long_table(db, rounds, events, batch_size, selection).await,
         Scenario::Latency => latency::run(db, rounds).await,
+        Scenario::Readers => readers::run(db, rounds, events).await,
         Scenario::Idle => idle::run(db, rounds).await,
         Scenario::Receivers => receivers::run(db, rounds, selection).await,
         Scenario::Memory => memory::run(db, &url, rounds, selection).await,
