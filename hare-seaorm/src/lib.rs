@@ -79,7 +79,7 @@
 //! | Capture writes at the connection level, including those of generic code | [`Connection`] |
 //! | Wake relays when a transaction commits | [`begin`], [`Transaction`], [`wakeup`] |
 //! | Handle errors | [`Error`], [`Error::find`] |
-//! | Use a custom connection type | [`connection::register`] |
+//! | Use a custom connection type | [`connection::register_wrapper`] |
 //!
 //! # Atomicity
 //!

@@ -12,6 +12,7 @@
 mod capturing;
 mod deliveries;
 mod errors;
+mod existing_application;
 mod feed;
 mod history;
 mod operating;

@@ -25,6 +25,7 @@ pub unsafe trait ConnectionWrapper {
 }
 
 /// The connection inside a [`ConnectionWrapper`].
+#[doc(hidden)]
 #[derive(Debug)]
 pub enum Wrapped<'a> {
     Pool(&'a DatabaseConnection),

@@ -1,0 +1,116 @@
+//! The procedure of `docs/existing-application.md` finds uncaptured writes.
+
+use hare_seaorm::Connection;
+use hare_seaorm::capture::BypassDetector;
+use hare_seaorm_tests::{TestDb, on_every_backend};
+use sea_orm::{
+    ConnectionTrait, DatabaseConnection, DbErr, EntityTrait, Statement, TransactionTrait,
+};
+
+use crate::fixture::{Club, new_team, team};
+
+fn watched(t: &TestDb, detector: &BypassDetector) -> DatabaseConnection {
+    let mut db = t.db.clone();
+    detector.install(&mut db);
+    db
+}
+
+#[on_every_backend]
+async fn unprepared_writes_on_capturing_connections_are_reported(t: Club) {
+    const WRITE: &str = "UPDATE team SET score = score + 1";
+    let detector = BypassDetector::new();
+    let db = Connection::new(watched(&t, &detector));
+    let result = db.execute_unprepared(WRITE).await.unwrap();
+    assert_eq!(result.rows_affected(), 1);
+    let transaction = db.begin().await.unwrap();
+    transaction.execute_unprepared(WRITE).await.unwrap();
+    transaction.commit().await.unwrap();
+    let transaction = hare_seaorm::begin(db.plain()).await.unwrap();
+    let nested = transaction.begin().await.unwrap();
+    nested.execute_unprepared(WRITE).await.unwrap();
+    nested.commit().await.unwrap();
+    transaction.commit().await.unwrap();
+    assert_eq!(t.count("team WHERE score = 3").await, 1);
+    let found = detector.take();
+    let found = Vec::from_iter(found.iter().map(|bypass| (&*bypass.sql, bypass.times)));
+    assert_eq!(found, [("UPDATE team SET score = score + ?", 3)]);
+
+    new_team(2, 0).insert(&db).await.unwrap();
+    let uncaptured_table = "DELETE FROM hare_outbox";
+    db.execute_unprepared(uncaptured_table).await.unwrap();
+    let unwatched = Connection::new(t.db.clone());
+    unwatched.execute_unprepared(WRITE).await.unwrap();
+    // The manual states that SeaORM hides this call from the detector.
+    db.plain().execute_unprepared(WRITE).await.unwrap();
+    detector.assert_none();
+}
+
+async fn import<E: EntityTrait>(
+    db: &impl ConnectionTrait,
+    row: E::ActiveModel,
+) -> Result<u64, DbErr>
+where
+    E::Model: sea_orm::IntoActiveModel<E::ActiveModel>,
+{
+    E::insert_many([row]).exec_without_returning(db).await
+}
+
+#[on_every_backend]
+async fn a_panicking_detector_fails_a_generic_write_until_its_fix_is_applied(t: Club) {
+    let db = watched(&t, &BypassDetector::new().panic_on_bypass());
+    for id in [2, 3] {
+        let db = db.clone();
+        let test = tokio::spawn(async move { import::<team::Entity>(&db, new_team(id, 0)).await });
+        let message = test
+            .await
+            .unwrap_err()
+            .into_panic()
+            .downcast::<String>()
+            .unwrap();
+        assert!(
+            message.contains("team: INSERT") && message.contains("hare_seaorm::Connection"),
+            "{message}"
+        );
+    }
+    let db = Connection::new(db);
+    import::<team::Entity>(&db, new_team(4, 0)).await.unwrap();
+    assert_eq!(t.event().await.payload["pk"], 4);
+
+    let test = tokio::spawn(async move {
+        let transaction = db.begin().await?;
+        transaction.execute_unprepared("DELETE FROM tag").await
+    });
+    assert!(test.await.unwrap_err().is_panic());
+    // The transaction has ended, and the pool is still usable.
+    new_team(1, 1).update(&t.db).await.unwrap();
+}
+
+#[on_every_backend]
+async fn the_report_groups_statements_by_table_and_kind(t: Club) {
+    let detector = BypassDetector::new();
+    let db = watched(&t, &detector);
+    assert_eq!(detector.report(), "no uncaptured writes found");
+    for sql in [
+        "UPDATE team SET score = 1",
+        "DELETE FROM tag WHERE name = 'secret'",
+        "UPDATE team SET score = score",
+        "UPDATE team SET score = 2",
+    ] {
+        let statement = Statement::from_string(db.get_database_backend(), sql);
+        db.execute_raw(statement).await.unwrap();
+    }
+    let expected = "\
+captured tables were changed without an event:
+
+tag: DELETE
+  DELETE on `tag` (club.Tag), 1 times: DELETE FROM tag WHERE name = ?
+  fix: use the entity's `delete_by_id` or `delete_many`
+  or, if generic code or sea-query built the statement: run it on a `hare_seaorm::Connection`
+
+team: UPDATE
+  UPDATE on `team` (club.Team), 2 times: UPDATE team SET score = ?
+  UPDATE on `team` (club.Team), 1 times: UPDATE team SET score = score
+  fix: use the entity's `update` or `update_many`, or `capture::update_each`
+  or, if generic code or sea-query built the statement: run it on a `hare_seaorm::Connection`";
+    assert_eq!(detector.report(), expected);
+}

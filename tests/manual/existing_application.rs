@@ -1,0 +1,25 @@
+use hare_seaorm::Connection;
+use hare_seaorm::capture::BypassDetector;
+use sea_orm::ConnectionTrait;
+
+#[tokio::test]
+async fn the_detector_fails_a_test_with_the_report_of_the_guide() {
+    let mut db = crate::database().await;
+    db.execute_unprepared("CREATE TABLE loan (status text)")
+        .await
+        .unwrap();
+
+    let detector = BypassDetector::new().panic_on_bypass();
+    detector.install(&mut db);
+    let db = Connection::new(db);
+
+    let test = async move {
+        db.execute_unprepared("UPDATE loan SET status = 'lost'")
+            .await
+    };
+    assert!(tokio::spawn(test).await.unwrap_err().is_panic());
+    let guide = include_str!("../../docs/existing-application.md");
+    for line in detector.report().lines() {
+        assert!(guide.contains(line), "{line}");
+    }
+}
