@@ -2,7 +2,7 @@
 
 use darling::error::Accumulator;
 use darling::{Error, Result};
-use proc_macro2::{Span, TokenStream};
+use proc_macro2::{Ident, Span, TokenStream, TokenTree};
 use quote::quote;
 use syn::{Data, DeriveInput, Field, Fields, Member, parse_quote};
 
@@ -40,8 +40,16 @@ pub(crate) fn expand(input: &DeriveInput) -> TokenStream {
     for (path, name, fields) in variants {
         let found = connection_field(fields, name.span(), &mut errors);
         if let Some((member, Field { ty, .. })) = errors.handle(found) {
-            let bound = parse_quote!(#ty: #private::ConnectionWrapper);
-            generics.make_where_clause().predicates.push(bound);
+            // Bounds on other types would be cyclic for a recursive type, and ambiguous for two
+            // references that differ only in their lifetimes.
+            if input
+                .generics
+                .type_params()
+                .any(|parameter| mentions(quote!(#ty), &parameter.ident))
+            {
+                let bound = parse_quote!(#ty: #private::ConnectionWrapper);
+                generics.make_where_clause().predicates.push(bound);
+            }
             // Naming the type rules out `Deref` coercion, which would run the user's code.
             arms.push(quote! {
                 #path { #member: field, .. } => <#ty as #private::ConnectionWrapper>::wrapped(field)
@@ -63,6 +71,14 @@ pub(crate) fn expand(input: &DeriveInput) -> TokenStream {
             }
         }
     }
+}
+
+fn mentions(tokens: TokenStream, name: &Ident) -> bool {
+    tokens.into_iter().any(|token| match token {
+        TokenTree::Ident(ident) => ident == *name,
+        TokenTree::Group(group) => mentions(group.stream(), name),
+        _ => false,
+    })
 }
 
 /// Returns the only field, or the one that is marked `#[hare(connection)]`.

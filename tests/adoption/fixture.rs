@@ -62,6 +62,7 @@ impl MigratorTrait for Migrator {
         let mut migrations = hare_seaorm_migration::migrations();
         migrations.extend(hare_seaorm_migration::subscription_migrations());
         migrations.extend(hare_seaorm_migration::rate_limit_migrations());
+        migrations.extend(hare_seaorm_migration::inbox_migrations());
         migrations
     }
 }

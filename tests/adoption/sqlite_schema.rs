@@ -119,3 +119,27 @@ async fn the_main_application_id_is_unchanged_and_read_only_connections_work(t: 
     let row = db.query_one_raw(query).await.unwrap().unwrap();
     assert_eq!(row.try_get_by_index::<i32>(0).unwrap(), 0);
 }
+
+#[on_backends(sqlite)]
+async fn the_connections_of_a_pool_can_have_different_databases(t: TestDb) {
+    create_tables(&t.db, "main", CASCADE).await;
+    for size in 2..5 {
+        let db = t.another_pool(size).await;
+        let pool = db.get_sqlite_connection_pool();
+        drop(futures_util::future::join_all((0..size).map(|_| pool.acquire())).await);
+        execute(
+            &db,
+            "ATTACH ':memory:' AS other; CREATE TEMP TABLE scratch (x)",
+        )
+        .await;
+        for _ in 0..2 * size {
+            let report = hare_seaorm::capture::check_only(&db, |label| label == "club.Team");
+            hare_seaorm_tests::within(report)
+                .await
+                .unwrap()
+                .into_result()
+                .unwrap();
+            assert_eq!(delete_team(&db).await, 2);
+        }
+    }
+}

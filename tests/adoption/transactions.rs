@@ -92,6 +92,22 @@ async fn transactions_succeed_during_a_backfill(t: Club) {
     assert_eq!(backfill.await.unwrap().unwrap(), 51);
 }
 
+#[on_every_backend]
+async fn transactions_succeed_during_inbox_cleanups(t: Club) {
+    let db = t.another_pool(4).await;
+    let pool = db.clone();
+    let cleanups = tokio::spawn(async move {
+        let inbox = hare_seaorm::inbox::Inbox::new("billing");
+        for _ in 0..200 {
+            inbox.cleanup(&pool, Duration::ZERO).await.unwrap();
+        }
+    });
+    while !cleanups.is_finished() {
+        read_then_write(&db).await.unwrap();
+    }
+    cleanups.await.unwrap();
+}
+
 #[on_backends(sqlite)]
 async fn rollback_journal_and_in_memory_databases_are_protected_too(t: TestDb) {
     let journal = t.url.replace("test.db", "journal.db");

@@ -187,3 +187,40 @@ async fn an_uncaptured_parent_can_assign_its_key_too(t: TestDb) {
     db.execute(&upsert).await.unwrap();
     assert_eq!(t.events().await, []);
 }
+
+#[on_backends(postgres, sqlite)]
+async fn an_insert_into_an_uncaptured_parent_can_be_streamed(t: TestDb) {
+    use futures_util::StreamExt;
+    use sea_orm::StreamTrait;
+
+    t.execute(
+        "CREATE TABLE league (id integer PRIMARY KEY);
+         CREATE TABLE team (id integer PRIMARY KEY REFERENCES league ON DELETE CASCADE)",
+    )
+    .await;
+    let db = Connection::new(t.db.clone());
+    let insert = Query::insert()
+        .into_table("league")
+        .columns(["id"])
+        .values_panic([1.into()])
+        .returning_all()
+        .take();
+    assert_eq!(db.stream(&insert).await.unwrap().count().await, 1);
+    assert_eq!(t.count("league").await, 1);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn last_insert_id_is_refused_for_a_text_key(t: Club) {
+    let row = tag::ActiveModel {
+        name: Set("007".to_owned()),
+        score: Set(0),
+    };
+    let mut on_conflict = OnConflict::new();
+    on_conflict.value("name", Expr::cust("LAST_INSERT_ID(name)"));
+    assert_refused(
+        tag::Entity::insert(row)
+            .on_conflict(on_conflict)
+            .exec(&t.db)
+            .await,
+    );
+}

@@ -19,6 +19,14 @@ enum Either<'a> {
     Transaction { inner: &'a DatabaseTransaction },
 }
 
+#[derive(ConnectionWrapper)]
+#[expect(dead_code, reason = "the derive only has to compile")]
+enum Recursive<'a, 'b> {
+    Primary(&'a DatabaseConnection),
+    Replica(&'b DatabaseConnection),
+    Nested(Box<Self>),
+}
+
 /// Counts its calls. `KIND` makes types that are registered separately.
 #[derive(ConnectionWrapper)]
 struct Counted<C, const KIND: u8 = 0> {

@@ -219,6 +219,14 @@ impl<'a> Conn<'a> {
         self.may_be_deferred && self.backend() == DbBackend::Sqlite
     }
 
+    /// Records that the transaction has taken SQLite's write lock.
+    pub(crate) fn with_write_lock(self) -> Self {
+        Self {
+            may_be_deferred: false,
+            ..self
+        }
+    }
+
     pub(crate) fn kind(&self) -> Kind<'a> {
         self.kind
     }

@@ -57,9 +57,9 @@ static REGISTERED_TYPES: LazyLock<RwLock<HashMap<TypeId, Classifier>>> =
 /// Call it before the first write. Calling it again is harmless. A registration covers all
 /// lifetimes of the type, but only the given type arguments.
 ///
-/// The wrapper then behaves like the plain SeaORM connection inside it. For a transaction,
-/// statements run through your type. For a pool, captured writes and custom events can run directly
-/// on the pool.
+/// The wrapper then behaves like the plain SeaORM connection inside it. In a SeaORM transaction,
+/// statements run through your type. On a pool, and in a transaction that is borrowed from a
+/// [`Transaction`], captured writes and custom events can run without calling your type.
 ///
 /// ```
 /// use hare_seaorm::connection::{ConnectionWrapper, register_wrapper};

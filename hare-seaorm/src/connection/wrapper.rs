@@ -17,7 +17,9 @@ use sea_orm::{DatabaseConnection, DatabaseExecutor, DatabaseTransaction};
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a SeaORM connection or a wrapper of one",
     note = "derive `ConnectionWrapper` on a type that holds a `DatabaseConnection`, a \
-            `DatabaseTransaction` or a `DatabaseExecutor`"
+            `DatabaseTransaction` or a `DatabaseExecutor`",
+    note = "a wrapper cannot hold a `hare_seaorm::Connection` or `hare_seaorm::Transaction`: \
+            pass those to your code directly"
 )]
 pub unsafe trait ConnectionWrapper {
     #[doc(hidden)]

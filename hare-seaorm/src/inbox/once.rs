@@ -324,7 +324,7 @@ impl Inbox {
                     older_than: retention,
                     from: cursor,
                 };
-                inbox::delete(Conn::new(&db), filter, CLEANUP_BATCH_SIZE).await
+                inbox::delete(db, filter, CLEANUP_BATCH_SIZE).await
             })
             .await
             .map_err(|source| Error::database("cleaning up the inbox", source))?;

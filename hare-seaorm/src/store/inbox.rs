@@ -6,11 +6,13 @@
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, DbErr, QueryResult, Statement};
 
 use super::clock::{Clock, time_value};
+use super::pool::StorePool;
 use super::sql::{Fragment, number, padded, sql};
 use crate::connection::Conn;
+use crate::connection::reservation::Reserve;
 use crate::error::{is_duplicate, is_invisible_conflict};
 
 /// Records that `consumer` processes `event_id`, and returns true if the id is new. Touches no
@@ -113,11 +115,15 @@ pub(crate) struct CleanupFilter<'a> {
 
 /// Deletes up to `limit` of the ids that match `filter`, oldest first.
 pub(crate) async fn delete(
-    conn: Conn<'_>,
+    db: DatabaseConnection,
     filter: CleanupFilter<'_>,
     limit: u64,
 ) -> Result<DeletedBatch, DbErr> {
-    let backend = conn.backend();
+    let conn = StorePool {
+        db,
+        reserve: Reserve::DEFAULT,
+    };
+    let backend = conn.get_database_backend();
     let rows = conn
         .query_all_raw(batch_statement(backend, filter, limit))
         .await?;

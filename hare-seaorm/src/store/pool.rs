@@ -6,7 +6,7 @@ use sea_orm::{
 
 use crate::connection::reservation::Reserve;
 
-/// A pool whose writes are not cancel safe. Use it inside [`Store::run`](super::Store::run).
+/// A pool whose writes are not cancel safe. Use it in a task that runs to completion.
 ///
 /// Every executed statement counts as a write, and so does a query that has `RETURNING`.
 #[derive(Debug, Clone)]

@@ -14,7 +14,7 @@
 
 use std::sync::Arc;
 
-use sea_orm::sea_query::{Expr, LockType, Query};
+use sea_orm::sea_query::{DeleteStatement, Expr, LockType, Query, SqliteQueryBuilder};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use super::catalog;
@@ -41,7 +41,7 @@ pub(crate) struct Cascades {
 /// cannot cascade to captured rows.
 ///
 /// Call this in the transaction of the write. Before it reads the keys, it takes a lock that
-/// [blocks new foreign keys](block_new_foreign_keys).
+/// [blocks new foreign keys](block_new_foreign_keys), or SQLite's write lock.
 ///
 /// # Errors
 /// Returns the errors of the catalog queries and of [`cascades_from_keys`].
@@ -53,7 +53,12 @@ pub(crate) async fn cascades(
     if conn.is_mock() {
         return Ok(None);
     }
+    // SQLite's cached keys are as cheap as any check, except in an attached database.
+    if conn.backend() == DbBackend::Sqlite && entity.table.schema.is_none() {
+        return cascades_of_locked(conn, entity, cause).await;
+    }
     acquire_sqlite_write_lock(conn, entity).await?;
+    let conn = conn.with_write_lock();
     if !catalog::may_be_referenced(conn, entity, &cause).await? {
         return Ok(None);
     }
@@ -71,7 +76,19 @@ pub(crate) async fn cascades_of_locked(
     if catalog::is_unreferenced_on_mysql(conn, &entity.table).await? {
         return Ok(None);
     }
-    let keys = catalog::foreign_keys_for(conn, &entity.table).await?;
+    let keys = if conn.backend() == DbBackend::Sqlite {
+        let lock = conn
+            .may_be_deferred()
+            .then(|| sqlite_write_lock(entity).to_string(SqliteQueryBuilder));
+        attribution::as_library(catalog::sqlite::cascading_keys(
+            conn,
+            Some(&entity.table),
+            lock,
+        ))
+        .await?
+    } else {
+        catalog::foreign_keys(conn).await?
+    };
     cascades_from_keys(conn, keys, entity.table.clone(), cause)
 }
 
@@ -262,9 +279,13 @@ pub(crate) async fn acquire_sqlite_write_lock(
     conn: Conn<'_>,
     entity: &AnyEntity,
 ) -> Result<(), DbErr> {
-    if !conn.may_be_deferred() {
-        return Ok(());
+    if conn.may_be_deferred() {
+        attribution::as_library(conn.execute(&sqlite_write_lock(entity))).await?;
     }
+    Ok(())
+}
+
+fn sqlite_write_lock(entity: &AnyEntity) -> DeleteStatement {
     // A write to any table takes SQLite's lock, so normally use the outbox table. An entity with a
     // sink writes no events and may have no outbox table, so use the entity's own table in that
     // case.
@@ -272,10 +293,8 @@ pub(crate) async fn acquire_sqlite_write_lock(
         Code::Sink => &entity.table_ref,
         _ => &entity.outbox.table_ref,
     };
-    let delete_nothing = Query::delete()
+    Query::delete()
         .from_table(table.clone())
         .and_where(Expr::cust("1 = 0"))
-        .take();
-    attribution::as_library(conn.execute(&delete_nothing)).await?;
-    Ok(())
+        .take()
 }

@@ -36,6 +36,8 @@ const VALUE_KEYWORDS: &[&str] = &[
 pub(super) enum AssignedValue {
     /// The value that the column already has.
     Existing,
+    /// That value converted to an integer, by MySQL's `LAST_INSERT_ID`.
+    ExistingAsInteger,
     /// The column's value in the row that an upsert tried to insert.
     Proposed,
     Other,
@@ -55,9 +57,8 @@ impl AssignedValue {
                 if function.is_keyword("values") {
                     (Self::Proposed, argument)
                 } else if function.is_keyword("last_insert_id") {
-                    // This function returns its argument:
                     // <https://dev.mysql.com/doc/refman/8.4/en/information-functions.html#function_last-insert-id>.
-                    (Self::Existing, argument)
+                    (Self::ExistingAsInteger, argument)
                 } else {
                     return Self::Other;
                 }

@@ -20,6 +20,8 @@ pub(crate) struct InsertParts {
     /// The `changed_columns` that are in the conflict target and get the proposed value. On MySQL,
     /// which has no conflict target, all that get the proposed value.
     pub(crate) matched_columns: Vec<String>,
+    /// The `changed_columns` that get their own value, converted to an integer.
+    pub(crate) converted_columns: Vec<String>,
     /// The query of an `INSERT ... SELECT`.
     pub(crate) select: Option<SqlFragment>,
 }
@@ -57,13 +59,14 @@ impl InsertParts {
             conflict,
             changed_columns: Vec::new(),
             matched_columns: Vec::new(),
+            converted_columns: Vec::new(),
             select: is_select.then_some(source),
         };
         parts.classify_assignments(&head, &conflict_clause, backend);
         Some(parts)
     }
 
-    /// Fills `changed_columns` and `matched_columns`. `head` is the text before the rows.
+    /// Fills `changed_columns` and its subsets. `head` is the text before the rows.
     fn classify_assignments(
         &mut self,
         head: &SqlFragment,
@@ -76,22 +79,25 @@ impl InsertParts {
         let table = table_after("into", head.text(), backend);
         let (target, _) = conflict_clause.split_at_keyword(&["WHERE", "DO UPDATE"]);
         let target = parse_column_list(&target).unwrap_or_default();
-        let mut unmatched = Vec::new();
         for Assignment { column, expr } in assignments {
             match AssignedValue::of(&table, column, expr.text(), backend) {
                 AssignedValue::Existing => continue,
+                // The database decides which of several assignments wins.
+                _ if assignments
+                    .iter()
+                    .filter(|other| other.column == *column)
+                    .count()
+                    > 1 => {}
+                AssignedValue::ExistingAsInteger => self.converted_columns.push(column.clone()),
                 AssignedValue::Proposed
                     if backend == DbBackend::MySql || target.contains(column) =>
                 {
                     self.matched_columns.push(column.clone());
                 }
-                _ => unmatched.push(column),
+                _ => {}
             }
             self.changed_columns.push(column.clone());
         }
-        // A column can be assigned twice.
-        self.matched_columns
-            .retain(|column| !unmatched.contains(&column));
     }
 
     /// Returns true if the statement is an upsert, which updates conflicting rows.

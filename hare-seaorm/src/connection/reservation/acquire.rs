@@ -19,9 +19,14 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use super::{IMMEDIATE_TRANSACTIONS, MAX_RESERVED_CONNECTIONS, Reservation};
 use crate::connection::per_pool::PerPool;
 use crate::connection::rollback::reopen_on_sqlite;
+use crate::error::is_retryable;
 
 /// How long an attempt waits for connections, and the pause before the next attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(20);
+
+/// The pause after the first quarter of the wait. The transactions are then long, so the attempts
+/// must not miss the end of one.
+const SHORT_PAUSE: Duration = Duration::from_millis(2);
 
 /// The time between attempts on a pool that could not be reserved. Writes in between do not wait.
 const BUSY_POOL_BACKOFF: Duration = Duration::from_millis(200);
@@ -46,9 +51,13 @@ struct PoolState {
 }
 
 impl PoolState {
-    /// Records that a write runs without a reservation.
+    /// Records that a write runs without a reservation, and that the next writes should not wait.
     fn give_up(&self, max_connections: u32, reason: &'static str) {
         *self.next_attempt_at.lock() = Some(Instant::now() + BUSY_POOL_BACKOFF);
+        self.warn_once(max_connections, reason);
+    }
+
+    fn warn_once(&self, max_connections: u32, reason: &'static str) {
         if !self.has_warned.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 name: "hare.pool_not_reserved",
@@ -73,12 +82,13 @@ pub(super) async fn reserve(
     let state = STATES.get(pool);
     let size = pool.options().get_max_connections();
     if size > MAX_RESERVED_CONNECTIONS {
-        state.give_up(size, "the pool has too many connections");
+        state.warn_once(size, "the pool has too many connections");
         return Ok(None);
     }
-    let deadline = Instant::now() + wait;
+    let started_at = Instant::now();
+    let deadline = started_at + wait;
     let Ok(lock) = timeout_at(deadline, Arc::clone(&state.lock).lock_owned()).await else {
-        state.give_up(size, IN_USE);
+        state.warn_once(size, IN_USE);
         return Ok(None);
     };
     let next_attempt_at = *state.next_attempt_at.lock();
@@ -95,7 +105,13 @@ pub(super) async fn reserve(
             }
             Err(_) => drop(connection),
         }
-        sleep(ATTEMPT_TIMEOUT).await;
+        let is_early = started_at.elapsed() < wait / 4;
+        sleep(if is_early {
+            ATTEMPT_TIMEOUT
+        } else {
+            SHORT_PAUSE
+        })
+        .await;
     };
     *state.next_attempt_at.lock() = None;
 
@@ -137,13 +153,12 @@ async fn attempt(
         }
     }
     // Do not block the pool's readers while the write waits for another process.
-    if transaction
-        .execute_unprepared(PROBE_WRITE_LOCK)
-        .await
-        .is_err()
-    {
+    if let Err(error) = transaction.execute_unprepared(PROBE_WRITE_LOCK).await {
         reopen_on_sqlite(transaction).await;
-        return Err("the database's write lock was unavailable");
+        // Any other error, such as a read-only database, is for the write itself to report.
+        if is_retryable(&error) || transaction.execute_unprepared("ROLLBACK").await.is_err() {
+            return Err("the database's write lock was unavailable");
+        }
     }
     Ok(held)
 }

@@ -19,6 +19,8 @@ use futures_util::future::BoxFuture;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbErr};
 use tokio::sync::oneshot;
 
+use super::rollback::reopen_on_sqlite;
+
 /// The largest pool that is reserved. Each of its connections must be open, and has a thread.
 pub(crate) const MAX_RESERVED_CONNECTIONS: u32 = 32;
 
@@ -97,15 +99,14 @@ impl Reservation {
     ) -> Result<T, DbErr> {
         let result = statement(&self.connection).await;
         drop(self.others);
-        // sqlx still counts the transaction as open, and needs one to end.
-        self.connection.execute_unprepared("BEGIN").await?;
+        reopen_on_sqlite(&self.connection).await;
         result
     }
 
     /// Begins an immediate transaction. Keep the guard until the transaction has ended.
     pub(super) async fn begin(self) -> Result<(DatabaseTransaction, ReservationGuard), DbErr> {
         if let Err(error) = self.connection.execute_unprepared("BEGIN IMMEDIATE").await {
-            self.connection.execute_unprepared("BEGIN").await?;
+            reopen_on_sqlite(&self.connection).await;
             return Err(error);
         }
         Ok((self.connection, self.others))

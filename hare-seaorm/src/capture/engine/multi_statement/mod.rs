@@ -67,6 +67,12 @@ async fn attempt(
         cascades,
         statement,
     } = resolve(conn, &plan, mode).await?;
+    // The foreign key lookup has taken SQLite's write lock, if there was a change to look up.
+    let conn = if conn.may_be_deferred() && plan.write.parent_change(conn.backend()).is_some() {
+        conn.with_write_lock()
+    } else {
+        conn
+    };
     let writer = Writer {
         conn,
         entity: plan.entity,

@@ -138,7 +138,7 @@ async fn resolve_insert<'p>(
     let is_refusal = |error: &DbErr| matches!(Error::find(error), Some(Error::Unsupported { .. }));
     let indexes = match check_upsert(conn, entity, &parts, &parts.changed_columns).await {
         // The catalog may show that the offending column keeps its value.
-        Err(error) if is_refusal(&error) && !parts.matched_columns.is_empty() => {
+        Err(error) if is_refusal(&error) => {
             // This lock also blocks new unique indexes.
             block_new_foreign_keys(conn, entity).await?;
             let changed = columns_changed_by_upsert(conn, &entity.table, &parts).await?;

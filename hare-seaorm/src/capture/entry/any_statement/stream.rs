@@ -16,6 +16,7 @@ use crate::capture::engine::written_tables::{check_with_clause, tables_of, targe
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::cascades_of_uncaptured;
 use crate::capture::schema::registry;
+use crate::capture::sql::InsertParts;
 use crate::connection::{Conn, Connection, Transaction, downcast_statement};
 use crate::error::Error;
 
@@ -89,14 +90,9 @@ where
     let tables = data_statement.map_or(Vec::new(), |statement| tables_of(statement, backend));
     // Any written table beyond the statement's target belongs to a `WITH` clause.
     let has_writing_cte = tables.len() > data_statement.map_or(0, target_table_count);
-    // Determine which foreign key actions the write may trigger. An insert has no `parent_change`.
-    // Treat it as a delete, because a `REPLACE` deletes the rows that it conflicts with.
-    let parent_change = data_statement.and_then(Write::of).map(|write| {
-        write.parent_change(backend).unwrap_or(match write {
-            Write::Update(_) => ParentChange::Update(Vec::new()),
-            _ => ParentChange::Delete,
-        })
-    });
+    let parent_change = data_statement
+        .and_then(Write::of)
+        .map(|write| change_to_existing_rows(&write, backend));
     let statement = backend.build(statement);
     Box::pin(async move {
         if has_writing_cte {
@@ -106,6 +102,20 @@ where
         }
         db.stream_raw(statement).await
     })
+}
+
+/// Returns what `write` may do to rows that foreign keys reference.
+fn change_to_existing_rows(write: &Write, backend: DbBackend) -> ParentChange {
+    match write {
+        Write::Insert(statement) => match InsertParts::of(statement, backend) {
+            Some(parts) => ParentChange::update_of(&parts.changed_columns),
+            // The statement may be a `REPLACE`, which deletes the rows that it conflicts with.
+            None => ParentChange::Delete,
+        },
+        _ => write
+            .parent_change(backend)
+            .unwrap_or(ParentChange::Update(Vec::new())),
+    }
 }
 
 /// Fails with [`Error::Unsupported`] if `table` is captured, or if `change` to its rows can cascade

@@ -11,14 +11,12 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 
-use futures_util::FutureExt;
 use parking_lot::Mutex;
 use sea_orm::{DbBackend, DbErr, Statement};
 
 use super::query::query_value;
 use super::read::{read_cascading_keys, read_server_keys};
 use super::sqlite;
-use crate::capture::data::table_name::TableName;
 use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys};
 use crate::connection::Conn;
 use crate::logs::Chain;
@@ -37,7 +35,7 @@ static MYSQL_VERSION_FAILED: AtomicBool = AtomicBool::new(false);
 /// The result is empty if the session does not enforce foreign keys.
 pub(crate) async fn foreign_keys(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbErr> {
     if conn.backend() == DbBackend::Sqlite {
-        return sqlite::cascading_keys(conn, None).boxed().await;
+        return sqlite::cascading_keys(conn, None, None).await;
     }
     let version = current_version(conn).await?;
     if let Some(cached) = version
@@ -63,17 +61,6 @@ pub(crate) async fn foreign_keys(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbE
         cache.insert(version, Arc::clone(&keys));
     }
     Ok(keys)
-}
-
-/// Like [`foreign_keys`], but may omit keys that a write to `table` cannot trigger.
-pub(crate) async fn foreign_keys_for(
-    conn: Conn<'_>,
-    table: &TableName,
-) -> Result<Arc<ForeignKeys>, DbErr> {
-    match conn.backend() {
-        DbBackend::Sqlite => sqlite::cascading_keys(conn, Some(table)).boxed().await,
-        _ => foreign_keys(conn).await,
-    }
 }
 
 /// Returns all enforced foreign keys, including `RESTRICT` and `NO ACTION` keys. They are cached

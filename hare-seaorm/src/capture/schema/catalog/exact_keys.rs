@@ -34,18 +34,23 @@ pub(crate) async fn columns_changed_by_upsert(
         });
     }
     let mut changed = parts.changed_columns.clone();
-    if matched.is_empty() {
+    if matched.is_empty() && parts.converted_columns.is_empty() {
         return Ok(changed);
     }
     let query = exact_columns_query(backend, table);
     for row in conn.query_catalog(query, CatalogScope::OneTable).await? {
         let exact: String = row.try_get_by_index(0)?;
-        changed.retain(|column| !(matched.contains(column) && same_name(column, &exact, backend)));
+        let is_integer = backend == DbBackend::MySql && row.try_get_by_index(1)?;
+        let is_kept = |column: &String| {
+            matched.contains(column) || (is_integer && parts.converted_columns.contains(column))
+        };
+        changed.retain(|column| !(is_kept(column) && same_name(column, &exact, backend)));
     }
     Ok(changed)
 }
 
-/// Builds the query for the names of the exact columns of `table`.
+/// Builds the query for the names of the exact columns of `table`. On MySQL, a second value says
+/// whether the column is an integer.
 fn exact_columns_query(backend: DbBackend, table: &TableName) -> Statement {
     let mut values = vec![
         Value::from(table.table.clone()),
@@ -70,19 +75,22 @@ fn exact_columns_query(backend: DbBackend, table: &TableName) -> Statement {
         // The other binary collations ignore trailing spaces, which only `CHAR` does not store:
         // <https://dev.mysql.com/doc/refman/8.4/en/charset-binary-collations.html>.
         DbBackend::MySql => {
-            "SELECT CAST(column_name AS CHAR) FROM information_schema.columns \
+            "SELECT CAST(column_name AS CHAR), \
+                data_type IN ('tinyint', 'smallint', 'mediumint', 'int', 'bigint') \
+             FROM information_schema.columns \
              WHERE table_name = ? AND table_schema = COALESCE(?, DATABASE()) \
                 AND data_type NOT IN ('float', 'double') \
                 AND (collation_name IS NULL OR data_type = 'enum' \
                     OR collation_name LIKE '%nopad_bin' OR collation_name LIKE '%0900_bin' \
                     OR (data_type = 'char' AND collation_name LIKE '%_bin'))"
         }
-        // <https://www.sqlite.org/pragma.html#pragma_index_xinfo>
+        // A column without a type keeps 1 and 1.0 apart: <https://www.sqlite.org/datatype3.html>.
         _ => {
-            "SELECT name FROM pragma_table_info(?1, ?2) \
-             EXCEPT SELECT c.name FROM pragma_index_list(?1, ?2) i \
-                JOIN pragma_index_xinfo(i.name, ?2) c \
-                WHERE i.\"unique\" AND c.key AND upper(c.coll) <> 'BINARY'"
+            "SELECT name FROM pragma_table_info(?1, ?2) WHERE upper(type) NOT IN ('', 'ANY') \
+             EXCEPT SELECT c.name FROM pragma_database_list d \
+                JOIN pragma_index_list(?1, d.name) i JOIN pragma_index_xinfo(i.name, d.name) c \
+                WHERE d.name = coalesce(?2, d.name) COLLATE NOCASE \
+                    AND i.\"unique\" AND c.key AND upper(c.coll) <> 'BINARY'"
         }
     };
     Statement::from_sql_and_values(backend, sql, values)

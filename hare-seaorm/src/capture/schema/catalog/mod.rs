@@ -9,9 +9,9 @@ mod checks;
 mod exact_keys;
 mod query;
 mod read;
-mod sqlite;
+pub(super) mod sqlite;
 
-pub(crate) use cache::{all_foreign_keys, foreign_keys, foreign_keys_for};
+pub(crate) use cache::{all_foreign_keys, foreign_keys};
 pub(super) use checks::{
     is_unreferenced_on_mysql, may_assign_indexed_column, may_be_referenced_on_mysql,
 };

@@ -18,6 +18,7 @@
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TransactionTrait};
 
@@ -62,32 +63,81 @@ impl Schema {
 
 /// Returns the enforced foreign keys that can delete or update referencing rows. If `table` is
 /// given, the result may omit the keys of the databases that do not contain it.
-pub(super) async fn cascading_keys(
+///
+/// `lock` is a statement to run first, in the same round trip.
+pub(crate) async fn cascading_keys(
     conn: Conn<'_>,
     table: Option<&TableName>,
+    lock: Option<String>,
 ) -> Result<Arc<ForeignKeys>, DbErr> {
-    let state = ConnectionState::read(conn, table).await?;
-    let Some(main) = state.main_schema(conn).await? else {
-        return Ok(Arc::new(ForeignKeys::cascading(Vec::new(), SQLITE)));
-    };
-    let is_in_main = table.is_some_and(|table| match &table.schema {
-        Some(schema) => schema.eq_ignore_ascii_case("main"),
-        None => !state.is_temp_table && main.has_table(table),
-    });
-    if !is_in_main && let Some(keys) = with_other_databases(conn, &main).await? {
-        return Ok(Arc::new(ForeignKeys::cascading(keys, SQLITE)));
-    }
-    Ok(Arc::clone(&main.cascading_keys))
+    Ok(match look_up(conn, table, lock).boxed().await? {
+        Keys::OfMain(main) => Arc::clone(&main.cascading_keys),
+        Keys::Listed(keys) => Arc::new(ForeignKeys::cascading(keys, SQLITE)),
+    })
 }
 
 /// Returns the enforced foreign keys of all databases.
 pub(super) async fn all_keys(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
-    let state = ConnectionState::read(conn, None).await?;
-    let Some(main) = state.main_schema(conn).await? else {
-        return Ok(Vec::new());
+    Ok(match look_up(conn, None, None).await? {
+        Keys::OfMain(main) => main.keys.clone(),
+        Keys::Listed(keys) => keys,
+    })
+}
+
+/// The result of a lookup.
+enum Keys {
+    OfMain(Arc<Schema>),
+    Listed(Vec<ForeignKey>),
+}
+
+async fn look_up(
+    conn: Conn<'_>,
+    table: Option<&TableName>,
+    lock: Option<String>,
+) -> Result<Keys, DbErr> {
+    let Kind::Pool(pool) = conn.kind() else {
+        return look_up_on_connection(conn, table, lock).await;
     };
-    let keys = with_other_databases(conn, &main).await?;
-    Ok(keys.unwrap_or_else(|| main.keys.clone()))
+    if table.is_some() {
+        let state = ConnectionState::read(conn, table, None).await?;
+        if let Some(main) = &state.stamped
+            && state.enforces_keys
+            && state.is_in_main(main, table)
+        {
+            return Ok(Keys::OfMain(Arc::clone(main)));
+        }
+    }
+    // Stamps, attached databases and temporary tables belong to one connection.
+    let (pool, table) = (pool.clone(), table.cloned());
+    run_to_completion(async move {
+        let transaction = pool.begin().await?;
+        let keys = look_up_on_connection(Conn::new(&transaction), table.as_ref(), None).await?;
+        transaction.commit().await.map(|()| keys)
+    })
+    .await
+}
+
+async fn look_up_on_connection(
+    conn: Conn<'_>,
+    table: Option<&TableName>,
+    lock: Option<String>,
+) -> Result<Keys, DbErr> {
+    let mut state = ConnectionState::read(conn, table, lock).await?;
+    if !state.enforces_keys {
+        return Ok(Keys::Listed(Vec::new()));
+    }
+    // A connection of an unknown type may be a pool, whose connections share only `main`.
+    if let Kind::Unknown(_) = conn.kind() {
+        return Ok(Keys::OfMain(load(conn, "main").await?.schema));
+    }
+    let main = match state.stamped.take() {
+        Some(main) => main,
+        None => load_and_stamp(conn).await?,
+    };
+    if state.is_in_main(&main, table) {
+        return Ok(Keys::OfMain(main));
+    }
+    with_other_databases(conn, main).await
 }
 
 /// The facts that every lookup reads from its connection.
@@ -100,10 +150,15 @@ struct ConnectionState {
 }
 
 impl ConnectionState {
-    async fn read(conn: Conn<'_>, table: Option<&TableName>) -> Result<Self, DbErr> {
+    async fn read(
+        conn: Conn<'_>,
+        table: Option<&TableName>,
+        lock: Option<String>,
+    ) -> Result<Self, DbErr> {
         let sql = "SELECT foreign_keys, schema_version, \
                 EXISTS (SELECT 1 FROM temp.sqlite_schema WHERE name = ? COLLATE NOCASE) \
             FROM pragma_foreign_keys, pragma_schema_version; PRAGMA temp.application_id";
+        let sql = lock.map_or_else(|| sql.to_owned(), |lock| format!("{lock}; {sql}"));
         let name = table.map(|table| table.table.clone());
         let query = Statement::from_sql_and_values(SQLITE, sql, [name.into()]);
         let [state, stamp] = &conn.query_all_raw(query).await?[..] else {
@@ -118,29 +173,12 @@ impl ConnectionState {
         })
     }
 
-    /// Returns the schema of the main database, or `None` if foreign keys are not enforced.
-    async fn main_schema(&self, conn: Conn<'_>) -> Result<Option<Arc<Schema>>, DbErr> {
-        let schema = match (&self.stamped, conn.kind()) {
-            _ if !self.enforces_keys => return Ok(None),
-            (Some(schema), _) => Arc::clone(schema),
-            // The stamp must be stored on the connection that has read the schema.
-            (None, Kind::Pool(pool)) => {
-                let pool = pool.clone();
-                run_to_completion(async move {
-                    let transaction = pool.begin().await?;
-                    let conn = Conn::new(&transaction);
-                    let schema = match Self::read(conn, None).await?.stamped {
-                        Some(schema) => schema,
-                        None => load_and_stamp(conn).await?,
-                    };
-                    transaction.commit().await.map(|()| schema)
-                })
-                .await?
-            }
-            (None, Kind::Unknown(_)) => load(conn, "main").await?.schema,
-            (None, _) => load_and_stamp(conn).await?,
-        };
-        Ok(Some(schema))
+    /// Returns true if `table` is given, and resolves to a table of `main`.
+    fn is_in_main(&self, main: &Schema, table: Option<&TableName>) -> bool {
+        table.is_some_and(|table| match &table.schema {
+            Some(schema) => schema.eq_ignore_ascii_case("main"),
+            None => !self.is_temp_table && main.has_table(table),
+        })
     }
 }
 
@@ -164,39 +202,36 @@ async fn load_and_stamp(conn: Conn<'_>) -> Result<Arc<Schema>, DbErr> {
 
 /// Returns the cache entry for the current schema of `database`, and adds it if it is missing.
 async fn load(conn: Conn<'_>, database: &str) -> Result<Entry, DbErr> {
-    loop {
-        let (version, text) = read_text(conn, database).await?;
-        if let Some(entry) = find(|entry| entry.version == version && entry.schema.text == text) {
-            return Ok(entry);
-        }
-        let keys = read_sqlite(conn, database).await?;
-        let sql = format!(
-            "SELECT name FROM {}.sqlite_schema WHERE type IN ('table', 'view')",
-            quoted(database)
-        );
-        let mut tables = read_names(conn, sql).await?;
-        // Outside a transaction, the schema can change between these queries.
-        if read_text(conn, database).await?.1 != text {
-            continue;
-        }
-        tables
-            .iter_mut()
-            .for_each(|name| name.make_ascii_lowercase());
-        let entry = Entry {
-            stamp: rand::random_range(1..i32::MAX),
-            version,
-            schema: Arc::new(Schema {
-                text,
-                tables: tables.into_iter().collect(),
-                cascading_keys: Arc::new(ForeignKeys::cascading(keys.clone(), SQLITE)),
-                keys,
-            }),
-        };
+    let (version, text) = read_text(conn, database).await?;
+    if let Some(entry) = find(|entry| entry.version == version && entry.schema.text == text) {
+        return Ok(entry);
+    }
+    let keys = read_sqlite(conn, database).await?;
+    let sql = format!(
+        "SELECT name FROM {}.sqlite_schema WHERE type IN ('table', 'view')",
+        quoted(database)
+    );
+    let mut tables = read_names(conn, sql).await?;
+    tables
+        .iter_mut()
+        .for_each(|name| name.make_ascii_lowercase());
+    let entry = Entry {
+        stamp: rand::random_range(1..i32::MAX),
+        version,
+        schema: Arc::new(Schema {
+            text,
+            tables: tables.into_iter().collect(),
+            cascading_keys: Arc::new(ForeignKeys::cascading(keys.clone(), SQLITE)),
+            keys,
+        }),
+    };
+    // Outside a transaction, the schema can change between these queries.
+    if read_text(conn, database).await?.1 == entry.schema.text {
         let mut cache = CACHE.lock();
         cache.push_front(entry.clone());
         cache.truncate(MAX_ENTRIES);
-        return Ok(entry);
     }
+    Ok(entry)
 }
 
 /// Returns the schema version of the main database, and the `CREATE` statements of `database`.
@@ -221,24 +256,21 @@ async fn read_names(conn: Conn<'_>, sql: impl Into<String>) -> Result<Vec<String
     rows.iter().map(|row| row.try_get_by_index(0)).collect()
 }
 
-/// Returns the foreign keys of all databases, or `None` if there is only the main one.
-async fn with_other_databases(
-    conn: Conn<'_>,
-    main: &Arc<Schema>,
-) -> Result<Option<Vec<ForeignKey>>, DbErr> {
+/// Returns the foreign keys of all databases.
+async fn with_other_databases(conn: Conn<'_>, main: Arc<Schema>) -> Result<Keys, DbErr> {
     // SQLite searches for a table in this order: <https://www.sqlite.org/lang_naming.html>.
     let sql = "SELECT name FROM pragma_database_list \
         WHERE name <> 'temp' OR EXISTS (SELECT 1 FROM temp.sqlite_schema) \
         ORDER BY name <> 'temp', seq";
     let databases = read_names(conn, sql).await?;
     if databases.len() == 1 {
-        return Ok(None);
+        return Ok(Keys::OfMain(main));
     }
     let mut keys = Vec::new();
     let mut searched: Vec<Arc<Schema>> = Vec::new();
     for database in databases {
         let schema = match &*database {
-            "main" => Arc::clone(main),
+            "main" => Arc::clone(&main),
             other => load(conn, other).await?.schema,
         };
         for mut key in schema.keys.iter().cloned() {
@@ -252,7 +284,7 @@ async fn with_other_databases(
         }
         searched.push(schema);
     }
-    Ok(Some(keys))
+    Ok(Keys::Listed(keys))
 }
 
 fn missing_row() -> DbErr {
