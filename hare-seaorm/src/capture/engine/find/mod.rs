@@ -23,7 +23,7 @@ pub(crate) mod paging;
 mod reader;
 
 use sea_orm::sea_query::Expr;
-use sea_orm::{Condition, DbBackend, DbErr};
+use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
 
 pub(crate) use self::by_key::{read_by_keys, resolve_stored_keys, with_stored_json};
 use self::keys::{keys_per_chunk, order_by_key, reject_duplicate_keys};
@@ -186,6 +186,13 @@ impl RowLocker<'_> {
             order_by_key(entity, &mut select);
         }
         if let Some(limit) = limit {
+            if conn.backend() == DbBackend::Sqlite {
+                // SQLite plans with the value of a bound `LIMIT`, so it would compile the statement
+                // for every run: <https://www.sqlite.org/c3ref/prepare.html>.
+                let mut query = DbBackend::Sqlite.build(&select);
+                query.sql += &format!(" LIMIT {limit}");
+                return reader.read_all(&conn.query_all_raw(query).await?);
+            }
             select.limit(limit as u64);
         }
         reader.select(&select).await
