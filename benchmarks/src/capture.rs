@@ -66,8 +66,8 @@ async fn insert_event(
         id: Set(Uuid::now_v7()),
         topic: Set(format!("library.loan.{operation}")),
         payload: Set(json!({
-            "model": "library.Loan", "operation": operation, "pk": id, "before": before, "after": after,
-            "occurred_at": chrono::Utc::now(),
+            "model": "library.Loan", "operation": operation, "pk": id, "before": before,
+            "after": after, "occurred_at": chrono::Utc::now(),
         })),
         headers: Set(json!({})),
         ordering_key: Set(Some(format!("library.Loan:{id}"))),

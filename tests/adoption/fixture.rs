@@ -78,8 +78,12 @@ impl Club {
             Backend::MySql => "varchar(20) COLLATE utf8mb4_0900_bin",
             _ => "varchar(20)",
         };
+        let team_table = match backend {
+            Backend::MariaDb | Backend::MySql => &TEAM_TABLE.replace("KEY", "KEY AUTO_INCREMENT"),
+            _ => TEAM_TABLE,
+        };
         t.execute(&format!(
-            "{TEAM_TABLE};
+            "{team_table};
              CREATE TABLE tag (name {text} PRIMARY KEY, score integer NOT NULL);
              CREATE TABLE club_member (
                 id integer PRIMARY KEY, team_id integer NOT NULL, tag {text},

@@ -224,3 +224,23 @@ async fn last_insert_id_is_refused_for_a_text_key(t: Club) {
             .await,
     );
 }
+
+// A deferred transaction waits for other writers only if its first statement is a write.
+#[on_backends(sqlite)]
+async fn key_assignments_succeed_in_concurrent_deferred_transactions(t: Club) {
+    let writer = async || {
+        for score in 0..20 {
+            let transaction = t.db.begin().await.unwrap();
+            if score % 2 == 0 {
+                set_id(&transaction, Expr::col("id")).await.unwrap();
+            }
+            let mut on_conflict = OnConflict::column("id");
+            on_conflict.update_columns(["id", "score"]);
+            let upsert = team::Entity::insert(new_team(1, score)).on_conflict(on_conflict);
+            upsert.exec(&transaction).await.unwrap();
+            transaction.commit().await.unwrap();
+        }
+    };
+    tokio::join!(writer(), writer(), writer());
+    assert_eq!(t.events().await.len(), 90);
+}

@@ -125,7 +125,6 @@ async fn write_raw<C: ConnectionTrait + StreamTrait>(db: &C, backend: Backend) {
     assert_eq!(rows.len(), returned);
     let rows = db.stream_raw(delete("d")).await.unwrap();
     assert_eq!(rows.try_collect::<Vec<_>>().await.unwrap().len(), returned);
-    // The detector cannot see unprepared statements.
     db.execute_unprepared("DELETE FROM part").await.unwrap();
 }
 
@@ -196,9 +195,11 @@ async fn raw_statements_bypass_capture_on_every_connection(t: Shop) {
     let txn = capturing.begin().await.unwrap();
     write_raw(&txn, t.backend).await;
     txn.rollback().await.unwrap();
-    assert_eq!(kinds(&detector), RAW);
+    // A capturing connection also shows `execute_unprepared` to the detector.
+    let with_unprepared = [&RAW[..], &[BypassKind::Delete]].concat();
+    assert_eq!(kinds(&detector), with_unprepared);
     write_raw(&capturing, t.backend).await;
-    assert_eq!(kinds(&detector), RAW);
+    assert_eq!(kinds(&detector), with_unprepared);
     assert_eq!(operations(&t).await, Vec::<String>::new());
 }
 

@@ -67,7 +67,7 @@ pub(crate) async fn cascades(
 }
 
 /// Like [`cascades`], for a transaction whose locks already
-/// [block new foreign keys](block_new_foreign_keys).
+/// [block new foreign keys](block_new_foreign_keys). On SQLite, this takes the write lock itself.
 pub(crate) async fn cascades_of_locked(
     conn: Conn<'_>,
     entity: &AnyEntity,
@@ -80,12 +80,8 @@ pub(crate) async fn cascades_of_locked(
         let lock = conn
             .may_be_deferred()
             .then(|| sqlite_write_lock(entity).to_string(SqliteQueryBuilder));
-        attribution::as_library(catalog::sqlite::cascading_keys(
-            conn,
-            Some(&entity.table),
-            lock,
-        ))
-        .await?
+        let keys = catalog::sqlite::cascading_keys(conn, Some(&entity.table), lock);
+        attribution::as_library(keys).await?
     } else {
         catalog::foreign_keys(conn).await?
     };

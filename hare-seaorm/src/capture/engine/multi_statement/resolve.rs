@@ -21,8 +21,8 @@ use crate::capture::engine::plan::{CascadeLookup, Plan};
 use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::schema::catalog::{columns_changed_by_upsert, may_be_referenced};
 use crate::capture::schema::lookup::{
-    Cascades, block_new_foreign_keys, cascades_of_locked, check_upsert_and_read_indexes,
-    reject_cascading_upsert,
+    Cascades, acquire_sqlite_write_lock, block_new_foreign_keys, cascades_of_locked,
+    check_upsert_and_read_indexes, reject_cascading_upsert,
 };
 use crate::capture::sql::{Conflict, InsertParts};
 use crate::connection::{Conn, MysqlIndex};
@@ -139,7 +139,8 @@ async fn resolve_insert<'p>(
     let indexes = match check_upsert(conn, entity, &parts, &parts.changed_columns).await {
         // The catalog may show that the offending column keeps its value.
         Err(error) if is_refusal(&error) => {
-            // This lock also blocks new unique indexes.
+            // These locks also block new unique indexes.
+            acquire_sqlite_write_lock(conn, entity).await?;
             block_new_foreign_keys(conn, entity).await?;
             let changed = columns_changed_by_upsert(conn, &entity.table, &parts).await?;
             check_upsert(conn, entity, &parts, &changed).await?
