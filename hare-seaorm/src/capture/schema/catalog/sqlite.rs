@@ -126,12 +126,9 @@ async fn look_up_on_connection(
     if !state.enforces_keys {
         return Ok(Keys::Listed(Vec::new()));
     }
-    // A connection of an unknown type may be a pool, whose connections share only `main`.
-    if let Kind::Unknown(_) = conn.kind() {
-        return Ok(Keys::OfMain(load(conn, "main").await?.schema));
-    }
     let main = match state.stamped.take() {
         Some(main) => main,
+        None if may_be_pool(conn) => load(conn, "main").await?.schema,
         None => load_and_stamp(conn).await?,
     };
     if state.is_in_main(&main, table) {
@@ -182,6 +179,11 @@ impl ConnectionState {
     }
 }
 
+/// Returns true for a connection of an unknown type, which cannot be pinned to one session.
+fn may_be_pool(conn: Conn<'_>) -> bool {
+    matches!(conn.kind(), Kind::Unknown(_))
+}
+
 fn find(is_wanted: impl Fn(&&Entry) -> bool) -> Option<Entry> {
     CACHE.lock().iter().find(is_wanted).cloned()
 }
@@ -195,7 +197,8 @@ async fn load_and_stamp(conn: Conn<'_>) -> Result<Arc<Schema>, DbErr> {
             error = %Chain(&error),
             "the SQLite connection is read-only, so each foreign key lookup reads the schema"
         ),
-        result => drop(result?),
+        Err(error) => return Err(error),
+        Ok(_) => {}
     }
     Ok(schema)
 }
@@ -225,8 +228,11 @@ async fn load(conn: Conn<'_>, database: &str) -> Result<Entry, DbErr> {
             keys,
         }),
     };
-    // Outside a transaction, the schema can change between these queries.
-    if read_text(conn, database).await?.1 == entry.schema.text {
+    // Outside a transaction, the schema can change between these queries. The connections of a pool
+    // share only the main database.
+    if (database == "main" || !may_be_pool(conn))
+        && read_text(conn, database).await?.1 == entry.schema.text
+    {
         let mut cache = CACHE.lock();
         cache.push_front(entry.clone());
         cache.truncate(MAX_ENTRIES);
