@@ -117,10 +117,7 @@ impl<'a> Conn<'a> {
     /// Wraps a transaction that the library began for writing. On SQLite such a transaction is
     /// `IMMEDIATE`, so it is never [deferred](Self::may_be_deferred).
     pub(crate) fn from_write_transaction(transaction: &'a DatabaseTransaction) -> Self {
-        Self {
-            may_be_deferred: false,
-            ..Self::new(transaction)
-        }
+        Self::new(transaction).with_write_lock()
     }
 
     /// Returns a connection whose statements use the session lock that `guard` holds, instead of

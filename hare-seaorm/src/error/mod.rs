@@ -44,8 +44,12 @@ use crate::logs::Chain;
 pub fn is_retryable(error: &DbErr) -> bool {
     match Error::find(error) {
         Some(inner) => inner.is_retryable(),
-        None => is_lock_timeout(error) || ErrorClass::of(error) == Some(ErrorClass::Retryable),
+        None => is_conflict_or_lock_timeout(error),
     }
+}
+
+fn is_conflict_or_lock_timeout(error: &DbErr) -> bool {
+    is_lock_timeout(error) || ErrorClass::of(error) == Some(ErrorClass::Retryable)
 }
 
 /// The error type of this library.
@@ -266,12 +270,11 @@ impl Error {
     pub fn is_retryable(&self) -> bool {
         match self {
             Error::Retryable { .. } => true,
-            Error::Database { source, .. } if is_lock_timeout(source) => true,
-            Error::RolledBack {
-                source: Some(source),
-            } => is_lock_timeout(source) || ErrorClass::of(source) == Some(ErrorClass::Retryable),
             Error::Database { source, .. }
-            | Error::Integrity {
+            | Error::RolledBack {
+                source: Some(source),
+            } => is_conflict_or_lock_timeout(source),
+            Error::Integrity {
                 source: Some(source),
                 ..
             } => ErrorClass::of(source) == Some(ErrorClass::Retryable),

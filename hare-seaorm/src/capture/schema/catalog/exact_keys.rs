@@ -4,12 +4,12 @@
 //! Equal values can still differ, as `a` and `A` do in a case-insensitive collation, or `1.0` and
 //! `1.00` in a `numeric`. A column is *exact* if its unique indexes match only identical values.
 
-use itertools::Itertools;
 use sea_orm::{DbBackend, DbErr, Statement, Value};
 
-use crate::capture::data::table_name::{TableName, same_name};
-use crate::capture::sql::{InsertParts, quoted};
+use crate::capture::data::table_name::{TableName, same_name, table_ref};
+use crate::capture::sql::InsertParts;
 use crate::connection::{CatalogScope, Conn};
+use crate::store::table::quoted;
 
 /// Returns the columns that the upsert `parts` can change in a conflicting row of `table`.
 pub(crate) async fn columns_changed_by_upsert(
@@ -59,8 +59,7 @@ fn exact_columns_query(backend: DbBackend, table: &TableName) -> Statement {
     let sql = match backend {
         // <https://www.postgresql.org/docs/current/collation.html#COLLATION-NONDETERMINISTIC>
         DbBackend::Postgres => {
-            let names = table.schema.iter().chain([&table.table]);
-            values = vec![names.map(|name| quoted(name)).join(".").into()];
+            values = vec![quoted(backend, table_ref(table)).into()];
             "SELECT a.attname::text FROM pg_catalog.pg_attribute a \
              JOIN pg_catalog.pg_class r ON r.oid = a.attrelid AND r.relkind IN ('r', 'p') \
              JOIN pg_catalog.pg_type t ON t.oid = a.atttypid \
