@@ -38,7 +38,7 @@ macro_rules! model_with_library_columns {
             pub attempts: i32,
             /// The event's attempt limit, or `None` to use the relay's limit.
             pub max_attempts: Option<i32>,
-            /// The error message of the last failed attempt.
+            /// The error message of the last failed attempt, deferral or outage.
             #[sea_orm(column_type = "Text", nullable)]
             pub last_error: Option<String>,
             /// When the event is next due, after a failure or a delay. `None` means immediately.

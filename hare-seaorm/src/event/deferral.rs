@@ -3,9 +3,33 @@
 //!
 //! A deferral sets `next_attempt_at` and `last_error`, and can leave `attempts` at 0. A dead letter
 //! that an operator has retried looks the same, so a deferral marks `last_error` with a prefix.
+//!
+//! An outage has a prefix too. It changes only `last_error`, so that other processes can report it.
 
 /// The start of the `last_error` of a deferred event. It contains no `LIKE` wildcard and no quote.
 pub(crate) const DEFERRAL_PREFIX: &str = "deferred: ";
+
+/// Precedes the error of a send that found the receiver unavailable and counted no attempt. It can
+/// follow [`DEFERRAL_PREFIX`], and contains no `LIKE` wildcard and no quote.
+pub(crate) const OUTAGE_PREFIX: &str = "receiver unavailable: ";
+
+/// Returns the `last_error` that replaces `previous` after an outage. A deferred event stays marked
+/// as deferred, because its `next_attempt_at` is still that of the deferral.
+pub(crate) fn outage_text(previous: Option<&str>, error: &str) -> String {
+    let deferral = if is_deferral(previous) {
+        DEFERRAL_PREFIX
+    } else {
+        ""
+    };
+    format!("{deferral}{OUTAGE_PREFIX}{error}")
+}
+
+/// Returns the delivery's error if `last_error` is an [`outage_text`].
+#[cfg(feature = "dashboard")]
+pub(crate) fn outage_error(last_error: &str) -> Option<&str> {
+    let text = last_error.strip_prefix(DEFERRAL_PREFIX);
+    text.unwrap_or(last_error).strip_prefix(OUTAGE_PREFIX)
+}
 
 /// Returns whether `last_error` was written by a deferral.
 pub(crate) fn is_deferral(last_error: Option<&str>) -> bool {

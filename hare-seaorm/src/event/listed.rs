@@ -24,7 +24,7 @@ pub struct ListedEvent {
     pub status: Status,
     /// The number of failed attempts.
     pub attempts: i32,
-    /// The error message of the last failed attempt.
+    /// The error message of the last failed attempt, deferral or outage.
     pub last_error: Option<String>,
     /// The payload, or `None` if it was not requested or is not valid JSON.
     pub payload: Option<JsonText>,

@@ -133,7 +133,7 @@ pub trait OutboxEvent: ModelTrait + FromQueryResult + Clone + Send + Sync + 'sta
     /// Returns how often relays have claimed the event without recording an outcome, for example
     /// because they crashed.
     fn claims(&self) -> i32;
-    /// Returns the error message of the last failed attempt.
+    /// Returns the error message of the last failed attempt, deferral or outage.
     fn last_error(&self) -> Option<&str>;
     /// Returns when the event was marked as delivered.
     fn published_at(&self) -> Option<DateTimeUtc>;

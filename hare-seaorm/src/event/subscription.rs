@@ -69,7 +69,7 @@ pub struct EventInSubscription {
     pub status: Status,
     /// The number of failed attempts.
     pub attempts: i32,
-    /// The error message of the last failed attempt.
+    /// The error message of the last failed attempt, deferral or outage.
     pub last_error: Option<String>,
     /// When the event was delivered to this subscription.
     pub published_at: Option<DateTimeUtc>,

@@ -23,6 +23,8 @@ pub(super) struct Outcomes<M> {
     pub(super) deferred: Vec<Deferral>,
     /// Events that can be claimed again at once, without counting an attempt.
     pub(super) released: Vec<i64>,
+    /// The sequence and new `last_error` of each event that found its receiver unavailable.
+    pub(super) outages: Vec<(i64, String)>,
     /// The values for the delivery's report column.
     pub(super) reports: Vec<(EventRef, serde_json::Value)>,
 }

@@ -111,6 +111,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         self.settle_delivered(&outcomes.delivered).await;
         let attempts = self.settle_failed(failures).await;
         self.settle_deferred(outcomes.deferred).await;
+        self.record_outages(outcomes.outages).await;
         self.settle_released(outcomes.released).await;
 
         let freed_keys = Vec::from_iter(std::mem::take(&mut self.freed_keys));
@@ -253,6 +254,17 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             .await;
         let sequences = deferrals.iter().map(|deferral| deferral.sequence).collect();
         self.count_released(recorded, sequences);
+    }
+
+    /// Stores the errors of outages. Their events must not have been released yet.
+    async fn record_outages(&mut self, mut outages: Vec<(i64, String)>) {
+        outages.sort_unstable();
+        let store = &self.context.store;
+        let token = self.token;
+        let recorded = self
+            .with_retries(|| store.set_last_errors(token, &outages).boxed())
+            .await;
+        self.settled.keep_error(recorded);
     }
 
     async fn settle_released(&mut self, mut sequences: Vec<i64>) {

@@ -124,6 +124,22 @@ impl Store {
         Ok(())
     }
 
+    /// Sets only the `last_error` of each listed sequence that the claim `token` still holds.
+    pub(crate) async fn set_last_errors(
+        &self,
+        token: Uuid,
+        errors: &[(i64, String)],
+    ) -> Result<(), Error> {
+        for chunk in errors.chunks(MAX_CHUNK_ROWS) {
+            let record_chunk = |charset| {
+                let statement = last_errors_statement(&self.names, token, chunk, charset);
+                self.execute("recording an outage", statement)
+            };
+            Charset::Unicode.with_fallback(record_chunk).await?;
+        }
+        Ok(())
+    }
+
     /// Like [`release`](Self::release), but leaves `claims` unchanged. Use it for possible poison
     /// events, which may be crashing the relay. Relays recognise such events by their `claims`
     /// count, and claim them individually.
@@ -250,6 +266,22 @@ fn defer_statement(
         uncount_claim = Fragment::text(UNCOUNT_CLAIM),
         clear_lease = Fragment::text(CLEAR_LEASE),
         is_held = is_held(backend, token, &sequences),
+    )
+}
+
+fn last_errors_statement(
+    names: &TableNames,
+    token: Uuid,
+    errors: &[(i64, String)],
+    charset: Charset,
+) -> Statement {
+    let sequences: Vec<i64> = errors.iter().map(|(sequence, _)| *sequence).collect();
+    statement!(
+        names,
+        "UPDATE {table}{by_primary} SET last_error = {texts}\
+         \nWHERE {scope}{is_held}",
+        texts = case_by_sequence(errors, |(sequence, text)| (*sequence, charset.text(text))),
+        is_held = is_held(names.backend, token, &sequences),
     )
 }
 
@@ -387,6 +419,7 @@ mod tests {
             renew_statement(names, token, Duration::from_secs(60), &[1, 2]),
             held_statement(names, token, &[1, 2], RowLock::ForUpdate),
             defer_statement(names, token, &[deferral], Charset::Unicode),
+            last_errors_statement(names, token, &[(1, "down".to_owned())], Charset::Unicode),
         ]
     }
 

@@ -65,6 +65,17 @@ pub(super) fn has_been_postponed(prefix: &str) -> Fragment {
     )
 }
 
+/// Returns the condition that the last send of the row `o` found its receiver unavailable and
+/// counted no attempt. The condition can be null, so it must not be negated.
+#[cfg(feature = "dashboard")]
+pub(super) fn has_outage() -> Fragment {
+    sql!(
+        "(o.last_error LIKE '{outage}%' OR o.last_error LIKE '{deferral}{outage}%')",
+        outage = Fragment::text(crate::event::deferral::OUTAGE_PREFIX),
+        deferral = Fragment::text(DEFERRAL_PREFIX),
+    )
+}
+
 /// Returns the condition that the pending row `alias` has been due at some point, that is, it was
 /// never delayed or its delay has elapsed. Events that are parked, deferred or await a retry count
 /// too.

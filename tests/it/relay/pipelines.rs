@@ -236,7 +236,8 @@ async fn an_unavailable_route_with_many_topics_does_not_delay_another(t: TestDb)
     let untouched = format!("{UNPUBLISHED} AND attempts = 0 AND claims = 0 AND last_error IS NULL");
     assert_eq!(
         (t.count(UNPUBLISHED).await, t.count(&untouched).await),
-        (2_001, 2_001)
+        (2_001, 2_000),
+        "only the event that was sent has an error"
     );
 
     down.recover();

@@ -82,7 +82,12 @@ async fn an_unavailable_route_waits_alone_and_is_probed_after_each_backoff(t: Te
             outcome += relay.flush(100).await.unwrap();
             assert_eq!(counts(outcome), (6, 5, 1), "after {backoff:?}");
         }
-        for sequence in &waiting {
+        let probe = row(&t, waiting[0]).await;
+        assert_eq!(
+            (probe.attempts, probe.claims, probe.lease_token),
+            (0, 0, None)
+        );
+        for sequence in &waiting[1..] {
             assert_untouched(&t, *sequence).await;
         }
         dead.recover();

@@ -105,9 +105,11 @@ async fn an_outage_counts_no_attempts_and_is_probed_with_one_event_after_each_ba
     }
     for sequence in all {
         let row = row(&t, sequence).await;
+        let error =
+            (sequence == all[0]).then(|| "receiver unavailable: connection refused".to_owned());
         assert_eq!(
             (row.attempts, row.claims, row.last_error, row.lease_token),
-            (0, 0, None, None)
+            (0, 0, error, None)
         );
     }
     receiver.recover();
@@ -259,6 +261,30 @@ async fn an_event_that_waited_too_long_for_its_receiver_fails_like_any_other(t: 
         (1, 0, 1)
     );
     assert_eq!(row(&t, old).await.attempts, 1);
+}
+
+#[on_every_backend]
+async fn an_outage_does_not_make_a_scheduled_event_overdue(t: TestDb) {
+    let [scheduled] = write_keys(&t, [""]).await;
+    let (old, due) = (at(&t, -7200.0), at(&t, -1.0));
+    set(
+        &t,
+        scheduled,
+        &format!("created_at = {old}, next_attempt_at = {due}"),
+    )
+    .await;
+    let receiver = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    let relay = relay.max_unavailable(60 * MINUTE);
+    for error in [
+        DeliveryError::unavailable("connection refused"),
+        DeliveryError::unavailable("connection refused"),
+        DeliveryError::throttled("slow down", SECOND),
+    ] {
+        receiver.fail_next_with(error);
+        assert_eq!(relay.poll_once().await.unwrap().released, 1);
+        clock.advance(MINUTE);
+    }
 }
 
 #[on_every_backend]

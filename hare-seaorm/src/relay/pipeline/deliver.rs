@@ -18,7 +18,7 @@ use crate::delivery::{
     BatchLimits, BatchPermit, DeliveryError, Receipt, SendControl, StopSignal, deliver_traced_batch,
 };
 use crate::error::Error;
-use crate::event::deferral::{DEFERRAL_PREFIX, is_deferral};
+use crate::event::deferral::{DEFERRAL_PREFIX, OUTAGE_PREFIX, is_deferral, outage_text};
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::breaker::Destination;
 use crate::relay::lane::Lane;
@@ -273,6 +273,10 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         }
 
         if is_blocked || (error.is_unavailable() && !self.is_overdue(due_since(&event))) {
+            if !is_blocked {
+                let text = outage_text(event.last_error(), &error.text_with_answer());
+                self.outcomes.outages.push((sequence, storable_text(&text)));
+            }
             self.release_unsent(&event);
         } else if error.is_throttled() && !self.is_overdue(throttled_since(&event)) {
             self.defer(sequence, &error.text_with_answer(), error.throttle_delay());
@@ -321,7 +325,9 @@ fn due_since(event: &impl OutboxEvent) -> DateTimeUtc {
 /// Like [`due_since`], but also ignores a due time that a failure has set. An event that is overdue
 /// then stays overdue.
 fn throttled_since(event: &impl OutboxEvent) -> DateTimeUtc {
-    if event.last_error().is_some() {
+    // An outage alone leaves the due time unchanged.
+    let has_set_due_time = |error: &str| event.attempts() > 0 || !error.starts_with(OUTAGE_PREFIX);
+    if event.last_error().is_some_and(has_set_due_time) {
         event.created_at()
     } else {
         due_since(event)
