@@ -105,6 +105,8 @@ pub(super) struct SubscriptionState {
     pub(super) is_local: bool,
     /// Whether the application's last definition of it was invalid.
     pub(super) is_invalid: bool,
+    /// When this relay last failed to copy its retained events or to run its backfill.
+    pub(super) start_failed_at: Option<Instant>,
     /// The state of its pipeline, once it has had events.
     pub(super) queue: Option<Arc<RelayState>>,
     /// The last measurement.
