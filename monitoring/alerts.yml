@@ -68,6 +68,18 @@ groups:
           summary: No relay serves the subscription {{ $labels.subscription }}
           description: Start a relay for it, or run `hare-outbox subscriptions remove`.
 
+      # Relays take turns at a start, so their failures are added up. A single one does not fire.
+      - alert: HareOutboxSubscriptionStartFailing
+        expr: |
+          sum by (job, outbox, subscription)
+            (increase(hare_outbox_subscription_starts_failed_total[5m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The subscription {{ $labels.subscription }} keeps failing to start
+          description: The log event `hare.subscription_start_failed` has the error.
+
       # The gauge includes the dead letters of all subscriptions.
       - alert: HareOutboxDeadLetters
         expr: max by (job, outbox) (hare_outbox_dead_letters) > 0

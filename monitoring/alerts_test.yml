@@ -195,6 +195,26 @@ tests:
               description: Start a relay for it, or run `hare-outbox subscriptions remove`.
       - { alertname: HareOutboxSubscriptionUnserved, eval_time: 8m, exp_alerts: [] }
 
+  - name: a start that keeps failing fires once until it succeeds, and a single failure does not
+    interval: 1m
+    input_series:
+      - series: hare_outbox_subscription_starts_failed_total{job="shop", instance="a", outbox="orders", subscription="search"}
+        values: 1+1x4 5x15
+      - series: hare_outbox_subscription_starts_failed_total{job="shop", instance="b", outbox="orders", subscription="search"}
+        values: _x4 1+1x8 9x7
+      - series: hare_outbox_subscription_starts_failed_total{job="shop", instance="a", outbox="orders", subscription="mail"}
+        values: 1 2x19
+    alert_rule_test:
+      - { alertname: HareOutboxSubscriptionStartFailing, eval_time: 10m, exp_alerts: [] }
+      - alertname: HareOutboxSubscriptionStartFailing
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: shop, outbox: orders, subscription: search }
+            exp_annotations:
+              summary: The subscription search keeps failing to start
+              description: The log event `hare.subscription_start_failed` has the error.
+      - { alertname: HareOutboxSubscriptionStartFailing, eval_time: 19m, exp_alerts: [] }
+
   - name: a relay whose subscriptions fail together fires once
     interval: 1m
     input_series:

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::state::{PipelineState, RelayState, SubscriptionStates};
 use crate::store::clock::Clock;
 
-/// How long a successful round trip or a failed poll determines the health.
+/// How long a successful round trip, a failed poll or a failed start determines the health.
 const MAX_EVIDENCE_AGE: Duration = Duration::from_secs(30);
 
 /// A snapshot of a relay's health, from [`RelayHandle::health`](super::RelayHandle::health).
@@ -86,6 +86,9 @@ pub enum ReceiverState {
     Starting,
     /// No relay has served the subscription for a minute. Its events accumulate.
     Unserved,
+    /// The subscription would be [`Starting`](Self::Starting), but this relay failed less than 30 s
+    /// ago to copy its retained events or to run its backfill. The relay retries at each poll.
+    StartFailed,
 }
 
 impl ReceiverState {
@@ -98,6 +101,7 @@ impl ReceiverState {
         Self::PollFailed,
         Self::Starting,
         Self::Unserved,
+        Self::StartFailed,
     ];
 
     /// Returns the state's name as it is serialised, such as `rate_limited`.
@@ -110,6 +114,7 @@ impl ReceiverState {
             Self::PollFailed => "poll_failed",
             Self::Starting => "starting",
             Self::Unserved => "unserved",
+            Self::StartFailed => "start_failed",
         }
     }
 }
@@ -218,7 +223,11 @@ fn subscription_health(subscriptions: &SubscriptionStates, now: Instant) -> Vec<
         let state = match state {
             _ if !entry.is_served_here() => ReceiverState::Unserved,
             ReceiverState::Idle | ReceiverState::Delivering if !stored.is_started => {
-                ReceiverState::Starting
+                if entry.start_failed_at.is_some_and(|at| is_recent(at, now)) {
+                    ReceiverState::StartFailed
+                } else {
+                    ReceiverState::Starting
+                }
             }
             state => state,
         };

@@ -44,6 +44,10 @@ const COUNTERS: &[(&str, &str)] = &[
         "hare_outbox_polls_failed_total",
         "Polls in which a running relay failed to claim events or record outcomes",
     ),
+    (
+        "hare_outbox_subscription_starts_failed_total",
+        "Failed attempts to copy a subscription's retained events or to run its backfill",
+    ),
 ];
 
 /// The name and HELP text of each histogram.
@@ -243,6 +247,13 @@ fn record_subscription(outbox: &str, name: &str, dead_letters: u64, is_unserved:
     counter!("hare_outbox_polls_failed_total", &labels).increment(0);
 }
 
+/// Counts a failed attempt to start the subscription `name`.
+#[cfg(feature = "metrics")]
+pub(super) fn record_failed_start(outbox: &str, name: &str) {
+    let labels = labels(outbox, "subscription", name);
+    counter!("hare_outbox_subscription_starts_failed_total", &labels).increment(1);
+}
+
 /// Resets the gauges of a subscription that this relay no longer reports, which ends its alerts.
 #[cfg(feature = "metrics")]
 pub(super) fn clear_subscription(outbox: &str, name: &str) {
@@ -268,6 +279,9 @@ pub(super) fn record_reports(_: &[Report], _: Option<&str>) {}
 
 #[cfg(not(feature = "metrics"))]
 pub(super) fn clear_subscription(_: &str, _: &str) {}
+
+#[cfg(not(feature = "metrics"))]
+pub(super) fn record_failed_start(_: &str, _: &str) {}
 
 #[cfg(not(feature = "metrics"))]
 pub(super) fn record_claim(_: &'static str, _: usize, _: Duration) {}

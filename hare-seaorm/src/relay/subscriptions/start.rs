@@ -5,6 +5,9 @@
 //! the subscription, so it is dispatched to it. No relay claims the subscription's events until the
 //! copy has ended. Tested in `tests/it/subscriptions/` and `tests/faults/`.
 
+use std::panic::{AssertUnwindSafe, resume_unwind};
+
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -15,6 +18,7 @@ use crate::error::Error;
 use crate::event::subscription::{Start, StoredSubscription};
 use crate::outbox::OutboxEntity;
 use crate::relay::context::RunContext;
+use crate::relay::telemetry;
 
 /// Does the work of the subscription's start, unless another relay is doing it. Returns whether
 /// this call has completed it.
@@ -26,8 +30,37 @@ pub(super) async fn start<E: OutboxEntity>(
     stored: &StoredSubscription,
     stop: &StopSignal,
 ) -> Result<bool, Error> {
-    let store = &root.store;
     let token = Uuid::now_v7();
+    let result = AssertUnwindSafe(attempt(root, stored, token, stop))
+        .catch_unwind()
+        .await;
+    if !matches!(result, Ok(Ok(_))) {
+        report_failure(root, stored);
+        // The position is not saved, because a failover may have lost the last batches. If this
+        // statement fails, the lease expires.
+        drop(root.store.fail_start(stored.id, token).await);
+    }
+    result.unwrap_or_else(|panic| resume_unwind(panic))
+}
+
+/// Reports a failed attempt to the metrics and health checks.
+fn report_failure<E: OutboxEntity>(root: &RunContext<E>, stored: &StoredSubscription) {
+    telemetry::record_failed_start(root.store.outbox(), &stored.name);
+    if let Some(states) = &root.state.subscriptions
+        && let Some(entry) = states.entries.lock().get_mut(&stored.id)
+    {
+        entry.start_failed_at = Some(root.store.clock().monotonic());
+    }
+}
+
+/// Takes the lease as `token` and does the work. After an error, the caller releases the lease.
+async fn attempt<E: OutboxEntity>(
+    root: &RunContext<E>,
+    stored: &StoredSubscription,
+    token: Uuid,
+    stop: &StopSignal,
+) -> Result<bool, Error> {
+    let store = &root.store;
     let lease = idle_timeout(&root.options);
     if stop.is_requested() || !store.lease_start(stored.id, token, lease).await? {
         return Ok(false);
@@ -47,19 +80,15 @@ pub(super) async fn start<E: OutboxEntity>(
             }
         }
     };
-    let result = tokio::select! {
-        result = work(root, stored, token, &position) => result.map(|()| true),
-        () = renew => Ok(false),
-        () = stop.requested() => Ok(false),
+    let is_complete = tokio::select! {
+        result = work(root, stored, token, &position) => result.map(|()| true)?,
+        () = renew => false,
+        () = stop.requested() => false,
     };
-    if !matches!(result, Ok(true)) {
-        if result.is_err() {
-            // The cause may be a failover that has lost the last batches.
-            *position.lock() = None;
-        }
+    if !is_complete {
         // If this fails, the lease expires.
         drop(save(None).await);
-        return result;
+        return Ok(false);
     }
     let is_finished = store.finish_start(stored.id, token).await?;
     if is_finished {

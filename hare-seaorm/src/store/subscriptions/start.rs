@@ -16,6 +16,9 @@ use crate::store::table::TableNames;
 
 const DURING: &str = "starting a subscription";
 
+/// The `lease_token` between a failed attempt and the next one. No relay uses it as its token.
+pub(super) const FAILED_TOKEN: Uuid = Uuid::nil();
+
 impl Store {
     /// Takes the lease on the start of the subscription `id`. Returns false if another relay holds
     /// it, or if the subscription has been started or removed.
@@ -48,6 +51,12 @@ impl Store {
     ) -> Result<bool, Error> {
         let statement = save_statement(&self.names, id, token, position, lease);
         Ok(self.execute(DURING, statement).await? > 0)
+    }
+
+    /// Releases the lease, if `token` still holds it, and records that the attempt has failed.
+    pub(crate) async fn fail_start(&self, id: i64, token: Uuid) -> Result<(), Error> {
+        let statement = fail_statement(&self.names, id, token);
+        self.execute(DURING, statement).await.map(drop)
     }
 
     /// Marks the subscription as started. Returns false if `token` no longer holds the lease.
@@ -96,6 +105,17 @@ fn save_statement(
     )
 }
 
+fn fail_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET lease_token = {failed}, lease_until = NULL\
+         \nWHERE id = {id} AND lease_token = {token}",
+        failed = FAILED_TOKEN,
+        id,
+        token,
+    )
+}
+
 fn finish_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
     statement!(
         names,
@@ -118,5 +138,6 @@ mod tests {
         position_statement(names, 1),
         save_statement(names, 1, Uuid::nil(), None, None),
         finish_statement(names, 1, Uuid::nil()),
+        fail_statement(names, 1, Uuid::nil()),
     ]);
 }
