@@ -4,6 +4,7 @@
 mod audit_log;
 mod browser;
 mod changes;
+mod failures;
 mod mounting;
 mod page_size;
 mod pages;

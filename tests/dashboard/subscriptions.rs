@@ -601,3 +601,20 @@ async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
         assert!(queries.len() < 40, "{link}: {queries:#?}");
     }
 }
+
+#[on_every_backend]
+async fn a_long_topic_list_is_shortened_and_counted(t: TestDb) {
+    create_subscription_tables(&t).await;
+    let admin = OutboxAdmin::new(t.db.clone());
+    admin.create_subscription("customer").await.unwrap();
+    let topics = Vec::from_iter((0..10_000).map(|number| format!("<topic>{number}")));
+    let topics = serde_json::json!(topics);
+    t.execute(&format!("UPDATE hare_subscription SET topics = '{topics}'"))
+        .await;
+    let site = site(&t).await;
+    for link in ["", "?show=subscriptions", "?subscription=customer"] {
+        let page = site.page(link).await;
+        assert!(page.len() < 30_000, "{link}: {} bytes", page.len());
+        assert_contains(&page, &["&lt;topic&gt;0, ", "\u{2026} (10,000 in total)"]);
+    }
+}

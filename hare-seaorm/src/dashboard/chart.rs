@@ -49,18 +49,23 @@ pub(super) fn throughput(minutes: &[MinuteStats], published: &str) -> Html {
 }
 
 /// Renders the number of pending events. Returns `None` if that number is unknown for any minute.
-pub(super) fn backlog(minutes: &[MinuteStats]) -> Option<Html> {
+///
+/// `label` names those events: `Pending` or `Undispatched`.
+pub(super) fn backlog(minutes: &[MinuteStats], label: &str) -> Option<Html> {
     let is_known = minutes.iter().all(|minute| minute.pending.is_some());
     let pending = |minute: &MinuteStats| minute.pending.unwrap_or(0);
-    is_known.then(|| area_chart(minutes, "Pending", pending, format_number, " pending"))
+    let suffix = format!(" {}", label.to_lowercase());
+    is_known.then(|| area_chart(minutes, label, pending, format_number, &suffix))
 }
 
 /// Renders how long the oldest pending event had been due at the end of each minute.
-pub(super) fn oldest_pending_age(minutes: &[MinuteStats]) -> Html {
+///
+/// `label` is the same as for [`backlog`].
+pub(super) fn oldest_pending_age(minutes: &[MinuteStats], label: &str) -> Html {
     let format_age = |seconds| format_duration(Duration::from_secs(seconds));
     area_chart(
         minutes,
-        "Oldest pending",
+        &format!("Oldest {}", label.to_lowercase()),
         |minute| minute.oldest_age_secs,
         format_age,
         "",
@@ -188,7 +193,7 @@ mod tests {
             delivered: 2,
             ..MinuteStats::default()
         };
-        assert!(backlog(&[minute]).is_none());
+        assert!(backlog(&[minute], "Pending").is_none());
         let shown = throughput(&[minute], "delivered").into_string();
         assert!(
             shown.contains("<title>00:00: 2 delivered, 3 written</title>"),

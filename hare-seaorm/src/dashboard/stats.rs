@@ -11,7 +11,7 @@ use crate::admin::OutboxAdmin;
 use crate::admin::search::RecentActivity;
 use crate::error::Error;
 use crate::store::search::{
-    CountsByMinute, ErrorGroup, FinishedCount, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS,
+    CountsByMinute, ErrorGroup, FinishedCount, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS, OutageGroup,
     UndeliveredCounts,
 };
 
@@ -19,6 +19,7 @@ use crate::store::search::{
 pub(super) const OVERDUE_AFTER: Duration = Duration::from_secs(60);
 
 const MAX_TOP_ERRORS: usize = 10;
+const MAX_OUTAGES: usize = 5;
 
 /// The number of minutes over which the delivery rate is averaged.
 const RATE_WINDOW_MINUTES: usize = 5;
@@ -34,6 +35,7 @@ pub(super) struct OutboxStats {
     pub(super) topics: Vec<UndeliveredCounts>,
     /// The most frequent last errors of undelivered events.
     pub(super) top_errors: Vec<ErrorGroup>,
+    pub(super) outages: Vec<OutageGroup>,
     pub(super) last_hour: LastHour,
     /// Whether `last_hour` may lack deliveries: see [`RecentActivity::omits_old_events`].
     pub(super) omits_old_events: bool,
@@ -68,6 +70,7 @@ impl OutboxStats {
         let mut topics = store.count_undelivered().await?;
         topics.sort_by_key(urgency);
         let top_errors = store.top_errors(MAX_TOP_ERRORS).await?;
+        let outages = store.outages(MAX_OUTAGES).await?;
         let activity = admin.recent_activity().await?;
         let pending = store.count_pending().await?;
         Ok(Self {
@@ -76,11 +79,12 @@ impl OutboxStats {
             last_hour: LastHour::reconstruct(&activity, pending, earliest_due(&topics)),
             topics,
             top_errors,
+            outages,
             omits_old_events: activity.omits_old_events,
         })
     }
 
-    /// Returns true if `topics` and `top_errors` cover only some of the pending events.
+    /// Returns true if `topics`, `top_errors` and `outages` cover only some of the pending events.
     pub(super) fn is_partial(&self) -> bool {
         self.pending > MAX_SCANNED_EVENTS as u64
     }

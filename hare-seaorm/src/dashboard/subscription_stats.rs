@@ -13,6 +13,7 @@ use crate::event::Backlog;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicFilter;
 use crate::store::subscriptions::SubscriptionBacklog;
+use crate::store::subscriptions::failures::SubscriptionFailures;
 
 /// How far back the search for bypassed events reaches.
 pub(super) const BYPASS_WINDOW: Duration = Duration::from_secs(10 * 60);
@@ -22,9 +23,15 @@ pub(super) const BYPASS_WINDOW: Duration = Duration::from_secs(10 * 60);
 pub(super) enum Condition {
     /// No relay has served it for a minute.
     Unserved,
+    /// The last attempt to copy its retained events or to run its backfill failed.
+    StartFailed,
+    /// The last send of a pending event found the receiver unavailable.
+    Unavailable,
     DeadLetters,
-    /// It has an event that has been due for [`OVERDUE_AFTER`].
+    /// One of its events, or an undispatched one, has been due for [`OVERDUE_AFTER`].
     Lagging,
+    /// A pending event has had a failed attempt or a deferral.
+    Retrying,
     /// It has a pause of its own, for some or all of its topics.
     Paused,
     /// It is still to get its retained events or its backfill.
@@ -33,10 +40,13 @@ pub(super) enum Condition {
 
 impl Condition {
     /// All conditions, most urgent first.
-    pub(super) const ALL: [Self; 5] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::Unserved,
+        Self::StartFailed,
+        Self::Unavailable,
         Self::DeadLetters,
         Self::Lagging,
+        Self::Retrying,
         Self::Paused,
         Self::Starting,
     ];
@@ -47,6 +57,7 @@ impl Condition {
 pub(super) struct SubscriptionState {
     pub(super) stored: StoredSubscription,
     pub(super) backlog: SubscriptionBacklog,
+    failures: SubscriptionFailures,
     is_paused: bool,
 }
 
@@ -58,16 +69,19 @@ impl SubscriptionState {
     pub(super) fn has(&self, condition: Condition) -> bool {
         match condition {
             Condition::Unserved => self.backlog.is_unserved,
+            Condition::StartFailed => self.failures.has_start_failed,
+            Condition::Unavailable => self.failures.is_unavailable,
             Condition::DeadLetters => self.backlog.dead_lettered > 0,
             Condition::Lagging => self.backlog.lag.is_some_and(|lag| lag >= OVERDUE_AFTER),
+            Condition::Retrying => self.failures.is_retrying,
             Condition::Paused => self.is_paused,
-            Condition::Starting => !self.stored.is_started,
+            Condition::Starting => !self.stored.is_started && !self.failures.has_start_failed,
         }
     }
 
     /// Returns the sort key: its conditions, then the most dead letters. The lag is left out,
     /// because it would reorder the rows at each refresh.
-    fn urgency(&self) -> Reverse<([bool; 5], u64)> {
+    fn urgency(&self) -> Reverse<([bool; Condition::ALL.len()], u64)> {
         let conditions = Condition::ALL.map(|condition| self.has(condition));
         Reverse((conditions, self.backlog.dead_lettered))
     }
@@ -90,13 +104,18 @@ impl SubscriptionStats {
         let store = admin.store()?.for_outbox();
         let set = store.subscriptions().await?;
         let backlogs = store.subscription_backlogs().await?;
+        let failures = store.subscription_failures().await?;
         let paused = store.paused_subscriptions(&set).await?;
         let undispatched = store.backlog(&TopicFilter::default()).await?;
         let bypassed = store.bypassed_events(Some(BYPASS_WINDOW)).await?;
         let mut subscriptions = Vec::from_iter(set.0.into_iter().filter_map(|stored| {
+            // A subscription that was removed between the queries has no backlog.
+            let mut backlog = *backlogs.get(&stored.id)?;
+            // As in health checks, a subscription lags at least as much as dispatching does.
+            backlog.lag = backlog.lag.max(undispatched.oldest_pending_age);
             Some(SubscriptionState {
-                // A subscription that was removed between the queries has no backlog.
-                backlog: *backlogs.get(&stored.id)?,
+                backlog,
+                failures: *failures.get(&stored.id)?,
                 is_paused: paused.contains(&stored.id),
                 stored,
             })

@@ -25,7 +25,7 @@ use super::status::read_recorded;
 use super::subscriptions::DISPATCHED_MARKER;
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_indexed};
-use super::waiting::{due_since, has_been_due, has_been_postponed};
+use super::waiting::{due_since, has_been_due, has_been_postponed, has_outage};
 use crate::error::Error;
 use crate::event::RecordedChanges;
 use crate::event::listed::ListedEvent;
@@ -206,6 +206,20 @@ impl Store {
                 topics: count(row, "topics")?,
                 retrying_topic: or_default(row, "retrying_topic")?,
                 retrying_topics: count(row, "retrying_topics")?,
+            })
+        })
+        .await
+    }
+
+    /// Returns up to `limit` outages, within a [bounded sample](undelivered_sample) of the
+    /// undelivered events.
+    pub(crate) async fn outages(&self, limit: usize) -> Result<Vec<OutageGroup>, Error> {
+        let statement = outages_statement(&self.names, limit);
+        self.all("counting errors", statement, |row| {
+            Ok(OutageGroup {
+                error: row.try_get("", "error")?,
+                topic: row.try_get("", "topic")?,
+                topics: count(row, "topics")?,
             })
         })
         .await
@@ -599,6 +613,29 @@ fn errors_statement(names: &TableNames, limit: usize) -> Statement {
     )
 }
 
+/// The pending events whose last send found the receiver unavailable, with the same error.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct OutageGroup {
+    pub(crate) error: String,
+    /// One of the events' topics.
+    pub(crate) topic: String,
+    /// The number of distinct topics.
+    pub(crate) topics: u64,
+}
+
+/// Builds the query for the `limit` largest [`OutageGroup`]s.
+fn outages_statement(names: &TableNames, limit: usize) -> Statement {
+    statement!(
+        names,
+        "SELECT o.last_error AS error, MIN(o.topic) AS topic, COUNT(DISTINCT o.topic) AS topics\
+         \nFROM {events} WHERE o.dead_lettered_at IS NULL AND {outage}\
+         \nGROUP BY o.last_error ORDER BY COUNT(*) DESC, o.last_error LIMIT {limit}",
+        events = undelivered_sample(names, "o.topic, o.dead_lettered_at, o.last_error"),
+        outage = has_outage(),
+        limit = number(limit),
+    )
+}
+
 /// Pairs of a minute since the Unix epoch and the number of events in that minute.
 pub(crate) type CountsByMinute = Vec<(i64, u64)>;
 
@@ -791,6 +828,7 @@ mod tests {
             activity_statement(names, 7),
             first_written_statement(names, 7),
             paused_queues_statement(names),
+            outages_statement(names, 5),
         ]
     }
 

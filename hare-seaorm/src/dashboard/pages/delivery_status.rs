@@ -9,7 +9,7 @@ use crate::dashboard::html::{Html, html};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::view::{Scope, View};
 use crate::dashboard::widgets::link_button;
-use crate::event::deferral::is_deferral;
+use crate::event::deferral::{is_deferral, outage_error};
 
 /// The facts about an undelivered event that [`explain_status`] needs.
 pub(super) struct UndeliveredEvent<'a> {
@@ -17,6 +17,8 @@ pub(super) struct UndeliveredEvent<'a> {
     pub(super) attempts: i32,
     /// Whether the relay last postponed the event without counting an attempt.
     pub(super) is_deferred: bool,
+    /// Whether its last send found the receiver unavailable.
+    pub(super) has_outage: bool,
     /// The last error to show. `None` if there is none, or if the caller shows it itself.
     pub(super) last_error: Option<&'a str>,
     pub(super) waits_for: &'a WaitsFor,
@@ -85,6 +87,11 @@ pub(super) fn explain_status(
                 id: earlier.id,
                 attempts: earlier.attempts,
                 is_deferred: is_deferral(earlier.last_error.as_deref()),
+                has_outage: earlier
+                    .last_error
+                    .as_deref()
+                    .and_then(outage_error)
+                    .is_some(),
                 last_error: None,
                 waits_for,
             };
@@ -98,6 +105,11 @@ pub(super) fn explain_status(
                 explain_status(view, &blocking_event, now)
             )
         }
+        WaitsFor::Relay if event.has_outage => html!(
+            "{}<p>The receiver is unavailable. A running relay probes it, and delivers this event \
+             once it has recovered.</p>",
+            error
+        ),
         WaitsFor::Relay => match view.scope {
             Scope::PlainOutbox => html!(
                 "<p>This event is due and waiting for a relay to claim it. If it stays pending, check that a \

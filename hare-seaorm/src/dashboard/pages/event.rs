@@ -19,7 +19,7 @@ use crate::dashboard::json::{JsonObject, pretty_print};
 use crate::dashboard::payload::{CapturedChange, FieldDiff};
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
-use crate::event::deferral::{has_been_postponed, is_deferral};
+use crate::event::deferral::{has_been_postponed, is_deferral, outage_error};
 use crate::outbox::{self, Status};
 use crate::store::search::{SearchFilter, is_dispatched};
 
@@ -133,6 +133,7 @@ fn status_section(view: &View<'_>, shown: &ShownEvent, now: DateTimeUtc) -> Opti
         id: shown.event.id,
         attempts: shown.event.attempts,
         is_deferred: is_deferral(shown.event.last_error.as_deref()),
+        has_outage: has_outage(shown),
         last_error: shown.event.last_error.as_deref(),
         waits_for,
     };
@@ -271,6 +272,7 @@ fn failure_steps(shown: &ShownEvent) -> Vec<TimelineStep> {
     let is_last_error_listed = previous_error.is_some() && previous_error == last_error;
     if has_failed && !is_last_error_listed {
         let label = match event.attempts {
+            0 if has_outage(shown) => "Receiver unavailable".to_owned(),
             0 if is_deferral(last_error) => "Deferred".to_owned(),
             0 => "Failed previously".to_owned(),
             1 => "Failed once".to_owned(),
@@ -294,9 +296,15 @@ fn next_step(shown: &ShownEvent) -> Option<TimelineStep> {
         }
         WaitsFor::Earlier { .. } => step("Blocked by an earlier event", None),
         WaitsFor::Paused(_) => step("Topic paused", None),
+        WaitsFor::Relay if has_outage(shown) => step("Waiting for the receiver", None),
         WaitsFor::Relay => step("Waiting for a relay", None),
         WaitsFor::Decision => return None,
     })
+}
+
+fn has_outage(shown: &ShownEvent) -> bool {
+    let last_error = shown.event.last_error.as_deref();
+    last_error.and_then(outage_error).is_some()
 }
 
 fn is_retrying(shown: &ShownEvent) -> bool {

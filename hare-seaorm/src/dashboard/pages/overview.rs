@@ -20,8 +20,9 @@ use crate::dashboard::subscription_stats::SubscriptionStats;
 use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
+use crate::event::deferral::outage_error;
 use crate::outbox::Status;
-use crate::store::search::{ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS};
+use crate::store::search::{ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS, OutageGroup};
 
 /// The maximum number of alerts of one kind. Retrying events and overdue topics each have this
 /// limit.
@@ -90,8 +91,8 @@ fn error_search_text(error: &str) -> String {
     prefix.trim().to_owned()
 }
 
-/// Renders the alerts for subscriptions, dead letters, retrying events, overdue topics and pauses,
-/// or a note that there are none.
+/// Renders the alerts for subscriptions, outages, dead letters, retrying events, overdue topics and
+/// pauses, or a note that there are none.
 async fn alerts_section(
     view: &View<'_>,
     stats: &OutboxStats,
@@ -100,11 +101,14 @@ async fn alerts_section(
 ) -> Result<Html, Error> {
     let mut alerts = Html::default();
     alerts.push(subscriptions.map(|all| subscription_alerts::overview_alerts(view, all)));
+    for outage in &stats.outages {
+        alerts.push(outage_alert(view, outage));
+    }
     alerts.push(dead_letter_alert(view, stats.dead_letter_count()));
     let retrying: Vec<_> = stats
         .top_errors
         .iter()
-        .filter(|group| group.retrying > 0)
+        .filter(|group| group.retrying > 0 && outage_error(&group.error).is_none())
         .take(MAX_ALERTS_PER_KIND)
         .collect();
     for group in &retrying {
@@ -114,12 +118,30 @@ async fn alerts_section(
         alerts.push(overdue_alert(view, overdue, &retrying, stats.now).await?);
     }
     alerts.push(topics::pause_alerts(view, pauses, stats.now));
+    if stats.is_partial() {
+        alerts.push(html!(
+            "<li><p><b>The backlog is large.</b> Alerts cover only {} of the pending events.</p></li>",
+            format_number(MAX_SCANNED_EVENTS as u64)
+        ));
+    }
     if alerts.is_empty() {
         return Ok(html!(
             "<p class=\"calm\">No alerts: no dead letters, overdue events or paused topics.</p>"
         ));
     }
     Ok(html!("<ul class=\"needs\">{}</ul>", alerts))
+}
+
+/// Renders the alert for an unavailable receiver, with a link to the events that were sent to it.
+fn outage_alert(view: &View<'_>, outage: &OutageGroup) -> Html {
+    let text = error_search_text(&outage.error);
+    let link = view.events_link([("state", "pending"), ("q", &text)]);
+    html!(
+        "<li class=\"bad\"><p><b>The receiver is unavailable</b> for {}: <q>{}</q></p>{}</li>",
+        describe_topics(&outage.topic, outage.topics),
+        error_preview(outage_error(&outage.error).unwrap_or(&outage.error)),
+        link_button("View", &link)
+    )
 }
 
 /// Renders the alert for `count` dead letters, or returns `None` if there are none.
@@ -361,22 +383,23 @@ fn charts(view: &View<'_>, stats: &OutboxStats) -> Html {
         let minutes = minutes.len();
         format!("Limited to the last {minutes} minutes because of the event volume. ")
     });
-    let (published, scope_note) = if view.dispatches() {
-        let note = "The charts cover events until they are dispatched. ";
-        ("dispatched", Some(note.to_owned()))
+    let (published, unpublished, scope_note) = if view.dispatches() {
+        let note = "The charts cover events until they are dispatched. Select a subscription to \
+                    see its pending events and deliveries. ";
+        ("dispatched", "Undispatched", Some(note.to_owned()))
     } else {
         let note = stats.omits_old_events.then(|| {
             let limit = format_number(MAX_ACTIVITY_SEQUENCES);
             format!("Only deliveries of the outbox's newest {limit} events are counted. ")
         });
-        ("delivered", note)
+        ("delivered", "Pending", note)
     };
     html!(
         "<section class=\"charts\" aria-label=\"The last hour\">{}{}{}\
          <p class=\"soft\">{}{}Based on retained events. Times are in UTC.</p></section>",
         chart::throughput(minutes, published),
-        chart::backlog(minutes),
-        chart::oldest_pending_age(minutes),
+        chart::backlog(minutes, unpublished),
+        chart::oldest_pending_age(minutes, unpublished),
         scope_note,
         truncation_note
     )

@@ -29,6 +29,24 @@ pub(super) fn wording(condition: Condition) -> Wording {
             class: "bad",
             alert: ["subscription has no relay", "subscriptions have no relay"],
         },
+        Condition::StartFailed => Wording {
+            value: "start_failed",
+            label: "Start failed",
+            class: "bad",
+            alert: [
+                "subscription failed to start",
+                "subscriptions failed to start",
+            ],
+        },
+        Condition::Unavailable => Wording {
+            value: "unavailable",
+            label: "Unavailable",
+            class: "bad",
+            alert: [
+                "subscription has an unavailable receiver",
+                "subscriptions have an unavailable receiver",
+            ],
+        },
         Condition::DeadLetters => Wording {
             value: "dead",
             label: "Dead letters",
@@ -43,6 +61,15 @@ pub(super) fn wording(condition: Condition) -> Wording {
             label: "Lagging",
             class: "warn",
             alert: ["subscription is lagging", "subscriptions are lagging"],
+        },
+        Condition::Retrying => Wording {
+            value: "retrying",
+            label: "Retrying",
+            class: "warn",
+            alert: [
+                "subscription is retrying events",
+                "subscriptions are retrying events",
+            ],
         },
         Condition::Paused => Wording {
             value: "paused",
@@ -82,6 +109,17 @@ pub(super) fn overview_alerts(view: &View<'_>, stats: &SubscriptionStats) -> Htm
             "<li class=\"bad\"><p><b>No relay serves this subscription.</b> Its events accumulate and \
              are never deleted. Start a relay for it, or run \
              <code>hare-outbox subscriptions remove</code>.</p></li>"
+        ));
+    }
+    if state.has(Condition::StartFailed) {
+        let work = match state.stored.start {
+            Start::Retained => "the copy of the retained events",
+            Start::Now | Start::Backfill => "its backfill",
+        };
+        alerts.push(html!(
+            "<li class=\"bad\"><p><b>This subscription failed to start.</b> Relays retry {} at each \
+             poll. The log event <code>hare.subscription_start_failed</code> has the error.</p></li>",
+            work
         ));
     }
     if state.has(Condition::Starting) {

@@ -78,11 +78,25 @@ pub(super) fn details_section(view: &View<'_>, state: &SubscriptionState) -> Htm
     html!(
         "<section><h2>Subscription</h2><dl><dt>Topics</dt><dd><code>{}</code></dd>\
          <dt>Start</dt><dd>{}</dd><dt>Created</dt><dd>{}</dd><dt>Last served</dt><dd>{}</dd></dl>{}</section>",
-        truncated(&state.stored.patterns().join(", ")),
+        topic_list(state, truncated),
         state.stored.start.as_str(),
         relative_time(state.stored.created_at, now),
         served_at.map_or_else(|| html!("never"), |time| relative_time(time, now)),
         pause.map(|button| html!("<div class=\"acts\">{}</div>", button))
+    )
+}
+
+/// Lists the subscription's topic patterns. If `shorten` cuts the list, their number follows.
+fn topic_list(state: &SubscriptionState, shorten: fn(&str) -> String) -> String {
+    let patterns = state.stored.patterns();
+    let list = patterns.join(", ");
+    let shown = shorten(&list);
+    if shown == list {
+        return list;
+    }
+    format!(
+        "{shown} ({} in total)",
+        format_number(patterns.len() as u64)
     )
 }
 
@@ -183,7 +197,7 @@ fn row(view: &View<'_>, state: &SubscriptionState) -> Html {
         view.subscription_link(state.name(), []),
         state.name(),
         condition_chips(state),
-        preview(&state.stored.patterns().join(", ")),
+        topic_list(state, preview),
         count_cell("Pending", backlog.pending, "pending"),
         backlog
             .lag

@@ -13,11 +13,14 @@
 //! | `rows` | Insert rows into `hare_delivery`, for those two |
 //! | `start` | Track a new subscription's retained events or backfill |
 //! | `overview` | Read the state of all subscriptions at once |
+//! | `failures` | Find outages, retries and failed starts, for the dashboard |
 //! | `erasure` | Check and clear the rows of events that are being erased |
 //! | `retention` | Keep the events that subscriptions need, and delete the rows of the others |
 
 mod dispatch;
 pub(crate) mod erasure;
+#[cfg(feature = "dashboard")]
+pub(crate) mod failures;
 mod overview;
 mod registry;
 mod retained;

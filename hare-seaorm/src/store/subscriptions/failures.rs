@@ -1,0 +1,69 @@
+//! Finds the subscriptions whose deliveries or start are failing, from what relays have stored.
+
+use std::collections::HashMap;
+
+use sea_orm::{QueryResult, Statement};
+use uuid::Uuid;
+
+use super::start::FAILED_TOKEN;
+use crate::error::Error;
+use crate::store::run::{Store, count};
+use crate::store::sql::{statement, table_sql};
+use crate::store::table::TableNames;
+use crate::store::waiting::{has_been_postponed, has_outage};
+
+/// The failures of one subscription that relays are still retrying.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SubscriptionFailures {
+    /// Whether the last send of a pending event found the receiver unavailable.
+    pub(crate) is_unavailable: bool,
+    /// Whether a pending event has had a failed attempt or a deferral.
+    pub(crate) is_retrying: bool,
+    /// Whether an attempt to start it has failed, and the next one has not begun.
+    pub(crate) has_start_failed: bool,
+}
+
+impl Store {
+    /// Returns the failures of every subscription, by id. It reads their whole backlogs in one
+    /// statement, and takes no locks.
+    pub(crate) async fn subscription_failures(
+        &self,
+    ) -> Result<HashMap<i64, SubscriptionFailures>, Error> {
+        let read = |row: &QueryResult| {
+            let token: Option<Uuid> = row.try_get("", "lease_token")?;
+            let failures = SubscriptionFailures {
+                is_unavailable: count(row, "unavailable")? > 0,
+                is_retrying: count(row, "retrying")? > 0,
+                has_start_failed: token == Some(FAILED_TOKEN),
+            };
+            Ok((row.try_get("", "id")?, failures))
+        };
+        let rows = self.all("counting errors", failures_statement(&self.names), read);
+        Ok(rows.await?.into_iter().collect())
+    }
+}
+
+fn failures_statement(names: &TableNames) -> Statement {
+    let pending = table_sql!(
+        names,
+        "FROM {delivery_table} AS o{no_primary}\
+         \n    WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at IS NULL",
+    );
+    statement!(
+        names,
+        "SELECT s.id, s.lease_token,\
+         \n  (SELECT COUNT(*) {pending} AND {outage}) AS unavailable,\
+         \n  (SELECT COUNT(*) {pending} AND {postponed}) AS retrying\
+         \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}",
+        pending,
+        outage = has_outage(),
+        postponed = has_been_postponed("o."),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    reviewed_sql!(|names| vec![failures_statement(names)]);
+}
