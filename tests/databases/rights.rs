@@ -5,91 +5,35 @@ use std::time::Duration;
 use hare_seaorm::outbox::enqueue;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay};
+use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::shop::{customer, widget};
 use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend, unique_name};
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, ConnectOptions, Database, DatabaseConnection, DbErr, QueryFilter, Set};
 
-/// A database role created for one test, and a connection that is logged in as that role.
-struct Role<'t> {
-    t: &'t TestDb,
-    name: String,
-    db: DatabaseConnection,
-}
-
-impl<'t> Role<'t> {
-    async fn new(t: &'t TestDb) -> Self {
-        let name = unique_name();
-        match t.backend {
-            Backend::Postgres => t.execute(&format!("CREATE ROLE {name} LOGIN")).await,
-            _ => {
-                t.execute(&format!("CREATE USER {name}")).await;
-                // A user needs some privilege in the database to connect to it.
-                t.execute(&format!("GRANT SELECT ON customer TO {name}"))
-                    .await;
-            }
-        }
-        let (start, address) = t.url.split_once('@').expect("a url with a login");
-        let (scheme, _) = start.split_once("://").expect("a url");
-        let mut options = ConnectOptions::new(format!("{scheme}://{name}@{address}"));
-        options.max_connections(1).sqlx_logging(false);
-        let db = Database::connect(options).await.unwrap();
-        Self { t, name, db }
-    }
-
-    /// Grants these privileges and revokes all others.
-    async fn grant_only(&self, privileges: &[&str]) {
-        let name = &self.name;
-        let mut script = if self.t.backend == Backend::Postgres {
-            format!(
-                "REVOKE ALL ON ALL TABLES IN SCHEMA public FROM {name}; \
-                 REVOKE ALL ON ALL SEQUENCES IN SCHEMA public FROM {name}"
-            )
-        } else {
-            format!("REVOKE ALL PRIVILEGES, GRANT OPTION FROM {name}")
-        };
-        for privilege in privileges {
-            script += &format!("; GRANT {privilege} TO {name}");
-        }
-        self.t.execute(&script).await;
-    }
-
-    async fn drop(self) {
-        self.db.close().await.unwrap();
-        if self.t.backend == Backend::Postgres {
-            self.t
-                .execute(&format!("DROP OWNED BY {}", self.name))
-                .await;
-            self.t.execute(&format!("DROP ROLE {}", self.name)).await;
-        } else {
-            self.t.execute(&format!("DROP USER {}", self.name)).await;
+/// Returns the minimal privileges for `action`, found by revoking the candidates one at a time.
+async fn required_privileges(role: &Role<'_>, action: &Action) -> Vec<&'static str> {
+    let mut privileges = match role.t.backend {
+        Backend::Postgres => POSTGRES.to_vec(),
+        _ => MARIADB.to_vec(),
+    };
+    role.grant_only(&privileges).await;
+    action
+        .run(role)
+        .await
+        .unwrap_or_else(|error| panic!("{action:?} with every privilege: {error}"));
+    for privilege in privileges.clone() {
+        let without: Vec<_> = privileges
+            .iter()
+            .copied()
+            .filter(|other| *other != privilege)
+            .collect();
+        role.grant_only(&without).await;
+        if action.run(role).await.is_ok() {
+            privileges = without;
         }
     }
-
-    /// Returns the minimal privileges for `action`, found by revoking the candidates one at a time.
-    async fn required_privileges(&self, action: &Action) -> Vec<&'static str> {
-        let mut privileges = match self.t.backend {
-            Backend::Postgres => POSTGRES.to_vec(),
-            _ => MARIADB.to_vec(),
-        };
-        self.grant_only(&privileges).await;
-        action
-            .run(self)
-            .await
-            .unwrap_or_else(|error| panic!("{action:?} with every privilege: {error}"));
-        for privilege in privileges.clone() {
-            let without: Vec<_> = privileges
-                .iter()
-                .copied()
-                .filter(|other| *other != privilege)
-                .collect();
-            self.grant_only(&without).await;
-            if action.run(self).await.is_ok() {
-                privileges = without;
-            }
-        }
-        privileges
-    }
+    privileges
 }
 
 /// The candidate privileges. Broader ones come before the narrower ones that they include.
@@ -388,7 +332,7 @@ async fn each_operation_needs_exactly_the_documented_privileges(t: Shop) {
     let mut mismatches = Vec::new();
     for action in actions {
         let (needed, expected) = (
-            role.required_privileges(&action).await,
+            required_privileges(&role, &action).await,
             expected(&t, action),
         );
         if needed != expected {

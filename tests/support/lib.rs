@@ -14,6 +14,7 @@ pub mod gate;
 pub mod port;
 pub mod proxy;
 pub mod replica;
+pub mod role;
 pub mod rollback;
 pub mod server;
 pub mod service;

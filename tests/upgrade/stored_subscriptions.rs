@@ -136,3 +136,22 @@ async fn a_stored_horizon_limits_the_history(dumps: DumpsSinceE9e1b68) {
         );
     }
 }
+
+#[on_every_backend]
+async fn a_stored_subscription_can_be_renamed_and_switched_back(dumps: DumpsSinceE9e1b68) {
+    for t in dumps {
+        let admin = admin(&t);
+        admin
+            .rename_subscription("courier", "labels")
+            .await
+            .unwrap();
+        let labels = |courier: Subscription<_>| courier.topics(["label"]);
+        assert_eq!(flush(&t, "labels", labels).await, ["label 3", "label 4"]);
+        for name in ["archive", "tracking"] {
+            admin.remove_subscription(name).await.unwrap();
+        }
+        assert_eq!(admin.switch_back().await.unwrap(), 3);
+        let total = admin.status().await.unwrap().total;
+        assert_eq!((total.pending, total.dead_lettered), (2, 1));
+    }
+}

@@ -162,3 +162,24 @@ async fn the_check_reports_a_released_relay_that_bypasses_subscriptions(t: TestD
         );
     }
 }
+
+#[on_every_backend]
+async fn a_released_relay_dispatches_beside_new_ids_and_records(t: TestDb) {
+    add_table::<WithSubscriptions>(&t, "hare_subscription").await;
+    let admin = OutboxAdmin::new(t.db.clone());
+    for name in ["mail", "removed"] {
+        admin.create_subscription(name).await.unwrap();
+    }
+    admin.rename_subscription("mail", "email").await.unwrap();
+    admin.remove_subscription("removed").await.unwrap();
+    let baseline = *Baseline::all().last().unwrap();
+    let mut old_relay = baseline.start("subscribe", &t);
+    enqueue(&t, "both").await;
+    assert!(old_relay.line().await.starts_with("both "));
+    assert!(old_relay.end().await.is_empty());
+
+    let stored = admin.subscriptions().await.unwrap();
+    let backlogs = Vec::from_iter(stored.iter().map(|one| (&*one.name, one.pending)));
+    assert_eq!(backlogs, [("email", 1), ("search", 0)]);
+    assert_eq!(t.count("hare_delivery").await, 2);
+}

@@ -28,6 +28,8 @@ mod receiver;
 #[cfg(feature = "dashboard")]
 pub(crate) mod search;
 mod shown;
+mod subscription_changes;
+mod subscription_creation;
 mod subscriptions;
 mod tail;
 
@@ -56,7 +58,8 @@ pub use audit_log::AuditLogStatus;
 pub use pauses::{Pause, TopicPause};
 pub use receiver::receiver;
 pub use shown::{ShownEvent, WaitsFor};
-pub use subscriptions::{CreateSubscription, SubscriptionStatus};
+pub use subscription_creation::CreateSubscription;
+pub use subscriptions::SubscriptionStatus;
 pub use tail::Tail;
 
 /// A handle for inspecting and managing one outbox.
@@ -232,7 +235,7 @@ impl OutboxAdmin {
     pub async fn check(&self) -> Result<Report, Error> {
         let mut report = check_outbox(&self.db, &self.table).await?;
         if report.problems().is_empty() {
-            self.check_for_bypass(&mut report).await?;
+            self.check_subscriptions(&mut report).await?;
         }
         Ok(report)
     }

@@ -11,12 +11,9 @@ use sea_orm::prelude::DateTimeUtc;
 
 use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
-use crate::outbox::topics::{TopicPattern, parse_patterns};
+use crate::outbox::topics::{MAX_TOPIC_CHARS, TopicPattern, parse_patterns};
 use crate::relay::require_outbox_name;
 use crate::store::operations::{Action, Hold, NewHold};
-
-/// The maximum length of a topic, in characters.
-const MAX_TOPIC_CHARS: usize = 255;
 
 /// An active pause, returned by [`OutboxAdmin::pauses`].
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -108,7 +108,7 @@ impl SubscriptionStats {
         let paused = store.paused_subscriptions(&set).await?;
         let undispatched = store.backlog(&TopicFilter::default()).await?;
         let bypassed = store.bypassed_events(Some(BYPASS_WINDOW)).await?;
-        let mut subscriptions = Vec::from_iter(set.0.into_iter().filter_map(|stored| {
+        let mut subscriptions = Vec::from_iter(set.list.into_iter().filter_map(|stored| {
             // A subscription that was removed between the queries has no backlog.
             let mut backlog = *backlogs.get(&stored.id)?;
             // As in health checks, a subscription lags at least as much as dispatching does.

@@ -37,7 +37,6 @@ pub(crate) fn is_deferral(last_error: Option<&str>) -> bool {
 }
 
 /// Returns whether an event has had a failed attempt or a deferral.
-#[cfg(feature = "dashboard")]
 pub(crate) fn has_been_postponed(attempts: i32, last_error: Option<&str>) -> bool {
     attempts > 0 || is_deferral(last_error)
 }

@@ -7,8 +7,9 @@ use sea_orm::prelude::DateTimeUtc;
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
-use super::topics::{TopicFilter, TopicPattern, parse_patterns};
+use super::topics::{MAX_TOPIC_CHARS, TopicFilter, TopicPattern, parse_patterns, quote};
 use super::{Status, abbreviate};
+use crate::error::ConfigError;
 
 /// The header that addresses a backfill's event to one subscription.
 ///
@@ -17,6 +18,12 @@ use super::{Status, abbreviate};
 pub(crate) const BACKFILL_HEADER: &str = "hare-outbox-backfill-for";
 
 const MAX_NAME_CHARS: usize = 200;
+
+/// A statement can bind each pattern several times, and SQLite allows 32,766 values.
+const MAX_PATTERNS: usize = 10_000;
+
+/// A claim compares each event with the prefixes one by one.
+const MAX_PREFIXES: usize = 500;
 
 /// Selects the first events of a new [subscription](crate::Subscription).
 ///
@@ -87,6 +94,8 @@ pub(crate) struct SubscriptionRef {
 /// A subscription that is about to be stored.
 #[derive(Debug, Clone)]
 pub(crate) struct NewSubscription {
+    /// The id under which events have already been copied for it.
+    pub(crate) id: Option<i64>,
     pub(crate) name: String,
     pub(crate) topics: Vec<String>,
     pub(crate) start: Start,
@@ -97,11 +106,15 @@ pub(crate) struct NewSubscription {
 pub(crate) struct StoredSubscription {
     pub(crate) id: i64,
     pub(crate) name: Arc<str>,
+    /// The names that it had before a rename, and that no subscription has now.
+    pub(crate) former_names: Vec<String>,
     pub(crate) topics: Vec<TopicPattern>,
     pub(crate) start: Start,
     /// Whether the retained events have been copied, or the backfill has been written.
     pub(crate) is_started: bool,
-    /// A random number that changes with `topics` and `is_started`.
+    /// Whether its events are being returned to the outbox, for plain relays.
+    pub(crate) is_switching_back: bool,
+    /// A random number that changes with any of the fields above.
     pub(crate) revision: i64,
     pub(crate) created_at: DateTimeUtc,
 }
@@ -116,6 +129,15 @@ impl StoredSubscription {
 
     pub(crate) fn matches(&self, topic: &str) -> bool {
         self.topics.iter().any(|pattern| pattern.matches(topic))
+    }
+
+    /// Returns whether it receives every topic of `pattern`.
+    pub(crate) fn covers(&self, pattern: &TopicPattern) -> bool {
+        self.topics.iter().any(|own| own.covers(pattern))
+    }
+
+    pub(crate) fn was_named(&self, name: &str) -> bool {
+        self.former_names.iter().any(|former| former == name)
     }
 
     pub(crate) fn topic_filter(&self) -> TopicFilter {
@@ -133,33 +155,110 @@ impl StoredSubscription {
     /// Returns whether relays may claim its events. They must not while older events of the same
     /// keys are still to be copied.
     pub(crate) fn is_claimable(&self) -> bool {
-        self.is_started || self.start != Start::Retained
+        (self.is_started || self.start != Start::Retained) && !self.is_switching_back
     }
 }
 
-/// All subscriptions of an outbox at one point in time, in the order of their ids.
+/// Records that an operator has removed a subscription, or has set its topics.
+#[derive(Debug, Clone)]
+pub(crate) struct OperatorChange {
+    /// Is higher for each later change.
+    pub(crate) number: i64,
+    /// The topics that a switch back has handed to plain relays. Empty for other changes.
+    pub(crate) plain_topics: Vec<TopicPattern>,
+}
+
+/// All subscriptions of an outbox at one point in time.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct SubscriptionSet(pub(crate) Vec<StoredSubscription>);
+pub(crate) struct SubscriptionSet {
+    /// In the order of their ids.
+    pub(crate) list: Vec<StoredSubscription>,
+    /// The last change of each subscription, by id. It includes recently removed subscriptions.
+    pub(crate) changes: BTreeMap<i64, OperatorChange>,
+    /// When the set was read, by the database's clock. It is meaningless if `list` is empty.
+    pub(crate) read_at: DateTimeUtc,
+}
 
 impl SubscriptionSet {
-    /// Returns the sum of the revisions, which changes whenever a subscription is added, changed or
-    /// removed.
+    /// Returns a number that changes whenever a subscription is added, changed or removed.
     pub(crate) fn revision(&self) -> i64 {
-        self.0.iter().map(|stored| stored.revision).sum()
+        if self.list.is_empty() {
+            return -self.last_change();
+        }
+        self.list.iter().map(|stored| stored.revision).sum()
+    }
+
+    /// Returns the number of the last change by an operator, or 0.
+    pub(crate) fn last_change(&self) -> i64 {
+        let numbers = self.changes.values().map(|change| change.number);
+        numbers.max().unwrap_or(0)
+    }
+
+    /// Returns whether an operator has changed or removed the subscription `id` since `earlier`.
+    pub(crate) fn has_newer_change(&self, id: i64, earlier: &Self) -> bool {
+        let number = |set: &Self| set.changes.get(&id).map(|change| change.number);
+        number(self) > number(earlier)
+    }
+
+    /// Returns the topics that were handed to plain relays, if the last change was a switch back.
+    pub(crate) fn switched_back_topics(&self) -> impl Iterator<Item = &TopicPattern> {
+        let last = self.last_change();
+        let changes = self
+            .changes
+            .values()
+            .filter(move |change| change.number == last);
+        changes.flat_map(|change| &change.plain_topics)
+    }
+
+    /// Fails during a switch back, when only that operation may dispatch events.
+    pub(crate) fn require_no_switch_back(&self) -> Result<(), ConfigError> {
+        if self.list.iter().any(|stored| stored.is_switching_back) {
+            return Err(ConfigError::new(
+                "the outbox is switching back to plain relays: if that was interrupted, run \
+                 `hare-outbox subscriptions switch-back` again",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns whether `earlier` still exists with the same names, so that the same code serves it.
+    pub(crate) fn still_has(&self, earlier: &StoredSubscription) -> bool {
+        self.get(earlier.id).is_some_and(|stored| {
+            stored.name == earlier.name && stored.former_names == earlier.former_names
+        })
     }
 
     pub(crate) fn get(&self, id: i64) -> Option<&StoredSubscription> {
-        let index = self.0.binary_search_by_key(&id, |stored| stored.id).ok()?;
-        self.0.get(index)
+        let index = self
+            .list
+            .binary_search_by_key(&id, |stored| stored.id)
+            .ok()?;
+        self.list.get(index)
     }
 
     pub(crate) fn named(&self, name: &str) -> Option<&StoredSubscription> {
-        self.0.iter().find(|stored| *stored.name == *name)
+        self.list.iter().find(|stored| *stored.name == *name)
+    }
+
+    /// Like [`named`](Self::named), but also accepts a former name.
+    pub(crate) fn known_as(&self, name: &str) -> Option<&StoredSubscription> {
+        let renamed = || self.list.iter().find(|stored| stored.was_named(name));
+        self.named(name).or_else(renamed)
+    }
+
+    /// Like [`named`](Self::named), but explains why there is no such subscription.
+    pub(crate) fn require(&self, name: &str) -> Result<&StoredSubscription, ConfigError> {
+        let problem = match self.known_as(name) {
+            Some(stored) if *stored.name == *name => return Ok(stored),
+            Some(stored) => format!("it has been renamed: use the name {}", quote(&stored.name)),
+            None => "it does not exist: check the name, or create the subscription first".into(),
+        };
+        Err(ConfigError::new(about_subscription(name, &problem)))
     }
 
     /// Returns the ids of the subscriptions to `topic`.
     pub(crate) fn matching(&self, topic: &str) -> impl Iterator<Item = i64> {
-        let matching = self.0.iter().filter(move |stored| stored.matches(topic));
+        let matching = self.list.iter().filter(move |stored| stored.matches(topic));
         matching.map(|stored| stored.id)
     }
 }
@@ -182,8 +281,28 @@ pub(crate) fn backfill_recipient(headers: &str, event_id: Uuid) -> Option<i64> {
 
 /// Returns a message for each invalid part of a subscription's name and topic patterns.
 pub(crate) fn definition_problems(name: &str, topics: &[String]) -> Vec<String> {
+    let topic_problems = match limit_problem(topics) {
+        Some(problem) => vec![problem],
+        None => parse_patterns("topics", topics).err().unwrap_or_default(),
+    };
+    let problems = name_problem(name).into_iter().chain(topic_problems);
+    problems
+        .map(|problem| about_subscription(name, &problem))
+        .collect()
+}
+
+/// Returns a message for each invalid pattern of `abandon_topics`.
+pub(crate) fn abandoned_problems(patterns: &[String]) -> Vec<String> {
+    let problems = parse_patterns("abandon_topics", patterns).err();
+    problems
+        .filter(|_| !patterns.is_empty())
+        .unwrap_or_default()
+}
+
+/// Returns why `name` is not valid for a subscription.
+pub(crate) fn name_problem(name: &str) -> Option<String> {
     let length = name.chars().count();
-    let name_problem = if !(1..=MAX_NAME_CHARS).contains(&length) {
+    if !(1..=MAX_NAME_CHARS).contains(&length) {
         Some(format!(
             "the name has {length} characters: it must have 1 to {MAX_NAME_CHARS}"
         ))
@@ -193,13 +312,33 @@ pub(crate) fn definition_problems(name: &str, topics: &[String]) -> Vec<String> 
         Some("the name starts or ends with whitespace: remove it".to_owned())
     } else {
         None
-    };
-    let topic_problems = parse_patterns("topics", topics).err().unwrap_or_default();
-    name_problem
-        .into_iter()
-        .chain(topic_problems)
-        .map(|problem| about_subscription(name, &problem))
-        .collect()
+    }
+}
+
+/// Returns why not every database could store `topics` and use them in a query.
+fn limit_problem(topics: &[String]) -> Option<String> {
+    let prefixes = topics.iter().filter(|text| text.ends_with('*')).count();
+    for (count, noun, max) in [
+        (topics.len(), "patterns", MAX_PATTERNS),
+        (prefixes, "prefixes", MAX_PREFIXES),
+    ] {
+        if count > max {
+            return Some(format!(
+                "`topics` has {count} {noun}, but at most {max} are allowed: replace some with a \
+                 common prefix"
+            ));
+        }
+    }
+    topics.iter().find_map(|text| {
+        let problem = if text.contains('\0') {
+            "has a NUL character: remove it".to_owned()
+        } else if text.strip_suffix('*').unwrap_or(text).chars().count() > MAX_TOPIC_CHARS {
+            format!("is too long: a topic has at most {MAX_TOPIC_CHARS} characters")
+        } else {
+            return None;
+        };
+        Some(format!("the pattern {} in `topics` {problem}", quote(text)))
+    })
 }
 
 /// Puts the subscription's name in front of a message.

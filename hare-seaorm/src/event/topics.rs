@@ -14,6 +14,12 @@ use itertools::Itertools;
 
 use super::routes::RouteFilter;
 
+/// The maximum length of a topic, in characters.
+pub(crate) const MAX_TOPIC_CHARS: usize = 255;
+
+/// The most topics or invalid patterns that one message names.
+const MAX_NAMED: usize = 10;
+
 /// A pattern that matches one topic by name, or all topics with a prefix.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TopicPattern {
@@ -38,8 +44,9 @@ impl TopicPattern {
             )
         } else if prefix.unwrap_or(text).contains(['*', '?']) {
             Err(format!(
-                "contains the invalid pattern `{text}`: use a topic name, or a prefix followed by one `*`; \
-                 `?` is not supported"
+                "contains the invalid pattern {}: use a topic name, or a prefix followed by one \
+                 `*`; `?` is not supported",
+                quote(text)
             ))
         } else if let Some(prefix) = prefix {
             Ok(Self::Prefix(prefix.to_owned()))
@@ -128,8 +135,8 @@ impl TopicFilter {
 /// Parses the patterns of the configuration option named `option`.
 ///
 /// # Errors
-/// Returns one message per invalid pattern, or a single message if `texts` is empty. Each message
-/// starts with the option's name.
+/// Returns a message for each of the first invalid patterns, or a single message if `texts` is
+/// empty. Each message starts with the option's name.
 pub(crate) fn parse_patterns(
     option: &str,
     texts: &[String],
@@ -146,7 +153,25 @@ pub(crate) fn parse_patterns(
     if problems.is_empty() {
         Ok(patterns)
     } else {
-        Err(problems)
+        Err(problems.into_iter().take(MAX_NAMED).collect())
+    }
+}
+
+/// Formats an untrusted topic or pattern for a message: shortened, escaped and in backticks.
+pub(crate) fn quote(topic: &str) -> String {
+    const MAX_CHARS: usize = 80;
+    let start: String = topic.chars().take(MAX_CHARS).collect();
+    let ellipsis = if start.len() < topic.len() { "..." } else { "" };
+    format!("`{}{ellipsis}`", start.escape_debug())
+}
+
+/// [Quotes](quote) the first of `topics`, and counts the others.
+pub(crate) fn quote_list(topics: &[impl ToString]) -> String {
+    let first = topics.iter().take(MAX_NAMED);
+    let list = first.map(|topic| quote(&topic.to_string())).join(", ");
+    match topics.len().saturating_sub(MAX_NAMED) {
+        0 => list,
+        others => format!("{list} and {others} more"),
     }
 }
 

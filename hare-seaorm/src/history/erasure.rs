@@ -42,6 +42,8 @@ use crate::store::table::TableNames;
 ///   its consumers would receive it without the values. Nothing is erased.
 /// - [`Error::Unsupported`] if an event is pending or a dead letter in any subscription, or if a
 ///   new subscription is still copying the retained events. Nothing is erased.
+/// - [`Error::Config`] if the outbox has subscriptions whose tables the role cannot see. Nothing is
+///   erased.
 /// - [`Error::Database`] or [`Error::Retryable`] if a statement fails. Some changes may already be
 ///   erased. Call it again.
 ///
@@ -81,8 +83,9 @@ async fn erase_on(conn: Conn<'_>, changes: &[Change]) -> Result<(), Error> {
             .await
             .map_err(erase_error)?;
         check_delivered(outbox, &events)?;
+        let is_outbox = *outbox != TableName::of::<Entity>();
         let has_deliveries = !events.is_empty()
-            && *outbox != TableName::of::<Entity>()
+            && is_outbox
             && deliveries::has_tables(conn, &names)
                 .await
                 .map_err(erase_error)?;
@@ -90,6 +93,8 @@ async fn erase_on(conn: Conn<'_>, changes: &[Change]) -> Result<(), Error> {
         // A dispatch adds an event's rows before it publishes the event, so they are visible.
         if has_deliveries {
             check_received(conn, &erasure.names, &erasure.events).await?;
+        } else if is_outbox {
+            deliveries::require_no_hidden_tables(conn, &erasure.names, &erasure.events).await?;
         }
         erasures.push(erasure);
     }

@@ -94,6 +94,7 @@ pub use observer::{
     DeadLettered, Delivered, Failed, LeasesLost, PollFailed, RelayObserver, Released,
 };
 use options::RelayOptions;
+pub(crate) use pipeline::is_inside_delivery;
 pub use policy::DeadLetterPolicy;
 pub use replay::{Progress, Replay};
 pub use retention::Retention;

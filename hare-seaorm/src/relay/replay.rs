@@ -5,7 +5,7 @@
 //! position. A replay creates no dead letters: an event that cannot be delivered ends it with an
 //! error.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt;
 use std::ops::{Bound, RangeBounds};
 
@@ -20,9 +20,13 @@ use super::marks::{PREVIOUS_HEADER, REPLAY_HEADER, set_header, set_previous_head
 use super::resend::Resender;
 use crate::delivery::REPLAY_ID_HEADER;
 use crate::error::Error;
+use crate::event::deferral::has_been_postponed;
 use crate::event::is_erased;
+use crate::event::subscription::backfill_recipient;
 use crate::outbox::{OutboxEntity, OutboxEvent};
-use crate::store::events::DeliveredFilter;
+use crate::store::Store;
+use crate::store::events::{DeliveredFilter, ListOptions};
+use crate::store::waiting::is_parked_until;
 
 impl<E: OutboxEntity> OutboxRelay<E> {
     /// Sends published events that are still in the outbox to this relay's delivery again.
@@ -34,6 +38,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// the contract. [`Progress::skipped`] and the log event `hare.replay_skipped` report their
     /// number. With [`previous_events`](Self::previous_events), the event after a skipped one names
     /// the predecessor of the skipped one.
+    ///
+    /// If the outbox has subscriptions, a replay of the whole outbox leaves out their backfills. It
+    /// also leaves out an event that is not due yet, and the later events of its key.
     ///
     /// Use a replay to restore a receiver that lost its data, or to initialise a new one. Create a
     /// separate relay with that receiver's delivery, without starting it. The replay uses the
@@ -235,16 +242,24 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
         // While a batch is decoded, its rows and its events are both in memory.
         let max_bytes = options.memory_budget / 2;
         let mut limit = options.batch_size;
+        let mut waiting_keys = HashSet::new();
         loop {
             let mut batch: Vec<E::Model> = store
                 .delivered_events(&self.filter, limit, max_bytes)
                 .await?;
+            if progress.events > 0 {
+                warn_if_overtaken(&store, progress.last).await?;
+            }
             // Measuring a payload costs almost as much as reading it, so do not measure many more
             // than fit into the budget.
             limit = options.batch_size.min(2 * batch.len());
             let Some(last) = batch.last().map(OutboxEvent::sequence) else {
                 return Ok(());
             };
+            let is_whole_outbox = store.subscription().is_none();
+            if is_whole_outbox {
+                remove_waiting(&store, &mut batch, &mut waiting_keys).await?;
+            }
             if options.previous_events {
                 set_previous_headers::<E>(&store, batch.iter_mut()).await;
             }
@@ -252,8 +267,10 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
             let mut skipped = 0;
             for mut event in batch {
                 predecessors.relink::<E>(&mut event);
-                if is_erased(event.payload()) {
-                    skipped += 1;
+                let is_for_another = is_whole_outbox
+                    && backfill_recipient(event.headers().as_str(), event.id()).is_some();
+                if is_for_another || is_erased(event.payload()) {
+                    skipped += u64::from(!is_for_another);
                     if options.previous_events {
                         predecessors.record(&event);
                     }
@@ -272,6 +289,61 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
             (self.on_progress)(progress);
         }
     }
+}
+
+/// Removes the events that were dispatched early and are still not due, and the later events of
+/// their keys. `keys` collects those keys from batch to batch.
+async fn remove_waiting<M: OutboxEvent>(
+    store: &Store,
+    batch: &mut Vec<M>,
+    keys: &mut HashSet<String>,
+) -> Result<(), Error> {
+    let not_before = |event: &M| {
+        event.next_attempt_at().filter(|&time| {
+            Some(time) > event.published_at()
+                && !is_parked_until(time)
+                && !has_been_postponed(event.attempts(), event.last_error())
+        })
+    };
+    let now = match batch.iter().find_map(not_before) {
+        Some(_) => Some(store.current_time().await?),
+        None => None,
+    };
+    let length = batch.len();
+    let sequence = batch.last().map(OutboxEvent::sequence);
+    batch.retain(|event| {
+        let is_due = not_before(event) <= now;
+        if !is_due {
+            keys.extend(event.ordering_key().map(str::to_owned));
+        }
+        is_due && event.ordering_key().is_none_or(|key| !keys.contains(key))
+    });
+    if batch.len() < length {
+        tracing::info!(
+            name: "hare.replay_withheld",
+            outbox = store.outbox(), events = length - batch.len(), sequence,
+            "the replay left out events that are not due yet, and the later events of their keys"
+        );
+    }
+    Ok(())
+}
+
+/// Logs a warning if a cleanup has deleted the event `last`, which ended the previous batch. It may
+/// then have deleted later events of the keys that the replay has sent.
+async fn warn_if_overtaken(store: &Store, last: i64) -> Result<(), Error> {
+    if store
+        .events_by_sequence(&ListOptions::default(), &[last])
+        .await?
+        .is_empty()
+    {
+        tracing::warn!(
+            name: "hare.replay_overtaken",
+            outbox = store.outbox(), subscription = store.subscription_name(), sequence = last,
+            "a cleanup has overtaken the replay, so the consumer may miss the later events of keys \
+             that it has received; extend the retention during a replay"
+        );
+    }
+    Ok(())
 }
 
 /// Maps the id of each skipped event to the id of its predecessor, if it has one.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 use parking_lot::Mutex;
+use sea_orm::prelude::DateTimeUtc;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
@@ -15,7 +16,8 @@ use super::pauses::PauseCache;
 use super::planner::ClaimPlanner;
 use super::suspects::{SendLock, Suspects};
 use crate::delivery::{ReceiverSpec, Receivers};
-use crate::event::subscription::SubscriptionSet;
+use crate::error::ConfigError;
+use crate::event::subscription::{NewSubscription, SubscriptionSet};
 use crate::outbox::topics::TopicFilter;
 use crate::store::backlog::ReceiverBacklog;
 use crate::store::deadline::{LastRoundTrip, TimedOut};
@@ -79,8 +81,8 @@ impl RelayState {
 /// What a relay knows about the subscriptions of its outbox.
 #[derive(Debug, Default)]
 pub(super) struct SubscriptionStates {
-    /// Set once the relay has stored the subscriptions that it declares.
-    pub(super) registered: OnceCell<()>,
+    /// The lock is held while `set` is reloaded.
+    pub(super) registration: tokio::sync::Mutex<Registration>,
     /// Whether the relay has logged that it dispatches events although there is no subscription.
     pub(super) has_warned_of_none: AtomicBool,
     /// The subscriptions as of the last dispatch.
@@ -96,6 +98,19 @@ impl SubscriptionStates {
         let served = entries.iter().filter(|(_, entry)| entry.is_served_here());
         served.map(|(&id, _)| id).collect()
     }
+}
+
+/// How far a relay has got with storing the subscriptions that it declares.
+#[derive(Debug, Default)]
+pub(super) struct Registration {
+    /// When the known subscriptions were last found to be current, by the database's clock. `None`
+    /// until the relay has stored its own.
+    pub(super) confirmed_at: Option<DateTimeUtc>,
+    /// What a restore has lost of each known subscription, by id, until that has been repaired.
+    pub(super) lost: BTreeMap<i64, NewSubscription>,
+    /// Why the switch from plain relays was refused. It holds until the outbox has a subscription,
+    /// because retention may delete the evidence.
+    pub(super) refusal: Option<ConfigError>,
 }
 
 /// The state of one subscription in this relay.

@@ -138,6 +138,10 @@ impl Sweep {
             unparked?;
         }
         result?;
+        // The next sweep must not pass over these events, or it would delete only their successors.
+        if store.is_cleanup_suspended(filter).await? {
+            return Ok(deleted);
+        }
         self.last = Some(started_at);
         if is_full {
             self.last_full = Some(started_at);

@@ -15,17 +15,19 @@
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DbBackend, DbErr, Statement};
+use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 
 use super::clock::time_value;
 use super::horizon::{TopicTimes, add_events, event_columns};
 use super::run::{Store, count, sequence};
-use super::sql::{Fragment, in_sequences, number, sql, statement, unindexed};
-use super::subscriptions::is_unneeded;
+use super::sql::{Fragment, in_sequences, max_list_len, number, sql, statement, unindexed};
+use super::subscriptions::{DISPATCHED_MARKER, is_unneeded, nobody_is_copying};
 use super::table::TableNames;
 use super::topics::{and_all_filters, and_topics};
 use crate::error::Error;
 use crate::event::topics::TopicFilter;
+
+const DURING: &str = "cleaning up";
 
 /// A state in which relays no longer try to deliver an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,7 +91,6 @@ impl Store {
         start: BatchStart,
         limit: u64,
     ) -> Result<BatchOutcome, Error> {
-        const DURING: &str = "cleaning up";
         let protection = self.protection(filter).await?;
         let statement = select_batch_statement(&self.names, filter, protection, start, limit);
         let rows = self.rows(DURING, statement).await?;
@@ -99,12 +100,18 @@ impl Store {
                 next: None,
             });
         }
-        let mut sequences = rows
-            .iter()
-            .map(sequence)
-            .collect::<Result<Vec<i64>, DbErr>>()
-            .map_err(|error| Error::database(DURING, error))?;
-        sequences.sort_unstable();
+        // A dispatched event shows that there are subscriptions, even if the role cannot see them.
+        if protection == Protection::None
+            && rows.iter().any(may_be_needed)
+            && self.still_has_subscription_tables().await?
+        {
+            // The tables have just been created.
+            return Ok(BatchOutcome {
+                deleted: 0,
+                next: Some(start),
+            });
+        }
+        let is_full = rows.len() as u64 == limit;
         // Find the latest time at which a row entered its final state. A timestamp that cannot be
         // decoded is skipped, so that it does not stop the cleanup.
         let latest_time = rows
@@ -112,25 +119,38 @@ impl Store {
             .filter_map(|row| row.try_get::<DateTimeUtc>("", "since").ok())
             .max();
 
-        let mut times = TopicTimes::new();
-        add_events(&mut times, &rows);
-        self.raise_horizon(&times).await?;
-        let statement = delete_statement(&self.names, filter, protection, &sequences, latest_time);
-        let deleted = match protection {
-            Protection::None => self.execute(DURING, statement).await?,
-            Protection::Subscriptions => {
-                self.delete_with_deliveries(DURING, statement, &sequences)
-                    .await?
-            }
-        };
+        let (kept, rows): (Vec<_>, Vec<_>) = rows
+            .into_iter()
+            .partition(|row| protection == Protection::Subscriptions && may_be_needed(row));
+        let mut marked = 0;
+        for chunk in sorted_sequences(&kept)?.chunks(max_list_len(self.backend())) {
+            marked += self
+                .execute(DURING, mark_statement(&self.names, filter, chunk))
+                .await?;
+        }
+        let sequences = sorted_sequences(&rows)?;
+        let mut deleted = 0;
+        if !sequences.is_empty() {
+            let mut times = TopicTimes::new();
+            add_events(&mut times, &rows);
+            self.raise_horizon(&times).await?;
+            let statement =
+                delete_statement(&self.names, filter, protection, &sequences, latest_time);
+            deleted = match protection {
+                Protection::None => self.execute(DURING, statement).await?,
+                Protection::Subscriptions => {
+                    self.delete_with_deliveries(DURING, statement, &sequences)
+                        .await?
+                }
+            };
+        }
 
         // The next batch starts at `latest_time` rather than after it, because `limit` may have cut
         // off other rows with the same time.
         let next = latest_time.map_or(start, BatchStart::At);
         // Stop if the batch made no progress. If a trigger or a row-level security policy prevents
         // the deletion, the same batch would be selected forever.
-        let is_stuck = deleted == 0 && next == start;
-        let is_full = sequences.len() as u64 == limit;
+        let is_stuck = deleted + marked == 0 && next == start;
         let next = (is_full && !is_stuck).then_some(next);
         Ok(BatchOutcome { deleted, next })
     }
@@ -165,6 +185,14 @@ impl Store {
         })
     }
 
+    /// Returns whether a cleanup deletes nothing, because a subscription is to copy the events.
+    pub(crate) async fn is_cleanup_suspended(&self, filter: &CleanupFilter) -> Result<bool, Error> {
+        let condition = nobody_is_copying(&self.names);
+        let statement = statement!(self.names, "SELECT 1 AS one WHERE {condition}", condition);
+        Ok(self.protection(filter).await? == Protection::Subscriptions
+            && !self.exists("looking for subscriptions", statement).await?)
+    }
+
     /// Counts the events that a cleanup with this filter would delete. Takes no locks.
     pub(crate) async fn count_old(&self, filter: &CleanupFilter) -> Result<u64, Error> {
         let statement = count_statement(&self.names, filter, self.protection(filter).await?);
@@ -182,6 +210,18 @@ impl Store {
         let statement = nth_published_statement(&self.names, topics, min_events);
         self.exists("counting delivered events", statement).await
     }
+}
+
+/// Returns whether a subscription may need the event in a row of [`select_batch_statement`].
+fn may_be_needed(row: &QueryResult) -> bool {
+    !matches!(row.try_get::<i32>("", "may_be_needed"), Ok(0))
+}
+
+fn sorted_sequences(rows: &[QueryResult]) -> Result<Vec<i64>, Error> {
+    let sequences: Result<Vec<i64>, DbErr> = rows.iter().map(sequence).collect();
+    let mut sequences = sequences.map_err(|error| Error::database(DURING, error))?;
+    sequences.sort_unstable();
+    Ok(sequences)
 }
 
 fn count_statement(
@@ -221,11 +261,14 @@ fn is_expired(names: &TableNames, filter: &CleanupFilter, protection: Protection
     let is_old = sql!(template, before = names.before(filter.older_than), topics);
     match protection {
         Protection::None => is_old,
-        Protection::Subscriptions => Fragment::joined("\n  AND ", [is_old, is_unneeded(names)]),
+        Protection::Subscriptions => Fragment::joined(
+            "\n  AND ",
+            [is_old, is_unneeded(names), nobody_is_copying(names)],
+        ),
     }
 }
 
-/// Builds the query that selects the next batch to delete.
+/// Builds the query that selects the next batch to delete, or to mark as expired.
 ///
 /// The rows are selected in a separate step because the horizon must be raised to cover them before
 /// they are deleted. On MySQL, a `DELETE` that searched for its own rows would also lock every row
@@ -250,17 +293,57 @@ fn select_batch_statement(
         DbBackend::Postgres => "\nFOR UPDATE OF o SKIP LOCKED",
         _ => "",
     };
+    // A dispatch gives its events the same time. MySQL's index already orders them by due time and
+    // sequence, and any other order would sort the whole range.
+    let tie_break = match (protection, names.backend) {
+        (Protection::None, _) | (_, DbBackend::MySql) => "",
+        _ => ", o.sequence",
+    };
+    let is_old = is_expired(names, filter, Protection::None);
+    let (condition, may_be_needed) = match protection {
+        Protection::None => (
+            is_old,
+            sql!(
+                "o.published_at IS NOT NULL AND o.leased_by = {marker}",
+                marker = DISPATCHED_MARKER
+            ),
+        ),
+        Protection::Subscriptions => {
+            let is_unneeded = is_unneeded(names);
+            let has_work = sql!(
+                "(o.ordering_key IS NOT NULL AND NOT o.releases_key OR {is_unneeded})",
+                is_unneeded
+            );
+            (
+                Fragment::joined("\n  AND ", [is_old, has_work, nobody_is_copying(names)]),
+                sql!("NOT ({is_unneeded})", is_unneeded),
+            )
+        }
+    };
     statement!(
         names,
-        "SELECT o.sequence, o.{since} AS since, {columns} FROM {table} AS o\
+        "SELECT o.sequence, o.{since} AS since, {columns},\
+         \n  CASE WHEN {may_be_needed} THEN 1 ELSE 0 END AS may_be_needed FROM {table} AS o\
          \nWHERE {o_scope}{condition}{from}\
-         \nORDER BY o.{since} LIMIT {limit}{skip_locked}",
+         \nORDER BY o.{since}{tie_break} LIMIT {limit}{skip_locked}",
+        tie_break = Fragment::text(tie_break),
         since,
         columns = event_columns(names.backend),
-        condition = is_expired(names, filter, protection),
+        may_be_needed,
+        condition,
         from = from.unwrap_or_default(),
         limit = number(limit),
         skip_locked = Fragment::text(skip_locked),
+    )
+}
+
+/// Builds the `UPDATE` that marks the events that a subscription keeps as expired.
+fn mark_statement(names: &TableNames, filter: &CleanupFilter, sequences: &[i64]) -> Statement {
+    statement!(
+        names,
+        "UPDATE {outbox_table} AS o{by_primary} SET releases_key = TRUE\nWHERE {is_one} AND {is_old}",
+        is_one = in_sequences(names.backend, "o.sequence", sequences),
+        is_old = unindexed(names.backend, &is_expired(names, filter, Protection::None)),
     )
 }
 
@@ -331,6 +414,12 @@ mod tests {
                 Some(DateTimeUtc::UNIX_EPOCH),
             ));
             statements.push(count_statement(names, &filter, Protection::None));
+            if state == FinalState::Published && names.subscription.is_none() {
+                statements.extend([
+                    select_batch_statement(names, &filter, Protection::Subscriptions, starts[0], 9),
+                    mark_statement(names, &filter, &[1, 3]),
+                ]);
+            }
         }
         statements.push(nth_published_statement(
             names,

@@ -64,6 +64,15 @@ impl Store {
             .await
     }
 
+    /// Returns the time by the database's clock.
+    pub(crate) async fn current_time(&self) -> Result<DateTimeUtc, Error> {
+        let statement = statement!(self.names, "SELECT {now} AS hare_now");
+        self.one("reading the time", statement, |row| {
+            row.try_get("", "hare_now")
+        })
+        .await
+    }
+
     /// Returns the last `limit` events of the selected topics, in ascending sequence order.
     pub(crate) async fn latest_events(
         &self,
@@ -187,11 +196,12 @@ fn delivered_statement(
         key.map(|key| sql!(" AND o.ordering_key = {key}", key)),
         since.map(|since| sql!(" AND o.created_at >= {since}", since)),
         before.map(|before| sql!(" AND o.created_at < {before}", before)),
-        // An earlier version's cleanup deletes events, but not their rows in `hare_delivery`.
-        names
-            .subscription
-            .as_ref()
-            .map(|_| Fragment::text(" AND x.id IS NOT NULL")),
+        // This leaves out the events that a cleanup has marked as expired. It also leaves out a
+        // subscription's row whose event has been deleted, for which the column is null.
+        Some(Fragment::text(match names.subscription {
+            Some(_) => " AND NOT COALESCE(x.releases_key, TRUE)",
+            None => " AND NOT o.releases_key",
+        })),
     ];
     statement!(
         names,

@@ -113,10 +113,10 @@ impl TableNames {
             ("table" | "outbox_table", _) => Fragment::text(&self.table),
             ("subscription_table", _) => self.sibling(SUBSCRIPTION_TABLE),
             ("delivery_table", _) => self.sibling(DELIVERY_TABLE),
-            // The outbox's value in the `outbox` column of `hare_subscription`. Table names are
-            // case-insensitive on SQLite, and can be on MySQL.
-            ("outbox_key", DbBackend::Postgres) => Fragment::value(self.name.as_str()),
-            ("outbox_key", _) => Fragment::value(self.name.to_lowercase()),
+            ("outbox_key", _) => self.outbox_key(""),
+            // The keys of the rows that `subscriptions::records` describes.
+            ("changes_key", _) => self.outbox_key("#changes"),
+            ("names_key", _) => self.outbox_key("#names"),
             // A condition that ends with `AND`, to put directly after `WHERE`.
             ("scope", _) => self.scope(""),
             (name, _) if name.ends_with("_scope") => self.scope(&name.replace("_scope", ".")),
@@ -196,6 +196,15 @@ impl TableNames {
             }
             ("by_primary" | "no_primary" | "in_queue_order" | "in_lane", _) => Fragment::default(),
             _ => return None,
+        })
+    }
+
+    /// Returns the outbox's value in the `outbox` column of `hare_subscription`, with `suffix`.
+    /// Table names are case-insensitive on SQLite, and can be on MySQL.
+    fn outbox_key(&self, suffix: &str) -> Fragment {
+        Fragment::value(match self.backend {
+            DbBackend::Postgres => self.name.clone() + suffix,
+            _ => self.name.to_lowercase() + suffix,
         })
     }
 

@@ -107,6 +107,14 @@ fn any_of(
         let names = Fragment::list(names);
         alternatives.insert(0, sql!("{topic} IN ({names})", topic, names));
     }
+    // Each `OR` makes the expression one level deeper, and SQLite limits the depth to 1,000:
+    // <https://www.sqlite.org/limits.html#max_expr_depth>.
+    const GROUP_SIZE: usize = 32;
+    if alternatives.len() > GROUP_SIZE {
+        let group =
+            |group: &[Fragment]| sql!("({any})", any = Fragment::joined(" OR ", group.to_vec()));
+        alternatives = alternatives.chunks(GROUP_SIZE).map(group).collect();
+    }
     Fragment::joined(" OR ", alternatives)
 }
 

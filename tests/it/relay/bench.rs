@@ -347,7 +347,7 @@ pub(super) fn execute_after(
 
 /// Runs `work` once, after the first statement of `db` with this [label](is_for) has completed and
 /// before its caller continues.
-pub(super) fn run_after<F: Future<Output = ()>>(
+pub(crate) fn run_after<F: Future<Output = ()>>(
     db: &mut DatabaseConnection,
     label: &'static str,
     work: impl FnOnce() -> F + std::marker::Send + 'static,

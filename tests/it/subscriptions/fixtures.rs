@@ -1,19 +1,21 @@
 //! The databases, relays and assertions that the tests of subscriptions share.
 
 use std::collections::HashMap;
+use std::fmt::Debug;
 use std::time::Duration;
 
 use hare_seaorm::admin::{OutboxAdmin, SubscriptionStatus};
+use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::{DeadLetter, Model};
 use hare_seaorm::relay::{DeadLetterFilter, ReceiverHealth, RelayHealth};
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{MemoryDelivery, OutboxRelay, PollOutcome, Subscription};
+use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, PollOutcome, Subscription};
 use hare_seaorm_migration::{migrations, rate_limit_migrations, subscription_migrations};
 use hare_seaorm_tests::{Backend, TestDb, numbers, within};
 use sea_orm::DatabaseConnection;
 use sea_orm_migration::{MigrationTrait, MigratorTrait, SchemaManager};
 
-use crate::relay::bench::{MINUTE, SECOND, sequences};
+use crate::relay::bench::{MINUTE, SECOND, message, sequences, write_messages};
 
 pub(super) const HOUR: Duration = Duration::from_secs(60 * 60);
 
@@ -65,6 +67,32 @@ pub(super) fn relay_for<const N: usize>(
         relay = relay.subscribe(Subscription::new(name, delivery.clone()));
     }
     (relay, deliveries)
+}
+
+/// Returns an [`empty_relay`] with one subscription to `topics`, and its delivery.
+pub(super) fn relay_of(t: &TestDb, name: &str, topics: &[&str]) -> (OutboxRelay, MemoryDelivery) {
+    let delivery = MemoryDelivery::new();
+    let subscription = Subscription::new(name, delivery.clone()).topics(topics.iter().copied());
+    (empty_relay(&t.db).subscribe(subscription), delivery)
+}
+
+pub(super) fn permanent() -> DeliveryError {
+    DeliveryError::failed("refused").permanent()
+}
+
+/// Asserts that `result` is an error whose message has all `parts`.
+#[track_caller]
+pub(super) fn assert_error<T: Debug>(result: Result<T, Error>, parts: &[&str]) {
+    let error = result.unwrap_err().to_string();
+    assert!(parts.iter().all(|part| error.contains(part)), "{error}");
+}
+
+/// Writes an event that is due in an hour, and returns its sequence.
+pub(super) async fn write_scheduled(t: &TestDb, topic: &str, key: &str) -> i64 {
+    let scheduled = message(topic)
+        .ordering_key(key)
+        .not_before(chrono::Utc::now() + HOUR);
+    write_messages(t, [scheduled]).await[0]
 }
 
 pub(super) fn admin(t: &TestDb) -> OutboxAdmin {

@@ -1,6 +1,7 @@
 //! Subscriptions: several consumers of one outbox, each with its own delivery state.
 
 mod backfill;
+mod backup;
 mod changes;
 mod config;
 mod cost;
@@ -10,9 +11,19 @@ mod erasure;
 mod fixtures;
 mod helpers;
 mod independence;
+mod life_cycle;
+mod limits;
+mod locks;
 mod monitoring;
 mod plain_relays;
+mod privileges;
 mod program;
+mod removal;
+mod renames;
+mod replays;
+mod restores;
 mod retention;
 mod run_time;
 mod start;
+mod switching;
+mod switching_back;

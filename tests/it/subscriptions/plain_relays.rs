@@ -103,7 +103,7 @@ async fn the_backlog_of_a_plain_relay_keeps_its_state_in_each_subscription(t: Mi
     let relay = relay.clock(clock.clone());
     flush(&relay).await;
     for (name, delivery) in [("mail", &mail), ("search", &search)] {
-        assert_eq!(taken_by_key(delivery), [unblocked, leased]);
+        assert_eq!(taken_by_key(delivery), [unblocked, waiting, leased]);
         let letters = dead_letters_of(&t, name).await;
         let listed = Vec::from_iter(letters.iter().map(|letter| {
             (
@@ -130,8 +130,8 @@ async fn the_backlog_of_a_plain_relay_keeps_its_state_in_each_subscription(t: Mi
     );
     clock.advance(HOUR + MINUTE);
     flush(&relay).await;
-    assert_eq!(taken_by_key(&mail), [dead, blocked, skipped, waiting]);
-    assert_eq!(taken(&search), [waiting]);
+    assert_eq!(taken_by_key(&mail), [dead, blocked, skipped]);
+    assert!(search.events().is_empty());
 }
 
 #[on_every_backend]

@@ -470,3 +470,52 @@ async fn the_option_is_rejected_where_it_cannot_apply(t: TestDb) {
         .await;
     }
 }
+
+#[on_every_backend]
+async fn the_commands_switch_rename_and_switch_back(t: TestDb) {
+    migrate(&t).await;
+    for topic in ["billing", "mail", "sms", "obsolete"] {
+        write(&t, topic, None).await;
+    }
+    let plain = OutboxRelay::new(t.db.clone(), MemoryDelivery::new()).without_wakeup();
+    plain.flush(10).await.unwrap();
+    let create = ["subscriptions", "create", "billing", "--topic", "billing"];
+    assert_prints(&t, &create, 2, &["`mail`, `obsolete`, `sms`", "--with"]).await;
+    let others = [
+        "--with=mail=mail",
+        "--with=mail=sms",
+        "--abandon-topic=obsolete",
+    ];
+    assert_prints(&t, &[&create[..], &others].concat(), 0, &["Created"]).await;
+
+    let rename = ["subscriptions", "rename", "mail", "messages"];
+    assert_prints(
+        &t,
+        &rename,
+        0,
+        &["Renamed the subscription `mail` to `messages`"],
+    )
+    .await;
+    assert_eq!(
+        fields(&t, &rename, &["name", "renamed"]).await,
+        json!([["messages", false]])
+    );
+    assert_eq!(
+        fields(
+            &t,
+            &["subscriptions", "list"],
+            &["name", "former_names", "topics"]
+        )
+        .await,
+        json!([
+            ["billing", null, ["billing"]],
+            ["messages", ["mail"], ["mail", "sms"]]
+        ])
+    );
+
+    write(&t, "sms", None).await;
+    let switch_back = ["subscriptions", "switch-back", "--yes"];
+    assert_prints(&t, &switch_back[..2], 2, &["--yes"]).await;
+    assert_eq!(fields(&t, &switch_back, &["returned"]).await, json!([[1]]));
+    assert_eq!(plain.flush(10).await.unwrap().delivered, 1);
+}

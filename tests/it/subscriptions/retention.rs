@@ -6,19 +6,17 @@ use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::outbox::Model;
 use hare_seaorm::relay::{DeadLetterFilter, Retention};
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{MemoryDelivery, Subscription};
+use hare_seaorm::{MemoryDelivery, Start, Subscription};
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_every_backend, within};
 
 use super::fixtures::{
-    HOUR, Migrated, admin, clean_up, dead_letters_of, empty_relay, flush, relay_for, taken,
-    taken_by_key,
+    HOUR, Migrated, admin, clean_up, dead_letters_of, empty_relay, flush, permanent, relay_for,
+    taken, taken_by_key,
 };
-use crate::relay::bench::{MINUTE, foreign_token, relay, row, sequences, set, write, write_keys};
-
-fn permanent() -> DeliveryError {
-    DeliveryError::failed("refused").permanent()
-}
+use crate::relay::bench::{
+    MINUTE, Seen, foreign_token, relay, row, sequences, set, write, write_keys,
+};
 
 /// Advances `clock` an hour at a time until the outbox has exactly these events.
 async fn advance_until_left(t: &TestDb, clock: &TestClock, expected: &[i64]) {
@@ -194,4 +192,42 @@ async fn an_event_with_a_reused_sequence_replaces_the_rows_of_the_old_one(t: Mig
         );
         assert_eq!((event.attempts, event.last_error), (0, None));
     }
+}
+
+#[on_every_backend]
+async fn retention_returns_to_the_events_that_expired_while_a_copy_suspended_it(t: Migrated) {
+    let admin = admin(&t);
+    admin
+        .create_subscription("unserved")
+        .topics(["other"])
+        .start_at(Start::Retained)
+        .await
+        .unwrap();
+    write_keys(&t, ["k"]).await;
+    let mut db = t.another_pool(4).await;
+    let mut seen = Seen::watch(&mut db);
+    let clock = TestClock::new();
+    let relay = relay_for(&db, ["mail"])
+        .0
+        .retention(Retention::new().published(MINUTE));
+    let handle = relay.clock(clock.clone()).start().unwrap();
+    within(clock.until_idle()).await;
+    clock.advance(HOUR);
+    seen.wait_for("cleaning up").await;
+    for _ in 0..2 {
+        seen.wait_for("looking for subscriptions").await;
+    }
+
+    admin.remove_subscription("unserved").await.unwrap();
+    let mut elapsed = HOUR;
+    eventually(async || {
+        // The daily full sweep would delete the event in any case.
+        if elapsed < 23 * HOUR {
+            elapsed += MINUTE;
+            clock.advance(MINUTE);
+        }
+        t.count("hare_outbox").await == 0
+    })
+    .await;
+    within(handle.stop()).await;
 }

@@ -199,3 +199,13 @@ async fn a_thousand_idle_subscriptions_cost_about_as_many_statements_as_one(t: M
         "{alone} statements alone, and {with_idle} with the idle subscriptions"
     );
 }
+
+#[on_every_backend]
+async fn one_of_several_concurrent_calls_creates_the_subscription(t: Migrated) {
+    let admin = admin(&t);
+    for name in ["first", "second", "third"] {
+        let calls = (0..6).map(|_| admin.create_subscription(name).into_future());
+        let results = futures_util::future::try_join_all(calls).await.unwrap();
+        assert_eq!(results.iter().filter(|&&is_new| is_new).count(), 1);
+    }
+}

@@ -35,7 +35,10 @@ fn retained_relay(db: &DatabaseConnection, name: &str, delivery: &MemoryDelivery
     let subscription = Subscription::new(name, delivery.clone())
         .topics(["mail"])
         .start_at(Start::Retained);
-    empty_relay(db).subscribe(subscription).lease(MINUTE)
+    empty_relay(db)
+        .subscribe(subscription)
+        .abandon_topics(["bulk"])
+        .lease(MINUTE)
 }
 
 #[on_every_backend]
@@ -102,7 +105,11 @@ async fn an_interrupted_start_keeps_all_events_until_another_relay_completes_it(
     let crashing = retained_relay(&db, "mail", &mail);
     let second_page_read = async {
         // The first page is read, locked except on SQLite, inserted and saved as the position.
-        let statements = if t.backend == Backend::Sqlite { 4 } else { 5 };
+        let statements = match t.backend {
+            Backend::Sqlite => 4,
+            Backend::Postgres => 5,
+            Backend::MariaDb | Backend::MySql => 6,
+        };
         for _ in 0..statements {
             seen.wait_for("copying retained events").await;
         }
@@ -173,4 +180,48 @@ async fn a_removed_subscription_leaves_nothing_to_a_new_one_of_the_same_name(t: 
     flush(&relay).await;
     assert_eq!(taken(&delivery), [after]);
     assert_eq!(taken_by_key(&search), [dead, blocked, between, after]);
+}
+
+#[on_every_backend]
+async fn max_unavailable_counts_from_when_the_subscription_got_the_event(t: Migrated) {
+    let two_days_ago = at(&t, -2.0 * 86_400.0);
+    for (start, is_throttled) in [
+        (Start::Retained, true),
+        (Start::Retained, false),
+        (Start::Now, true),
+    ] {
+        t.execute("DELETE FROM hare_outbox").await;
+        write(&t, "mail", None).await;
+        admin(&t)
+            .create_subscription("mail")
+            .start_at(start)
+            .await
+            .unwrap();
+        for table in ["hare_outbox", "hare_subscription"] {
+            t.execute(&format!("UPDATE {table} SET created_at = {two_days_ago}"))
+                .await;
+        }
+        if start == Start::Retained {
+            t.execute("UPDATE hare_outbox SET published_at = created_at")
+                .await;
+        }
+        let (relay, [mail]) = relay_for(&t.db, ["mail"]);
+        mail.fail_when(move |_| {
+            Some(if is_throttled {
+                DeliveryError::throttled("429", MINUTE)
+            } else {
+                DeliveryError::unavailable("503")
+            })
+        });
+        let clock = TestClock::new();
+        let relay = relay
+            .max_unavailable(60 * MINUTE)
+            .max_delivery_attempts(1)
+            .clock(clock.clone());
+        for dead_letters in [0, 0, 1] {
+            assert_eq!(flush(&relay).await.dead_lettered, dead_letters, "{start:?}");
+            clock.advance(40 * MINUTE);
+        }
+        admin(&t).remove_subscription("mail").await.unwrap();
+    }
 }

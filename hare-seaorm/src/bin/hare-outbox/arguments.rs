@@ -232,6 +232,26 @@ pub(crate) enum SubscriptionCommand {
         start_at: StartAt,
         #[command(flatten)]
         filter: TopicOptions,
+        #[command(flatten)]
+        switch: SwitchOptions,
+    },
+    /// Rename a subscription, keeping its events
+    ///
+    /// Run this before you deploy the new name. Relays that declare the former name keep serving
+    /// the subscription.
+    Rename {
+        /// Current name
+        name: String,
+        /// New name
+        new_name: String,
+    },
+    /// Remove all subscriptions, returning their undelivered events to plain relays
+    ///
+    /// First stop or upgrade the relays of releases without this command.
+    SwitchBack {
+        /// Skip the confirmation prompt
+        #[arg(short, long)]
+        yes: bool,
     },
     /// Replace a subscription's topics, discarding its undelivered events of other topics
     ///
@@ -256,6 +276,24 @@ pub(crate) enum SubscriptionCommand {
         #[arg(short, long)]
         yes: bool,
     },
+}
+
+// The options for an outbox that switches from plain relays.
+#[derive(clap::Args)]
+pub(crate) struct SwitchOptions {
+    /// Also create this subscription atomically (repeatable, also for several topics of one name)
+    #[arg(long, value_name = "NAME=TOPIC", value_parser = parse_name_and_topic)]
+    pub(crate) with: Vec<(String, String)>,
+    /// Topic or prefix pattern of a plain relay that nobody needs any more (repeatable)
+    #[arg(long = "abandon-topic", value_name = "TOPIC")]
+    pub(crate) abandoned: Vec<String>,
+}
+
+fn parse_name_and_topic(text: &str) -> Result<(String, String), &'static str> {
+    let (name, topic) = text
+        .split_once('=')
+        .ok_or("use NAME=TOPIC, as in 'mail=mail.*'")?;
+    Ok((name.to_owned(), topic.to_owned()))
 }
 
 #[derive(Clone, Copy, ValueEnum)]

@@ -110,7 +110,9 @@ fn needs_confirmation(command: &Command) -> bool {
             !yes && selection.ids.is_empty()
         }
         Command::Subscriptions(
-            SubscriptionCommand::SetTopics { yes, .. } | SubscriptionCommand::Remove { yes, .. },
+            SubscriptionCommand::SetTopics { yes, .. }
+            | SubscriptionCommand::Remove { yes, .. }
+            | SubscriptionCommand::SwitchBack { yes },
         ) => !yes,
         _ => false,
     }

@@ -107,6 +107,8 @@ struct SubscriptionCounts<'a> {
 #[derive(Serialize)]
 pub(crate) struct SubscriptionLine<'a> {
     name: &'a str,
+    #[serde(skip_serializing_if = "<[String]>::is_empty")]
+    former_names: &'a [String],
     state: &'static str,
     topics: &'a [String],
     start_at: &'static str,
@@ -122,6 +124,7 @@ impl<'a> SubscriptionLine<'a> {
         Self {
             name: &subscription.name,
             state: subscription_state(subscription),
+            former_names: &subscription.former_names,
             topics: &subscription.topics,
             start_at: subscription.start.as_str(),
             created_at: format_time(subscription.created_at),

@@ -175,7 +175,7 @@ impl Output {
                     subscription
                         .served_at
                         .map_or_else(|| "-".to_owned(), format_time),
-                    sanitize(&subscription.topics.join(", ")),
+                    truncate(&sanitize(&subscription.topics.join(", "))),
                 ]
             };
             self.print_table(header, subscriptions.iter().map(to_cells))?;
@@ -632,7 +632,8 @@ impl Output {
             let cells: Vec<_> = row
                 .iter()
                 .zip(&widths)
-                .map(|(cell, &width)| format!("{cell:width$}"))
+                // A format width above 65,535 would panic.
+                .map(|(cell, &width)| cell.clone() + &" ".repeat(width - cell.chars().count()))
                 .collect();
             self.print_line(cells.join("  ").trim_end())?;
         }

@@ -1,20 +1,22 @@
 //! The `subscriptions` command, which lists, creates, changes and removes subscriptions.
 
+use std::collections::BTreeMap;
+
 use hare_seaorm::__private::require_table;
 use hare_seaorm::admin::{OutboxAdmin, OutboxStatus};
 use hare_seaorm::{Error, Start};
 use serde::Serialize;
 
-use crate::arguments::{StartAt, SubscriptionCommand};
+use crate::arguments::{StartAt, SubscriptionCommand, SwitchOptions};
 use crate::errors::BoxError;
 use crate::outcome::Outcome;
 use crate::output::Output;
 use crate::progress::{spinner, with_progress};
 use crate::terminal::{confirm_deletion, write_stderr};
-use crate::text::{pluralize, sanitize};
+use crate::text::{pluralize, sanitize, truncate};
 use crate::topics::matches_any;
 
-/// The result of `create`, `set-topics` or `remove`.
+/// The result of a command that changes subscriptions.
 ///
 /// The field names appear in the `--json` output and must not change.
 #[derive(Serialize)]
@@ -22,6 +24,8 @@ use crate::topics::matches_any;
 enum ChangeLine<'a> {
     Created { name: &'a str, created: bool },
     Discarded { name: &'a str, discarded: u64 },
+    Renamed { name: &'a str, renamed: bool },
+    SwitchedBack { returned: u64 },
 }
 
 pub(crate) async fn run(
@@ -35,7 +39,12 @@ pub(crate) async fn run(
             name,
             start_at,
             filter,
-        } => create(admin, output, name, &filter.topics, *start_at).await,
+            switch,
+        } => create(admin, output, name, &filter.topics, *start_at, switch).await,
+        SubscriptionCommand::Rename { name, new_name } => {
+            rename(admin, output, name, new_name).await
+        }
+        SubscriptionCommand::SwitchBack { yes } => switch_back(admin, output, *yes).await,
         SubscriptionCommand::SetTopics { name, topics, yes } => {
             set_topics(admin, output, name, topics, *yes).await
         }
@@ -61,6 +70,7 @@ async fn create(
     name: &str,
     topics: &[String],
     start_at: StartAt,
+    switch: &SwitchOptions,
 ) -> Result<Outcome, BoxError> {
     if admin.is_audit_log() {
         return Err(format!(
@@ -84,7 +94,7 @@ async fn create(
         return Err(format!(
             "the subscription `{shown_name}` already exists with the topics `{}`\n\
              hint: to change them, run `hare-outbox subscriptions set-topics`",
-            sanitize(&other.topics.join("`, `"))
+            truncate(&sanitize(&other.topics.join("`, `")))
         )
         .into());
     }
@@ -93,10 +103,18 @@ async fn create(
         StartAt::Retained => Start::Retained,
         StartAt::Backfill => Start::Backfill,
     };
-    let create = admin
+    let mut create = admin
         .create_subscription(name)
         .topics(topics)
-        .start_at(start);
+        .start_at(start)
+        .abandon_topics(&switch.abandoned);
+    let mut others: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (other, topic) in &switch.with {
+        others.entry(other).or_default().push(topic);
+    }
+    for (other, topics) in others {
+        create = create.together_with(other, topics);
+    }
     let created = with_progress(&spinner("Creating the subscription"), create).await?;
     let message = if created {
         format!("Created the subscription `{shown_name}`")
@@ -110,6 +128,42 @@ async fn create(
              longer deliver its events\n",
         );
     }
+    Ok(Outcome::Success)
+}
+
+async fn rename(
+    admin: &OutboxAdmin,
+    output: &Output,
+    from: &str,
+    name: &str,
+) -> Result<Outcome, BoxError> {
+    let renamed = admin.rename_subscription(from, name).await?;
+    let message = if renamed {
+        format!(
+            "Renamed the subscription `{}` to `{}`",
+            sanitize(from),
+            sanitize(name)
+        )
+    } else {
+        format!("The subscription already has the name `{}`", sanitize(name))
+    };
+    output.print_either(&ChangeLine::Renamed { name, renamed }, &message)?;
+    Ok(Outcome::Success)
+}
+
+async fn switch_back(
+    admin: &OutboxAdmin,
+    output: &Output,
+    skip_prompt: bool,
+) -> Result<Outcome, BoxError> {
+    let description = "all subscriptions, and return their undelivered events to the outbox";
+    if !skip_prompt && !confirm_deletion(description)? {
+        return Ok(Outcome::Unsuccessful);
+    }
+    let returned = with_progress(&spinner("Switching back"), admin.switch_back()).await?;
+    let events = pluralize(returned, "undelivered event", "undelivered events");
+    let message = format!("Returned {events} to the outbox, which has no subscription now");
+    output.print_either(&ChangeLine::SwitchedBack { returned }, &message)?;
     Ok(Outcome::Success)
 }
 

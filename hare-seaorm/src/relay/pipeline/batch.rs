@@ -203,6 +203,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
                 sends: Mutex::default(),
             }),
             claimed_at: batch.claimed.claimed_at,
+            queued_at: &batch.claimed.queued_at,
             holds_send_lock: batch
                 .isolation
                 .as_ref()

@@ -19,7 +19,9 @@ use crate::relay::planner::{Capacity, ClaimStats, NextClaim};
 use crate::relay::suspects::{ISOLATED_AT_CLAIM, Isolation};
 use crate::relay::telemetry;
 use crate::store::budget::fitting_prefix;
-use crate::store::claim::{ClaimFilter, ClaimRequest, Claimed, Narrowing, NewLease, Scan};
+use crate::store::claim::{
+    ClaimFilter, ClaimRequest, Claimed, Narrowing, NewLease, Ownership, Scan,
+};
 
 /// The delays before a claim is retried.
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(100)];
@@ -66,7 +68,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             .load(Ordering::Relaxed)
         {
             batches
-                .drive_during(self.require_no_subscriptions())
+                .drive_during(self.require_no_subscriptions(Ownership::TablesMayExist))
                 .await?;
         }
         let topics = batches.drive_during(self.unpaused_topics()).await?;
@@ -249,12 +251,18 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
     }
 
     /// Fails if the outbox has subscriptions, from which this relay would take events away.
-    async fn require_no_subscriptions(&self) -> Result<(), Error> {
+    async fn require_no_subscriptions(&self, ownership: Ownership) -> Result<(), Error> {
         let store = &self.context.store;
         let has_found = &self.context.state.has_found_subscriptions;
-        // A claim has just seen the tables, unless this is a recheck.
-        let has_tables =
-            !has_found.load(Ordering::Relaxed) || store.has_subscription_tables().await?;
+        let has_tables = match ownership {
+            Ownership::Certain | Ownership::Withdrawn => return Ok(()),
+            Ownership::TablesExist => true,
+            Ownership::TablesMayExist => {
+                // Retention may delete the evidence, so keep it until a lookup has succeeded.
+                has_found.store(true, Ordering::Relaxed);
+                store.still_has_subscription_tables().await?
+            }
+        };
         let has_subscriptions = has_tables && store.has_subscriptions().await?;
         has_found.store(has_subscriptions, Ordering::Relaxed);
         if !has_subscriptions {
@@ -316,15 +324,23 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
                 .drive_during(self.execute_with_retries(request))
                 .await?;
             let events = claim.claimed.rows.len();
-            if claim.claimed.may_have_subscriptions
-                && let Err(error) = batches.drive_during(self.require_no_subscriptions()).await
-            {
+            let ownership = claim.claimed.ownership;
+            let checked = batches
+                .drive_during(self.require_no_subscriptions(ownership))
+                .await;
+            if checked.is_err() || ownership == Ownership::Withdrawn {
                 let token = claim.request.lease.token;
                 let sequences = claim.claimed.sequences();
                 batches
                     .drive_during(store.release(token, &sequences))
                     .await?;
-                return Err(error);
+                checked?;
+                // Each subscription has its own signal. Its batches in flight start no more sends.
+                self.stop.request();
+                return Ok(Claim {
+                    claimed: Claimed::default(),
+                    ..claim
+                });
             }
             if events > 0 {
                 // A topic may have been paused while the claim ran.

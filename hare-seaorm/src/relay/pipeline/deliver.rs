@@ -5,7 +5,7 @@
 //!
 //! Invariant: no transaction is open and no connection is held while a receiver is awaited.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::iter::zip;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,12 +36,24 @@ const TOKEN_ERROR_BACKOFF: Duration = Duration::from_secs(5);
 
 type SendResult = Result<Receipt, DeliveryError>;
 
+tokio::task_local! {
+    static DELIVERING: ();
+}
+
+/// Returns whether the caller runs inside a relay's call of a delivery. It must then not wait for
+/// events in flight, which may be waiting for the caller.
+pub(crate) fn is_inside_delivery() -> bool {
+    DELIVERING.try_with(|()| ()).is_ok()
+}
+
 /// Delivers one batch.
 pub(super) struct BatchSender<'a, E: OutboxEntity> {
     pub(super) pipeline: &'a Pipeline<'a, E>,
     pub(super) control: Arc<BatchControl>,
     /// By the database's clock.
     pub(super) claimed_at: DateTimeUtc,
+    /// When the subscription got each event, by sequence.
+    pub(super) queued_at: &'a HashMap<i64, DateTimeUtc>,
     /// Whether the batch excludes the sends of all other pipelines.
     pub(super) holds_send_lock: bool,
     pub(super) lanes: Vec<Lane<E::Model>>,
@@ -149,9 +161,13 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             state.status.lock().rate_limited_until = Some(until);
             until
         };
+        // The old and the new code of a renamed subscription share one bucket.
+        let bucket = context
+            .store
+            .subscription_name()
+            .unwrap_or(&state.receiver.name);
         while !stop.is_requested() {
-            let delay = match take_tokens(&context.store, &state.receiver.name, limit, wanted).await
-            {
+            let delay = match take_tokens(&context.store, bucket, limit, wanted).await {
                 Ok(Grant::Granted(tokens)) => return Ok(tokens),
                 Ok(Grant::Wait(delay)) => delay,
                 Err(error) => {
@@ -187,7 +203,8 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             .with_stop_signal(StopSignal::clone(stop))
             .with_send_control(Arc::clone(&self.control) as Arc<dyn SendControl>)
             .with_permit(permit);
-        let results = deliver_traced_batch(&*context.delivery, &events, limits).await;
+        let sending = deliver_traced_batch(&*context.delivery, &events, limits);
+        let results = DELIVERING.scope((), sending).await;
         let mut errors = results.iter().filter_map(|result| result.as_ref().err());
         let has_outage = errors.any(DeliveryError::is_unavailable);
         let has_retracted = self.control.retract_masked_outages(has_outage);
@@ -272,13 +289,13 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             self.control.record_response(sequence);
         }
 
-        if is_blocked || (error.is_unavailable() && !self.is_overdue(due_since(&event))) {
+        if is_blocked || (error.is_unavailable() && !self.is_overdue(sequence, due_since(&event))) {
             if !is_blocked {
                 let text = outage_text(event.last_error(), &error.text_with_answer());
                 self.outcomes.outages.push((sequence, storable_text(&text)));
             }
             self.release_unsent(&event);
-        } else if error.is_throttled() && !self.is_overdue(throttled_since(&event)) {
+        } else if error.is_throttled() && !self.is_overdue(sequence, throttled_since(&event)) {
             self.defer(sequence, &error.text_with_answer(), error.throttle_delay());
         } else {
             self.outcomes.failed.push((event, error));
@@ -303,7 +320,11 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
     }
 
     /// Returns whether an event that has waited since `time` has exceeded `max_unavailable`.
-    fn is_overdue(&self, time: DateTimeUtc) -> bool {
+    fn is_overdue(&self, sequence: i64, time: DateTimeUtc) -> bool {
+        let time = self
+            .queued_at
+            .get(&sequence)
+            .map_or(time, |&queued_at| time.max(queued_at));
         let waited = (self.claimed_at - time).to_std().unwrap_or_default();
         let max_unavailable = self.pipeline.context.options.max_unavailable;
         max_unavailable.is_some_and(|limit| waited > limit)

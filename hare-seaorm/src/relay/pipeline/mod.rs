@@ -33,6 +33,7 @@ use crate::logs::Chain;
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::TopicFilter;
 use batch::Batch;
+pub(crate) use deliver::is_inside_delivery;
 use in_flight::BatchSize;
 pub(super) use in_flight::InFlightBatches;
 use wait::Schedule;

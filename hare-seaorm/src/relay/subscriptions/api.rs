@@ -2,16 +2,19 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use sea_orm::DatabaseConnection;
 
+use super::registration::Registrar;
+use super::served::idle_timeout;
 use super::subscription::{Definition, Subscription};
 use crate::capture::{TableName, subscription_backfill};
 use crate::delivery::MemoryDelivery;
 use crate::error::{ConfigError, Error};
-use crate::event::subscription::{Start, SubscriptionRef, about_subscription};
+use crate::event::subscription::{Start, SubscriptionRef, SubscriptionSet, about_subscription};
 use crate::outbox::OutboxEntity;
 use crate::relay::OutboxRelay;
-use crate::relay::state::RelayState;
+use crate::relay::state::{Registration, RelayState};
 use crate::relay::topics::Topics;
 
 impl OutboxRelay {
@@ -59,9 +62,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// `pattern`, which is a name or a prefix followed by `*`.
     ///
     /// A running relay calls `define` with the name of such a subscription when it first has events
-    /// to deliver, and keeps the result until the subscription is removed. The function must return
-    /// a [`Subscription`] of that name, without `topics` or `start_at`, which come from the
-    /// database. An idle subscription has no pipeline and causes no queries of its own.
+    /// to deliver, and keeps the result until the subscription is removed or renamed. The function
+    /// must return a [`Subscription`] of that name, without `topics` or `start_at`, which come from
+    /// the database. An idle subscription has no pipeline and causes no queries of its own.
     /// [`flush`](Self::flush) and [`poll_once`](Self::poll_once) call `define` for each batch.
     ///
     /// ```no_run
@@ -96,6 +99,20 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         self
     }
 
+    /// Allows the switch to subscriptions although nobody will receive these topics any more.
+    ///
+    /// An outbox's first subscription stops all plain relays. A relay therefore refuses to store
+    /// it, or to dispatch without one, if the outbox shows that plain relays deliver other topics
+    /// too. The patterns have the same syntax as for [`topics`](Self::topics). They have no effect
+    /// once the outbox has a subscription.
+    pub fn abandon_topics<T: Into<String>>(
+        mut self,
+        patterns: impl IntoIterator<Item = T>,
+    ) -> Self {
+        self.declarations.abandoned = patterns.into_iter().map(Into::into).collect();
+        self
+    }
+
     /// Stores this relay's subscriptions in the database, unless they are already there.
     ///
     /// [`start`](Self::start) does the same in the background. Call this method first to fail early
@@ -103,14 +120,25 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// the relay of another process dispatches it.
     ///
     /// # Errors
-    /// Returns [`Error::Config`] if the options are invalid or the tables are missing, and
+    /// Returns [`Error::Config`] if the options are invalid, if the tables are missing, or if the
+    /// subscriptions leave out [topics of plain relays](Self::abandon_topics). Returns
     /// [`Error::Database`] if a statement fails.
     ///
     /// # Cancel safety
     /// If cancelled, the subscriptions may or may not be stored. Calling it again is harmless.
     pub async fn register_subscriptions(&self) -> Result<(), Error> {
         self.require_subscriptions()?;
-        self.declarations.register(&self.store()).await
+        let registrar = Registrar {
+            declarations: &self.declarations,
+            store: &self.store(),
+            state: &mut Registration::default(),
+            idle_timeout: idle_timeout(&self.options),
+        };
+        registrar
+            .load(&SubscriptionSet::default())
+            .boxed()
+            .await
+            .map(drop)
     }
 
     /// Returns a handle for one of the stored subscriptions that this relay serves.

@@ -1,4 +1,4 @@
-//! The subscriptions that a relay serves, and storing them in the database.
+//! The subscriptions that a relay serves.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -8,26 +8,26 @@ use futures_util::future::join_all;
 use itertools::Itertools;
 
 use super::subscription::{Definition, Subscription};
-use crate::error::{ConfigError, Error, panic_message};
-use crate::event::subscription::{StoredSubscription, about_subscription};
-use crate::outbox::topics::TopicPattern;
+use crate::error::{ConfigError, panic_message};
+use crate::event::subscription::{
+    StoredSubscription, SubscriptionSet, abandoned_problems, about_subscription,
+};
+use crate::outbox::topics::{TopicPattern, quote};
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::context::RunContext;
 use crate::relay::options::RelayOptions;
-use crate::store::Store;
-
-/// How often a relay reads the stored subscriptions while others keep changing them.
-const MAX_REGISTRATION_ROUNDS: usize = 10;
 
 /// Defines a stored subscription, given its name.
 pub(super) type Factory<M> = Arc<dyn Fn(&str) -> Subscription<M> + Send + Sync>;
 
-/// The arguments of a relay's `subscribe` and `serve_subscriptions` calls.
+/// The arguments of a relay's `subscribe`, `serve_subscriptions` and `abandon_topics` calls.
 #[derive_where(Clone, Default)]
 pub(in crate::relay) struct Declarations<M> {
     pub(super) fixed: Vec<Arc<Definition<M>>>,
     /// Each factory with the pattern of the names that it serves.
     pub(super) factories: Vec<(String, Factory<M>)>,
+    /// The topics of plain relays that need no subscription.
+    pub(super) abandoned: Vec<String>,
 }
 
 impl<M: OutboxEvent> Declarations<M> {
@@ -47,19 +47,34 @@ impl<M: OutboxEvent> Declarations<M> {
         let invalid = patterns.filter(|pattern| TopicPattern::parse(pattern).is_err());
         let patterns = invalid.map(|pattern| {
             format!(
-                "`serve_subscriptions` has the invalid pattern `{pattern}`: use a name, or a prefix \
-                 followed by one `*`"
+                "`serve_subscriptions` has the invalid pattern {}: use a name, or a prefix \
+                 followed by one `*`",
+                quote(pattern)
             )
         });
         let definitions = self
             .fixed
             .iter()
             .flat_map(|definition| definition.problems(options));
-        definitions.chain(duplicates).chain(patterns).collect()
+        definitions
+            .chain(duplicates)
+            .chain(patterns)
+            .chain(abandoned_problems(&self.abandoned))
+            .collect()
     }
 
-    pub(super) fn fixed(&self, name: &str) -> Option<&Arc<Definition<M>>> {
+    fn fixed(&self, name: &str) -> Option<&Arc<Definition<M>>> {
         self.fixed.iter().find(|definition| definition.name == name)
+    }
+
+    /// Returns the declaration of `stored`, which may have one of its former names.
+    pub(super) fn declared(&self, stored: &StoredSubscription) -> Option<&Arc<Definition<M>>> {
+        let under_former_name = || {
+            self.fixed
+                .iter()
+                .find(|definition| stored.was_named(&definition.name))
+        };
+        self.fixed(&stored.name).or_else(under_former_name)
     }
 
     fn factory(&self, name: &str) -> Option<&Factory<M>> {
@@ -72,8 +87,8 @@ impl<M: OutboxEvent> Declarations<M> {
         Some(factory)
     }
 
-    pub(super) fn serves(&self, name: &str) -> bool {
-        self.fixed(name).is_some() || self.factory(name).is_some()
+    pub(super) fn serves(&self, stored: &StoredSubscription) -> bool {
+        self.declared(stored).is_some() || self.factory(&stored.name).is_some()
     }
 
     /// Returns the definition of the subscription `name`, which may call a factory.
@@ -111,37 +126,22 @@ impl<M: OutboxEvent> Declarations<M> {
         Ok(Arc::new(definition))
     }
 
-    /// Stores the declared subscriptions that are missing, and adds missing topics to the others.
-    ///
-    /// # Cancel safety
-    /// If cancelled, some changes may have been stored. Calling it again is harmless.
-    pub(super) async fn register(&self, store: &Store) -> Result<(), Error> {
-        store.require_subscription_tables().await?;
-        for _ in 0..MAX_REGISTRATION_ROUNDS {
-            let set = store.subscriptions().await?;
-            let mut missing = Vec::new();
-            let mut is_current = true;
-            for new in self.fixed.iter().map(|definition| definition.to_new()) {
-                let Some(stored) = set.named(&new.name) else {
-                    missing.push(new);
-                    continue;
-                };
-                if let Some(topics) = widened_topics(stored, &new.topics) {
-                    is_current &= store.replace_topics(stored, &topics).await?;
-                }
-            }
-            if !missing.is_empty() {
-                // Another relay may store the same names first, with other topics.
-                store.add_subscriptions(&missing).await?;
-            } else if is_current {
-                return Ok(());
-            }
-        }
-        Err(Error::Retryable {
-            what: "creating subscriptions",
-            reason: "other sessions keep changing them".to_owned(),
-            source: None,
-        })
+    /// Returns the subscription that the declaration `name` serves.
+    pub(super) fn stored_for<'s>(
+        &self,
+        set: &'s SubscriptionSet,
+        name: &str,
+    ) -> Option<&'s StoredSubscription> {
+        let stored = set.known_as(name)?;
+        (self.declared(stored)?.name == name).then_some(stored)
+    }
+
+    /// Returns whether the relay dispatches events to nobody while `set` is empty, so that a first
+    /// customer does not get the events of the past. Otherwise, it leaves them to plain relays.
+    pub(super) fn dispatches_to_nobody(&self, set: &SubscriptionSet) -> bool {
+        set.list.is_empty()
+            && !self.factories.is_empty()
+            && set.switched_back_topics().next().is_none()
     }
 
     /// Closes the deliveries of the declared subscriptions.
@@ -155,13 +155,4 @@ impl<M: OutboxEvent> Declarations<M> {
         }
         join_all(closing).await;
     }
-}
-
-/// Returns the stored patterns together with `declared`, or `None` if they already cover those.
-fn widened_topics(stored: &StoredSubscription, declared: &[String]) -> Option<Vec<String>> {
-    let is_covered = |text: &str| {
-        TopicPattern::parse(text).is_ok_and(|new| stored.topics.iter().any(|old| old.covers(&new)))
-    };
-    let added = Vec::from_iter(declared.iter().filter(|text| !is_covered(text)).cloned());
-    (!added.is_empty()).then(|| [stored.patterns(), added].concat())
 }

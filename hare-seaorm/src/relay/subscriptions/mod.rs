@@ -8,7 +8,8 @@
 //! |---|---|
 //! | `subscription` | The public builder |
 //! | `changes` | `Subscription::for_changes` |
-//! | `declarations` | The subscriptions that a relay serves, and storing them in the database |
+//! | `declarations` | The subscriptions that a relay serves |
+//! | `registration` | Stores them in the database, at first and after a restore |
 //! | `api` | The methods of `OutboxRelay` |
 //! | `served` | Follows the stored subscriptions, and creates their pipelines' contexts |
 //! | `start` | Copies retained events, or runs a backfill |
@@ -20,6 +21,7 @@ mod changes;
 mod declarations;
 mod monitor;
 mod poll;
+mod registration;
 mod run;
 mod served;
 mod start;

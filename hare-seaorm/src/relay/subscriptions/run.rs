@@ -186,7 +186,10 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
         let dispatched = self.served.dispatch().await;
         let set = self.served.set();
         if !Arc::ptr_eq(&set, &known) {
-            self.pipelines.retain(|&id, _| set.get(id).is_some());
+            self.pipelines.retain(|&id, _| {
+                known.get(id).is_some_and(|before| set.still_has(before))
+                    && set.get(id).is_some_and(StoredSubscription::is_claimable)
+            });
             self.starts.retain(|&id, _| set.get(id).is_some());
             self.signalled.any = true;
         }
@@ -202,7 +205,7 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
         }
         woken.iter().for_each(|&id| self.wake(id));
         // Events that were dispatched earlier are delivered even if dispatching keeps failing.
-        if self.signalled.any && !set.0.is_empty() {
+        if self.signalled.any && !set.list.is_empty() {
             for id in root
                 .store
                 .subscriptions_with_work(root.options.poll_interval)
@@ -224,7 +227,10 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
 
     /// Wakes the pipeline of a subscription, or starts one.
     fn wake(&mut self, id: i64) {
-        if let Some((context, _)) = self.pipelines.get(&id) {
+        // A pipeline stops by itself if a claim finds that its subscription has changed.
+        if let Some((context, guard)) = self.pipelines.get(&id)
+            && !guard.0.is_requested()
+        {
             return context.demand.wake_all();
         }
         let Some(context) = self.served.queue(id).map(Arc::new) else {
@@ -233,9 +239,9 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
         let guard = StopOnDrop::default();
         let stop = guard.0.clone();
         self.pipelines.insert(id, (Arc::clone(&context), guard));
-        let name = context.store.subscription_name().unwrap_or_default();
         // The relay closes the deliveries of its declared subscriptions when it stops.
-        let owns_delivery = self.served.declarations.fixed(name).is_none();
+        let mut declared = self.served.declarations.fixed.iter();
+        let owns_delivery = !declared.any(|known| Arc::ptr_eq(&known.delivery, &context.delivery));
         self.spawn(async move {
             for pipeline in Pipeline::all(&context, &stop, Mode::Run) {
                 pipeline.run().await;

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use itertools::Itertools;
 
 use super::declarations::Declarations;
+use super::registration::Registrar;
 use crate::capture::check_format;
 use crate::error::Error;
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
@@ -22,6 +24,8 @@ use crate::store::subscriptions::{DispatchOptions, Dispatched};
 
 /// A short lease must not make the database end the sessions of a relay that is merely slow.
 const MIN_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+
+const MAX_LOGGED_TOPICS: usize = 20;
 
 /// The subscriptions of one run.
 pub(super) struct Served<'r, E: OutboxEntity> {
@@ -47,22 +51,27 @@ impl<E: OutboxEntity> Served<'_, E> {
             .format_checked
             .get_or_try_init(check)
             .await?;
-        let register = || self.declarations.register(store);
-        self.states.registered.get_or_try_init(register).await?;
-
-        let options = DispatchOptions {
-            // If an operator has removed all declared subscriptions, the events are left to a relay
-            // without subscriptions. But a first customer must not get the events of the past.
-            without_subscriptions: !self.declarations.factories.is_empty(),
-            idle_timeout: idle_timeout(&self.root.options),
+        // During a switch back, no dispatch runs that would notice a change.
+        let mut is_current = self.states.registration.lock().await.confirmed_at.is_some()
+            && self.set().require_no_switch_back().is_ok();
+        let (set, dispatched) = loop {
+            if !is_current {
+                self.reload().await?;
+            }
+            let set = self.set();
+            set.require_no_switch_back()?;
+            let options = DispatchOptions {
+                without_subscriptions: self.declarations.dispatches_to_nobody(&set),
+                idle_timeout: idle_timeout(&self.root.options),
+            };
+            match store.dispatch(&set, options).await? {
+                Some(dispatched) => break (set, dispatched),
+                None => is_current = false,
+            }
         };
-        let known = self.set();
-        let mut set = Arc::clone(&known);
-        let dispatched = store.dispatch(&mut set, options).await;
-        if set.0.is_empty()
-            && dispatched
-                .as_ref()
-                .is_ok_and(|dispatched| dispatched.events > 0)
+        self.states.registration.lock().await.confirmed_at = Some(dispatched.confirmed_at);
+        if set.list.is_empty()
+            && dispatched.events > 0
             && !self.states.has_warned_of_none.swap(true, Ordering::Relaxed)
         {
             tracing::warn!(
@@ -72,12 +81,25 @@ impl<E: OutboxEntity> Served<'_, E> {
                  delivered; a relay without subscriptions does not get them either"
             );
         }
-        if !Arc::ptr_eq(&set, &known) {
-            let added = self.follow(&known, set);
-            // If this fails, the monitor records them later.
-            drop(store.mark_served(&added).await);
-        }
-        dispatched
+        Ok(dispatched)
+    }
+
+    async fn reload(&self) -> Result<(), Error> {
+        let store = &self.root.store;
+        let mut state = self.states.registration.lock().await;
+        let known = self.set();
+        let registrar = Registrar {
+            declarations: self.declarations,
+            store,
+            state: &mut state,
+            idle_timeout: idle_timeout(&self.root.options),
+        };
+        let set = registrar.load(&known).boxed().await?;
+        let added = self.follow(&known, Arc::new(set));
+        drop(state);
+        // If this fails, the monitor records them later.
+        drop(store.mark_served(&added).await);
+        Ok(())
     }
 
     /// Replaces the known subscriptions, and returns the ids of the new ones that this relay
@@ -85,19 +107,31 @@ impl<E: OutboxEntity> Served<'_, E> {
     fn follow(&self, known: &SubscriptionSet, set: Arc<SubscriptionSet>) -> Vec<i64> {
         let outbox = self.root.store.outbox();
         let mut entries = self.states.entries.lock();
-        for removed in known.0.iter().filter(|stored| set.get(stored.id).is_none()) {
+        for removed in known.list.iter().filter(|stored| !set.still_has(stored)) {
             entries.remove(&removed.id);
             telemetry::clear_subscription(outbox, &removed.name);
+            if set.get(removed.id).is_some() {
+                continue;
+            }
             tracing::info!(
                 name: "hare.subscription_removed",
                 outbox, subscription = &*removed.name,
                 "the subscription has been removed"
             );
+            if !set.has_newer_change(removed.id, known) && set.named(&removed.name).is_none() {
+                tracing::warn!(
+                    name: "hare.subscription_lost",
+                    outbox, subscription = &*removed.name,
+                    "the subscription is gone without a recorded removal, as after a restore; \
+                     create it again if it is still needed"
+                );
+            }
         }
         let mut added = Vec::new();
-        for stored in &set.0 {
+        for stored in &set.list {
             if let Entry::Vacant(entry) = entries.entry(stored.id) {
-                let is_local = self.declarations.serves(&stored.name);
+                let is_local = self.declarations.serves(stored);
+                self.warn_of_former_name(stored);
                 added.extend(is_local.then_some(stored.id));
                 entry.insert(SubscriptionState {
                     is_local,
@@ -116,8 +150,21 @@ impl<E: OutboxEntity> Served<'_, E> {
         added
     }
 
+    fn warn_of_former_name(&self, stored: &StoredSubscription) {
+        if let Some(definition) = self.declarations.declared(stored)
+            && *definition.name != *stored.name
+        {
+            tracing::warn!(
+                name: "hare.subscription_renamed",
+                outbox = self.root.store.outbox(), subscription = &*stored.name,
+                receiver = definition.name,
+                "this relay serves the subscription under a former name; deploy the new name"
+            );
+        }
+    }
+
     fn warn_of_undeclared_topics(&self, stored: &StoredSubscription) {
-        let Some(definition) = self.declarations.fixed(&stored.name) else {
+        let Some(definition) = self.declarations.declared(stored) else {
             return;
         };
         let declared = parse_patterns("topics", &definition.to_new().topics).unwrap_or_default();
@@ -126,6 +173,8 @@ impl<E: OutboxEntity> Served<'_, E> {
             .topics
             .iter()
             .filter(|pattern| !is_declared(pattern))
+            .take(MAX_LOGGED_TOPICS)
+            .map(|pattern| pattern.to_string().escape_debug().to_string())
             .join(", ");
         if !topics.is_empty() {
             tracing::warn!(
@@ -150,7 +199,7 @@ impl<E: OutboxEntity> Served<'_, E> {
     pub(super) fn unstarted(&self) -> Vec<StoredSubscription> {
         let set = self.set();
         let unstarted = set
-            .0
+            .list
             .iter()
             .filter(|stored| !stored.is_started && self.is_local(stored.id));
         unstarted.cloned().collect()
@@ -165,7 +214,10 @@ impl<E: OutboxEntity> Served<'_, E> {
             .filter(|stored| stored.is_claimable() && self.is_local(id))?;
         let root = self.root;
         // This can call the application, so no lock is held.
-        let definition = self.declarations.define(&stored.name, &root.options);
+        let definition = match self.declarations.declared(stored) {
+            Some(definition) => Ok(Arc::clone(definition)),
+            None => self.declarations.define(&stored.name, &root.options),
+        };
         let mut entries = self.states.entries.lock();
         let entry = entries.get_mut(&id)?;
         let was_invalid = std::mem::replace(&mut entry.is_invalid, definition.is_err());

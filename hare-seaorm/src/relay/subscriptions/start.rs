@@ -114,7 +114,7 @@ async fn work<E: OutboxEntity>(
             root.store.copy_retained(stored, token, timeout).await?;
             // A transaction can commit between two pages. Its earlier events were then not copied,
             // and must be in the queue before its later ones are claimed.
-            root.store.dispatch_existing(timeout).await
+            root.store.dispatch_existing(timeout).await.map(drop)
         }
         Start::Backfill => {
             let saved = root.store.start_position(stored.id).await?;

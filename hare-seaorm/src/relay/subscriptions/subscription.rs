@@ -73,7 +73,8 @@ impl<M: OutboxEvent> Subscription<M> {
     }
 
     /// Restricts the subscription to the topics that match one of the patterns, which have the same
-    /// syntax as for [`OutboxRelay::topics`](crate::OutboxRelay::topics).
+    /// syntax as for [`OutboxRelay::topics`](crate::OutboxRelay::topics). There can be 10,000, of
+    /// which 500 can be prefixes.
     ///
     /// A starting relay adds its patterns to the stored subscription, and never removes one. An old
     /// process therefore cannot make the subscription miss a new topic. To remove a pattern, also
@@ -188,6 +189,7 @@ impl<M: OutboxEvent> Definition<M> {
     /// Returns the row to store for this subscription.
     pub(super) fn to_new(&self) -> NewSubscription {
         NewSubscription {
+            id: None,
             name: self.name.clone(),
             topics: self.topics.clone().unwrap_or_else(|| vec!["*".to_owned()]),
             start: self.start.unwrap_or_default(),

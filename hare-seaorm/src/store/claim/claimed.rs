@@ -23,8 +23,35 @@ pub(crate) struct Claimed {
     /// The last sequence that the claim searched among the events without a due time. `None` if it
     /// searched them all, or if the position is unknown.
     pub(crate) scanned_to: Option<i64>,
-    /// Whether events were claimed from an outbox that has a `hare_subscription` table.
-    pub(crate) may_have_subscriptions: bool,
+    pub(crate) ownership: Ownership,
+    /// When a subscription got each event, by sequence. It is empty for an outbox.
+    pub(crate) queued_at: HashMap<i64, DateTimeUtc>,
+}
+
+/// Whether the claimed events are for this relay to deliver, as far as the claim can tell.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Ownership {
+    #[default]
+    Certain,
+    /// They are from an outbox that has a `hare_subscription` table.
+    TablesExist,
+    /// They are from an outbox that has had subscriptions, whose tables may be hidden or dropped.
+    TablesMayExist,
+    /// Their subscription has been removed or renamed, or is switching back.
+    Withdrawn,
+}
+
+impl Ownership {
+    fn decode(row: &QueryResult) -> Result<Self, DbErr> {
+        Ok(
+            match row.try_get::<i32>("", "hare_has_subscription_table")? {
+                0 if matches!(row.try_get::<i64>("", "hare_is_current"), Ok(0)) => Self::Withdrawn,
+                0 => Self::Certain,
+                1 => Self::TablesExist,
+                _ => Self::TablesMayExist,
+            },
+        )
+    }
 }
 
 impl Claimed {
@@ -35,17 +62,21 @@ impl Claimed {
     ) -> Result<Self, DbErr> {
         let claimed_at = rows.first().map(|row| row.try_get("", "hare_claimed_at"));
         let claimed_at = claimed_at.transpose()?.unwrap_or_default();
-        let has_table = |row: &QueryResult| row.try_get::<i32>("", "hare_has_subscription_table");
-        let may_have_subscriptions = rows.first().map(has_table).transpose()? == Some(1);
+        let ownership = rows
+            .first()
+            .map(Ownership::decode)
+            .transpose()?
+            .unwrap_or_default();
         let rows = rows.into_iter().map(ClaimedRow::new);
         let mut rows = rows.collect::<Result<Vec<_>, DbErr>>()?;
         rows.sort_unstable_by_key(|row| row.sequence);
         Ok(Self {
+            queued_at: queued_at(&rows),
             rows,
             claimed_at,
             found_heads,
             scanned_to,
-            may_have_subscriptions,
+            ownership,
         })
     }
 
@@ -75,6 +106,17 @@ impl Claimed {
     pub(crate) fn payload_bytes(&self) -> usize {
         self.rows.iter().map(|row| row.payload_bytes).sum()
     }
+}
+
+/// Returns [`Claimed::queued_at`]. A retained event counts from the end of the copy.
+fn queued_at(rows: &[ClaimedRow]) -> HashMap<i64, DateTimeUtc> {
+    let time =
+        |row: &ClaimedRow, column| catch_panic(|| row.columns.try_get::<DateTimeUtc>("", column));
+    let Some(Ok(started_at)) = rows.first().map(|row| time(row, "hare_started_at")) else {
+        return HashMap::new();
+    };
+    let of_row = |row| started_at.max(time(row, "hare_queued_at").unwrap_or(started_at));
+    rows.iter().map(|row| (row.sequence, of_row(row))).collect()
 }
 
 /// The lanes of a claim.

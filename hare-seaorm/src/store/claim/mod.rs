@@ -63,7 +63,9 @@ use super::run::Store;
 use super::sql::{in_sequences, max_list_len, statement};
 use super::table::TableNames;
 use crate::error::Error;
-pub(crate) use claimed::{Claimed, ClaimedRow, DecodedRow, EventSummary, UnreadableEvent};
+pub(crate) use claimed::{
+    Claimed, ClaimedRow, DecodedRow, EventSummary, Ownership, UnreadableEvent,
+};
 use parts::Parts;
 pub(crate) use request::{ClaimFilter, ClaimRequest, Narrowing, NewLease, Scan};
 

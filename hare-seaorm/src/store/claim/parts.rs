@@ -4,7 +4,7 @@ use sea_orm::DbBackend;
 
 use super::request::{ClaimRequest, Narrowing};
 use crate::store::sql::{Fragment, inline_number, padded, sql, table_sql, unindexed};
-use crate::store::subscriptions::subscription_table_marker;
+use crate::store::subscriptions::{claim_columns, may_have_subscriptions};
 use crate::store::table::TableNames;
 use crate::store::topics::{and_topics, unindexed_topic};
 use crate::store::waiting::{DueRange, head_of_key};
@@ -183,15 +183,22 @@ impl<'a> Parts<'a> {
     /// further query to rule out subscriptions, and never relies on an outdated answer.
     pub(super) fn claimed_columns(&self) -> Fragment {
         let names = self.names;
-        let has_table = match names.subscription {
-            None => subscription_table_marker(names),
-            Some(_) => inline_number(0),
+        let (has_table, of_subscription) = match &names.subscription {
+            None => (may_have_subscriptions(names), Fragment::default()),
+            Some(subscription) => (
+                inline_number(0),
+                sql!(
+                    ",\n  {columns}",
+                    columns = claim_columns(names, subscription)
+                ),
+            ),
         };
         table_sql!(
             names,
-            "{columns}, {now} AS hare_claimed_at,\n  {has_table} AS hare_has_subscription_table",
+            "{columns}, {now} AS hare_claimed_at,\n  {has_table} AS hare_has_subscription_table{of_subscription}",
             columns = names.columns_with_small_payload(self.request.max_payload_bytes),
             has_table,
+            of_subscription,
         )
     }
 

@@ -6,7 +6,8 @@
 //! Invariant: a subscription gets every matching event that commits after the subscription itself.
 //! The statement that reads the events also reads the revision of the subscriptions. If that
 //! differs from the revision of the relay's list, nothing is dispatched until the list has been
-//! reloaded.
+//! reloaded. The revision is checked again before the events are published, because a switch back
+//! may have made them pending again since.
 //!
 //! Invariant: an event's rows never become visible before those of an earlier event of its key. A
 //! dispatch takes the first unpublished events, whatever their state, and skips none. It waits for
@@ -18,26 +19,27 @@
 //!
 //! Tested in `tests/it/subscriptions/` and `tests/faults/`.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::prelude::DateTimeUtc;
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
 use super::registry::revision_query;
 use super::rows::{
-    Candidate, DeliveryKey, Purpose, batch_size, candidate_columns, insert, lock_statement,
+    Candidate, DeliveryKey, Purpose, batch_size, candidate_columns, insert, lock_events,
     with_idle_timeout,
 };
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
-use crate::store::run::{Store, all, sequence, with_label};
+use crate::store::run::{Store, all, with_label};
 use crate::store::settle::unpublished;
 use crate::store::sql::{Fragment, in_sequences, inline_number, sql, statement, table_sql};
 use crate::store::table::TableNames;
 use crate::store::waiting::DueRange;
 
-const DURING: &str = "dispatching events";
+const DURING: &str = Purpose::Dispatch.during();
 
 /// The `leased_by` of a dispatched event. A relay without subscriptions leaves that column null.
 pub(in crate::store) const DISPATCHED_MARKER: &str = "hare:dispatched";
@@ -59,6 +61,8 @@ pub(crate) struct DispatchOptions {
 #[derive(Debug, Default)]
 pub(crate) struct Dispatched {
     pub(crate) events: usize,
+    /// When the list of subscriptions was found to be current, by the database's clock.
+    pub(crate) confirmed_at: DateTimeUtc,
     /// The subscriptions that have new rows, from this dispatch or from a concurrent one.
     pub(crate) recipients: BTreeSet<i64>,
     /// The sequence of the last event, if more events may follow it.
@@ -66,50 +70,62 @@ pub(crate) struct Dispatched {
 }
 
 impl Store {
-    /// Dispatches the next batch of events. Replaces `set` first if it is out of date.
+    /// Dispatches the next batch of events. Returns `None` if `set` is out of date.
     ///
     /// # Cancel safety
     /// If cancelled, the batch may still be dispatched.
     pub(crate) async fn dispatch(
         &self,
-        set: &mut Arc<SubscriptionSet>,
+        set: &Arc<SubscriptionSet>,
         options: DispatchOptions,
-    ) -> Result<Dispatched, Error> {
+    ) -> Result<Option<Dispatched>, Error> {
+        let names = self.names.clone();
+        let set = Arc::clone(set);
+        if self.backend() == DbBackend::Sqlite {
+            let db = self.pool();
+            let steps = async move { dispatch(&db, &names, &set, options).await };
+            return self.run(DURING, steps).await;
+        }
+        self.in_transaction(DURING, move |transaction| {
+            Box::pin(async move { dispatch(transaction, &names, &set, options).await })
+        })
+        .await
+    }
+
+    /// Dispatches the events that are in the outbox now, unless it has no subscription. It also
+    /// waits for concurrent dispatches of those events. Returns the subscriptions as of the end.
+    pub(crate) async fn dispatch_existing(
+        &self,
+        idle_timeout: Duration,
+    ) -> Result<Arc<SubscriptionSet>, Error> {
+        let newest = self.newest_sequence().await?;
         loop {
-            let names = self.names.clone();
-            let cached = Arc::clone(set);
-            let dispatched = if self.backend() == DbBackend::Sqlite {
-                let db = self.pool();
-                let steps = async move { dispatch(&db, &names, &cached, options).await };
-                self.run(DURING, steps).await?
-            } else {
-                self.in_transaction(DURING, move |transaction| {
-                    Box::pin(async move { dispatch(transaction, &names, &cached, options).await })
-                })
-                .await?
-            };
-            match dispatched {
-                Some(dispatched) => return Ok(dispatched),
-                None => *set = Arc::new(self.subscriptions().await?),
+            let set = Arc::new(self.subscriptions().await?);
+            set.require_no_switch_back()?;
+            if self.dispatch_until(&set, newest, idle_timeout).await? {
+                return Ok(set);
             }
         }
     }
 
-    /// Dispatches the events that are in the outbox now, unless it has no subscription. It also
-    /// waits for concurrent dispatches of those events.
-    pub(crate) async fn dispatch_existing(&self, idle_timeout: Duration) -> Result<(), Error> {
+    /// Dispatches at least the events up to the sequence `last`. Returns false if `set` is out of
+    /// date.
+    pub(super) async fn dispatch_until(
+        &self,
+        set: &Arc<SubscriptionSet>,
+        last: i64,
+        idle_timeout: Duration,
+    ) -> Result<bool, Error> {
         let options = DispatchOptions {
             without_subscriptions: false,
             idle_timeout,
         };
-        let newest = self.newest_sequence().await?;
-        let mut set = Arc::default();
-        loop {
-            let dispatched = self.dispatch(&mut set, options).await?;
-            if dispatched.continues_after.is_none_or(|last| last >= newest) {
-                return Ok(());
+        while let Some(dispatched) = self.dispatch(set, options).await? {
+            if dispatched.continues_after.is_none_or(|end| end >= last) {
+                return Ok(true);
             }
         }
+        Ok(false)
     }
 }
 
@@ -120,31 +136,45 @@ async fn dispatch(
     set: &SubscriptionSet,
     options: DispatchOptions,
 ) -> Result<Option<Dispatched>, DbErr> {
+    let revision = set.revision();
     let mut events = Vec::new();
-    for row in db
+    let front = db
         .query_all_raw(with_label(DURING, front_statement(names)))
-        .await?
-    {
-        if row.try_get::<i64>("", "revision")? != set.revision() {
+        .await?;
+    let confirmed_at = front.first().map(|row| row.try_get("", "hare_now"));
+    let confirmed_at = confirmed_at.transpose()?.unwrap_or_default();
+    for row in front {
+        if row.try_get::<i64>("", "revision")? != revision {
             return Ok(None);
         }
         if row.try_get::<Option<i64>>("", "sequence")?.is_some() {
             events.push(Candidate::decode(&row)?);
         }
     }
-    if events.is_empty() || (set.0.is_empty() && !options.without_subscriptions) {
-        return Ok(Some(Dispatched::default()));
+    if events.is_empty() || (set.list.is_empty() && !options.without_subscriptions) {
+        return Ok(Some(Dispatched {
+            confirmed_at,
+            ..Dispatched::default()
+        }));
     }
-    let (sequences, rows) = fan_out(&events, set);
+    let (mut sequences, rows) = fan_out(&events, set);
+    let recipients = rows.iter().map(|&(id, _)| id).collect();
+    let write = write(
+        db,
+        names,
+        &mut sequences,
+        rows,
+        revision,
+        options.idle_timeout,
+    );
+    let is_current = with_idle_timeout(db, options.idle_timeout, write).await?;
     let has_more = sequences.len() < events.len() || events.len() == batch_size(names);
-    let dispatched = Dispatched {
+    Ok(is_current.then(|| Dispatched {
         events: sequences.len(),
-        recipients: rows.iter().map(|&(id, _)| id).collect(),
+        confirmed_at,
+        recipients,
         continues_after: sequences.last().copied().filter(|_| has_more),
-    };
-    let write = write(db, names, sequences, rows, options.idle_timeout);
-    with_idle_timeout(db, options.idle_timeout, write).await?;
-    Ok(Some(dispatched))
+    }))
 }
 
 /// Returns the sequences of the first events whose rows fit into one dispatch, and those rows.
@@ -169,39 +199,66 @@ fn fan_out(events: &[Candidate], set: &SubscriptionSet) -> (Vec<i64>, Vec<Delive
 }
 
 /// Inserts `rows` and publishes the events, except for those that another relay has dispatched.
+///
+/// It truncates `sequences` before an event that a writer has locked. It publishes nothing and
+/// returns false if the subscriptions no longer have `revision`.
 async fn write(
     db: &impl ConnectionTrait,
     names: &TableNames,
-    mut sequences: Vec<i64>,
+    sequences: &mut Vec<i64>,
     mut rows: Vec<DeliveryKey>,
+    revision: i64,
     idle_timeout: Duration,
-) -> Result<(), DbErr> {
-    if names.backend != DbBackend::Sqlite {
-        let lock = with_label(
-            DURING,
-            lock_statement(names, &sequences, Purpose::Dispatch, idle_timeout),
-        );
-        let read = |row: &QueryResult| Ok((sequence(row)?, row.try_get::<bool>("", "is_pending")?));
-        let locked = all(db, lock, read).await?.into_iter();
-        let pending: HashSet<i64> = locked
-            .filter_map(|(sequence, is_pending)| is_pending.then_some(sequence))
+) -> Result<bool, DbErr> {
+    let is_sqlite = names.backend == DbBackend::Sqlite;
+    let mut pending = sequences.clone();
+    if !is_sqlite {
+        let locked = lock_events(db, names, sequences, Purpose::Dispatch, idle_timeout).await?;
+        if locked.iter().any(|event| event.revision != revision) {
+            return Ok(false);
+        }
+        pending = locked
+            .iter()
+            .filter(|event| event.is_pending)
+            .map(|event| event.sequence)
             .collect();
-        sequences.retain(|sequence| pending.contains(sequence));
-        rows.retain(|(_, sequence)| pending.contains(sequence));
+        rows.retain(|(_, sequence)| pending.binary_search(sequence).is_ok());
     }
-    for statement in write_statements(names, &sequences, &rows) {
-        db.execute_raw(with_label(DURING, statement)).await?;
+    let mut published = 0;
+    for statement in write_statements(names, &pending, &rows, revision) {
+        published = db
+            .execute_raw(with_label(DURING, statement))
+            .await?
+            .rows_affected();
     }
-    Ok(())
+    if is_sqlite && published == 0 {
+        let query = with_label(DURING, revision_query(names).into_statement(names.backend));
+        return Ok(all(db, query, |row| row.try_get::<i64>("", "revision")).await? == [revision]);
+    }
+    Ok(true)
 }
 
 /// Builds the statements that insert `rows` and then publish the events. PostgreSQL does both in
 /// one round trip.
-fn write_statements(names: &TableNames, sequences: &[i64], rows: &[DeliveryKey]) -> Vec<Statement> {
+fn write_statements(
+    names: &TableNames,
+    sequences: &[i64],
+    rows: &[DeliveryKey],
+    revision: i64,
+) -> Vec<Statement> {
     if sequences.is_empty() {
         return Vec::new();
     }
-    let publish = publish(names, sequences);
+    let mut publish = publish(names, sequences);
+    if names.backend == DbBackend::Sqlite {
+        let current = revision_query(names);
+        publish = sql!(
+            "{publish} AND ({current}) = {revision}",
+            publish,
+            current,
+            revision
+        );
+    }
     let insert = (!rows.is_empty()).then(|| insert(names, rows, Purpose::Dispatch));
     let parts = match insert {
         None => vec![publish],
@@ -279,7 +336,7 @@ fn front_statement(names: &TableNames) -> Statement {
     ];
     statement!(
         names,
-        "SELECT r.revision, f.sequence, f.id, f.topic, f.headers\
+        "SELECT r.revision, {now} AS hare_now, f.sequence, f.id, f.topic, f.headers\
          \nFROM ({revision}) AS r LEFT JOIN (\n  {ranges}\n) AS f ON 1 = 1\
          \nORDER BY f.sequence LIMIT {limit}",
         revision = revision_query(names),
@@ -307,7 +364,7 @@ mod tests {
 
     reviewed_sql!(|names| [
         vec![front_statement(names)],
-        write_statements(names, &[1, 3], &[(7, 1)])
+        write_statements(names, &[1, 3], &[(7, 1)], 5)
     ]
     .concat());
 }

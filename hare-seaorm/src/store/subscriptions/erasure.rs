@@ -6,8 +6,10 @@
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 use uuid::Uuid;
 
-use super::subscription_table_marker;
+use super::dispatch::DISPATCHED_MARKER;
+use super::tables::{is_dispatching, is_hidden, missing_grant, subscription_table_marker};
 use crate::connection::{CatalogScope, Conn};
+use crate::error::Error;
 use crate::event::subscription::BACKFILL_HEADER;
 use crate::store::history::{STORED_EVENT_COLUMNS, StoredEvent};
 use crate::store::publish::{EventRef, RowFilter};
@@ -40,6 +42,36 @@ pub(crate) async fn has_tables(conn: Conn<'_>, names: &TableNames) -> Result<boo
         Some(row) => Ok(row.try_get::<i32>("", "found")? == 1),
         None => Ok(false),
     }
+}
+
+/// Fails if [`has_tables`] may have missed the tables, because the role cannot see them.
+pub(crate) async fn require_no_hidden_tables(
+    conn: Conn<'_>,
+    names: &TableNames,
+    events: &[EventRef],
+) -> Result<(), Error> {
+    if names.backend != DbBackend::MySql || conn.is_mock() {
+        return Ok(());
+    }
+    let of_events = events
+        .chunks(MAX_CHUNK_ROWS)
+        .map(|chunk| any_is_dispatched(names, chunk));
+    for evidence in Vec::from_iter(of_events.chain([is_dispatching(names)])) {
+        let is_hidden = is_hidden(&conn, names, &evidence).await;
+        if is_hidden.map_err(|error| Error::database("looking for subscriptions", error))? {
+            return Err(missing_grant(names));
+        }
+    }
+    Ok(())
+}
+
+fn any_is_dispatched(names: &TableNames, events: &[EventRef]) -> Fragment {
+    table_sql!(
+        names,
+        "EXISTS (SELECT 1 FROM {outbox_table} AS o{by_primary} WHERE {is_listed} AND o.leased_by = {marker})",
+        is_listed = RowFilter::ById(events).condition(names.backend, "o."),
+        marker = DISPATCHED_MARKER,
+    )
 }
 
 fn marker_statement(names: &TableNames) -> Statement {

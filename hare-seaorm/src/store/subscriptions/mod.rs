@@ -7,9 +7,14 @@
 //!
 //! | Module | Statements |
 //! |---|---|
-//! | `registry` | Add, list, change and remove subscriptions |
+//! | `tables` | Find out whether the tables exist, even if the role cannot see them |
+//! | `registry` | Add and list subscriptions |
+//! | `records` | Change, rename and remove subscriptions, and record that an operator did so |
+//! | `discard` | Delete a subscription's undelivered rows |
+//! | `plain_topics` | Find the topics that a first subscription would take from plain relays |
+//! | `switch_back` | Return undelivered events to the outbox |
 //! | `dispatch` | Copy events from the outbox to `hare_delivery` |
-//! | `retained` | Copy the retained events to a new subscription |
+//! | `retained` | Copy retained events to a new or restored subscription |
 //! | `rows` | Insert rows into `hare_delivery`, for those two |
 //! | `start` | Track a new subscription's retained events or backfill |
 //! | `overview` | Read the state of all subscriptions at once |
@@ -17,81 +22,27 @@
 //! | `erasure` | Check and clear the rows of events that are being erased |
 //! | `retention` | Keep the events that subscriptions need, and delete the rows of the others |
 
+mod discard;
 mod dispatch;
 pub(crate) mod erasure;
 #[cfg(feature = "dashboard")]
 pub(crate) mod failures;
 mod overview;
+mod plain_topics;
+mod records;
 mod registry;
 mod retained;
 mod retention;
 mod rows;
 mod start;
+mod switch_back;
+mod tables;
 
-use sea_orm::DbBackend;
-
-use super::run::Store;
-use super::sql::{Fragment, statement, table_sql};
-use super::table::{SUBSCRIPTION_TABLE, TableNames};
-use crate::error::{ConfigError, Error};
-
-#[cfg(feature = "dashboard")]
+pub(crate) use discard::InFlight;
 pub(super) use dispatch::DISPATCHED_MARKER;
 pub(crate) use dispatch::{DispatchOptions, Dispatched};
 pub(crate) use overview::{SERVED_INTERVAL, SubscriptionBacklog};
-pub(super) use retention::is_unneeded;
-
-impl Store {
-    /// Returns whether the tables of subscriptions exist.
-    pub(crate) async fn has_subscription_tables(&self) -> Result<bool, Error> {
-        let statement = statement!(
-            self.names,
-            "SELECT {marker} AS found",
-            marker = subscription_table_marker(&self.names),
-        );
-        let found = self.one("looking for subscriptions", statement, |row| {
-            row.try_get::<i32>("", "found")
-        });
-        Ok(found.await? == 1)
-    }
-
-    /// Fails with [`Error::Config`] unless the tables of subscriptions exist.
-    pub(crate) async fn require_subscription_tables(&self) -> Result<(), Error> {
-        if self.has_subscription_tables().await? {
-            return Ok(());
-        }
-        let fix = match self.names.schema {
-            None => "add `hare_seaorm_migration::subscription_migrations()` to your `Migrator`",
-            Some(_) => "call `OutboxTable::create_subscription_tables` in a migration",
-        };
-        let table = self.names.sibling_name(SUBSCRIPTION_TABLE);
-        Err(ConfigError::new(format!(
-            "the table {table} was not found in the outbox's schema: {fix}, and run it"
-        ))
-        .into())
-    }
-}
-
-/// Returns an expression that is 1 if the outbox's schema has `hare_subscription`, and otherwise 0.
-/// The migration creates that table last, so `hare_delivery` then exists too.
-pub(super) fn subscription_table_marker(names: &TableNames) -> Fragment {
-    let template = match names.backend {
-        DbBackend::Postgres => {
-            // The search path may find the table of another schema, whose outbox has the same name.
-            "(SELECT CASE WHEN to_regclass({name}) IS NULL THEN 0\
-             \n    WHEN (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass({name}))\
-             \n      = (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass({quoted_name})) THEN 1 ELSE 0 END)"
-        }
-        DbBackend::MySql => {
-            "(SELECT COUNT(*) FROM information_schema.tables\
-             \n    WHERE table_schema = COALESCE({schema_name}, DATABASE()) AND table_name = 'hare_subscription')"
-        }
-        _ => "(SELECT COUNT(*) FROM {catalog} WHERE type = 'table' AND name = 'hare_subscription')",
-    };
-    table_sql!(
-        names,
-        template,
-        name = names.sibling_name(SUBSCRIPTION_TABLE),
-        catalog = Fragment::text(names.sibling_name("sqlite_master")),
-    )
-}
+pub(super) use registry::claim_columns;
+pub(crate) use registry::new_id;
+pub(super) use retention::{is_unneeded, nobody_is_copying};
+pub(super) use tables::may_have_subscriptions;

@@ -1,28 +1,43 @@
-//! Adds, lists, changes and removes the rows of `hare_subscription`.
+//! Adds and lists the subscriptions in `hare_subscription`.
 //!
 //! Invariant: every change that affects dispatching gives the row a new random `revision`. A relay
 //! compares the sum of the revisions with that of its cached list, in the statement that reads the
 //! events to dispatch.
+//!
+//! Invariant: an id is never assigned twice, even after a restore has reset the table's counter.
+//! Tested in `tests/it/subscriptions/restores.rs`.
+
+use std::ops::Range;
 
 use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 
-use crate::error::{ConfigError, Error};
+use crate::error::Error;
 use crate::event::subscription::{
-    NewSubscription, Start, StoredSubscription, SubscriptionSet, about_subscription,
+    NewSubscription, OperatorChange, Start, StoredSubscription, SubscriptionRef, SubscriptionSet,
+    about_subscription,
 };
-use crate::event::topics::{TopicFilter, parse_patterns};
-use crate::store::run::{Store, sequence};
-use crate::store::settle::{delete_clause, unpublished};
-use crate::store::sql::{Fragment, in_sequences, max_list_len, number, sql, statement, table_sql};
+use crate::event::topics::{TopicPattern, parse_patterns};
+use crate::store::run::Store;
+use crate::store::sql::{Fragment, statement, table_sql};
 use crate::store::table::TableNames;
-use crate::store::topics::and_topics;
+
+/// The `start_position` of a started subscription whose events are being returned to the outbox.
+pub(super) const SWITCHING_BACK: &str = "hare:switching-back";
+
+/// The `start_mode` of the two kinds of [records](super::records).
+pub(super) const CHANGE: &str = "change";
+pub(super) const FORMER_NAME: &str = "former_name";
+
+/// The columns that an `INSERT` sets.
+pub(super) const COLUMNS: &str =
+    "id, outbox, name, topics, start_mode, is_started, revision, created_at";
 
 impl Store {
     /// Returns the subscriptions of this outbox. Their tables must exist.
     pub(crate) async fn subscriptions(&self) -> Result<SubscriptionSet, Error> {
-        let statement = list_statement(&self.names);
-        let list = self.all("reading subscriptions", statement, decode).await?;
-        Ok(SubscriptionSet(list))
+        const DURING: &str = "reading subscriptions";
+        let rows = self.rows(DURING, list_statement(&self.names)).await?;
+        decode_set(&rows).map_err(|error| Error::database(DURING, error))
     }
 
     /// Returns whether this outbox has a subscription. Their tables must exist.
@@ -31,7 +46,7 @@ impl Store {
         self.exists("looking for subscriptions", statement).await
     }
 
-    /// Returns the subscription `name`.
+    /// Returns the subscription that has the name `name`, or had it before a rename.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if it does not exist.
@@ -41,72 +56,42 @@ impl Store {
     ) -> Result<StoredSubscription, Error> {
         self.require_subscription_tables().await?;
         let set = self.subscriptions().await?;
-        set.named(name).cloned().ok_or_else(|| {
-            let problem = "it does not exist: check the name, or create the subscription first";
-            ConfigError::new(about_subscription(name, problem)).into()
-        })
+        match set.known_as(name) {
+            Some(stored) => Ok(stored.clone()),
+            None => Ok(set.require(name)?.clone()),
+        }
     }
 
-    /// Stores those of `subscriptions` whose names are not in use. One statement stores them all,
-    /// so that no event is dispatched to only some of them. The list must not be empty.
+    /// Stores those of `subscriptions` whose names are not in use, and returns the range of the ids
+    /// that it has assigned. One statement stores them all, so that no event is dispatched to only
+    /// some of them. The list must not be empty.
     pub(crate) async fn add_subscriptions(
         &self,
         subscriptions: &[NewSubscription],
-    ) -> Result<(), Error> {
-        let statement = insert_statement(&self.names, subscriptions);
+    ) -> Result<Range<i64>, Error> {
+        let first_id = new_id();
+        let statement = insert_statement(&self.names, subscriptions, first_id);
         self.execute("creating subscriptions", statement).await?;
-        Ok(())
+        Ok(first_id..first_id + i64::try_from(subscriptions.len()).unwrap_or(0))
     }
 
-    /// Replaces the topics of a subscription. Returns false and changes nothing if it has been
-    /// changed or removed since `stored` was read.
+    /// Replaces the topics of a subscription. Does nothing if it has been changed or removed since
+    /// `stored` was read.
     pub(crate) async fn replace_topics(
         &self,
         stored: &StoredSubscription,
         topics: &[String],
-    ) -> Result<bool, Error> {
+    ) -> Result<(), Error> {
         let statement = topics_statement(&self.names, stored.id, stored.revision, topics);
-        Ok(self.execute("changing a subscription", statement).await? > 0)
-    }
-
-    /// Deletes the row of a subscription, and returns whether it existed.
-    pub(crate) async fn remove_subscription(&self, id: i64) -> Result<bool, Error> {
-        let statement = remove_statement(&self.names, id);
-        Ok(self.execute("removing a subscription", statement).await? > 0)
-    }
-
-    /// Deletes the pending events and dead letters of `topics` from this store's subscription, in
-    /// batches. Returns their number. The events stay in the outbox.
-    pub(crate) async fn discard_undelivered(&self, topics: &TopicFilter) -> Result<u64, Error> {
-        const DURING: &str = "discarding a subscription's events";
-        assert!(self.subscription().is_some(), "not a subscription's store");
-        let mut discarded = 0;
-        loop {
-            let statement = undelivered_statement(&self.names, topics);
-            let mut sequences = self.all(DURING, statement, sequence).await?;
-            if sequences.is_empty() {
-                return Ok(discarded);
-            }
-            sequences.sort_unstable();
-            let statement = discard_statement(&self.names, &sequences);
-            match self.execute(DURING, statement).await? {
-                // A trigger or a row security policy could keep the same rows forever.
-                0 if !self
-                    .exists(DURING, undelivered_statement(&self.names, topics))
-                    .await? => {}
-                0 => return Err(not_discarded()),
-                deleted => discarded += deleted,
-            }
-        }
+        self.execute("changing a subscription", statement)
+            .await
+            .map(drop)
     }
 }
 
-fn not_discarded() -> Error {
-    Error::Retryable {
-        what: "discarding a subscription's events",
-        reason: "the rows of a batch were delivered meanwhile, or cannot be deleted".to_owned(),
-        source: None,
-    }
+/// Returns an id for a new row: the current time in microseconds, followed by ten random bits.
+pub(crate) fn new_id() -> i64 {
+    (chrono::Utc::now().timestamp_micros() << 10) + rand::random_range(0..1 << 10)
 }
 
 /// Returns a value for the `revision` column. The sum of millions of them fits into an `i64`.
@@ -122,10 +107,70 @@ pub(super) fn revision_query(names: &TableNames) -> Fragment {
     };
     table_sql!(
         names,
-        "SELECT CAST(COALESCE(SUM(s.revision), 0) AS {integer}) AS revision\
+        "SELECT CAST(COALESCE(SUM(s.revision),\
+         \n    (SELECT -MAX(c.revision) FROM {subscription_table} AS c WHERE c.outbox = {changes_key}), 0) AS {integer}) AS revision\
          \n  FROM {subscription_table} AS s WHERE s.outbox = {outbox_key}",
         integer = Fragment::text(integer),
     )
+}
+
+/// Returns the columns that a claim of the subscription's queue adds for each event `x`.
+///
+/// `hare_is_current` is 0 if the subscription has been removed or renamed, or is switching back.
+/// The other two are the times from which `max_unavailable` counts.
+pub(in crate::store) fn claim_columns(
+    names: &TableNames,
+    subscription: &SubscriptionRef,
+) -> Fragment {
+    table_sql!(
+        names,
+        "(SELECT COUNT(*) FROM {subscription_table} AS s\
+         \n    WHERE s.id = {id} AND s.name = {name} AND COALESCE(s.start_position, '') <> {switching_back}) AS hare_is_current,\
+         \n  (SELECT COALESCE(CASE WHEN s.start_mode = 'retained' THEN s.lease_until END, s.created_at)\
+         \n    FROM {subscription_table} AS s WHERE s.id = {id}) AS hare_started_at,\
+         \n  CASE WHEN x.next_attempt_at BETWEEN x.published_at AND {now} THEN x.next_attempt_at\
+         \n    ELSE x.published_at END AS hare_queued_at",
+        id = subscription.id,
+        name = &*subscription.name,
+        switching_back = SWITCHING_BACK,
+    )
+}
+
+fn decode_set(rows: &[QueryResult]) -> Result<SubscriptionSet, DbErr> {
+    let mut set = SubscriptionSet::default();
+    let mut former_names = Vec::new();
+    for row in rows {
+        set.read_at = row.try_get("", "hare_now")?;
+        let name: String = row.try_get("", "name")?;
+        let number: i64 = row.try_get("", "revision")?;
+        match row.try_get::<String>("", "start_mode")?.as_str() {
+            CHANGE => {
+                let plain_topics = decode_topics(row)?.unwrap_or_default();
+                let change = OperatorChange {
+                    number,
+                    plain_topics,
+                };
+                set.changes
+                    .extend(name.parse::<i64>().ok().zip(Some(change)));
+            }
+            FORMER_NAME => former_names.push((number, name)),
+            _ => set.list.push(decode(row)?),
+        }
+    }
+    for (id, name) in former_names {
+        if set.named(&name).is_none()
+            && let Some(stored) = set.list.iter_mut().find(|stored| stored.id == id)
+        {
+            stored.former_names.push(name);
+        }
+    }
+    Ok(set)
+}
+
+/// Returns `None` if the list is empty or invalid.
+fn decode_topics(row: &QueryResult) -> Result<Option<Vec<TopicPattern>>, DbErr> {
+    let topics = serde_json::from_str::<Vec<String>>(&row.try_get::<String>("", "topics")?).ok();
+    Ok(topics.and_then(|topics| parse_patterns("topics", &topics).ok()))
 }
 
 /// Decodes a subscription. A row that cannot be decoded is an error, because events must not be
@@ -136,14 +181,15 @@ fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
         let problem = format!("its `{column}` in `hare_subscription` is invalid: correct the row");
         DbErr::Type(about_subscription(&name, &problem))
     };
-    let topics = serde_json::from_str::<Vec<String>>(&row.try_get::<String>("", "topics")?).ok();
-    let topics = topics.and_then(|topics| parse_patterns("topics", &topics).ok());
+    let position: Option<String> = row.try_get("", "start_position")?;
     let start = Start::parse(&row.try_get::<String>("", "start_mode")?);
     Ok(StoredSubscription {
         id: row.try_get("", "id")?,
-        topics: topics.ok_or_else(|| invalid("topics"))?,
+        former_names: Vec::new(),
+        topics: decode_topics(row)?.ok_or_else(|| invalid("topics"))?,
         start: start.ok_or_else(|| invalid("start_mode"))?,
         is_started: row.try_get("", "is_started")?,
+        is_switching_back: position.as_deref() == Some(SWITCHING_BACK),
         revision: row.try_get("", "revision")?,
         created_at: row.try_get("", "created_at")?,
         name: name.into(),
@@ -153,8 +199,8 @@ fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
 fn list_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT s.id, s.name, s.topics, s.start_mode, s.is_started, s.revision, s.created_at\
-         \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key} ORDER BY s.id",
+        "SELECT s.id, s.name, s.topics, s.start_mode, s.is_started, s.start_position, s.revision, s.created_at, {now} AS hare_now\
+         \nFROM {subscription_table} AS s WHERE s.outbox IN ({outbox_key}, {changes_key}, {names_key}) ORDER BY s.id",
     )
 }
 
@@ -165,14 +211,19 @@ fn any_statement(names: &TableNames) -> Statement {
     )
 }
 
-fn insert_statement(names: &TableNames, subscriptions: &[NewSubscription]) -> Statement {
+fn insert_statement(
+    names: &TableNames,
+    subscriptions: &[NewSubscription],
+    first_id: i64,
+) -> Statement {
     // Sorted rows keep concurrent relays from deadlocking on the unique index.
     let mut subscriptions = Vec::from_iter(subscriptions);
     subscriptions.sort_unstable_by_key(|new| &new.name);
-    let rows = subscriptions.into_iter().map(|new| {
+    let rows = subscriptions.into_iter().zip(first_id..).map(|(new, id)| {
         table_sql!(
             names,
-            "({outbox_key}, {name}, {topics}, {start}, {is_started}, {revision}, {now})",
+            "({id}, {outbox_key}, {name}, {topics}, {start}, {is_started}, {revision}, {now})",
+            id = new.id.unwrap_or(id),
             name = new.name,
             topics = serde_json::json!(new.topics).to_string(),
             start = new.start.as_str(),
@@ -189,14 +240,19 @@ fn insert_statement(names: &TableNames, subscriptions: &[NewSubscription]) -> St
     };
     statement!(
         names,
-        "INSERT INTO {subscription_table} (outbox, name, topics, start_mode, is_started, revision, created_at)\
-         \nVALUES {rows}\n{on_conflict}",
+        "INSERT INTO {subscription_table} ({columns})\nVALUES {rows}\n{on_conflict}",
+        columns = Fragment::text(COLUMNS),
         rows = Fragment::joined(", ", rows),
         on_conflict = Fragment::text(on_conflict),
     )
 }
 
-fn topics_statement(names: &TableNames, id: i64, revision: i64, topics: &[String]) -> Statement {
+pub(super) fn topics_statement(
+    names: &TableNames,
+    id: i64,
+    revision: i64,
+    topics: &[String],
+) -> Statement {
     statement!(
         names,
         "UPDATE {subscription_table} SET topics = {topics}, revision = {new_revision}\
@@ -208,64 +264,27 @@ fn topics_statement(names: &TableNames, id: i64, revision: i64, topics: &[String
     )
 }
 
-fn remove_statement(names: &TableNames, id: i64) -> Statement {
-    statement!(
-        names,
-        "DELETE FROM {subscription_table} WHERE id = {id}",
-        id
-    )
-}
-
-fn undelivered_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
-    statement!(
-        names,
-        "SELECT o.sequence FROM {table} AS o{no_primary}\
-         \nWHERE {o_scope}o.published_at IS NULL{topics} LIMIT {limit}",
-        topics = and_topics(names.backend, "o.", topics),
-        limit = number(max_list_len(names.backend)),
-    )
-}
-
-fn discard_statement(names: &TableNames, sequences: &[i64]) -> Statement {
-    let (delete, prefix) = delete_clause(names);
-    let is_listed = in_sequences(names.backend, &format!("{prefix}sequence"), sequences);
-    statement!(
-        names,
-        "{delete} WHERE {scope}{condition}",
-        delete,
-        condition = sql!(
-            "{is_listed} AND {unpublished}",
-            is_listed,
-            unpublished = unpublished(names.backend)
-        ),
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    mod of_subscriptions {
-        use super::*;
-
-        reviewed_sql!(|names| {
-            let new = NewSubscription {
-                name: "mail".to_owned(),
-                topics: vec!["*".to_owned()],
-                start: Start::Now,
-            };
-            vec![
-                list_statement(names),
-                any_statement(names),
-                topics_statement(names, 1, 2, &new.topics),
-                insert_statement(names, &[new]),
-                remove_statement(names, 1),
-            ]
-        });
-    }
-
-    reviewed_queue_sql!(|names| vec![
-        undelivered_statement(names, &TopicFilter::default()),
-        discard_statement(names, &[1, 3]),
-    ]);
+    reviewed_sql!(|names| {
+        let new = NewSubscription {
+            id: None,
+            name: "mail".to_owned(),
+            topics: vec!["*".to_owned()],
+            start: Start::Now,
+        };
+        let reference = SubscriptionRef {
+            id: 1,
+            name: "mail".into(),
+        };
+        vec![
+            list_statement(names),
+            any_statement(names),
+            topics_statement(names, 1, 2, &new.topics),
+            insert_statement(names, &[new], 1),
+            claim_columns(names, &reference).into_statement(names.backend),
+        ]
+    });
 }

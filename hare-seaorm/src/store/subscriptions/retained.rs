@@ -1,26 +1,52 @@
-//! Copies the events that an outbox retains to a new subscription, a page at a time.
+//! Copies the events that an outbox retains to a new or restored subscription, a page at a time.
 //!
 //! Invariant: the saved position never passes a page whose rows were not stored, even if a failover
 //! loses commits. The position changes together with the rows, and only from its previous value.
 
 use std::time::Duration;
 
+use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
+use super::dispatch::DISPATCHED_MARKER;
 use super::rows::{
-    Candidate, Purpose, batch_size, candidate_columns, insert_statement, lock_statement,
+    Candidate, Purpose, batch_size, candidate_columns, insert_statement, lock_events,
     with_idle_timeout,
 };
 use crate::error::Error;
 use crate::event::is_erased;
 use crate::event::subscription::StoredSubscription;
+use crate::event::topics::TopicPattern;
 use crate::json::JsonText;
+use crate::store::clock::time_value;
 use crate::store::run::{Store, with_label};
-use crate::store::sql::{Fragment, inline_number, statement};
+use crate::store::sql::{Fragment, inline_number, sql, statement, unindexed};
 use crate::store::table::TableNames;
 
-const DURING: &str = "copying retained events";
+const DURING: &str = Purpose::Retained.during();
+
+/// The events to copy to a subscription.
+struct Selection<'a> {
+    subscription_id: i64,
+    topics: &'a [TopicPattern],
+    /// A further condition on the event `o`.
+    condition: Fragment,
+    /// The sequence after which the copy starts, or `None` for the first event.
+    after: Option<i64>,
+}
+
+/// The rows that one transaction adds.
+struct Page {
+    subscription_id: i64,
+    sequences: Vec<i64>,
+    /// The page covers the sequences after this one, up to `end`.
+    after: Option<i64>,
+    end: i64,
+    /// The lease on the subscription's start, if the position is to be saved.
+    token: Option<Uuid>,
+    idle_timeout: Duration,
+}
 
 impl Store {
     /// Adds the matching events that are in the outbox now to a subscription, whether or not they
@@ -35,65 +61,99 @@ impl Store {
         token: Uuid,
         idle_timeout: Duration,
     ) -> Result<(), Error> {
-        let names = &self.names;
-        let id = subscription.id;
+        let position = self.start_position(subscription.id).await?;
+        let selection = Selection {
+            subscription_id: subscription.id,
+            topics: &subscription.topics,
+            // This leaves out the events that a cleanup has marked as expired.
+            condition: Fragment::text("(o.published_at IS NULL OR NOT o.releases_key)"),
+            after: position.and_then(|position| position.parse().ok()),
+        };
+        self.copy(selection, Some(token), idle_timeout).await
+    }
+
+    /// Adds the events of `topics` that were dispatched at or after `since` to a subscription,
+    /// unless it has them.
+    pub(crate) async fn copy_dispatched(
+        &self,
+        subscription_id: i64,
+        topics: &[TopicPattern],
+        since: DateTimeUtc,
+        idle_timeout: Duration,
+    ) -> Result<(), Error> {
+        let condition = is_dispatched_since(&self.names, since);
+        let first = self.one(DURING, first_statement(&self.names, &condition), |row| {
+            row.try_get::<Option<i64>>("", "sequence")
+        });
+        let Some(first) = first.await? else {
+            return Ok(());
+        };
+        let selection = Selection {
+            subscription_id,
+            topics,
+            condition,
+            after: Some(first - 1),
+        };
+        self.copy(selection, None, idle_timeout).await
+    }
+
+    async fn copy(
+        &self,
+        selection: Selection<'_>,
+        token: Option<Uuid>,
+        idle_timeout: Duration,
+    ) -> Result<(), Error> {
+        let Selection {
+            subscription_id,
+            topics,
+            condition,
+            mut after,
+        } = selection;
         let last = self.newest_sequence().await?;
-        let mut position = self.start_position(id).await?.unwrap_or_default();
         loop {
-            let after = position.parse().unwrap_or(i64::MIN);
-            let page = self
-                .all(DURING, retained_statement(names, after, last), decode)
-                .await?;
-            let Some(end) = page.last().map(|(event, _)| event.sequence.to_string()) else {
+            let statement =
+                retained_statement(&self.names, after.unwrap_or(i64::MIN), last, &condition);
+            let mut events = self.all(DURING, statement, decode).await?;
+            let Some(end) = events.last().map(|(event, _)| event.sequence) else {
                 return Ok(());
             };
-            let mut sequences = Vec::new();
-            for (event, is_erased) in page {
-                if !is_erased && event.is_addressed_to(id) && subscription.matches(&event.topic) {
-                    sequences.push(event.sequence);
-                }
-            }
-            let mut statements = Vec::new();
-            if !sequences.is_empty() {
-                // The locks keep a cleanup that has already started from deleting the events.
-                if self.backend() != DbBackend::Sqlite {
-                    statements.push(lock_statement(
-                        names,
-                        &sequences,
-                        Purpose::Retained,
-                        idle_timeout,
-                    ));
-                }
-                let rows = Vec::from_iter(sequences.iter().map(|&sequence| (id, sequence)));
-                statements.push(insert_statement(names, &rows, Purpose::Retained));
-            }
-            statements.push(advance_statement(names, id, token, &position, &end));
-            self.store_page(statements, idle_timeout).await?;
-            position = end;
+            events.retain(|(event, is_erased)| {
+                !is_erased
+                    && event.is_addressed_to(subscription_id)
+                    && topics.iter().any(|pattern| pattern.matches(&event.topic))
+            });
+            let sequences = events.iter().map(|(event, _)| event.sequence).collect();
+            let page = Page {
+                subscription_id,
+                sequences,
+                after,
+                end,
+                token,
+                idle_timeout,
+            };
+            after = Some(self.store_page(page).await?);
         }
     }
 
-    /// Runs `statements`, the last of which advances the position.
-    async fn store_page(
-        &self,
-        statements: Vec<Statement>,
-        idle_timeout: Duration,
-    ) -> Result<(), Error> {
-        let advanced = if self.backend() == DbBackend::Sqlite {
+    /// Stores the page or its first part, and returns the last sequence of that part.
+    async fn store_page(&self, page: Page) -> Result<i64, Error> {
+        let names = self.names.clone();
+        let end = if self.backend() == DbBackend::Sqlite {
             let db = self.pool();
-            self.run(DURING, async move { execute_all(&db, statements).await })
+            self.run(DURING, async move { write(&db, names, page).await })
                 .await?
         } else {
             self.in_transaction(DURING, move |transaction| {
-                let work = execute_all(transaction, statements);
-                Box::pin(with_idle_timeout(transaction, idle_timeout, work))
+                let timeout = page.idle_timeout;
+                Box::pin(with_idle_timeout(
+                    transaction,
+                    timeout,
+                    write(transaction, names, page),
+                ))
             })
             .await?
         };
-        if advanced > 0 {
-            return Ok(());
-        }
-        Err(Error::Retryable {
+        end.ok_or_else(|| Error::Retryable {
             what: DURING,
             reason: "another relay has taken over, or the saved position has changed".to_owned(),
             source: None,
@@ -101,16 +161,44 @@ impl Store {
     }
 }
 
-/// Returns the number of rows that the last statement affected.
-async fn execute_all(db: &impl ConnectionTrait, statements: Vec<Statement>) -> Result<u64, DbErr> {
-    let mut affected = 0;
-    for statement in statements {
-        affected = db
-            .execute_raw(with_label(DURING, statement))
-            .await?
-            .rows_affected();
+/// Runs the steps of [`Store::store_page`]. Returns `None` if the position could not be saved.
+async fn write(
+    db: &impl ConnectionTrait,
+    names: TableNames,
+    mut page: Page,
+) -> Result<Option<i64>, DbErr> {
+    let id = page.subscription_id;
+    let wanted = page.sequences.len();
+    if wanted > 0 {
+        // The locks keep a cleanup that has already started from deleting the events.
+        if names.backend != DbBackend::Sqlite {
+            lock_events(
+                db,
+                &names,
+                &mut page.sequences,
+                Purpose::Retained,
+                page.idle_timeout,
+            )
+            .await?;
+        }
+        let rows = Vec::from_iter(page.sequences.iter().map(|&sequence| (id, sequence)));
+        let insert = insert_statement(&names, &rows, Purpose::Retained);
+        db.execute_raw(with_label(DURING, insert)).await?;
     }
-    Ok(affected)
+    let end = match page.sequences.last() {
+        Some(&last) if page.sequences.len() < wanted => last,
+        _ => page.end,
+    };
+    let Some(token) = page.token else {
+        return Ok(Some(end));
+    };
+    let from = page
+        .after
+        .map(|after| after.to_string())
+        .unwrap_or_default();
+    let advance = advance_statement(&names, id, token, &from, &end.to_string());
+    let advanced = db.execute_raw(with_label(DURING, advance)).await?;
+    Ok((advanced.rows_affected() > 0).then_some(end))
 }
 
 /// Decodes an event, and whether it has been erased.
@@ -125,8 +213,30 @@ fn decode(row: &QueryResult) -> Result<(Candidate, bool), DbErr> {
     ))
 }
 
-/// Builds the query for a page of all events. The payload is null unless it may have been erased.
-fn retained_statement(names: &TableNames, after: i64, last: i64) -> Statement {
+fn is_dispatched_since(names: &TableNames, since: DateTimeUtc) -> Fragment {
+    sql!(
+        "o.published_at IS NOT NULL AND o.published_at >= {since} AND o.leased_by = {marker}",
+        since = time_value(names.backend, Some(since)),
+        marker = DISPATCHED_MARKER,
+    )
+}
+
+/// Builds the query for the first matching sequence. `+ 0` rules out a scan of the primary key.
+fn first_statement(names: &TableNames, condition: &Fragment) -> Statement {
+    statement!(
+        names,
+        "SELECT MIN(o.sequence + 0) AS sequence FROM {outbox_table} AS o WHERE {condition}",
+        condition,
+    )
+}
+
+/// Builds the query for a page of events. The payload is null unless it may have been erased.
+fn retained_statement(
+    names: &TableNames,
+    after: i64,
+    last: i64,
+    condition: &Fragment,
+) -> Statement {
     let payload_text = match names.backend {
         DbBackend::Postgres => "CAST(o.payload AS text)",
         _ => "o.payload",
@@ -135,13 +245,14 @@ fn retained_statement(names: &TableNames, after: i64, last: i64) -> Statement {
         names,
         "SELECT {columns},\
          \n  CASE WHEN SUBSTR({payload_text}, 1, 11) IN ({prefixes}) THEN o.payload END AS payload\
-         \nFROM {outbox_table} AS o WHERE o.sequence > {after} AND o.sequence <= {last}\
+         \nFROM {outbox_table} AS o{by_primary} WHERE o.sequence > {after} AND o.sequence <= {last} AND {condition}\
          \nORDER BY o.sequence LIMIT {limit}",
         columns = candidate_columns(names.backend),
         payload_text = Fragment::text(payload_text),
         prefixes = Fragment::list([r#"{"changed":"#, r#"{"data":{"c"#]),
         after,
         last,
+        condition = unindexed(names.backend, condition),
         limit = inline_number(batch_size(names)),
     )
 }
@@ -162,8 +273,12 @@ fn advance_statement(names: &TableNames, id: i64, token: Uuid, from: &str, to: &
 mod tests {
     use super::*;
 
-    reviewed_sql!(|names| vec![
-        retained_statement(names, 0, 9),
-        advance_statement(names, 1, Uuid::nil(), "", "9"),
-    ]);
+    reviewed_sql!(|names| {
+        let condition = is_dispatched_since(names, DateTimeUtc::UNIX_EPOCH);
+        vec![
+            first_statement(names, &condition),
+            retained_statement(names, 0, 9, &condition),
+            advance_statement(names, 1, Uuid::nil(), "", "9"),
+        ]
+    });
 }

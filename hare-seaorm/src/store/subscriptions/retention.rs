@@ -3,6 +3,11 @@
 //! Invariant: an event stays in the outbox while it is pending or a dead letter in any
 //! subscription, and while a new subscription is still to copy the retained events. Tested in
 //! `tests/it/subscriptions/`.
+//!
+//! Invariant: an event that is kept beyond its retention is marked as *expired*, by `releases_key`,
+//! before the later events of its key are deleted. Replays and new subscriptions treat it as
+//! deleted, because it would leave their consumer with an outdated state. Tested in
+//! `tests/it/subscriptions/replays.rs`.
 
 use sea_orm::{ConnectionTrait, DbBackend, Statement};
 
@@ -33,16 +38,14 @@ impl Store {
     }
 }
 
-/// Returns the condition that no subscription needs the event `o`.
+/// Returns the condition that the event `o` is undelivered in no subscription.
 ///
 /// A removed subscription can leave rows behind, which do not count. The scalar subquery costs
 /// one lookup per event, whereas `NOT EXISTS` could become a scan of all of `hare_delivery`.
 pub(in crate::store) fn is_unneeded(names: &TableNames) -> Fragment {
     table_sql!(
         names,
-        "(SELECT 1 FROM {delivery_table} AS d{by_primary} WHERE d.sequence = o.sequence AND {is_needed} LIMIT 1) IS NULL\
-         \n  AND NOT EXISTS (SELECT 1 FROM {subscription_table} AS s\
-         \n    WHERE s.outbox = {outbox_key} AND s.start_mode = 'retained' AND NOT s.is_started)",
+        "(SELECT 1 FROM {delivery_table} AS d{by_primary} WHERE d.sequence = o.sequence AND {is_needed} LIMIT 1) IS NULL",
         is_needed = unindexed(
             names.backend,
             &table_sql!(
@@ -51,6 +54,15 @@ pub(in crate::store) fn is_unneeded(names: &TableNames) -> Fragment {
                  \n    AND (SELECT s.id FROM {subscription_table} AS s WHERE s.id = d.subscription_id) IS NOT NULL",
             )
         ),
+    )
+}
+
+/// Returns the condition that no subscription is still to copy the retained events.
+pub(in crate::store) fn nobody_is_copying(names: &TableNames) -> Fragment {
+    table_sql!(
+        names,
+        "NOT EXISTS (SELECT 1 FROM {subscription_table} AS s\
+         \n    WHERE s.outbox = {outbox_key} AND s.start_mode = 'retained' AND NOT s.is_started)",
     )
 }
 
@@ -77,6 +89,7 @@ mod tests {
 
     reviewed_sql!(|names| vec![
         is_unneeded(names).into_statement(names.backend),
+        nobody_is_copying(names).into_statement(names.backend),
         orphans_statement(names, &[1, 3]),
     ]);
 }

@@ -3,25 +3,31 @@
 use std::time::Duration;
 
 use itertools::Itertools;
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
+use super::registry::revision_query;
 use crate::event::subscription::{BACKFILL_HEADER, backfill_recipient};
-use crate::store::run::sequence;
+use crate::store::run::{all, model, sequence, with_label};
 use crate::store::sql::{Fragment, in_sequences, max_list_len, sql, statement, table_sql};
 use crate::store::table::TableNames;
+use crate::store::waiting::has_been_postponed;
 
 /// The maximum number of events in one transaction.
 const MAX_EVENTS: usize = 1_000;
 
 /// The columns of `hare_delivery` that a dispatch sets, apart from its key, and their values for
-/// the event `o`. A dead letter stays one, and a delayed event keeps its due time.
+/// the event `o`. A dead letter stays one, and a delayed event keeps its due time. A backoff ends,
+/// because it concerned the delivery of a plain relay.
 const COPIED_COLUMNS: [(&str, &str); 10] = [
     ("topic", "o.topic"),
     ("ordering_key", "o.ordering_key"),
     ("created_at", "o.created_at"),
     ("max_attempts", "o.max_attempts"),
-    ("next_attempt_at", "NULLIF(o.next_attempt_at, {parked})"),
+    (
+        "next_attempt_at",
+        "CASE WHEN {postponed} THEN NULL ELSE NULLIF(o.next_attempt_at, {parked}) END",
+    ),
     ("dead_lettered_at", "o.dead_lettered_at"),
     ("releases_key", "o.releases_key"),
     (
@@ -41,6 +47,16 @@ pub(super) enum Purpose {
     Dispatch,
     /// A new subscription gets events that may already have been dispatched.
     Retained,
+}
+
+impl Purpose {
+    /// Returns the label of its statements.
+    pub(super) const fn during(self) -> &'static str {
+        match self {
+            Self::Dispatch => "dispatching events",
+            Self::Retained => "copying retained events",
+        }
+    }
 }
 
 /// An event, with the columns that determine its subscriptions.
@@ -120,13 +136,60 @@ pub(super) fn candidate_columns(backend: DbBackend) -> Fragment {
     sql!(template, header = Fragment::text(BACKFILL_HEADER))
 }
 
-/// Builds the query that locks events in sequence order. Not for SQLite.
+/// The state of an event after it has been locked.
+#[derive(FromQueryResult)]
+pub(super) struct LockedEvent {
+    pub(super) sequence: i64,
+    pub(super) is_pending: bool,
+    /// The revision of the subscriptions.
+    pub(super) revision: i64,
+}
+
+/// Locks at least the first of `sequences`, which are in ascending order, and truncates the list
+/// before the first event that it could not lock. Not for SQLite.
+///
+/// On MariaDB and MySQL, a writer that repeats an idempotency key
+/// [locks its event](https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html). This function
+/// therefore waits there only while it holds no lock, or it could deadlock that writer.
+pub(super) async fn lock_events(
+    db: &impl ConnectionTrait,
+    names: &TableNames,
+    sequences: &mut Vec<i64>,
+    purpose: Purpose,
+    idle_timeout: Duration,
+) -> Result<Vec<LockedEvent>, DbErr> {
+    let lock = |sequences: &[i64], clause: &str| {
+        let mut statement = lock_statement(names, sequences, purpose, idle_timeout);
+        statement.sql += clause;
+        all(
+            db,
+            with_label(purpose.during(), statement),
+            model::<LockedEvent>,
+        )
+    };
+    if names.backend != DbBackend::MySql || sequences.len() == 1 {
+        return lock(sequences, "").await;
+    }
+    let mut locked = lock(&sequences[..1], "").await?;
+    let mut length = 1;
+    for event in lock(&sequences[1..], " SKIP LOCKED").await? {
+        if event.sequence != sequences[length] {
+            break;
+        }
+        locked.push(event);
+        length += 1;
+    }
+    sequences.truncate(length);
+    Ok(locked)
+}
+
+/// Builds the query that locks events in sequence order.
 ///
 /// On PostgreSQL it also changes settings for the rest of the transaction. A dispatch
 /// [commits asynchronously](https://www.postgresql.org/docs/current/wal-async-commit.html), because
 /// it is simply repeated if a crash undoes it. Sequential scans are disabled, because a plan that
 /// was made for an empty outbox would read the whole table for each row.
-pub(super) fn lock_statement(
+fn lock_statement(
     names: &TableNames,
     sequences: &[i64],
     purpose: Purpose,
@@ -142,8 +205,9 @@ pub(super) fn lock_statement(
     };
     statement!(
         names,
-        "SELECT o.sequence, o.published_at IS NULL AS is_pending FROM {outbox_table} AS o{by_primary}\
-         \nWHERE {is_listed}{clauses}",
+        "SELECT o.sequence, o.published_at IS NULL AS is_pending, ({revision}) AS revision\
+         \nFROM {outbox_table} AS o{by_primary} WHERE {is_listed}{clauses}",
+        revision = revision_query(names),
         is_listed = in_sequences(names.backend, "o.sequence", sequences),
         clauses = sql!(
             clauses,
@@ -176,7 +240,8 @@ pub(super) fn insert(names: &TableNames, rows: &[DeliveryKey], purpose: Purpose)
         (DbBackend::Sqlite, Purpose::Dispatch) => " AND +o.published_at IS NULL",
         _ => "",
     };
-    let values = COPIED_COLUMNS.map(|(_, value)| table_sql!(names, value));
+    let postponed = has_been_postponed("o.");
+    let values = COPIED_COLUMNS.map(|(_, value)| table_sql!(names, value, postponed));
     table_sql!(
         names,
         "INSERT INTO {delivery_table} (subscription_id, sequence, {columns})\

@@ -116,11 +116,12 @@ fn fail_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
     )
 }
 
+/// Builds the `UPDATE` that ends the start. `lease_until` keeps the time at which it ended.
 fn finish_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
     statement!(
         names,
         "UPDATE {subscription_table} SET is_started = {yes}, revision = {revision},\
-         \n  start_position = NULL, lease_token = NULL, lease_until = NULL\
+         \n  start_position = NULL, lease_token = NULL, lease_until = {now}\
          \nWHERE id = {id} AND lease_token = {token}",
         yes = true,
         revision = new_revision(),

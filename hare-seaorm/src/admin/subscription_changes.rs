@@ -1,0 +1,236 @@
+//! Changes, renames and removes subscriptions, and switches back to plain relays.
+
+use std::time::Duration;
+
+use itertools::Itertools;
+
+use super::OutboxAdmin;
+use crate::error::{ConfigError, Error};
+use crate::event::subscription::{
+    SubscriptionSet, about_subscription, definition_problems, name_problem,
+};
+use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns, quote};
+use crate::relay::is_inside_delivery;
+use crate::store::Store;
+use crate::store::operations::Action;
+use crate::store::subscriptions::InFlight;
+
+/// How long a transaction that dispatches events may be idle before the server ends it.
+pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+
+impl OutboxAdmin {
+    /// Replaces the topics of a subscription, and discards its pending events and dead letters of
+    /// all other topics. Returns the number of discarded events.
+    ///
+    /// A new pattern applies to the events that are dispatched afterwards. A starting relay adds
+    /// the patterns that it [declares](crate::Subscription::topics) again, so change its code
+    /// first. The call waits for the events in flight, like
+    /// [`remove_subscription`](Self::remove_subscription).
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if a pattern is invalid, or if the subscription does not exist or
+    /// is still getting the retained events. Returns
+    /// [`Error::Database`] or [`Error::Retryable`] if a statement fails.
+    ///
+    /// # Cancel safety
+    /// If cancelled, some events may remain. Call it again.
+    pub async fn set_subscription_topics<T: Into<String>>(
+        &self,
+        name: &str,
+        patterns: impl IntoIterator<Item = T>,
+    ) -> Result<u64, Error> {
+        let topics: Vec<String> = patterns.into_iter().map(Into::into).collect();
+        ConfigError::check(definition_problems(name, &topics))?;
+        let (store, set) = self.stored_subscriptions().await?;
+        let stored = set.require(name)?;
+        set.require_no_switch_back()?;
+        // The copy would keep adding events of the old topics.
+        if !stored.is_claimable() {
+            let problem = "it is still getting the retained events: wait for that, or remove it";
+            return Err(refusal(name, problem));
+        }
+        store.set_topics(&set, stored, &topics).await?;
+        let excluded = parse_patterns("topics", &topics).unwrap_or_default();
+        if excluded.iter().any(TopicPattern::is_every_topic) {
+            return Ok(0);
+        }
+        let others = TopicFilter {
+            excluded,
+            ..TopicFilter::default()
+        };
+        // A dispatch that has read the old topics must not add rows after they are discarded.
+        store.dispatch_existing(IDLE_TIMEOUT).await?;
+        let queue = store.for_subscription(stored.reference());
+        let discarded = queue.discard_undelivered(&others, in_flight()).await?;
+        queue.unpark_all_heads().await?;
+        self.finish_discarding(
+            format!("Other topics of the subscription {name}"),
+            discarded,
+        )
+        .await;
+        Ok(discarded)
+    }
+
+    /// Removes a subscription, with its pending events and dead letters. Returns their number.
+    ///
+    /// Relays claim no more of its events. The call waits until those in flight have been sent or
+    /// their leases have ended, so nothing is sent afterwards. A call from inside a delivery does
+    /// not wait, and counts the events in flight as discarded.
+    ///
+    /// A relay that still declares the subscription creates a new one when its process restarts,
+    /// so change its code first. To keep the events for a plain relay, use
+    /// [`switch_back`](Self::switch_back).
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if the subscription does not exist, and [`Error::Database`] or
+    /// [`Error::Retryable`] if a statement fails.
+    ///
+    /// # Cancel safety
+    /// If cancelled, the subscription may have been removed. Its remaining rows are then deleted
+    /// with their events.
+    #[doc(alias = "unsubscribe", alias = "delete_subscription")]
+    pub async fn remove_subscription(&self, name: &str) -> Result<u64, Error> {
+        let (store, set) = self.stored_subscriptions().await?;
+        let stored = set.require(name)?;
+        store.remove_subscription(&set, stored).await?;
+        self.relay.wake_relays().await;
+        let queue = store.for_subscription(stored.reference());
+        let discarded = queue
+            .discard_undelivered(&TopicFilter::default(), in_flight())
+            .await?;
+        self.finish_discarding(format!("The subscription {name}"), discarded)
+            .await;
+        Ok(discarded)
+    }
+
+    /// Renames a subscription, which keeps its events, dead letters and pauses. Returns `false` if
+    /// it has already been renamed to `to`.
+    ///
+    /// Rename it first, and then deploy the code with the new name. A relay that
+    /// [declares](crate::OutboxRelay::subscribe) the former name keeps serving the subscription,
+    /// also after a restart, until a subscription of that name is
+    /// [created](Self::create_subscription).
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if the subscription does not exist, or if `to` is invalid or
+    /// belongs to another subscription. Returns [`Error::Database`] or [`Error::Retryable`] if a
+    /// statement fails.
+    ///
+    /// # Cancel safety
+    /// If cancelled, the subscription may or may not be renamed. Calling it again is harmless.
+    pub async fn rename_subscription(&self, from: &str, to: &str) -> Result<bool, Error> {
+        if let Some(problem) = name_problem(to) {
+            return Err(refusal(to, &problem));
+        }
+        let (store, set) = self.stored_subscriptions().await?;
+        if set.known_as(from).is_some_and(|stored| *stored.name == *to) {
+            return Ok(false);
+        }
+        let stored = set.require(from)?;
+        if let Some(other) = set.known_as(to).filter(|other| other.id != stored.id) {
+            let problem = if other.was_named(to) {
+                format!(
+                    "it is a former name of {}: choose another name",
+                    quote(&other.name)
+                )
+            } else {
+                "it already exists: choose another name, or remove it first".to_owned()
+            };
+            return Err(refusal(to, &problem));
+        }
+        store.rename_subscription(stored, to).await?;
+        self.relay.wake_relays().await;
+        Ok(true)
+    }
+
+    /// Removes all subscriptions, and returns their undelivered events to the outbox for plain
+    /// relays. Returns the number of those events.
+    ///
+    /// Dead letters stay dead letters, and scheduled events keep their due time. The call waits
+    /// for the events in flight. Plain relays then resume by themselves. First stop or upgrade
+    /// the relays of releases without this method, which would keep dispatching.
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if two subscriptions share a topic, or if one is paused or still
+    /// starting. Nothing has changed then. Returns [`Error::Database`] or [`Error::Retryable`] if a
+    /// statement fails, after which you must call it again.
+    ///
+    /// # Cancel safety
+    /// If cancelled, no event is lost, but delivery may stop until another call has completed.
+    /// Relays and [`check`](Self::check) report that.
+    #[doc(alias = "rollback")]
+    pub async fn switch_back(&self) -> Result<u64, Error> {
+        self.require_table().await?;
+        let (store, set) = self.stored_subscriptions().await?;
+        if set.list.is_empty() {
+            return Ok(0);
+        }
+        check_switch_back(&store, &set).await?;
+        let returned = store.switch_back(&set, IDLE_TIMEOUT).await?;
+        self.relay.wake_relays().await;
+        Ok(returned)
+    }
+
+    /// Returns the store of the whole outbox, and its subscriptions.
+    pub(super) async fn stored_subscriptions(&self) -> Result<(Store, SubscriptionSet), Error> {
+        let store = self.store()?.for_outbox();
+        store.require_subscription_tables().await?;
+        let set = store.subscriptions().await?;
+        Ok((store, set))
+    }
+
+    async fn finish_discarding(&self, description: String, events: u64) {
+        let outbox = self.relay.managing(None);
+        outbox
+            .record_operation(Action::Delete, description, events)
+            .await;
+        outbox.wake_relays().await;
+    }
+}
+
+fn refusal(name: &str, problem: &str) -> Error {
+    ConfigError::new(about_subscription(name, problem)).into()
+}
+
+fn in_flight() -> InFlight {
+    if is_inside_delivery() {
+        InFlight::Discard
+    } else {
+        InFlight::Wait
+    }
+}
+
+/// Fails if plain relays could not continue exactly where the subscriptions stop.
+async fn check_switch_back(store: &Store, set: &SubscriptionSet) -> Result<(), Error> {
+    for (one, other) in set.list.iter().cartesian_product(&set.list) {
+        if one.id != other.id
+            && let Some(shared) = one.topics.iter().find(|pattern| other.covers(pattern))
+        {
+            let problem = format!(
+                "it shares the topic {} with {}, but plain relays deliver an event to only one \
+                 consumer: remove one of the two, or change its topics",
+                quote(&shared.to_string()),
+                quote(&other.name)
+            );
+            return Err(refusal(&one.name, &problem));
+        }
+    }
+    let outbox = store.name_in_operations().await?;
+    for stored in &set.list {
+        if !stored.is_started {
+            let problem = "it is still getting its initial events: wait for that, or remove it";
+            return Err(refusal(&stored.name, problem));
+        }
+        let Some(outbox) = &outbox else { continue };
+        let holds = store
+            .for_subscription(stored.reference())
+            .active_holds(outbox)
+            .await?;
+        if holds.iter().any(|hold| hold.subscription.is_some()) {
+            let problem = "it has a pause, which plain relays would not obey: pause the topic in \
+                           the whole outbox instead";
+            return Err(refusal(&stored.name, problem));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,174 @@
+//! Creates subscriptions at run time.
+
+use derive_where::derive_where;
+use futures_util::future::BoxFuture;
+use itertools::Itertools;
+
+use super::OutboxAdmin;
+use super::subscription_changes::IDLE_TIMEOUT;
+use crate::error::{ConfigError, Error};
+use crate::event::subscription::{
+    NewSubscription, Start, SubscriptionSet, abandoned_problems, about_subscription,
+    definition_problems,
+};
+use crate::outbox::topics::quote_list;
+
+impl OutboxAdmin {
+    /// Creates a subscription at run time. Relays deliver its events if they
+    /// [serve](crate::OutboxRelay::serve_subscriptions) its name.
+    ///
+    /// Await the returned builder. The result is `false` if the subscription already exists with
+    /// the same topics. The subscription receives every matching event that commits afterwards.
+    ///
+    /// If the outbox has other subscriptions, its backlog is first dispatched to those, so that the
+    /// new one does not receive it.
+    ///
+    /// # Errors
+    /// Awaiting the builder returns [`Error::Config`] if the name or a pattern is invalid, if the
+    /// tables are missing, if the subscription exists with other topics, or if it would leave out
+    /// [topics of plain relays](CreateSubscription::together_with). It returns
+    /// [`Error::Database`] if a statement fails.
+    ///
+    /// # Cancel safety
+    /// If cancelled, the subscription may or may not exist. Creating it again is harmless.
+    pub fn create_subscription(&self, name: impl Into<String>) -> CreateSubscription<'_> {
+        CreateSubscription {
+            admin: self,
+            new: NewSubscription {
+                id: None,
+                name: name.into(),
+                topics: vec!["*".to_owned()],
+                start: Start::Now,
+            },
+            others: Vec::new(),
+            abandoned: Vec::new(),
+        }
+    }
+}
+
+/// A builder for a subscription, returned by [`OutboxAdmin::create_subscription`]. Await it to
+/// create the subscription.
+#[must_use = "the subscription is not created unless you `.await` this"]
+#[derive_where(Debug)]
+pub struct CreateSubscription<'a> {
+    #[derive_where(skip)]
+    admin: &'a OutboxAdmin,
+    new: NewSubscription,
+    others: Vec<NewSubscription>,
+    abandoned: Vec<String>,
+}
+
+impl CreateSubscription<'_> {
+    /// Restricts the subscription to the topics that match one of the patterns, which have the same
+    /// syntax as for [`OutboxRelay::topics`](crate::OutboxRelay::topics). There can be 10,000, of
+    /// which 500 can be prefixes. The default is all topics.
+    pub fn topics<T: Into<String>>(mut self, patterns: impl IntoIterator<Item = T>) -> Self {
+        self.new.topics = patterns.into_iter().map(Into::into).collect();
+        self
+    }
+
+    /// Selects the first events of the subscription. The default is [`Start::Now`].
+    ///
+    /// A relay that serves the subscription copies the retained events or runs the backfill.
+    pub fn start_at(mut self, start: Start) -> Self {
+        self.new.start = start;
+        self
+    }
+
+    /// Also creates the subscription `name`, atomically with this one. It starts at [`Start::Now`].
+    ///
+    /// An outbox's first subscription stops all plain relays, so it is refused if the outbox shows
+    /// that they deliver other topics too. Call this method for each of their consumers.
+    pub fn together_with<T: Into<String>>(
+        mut self,
+        name: impl Into<String>,
+        patterns: impl IntoIterator<Item = T>,
+    ) -> Self {
+        self.others.push(NewSubscription {
+            id: None,
+            name: name.into(),
+            topics: patterns.into_iter().map(Into::into).collect(),
+            start: Start::Now,
+        });
+        self
+    }
+
+    /// Allows the switch to subscriptions although nobody will receive these topics any more, like
+    /// [`OutboxRelay::abandon_topics`](crate::OutboxRelay::abandon_topics).
+    pub fn abandon_topics<T: Into<String>>(
+        mut self,
+        patterns: impl IntoIterator<Item = T>,
+    ) -> Self {
+        self.abandoned = patterns.into_iter().map(Into::into).collect();
+        self
+    }
+
+    async fn create(self) -> Result<bool, Error> {
+        let Self {
+            admin,
+            new,
+            others,
+            abandoned,
+        } = self;
+        let all = [vec![new], others].concat();
+        let mut problems = abandoned_problems(&abandoned);
+        problems.extend(
+            all.iter()
+                .flat_map(|new| definition_problems(&new.name, &new.topics)),
+        );
+        let duplicates = all.iter().map(|new| &new.name).duplicates();
+        problems.extend(duplicates.map(|name| {
+            about_subscription(
+                name,
+                "the name is used twice: give each subscription its own",
+            )
+        }));
+        ConfigError::check(problems)?;
+        admin.require_table().await?;
+        let (store, set) = admin.stored_subscriptions().await?;
+        let missing = missing_from(&set, &all)?;
+        if missing.is_empty() {
+            return Ok(false);
+        }
+        let set = store.dispatch_existing(IDLE_TIMEOUT).await?;
+        store.check_switch(&set, &missing, &abandoned).await?;
+        let ids = store.add_subscriptions(&missing).await?;
+        admin.relay.wake_relays().await;
+        // Another session may have stored the same names first.
+        let set = store.subscriptions().await?;
+        missing_from(&set, &all)?;
+        Ok(ids.contains(&set.require(&all[0].name)?.id))
+    }
+}
+
+/// Returns those of `wanted` that are not in `set`. Fails if one exists with other topics.
+fn missing_from(
+    set: &SubscriptionSet,
+    wanted: &[NewSubscription],
+) -> Result<Vec<NewSubscription>, ConfigError> {
+    let mut missing = Vec::new();
+    for new in wanted {
+        match set.named(&new.name) {
+            None => missing.push(new.clone()),
+            Some(stored) if stored.patterns() == new.topics => {}
+            Some(stored) => {
+                let problem = format!(
+                    "it already exists with the topics {}: change them with \
+                     `set_subscription_topics`, or choose another name",
+                    quote_list(&stored.topics)
+                );
+                return Err(ConfigError::new(about_subscription(&new.name, &problem)));
+            }
+        }
+    }
+    Ok(missing)
+}
+
+impl<'a> IntoFuture for CreateSubscription<'a> {
+    type Output = Result<bool, Error>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(self.create())
+    }
+}

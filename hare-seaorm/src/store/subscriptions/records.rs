@@ -1,0 +1,211 @@
+//! Changes, renames and removes subscriptions for an operator, and keeps a *record* of that.
+//!
+//! A record is a row of `hare_subscription` under another `outbox`, which earlier releases never
+//! read. It commits together with its change.
+//!
+//! | `outbox` | `name` | `revision` | Purpose |
+//! |---|---|---|---|
+//! | `{outbox}#changes` | The subscription's id | The number of its last change | Relays can tell the change from a restore |
+//! | `{outbox}#names` | A former name | The subscription's id | Code that has the name still serves it |
+
+use std::time::Duration;
+
+use sea_orm::{ConnectionTrait, DbBackend, Statement};
+
+use super::registry::{CHANGE, COLUMNS, FORMER_NAME, new_id, new_revision, topics_statement};
+use crate::error::Error;
+use crate::event::subscription::{StoredSubscription, SubscriptionSet};
+use crate::store::run::{Store, with_label};
+use crate::store::sql::{Fragment, statement, table_sql};
+use crate::store::table::TableNames;
+
+/// How long the record of a change is kept. A relay needs it only at its next poll.
+const CHANGE_RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+
+impl Store {
+    /// Replaces the topics of `stored`, which belongs to `set`.
+    pub(crate) async fn set_topics(
+        &self,
+        set: &SubscriptionSet,
+        stored: &StoredSubscription,
+        topics: &[String],
+    ) -> Result<(), Error> {
+        const DURING: &str = "changing a subscription";
+        let change = topics_statement(&self.names, stored.id, stored.revision, topics);
+        let record = change_statement(&self.names, stored.id, next_change(set), &[]);
+        let is_changed = self.execute_guarded(DURING, vec![change, record]).await? > 0;
+        is_changed.then_some(()).ok_or_else(|| conflict(DURING))
+    }
+
+    /// Gives `stored` the name `to`, and keeps its current name as a former one.
+    pub(crate) async fn rename_subscription(
+        &self,
+        stored: &StoredSubscription,
+        to: &str,
+    ) -> Result<(), Error> {
+        const DURING: &str = "renaming a subscription";
+        let change = rename_statement(&self.names, stored.id, &stored.name, to);
+        let record = former_name_statement(&self.names, stored.id, &stored.name);
+        let is_changed = self.execute_guarded(DURING, vec![change, record]).await? > 0;
+        is_changed.then_some(()).ok_or_else(|| conflict(DURING))
+    }
+
+    /// Deletes the row of `stored`, which belongs to `set`, unless it is already gone.
+    pub(crate) async fn remove_subscription(
+        &self,
+        set: &SubscriptionSet,
+        stored: &StoredSubscription,
+    ) -> Result<(), Error> {
+        let names = &self.names;
+        let change = remove_statement(names, stored.id);
+        let record = change_statement(names, stored.id, next_change(set), &[]);
+        let mut statements = vec![change, record];
+        // Delete by name, because a search on MySQL would lock the records of concurrent removals.
+        let all_names = stored
+            .former_names
+            .iter()
+            .map(String::as_str)
+            .chain([&*stored.name]);
+        statements.extend(all_names.map(|name| forget_statement(names, "{names_key}", name)));
+        let expired_before = (chrono::Utc::now() - CHANGE_RETENTION).timestamp_micros();
+        for (&id, change) in &set.changes {
+            if change.number < expired_before && set.get(id).is_none() {
+                statements.push(forget_statement(names, "{changes_key}", &id.to_string()));
+            }
+        }
+        self.execute_guarded("removing a subscription", statements)
+            .await
+            .map(drop)
+    }
+
+    /// Runs `statements` in a transaction, and returns the number of rows that the last affects. It
+    /// stops and returns 0 if the first affects no row.
+    pub(super) async fn execute_guarded(
+        &self,
+        during: &'static str,
+        statements: Vec<Statement>,
+    ) -> Result<u64, Error> {
+        self.in_transaction(during, move |transaction| {
+            Box::pin(async move {
+                let mut affected = 0;
+                for (index, statement) in statements.into_iter().enumerate() {
+                    let result = transaction
+                        .execute_raw(with_label(during, statement))
+                        .await?;
+                    affected = result.rows_affected();
+                    if index == 0 && affected == 0 {
+                        break;
+                    }
+                }
+                Ok(affected)
+            })
+        })
+        .await
+    }
+}
+
+pub(super) fn conflict(what: &'static str) -> Error {
+    Error::Retryable {
+        what,
+        reason: "another session changed the subscriptions at the same time".to_owned(),
+        source: None,
+    }
+}
+
+/// Returns the number for a change of `set`. It is the time in microseconds, so that it also
+/// exceeds the numbers that a restore has lost.
+pub(super) fn next_change(set: &SubscriptionSet) -> i64 {
+    chrono::Utc::now()
+        .timestamp_micros()
+        .max(set.last_change() + 1)
+}
+
+pub(super) fn change_statement(
+    names: &TableNames,
+    id: i64,
+    number: i64,
+    plain_topics: &[String],
+) -> Statement {
+    let values = table_sql!(
+        names,
+        "{changes_key}, {name}, {topics}, {kind}, TRUE, {number}",
+        name = id.to_string(),
+        topics = serde_json::json!(plain_topics).to_string(),
+        kind = CHANGE,
+        number,
+    );
+    upsert_statement(names, &values)
+}
+
+fn former_name_statement(names: &TableNames, id: i64, name: &str) -> Statement {
+    let values = table_sql!(
+        names,
+        "{names_key}, {name}, '[]', {kind}, TRUE, {id}",
+        name,
+        kind = FORMER_NAME,
+        id
+    );
+    upsert_statement(names, &values)
+}
+
+/// Builds the statement that stores a record. `values` has the columns from `outbox` to `revision`.
+fn upsert_statement(names: &TableNames, values: &Fragment) -> Statement {
+    let on_conflict = match names.backend {
+        DbBackend::MySql => {
+            "ON DUPLICATE KEY UPDATE topics = VALUES(topics), revision = VALUES(revision)"
+        }
+        _ => {
+            "ON CONFLICT (outbox, name) DO UPDATE SET topics = excluded.topics, revision = excluded.revision"
+        }
+    };
+    statement!(
+        names,
+        "INSERT INTO {subscription_table} ({columns})\nVALUES ({id}, {values}, {now})\n{on_conflict}",
+        columns = Fragment::text(COLUMNS),
+        id = new_id(),
+        values,
+        on_conflict = Fragment::text(on_conflict),
+    )
+}
+
+/// Builds the `DELETE` of a record. `key` is the template of its `outbox`.
+fn forget_statement(names: &TableNames, key: &str, name: &str) -> Statement {
+    statement!(
+        names,
+        "DELETE FROM {subscription_table} WHERE outbox = {key} AND name = {name}",
+        key = table_sql!(names, key),
+        name,
+    )
+}
+
+fn rename_statement(names: &TableNames, id: i64, from: &str, to: &str) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET name = {to}, revision = {revision} WHERE id = {id} AND name = {from}",
+        to,
+        revision = new_revision(),
+        id,
+        from,
+    )
+}
+
+fn remove_statement(names: &TableNames, id: i64) -> Statement {
+    statement!(
+        names,
+        "DELETE FROM {subscription_table} WHERE id = {id}",
+        id
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    reviewed_sql!(|names| vec![
+        change_statement(names, 1, 2, &[]),
+        former_name_statement(names, 1, "mail"),
+        forget_statement(names, "{names_key}", "mail"),
+        rename_statement(names, 1, "mail", "email"),
+        remove_statement(names, 1),
+    ]);
+}

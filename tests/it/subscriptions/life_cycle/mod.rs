@@ -1,0 +1,41 @@
+//! Random programs take an outbox through the whole life of its subscriptions. After each step,
+//! every consumer must have received exactly what a model predicts, in order per key.
+//!
+//! `HARE_TEST_PROGRAMS` sets the number of programs per database, and `HARE_TEST_SEED` the seed of
+//! the first. A failing program prints its seed and its steps.
+
+mod listener;
+mod model;
+mod program;
+
+use std::collections::BTreeMap;
+
+use hare_seaorm_tests::{Backend, on_every_backend};
+
+use super::backup::{Backup, TABLES};
+use super::fixtures::Migrated;
+use program::Program;
+
+#[on_every_backend]
+async fn random_programs_agree_with_the_model(t: Migrated) {
+    let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
+    let first: u64 = number("HARE_TEST_SEED", 1);
+    let count = number("HARE_TEST_PROGRAMS", 12);
+    let backup = Backup::take(&t).await;
+    let mut totals = BTreeMap::new();
+    for seed in first..first + count {
+        t.execute(
+            &TABLES
+                .map(|table| format!("DELETE FROM {table}"))
+                .join("; "),
+        )
+        .await;
+        if t.backend == Backend::Postgres && seed % 20 == 0 {
+            t.execute("VACUUM").await;
+        }
+        backup.renew().await;
+        backup.restore().await;
+        Box::pin(Program::new(&t, &backup, seed, &mut totals).run()).await;
+    }
+    println!("{:?}: {count} programs, {totals:?}", t.backend);
+}

@@ -1,0 +1,255 @@
+//! What the manual promises about an outbox and its subscriptions, without SQL or concurrency.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) type Topics = BTreeSet<&'static str>;
+
+/// The state of each event in a queue, by the event's number.
+pub(super) type Queue = BTreeMap<u32, State>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum State {
+    Pending,
+    /// The event awaits a retry on this day.
+    Backoff(u32),
+    Dead,
+    Delivered,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Event {
+    pub(super) topic: &'static str,
+    pub(super) key: Option<&'static str>,
+    /// The day on which it becomes due.
+    pub(super) due: u32,
+    /// Whether a cleanup has kept it beyond its retention.
+    pub(super) is_expired: bool,
+}
+
+/// Makes a consumer fail the events of one topic.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Failure {
+    pub(super) topic: &'static str,
+    pub(super) is_permanent: bool,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Subscription {
+    /// Is never reused, even after a restore.
+    pub(super) id: u32,
+    pub(super) name: String,
+    pub(super) former_names: Vec<String>,
+    pub(super) topics: Topics,
+    pub(super) is_paused: bool,
+    pub(super) queue: Queue,
+}
+
+/// Everything that a backup holds.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Database {
+    pub(super) events: BTreeMap<u32, Event>,
+    /// The events that have not been dispatched, including those that a plain relay has delivered.
+    pub(super) outbox: Queue,
+    pub(super) subscriptions: Vec<Subscription>,
+}
+
+impl Database {
+    /// Returns the index of the subscription that has or had this name.
+    pub(super) fn find(&self, name: &str) -> Option<usize> {
+        self.subscriptions.iter().position(|one| {
+            one.name == name || one.former_names.iter().any(|former| former == name)
+        })
+    }
+
+    pub(super) fn add(&mut self, id: u32, name: &str, topics: &Topics) -> usize {
+        for other in &mut self.subscriptions {
+            other.former_names.retain(|former| former != name);
+        }
+        self.subscriptions.push(Subscription {
+            id,
+            name: name.to_owned(),
+            former_names: Vec::new(),
+            topics: topics.clone(),
+            is_paused: false,
+            queue: Queue::new(),
+        });
+        self.subscriptions.len() - 1
+    }
+
+    pub(super) fn rename(&mut self, index: usize, name: &str) {
+        let subscription = &mut self.subscriptions[index];
+        let former = std::mem::replace(&mut subscription.name, name.to_owned());
+        subscription.former_names.push(former);
+    }
+
+    pub(super) fn dispatch(&mut self) {
+        if self.subscriptions.is_empty() {
+            return;
+        }
+        for (number, state) in self
+            .outbox
+            .extract_if(.., |_, state| *state != State::Delivered)
+        {
+            let state = if state == State::Dead {
+                state
+            } else {
+                State::Pending
+            };
+            for subscription in &mut self.subscriptions {
+                if subscription.topics.contains(self.events[&number].topic) {
+                    subscription.queue.insert(number, state);
+                }
+            }
+        }
+    }
+
+    /// Gives a subscription those of the events `numbers` that have one of `topics`.
+    pub(super) fn copy(&mut self, index: usize, numbers: &[u32], topics: &Topics) {
+        for number in numbers {
+            let event = self.events[number];
+            if topics.contains(event.topic) && !event.is_expired {
+                self.subscriptions[index]
+                    .queue
+                    .entry(*number)
+                    .or_insert(State::Pending);
+            }
+        }
+    }
+
+    /// Returns the queue of a subscription, or that of plain relays for `None`.
+    pub(super) fn queue(&mut self, index: Option<usize>) -> &mut Queue {
+        match index {
+            Some(index) => &mut self.subscriptions[index].queue,
+            None => &mut self.outbox,
+        }
+    }
+
+    /// Sends the due events of `topics` from a queue, and returns those that are delivered.
+    pub(super) fn deliver(
+        &mut self,
+        index: Option<usize>,
+        topics: &Topics,
+        day: u32,
+        failure: Option<Failure>,
+    ) -> Vec<u32> {
+        if index.is_some_and(|index| self.subscriptions[index].is_paused) {
+            return Vec::new();
+        }
+        let events = self.events.clone();
+        let mut blocked_keys = BTreeSet::new();
+        let mut delivered = Vec::new();
+        for (number, state) in self.queue(index) {
+            let event = events[number];
+            let is_due = match *state {
+                State::Pending => event.due <= day,
+                State::Backoff(due) => due <= day,
+                State::Dead | State::Delivered => false,
+            };
+            if is_due && topics.contains(event.topic) && !blocked_keys.contains(&event.key) {
+                *state = match failure.filter(|failure| failure.topic == event.topic) {
+                    Some(failure) if failure.is_permanent => State::Dead,
+                    Some(_) => State::Backoff(day + 1),
+                    None => {
+                        delivered.push(*number);
+                        State::Delivered
+                    }
+                };
+            }
+            if *state != State::Delivered && event.key.is_some() {
+                blocked_keys.insert(event.key);
+            }
+        }
+        delivered
+    }
+
+    /// Discards a subscription's undelivered events outside `kept`, and returns their number.
+    pub(super) fn discard(&mut self, index: usize, kept: &Topics) -> u64 {
+        let discarded = self.subscriptions[index]
+            .queue
+            .extract_if(.., |number, state| {
+                *state != State::Delivered && !kept.contains(self.events[number].topic)
+            });
+        discarded.count() as u64
+    }
+
+    /// Returns whether the outbox shows that plain relays deliver a topic outside `topics`.
+    pub(super) fn has_plain_topic_outside(&self, topics: &Topics) -> bool {
+        let newest_first = self.events.iter().rev();
+        newest_first
+            .map_while(|(number, event)| Some((*self.outbox.get(number)?, event.topic)))
+            .any(|(state, topic)| state != State::Pending && !topics.contains(topic))
+    }
+
+    /// Returns a subscription that prevents a switch back.
+    pub(super) fn obstacle(&self) -> Option<usize> {
+        self.subscriptions.iter().position(|one| {
+            let overlaps =
+                |other: &Subscription| other.id != one.id && !other.topics.is_disjoint(&one.topics);
+            one.is_paused || self.subscriptions.iter().any(overlaps)
+        })
+    }
+
+    pub(super) fn switch_back(&mut self) -> u64 {
+        self.dispatch();
+        let mut returned = 0;
+        for (number, state) in self.subscriptions.drain(..).flat_map(|one| one.queue) {
+            if state != State::Delivered {
+                self.outbox.insert(number, state);
+                self.events.get_mut(&number).unwrap().is_expired = false;
+                returned += 1;
+            }
+        }
+        returned
+    }
+
+    pub(super) fn published(&self) -> Vec<u32> {
+        let numbers = self.events.keys().copied();
+        numbers
+            .filter(|number| !is_undelivered(&self.outbox, *number))
+            .collect()
+    }
+
+    /// Deletes the published events that no subscription needs, and returns them.
+    pub(super) fn clean_up(&mut self) -> Vec<u32> {
+        let (kept, deleted): (Vec<_>, Vec<_>) = self.published().into_iter().partition(|&number| {
+            self.subscriptions
+                .iter()
+                .any(|one| is_undelivered(&one.queue, number))
+        });
+        for number in kept {
+            let event = self.events.get_mut(&number).unwrap();
+            event.is_expired = event.key.is_some();
+        }
+        for number in &deleted {
+            self.events.remove(number);
+            self.outbox.remove(number);
+            for subscription in &mut self.subscriptions {
+                subscription.queue.remove(number);
+            }
+        }
+        deleted
+    }
+
+    /// Returns the events that a replay of a subscription, or of the whole outbox, sends.
+    pub(super) fn replay(&self, index: Option<usize>, day: u32) -> Vec<u32> {
+        let mut numbers = self.published();
+        numbers.retain(|number| !self.events[number].is_expired);
+        if let Some(index) = index {
+            let queue = &self.subscriptions[index].queue;
+            numbers.retain(|number| queue.get(number) == Some(&State::Delivered));
+        }
+        let mut waiting_keys = BTreeSet::new();
+        numbers.retain(|number| {
+            let event = self.events[number];
+            waiting_keys.extend(event.key.filter(|_| event.due > day));
+            event.due <= day && event.key.is_none_or(|key| !waiting_keys.contains(key))
+        });
+        numbers
+    }
+}
+
+fn is_undelivered(queue: &Queue, number: u32) -> bool {
+    queue
+        .get(&number)
+        .is_some_and(|state| *state != State::Delivered)
+}

@@ -1,0 +1,115 @@
+//! A role that cannot see the tables of subscriptions must not act as if there were none.
+
+use std::fmt::Debug;
+use std::time::Duration;
+
+use hare_seaorm::admin::OutboxAdmin;
+use hare_seaorm::{Error, MemoryDelivery, history};
+use hare_seaorm_tests::role::Role;
+use hare_seaorm_tests::{TestDb, on_backends};
+
+use super::backfill::{Notebook, new_note, note};
+use super::fixtures::{Migrated, admin, flush, relay_for};
+use crate::relay::bench::{relay, write_keys};
+
+const OUTBOX: &str = "SELECT, UPDATE, DELETE ON hare_outbox";
+const HORIZON: &str = "SELECT, INSERT, UPDATE ON hare_horizon";
+
+/// Dispatches the pending events to a subscription that no relay serves.
+async fn dispatch(t: &TestDb) {
+    admin(t).create_subscription("unserved").await.unwrap();
+    flush(&relay_for(&t.db, ["search"]).0).await;
+}
+
+#[track_caller]
+fn assert_names_the_table<T: Debug>(result: Result<T, Error>) {
+    let error = format!("{:?}", result.unwrap_err());
+    assert!(
+        error.contains("hare_subscription") || error.contains("hare_delivery"),
+        "{error}"
+    );
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_cleanup_without_the_grants_deletes_nothing(t: Migrated) {
+    let role = Role::new(&t).await;
+    role.grant_only(&[OUTBOX, HORIZON]).await;
+    write_keys(&t, ["k"; 3]).await;
+    dispatch(&t).await;
+    let limited = OutboxAdmin::new(role.db.clone());
+    assert_names_the_table(limited.cleanup_published(Duration::ZERO).await);
+    assert_names_the_table(limited.subscriptions().await);
+
+    // An earlier release has published the newest event.
+    write_keys(&t, ["k"]).await;
+    t.execute("UPDATE hare_outbox SET published_at = created_at WHERE published_at IS NULL")
+        .await;
+    assert_names_the_table(limited.cleanup_published(Duration::ZERO).await);
+    assert_eq!(t.count("hare_outbox").await, 4);
+
+    role.grant_only(&[
+        OUTBOX,
+        HORIZON,
+        "SELECT ON hare_subscription",
+        "SELECT, DELETE ON hare_delivery",
+    ])
+    .await;
+    assert_eq!(limited.cleanup_published(Duration::ZERO).await.unwrap(), 1);
+    role.drop().await;
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_plain_relay_without_the_grant_takes_no_event(t: Migrated) {
+    let role = Role::new(&t).await;
+    role.grant_only(&[OUTBOX]).await;
+    write_keys(&t, ["k"]).await;
+    dispatch(&t).await;
+    write_keys(&t, ["k"]).await;
+    let delivery = MemoryDelivery::new();
+    let plain = relay(&role.db, delivery.clone());
+    assert_names_the_table(plain.poll_once().await);
+    // Retention deletes the evidence.
+    t.execute("DELETE FROM hare_outbox WHERE published_at IS NOT NULL")
+        .await;
+    assert_names_the_table(plain.poll_once().await);
+    assert!(delivery.events().is_empty());
+    role.drop().await;
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn an_erasure_without_the_grants_erases_nothing(t: Notebook) {
+    let role = Role::new(&t).await;
+    role.grant_only(&[OUTBOX, "SELECT, UPDATE ON hare_history"])
+        .await;
+    new_note(1, "secret").insert(&t.db).await.unwrap();
+    dispatch(&t).await;
+    let history = history::of_id::<note::Entity>(1, &t.db).await.unwrap();
+    assert_names_the_table(history::erase(&history.changes, &role.db).await);
+    assert!(t.events().await[0].text.contains("secret"));
+    role.drop().await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn an_outbox_without_subscriptions_needs_no_grant_on_their_tables(t: Migrated) {
+    let role = Role::new(&t).await;
+    role.grant_only(&[OUTBOX, HORIZON]).await;
+    let plain = relay(&role.db, MemoryDelivery::new());
+    for _ in 0..2 {
+        write_keys(&t, ["k"]).await;
+        assert_eq!(flush(&plain).await.delivered, 1);
+    }
+    assert_eq!(plain.cleanup_published(Duration::ZERO).await.unwrap(), 2);
+    role.drop().await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn dispatched_events_do_not_stop_a_plain_relay_after_the_tables_are_dropped(t: Migrated) {
+    write_keys(&t, ["k"]).await;
+    dispatch(&t).await;
+    t.execute("DROP TABLE hare_subscription, hare_delivery")
+        .await;
+    write_keys(&t, ["k"]).await;
+    let plain = relay(&t.db, MemoryDelivery::new());
+    assert_eq!(flush(&plain).await.delivered, 1);
+    assert_eq!(plain.cleanup_published(Duration::ZERO).await.unwrap(), 2);
+}

@@ -1,0 +1,139 @@
+//! The first subscriptions must take over everything that plain relays have delivered.
+
+use hare_seaorm::delivery::DeliveryError;
+use hare_seaorm::{MemoryDelivery, Subscription};
+use hare_seaorm_tests::on_every_backend;
+
+use super::fixtures::{
+    HOUR, Migrated, admin, assert_error, empty_relay, flush, permanent, relay_for, relay_of,
+    status_of, taken, write_bulk,
+};
+use crate::relay::bench::{relay, write, write_keys};
+
+#[on_every_backend]
+async fn a_switch_that_leaves_out_the_topics_of_a_plain_relay_is_refused(t: Migrated) {
+    let throttled = DeliveryError::throttled("429", HOUR);
+    for failure in [
+        None,
+        Some(permanent()),
+        Some(DeliveryError::failed("500")),
+        Some(throttled),
+    ] {
+        let mail = MemoryDelivery::new();
+        if let Some(failure) = failure {
+            mail.fail_next_with(failure);
+        }
+        let plain = relay(&t.db, mail.clone())
+            .topics(["mail.*"])
+            .retry_base(HOUR)
+            .retry_max(HOUR);
+        write(&t, "mail.welcome", None).await;
+        flush(&plain).await;
+        mail.take();
+        let pending = write(&t, "mail.reset", None).await;
+
+        let parts = ["`mail.welcome`", "abandon_topics"];
+        let (billing, _) = relay_of(&t, "billing", &["billing.*"]);
+        assert_error(billing.register_subscriptions().await, &parts);
+        assert_error(billing.poll_once().await, &parts);
+        assert_error(
+            admin(&t)
+                .create_subscription("billing")
+                .topics(["billing.*"])
+                .await,
+            &parts,
+        );
+        let customers = empty_relay(&t.db)
+            .serve_subscriptions("*", |name| Subscription::new(name, MemoryDelivery::new()));
+        assert_error(customers.poll_once().await, &parts);
+
+        flush(&plain).await;
+        assert_eq!(taken(&mail), [pending]);
+        // The refusal holds after retention has deleted the evidence.
+        t.execute("DELETE FROM hare_outbox").await;
+        assert_error(billing.poll_once().await, &parts);
+    }
+}
+
+#[on_every_backend]
+async fn topics_that_never_had_a_plain_relay_need_no_subscriber(t: Migrated) {
+    for name in ["first", "second"] {
+        write(&t, "unwanted", None).await;
+        let wanted = write(&t, "wanted", None).await;
+        let (relay, delivery) = relay_of(&t, name, &["wanted"]);
+        flush(&relay).await;
+        assert_eq!(taken(&delivery), [wanted]);
+        admin(&t).remove_subscription(name).await.unwrap();
+    }
+}
+
+#[on_every_backend]
+async fn the_backoff_of_a_plain_relay_ends_with_the_switch(t: Migrated) {
+    for failure in [
+        DeliveryError::failed("500"),
+        DeliveryError::throttled("429", HOUR),
+    ] {
+        let written = write_keys(&t, ["k", "k"]).await;
+        let failing = MemoryDelivery::new();
+        failing.fail_next_with(failure);
+        flush(&relay(&t.db, failing).retry_base(HOUR).retry_max(HOUR)).await;
+        let (subscribed, [mail]) = relay_for(&t.db, ["mail"]);
+        flush(&subscribed).await;
+        assert_eq!(taken(&mail), written);
+        admin(&t).remove_subscription("mail").await.unwrap();
+    }
+}
+
+#[on_every_backend]
+async fn two_services_switch_one_at_a_time_once_both_have_a_subscription(t: Migrated) {
+    let failing = MemoryDelivery::new();
+    failing.fail_next_with(permanent());
+    let plain = relay(&t.db, failing);
+    for topic in ["mail.dead", "billing.paid", "obsolete"] {
+        write(&t, topic, None).await;
+        flush(&plain).await;
+    }
+    let pending = write(&t, "mail.reset", None).await;
+    let admin = admin(&t);
+    let both = || {
+        admin
+            .create_subscription("billing")
+            .topics(["billing.*"])
+            .together_with("mail", ["mail.*"])
+    };
+    assert_error(both().await, &["topics `obsolete`, whose"]);
+    assert!(both().abandon_topics(["obsolete"]).await.unwrap());
+    assert!(!both().await.unwrap());
+
+    flush(&relay_of(&t, "billing", &["billing.*"]).0).await;
+    let (relay, mail) = relay_of(&t, "mail", &["mail.*"]);
+    flush(&relay).await;
+    assert_eq!(taken(&mail), [pending]);
+    assert_eq!(status_of(&t, "mail").await.dead_lettered, 1);
+
+    // The topics of the former plain relays no longer matter.
+    for name in ["billing", "mail"] {
+        admin.remove_subscription(name).await.unwrap();
+    }
+    assert!(
+        admin
+            .create_subscription("customer")
+            .topics(["order"])
+            .await
+            .unwrap()
+    );
+}
+
+#[on_every_backend]
+async fn the_evidence_of_a_plain_relay_is_found_behind_a_large_backlog(t: Migrated) {
+    write(&t, "mail", None).await;
+    flush(&relay(&t.db, MemoryDelivery::new())).await;
+    write_bulk(&t, 50_000, 1).await;
+    let (relay, _) = relay_of(&t, "bulk", &["bulk"]);
+    assert_error(relay.register_subscriptions().await, &["`mail`"]);
+    relay
+        .abandon_topics(["mail"])
+        .register_subscriptions()
+        .await
+        .unwrap();
+}
