@@ -96,8 +96,34 @@ pub(crate) struct OpenWriter {
 }
 
 impl Store {
-    /// Runs `scan` in one snapshot, and returns the rows in sequence order.
+    /// Runs `scan` and returns the rows in sequence order. It uses one snapshot, except on SQLite,
+    /// where events commit in sequence order.
     pub(crate) async fn scan(
+        &self,
+        scan: &Scan<'_>,
+        visibility: Visibility,
+    ) -> Result<Vec<ScannedRow>, Error> {
+        if self.backend() != DbBackend::Sqlite {
+            return self.scan_at_once(scan, visibility).await;
+        }
+        // With ranges joined by `OR`, SQLite would also read the events outside them.
+        let mut rows = Vec::new();
+        for ranges in scan.ranges.chunks(1) {
+            let part = Scan {
+                ranges,
+                topics: scan.topics.clone(),
+                limit: scan.limit - rows.len(),
+                ..*scan
+            };
+            rows.extend(self.scan_at_once(&part, visibility).await?);
+            if rows.len() == scan.limit {
+                break;
+            }
+        }
+        Ok(rows)
+    }
+
+    async fn scan_at_once(
         &self,
         scan: &Scan<'_>,
         visibility: Visibility,
@@ -199,7 +225,9 @@ impl Store {
             .await
     }
 
-    /// Returns true on a PostgreSQL standby, and on a MariaDB or MySQL server with `read_only`.
+    /// Returns true on a PostgreSQL standby, and on a MariaDB or MySQL server with `read_only` or
+    /// `innodb_read_only`. The latter identifies an Aurora reader:
+    /// <https://repost.aws/knowledge-center/aurora-mysql-db-cluser-read-only-error>.
     pub(crate) async fn is_replica(&self) -> Result<bool, Error> {
         match replica_statement(&self.names) {
             Some(statement) => self.exists("checking for a replica", statement).await,
@@ -290,13 +318,11 @@ fn scan_statement(names: &TableNames, scan: &Scan<'_>) -> Statement {
             last = range.1
         )
     };
-    // The lower bound keeps SQLite from scanning the table from its start.
     statement!(
         names,
         "SELECT {columns} FROM {table} AS o{by_primary}\
-         \nWHERE o.sequence >= {lowest} AND ({ranges}){topics} ORDER BY o.sequence LIMIT {limit}",
+         \nWHERE ({ranges}){topics} ORDER BY o.sequence LIMIT {limit}",
         columns,
-        lowest = scan.ranges.first().map_or(0, |range| range.0),
         ranges = Fragment::joined(" OR ", pad(scan.ranges).map(between)),
         topics,
         limit,
@@ -384,7 +410,8 @@ fn replica_statement(names: &TableNames) -> Option<Statement> {
         DbBackend::Postgres => "SELECT 1 AS one WHERE pg_is_in_recovery()",
         // Compare as text, which works whether the server reports a number or a name.
         DbBackend::MySql => {
-            "SELECT 1 AS one FROM DUAL WHERE CAST(@@read_only AS CHAR) NOT IN ('0', 'OFF')"
+            "SELECT 1 AS one FROM DUAL WHERE CAST(@@read_only AS CHAR) NOT IN ('0', 'OFF')\
+             \n  OR CAST(@@innodb_read_only AS CHAR) NOT IN ('0', 'OFF')"
         }
         _ => return None,
     };
