@@ -2,6 +2,9 @@
 //!
 //! The horizon is set [`LEAD`] ahead and remembered, so a busy topic costs one write per minute
 //! instead of one per batch.
+//!
+//! Invariant: the horizon is in the future when an event is claimed, however old the event is. This
+//! is how a live feed detects that it may have missed the event.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -16,6 +19,9 @@ use crate::store::horizon::TopicTimes;
 
 /// How far ahead a horizon is recorded.
 const LEAD: Duration = Duration::from_secs(60);
+
+/// How long before it is reached a horizon is renewed.
+const RENEWAL: Duration = Duration::from_secs(5);
 
 /// The horizons that this relay has recently recorded, by topic. A horizon that was skipped for a
 /// missing table or privilege is remembered too, so that the relay does not retry for each batch.
@@ -42,7 +48,7 @@ impl HorizonCache {
         Ok(())
     }
 
-    /// Returns a new horizon for each topic that has an event after the remembered one.
+    /// Returns a new horizon for each topic whose remembered one is too early or due for renewal.
     fn uncovered<M: OutboxEvent>(&self, events: &[&M], now: DateTimeUtc) -> TopicTimes {
         let recorded = self.0.lock();
         let mut times = TopicTimes::new();
@@ -50,7 +56,7 @@ impl HorizonCache {
             let (topic, created_at) = (event.topic(), event.created_at());
             if recorded
                 .get(topic)
-                .is_none_or(|horizon| *horizon < created_at)
+                .is_none_or(|horizon| *horizon < created_at.max(now + RENEWAL))
             {
                 // Counting from `now` covers a whole backlog with one write.
                 let horizon = created_at.max(now) + LEAD;
