@@ -104,7 +104,7 @@
 //! |---|---|
 //! | `macros` (default) | The derive and attribute macros |
 //! | `cli` | The `hare-outbox` command-line tool, with all database drivers |
-//! | `axum` | [`relay::RelayHealth`] as an `axum` response |
+//! | `axum` | [`relay::RelayHealth`] and the [live feed](feed) as `axum` responses |
 //! | `dashboard` | A web UI for operators, as an `axum::Router` |
 //! | `kafka` | `KafkaDelivery` and `KafkaWakeup`. Builds librdkafka, which needs a C compiler, make and zlib. |
 //! | `metrics` | Relay counters, histograms and gauges through the `metrics` crate. See [`telemetry`]. |

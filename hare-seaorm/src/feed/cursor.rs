@@ -1,7 +1,7 @@
 //! Reads each committed event of an outbox once. The live feed and `admin::Tail` both use it.
 //!
 //! Invariant: every event that commits after the cursor has started is returned, unless it is
-//! deleted first or a page reports a miss. Tested in `tests/it/feed.rs` and `tests/it/admin.rs`.
+//! deleted first or a page reports a miss. Tested in `tests/it/feed/` and `tests/it/admin.rs`.
 //!
 //! Invariant: an event is never returned before one that has a lower sequence and committed
 //! earlier. One statement reads the [gaps](super::gaps) and the new events, in sequence order.
@@ -13,6 +13,8 @@
 //! retention can delete the head too.
 
 use std::time::Duration;
+
+use sea_orm::prelude::DateTimeUtc;
 
 use super::gaps::Gaps;
 use super::missed::MissedReason;
@@ -33,6 +35,8 @@ pub(crate) struct Cursor {
     seen: Seen,
     /// The sequences that are unread again because the events at the head have disappeared.
     reopened: Sequences,
+    /// See [`Progress::horizon`].
+    pub(super) horizon: Option<DateTimeUtc>,
 }
 
 /// The result of [`Cursor::find_survivor`].
@@ -50,6 +54,8 @@ pub(crate) struct Page {
     /// Whether more events may be available immediately.
     pub(crate) is_full: bool,
     pub(crate) missed: Option<MissedReason>,
+    /// Whether an unread sequence below the new head had no event.
+    pub(super) has_gaps: bool,
     /// The progress before these rows, after any rewind.
     pub(super) before: Progress,
 }
@@ -71,6 +77,7 @@ impl Cursor {
             gaps,
             seen,
             reopened: Sequences::default(),
+            horizon: None,
         };
         loop {
             let (next, page) = cursor.read(store, Columns::Keys, KEY_BATCH_SIZE).await?;
@@ -141,8 +148,10 @@ impl Cursor {
                 _ => i64::MAX,
             };
             let found = rows.iter().map(|row| (row.key.sequence, row.key.sequence));
-            next.gaps
-                .advance(&review, &Sequences::from_iter(found), read_through);
+            let found = Sequences::from_iter(found);
+            next.gaps.advance(&review, &found, read_through);
+            let expected = self.gaps.unread().through(next.gaps.unread().head());
+            let missing = expected.without(&found).without(&self.reopened);
             for row in &rows {
                 next.seen.insert(row.key);
                 if next.reopened.contains(row.key.sequence) {
@@ -156,6 +165,7 @@ impl Cursor {
                 rows,
                 is_full,
                 missed,
+                has_gaps: !missing.ranges().is_empty(),
                 before,
             };
             return Ok((next, page));
@@ -171,11 +181,19 @@ impl Cursor {
         Progress {
             unread: self.gaps.unread().clone(),
             is_complete: self.gaps.is_complete(),
+            horizon: self.horizon,
         }
     }
 
+    /// Returns the latest `created_at` among the events that were read.
+    pub(super) fn newest_created_at(&self) -> Option<DateTimeUtc> {
+        self.seen.newest_created_at()
+    }
+
     pub(super) fn position(&self) -> Position {
-        let last = self.seen.last();
+        // An event that may have been deleted is useless as an anchor.
+        let is_expired = self.horizon.is_some() && self.newest_created_at() <= self.horizon;
+        let last = self.seen.last().filter(|_| !is_expired);
         Position {
             anchor: last.map_or(Anchor::NONE, |(sequence, id)| Anchor::new(sequence, id)),
             progress: self.progress(),

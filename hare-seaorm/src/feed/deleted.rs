@@ -1,29 +1,242 @@
 //! Determines whether events may have been deleted before a reader reached them.
 //!
 //! In the table, a deleted event looks the same as a rollback. Only the
-//! [horizon](crate::store::horizon) distinguishes the two.
+//! [horizon](crate::store::horizon) distinguishes the two. Tested in `tests/it/feed/deletions.rs`.
+
+use std::collections::{BTreeSet, HashSet};
+use std::time::Duration;
 
 use chrono::TimeDelta;
+use sea_orm::DbBackend;
 use sea_orm::prelude::DateTimeUtc;
+use tokio::time::Instant;
 
+use super::cursor::{Cursor, Page};
+use super::position::Progress;
 use crate::error::Error;
 use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
-use crate::store::horizon::Horizon;
+use crate::store::feed::{Columns, Scan, Visibility};
+use crate::store::horizon::{Horizon, TopicHorizon};
 
 /// Allows for events whose `created_at` is slightly out of sequence order, and for clock skew.
 const MARGIN: TimeDelta = TimeDelta::seconds(5);
 
-/// Returns true if an event of `topics` may have been deleted that was created after `since`, or at
-/// any time for `None`. Call it after reading the events.
+/// How far a horizon can be rounded up.
+const ROUNDING: TimeDelta = TimeDelta::microseconds(999);
+
+/// A horizon is *recent* if it is less than this old. It may then cover an `INSERT` in flight.
+const RECENT: Duration = Duration::from_secs(10);
+
+/// How often a feed reads the recent horizons.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How often the notice is repeated while a relay deletes a topic's events on delivery.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Lower bounds for the `created_at` of a reader's unread events.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct UnreadSince {
+    /// When the last event before the unread ones was created.
+    previous: Option<DateTimeUtc>,
+    /// See [`Progress::horizon`].
+    horizon: Option<DateTimeUtc>,
+}
+
+impl UnreadSince {
+    pub(super) async fn read(store: &Store, progress: &Progress) -> Result<Self, Error> {
+        let ranges = progress.unread.ranges();
+        let last_read = ranges.first().map_or(0, |range| range.0 - 1);
+        let previous = store.refs_down_from(last_read, 1).await?.pop();
+        Ok(Self {
+            previous: previous.and_then(|event| event.created_at),
+            horizon: progress.horizon,
+        })
+    }
+}
+
+/// Returns true if the events from the one at `created_at` onwards are all later than `horizon`.
+fn is_clear_of(created_at: Option<DateTimeUtc>, horizon: DateTimeUtc) -> bool {
+    created_at.is_some_and(|created_at| created_at - horizon > MARGIN)
+}
+
+/// Returns true if an unread event of `topics` may have been deleted. Call it after reading the
+/// events.
 pub(super) async fn may_be_deleted(
     store: &Store,
     topics: &TopicFilter,
-    since: Option<DateTimeUtc>,
+    since: UnreadSince,
 ) -> Result<bool, Error> {
     Ok(match store.horizon_of_topics(topics).await? {
         Horizon::None => false,
-        Horizon::At(horizon) => since.is_none_or(|since| since - horizon <= MARGIN),
+        Horizon::At(horizon) => {
+            Some(horizon) > since.horizon && !is_clear_of(since.previous, horizon)
+        }
         Horizon::Unreadable => true,
     })
+}
+
+/// Returns the next value of [`Progress::horizon`]. It is valid once a read that starts after this
+/// call has reached the end of the outbox.
+pub(super) async fn next_horizon(
+    store: &Store,
+    progress: &Progress,
+) -> Result<Option<DateTimeUtc>, Error> {
+    let Horizon::At(horizon) = store.horizon_older_than(RECENT).await? else {
+        return Ok(None);
+    };
+    if is_clear_of(UnreadSince::read(store, progress).await?.previous, horizon) {
+        return Ok(None);
+    }
+    if progress.horizon >= Some(horizon) {
+        return Ok(Some(horizon));
+    }
+    let precedes_open_writers = match store.db().get_database_backend() {
+        DbBackend::Postgres => store
+            .open_writers()
+            .await?
+            .is_some_and(|writers| writers.is_empty()),
+        DbBackend::MySql => {
+            let scan = Scan::new(progress.unread.ranges(), Columns::Keys, 1);
+            let oldest = store.scan(&scan, Visibility::Uncommitted).await?.pop();
+            oldest.is_none_or(|row| is_clear_of(row.key.created_at, horizon))
+        }
+        // SQLite's only writer began after the horizon was written.
+        _ => true,
+    };
+    Ok(precedes_open_writers
+        .then_some(horizon)
+        .or(progress.horizon))
+}
+
+/// The topics of which a feed may have missed deleted events.
+pub(super) enum Losses {
+    Topics(BTreeSet<String>),
+    AnyTopic,
+}
+
+impl Losses {
+    const NONE: Self = Self::Topics(BTreeSet::new());
+
+    pub(super) fn affect(&self, filter: &TopicFilter) -> bool {
+        match self {
+            Self::Topics(topics) => topics.iter().any(|topic| filter.includes(topic)),
+            Self::AnyTopic => true,
+        }
+    }
+}
+
+/// Detects that events were deleted between two reads of a running feed.
+///
+/// A cleanup raises the horizon to the events that it deletes. A relay that deletes events on
+/// delivery raises it in advance, so its further deletions leave no trace, and are assumed.
+pub(super) struct DeletionWatch {
+    /// `None` if the next page must be checked.
+    checked_at: Option<Instant>,
+    /// The time of the last check at the end of the outbox.
+    caught_up_at: Instant,
+    /// The result of the last check.
+    known: HashSet<(String, DateTimeUtc)>,
+    /// Whether a page since the last check may have left out an event that is not the newest.
+    may_have_skipped: bool,
+    /// The topics whose horizon has been in the future since `repeated_at`.
+    ahead: BTreeSet<String>,
+    repeated_at: Instant,
+}
+
+impl DeletionWatch {
+    pub(super) fn new() -> Self {
+        Self {
+            checked_at: None,
+            caught_up_at: Instant::now(),
+            known: HashSet::new(),
+            may_have_skipped: false,
+            ahead: BTreeSet::new(),
+            repeated_at: Instant::now(),
+        }
+    }
+
+    pub(super) fn make_due(&mut self) {
+        self.checked_at = None;
+    }
+
+    /// Returns the losses since the last check, if one is due. `cursor` follows `page`.
+    pub(super) async fn check(
+        &mut self,
+        store: &Store,
+        cursor: &Cursor,
+        page: &Page,
+        is_delayed: bool,
+    ) -> Result<Losses, Error> {
+        self.may_have_skipped |= page.has_gaps || page.is_full || is_delayed;
+        let now = Instant::now();
+        if !is_delayed && self.checked_at.is_some_and(|at| now - at < CHECK_INTERVAL) {
+            return Ok(Losses::NONE);
+        }
+        let recent = store
+            .recent_horizons(now - self.caught_up_at + RECENT)
+            .await?;
+        self.checked_at = Some(now);
+        if !page.is_full {
+            self.caught_up_at = now;
+        }
+        Ok(match recent {
+            Some(recent) => Losses::Topics(self.update(recent, cursor.newest_created_at(), now)),
+            None if is_delayed => Losses::AnyTopic,
+            None => Losses::NONE,
+        })
+    }
+
+    fn update(
+        &mut self,
+        recent: Vec<TopicHorizon>,
+        newest_read: Option<DateTimeUtc>,
+        now: Instant,
+    ) -> BTreeSet<String> {
+        let mut lost = BTreeSet::new();
+        if self.ahead.is_empty() || now - self.repeated_at >= REPEAT_INTERVAL {
+            lost = std::mem::take(&mut self.ahead);
+            self.repeated_at = now;
+        }
+        let known = std::mem::take(&mut self.known);
+        let may_have_skipped = std::mem::take(&mut self.may_have_skipped);
+        for TopicHorizon {
+            topic,
+            deleted_until,
+            is_ahead,
+        } in recent
+        {
+            if is_ahead {
+                self.ahead.insert(topic.clone());
+            }
+            let is_unread = newest_read.is_none_or(|newest| deleted_until - newest > ROUNDING);
+            let entry = (topic.clone(), deleted_until);
+            if (is_unread || may_have_skipped) && !known.contains(&entry) {
+                lost.insert(topic);
+            }
+            self.known.insert(entry);
+        }
+        lost
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_notice_is_repeated_until_the_horizon_has_passed() {
+        let mut watch = DeletionWatch::new();
+        let start = Instant::now();
+        let notified = (0..30).filter(|&second| {
+            let horizon = TopicHorizon {
+                topic: "mail".to_owned(),
+                deleted_until: DateTimeUtc::UNIX_EPOCH,
+                is_ahead: second < 12,
+            };
+            let now = start + Duration::from_secs(second);
+            !watch.update(vec![horizon], None, now).is_empty()
+        });
+        assert_eq!(Vec::from_iter(notified), [0, 5, 10, 15]);
+    }
 }

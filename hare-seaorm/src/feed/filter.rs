@@ -6,6 +6,7 @@ use super::item::{FeedEvent, FeedItem};
 use super::missed::MissedReason;
 use super::position::Step;
 use crate::capture::{AnyEntity, topics_for_label};
+use crate::event::is_erased;
 use crate::event::subscription::backfill_recipient;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
@@ -16,6 +17,8 @@ pub(super) enum Candidate<M: OutboxEvent> {
     Event(FeedEvent<M>),
     /// The event belongs to the backfill of one subscription, so no listener receives it.
     Addressed,
+    /// The payload no longer has the values of the change.
+    Erased(FeedEvent<M>),
     /// The row could not be decoded. This is its topic, if known.
     Undecodable(Option<String>),
 }
@@ -25,6 +28,9 @@ impl<M: OutboxEvent> Candidate<M> {
         if let Some(event) = row.decode::<M>() {
             if backfill_recipient(event.headers().as_str(), event.id()).is_some() {
                 return Self::Addressed;
+            }
+            if is_erased(event.payload()) {
+                return Self::Erased(FeedEvent::new(event, step));
             }
             return Self::Event(FeedEvent::new(event, step));
         }
@@ -81,6 +87,9 @@ impl Filter {
         match candidate {
             Candidate::Event(event) => self.matches(event).then(|| FeedItem::Event(event.clone())),
             Candidate::Addressed => None,
+            Candidate::Erased(event) => self
+                .matches(event)
+                .then_some(FeedItem::Missed(MissedReason::Erased)),
             Candidate::Undecodable(topic) => topic
                 .as_deref()
                 .is_none_or(|topic| self.topics.includes(topic))

@@ -7,7 +7,7 @@
 //!
 //! A long transaction can keep any number of gaps open. Beyond [`MAX_GAPS`], some are replaced by
 //! one [`Unwatched`] range with a checksum. A commit in that range is detected but not read. A
-//! rollback does not change the checksum, but a deletion does. Tested in `tests/it/feed.rs`.
+//! rollback does not change the checksum, but a deletion does. Tested in `tests/it/feed/`.
 
 use std::time::Duration;
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use super::missed::MissedReason;
-use super::position::{Anchor, Step};
+use super::position::{Anchor, Mark, Step};
 use crate::inbox::label_of;
 use crate::outbox::{self, OutboxEvent};
 
@@ -55,8 +55,12 @@ impl<M: OutboxEvent> FeedEvent<M> {
     /// dots.
     #[doc(alias = "Last-Event-ID", alias = "cursor")]
     pub fn position(&self) -> String {
+        self.mark().to_string()
+    }
+
+    pub(super) fn mark(&self) -> Mark {
         let anchor = Anchor::new(self.event().sequence(), self.event().id());
-        self.0.step.position_at(anchor).to_string()
+        Mark::InStep(Arc::clone(&self.0.step), anchor)
     }
 
     /// Returns the label of the entity whose change this event describes, such as `library.Loan`.

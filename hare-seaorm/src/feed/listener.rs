@@ -3,13 +3,13 @@
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use futures_util::stream::{self, BoxStream, Stream, StreamExt};
 
 use super::item::FeedItem;
 use super::missed::MissedReason;
-use super::position::Position;
+use super::position::{Mark, Position};
 use super::queue::Queue;
 use super::resume::resume;
 use super::task::TaskHandle;
@@ -28,8 +28,18 @@ use crate::store::Store;
 /// Waiting for the next item is cancel safe.
 #[must_use = "a listener does nothing unless it is polled"]
 pub struct Listener<M: OutboxEvent = outbox::Model> {
-    items: BoxStream<'static, FeedItem<M>>,
+    backlog: Option<Backlog<M>>,
+    live: BoxStream<'static, FeedItem<M>>,
+    queue: Arc<Queue<M>>,
+    /// The position at which the backlog ends and the queue starts.
+    joined: Arc<Position>,
     start_position: String,
+}
+
+/// The items that a resuming listener yields before those of its queue.
+struct Backlog<M: OutboxEvent> {
+    items: BoxStream<'static, FeedItem<M>>,
+    position: Mark,
 }
 
 impl<M: OutboxEvent> Listener<M> {
@@ -41,35 +51,53 @@ impl<M: OutboxEvent> Listener<M> {
         last_event_id: String,
     ) -> Result<Self, Error> {
         let queue = Arc::new(queue);
-        let mut joined = task.join(&queue).await?;
-        let (start_position, backlog) = match Position::parse(&last_event_id) {
+        let joined = task.join(&queue).await?;
+        let (start, items) = match Position::parse(&last_event_id) {
             Some(position) => (
-                position.to_string(),
+                position.clone(),
                 resume(
                     store,
                     task.resume_permits(),
                     Arc::clone(&queue),
                     position,
-                    joined.progress,
+                    joined.progress.clone(),
                 ),
             ),
-            None if last_event_id.is_empty() => (joined.to_string(), stream::empty().boxed()),
+            None if last_event_id.is_empty() => (Position::clone(&joined), stream::empty().boxed()),
             None => {
                 // A client that stores this position but not the notice must get another notice.
-                joined.progress.is_complete = false;
+                let mut start = Position::clone(&joined);
+                start.progress.is_complete = false;
                 let notice = FeedItem::Missed(MissedReason::UnknownPosition);
-                (joined.to_string(), stream::iter([notice]).boxed())
+                (start, stream::iter([notice]).boxed())
             }
         };
         // The stream owns the handle, which keeps the task running.
-        let live = stream::unfold((queue, task), |(queue, task)| async move {
+        let live = stream::unfold((Arc::clone(&queue), task), |(queue, task)| async move {
             let item = queue.pop().await?;
             Some((item, (queue, task)))
         });
+        let position = Mark::At(Arc::new(start));
         Ok(Self {
-            items: backlog.chain(live).fuse().boxed(),
-            start_position,
+            start_position: position.to_string(),
+            backlog: (!last_event_id.is_empty()).then_some(Backlog { items, position }),
+            live: live.fuse().boxed(),
+            queue,
+            joined,
         })
+    }
+
+    /// Returns the position after the items that this listener has yielded.
+    ///
+    /// It also advances past the events that the filter excludes. Send it to the client with each
+    /// notice, and periodically. Otherwise the client of a quiet topic keeps a position that
+    /// retention eventually invalidates.
+    pub fn position(&self) -> String {
+        let mark = match &self.backlog {
+            Some(backlog) => Some(backlog.position.clone()),
+            None => self.queue.position(),
+        };
+        mark.map_or_else(|| self.joined.to_string(), |mark| mark.to_string())
     }
 
     /// Returns the position before this listener's first item.
@@ -85,7 +113,19 @@ impl<M: OutboxEvent> Stream for Listener<M> {
     type Item = FeedItem<M>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.items.poll_next_unpin(context)
+        if let Some(backlog) = &mut self.backlog {
+            let item = ready!(backlog.items.poll_next_unpin(context));
+            match &item {
+                Some(FeedItem::Event(event)) => backlog.position = event.mark(),
+                // These notices replace single events. Any other replaces the rest of the backlog.
+                Some(FeedItem::Missed(MissedReason::Erased | MissedReason::Undecodable)) => {}
+                Some(FeedItem::Missed(_)) | None => self.backlog = None,
+            }
+            if item.is_some() {
+                return Poll::Ready(item);
+            }
+        }
+        self.live.poll_next_unpin(context)
     }
 }
 

@@ -220,7 +220,7 @@ pub struct ListenerBuilder<E: OutboxEntity = outbox::Entity> {
     feed: LiveFeed<E>,
     topics: Option<Vec<String>>,
     entities: Vec<&'static AnyEntity>,
-    last_event_id: String,
+    pub(super) last_event_id: String,
 }
 
 impl<E: OutboxEntity> ListenerBuilder<E> {

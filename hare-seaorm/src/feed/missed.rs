@@ -24,6 +24,8 @@ pub enum MissedReason {
     /// The database kept failing while the listener resumed, the feed's server was a replica for a
     /// while, or the feed's task has ended.
     Interrupted,
+    /// An event was [erased](crate::history::erase) before the listener read it, and was skipped.
+    Erased,
 }
 
 impl fmt::Display for MissedReason {
@@ -36,6 +38,7 @@ impl fmt::Display for MissedReason {
             Self::SequencesReused => "the database was restored or has failed over",
             Self::Undecodable => "an event could not be decoded",
             Self::Interrupted => "the feed was interrupted",
+            Self::Erased => "an event was erased before it was read",
         })
     }
 }

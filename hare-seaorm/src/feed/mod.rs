@@ -50,9 +50,9 @@
 //!
 //! # Requirements
 //!
-//! The feed reads the outbox table, so it needs [retention](crate::relay::Retention). **If relays
-//! delete events on delivery, the feed misses them without a notice.** Keep events for at least a
-//! minute.
+//! The feed reads the outbox table, so it needs [retention](crate::relay::Retention). If relays
+//! delete events on delivery, the listeners of those topics get [`MissedReason::Deleted`] every few
+//! seconds. Keep events for at least a minute.
 //!
 //! Connect the feed to the server that the writers use. Other servers cannot see their open
 //! transactions.
@@ -88,7 +88,12 @@ mod listener;
 
 mod live_feed;
 
+#[cfg(feature = "axum")]
+mod sse;
+
 pub use item::{FeedEvent, FeedItem};
 pub use listener::Listener;
 pub use live_feed::{ListenerBuilder, LiveFeed};
 pub use missed::MissedReason;
+#[cfg(feature = "axum")]
+pub use sse::SseAction;

@@ -3,7 +3,8 @@
 //! A position lists the sequences that the listener has not received, so any process can resume
 //! from it. The text consists of hexadecimal numbers, separated by dots:
 //!
-//! 1. The format: `1`, or `2` for a [`Progress`] that is not complete.
+//! 1. The format: `1`, or `2` for a [`Progress`] that is not complete. A complete one with a
+//!    [horizon](Progress::horizon) has `3`, followed by the horizon in microseconds since 1970.
 //! 2. The sequence of the [`Anchor`], and the last four bytes of its id.
 //! 3. The first unread sequence.
 //! 4. For each gap, its length and then the distance to the next unread sequence.
@@ -11,7 +12,9 @@
 //! Clients keep positions across deployments, so later versions must accept this text.
 
 use std::fmt;
+use std::sync::Arc;
 
+use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use super::sequences::Sequences;
@@ -27,6 +30,9 @@ pub(super) struct Progress {
     pub(super) unread: Sequences,
     /// False if events outside `unread` can still be committed.
     pub(super) is_complete: bool,
+    /// A horizon of the outbox that precedes all unread events. It is set only if the event before
+    /// the unread ones cannot show this, usually because retention has deleted it.
+    pub(super) horizon: Option<DateTimeUtc>,
 }
 
 /// The progress before and after some events that are read in sequence order.
@@ -39,11 +45,12 @@ pub(super) struct Step {
 impl Step {
     /// Returns the position of a listener that has received this step's events up to `anchor`.
     pub(super) fn position_at(&self, anchor: Anchor) -> Position {
-        let skipped = self.after.unread.through(anchor.sequence);
-        let remaining = self.before.unread.after(anchor.sequence);
+        // Only remove sequences. Another feed can have gaps that this listener knows to be final.
+        let passed = Sequences::range(1, anchor.sequence).without(&self.after.unread);
         let progress = Progress {
-            unread: skipped.union(&remaining),
+            unread: self.before.unread.without(&passed),
             is_complete: self.before.is_complete && self.after.is_complete,
+            horizon: self.before.horizon,
         };
         Position { anchor, progress }
     }
@@ -58,7 +65,7 @@ pub(super) struct Anchor {
 }
 
 impl Anchor {
-    /// The anchor of a position in an empty outbox.
+    /// The anchor of a position in an empty outbox, or whose horizon covers all passed events.
     pub(super) const NONE: Self = Self {
         sequence: 0,
         id_suffix: 0,
@@ -83,18 +90,26 @@ pub(super) struct Position {
 impl Position {
     /// Parses the text of a position, which is untrusted. Returns `None` if it is malformed.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        const MAX_NUMBERS: usize = 4 + 2 * MAX_GAPS;
+        const MAX_NUMBERS: usize = 3 + 2 * MAX_GAPS;
+        let (format, mut text) = text.split_once('.')?;
+        let format = parse_number(format).filter(|format| (1..=3).contains(format))?;
+        let mut horizon = None;
+        if format == 3 {
+            let (micros, rest) = text.split_once('.')?;
+            horizon = Some(DateTimeUtc::from_timestamp_micros(parse_number(micros)?)?);
+            text = rest;
+        }
         // An extra part stays in the last one, which then fails to parse.
         let numbers: Option<Vec<i64>> = text.splitn(MAX_NUMBERS, '.').map(parse_number).collect();
         let numbers = numbers?;
-        let &[format @ (1 | 2), sequence, id_suffix, mut first, ..] = numbers.as_slice() else {
+        let &[sequence, id_suffix, mut first, ..] = numbers.as_slice() else {
             return None;
         };
         if first == 0 {
             return None;
         }
         let mut ranges = Vec::new();
-        for gap in numbers[4..].chunks(2) {
+        for gap in numbers[3..].chunks(2) {
             let &[length, distance] = gap else {
                 return None;
             };
@@ -110,7 +125,8 @@ impl Position {
             },
             progress: Progress {
                 unread: Sequences::from_iter(ranges),
-                is_complete: format == 1,
+                is_complete: format != 2,
+                horizon,
             },
         })
     }
@@ -124,12 +140,16 @@ fn parse_number(text: &str) -> Option<i64> {
 
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let format = if self.progress.is_complete { 1 } else { 2 };
+        match self.progress.horizon {
+            _ if !self.progress.is_complete => f.write_str("2")?,
+            Some(horizon) => write!(f, "3.{:x}", horizon.timestamp_micros().max(0))?,
+            None => f.write_str("1")?,
+        }
         let Anchor {
             sequence,
             id_suffix,
         } = self.anchor;
-        write!(f, "{format}.{sequence:x}.{id_suffix:x}")?;
+        write!(f, ".{sequence:x}.{id_suffix:x}")?;
         let unread = self.progress.unread.coarsened(MAX_GAPS + 1);
         let mut previous = 0;
         for &(first, last) in unread.ranges() {
@@ -143,6 +163,22 @@ impl fmt::Display for Position {
     }
 }
 
+/// A position that is cheap to keep for each listener, because it is computed only when displayed.
+#[derive(Clone)]
+pub(super) enum Mark {
+    At(Arc<Position>),
+    InStep(Arc<Step>, Anchor),
+}
+
+impl fmt::Display for Mark {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::At(position) => position.fmt(f),
+            Self::InStep(step, anchor) => step.position_at(*anchor).fmt(f),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -151,6 +187,7 @@ mod tests {
         Progress {
             unread: Sequences::from_iter(gaps).union(&Sequences::above(head)),
             is_complete: true,
+            horizon: None,
         }
     }
 
@@ -170,6 +207,10 @@ mod tests {
             let parsed = Position::parse(&position.to_string());
             assert_eq!(parsed.as_ref(), Some(&position));
         }
+        position.progress.is_complete = true;
+        position.progress.horizon = DateTimeUtc::from_timestamp_micros(255);
+        assert_eq!(position.to_string(), "3.ff.20.1234abcd.10.3.e");
+        assert_eq!(Position::parse(&position.to_string()), Some(position));
     }
 
     #[test]
@@ -193,6 +234,8 @@ mod tests {
             "17",
             "1.1.1",
             "3.1.1.2",
+            "3.7fffffffffffffff.1.1.2",
+            "4.1.1.2",
             "1.1.1.0",
             "1.1.1.-2",
             "1.1.1.2.1",

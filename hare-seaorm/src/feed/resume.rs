@@ -5,17 +5,16 @@
 //! queues all other events, including late commits.
 //!
 //! Invariant: a notice precedes every event whose position lies beyond the loss. A client that
-//! disconnects before the notice therefore gets it again. Tested in `tests/it/feed.rs`.
+//! disconnects before the notice therefore gets it again. Tested in `tests/it/feed/`.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{self, BoxStream, StreamExt};
-use sea_orm::prelude::DateTimeUtc;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-use super::deleted::may_be_deleted;
+use super::deleted::{UnreadSince, may_be_deleted};
 use super::filter::Candidate;
 use super::item::FeedItem;
 use super::missed::MissedReason;
@@ -25,8 +24,10 @@ use super::sequences::Sequences;
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::OutboxEvent;
+use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::feed::{Columns, Scan, ScannedRow, Visibility};
+use crate::store::horizon::Horizon;
 
 /// The maximum number of events that one query reads.
 const PAGE_SIZE: usize = 256;
@@ -51,7 +52,8 @@ pub(super) fn resume<M: OutboxEvent>(
         permits,
         queue,
         unverified: Some(position.anchor),
-        since: None,
+        since: UnreadSince::default(),
+        has_reported_erasure: false,
         remaining: position.progress.unread.through(joined.unread.head()),
         is_done: false,
         step: Arc::new(Step {
@@ -77,8 +79,8 @@ struct Resume<M: OutboxEvent> {
     queue: Arc<Queue<M>>,
     /// The position's anchor, until it has been found in the outbox.
     unverified: Option<Anchor>,
-    /// When the last event before the unread ones was created.
-    since: Option<DateTimeUtc>,
+    since: UnreadSince,
+    has_reported_erasure: bool,
     remaining: Sequences,
     is_done: bool,
     step: Arc<Step>,
@@ -114,10 +116,7 @@ impl<M: OutboxEvent> Resume<M> {
             if let Some(reason) = self.verify(anchor).await? {
                 return Ok(self.give_up(reason));
             }
-            let ranges = self.step.before.unread.ranges();
-            let last_read = ranges.first().map_or(0, |range| range.0 - 1);
-            let previous = self.store.refs_down_from(last_read, 1).await?.pop();
-            self.since = previous.and_then(|event| event.created_at);
+            self.since = UnreadSince::read(&self.store, &self.step.before).await?;
             // This check only avoids a useless scan. The one after each scan detects the loss.
             if may_be_deleted(&self.store, &self.queue.filter.topics, self.since).await? {
                 return Ok(self.give_up(MissedReason::Deleted));
@@ -142,6 +141,11 @@ impl<M: OutboxEvent> Resume<M> {
                 items.extend(self.queue.filter.select(&candidate));
             }
         }
+        // All of these events are committed already, so one reload covers them.
+        items.retain(|item| {
+            !matches!(item, FeedItem::Missed(MissedReason::Erased))
+                || !std::mem::replace(&mut self.has_reported_erasure, true)
+        });
         Ok(items)
     }
 
@@ -186,22 +190,54 @@ impl<M: OutboxEvent> Resume<M> {
         if !self.step.before.is_complete {
             return Ok(Some(MissedReason::LateCommit));
         }
-        if anchor == Anchor::NONE {
-            return Ok(None);
-        }
-        let nearest = self.store.refs_down_from(anchor.sequence, 1).await?.pop();
-        if let Some(event) = nearest
+        let before = &self.step.before;
+        let mut is_anchored = anchor == Anchor::NONE && before.horizon.is_none();
+        if anchor != Anchor::NONE
+            && let Some(event) = self.store.refs_down_from(anchor.sequence, 1).await?.pop()
             && event.sequence == anchor.sequence
         {
-            let is_same = Anchor::new(event.sequence, event.id) == anchor;
-            return Ok((!is_same).then_some(MissedReason::UnknownPosition));
+            if Anchor::new(event.sequence, event.id) != anchor {
+                return Ok(Some(MissedReason::UnknownPosition));
+            }
+            is_anchored = true;
         }
-        // Without the anchor, a restore cannot be ruled out. The horizon only selects the reason.
-        let is_deleted = may_be_deleted(&self.store, &self.queue.filter.topics, None).await?;
+        // The table can have grown since the listener joined, and a restore can have shortened it.
+        let newest = self.store.newest_sequence().await?;
+        if is_anchored && before.unread.head() <= newest.min(self.step.after.unread.head()) {
+            return Ok(None);
+        }
+        if self.has_only_expired(anchor).await? {
+            return Ok(None);
+        }
+        // A restore cannot be ruled out. The horizon only selects the reason.
+        let since = UnreadSince::read(&self.store, before).await?;
+        let is_deleted = may_be_deleted(&self.store, &self.queue.filter.topics, since).await?;
         Ok(Some(if is_deleted {
             MissedReason::Deleted
         } else {
             MissedReason::UnknownPosition
         }))
+    }
+
+    /// Returns true if retention explains why the position has no anchor in the outbox, and no
+    /// stored event can have reused a sequence that the position skips.
+    async fn has_only_expired(&self, anchor: Anchor) -> Result<bool, Error> {
+        let before = &self.step.before;
+        let last = self
+            .store
+            .refs_down_from(before.unread.head(), 1)
+            .await?
+            .pop();
+        let is_last_known = last.is_none_or(|event| {
+            anchor == Anchor::NONE
+                && event.created_at.is_some()
+                && event.created_at <= before.horizon
+        });
+        let horizon = self
+            .store
+            .horizon_of_topics(&TopicFilter::default())
+            .await?;
+        // Only a restore moves a horizon back.
+        Ok(is_last_known && matches!(horizon, Horizon::At(time) if Some(time) >= before.horizon))
     }
 }

@@ -60,6 +60,10 @@ impl Seen {
         Some((*sequence, *id))
     }
 
+    pub(super) fn newest_created_at(&self) -> Option<DateTimeUtc> {
+        self.newest_created_at
+    }
+
     /// Forgets the events above the sequence `head`.
     pub(super) fn rewind(&mut self, head: i64) {
         self.ids_after = self.ids_after.min(head);

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a listener joins between two rounds, after a round that began later than its request
 //! and read all events committed before it. It then receives exactly the events that the cursor
-//! reads from there on. Tested in `tests/it/feed.rs`.
+//! reads from there on. Tested in `tests/it/feed/`.
 
 use std::convert::Infallible;
 use std::sync::{Arc, Weak};
@@ -14,7 +14,7 @@ use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use super::cursor::{Cursor, Page};
-use super::deleted::may_be_deleted;
+use super::deleted::{DeletionWatch, Losses, next_horizon};
 use super::filter::Candidate;
 use super::item::FeedItem;
 use super::missed::MissedReason;
@@ -24,7 +24,6 @@ use crate::connection::close_idle_connections;
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::OutboxEvent;
-use crate::outbox::topics::TopicFilter;
 use crate::relay::listen::listen;
 use crate::store::Store;
 use crate::store::feed::Columns;
@@ -42,8 +41,11 @@ const MIN_ROUND_INTERVAL: Duration = Duration::from_millis(5);
 /// The delay after a failed round.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// If the feed last caught up this long ago, it checks for deleted events.
+/// If the feed last caught up this long ago, any deletion since then causes a notice.
 const MAX_DELAY: Duration = Duration::from_secs(10);
+
+/// How often the feed updates the horizon in its positions.
+const HORIZON_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How often the feed checks that its server has not become a replica. Shorter than [`GRACE`].
 const REPLICA_CHECK_INTERVAL: Duration = Duration::from_secs(3);
@@ -69,7 +71,7 @@ pub(super) struct TaskHandle<M: OutboxEvent> {
 /// A listener's request to join.
 struct Join<M: OutboxEvent> {
     queue: Weak<Queue<M>>,
-    reply: oneshot::Sender<Result<Position, Error>>,
+    reply: oneshot::Sender<Result<Arc<Position>, Error>>,
 }
 
 impl<M: OutboxEvent> TaskHandle<M> {
@@ -94,7 +96,7 @@ impl<M: OutboxEvent> TaskHandle<M> {
     }
 
     /// Adds a listener, and returns the position from which the task fills its queue.
-    pub(super) async fn join(&self, queue: &Arc<Queue<M>>) -> Result<Position, Error> {
+    pub(super) async fn join(&self, queue: &Arc<Queue<M>>) -> Result<Arc<Position>, Error> {
         let (reply, replied) = oneshot::channel();
         let queue = Arc::downgrade(queue);
         // If the task has ended, `reply` is dropped, which the next statement reports.
@@ -122,6 +124,8 @@ async fn run<M: OutboxEvent>(settings: Settings, joins: mpsc::UnboundedReceiver<
         settings: &settings,
         cursor: None,
         queues: Queues(Vec::new()),
+        deletions: DeletionWatch::new(),
+        horizon_due_at: Instant::now(),
         caught_up_at: Instant::now(),
         is_behind: false,
         is_failing: false,
@@ -149,6 +153,8 @@ struct Reader<'a, M: OutboxEvent> {
     /// `None` until the first round has found the end of the outbox.
     cursor: Option<Cursor>,
     queues: Queues<M>,
+    deletions: DeletionWatch,
+    horizon_due_at: Instant,
     /// When the feed last reached the end of the outbox.
     caught_up_at: Instant,
     /// Whether the last page was full.
@@ -171,6 +177,11 @@ impl<M: OutboxEvent> Reader<'_, M> {
             let started_at = Instant::now();
             while let Ok(join) = joins.try_recv() {
                 waiting.push(join);
+            }
+            if !waiting.is_empty() {
+                // Earlier deletions must cause no notice for the new listeners.
+                self.deletions.make_due();
+                self.horizon_due_at = started_at;
             }
             let outcome = self.round().await;
             for join in waiting.drain(..) {
@@ -202,23 +213,34 @@ impl<M: OutboxEvent> Reader<'_, M> {
     /// Passes the events committed so far to the listeners, and returns the position after them.
     ///
     /// Later events can be left to the next round, so that sustained writes cannot block a join.
-    async fn round(&mut self) -> Result<Position, Error> {
+    async fn round(&mut self) -> Result<Arc<Position>, Error> {
         let settings = self.settings;
+        let store = &settings.store;
         // A larger page would overflow the queue of even the fastest listener.
         let limit = settings.buffer.min(MAX_PAGE_SIZE);
         let mut end: Option<i64> = None;
         loop {
             let Some(cursor) = &self.cursor else {
-                let cursor = start(&settings.store).await?;
-                let position = cursor.position();
-                self.cursor = Some(cursor);
-                return Ok(position);
+                self.cursor = Some(start(store).await?);
+                continue;
             };
-            let (next, mut page) = cursor.read(&settings.store, Columns::All, limit).await?;
-            self.check_primary().await?;
-            if self.was_overtaken().await? {
-                page.missed = page.missed.or(Some(MissedReason::Deleted));
+            let is_horizon_due = Instant::now() >= self.horizon_due_at;
+            let mut horizon = cursor.horizon;
+            if is_horizon_due && !self.is_behind {
+                horizon = next_horizon(store, &cursor.progress()).await?;
+                self.horizon_due_at = Instant::now() + HORIZON_INTERVAL;
             }
+            let (mut next, mut page) = cursor.read(store, Columns::All, limit).await?;
+            if !page.is_full {
+                next.horizon = horizon;
+            }
+            self.check_primary().await?;
+            let is_delayed = self.is_failing || self.caught_up_at.elapsed() >= MAX_DELAY;
+            // Nothing may fail between this check and `publish`, or the losses would be forgotten.
+            let losses = self
+                .deletions
+                .check(store, &next, &page, is_delayed)
+                .await?;
             if std::mem::take(&mut self.was_on_replica) {
                 page.missed = page.missed.or(Some(MissedReason::Interrupted));
             }
@@ -226,15 +248,16 @@ impl<M: OutboxEvent> Reader<'_, M> {
                 before: page.before.clone(),
                 after: next.progress(),
             });
-            let position = next.position();
+            let position = Arc::new(next.position());
             self.cursor = Some(next);
-            self.queues.publish(&page, &step, settings.store.outbox());
+            self.queues
+                .publish(&page, &losses, &step, &position, store.outbox());
             self.is_behind = page.is_full;
             if !page.is_full {
                 return Ok(position);
             }
             if end.is_none() {
-                end = Some(settings.store.newest_sequence().await?);
+                end = Some(store.newest_sequence().await?);
             }
             if page.rows.last().map(|row| row.key.sequence) >= end {
                 return Ok(position);
@@ -257,16 +280,6 @@ impl<M: OutboxEvent> Reader<'_, M> {
         }
         self.primary_checked_at = Instant::now();
         Ok(())
-    }
-
-    /// Returns true if the feed was delayed, and events from that time may have been deleted.
-    async fn was_overtaken(&self) -> Result<bool, Error> {
-        let elapsed = self.caught_up_at.elapsed();
-        if !self.is_failing && elapsed < MAX_DELAY {
-            return Ok(false);
-        }
-        let since = chrono::Utc::now() - elapsed;
-        may_be_deleted(&self.settings.store, &TopicFilter::default(), Some(since)).await
     }
 
     /// Logs the first failure of an outage.
@@ -309,12 +322,22 @@ fn replica_error() -> Error {
 struct Queues<M: OutboxEvent>(Vec<Weak<Queue<M>>>);
 
 impl<M: OutboxEvent> Queues<M> {
-    fn publish(&mut self, page: &Page, step: &Arc<Step>, outbox: &'static str) {
+    fn publish(
+        &mut self,
+        page: &Page,
+        losses: &Losses,
+        step: &Arc<Step>,
+        end: &Arc<Position>,
+        outbox: &'static str,
+    ) {
         self.0.retain(|queue| queue.strong_count() > 0);
         let decode = |row| Candidate::<M>::decode(row, step, outbox);
         let candidates = Vec::from_iter(page.rows.iter().map(decode));
         for queue in self.0.iter().filter_map(Weak::upgrade) {
-            if let Some(reason) = page.missed {
+            let deleted = losses
+                .affect(&queue.filter.topics)
+                .then_some(MissedReason::Deleted);
+            if let Some(reason) = page.missed.or(deleted) {
                 queue.push(FeedItem::Missed(reason));
             }
             for candidate in &candidates {
@@ -322,6 +345,7 @@ impl<M: OutboxEvent> Queues<M> {
                     queue.push(item);
                 }
             }
+            queue.advance(end);
         }
     }
 }

@@ -34,6 +34,9 @@ use crate::event::topics::TopicFilter;
 const TABLE: &str = "hare_horizon";
 const DURING: &str = "accessing the horizon";
 
+/// Distinguishes a horizon that was raised in advance from one that was only rounded up.
+const MIN_LEAD: Duration = Duration::from_secs(1);
+
 /// How far the library has deleted the events of some topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Horizon {
@@ -44,6 +47,15 @@ pub(crate) enum Horizon {
     At(DateTimeUtc),
     /// The role may not read the table.
     Unreadable,
+}
+
+/// The horizon of one topic.
+#[derive(Debug)]
+pub(crate) struct TopicHorizon {
+    pub(crate) topic: String,
+    pub(crate) deleted_until: DateTimeUtc,
+    /// Whether it is more than [`MIN_LEAD`] in the future: a relay deletes events on delivery.
+    pub(crate) is_ahead: bool,
 }
 
 /// The time to raise each topic's horizon to. The topics are sorted, so concurrent upserts lock
@@ -92,6 +104,24 @@ impl Store {
         Executor::Store(self).read(&self.names, &topics).await
     }
 
+    /// Returns the latest of the horizons that are at least `age` old.
+    pub(crate) async fn horizon_older_than(&self, age: Duration) -> Result<Horizon, Error> {
+        let is_old = and_older_than(&self.names, age);
+        Executor::Store(self).read(&self.names, &is_old).await
+    }
+
+    /// Returns the horizons that are less than `age` old, or `None` if the role may not read them.
+    pub(crate) async fn recent_horizons(
+        &self,
+        age: Duration,
+    ) -> Result<Option<Vec<TopicHorizon>>, Error> {
+        let statement = |location: &Location| recent_statement(&self.names, location, age);
+        let rows = Executor::Store(self).query(&self.names, statement).await?;
+        rows.map(|rows| rows.iter().map(read_topic_horizon).collect())
+            .transpose()
+            .map_err(database_error)
+    }
+
     /// Like [`record`], for relays and operators.
     pub(super) async fn record_horizon(&self, sequences: &[i64]) -> Result<(), Error> {
         // The events of a subscription's rows stay in the outbox.
@@ -108,6 +138,16 @@ impl Store {
         }
         Executor::Store(self).raise(&self.names, times).await
     }
+}
+
+/// Decodes a row of [`recent_statement`].
+fn read_topic_horizon(row: &QueryResult) -> Result<TopicHorizon, DbErr> {
+    let deleted_until = row.try_get("", "deleted_until")?;
+    Ok(TopicHorizon {
+        topic: row.try_get("", "topic")?,
+        deleted_until,
+        is_ahead: deleted_until > row.try_get::<DateTimeUtc>("", "read_at")? + MIN_LEAD,
+    })
 }
 
 /// Returns the columns of the event `o` that [`add_events`] reads.
@@ -191,23 +231,34 @@ impl Executor<'_> {
     /// Returns the latest horizon across all [locations](Self::locations). `topics` is empty, or
     /// conditions that start with `AND`.
     async fn read(self, names: &TableNames, topics: &Fragment) -> Result<Horizon, Error> {
+        let statement = |location: &Location| read_statement(names.backend, location, topics);
+        let Some(rows) = self.query(names, statement).await? else {
+            return Ok(Horizon::Unreadable);
+        };
         let mut latest: Option<DateTimeUtc> = None;
+        for row in rows {
+            latest = latest.max(row.try_get("", "deleted_until").map_err(database_error)?);
+        }
+        Ok(latest.map_or(Horizon::None, Horizon::At))
+    }
+
+    /// Returns the rows of `statement` at all locations, or `None` if the role may not read them.
+    async fn query(
+        self,
+        names: &TableNames,
+        statement: impl Fn(&Location) -> Statement,
+    ) -> Result<Option<Vec<QueryResult>>, Error> {
+        let mut found = Vec::new();
         let mut was_read = false;
         let mut was_denied = false;
         for location in self.locations(names).await? {
             if !location.can_read {
-                return Ok(Horizon::Unreadable);
+                return Ok(None);
             }
-            match self
-                .rows(read_statement(names.backend, &location, topics))
-                .await
-            {
+            match self.rows(statement(&location)).await {
                 Ok(rows) => {
                     was_read = true;
-                    for row in rows {
-                        let time = row.try_get::<Option<DateTimeUtc>>("", "deleted_until");
-                        latest = latest.max(time.map_err(database_error)?);
-                    }
+                    found.extend(rows);
                 }
                 // Go on to the next location. The table may just be missing here, because MySQL
                 // checks privileges before it checks that a table exists.
@@ -216,10 +267,7 @@ impl Executor<'_> {
                 Err(error) => return Err(error),
             }
         }
-        if was_denied && !was_read {
-            return Ok(Horizon::Unreadable);
-        }
-        Ok(latest.map_or(Horizon::None, Horizon::At))
+        Ok((was_read || !was_denied).then_some(found))
     }
 
     /// Reads the topics and times of these events, and raises the horizon to cover them.
@@ -403,6 +451,21 @@ fn and_named(topics: Option<&[String]>) -> Fragment {
     topics.unwrap_or_default()
 }
 
+fn and_older_than(names: &TableNames, age: Duration) -> Fragment {
+    sql!(" AND deleted_until <= {time}", time = names.before(age))
+}
+
+fn recent_statement(names: &TableNames, location: &Location, age: Duration) -> Statement {
+    statement!(
+        names,
+        "SELECT topic, deleted_until, {now} AS read_at FROM {horizon}\
+         \nWHERE outbox = {outbox} AND deleted_until > {time}",
+        horizon = location.table,
+        outbox = location.outbox,
+        time = names.before(age),
+    )
+}
+
 fn read_statement(backend: DbBackend, location: &Location, topics: &Fragment) -> Statement {
     sql!(
         "SELECT MAX(deleted_until) AS deleted_until FROM {horizon} WHERE outbox = {outbox}{topics}",
@@ -458,6 +521,8 @@ mod tests {
             events_statement(names, &[1, 3]),
             read_statement(backend, &location, &and_named(None)),
             read_statement(backend, &location, &and_named(Some(topics.as_slice()))),
+            read_statement(backend, &location, &and_older_than(names, Duration::ZERO)),
+            recent_statement(names, &location, Duration::ZERO),
             raise_statement(
                 backend,
                 &location,
