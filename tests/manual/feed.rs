@@ -1,13 +1,11 @@
 //! The examples of `docs/live-feed.md`.
 
-use std::convert::Infallible;
-
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode};
-use axum::response::IntoResponse;
-use axum::response::sse::{Event, KeepAlive, Sse};
+use axum::http::HeaderMap;
+use axum::response::Response;
+use axum::response::sse::Event;
 use futures_util::{StreamExt, stream};
-use hare_seaorm::feed::FeedItem;
+use hare_seaorm::feed::{FeedItem, SseAction};
 use hare_seaorm::{LiveFeed, OutboxMessage, outbox};
 use hare_seaorm_tests::within;
 use sea_orm::DatabaseConnection;
@@ -39,47 +37,34 @@ async fn a_listener_receives_committed_events() -> Result<(), hare_seaorm::Error
     Ok(())
 }
 
-async fn live(
-    State(feed): State<LiveFeed>,
-    headers: HeaderMap,
-) -> Result<impl IntoResponse, StatusCode> {
-    let last_event_id = headers.get("last-event-id").and_then(|id| id.to_str().ok());
-    let listener = feed
-        .listen()
+async fn live(State(feed): State<LiveFeed>, headers: HeaderMap) -> Response {
+    feed.listen()
         .topics(["library.*"])
-        .resume_after(last_event_id.unwrap_or_default())
-        .start()
+        .sse(&headers, std::future::pending(), |event| async move {
+            SseAction::Send(Event::default().data(event.event().payload.as_str()))
+        })
         .await
-        .map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
-    let start = Event::default().id(listener.start_position());
-    let events = listener.map(|item| match item {
-        FeedItem::Event(event) => Event::default()
-            .id(event.position())
-            .data(event.event().payload.as_str()),
-        _ => Event::default().event("reload").data("missed"),
-    });
-    let events = stream::iter([start]).chain(events).map(Ok::<_, Infallible>);
-    Ok(Sse::new(events).keep_alive(KeepAlive::default()))
 }
 
-/// Connects to [`live`], and returns the first `count` messages.
-async fn messages(feed: &LiveFeed, headers: HeaderMap, count: usize) -> Vec<String> {
-    let response = live(State(feed.clone()), headers).await.into_response();
-    let chunks = response.into_body().into_data_stream().take(count);
-    let texts = chunks.map(|chunk| String::from_utf8(chunk.unwrap().to_vec()).unwrap());
-    within(texts.collect::<Vec<_>>()).await
+/// Connects to [`live`], and returns the first message that contains `text`.
+async fn message_with(feed: &LiveFeed, headers: HeaderMap, text: &str) -> String {
+    let response = live(State(feed.clone()), headers).await;
+    let chunks = response.into_body().into_data_stream();
+    let mut messages = chunks
+        .map(|chunk| String::from_utf8(chunk.unwrap().to_vec()).unwrap())
+        .filter(|message| std::future::ready(message.contains(text)));
+    within(messages.next()).await.unwrap()
 }
 
 #[tokio::test]
 async fn a_client_resumes_from_its_last_event_id() {
     let db = database().await;
     let feed = LiveFeed::new(db.clone());
-    let first = messages(&feed, HeaderMap::new(), 1).await;
-    let id = first[0].trim_start_matches("id:").trim();
+    let first = message_with(&feed, HeaderMap::new(), "position").await;
+    let id = first.lines().find_map(|line| line.strip_prefix("id: "));
     write(&db, "while disconnected").await;
 
     let mut headers = HeaderMap::new();
-    headers.insert("last-event-id", id.parse().unwrap());
-    let resumed = messages(&feed, headers, 2).await;
-    assert!(resumed[1].contains("while disconnected"), "{resumed:?}");
+    headers.insert("last-event-id", id.unwrap().parse().unwrap());
+    message_with(&feed, headers, "while disconnected").await;
 }

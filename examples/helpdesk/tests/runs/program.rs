@@ -136,10 +136,15 @@ pub struct Events {
 impl Events {
     /// Returns the next value of the field `name`.
     pub async fn next_field(&mut self, name: &str) -> String {
+        let mut is_position = false;
         loop {
             while let Some(end) = self.unread.find('\n') {
                 let line: String = self.unread.drain(..=end).collect();
-                if let Some(value) = line.strip_prefix(&format!("{name}:")) {
+                is_position = line == "event: position\n" || (is_position && line != "\n");
+                // Only the id of a `position` message is of interest.
+                if let Some(value) = line.strip_prefix(&format!("{name}:"))
+                    && (name == "id" || !is_position)
+                {
                     return value.trim().to_owned();
                 }
             }
