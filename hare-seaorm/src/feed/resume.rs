@@ -237,7 +237,11 @@ impl<M: OutboxEvent> Resume<M> {
             .store
             .horizon_of_topics(&TopicFilter::default())
             .await?;
-        // Only a restore moves a horizon back.
-        Ok(is_last_known && matches!(horizon, Horizon::At(time) if Some(time) >= before.horizon))
+        // Only a restore moves a horizon back, and deleting the anchor would have moved it forward.
+        let is_explained = |time| match anchor {
+            Anchor::NONE => Some(time) >= before.horizon,
+            _ => Some(time) > before.horizon,
+        };
+        Ok(is_last_known && matches!(horizon, Horizon::At(time) if is_explained(time)))
     }
 }
