@@ -7,9 +7,9 @@ use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::shop::{customer, widget};
-use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend, unique_name};
+use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
-use sea_orm::{ColumnTrait, ConnectOptions, Database, DatabaseConnection, DbErr, QueryFilter, Set};
+use sea_orm::{ColumnTrait, DbErr, QueryFilter, Set};
 
 /// Returns the minimal privileges for `action`, found by revoking the candidates one at a time.
 async fn required_privileges(role: &Role<'_>, action: &Action) -> Vec<&'static str> {

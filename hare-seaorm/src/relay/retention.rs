@@ -34,7 +34,7 @@ impl Retention {
     ///
     /// With zero, the relay deletes each event instead of marking it as published. This gives the
     /// highest throughput, but the events cannot be inspected or replayed, and a
-    /// [live feed](crate::feed) misses them.
+    /// [live feed](crate::feed) sends notices instead of them.
     pub fn published(mut self, keep: Duration) -> Self {
         self.published = Some(keep);
         self

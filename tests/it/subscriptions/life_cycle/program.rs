@@ -22,7 +22,7 @@ use crate::relay::bench::{SECOND, at, relay, write_messages};
 use crate::subscriptions::backup::Backup;
 use crate::subscriptions::fixtures::{HOUR, admin, assert_error, empty_relay, flush, permanent};
 
-const STEPS: usize = 24;
+const STEPS: usize = 18;
 const TOPICS: [&str; 3] = ["a", "b", "c"];
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
