@@ -7,7 +7,7 @@ use axum::response::Html;
 use axum::routing::{get, post};
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::{OutboxRelay, Subscription};
-use hare_seaorm_tests::{Backend, TestDb, within};
+use hare_seaorm_tests::{Backend, TestDb, chromium, within};
 use tokio::sync::mpsc;
 
 use crate::site::{Site, create_subscription_tables, deliver, picky_receiver, write};
@@ -29,17 +29,8 @@ impl Browser {
             u8::from(!is_dark)
         );
         let child = Command::new("chromium")
-            .args([
-                "--headless=new",
-                "--no-sandbox",
-                "--disable-gpu",
-                "--no-first-run",
-                &scheme,
-            ])
-            // Keep the browser's own requests, such as update checks, off the network.
-            .args(["--no-proxy-server", "--disable-background-networking"])
-            .arg("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
-            .arg(format!("--user-data-dir={}", profile.display()))
+            .args(chromium::arguments(profile))
+            .arg(scheme)
             .arg(url)
             .stdout(Stdio::null())
             .stderr(Stdio::null())

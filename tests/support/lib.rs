@@ -7,6 +7,7 @@
 )]
 
 pub mod admin;
+pub mod chromium;
 pub mod database;
 pub mod events;
 pub mod freeze;

@@ -13,7 +13,7 @@ use axum::response::{Html, Response};
 use axum::routing::{get, post};
 use hare_seaorm::feed::SseAction;
 use hare_seaorm::{LiveFeed, OutboxMessage, outbox};
-use hare_seaorm_tests::{Backend, TestDb, within};
+use hare_seaorm_tests::{Backend, TestDb, chromium, within};
 use sea_orm::DatabaseConnection;
 use tokio::net::TcpListener;
 use tokio::process::Command;
@@ -115,32 +115,25 @@ async fn check(browser: &mut Command) {
 #[tokio::test]
 async fn chromium_misses_nothing_across_reconnections() {
     let profile = tempfile::tempdir().unwrap();
-    let mut browser = Command::new("chromium");
-    browser
-        .args(["--headless=new", "--no-sandbox", "--disable-gpu"])
-        // Keep the browser's own requests, such as update checks, off the network.
-        .args([
-            "--no-first-run",
-            "--no-proxy-server",
-            "--disable-background-networking",
-        ])
-        .arg("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
-        .arg(format!("--user-data-dir={}", profile.path().display()));
-    check(&mut browser).await;
+    check(Command::new("chromium").args(chromium::arguments(profile.path()))).await;
 }
 
 #[tokio::test]
 #[ignore = "needs a network namespace: run `scripts/soak firefox`"]
 async fn firefox_misses_nothing_across_reconnections() {
     // Firefox has no flag that keeps its own requests off the network.
-    let routes = std::fs::read_to_string("/proc/net/route").unwrap();
-    assert!(
-        routes
-            .lines()
-            .skip(1)
-            .all(|route| route.starts_with("lo\t")),
-        "the network is reachable: run `scripts/soak firefox`"
-    );
+    for (table, header_lines) in [("/proc/net/route", 1), ("/proc/net/ipv6_route", 0)] {
+        let routes = match std::fs::read_to_string(table) {
+            // The kernel may lack IPv6.
+            Err(_) if table.contains("ipv6") => continue,
+            routes => routes.unwrap(),
+        };
+        let mut routes = routes.lines().skip(header_lines);
+        assert!(
+            routes.all(|route| route.split_whitespace().any(|field| field == "lo")),
+            "the network is reachable: run `scripts/soak firefox`"
+        );
+    }
     let profile = tempfile::tempdir().unwrap();
     let mut browser = Command::new("firefox-esr");
     browser

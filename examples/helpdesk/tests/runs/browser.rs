@@ -8,7 +8,7 @@
 use std::process::Stdio;
 
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::within;
+use hare_seaorm_tests::{chromium, within};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -32,17 +32,8 @@ impl Browser {
                 r#"exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null"#,
                 "sh",
             ])
-            .args([
-                "--headless=new",
-                "--no-sandbox",
-                "--disable-gpu",
-                "--no-first-run",
-            ])
+            .args(chromium::arguments(profile.path()))
             .arg("--remote-debugging-pipe")
-            // Keep the browser's own requests, such as update checks, off the network.
-            .args(["--no-proxy-server", "--disable-background-networking"])
-            .arg("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
-            .arg(format!("--user-data-dir={}", profile.path().display()))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
