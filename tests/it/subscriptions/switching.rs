@@ -1,14 +1,25 @@
 //! The first subscriptions must take over everything that plain relays have delivered.
 
+use std::time::Duration;
+
 use hare_seaorm::delivery::DeliveryError;
+use hare_seaorm::relay::Retention;
 use hare_seaorm::{MemoryDelivery, Subscription};
-use hare_seaorm_tests::on_every_backend;
+use hare_seaorm_tests::{TestDb, on_every_backend};
 
 use super::fixtures::{
     HOUR, Migrated, admin, assert_error, empty_relay, flush, permanent, relay_for, relay_of,
     status_of, taken, write_bulk,
 };
-use crate::relay::bench::{relay, write, write_keys};
+use crate::relay::bench::{at, relay, write, write_keys};
+
+/// Has a cleanup delete the only event, which must be published.
+async fn expire_the_event(t: &TestDb) {
+    let long_ago = at(t, -60.0);
+    t.execute(&format!("UPDATE hare_outbox SET published_at = {long_ago}"))
+        .await;
+    assert_eq!(admin(t).cleanup_published(Duration::ZERO).await.unwrap(), 1);
+}
 
 #[on_every_backend]
 async fn a_switch_that_leaves_out_the_topics_of_a_plain_relay_is_refused(t: Migrated) {
@@ -65,6 +76,47 @@ async fn topics_that_never_had_a_plain_relay_need_no_subscriber(t: Migrated) {
         assert_eq!(taken(&delivery), [wanted]);
         admin(&t).remove_subscription(name).await.unwrap();
     }
+}
+
+#[on_every_backend]
+async fn a_plain_relay_that_deletes_on_delivery_prevents_the_switch(t: Migrated) {
+    let plain = relay(&t.db, MemoryDelivery::new())
+        .topics(["mail.*"])
+        .retention(Retention::new().published(Duration::ZERO));
+    write(&t, "mail.welcome", None).await;
+    flush(&plain).await;
+    assert_eq!(t.count("hare_outbox").await, 0);
+
+    let (billing, _) = relay_of(&t, "billing", &["billing.*"]);
+    assert_error(billing.register_subscriptions().await, &["`mail.welcome`"]);
+}
+
+#[on_every_backend]
+async fn a_rare_topic_whose_events_have_expired_prevents_the_switch(t: Migrated) {
+    let plain = relay(&t.db, MemoryDelivery::new());
+    write(&t, "mail.monthly", None).await;
+    flush(&plain).await;
+    expire_the_event(&t).await;
+    write(&t, "billing.paid", None).await;
+    flush(&plain).await;
+
+    let (billing, _) = relay_of(&t, "billing", &["billing.*"]);
+    assert_error(billing.register_subscriptions().await, &["`mail.monthly`"]);
+    let billing = billing.abandon_topics(["mail.*"]);
+    billing.register_subscriptions().await.unwrap();
+}
+
+#[on_every_backend]
+async fn expired_events_that_were_dispatched_to_nobody_do_not_prevent_a_switch(t: Migrated) {
+    let customers = empty_relay(&t.db)
+        .serve_subscriptions("*", |name| Subscription::new(name, MemoryDelivery::new()));
+    write(&t, "unwanted", None).await;
+    flush(&customers).await;
+    expire_the_event(&t).await;
+
+    let admin = admin(&t);
+    let created = admin.create_subscription("first").topics(["order"]).await;
+    assert!(created.unwrap());
 }
 
 #[on_every_backend]

@@ -2,7 +2,10 @@
 //!
 //! Dispatching stops all plain relays, and discards the events that no subscription matches. Plain
 //! relays register nowhere, so the evidence is an event that one has published, failed or leased
-//! since the last dispatched event. Tested in `tests/it/subscriptions/switching.rs`.
+//! since the last dispatched event. The [horizon](crate::store::horizon) adds the topics whose
+//! events have been deleted. Tested in `tests/it/subscriptions/switching.rs`.
+
+use std::time::Duration;
 
 use itertools::Itertools;
 use sea_orm::{FromQueryResult, Statement};
@@ -17,6 +20,9 @@ use crate::store::table::TableNames;
 
 /// The number of events that one statement reads.
 const PAGE_SIZE: usize = 50_000;
+
+/// A topic whose last event has been deleted counts as in use for this long after that event.
+const MAX_TOPIC_IDLE_TIME: Duration = Duration::from_secs(400 * 24 * 60 * 60);
 
 /// Some sequences of one topic's events in a page.
 #[derive(FromQueryResult)]
@@ -62,23 +68,41 @@ impl Store {
 
     /// Reads the outbox backwards, up to the first page that has such topics or a dispatched event.
     async fn plain_topics_outside(&self, covered: &[TopicPattern]) -> Result<Vec<String>, Error> {
+        let is_left_out = |topic: &str| !covered.iter().any(|pattern| pattern.matches(topic));
+        let mut has_plain_events = false;
         let mut before = i64::MAX;
         loop {
             let statement = page_statement(&self.names, before);
             let mut page: Vec<TopicInPage> = self
                 .all("looking for plain relays", statement, model)
                 .await?;
+            let Some(first_event) = page.iter().map(|row| row.first_event).min() else {
+                let mut deleted = self.deleted_plain_topics(has_plain_events).await?;
+                deleted.retain(|topic| is_left_out(topic));
+                return Ok(deleted);
+            };
             let last_dispatched = page.iter().filter_map(|row| row.last_dispatched).max();
-            let first_event = page.iter().map(|row| row.first_event).min();
-            page.retain(|row| {
-                row.last_plain > last_dispatched
-                    && !covered.iter().any(|pattern| pattern.matches(&row.topic))
-            });
-            match first_event {
-                Some(first) if page.is_empty() && last_dispatched.is_none() => before = first,
-                _ => return Ok(page.into_iter().map(|row| row.topic).collect()),
+            page.retain(|row| row.last_plain > last_dispatched);
+            has_plain_events |= !page.is_empty();
+            page.retain(|row| is_left_out(&row.topic));
+            if !page.is_empty() || last_dispatched.is_some() {
+                return Ok(page.into_iter().map(|row| row.topic).collect());
             }
+            before = first_event;
         }
+    }
+
+    /// Returns the topics of the deleted events of an outbox that holds no dispatched event.
+    ///
+    /// Those events may have been dispatched too, so they count only if something shows that the
+    /// outbox has a plain relay. Only such a relay raises a horizon in advance.
+    async fn deleted_plain_topics(&self, has_plain_events: bool) -> Result<Vec<String>, Error> {
+        let horizons = self.recent_horizons(MAX_TOPIC_IDLE_TIME).await?;
+        let horizons = horizons.unwrap_or_default();
+        if !has_plain_events && !horizons.iter().any(|horizon| horizon.is_ahead) {
+            return Ok(Vec::new());
+        }
+        Ok(horizons.into_iter().map(|horizon| horizon.topic).collect())
     }
 }
 
