@@ -142,6 +142,8 @@ pub(super) struct DeletionWatch {
     /// The topics whose horizon has been in the future since `repeated_at`.
     ahead: BTreeSet<String>,
     repeated_at: Instant,
+    /// Whether the feed has logged that it may not read the horizons.
+    has_warned: bool,
 }
 
 impl DeletionWatch {
@@ -153,6 +155,7 @@ impl DeletionWatch {
             may_have_skipped: false,
             ahead: BTreeSet::new(),
             repeated_at: Instant::now(),
+            has_warned: false,
         }
     }
 
@@ -179,6 +182,14 @@ impl DeletionWatch {
         self.checked_at = Some(now);
         if !page.is_full {
             self.caught_up_at = now;
+        }
+        if recent.is_none() && !std::mem::replace(&mut self.has_warned, true) {
+            tracing::warn!(
+                name: "hare.feed_horizon_unreadable",
+                outbox = store.outbox(),
+                "the live feed cannot detect events that are deleted before it reads them, and \
+                 every resume causes a notice; grant its role `SELECT` on `hare_horizon`"
+            );
         }
         Ok(match recent {
             Some(recent) => Losses::Topics(self.update(recent, cursor.newest_created_at(), now)),

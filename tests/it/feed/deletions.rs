@@ -7,11 +7,13 @@ use hare_seaorm::feed::{Listener, MissedReason};
 use hare_seaorm::relay::Retention;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{LiveFeed, MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::ConnectionTrait;
 
 use super::{expect, insert, listen, next_notice, on_demand, resume, write_uncommitted};
 use crate::relay::bench::{at, set, write};
+use crate::relay::logs;
 
 const HOUR: f64 = 3600.0;
 
@@ -171,6 +173,18 @@ async fn a_feed_works_without_the_table_of_horizons(t: TestDb) {
     let listener = listen(&on_demand(&t)).await;
     let next = write(&t, "a", None).await;
     expect(&mut resume(&t, listener.start_position()).await, &[next]).await;
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_feed_that_may_not_read_the_horizon_logs_a_warning(t: TestDb) {
+    logs::listen();
+    let role = Role::new(&t).await;
+    role.grant_only(&["SELECT ON hare_outbox"]).await;
+    let mut listener = listen(&LiveFeed::new(role.db.clone())).await;
+    logs::named("hare.feed_horizon_unreadable", &"hare_horizon").await;
+    expect(&mut listener, &[write(&t, "a", None).await]).await;
+    drop(listener);
+    role.drop().await;
 }
 
 #[on_every_backend]
