@@ -95,6 +95,10 @@ impl Gaps {
             last_review: None,
         };
         if gaps.backend == DbBackend::MySql {
+            // Otherwise, the first positions would list the sequences of deleted events as unread,
+            // and the next cleanup would look like a loss.
+            let old = last_older_than(store, newest, 2 * grace).await?;
+            gaps.grace.expire_through(old);
             for (first, last) in store.uncommitted_blocks(newest).await? {
                 let block = Sequences::range(first.max(1), last.saturating_add(OPEN_WRITER_WINDOW));
                 gaps.unread = gaps.unread.union(&block);
@@ -295,6 +299,18 @@ impl Gaps {
     pub(super) fn forget_unwatched(&mut self) {
         self.unwatched = None;
     }
+}
+
+/// Returns the highest sequence among the latest events that are older than `age`, or 0.
+async fn last_older_than(store: &Store, newest: i64, age: Duration) -> Result<i64, Error> {
+    let limit = store.current_time().await? - age;
+    let events = store
+        .refs_down_from(newest, START_WINDOW.unsigned_abs())
+        .await?;
+    let old = events
+        .iter()
+        .find(|event| event.created_at.is_some_and(|time| time < limit));
+    Ok(old.map_or(0, |event| event.sequence))
 }
 
 /// If there are too many gaps, returns the range from the first to the last that can be given up.

@@ -95,13 +95,18 @@ impl GracePeriod {
         }
     }
 
+    /// Ends the period of the sequences up to `sequence`.
+    pub(super) fn expire_through(&mut self, sequence: i64) {
+        self.expired = self.expired.max(sequence);
+    }
+
     /// Records that `head` is allocated, and returns the highest sequence whose period has ended.
     pub(super) fn expired(&mut self, head: i64, now: Instant) -> i64 {
         self.heads.push_back((now, head));
         while let Some(&(recorded_at, earlier)) = self.heads.front()
             && now.duration_since(recorded_at) >= self.length
         {
-            self.expired = earlier;
+            self.expire_through(earlier);
             self.heads.pop_front();
         }
         self.expired

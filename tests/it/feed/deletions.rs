@@ -11,7 +11,7 @@ use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::ConnectionTrait;
 
-use super::{expect, insert, listen, next_notice, on_demand, resume, write_uncommitted};
+use super::{expect, insert, listen, next_notice, on_demand, polling, resume, write_uncommitted};
 use crate::relay::bench::{at, set, write};
 use crate::relay::logs;
 
@@ -49,6 +49,26 @@ async fn a_deletion_before_the_feed_started_causes_no_notice(t: TestDb) {
     expect(&mut resume(&t, &position).await, &[second]).await;
     let position = expect(&mut resume(&t, listener.start_position()).await, &[first]).await;
     expect(&mut resume(&t, &position).await, &[second]).await;
+}
+
+#[on_every_backend]
+async fn a_position_from_a_new_feed_survives_the_retention_of_older_events(t: TestDb) {
+    clean_up(&t, write_old(&t, "a", 2.0 * HOUR).await).await;
+    let older = write_old(&t, "a", HOUR).await;
+    write(&t, "a", None).await;
+    let listener = listen(&on_demand(&t)).await;
+    clean_up(&t, older).await;
+    let next = write(&t, "a", None).await;
+    expect(&mut resume(&t, listener.start_position()).await, &[next]).await;
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_new_feed_receives_a_late_commit_below_an_old_event(t: TestDb) {
+    let (slow, late) = write_uncommitted(&t).await;
+    write_old(&t, "a", HOUR).await;
+    let mut listener = listen(&polling(&t)).await;
+    slow.commit().await.unwrap();
+    expect(&mut listener, &[late]).await;
 }
 
 #[on_every_backend]
