@@ -71,8 +71,8 @@ pub(crate) struct Addition {
     pub(crate) at: Instant,
     /// The newest event just before.
     pub(crate) last_sequence: i64,
-    /// The events that had been deleted just after. The subscription must receive all others.
-    pub(crate) deleted: HashSet<Uuid>,
+    /// The events that had expired just after. The subscription must receive all others.
+    pub(crate) expired: HashSet<Uuid>,
 }
 
 /// The fields are dropped in order, so the servers must come last.

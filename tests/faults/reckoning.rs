@@ -135,12 +135,14 @@ impl<T: Topology> Campaign<T> {
         }
     }
 
-    /// Checks that a replay delivers all events of its queue that the outbox still holds.
+    /// Checks that a replay delivers all events of its queue that are within their retention.
     async fn check_replay(&self) {
         let queue = self.replayed_queue().await;
         let replayed = replay_all(&queue).await;
         let replayed = BTreeSet::from_iter(replayed.iter().map(|event| event.sequence));
         let mut retained = self.t.outbox().await;
+        // A cleanup marks the events that it keeps beyond their retention in this way.
+        retained.retain(|event| !event.releases_key);
         if let Some(subscriber) = self.replayed() {
             retained.retain(|event| subscriber.matches(&event.topic));
         }

@@ -53,6 +53,15 @@ pub(crate) async fn record_deletions(t: &TestDb) {
     .await;
 }
 
+/// Counts the events that are within a retention period other than zero.
+pub(crate) async fn count_retained(t: &TestDb) -> usize {
+    let mut events = "hare_outbox WHERE NOT releases_key".to_owned();
+    for (topic, _) in RETENTIONS.iter().filter(|(_, keep)| keep.is_zero()) {
+        events += &format!(" AND topic <> '{topic}'");
+    }
+    usize::try_from(t.count(&events).await).unwrap()
+}
+
 /// The task that runs the cleanups.
 #[derive(Debug)]
 pub(crate) struct Cleaner {
@@ -73,10 +82,13 @@ impl Cleaner {
         }
     }
 
-    /// Waits for the cleanup in flight, and returns the ids of all events deleted so far.
-    pub(crate) async fn deleted(&self, t: &TestDb) -> HashSet<Uuid> {
+    /// Waits for the cleanup in flight, and returns the ids of the events that are past retention.
+    /// A cleanup has either deleted them, or marked them because a subscription still needs them.
+    pub(crate) async fn expired(&self, t: &TestDb) -> HashSet<Uuid> {
+        const EXPIRED: &str = "SELECT id FROM deleted_event UNION ALL \
+            SELECT id FROM hare_outbox WHERE published_at IS NOT NULL AND releases_key";
         let _guard = self.lock.lock().await;
-        let rows = t.rows("SELECT id FROM deleted_event").await;
+        let rows = t.rows(EXPIRED).await;
         let ids = rows.iter().map(|row| row.try_get_by_index(0).unwrap());
         ids.collect()
     }

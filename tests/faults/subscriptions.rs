@@ -10,7 +10,7 @@ use crate::campaign::{Addition, Campaign};
 use crate::compare::{Event, select};
 use crate::consumers::Consumers;
 use crate::receiver::Delivery;
-use crate::retention::Cleaner;
+use crate::retention::{Cleaner, count_retained};
 use crate::subscribers::Subscriber;
 use crate::topology::Topology;
 
@@ -25,6 +25,8 @@ impl<T: Topology> Campaign<T> {
     /// writers, the cleanup and the other relays keep running.
     pub(crate) async fn add_archive(&mut self, cleaner: &Cleaner) {
         self.relays.thaw_all();
+        // The margin is for the events that expire during the addition.
+        eventually(async || count_retained(&self.t).await >= MIN_EVENTS * 3 / 2).await;
         let last_sequence = self.last_sequence().await;
         self.relays.subscribers.push(Subscriber::Archive);
         for &slot in Subscriber::Archive.slots() {
@@ -36,7 +38,7 @@ impl<T: Topology> Campaign<T> {
         self.addition = Some(Addition {
             at: Instant::now(),
             last_sequence,
-            deleted: cleaner.deleted(t).await,
+            expired: cleaner.expired(t).await,
         });
     }
 
@@ -64,11 +66,11 @@ impl<T: Topology> Campaign<T> {
             self.require_enough(&format!("events of {subscriber:?}"), wanted.len());
         }
 
-        // An event that was deleted during the addition may still have been copied.
+        // An event that expired during the addition may still have been copied.
         let addition = self.addition.as_ref().expect("the archive was added");
         let arrived = accepted(&self.deliveries_to(Subscriber::Archive));
         let is_wanted =
-            |event: &Event| !addition.deleted.contains(&event.id) || arrived.contains(&event.id);
+            |event: &Event| !addition.expired.contains(&event.id) || arrived.contains(&event.id);
         let wanted = self
             .check_subscription(Subscriber::Archive, events, is_wanted)
             .await;
