@@ -40,7 +40,8 @@ pub enum Start {
     #[default]
     Now,
     /// The subscription first receives the matching events that the outbox still holds, except for
-    /// [erased](crate::history::erase) ones.
+    /// [erased](crate::history::erase) ones, and those with a key that a cleanup has kept only
+    /// because another subscription needs them.
     Retained,
     /// The subscription also receives a [snapshot](crate::capture::backfill) of each existing row
     /// whose snapshot topic it matches. Other subscriptions do not receive these events.
