@@ -1,4 +1,5 @@
-//! Reads the indexes of a MariaDB or MySQL table without starting the transaction's snapshot.
+//! Reads the indexes and the `AUTO_INCREMENT` column of a MariaDB or MySQL table without starting
+//! the transaction's snapshot.
 //!
 //! MySQL's `information_schema` and `SHOW INDEX` read InnoDB tables
 //! (<https://dev.mysql.com/doc/refman/8.4/en/data-dictionary-information-schema.html>). Under
@@ -46,29 +47,47 @@ impl Conn<'_> {
         schema: Option<&str>,
         table: &str,
     ) -> Result<Vec<MysqlIndex>, DbErr> {
-        let quoted_names: Vec<String> = schema
-            .into_iter()
-            .chain([table])
-            .map(|name| format!("`{}`", name.replace('`', "``")))
-            .collect();
-        let show = format!("SHOW CREATE TABLE {}", quoted_names.join("."));
-        match self
-            .query_one_raw(Statement::from_string(DbBackend::MySql, show))
-            .await
-        {
-            Ok(Some(row)) => {
-                // Column 1 is the `CREATE TABLE` text. Read it as bytes, because the default value
-                // of a binary column can make that text invalid UTF-8.
-                let definition = row.try_get_by_index::<Vec<u8>>(1)?;
-                Ok(parse_indexes(&String::from_utf8_lossy(&definition)))
-            }
-            Ok(None) => Ok(Vec::new()),
+        match self.show_create_table(schema, table).await {
+            Ok(definition) => Ok(parse_indexes(&definition)),
             Err(error) if is_unknown_table(&error) => Ok(Vec::new()),
             // Fall back to `information_schema`. `SHOW CREATE TABLE` is denied if the role has only
             // column privileges, or lacks `SHOW VIEW`.
             Err(error) if is_denied(&error) => self.indexes_from_catalog(schema, table).await,
             Err(error) => Err(error),
         }
+    }
+
+    /// Returns whether an integer column is `AUTO_INCREMENT`. Returns `None` for a view, and if the
+    /// role may not read the table's definition.
+    pub(crate) async fn is_auto_increment(
+        self,
+        schema: Option<&str>,
+        table: &str,
+        column: &str,
+    ) -> Result<Option<bool>, DbErr> {
+        match self.show_create_table(schema, table).await {
+            Ok(definition) => Ok(parse_auto_increment(&definition, column)),
+            Err(error) if is_denied(&error) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns the statement that creates a table or view.
+    async fn show_create_table(self, schema: Option<&str>, table: &str) -> Result<String, DbErr> {
+        let quoted_names: Vec<String> = schema
+            .into_iter()
+            .chain([table])
+            .map(|name| format!("`{}`", name.replace('`', "``")))
+            .collect();
+        let show = format!("SHOW CREATE TABLE {}", quoted_names.join("."));
+        let show = Statement::from_string(DbBackend::MySql, show);
+        let Some(row) = self.query_one_raw(show).await? else {
+            return Ok(String::new());
+        };
+        // Read the text as bytes, because the default value of a binary column can make it invalid
+        // UTF-8.
+        let definition = row.try_get_by_index::<Vec<u8>>(1)?;
+        Ok(String::from_utf8_lossy(&definition).into_owned())
     }
 
     /// Reads the indexes from `information_schema`, for roles that may not run `SHOW CREATE TABLE`.
@@ -106,6 +125,20 @@ impl Conn<'_> {
         }
         Ok(indexes)
     }
+}
+
+/// Returns whether the output of `SHOW CREATE TABLE` declares `column` as `AUTO_INCREMENT`, or
+/// `None` if it does not declare the column.
+fn parse_auto_increment(definition: &str, column: &str) -> Option<bool> {
+    if !definition.split(' ').take(3).any(|word| word == "TABLE") {
+        return None;
+    }
+    let mut items = split_parenthesized_list(definition)
+        .into_iter()
+        .map(split_identifier);
+    let (_, attributes) = items.find(|(name, _)| name.to_lowercase() == column.to_lowercase())?;
+    let mut words = attributes.split(' ').take_while(|word| *word != "COMMENT");
+    Some(words.any(|word| word == "AUTO_INCREMENT"))
 }
 
 /// Extracts the indexes from the output of `SHOW CREATE TABLE`.

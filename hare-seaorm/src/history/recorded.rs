@@ -7,7 +7,7 @@ use serde_json::value::RawValue;
 use super::image::{Image, json_eq, parse_object};
 use crate::capture::{AnyEntity, Column, Row, exact_values, value_from_json, write_image};
 use crate::error::Error;
-use crate::json::JsonText;
+use crate::json::{JsonText, write_value};
 
 /// The values that an event records for a row before or after a change, by field name.
 #[derive(Clone, Default)]
@@ -60,14 +60,17 @@ impl RecordedRow {
     pub(super) fn expr(&self, column: &Column, backend: DbBackend) -> Option<Expr> {
         let kind = column.kind.as_ref()?;
         let text = self.json(column)?.get();
-        let is_document = kind.is_document && !kind.is_list && kind.element == ArrayType::Json;
-        if !is_document || column.json_with.is_some() || text == "null" {
+        if !kind.is_document || column.json_with.is_some() || text == "null" {
             return Some(column.value_expr(self.value(column)?));
         }
         // Bind the value of a JSON column as text. Parsing it into a `serde_json::Value` would
         // round numbers beyond 64 bits.
         let document = Expr::val(text);
         Some(match backend {
+            DbBackend::Postgres if kind.is_list => Expr::cust_with_expr(
+                "ARRAY(SELECT json_array_elements(CAST($1 AS json)))",
+                document,
+            ),
             DbBackend::Postgres => document.cast_as("json"),
             _ => document,
         })
@@ -130,13 +133,24 @@ fn parse_value(column: &Column, json: &RawValue, may_be_sql_null: bool) -> Optio
 
 /// Returns true if both texts parse to the same value of the column's type.
 ///
-/// Always returns false for a JSON column, because parsing rounds long numbers and could make two
-/// different documents look equal.
+/// JSON columns are not compared in that way, because parsing rounds long numbers and could make
+/// two different documents look equal.
 fn is_equal_value(column: &Column, a: &RawValue, b: &RawValue) -> bool {
     let kind = column.kind.as_ref();
+    if kind.is_some_and(|kind| kind.is_document && kind.is_list) {
+        // Events of earlier releases can contain a `Vec<Json>` in its parsed form.
+        return is_parsed_form(column, a, b) || is_parsed_form(column, b, a);
+    }
     if kind.is_none_or(|kind| kind.element == ArrayType::Json) {
         return false;
     }
     let values = parse_value(column, a, true).zip(parse_value(column, b, true));
     values.is_some_and(|(a, b)| a == b)
+}
+
+/// Returns true if parsing `stored` and encoding it again yields `recorded`.
+fn is_parsed_form(column: &Column, recorded: &RawValue, stored: &RawValue) -> bool {
+    let mut text = String::new();
+    parse_value(column, stored, true)
+        .is_some_and(|value| write_value(&mut text, &value).is_ok() && text == recorded.get())
 }

@@ -22,4 +22,4 @@ pub(crate) use deserialize::{COLUMN_ERROR_PREFIX, column_value};
 pub(crate) use encoding::{EncodeError, MAX_JSON_DEPTH, check_depth, to_text, write_string};
 pub(crate) use mysql::mysql_json_object;
 pub(crate) use scan::{Token, contains_nul, tokens};
-pub(crate) use text::to_document;
+pub(crate) use text::{read_json_array, to_document};

@@ -209,6 +209,29 @@ impl TryGetable for JsonText {
     }
 }
 
+/// Reads a PostgreSQL `json[]` or `jsonb[]` column as the text that `to_json` returns for it.
+/// Returns `None` for NULL and for any other column.
+#[cfg(feature = "sqlx-postgres")]
+pub(crate) fn read_json_array(row: &QueryResult, column: &str) -> Option<JsonText> {
+    use itertools::Itertools;
+    use sea_orm::sqlx::Row as _;
+
+    // sqlx's JSON types would drop the whitespace around each document.
+    let documents: Vec<String> = row.try_as_pg_row()?.try_get_unchecked(column).ok()?;
+    // The binary format of `jsonb` is the version byte 1, followed by the text.
+    let texts = documents
+        .iter()
+        .map(|text| text.trim_start_matches('\u{1}'));
+    let text = format!("[{}]", texts.format(","));
+    check_syntax(&text).is_ok().then_some(JsonText(text))
+}
+
+/// Returns `None`, because only PostgreSQL has arrays.
+#[cfg(not(feature = "sqlx-postgres"))]
+pub(crate) fn read_json_array(_: &QueryResult, _: &str) -> Option<JsonText> {
+    None
+}
+
 /// Reads a column as JSON text if sqlx can decode its type as JSON. Returns `Ok(None)` for any
 /// other type, which the caller then reads as a string.
 ///

@@ -57,3 +57,4 @@ pub(super) mod snapshot;
 pub(super) mod uncaptured;
 pub(super) mod write;
 pub(super) mod written_tables;
+pub(super) mod zero_key;

@@ -38,6 +38,7 @@ use sea_orm::{
     Iterable, PrimaryKeyToColumn, QueryTrait, TryIntoModel, Update,
 };
 
+use super::deleted_rows::{keep_stored_row, take_stored_row};
 use super::expected::{expect_statement, forget_statement};
 use super::methods::ModelOf;
 use crate::capture::data::any_entity::AnyEntity;
@@ -50,12 +51,13 @@ use crate::capture::declaration::CapturedEntity;
 use crate::capture::declaration::behavior::CaptureBehavior;
 use crate::capture::engine::cascade::find_dependent_rows;
 use crate::capture::engine::cascade::reached::existing_keys;
-use crate::capture::engine::emit::{build_events, write_events};
+use crate::capture::engine::emit::{EventBatch, build_events, write_events};
 use crate::capture::engine::find::keys::matches_keys;
 use crate::capture::engine::find::{LockFor, select_for_update, with_stored_json};
 use crate::capture::engine::route::{Route, route};
 use crate::capture::engine::run::{Handled, capture};
 use crate::capture::engine::write::{ResultMode, Write};
+use crate::capture::engine::zero_key::reject_replaced_zero;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::{cascades, lookup_needs_transaction};
 use crate::connection::{Conn, ExclusiveConn, Kind};
@@ -142,10 +144,8 @@ where
             forget_statement(conn, entity, Operation::Insert);
             let mode = hook_mode(conn, entity, Operation::Insert)?;
             if mode != HookMode::Passthrough {
-                // Fetch the JSON columns as the database stores them, for use in the event. `row`
-                // holds parsed JSON, in which a long number may have lost precision.
-                let stored = with_stored_json(conn, Row::of::<A::Entity>(row.clone())).await?;
-                finish_write(conn, mode, RowChange::inserted(&stored)).await?;
+                let row = Row::of::<A::Entity>(row.clone());
+                finish_write(conn, mode, Operation::Insert, row).await?;
             }
         }
         <A as CaptureBehavior>::after_save(row, db, insert).await
@@ -183,7 +183,10 @@ where
             return Ok(active_model);
         }
         let active_model = match begin_delete(conn, entity, mode, &key).await? {
-            Some(row) => row.into_model::<A::Entity>()?.into_active_model(),
+            Some(row) => {
+                keep_stored_row(&row);
+                row.into_model::<A::Entity>()?.into_active_model()
+            }
             // The row does not exist. `reset_all` turns every `Unchanged` column into `Set`, which
             // tells `after_delete` to emit no event.
             None => active_model.reset_all(),
@@ -213,10 +216,7 @@ where
             && <A::Entity as EntityTrait>::Column::iter().all(is_unchanged)
         {
             let row = Row::of::<A::Entity>(active_model.clone().try_into_model()?);
-            let finish = finish_write(conn, mode, RowChange::deleted(&row));
-            // Drop the row before the await. `finish_write` has already built the event from it.
-            drop(row);
-            finish.await?;
+            finish_write(conn, mode, Operation::Delete, row).await?;
         }
         CaptureBehavior::after_delete(active_model, db).await
     })
@@ -384,29 +384,28 @@ async fn lock_row(
 ///
 /// In [`HookMode::Savepoint`], it then releases the before-hook's savepoint. If the event cannot be
 /// written, it rolls the savepoint back instead, which undoes SeaORM's statement.
-///
-/// This is not an `async fn`, because `change` borrows a [`Row`], which is not `Sync`. A future
-/// that held the borrow would not be `Send`.
-fn finish_write<'c>(
-    conn: Conn<'c>,
+fn finish_write(
+    conn: Conn<'_>,
     mode: HookMode,
-    change: RowChange<'_>,
-) -> BoxFuture<'c, Result<(), DbErr>> {
-    let entity = change.entity;
-    let deleted_key = (change.operation == Operation::Delete).then(|| change.key.clone());
-    let events = build_events(entity, &[change]);
+    operation: Operation,
+    row: Row,
+) -> BoxFuture<'_, Result<(), DbErr>> {
+    let entity = row.entity;
+    let deleted_key = (operation == Operation::Delete).then(|| row.key());
     Box::pin(async move {
         if mode == HookMode::NonAtomic {
             // Emit the event unconditionally. The savepoint path below looks the key up to detect a
             // delete that a trigger skipped. Outside a transaction that lookup would be unreliable,
             // because another session may already have inserted a row with the same key.
-            write_events(conn, events).await?.send().await;
+            let events = build_event(conn, operation, row).await?;
+            write_events(conn, Ok(events)).await?.send().await;
             return Ok(());
         }
         let resumed = ResumedWrite::acquire(conn).await?;
         let conn = resumed.conn();
         let savepoint = Savepoint::resume(&resumed);
         let emit_event = async {
+            let events = build_event(conn, operation, row).await?;
             // Emit no event if the deleted row still exists, which means that a trigger skipped the
             // delete. MySQL needs no such lookup, because its triggers cannot skip a delete.
             if let Some(key) = deleted_key
@@ -415,11 +414,28 @@ fn finish_write<'c>(
             {
                 return Ok(());
             }
-            deliver_signals(conn, write_events(conn, events).await?).await
+            deliver_signals(conn, write_events(conn, Ok(events)).await?).await
         };
         match emit_event.await {
             Ok(()) => savepoint.release().await,
             Err(error) => Err(savepoint.roll_back(error).await),
         }
     })
+}
+
+/// Builds the event of an insert or delete. `row` has only the model, whose parsed JSON may have
+/// lost digits, so the event takes JSON columns from the stored row.
+async fn build_event(conn: Conn<'_>, operation: Operation, row: Row) -> Result<EventBatch, DbErr> {
+    let entity = row.entity;
+    if operation == Operation::Delete {
+        let stored = take_stored_row(&row).unwrap_or(row);
+        return Ok(build_events(entity, &[RowChange::deleted(&stored)])?);
+    }
+    // On MySQL, SeaORM has read the model back by the key that the caller set.
+    if conn.backend() == DbBackend::MySql && !entity.generates_keys {
+        let keys = [row.key()];
+        reject_replaced_zero(conn, entity, &keys).await?;
+    }
+    let stored = with_stored_json(conn, row).await?;
+    Ok(build_events(entity, &[RowChange::inserted(&stored)])?)
 }

@@ -15,6 +15,7 @@ mod any_statement;
 pub(super) mod backfill;
 pub mod builders;
 mod counted;
+mod deleted_rows;
 pub(super) mod expected;
 pub mod hooks;
 pub mod links;

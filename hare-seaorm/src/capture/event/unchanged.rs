@@ -8,8 +8,7 @@
 //!
 //! Invariant: the single-statement strategy skips the same updates, in
 //! `engine/single_statement/unchanged.rs`. Tested in `tests/it/capture/unchanged.rs` and
-//! `tests/programs/strategies/`. The exception is a `Vec<Json>`, which is an SQL array. Its
-//! documents are compared here in parsed form, and there as text.
+//! `tests/programs/strategies/`.
 
 use sea_orm::Value;
 

@@ -94,6 +94,8 @@ pub(crate) fn value_from_json(
     if matches!(kind.column, sea_orm::ColumnType::Vector(_)) {
         return crate::json::vector_value(text);
     }
+    // A `Vec<Json>` cannot hold SQL NULL, so an element `null` is always a document.
+    let null_is_sql_null = null_is_sql_null && !(kind.is_list && kind.is_document);
     column_value(text, &kind.element, kind.is_list, null_is_sql_null)
 }
 

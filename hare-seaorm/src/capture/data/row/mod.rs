@@ -9,6 +9,7 @@ mod from_json;
 mod zero_dates;
 
 use derive_where::derive_where;
+use itertools::Itertools;
 use sea_orm::sea_query::{ArrayType, ColumnType, Query, SelectStatement};
 use sea_orm::{DbBackend, DbErr, EntityTrait, QueryResult, Value};
 
@@ -19,7 +20,7 @@ use super::column::Column;
 use super::key::{Key, stored_form};
 use super::typed_entity::RowParts;
 use crate::error::Error;
-use crate::json::JsonText;
+use crate::json::{JsonText, read_json_array, write_value};
 
 /// A row of a captured entity. Its `Debug` output omits the values, to keep them out of logs.
 #[derive_where(Debug)]
@@ -132,6 +133,23 @@ impl Row {
             .map(|(_, text)| text)
     }
 
+    /// Returns true if a number in a JSON column has other digits in the model than in the
+    /// database.
+    pub(crate) fn model_has_other_digits(&self) -> bool {
+        // The runs of digits are sorted, because a model can reorder the keys of an object.
+        fn digits(json: &str) -> impl Iterator<Item = &str> {
+            let runs = json.split(|character: char| !character.is_ascii_digit());
+            runs.filter(|run| !run.is_empty()).sorted_unstable()
+        }
+        json_columns(self.entity).any(|column| {
+            self.document(column.field).is_some_and(|stored| {
+                let mut parsed = String::new();
+                write_value(&mut parsed, &self.get(column)).is_ok()
+                    && digits(&parsed).ne(digits(stored.as_str()))
+            })
+        })
+    }
+
     /// Returns the typed model. `E` must be the row's entity.
     ///
     /// # Errors
@@ -195,18 +213,16 @@ pub(crate) fn select_rows(
 
 /// Returns the columns whose stored JSON text is copied into events or compared.
 ///
-/// These are the `Json` and `Option<Json>` fields that appear in an event's `before` and `after`
-/// and have no `json_with` function, and those that `skip_unchanged` compares.
+/// These are the `Json` and `Vec<Json>` fields, optional or not, that appear in an event's `before`
+/// and `after` and have no `json_with` function, and those that `skip_unchanged` compares.
 pub(crate) fn json_columns(entity: &AnyEntity) -> impl Iterator<Item = &Column> {
     let is_copied = move |column: &Column| {
         let mut image = entity.image_columns();
         column.json_with.is_none() && image.any(|other| other.name == column.name)
     };
     entity.model_columns().filter(move |column| {
-        let is_single_document = column.kind.as_ref().is_some_and(|kind| {
-            kind.is_document && !kind.is_list && kind.element == ArrayType::Json
-        });
-        is_single_document && (is_copied(column) || entity.is_tracked(column))
+        let is_document = column.kind.as_ref().is_some_and(|kind| kind.is_document);
+        is_document && (is_copied(column) || entity.is_tracked(column))
     })
 }
 
@@ -243,7 +259,11 @@ fn read_documents(
 ) -> Result<Vec<(&'static str, JsonText)>, DbErr> {
     let mut documents = Vec::new();
     for column in json_columns(entity) {
-        let text: Option<JsonText> = row.try_get("", column.name)?;
+        let text = if column.kind.as_ref().is_some_and(|kind| kind.is_list) {
+            read_json_array(row, column.name)
+        } else {
+            row.try_get::<Option<JsonText>>("", column.name)?
+        };
         if let Some(text) = text {
             documents.push((column.field, text));
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use sea_orm::{ConnectionTrait, DbBackend, DbErr};
+use sea_orm::{DbBackend, DbErr};
 
 use super::keys::{keys_per_chunk, matches_keys};
 use super::lock::{LockFor, select_for_update};
@@ -11,7 +11,7 @@ use super::paging::Pager;
 use super::reader::{Reader, RowOrKey};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
-use crate::capture::data::row::{Row, json_columns, select_rows};
+use crate::capture::data::row::select_rows;
 use crate::connection::Conn;
 
 /// Reads the rows of `keys`, or only their keys if `whole_rows` is false. A key without a row is
@@ -118,22 +118,4 @@ pub(crate) async fn resolve_stored_keys(
     // therefore returns the scanned key, which has the row's format.
     let resolve = |key| stored.get(key).unwrap_or(key).clone();
     Ok(keys.iter().map(resolve).collect())
-}
-
-/// Reads `row` again to get the stored text of its JSON columns.
-///
-/// A row that was built from a model holds only parsed documents, which may have lost precision.
-/// Returns `row` unchanged if the entity has no JSON columns or the row is not found.
-pub(crate) async fn with_stored_json(conn: Conn<'_>, row: Row) -> Result<Row, DbErr> {
-    if json_columns(row.entity).next().is_none() {
-        return Ok(row);
-    }
-    let mut select = select_rows(row.entity, conn.backend(), true);
-    for column in row.entity.key() {
-        select.and_where(column.equals(row.get(column)));
-    }
-    match conn.query_one(&select).await? {
-        Some(stored) => Row::read(row.entity, &stored),
-        None => Ok(row),
-    }
 }

@@ -8,6 +8,7 @@
 //!
 //! - [`lock`] builds the locking SELECT, and [`reader`] decodes its rows.
 //! - [`keys`] builds conditions on primary keys, and [`by_key`] reads rows with them.
+//! - [`inserted`] finds the row of a generic insert.
 //! - [`paging`] pages through a table in primary key order.
 //! - [`mysql`] keeps InnoDB from locking more rows than were requested.
 //!
@@ -16,6 +17,7 @@
 //! and `memory.rs`.
 
 mod by_key;
+mod inserted;
 pub(crate) mod keys;
 mod lock;
 pub(super) mod mysql;
@@ -25,7 +27,8 @@ mod reader;
 use sea_orm::sea_query::Expr;
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
 
-pub(crate) use self::by_key::{read_by_keys, resolve_stored_keys, with_stored_json};
+pub(crate) use self::by_key::{read_by_keys, resolve_stored_keys};
+pub(crate) use self::inserted::with_stored_json;
 use self::keys::{keys_per_chunk, order_by_key, reject_duplicate_keys};
 pub(crate) use self::lock::{LockFor, select_for_update};
 use self::paging::{Cursor, Pager};

@@ -12,6 +12,7 @@ use crate::capture::engine::find::mysql::Index;
 use crate::capture::engine::find::{Reader, RowOrKey};
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::ResultMode;
+use crate::capture::engine::zero_key::{ZeroKey, reject_replaced_zero};
 use crate::capture::sql::{InsertParts, SqlFragment};
 use crate::error::Error;
 
@@ -101,7 +102,10 @@ pub(super) async fn insert_and_read(
                 key_source: KeySource::Explicit(keys),
             }]
         }
-        (None, Some(rows)) => group_by_key_source(entity, parts, rows)?,
+        (None, Some(rows)) => {
+            let zero = ZeroKey::of(conn, entity, parts).await?;
+            group_by_key_source(entity, parts, rows, zero)?
+        }
         (None, None) => vec![RowGroup {
             rows: &[],
             key_source: KeySource::Generated,
@@ -117,7 +121,10 @@ pub(super) async fn insert_and_read(
                 .await?
         };
         let rows = match group.key_source {
-            KeySource::Explicit(keys) => read_by_explicit_keys(reader, &keys).await?,
+            KeySource::Explicit(keys) => {
+                check_explicit_keys(reader, &keys, &result).await?;
+                read_by_explicit_keys(reader, &keys).await?
+            }
             KeySource::Generated => {
                 read_by_generated_keys(reader, &result, result.rows_affected()).await?
             }
@@ -155,6 +162,7 @@ pub(super) fn group_by_key_source<'r>(
     entity: &AnyEntity,
     parts: &InsertParts,
     rows: &'r [Vec<SqlFragment>],
+    zero: ZeroKey,
 ) -> Result<Vec<RowGroup<'r>>, Error> {
     // The position of each key column in a row, or `None` if the insert omits the column.
     let key_positions: Vec<Option<usize>> = entity
@@ -163,7 +171,7 @@ pub(super) fn group_by_key_source<'r>(
         .collect();
     let has_generated_key = |row: &[SqlFragment]| match key_positions.as_slice() {
         [position] if entity.generates_keys => {
-            position.is_none_or(|position| triggers_auto_increment(&row[position]))
+            position.is_none_or(|position| zero.is_like_null(&row[position]))
         }
         _ => false,
     };
@@ -186,22 +194,17 @@ pub(super) fn group_by_key_source<'r>(
     Ok(groups)
 }
 
-/// Returns `true` for NULL and 0, which MySQL replaces with the next `AUTO_INCREMENT` value.
-fn triggers_auto_increment(value: &SqlFragment) -> bool {
-    let is_zero = |value: &Value| {
-        matches!(
-            value,
-            Value::TinyInt(Some(0))
-                | Value::SmallInt(Some(0))
-                | Value::Int(Some(0))
-                | Value::BigInt(Some(0))
-                | Value::TinyUnsigned(Some(0))
-                | Value::SmallUnsigned(Some(0))
-                | Value::Unsigned(Some(0))
-                | Value::BigUnsigned(Some(0))
-        )
-    };
-    value.is_null() || value.as_value().is_some_and(is_zero)
+/// Fails if the statement that returned `result` has generated a key instead of one of `keys`.
+pub(super) async fn check_explicit_keys(
+    reader: &Reader<'_>,
+    keys: &[Key],
+    result: &ExecResult,
+) -> Result<(), DbErr> {
+    // Without an `AUTO_INCREMENT` column, the id is 0.
+    if result.last_insert_id() == 0 {
+        return Ok(());
+    }
+    reject_replaced_zero(reader.conn, reader.entity, keys).await
 }
 
 /// Returns the keys that an `INSERT ... SELECT` will write, by running its SELECT first. The source

@@ -24,12 +24,14 @@ use crate::capture::engine::find::keys::keys_per_chunk;
 use crate::capture::engine::find::mysql::Index;
 use crate::capture::engine::find::{Reader, RowOrKey, read_by_keys};
 use crate::capture::engine::multi_statement::mysql_insert::{
-    InsertedRows, KeySource, build_insert, group_by_key_source, read_by_generated_keys,
+    InsertedRows, KeySource, build_insert, check_explicit_keys, group_by_key_source,
+    read_by_generated_keys,
 };
 use crate::capture::engine::multi_statement::resolve::ResolvedInsert;
 use crate::capture::engine::multi_statement::writer::Writer;
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::ResultMode;
+use crate::capture::engine::zero_key::ZeroKey;
 use crate::capture::sql::{Assignment, Conflict, InsertParts, SqlFragment};
 use crate::error::Error;
 use crate::transaction::Written;
@@ -43,6 +45,8 @@ pub(crate) async fn run(
     let parts = &insert.parts;
     // Only an upsert from a SELECT lists no rows, and `resolve` has already rejected it.
     let rows = parts.rows.as_deref().unwrap_or_default();
+    let zero = ZeroKey::of(conn, entity, parts).await?;
+    let indexes = insert.indexes.as_deref().unwrap_or_default();
     let upsert = Upsert {
         reader: Reader {
             conn,
@@ -52,7 +56,8 @@ pub(crate) async fn run(
             whole_rows: ResultMode::Count.needs_whole_rows(entity),
         },
         parts,
-        unique_keys: UniqueKey::all_of(entity, insert.indexes.as_deref().unwrap_or_default())?,
+        zero,
+        unique_keys: UniqueKey::all_of(entity, indexes, zero)?,
     };
 
     let mut written = WrittenRows::default();
@@ -76,6 +81,7 @@ pub(crate) async fn run(
 struct Upsert<'a> {
     reader: Reader<'a>,
     parts: &'a InsertParts,
+    zero: ZeroKey,
     /// Empty for an upsert of one row, for which the indexes are not read.
     unique_keys: Vec<UniqueKey>,
 }
@@ -109,7 +115,7 @@ impl Upsert<'_> {
 
     /// Determines whether the primary keys of `rows` are all explicit, all generated, or mixed.
     fn proposed_keys(&self, rows: &[Vec<SqlFragment>]) -> Result<ProposedKeys, Error> {
-        let mut groups = group_by_key_source(self.reader.entity, self.parts, rows)?;
+        let mut groups = group_by_key_source(self.reader.entity, self.parts, rows, self.zero)?;
         Ok(match groups.pop() {
             Some(group) if groups.is_empty() => match group.key_source {
                 KeySource::Explicit(keys) => ProposedKeys::Explicit(keys),
@@ -196,7 +202,10 @@ impl Upsert<'_> {
             return Ok(Vec::new());
         }
         let inserted = match proposed_keys {
-            ProposedKeys::Explicit(keys) => self.read_by_explicit_keys(keys, conflicts).await?,
+            ProposedKeys::Explicit(keys) => {
+                check_explicit_keys(&self.reader, &keys, result).await?;
+                self.read_by_explicit_keys(keys, conflicts).await?
+            }
             // Generated keys are only known to be consecutive if every row was inserted.
             ProposedKeys::Generated if conflicts.is_empty() => {
                 read_by_generated_keys(&self.reader, result, new_count as u64).await?

@@ -7,6 +7,7 @@ use sea_orm::sea_query::{Expr, ExprTrait};
 use sea_orm::{Condition, DbBackend};
 
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::engine::zero_key::ZeroKey;
 use crate::capture::sql::{InsertParts, SqlFragment};
 use crate::connection::MysqlIndex;
 use crate::error::Error;
@@ -22,6 +23,7 @@ pub(super) struct KeyColumn {
     pub(super) name: String,
     /// The number of leading characters that are indexed, or `None` for the whole value.
     prefix_length: Option<i64>,
+    zero: ZeroKey,
 }
 
 impl UniqueKey {
@@ -29,22 +31,28 @@ impl UniqueKey {
     ///
     /// # Errors
     /// Fails if a unique key contains an expression.
-    pub(super) fn all_of(entity: &AnyEntity, indexes: &[MysqlIndex]) -> Result<Vec<Self>, Error> {
+    pub(super) fn all_of(
+        entity: &AnyEntity,
+        indexes: &[MysqlIndex],
+        zero: ZeroKey,
+    ) -> Result<Vec<Self>, Error> {
         let mut keys = indexes
             .iter()
             .filter(|index| index.is_unique)
-            .map(|index| Self::from_index(entity, index))
+            .map(|index| Self::from_index(entity, index, zero))
             .collect::<Result<Vec<_>, Error>>()?;
         keys.sort_by_key(|key| (!key.is_primary(), key.name.to_lowercase()));
         Ok(keys)
     }
 
     /// Converts a unique index. Fails if a part of the index is an expression instead of a column.
-    fn from_index(entity: &AnyEntity, index: &MysqlIndex) -> Result<Self, Error> {
+    fn from_index(entity: &AnyEntity, index: &MysqlIndex, zero: ZeroKey) -> Result<Self, Error> {
         let columns = index.parts.iter().map(|part| {
+            let is_key = entity.key().any(|column| part.is_on(column.name));
             Some(KeyColumn {
                 name: part.column.clone()?,
                 prefix_length: part.prefix,
+                zero: if is_key { zero } else { ZeroKey::Stored },
             })
         });
         let Some(columns) = columns.collect::<Option<Vec<_>>>() else {
@@ -67,7 +75,7 @@ impl UniqueKey {
     }
 
     /// Returns the condition that finds an inserted `row` by this key, or `None` if a column of the
-    /// key is omitted or NULL in the row.
+    /// key is omitted, NULL or generated in the row.
     pub(super) fn condition_for(
         &self,
         entity: &AnyEntity,
@@ -77,7 +85,7 @@ impl UniqueKey {
         let mut condition = Condition::all();
         for key_column in &self.columns {
             let value = row.get(parts.position(&key_column.name)?)?;
-            if value.is_null() {
+            if key_column.zero.is_like_null(value) {
                 return None;
             }
             let value = value.clone().into_expr(DbBackend::MySql);
@@ -113,7 +121,8 @@ impl UniqueKey {
         let mut has_null_key = false;
         for row in rows {
             let values: Vec<_> = positions.iter().map(|&position| &row[position]).collect();
-            if values.iter().any(|value| value.is_null()) {
+            let mut columns = self.columns.iter().zip(&values);
+            if columns.any(|(column, value)| column.zero.is_like_null(value)) {
                 has_null_key = true;
             } else if !seen.insert(format!("{values:?}").to_lowercase()) {
                 return true;
