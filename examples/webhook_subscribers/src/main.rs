@@ -57,7 +57,9 @@ fn define_subscription(db: DatabaseConnection, name: &str) -> Subscription {
     // Subscribers choose their URLs, so allow only public addresses. The exception is for this
     // example's local receivers. In production, remove it and add `https_only()`.
     let policy = PublicUrlPolicy::new().except(|address| address == Ipv4Addr::LOCALHOST);
-    let webhook = WebhookDelivery::with_target(resolve_target).allows_url(policy);
+    let webhook = WebhookDelivery::with_target(resolve_target)
+        .allows_url(policy)
+        .forward_headers(["traceparent"]);
     Subscription::new(name, webhook)
 }
 

@@ -25,6 +25,9 @@ pub struct BatchLimits {
     /// before it is cancelled.
     pub(super) grace: Duration,
     pub(super) stop: StopSignal,
+    /// Whether an enclosing `Receiver` has applied its `forward_headers` to the events.
+    #[cfg(feature = "webhook")]
+    pub(super) has_header_allow_list: bool,
     /// The relay's next batch waits until all clones of this permit are dropped. `None` if no other
     /// batch waits for this batch.
     pub(super) permit: Option<BatchPermit>,
@@ -59,6 +62,8 @@ impl BatchLimits {
             timeout,
             grace: Duration::from_secs(1),
             stop: StopSignal::default(),
+            #[cfg(feature = "webhook")]
+            has_header_allow_list: false,
             permit: None,
             control: None,
         }
@@ -72,6 +77,12 @@ impl BatchLimits {
     /// lose the results of its other deliveries.
     pub(super) fn for_nested_call(mut self) -> Self {
         self.grace /= 2;
+        self
+    }
+
+    #[cfg(feature = "webhook")]
+    pub(super) fn with_header_allow_list(mut self) -> Self {
+        self.has_header_allow_list = true;
         self
     }
 

@@ -28,7 +28,7 @@ struct CompletedRequest {
 }
 
 impl<M: OutboxEvent> WebhookDelivery<M> {
-    fn has_target_per_event(&self) -> bool {
+    pub(super) fn has_target_per_event(&self) -> bool {
         matches!(self.source, TargetSource::PerEvent(_))
     }
 
@@ -129,10 +129,9 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         };
         let deferral = admission.and_then(|admission| self.record(admission, result.as_ref().ok()));
 
-        let response = result?;
-        let header_values = options.headers.iter().map(|(_, value)| value.as_str());
-        let secrets = target.secrets().chain(header_values);
-        let mut error = response.to_error(&origin(url), secrets);
+        let mut response = result?;
+        response.redact(target.secrets(&options.headers));
+        let mut error = response.to_error(&origin(url));
         if let Some(wait) = deferral {
             error = error.map(|error| error.into_throttled(wait));
         }
@@ -274,7 +273,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         timeout: Duration,
         deadline: Instant,
     ) -> Result<WebhookResponse, DeliveryError> {
-        let clients = &self.state.clients;
+        let clients = &self.clients;
         let resolution = if allowed.addresses.is_some() {
             Resolution::Pinned
         } else {

@@ -17,18 +17,21 @@ mod target;
 use std::error::Error as StdError;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use derive_where::derive_where;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, TryFutureExt};
+use itertools::Itertools;
 #[doc(no_inline)]
 pub use reqwest::{ClientBuilder, Url};
 
-use super::header_filter::HeaderFilter;
+use super::header_filter::{HeaderFilter, parse_headers};
 use super::one_by_one::deliver_one_by_one;
 use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
 use crate::error::ConfigError;
+use crate::event::abbreviate;
 use crate::outbox::{self, OutboxEvent};
 use client::{ClientCustomizer, Clients};
 use endpoints::Endpoints;
@@ -39,6 +42,9 @@ pub use target::Target;
 
 /// The upper bound for `time_limit` and for the pause of the circuit breaker.
 const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
+
+/// The maximum number of header names in the warning `hare.headers_forwarded`.
+const MAX_LOGGED_HEADERS: usize = 20;
 
 /// Sends each event as an HTTP POST request, with the unmodified payload as the body.
 ///
@@ -51,7 +57,8 @@ const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
 /// # fn is_delivery(_: &impl hare_seaorm::OutboxDelivery) {} is_delivery(&delivery);
 /// ```
 ///
-/// Clones share their connections.
+/// Clones share their connections. A clone gets its own when you call [`client`](Self::client),
+/// [`time_limit`](Self::time_limit) or [`allows_url`](Self::allows_url) on it.
 ///
 /// # Error classification
 ///
@@ -97,7 +104,8 @@ const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
 ///
 /// Each request has the [event's headers](super::HeaderNames) and `content-type: application/json`.
 /// If the payload is a CloudEvent, the content type is `application/cloudevents+json`. Use
-/// [`forward_headers`](Self::forward_headers) to keep internal headers from the receiver.
+/// [`forward_headers`](Self::forward_headers) to keep internal headers from the receiver. With a
+/// target per event and no such list, the delivery logs `hare.headers_forwarded` once.
 ///
 /// If several headers have the same name, ignoring case, only one is sent. The event's header takes
 /// precedence over the target's, and the target's over the delivery's. None of them can override
@@ -112,6 +120,8 @@ const MAX_CONFIGURED_DURATION: Duration = Duration::from_secs(60 * 60);
 pub struct WebhookDelivery<M = outbox::Model> {
     source: TargetSource<M>,
     options: Arc<Options>,
+    /// Shared only by clones with the same client settings, timeout and URL policy.
+    clients: Arc<Clients>,
     state: Arc<SharedState>,
 }
 
@@ -145,7 +155,7 @@ struct Options {
 /// The state that all clones of a delivery share.
 #[derive(Default)]
 struct SharedState {
-    clients: Clients,
+    has_warned_of_headers: AtomicBool,
     /// Unused with a fixed target, for which the relay itself handles outages.
     endpoints: Endpoints,
 }
@@ -206,6 +216,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         Self {
             source,
             options: Arc::new(options),
+            clients: Arc::default(),
             state: Arc::default(),
         }
     }
@@ -214,6 +225,48 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     fn update_options(mut self, update: impl FnOnce(&mut Options)) -> Self {
         update(Arc::make_mut(&mut self.options));
         self
+    }
+
+    /// Updates an option that determines how or where connections are opened, and stops sharing
+    /// connections with earlier clones.
+    fn update_connection_options(mut self, update: impl FnOnce(&mut Options)) -> Self {
+        self.clients = Arc::default();
+        self.update_options(update)
+    }
+
+    /// Warns once if the application's headers go to per-event targets without an allow-list. Such
+    /// targets usually belong to third parties.
+    fn warn_of_forwarded_headers(&self, events: &[M], limits: &BatchLimits) {
+        let has_warned = &self.state.has_warned_of_headers;
+        if !self.has_target_per_event()
+            || limits.has_header_allow_list
+            || !self.options.request.header_names.filter.allows_all()
+            || has_warned.load(Ordering::Relaxed)
+        {
+            return;
+        }
+        let harmless = HeaderFilter::only(["traceparent", "tracestate"]);
+        let headers: Vec<String> = events
+            .iter()
+            // Invalid headers fail the event when its request is built.
+            .flat_map(|event| {
+                parse_headers(event.headers())
+                    .unwrap_or_default()
+                    .into_keys()
+            })
+            .filter(|name| !harmless.allows(name))
+            .map(|name| abbreviate(&name))
+            .unique()
+            .take(MAX_LOGGED_HEADERS)
+            .collect();
+        if !headers.is_empty() && !has_warned.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                name: "hare.headers_forwarded",
+                ?headers,
+                "a webhook sends all event headers to per-event targets: list those that the \
+                 receivers may see with `forward_headers`"
+            );
+        }
     }
 
     /// Adds a header to every request.
@@ -280,7 +333,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     #[doc(alias = "timeout")]
     #[must_use]
     pub fn time_limit(self, limit: Duration) -> Self {
-        self.update_options(|options| options.time_limit = limit)
+        self.update_connection_options(|options| options.time_limit = limit)
     }
 
     /// Sets the maximum size of a request body, in bytes. The default is 16 MiB.
@@ -314,7 +367,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     #[doc(alias = "SSRF", alias = "allowlist", alias = "url_policy")]
     #[must_use]
     pub fn allows_url(self, policy: impl UrlPolicy) -> Self {
-        self.update_options(|options| options.policy = Some(Arc::new(policy)))
+        self.update_connection_options(|options| options.policy = Some(Arc::new(policy)))
     }
 
     /// Stores the result of each event's last attempt in `column`, which must be a JSON column of a
@@ -323,6 +376,10 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// A report has the form `{"status_code": 500, "body": "...", "error": "..."}`. Strings are
     /// truncated to 4000 characters. If there was no response, `status_code` and `body` are null.
     /// If the delivery succeeded, `error` is null.
+    ///
+    /// If the body echoes a signing secret, the value of a configured header, or the URL's
+    /// credentials, path or query, that text becomes `[redacted]`. Values shorter than six bytes
+    /// are kept.
     #[must_use]
     pub fn reports_to(self, column: impl Into<String>) -> Self {
         self.update_options(|options| options.report_column = Some(column.into()))
@@ -394,7 +451,9 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         self,
         customize: impl Fn(ClientBuilder) -> ClientBuilder + Send + Sync + 'static,
     ) -> Self {
-        self.update_options(|options| options.client_customizer = Some(Arc::new(customize)))
+        self.update_connection_options(|options| {
+            options.client_customizer = Some(Arc::new(customize))
+        })
     }
 }
 
@@ -409,6 +468,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
         events: &[M],
         limits: BatchLimits,
     ) -> Vec<Result<Receipt, DeliveryError>> {
+        self.warn_of_forwarded_headers(events, &limits);
         // The relay's next batch waits until every clone of the permit is dropped, and this copy of
         // the limits lives until the last response.
         let mut event_limits = limits.clone();
@@ -461,7 +521,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
 
     /// Closes the connections. The delivery reconnects when it sends the next event.
     async fn close(&self) -> Result<(), DeliveryError> {
-        self.state.clients.close();
+        self.clients.close();
         Ok(())
     }
 }

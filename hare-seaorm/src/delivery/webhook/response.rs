@@ -46,7 +46,7 @@ pub(super) struct WebhookResponse {
     /// The parsed `Retry-After` header, regardless of the status.
     retry_after: Option<Duration>,
     /// The first [`MAX_STORED_BYTES`] of the body.
-    body: Vec<u8>,
+    body: String,
 }
 
 impl WebhookResponse {
@@ -68,7 +68,14 @@ impl WebhookResponse {
         Self {
             status,
             retry_after,
-            body,
+            body: String::from_utf8_lossy(&body).into_owned(),
+        }
+    }
+
+    /// Redacts `secrets` in the body, which both the error and the report quote.
+    pub(super) fn redact(&mut self, secrets: Vec<String>) {
+        if !self.body.is_empty() {
+            self.body = redacted(&self.body, &secrets);
         }
     }
 
@@ -109,12 +116,8 @@ impl WebhookResponse {
     /// Returns the error that the status represents, or `None` if the receiver accepted the event.
     ///
     /// The message identifies the receiver by `origin`, the scheme, host and port of its URL. The
-    /// error also carries an excerpt of the body, in which `secrets` are redacted.
-    pub(super) fn to_error<'s>(
-        &self,
-        origin: &str,
-        secrets: impl Iterator<Item = &'s str>,
-    ) -> Option<DeliveryError> {
+    /// error also carries an excerpt of the body.
+    pub(super) fn to_error(&self, origin: &str) -> Option<DeliveryError> {
         if self.status.is_success() {
             return None;
         }
@@ -128,7 +131,7 @@ impl WebhookResponse {
             }
             _ => DeliveryError::failed(message),
         };
-        let excerpt = redacted_excerpt(&String::from_utf8_lossy(&self.body), secrets);
+        let excerpt = excerpt(&self.body);
         if !excerpt.is_empty() {
             error = error.answer(excerpt);
         }
@@ -176,28 +179,37 @@ pub(super) fn build_report(
 ) -> serde_json::Value {
     serde_json::json!({
         "status_code": response.map(|response| response.status.as_u16()),
-        "body": response.map(|response| report_text(&String::from_utf8_lossy(&response.body))),
+        "body": response.map(|response| report_text(&response.body)),
         "error": error.map(|error| report_text(&error.to_string())),
     })
 }
 
-/// Returns the first [`MAX_EXCERPT_CHARS`] of `body` as one line, with `secrets` redacted.
+/// Returns `body` with `secrets` redacted.
 ///
 /// Each word of a secret is also redacted separately, because a receiver may echo only the token of
 /// `Bearer <token>`.
-fn redacted_excerpt<'s>(body: &str, secrets: impl Iterator<Item = &'s str>) -> String {
-    let mut secrets: Vec<&str> = secrets
-        .flat_map(|secret| [secret].into_iter().chain(secret.split_whitespace()))
+fn redacted(body: &str, secrets: &[String]) -> String {
+    let mut secrets: Vec<String> = secrets
+        .iter()
+        .flat_map(|secret| secret.split_whitespace().chain([secret.as_str()]))
         .filter(|secret| secret.len() >= MIN_REDACTED_BYTES)
+        // Some JSON encoders escape slashes.
+        .flat_map(|secret| [secret.to_owned(), secret.replace('/', "\\/")])
+        .unique()
         .collect();
     // Replace the longest secrets first. If `abcdef` were replaced before `abcdef-123`, the longer
     // secret would no longer match, and `-123` would stay visible.
     secrets.sort_unstable_by_key(|secret| std::cmp::Reverse(secret.len()));
     let mut text = body.to_owned();
     for secret in secrets {
-        text = text.replace(secret, "[redacted]");
+        text = text.replace(&secret, "[redacted]");
     }
-    let line = text.split_whitespace().join(" ");
+    text
+}
+
+/// Returns the first [`MAX_EXCERPT_CHARS`] of `body` as one line.
+fn excerpt(body: &str) -> String {
+    let line = body.split_whitespace().join(" ");
     line.chars().take(MAX_EXCERPT_CHARS).collect()
 }
 
@@ -287,7 +299,7 @@ mod tests {
             let response = WebhookResponse {
                 status: StatusCode::from_u16(status).unwrap(),
                 retry_after: seconds.map(Duration::from_secs),
-                body: Vec::new(),
+                body: String::new(),
             };
             assert_eq!(response.outcome(), outcome, "{response:?}");
         }
@@ -298,14 +310,11 @@ mod tests {
         let secrets = ["Bearer s3cret/key", "s3cret", "/hooks/T0/B1", "a"];
         let body = "<p>no\r\n\tkey  `s3cret/key` for /hooks/T0/B1</p>";
         assert_eq!(
-            redacted_excerpt(body, secrets.into_iter()),
+            excerpt(&redacted(body, &secrets.map(String::from))),
             "<p>no key `[redacted]` for [redacted]</p>"
         );
         let long = "é ".repeat(5000);
-        assert_eq!(
-            redacted_excerpt(&long, std::iter::empty()).chars().count(),
-            500
-        );
+        assert_eq!(excerpt(&long).chars().count(), 500);
     }
 
     #[test]

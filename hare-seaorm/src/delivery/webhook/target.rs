@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
+use percent_encoding::percent_decode_str;
 use reqwest::Url;
 
 use super::header::header_problems;
@@ -136,20 +138,24 @@ impl Target {
     }
 
     /// Returns the strings to redact if a response echoes them: the path, query and credentials of
-    /// the URL, the header values, and the plain secret.
-    pub(super) fn secrets(&self) -> impl Iterator<Item = &str> {
-        let url_parts = self.url.iter().flat_map(|url| {
-            [
-                Some(url.path()),
-                url.query(),
-                Some(url.username()),
-                url.password(),
-            ]
-            .into_iter()
-            .flatten()
-        });
-        let header_values = self.headers.iter().map(|(_, value)| value.as_str());
-        url_parts.chain(header_values).chain(self.secret.as_deref())
+    /// the URL, the values of the target's headers and of `other_headers`, and the signing secrets.
+    pub(super) fn secrets(&self, other_headers: &[(String, String)]) -> Vec<String> {
+        let headers = self.headers.iter().chain(other_headers);
+        let mut secrets: Vec<String> = headers.map(|(_, value)| value.clone()).collect();
+        secrets.extend(self.secret.clone());
+        let keys = self.standard_keys.iter().flatten();
+        secrets.extend(keys.map(|key| BASE64_STANDARD.encode(key)));
+        if let Ok(url) = &self.url {
+            let decode = |part: &str| percent_decode_str(part).decode_utf8_lossy().into_owned();
+            let (user, password) = (url.username(), url.password().unwrap_or_default());
+            for part in [url.path(), url.query().unwrap_or_default(), user, password] {
+                secrets.extend([part.to_owned(), decode(part)]);
+            }
+            secrets.extend(url.query_pairs().map(|(_, value)| value.into_owned()));
+            // The credentials as they appear in the `authorization` header.
+            secrets.push(BASE64_STANDARD.encode(decode(&format!("{user}:{password}"))));
+        }
+        secrets
     }
 
     /// Returns the plain signature of `body`, or `None` if the target has no plain secret.
