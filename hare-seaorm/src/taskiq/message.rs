@@ -150,12 +150,13 @@ fn encode_label(json: &str) -> (String, LabelType) {
         Some(b'-' | b'0'..=b'9') => verbatim(LabelType::Int),
         // Send `{"base64": ...}` as `bytes` only if the base64 is valid. The worker would skip the
         // whole task if it could not decode the label.
-        _ => match serde_json::from_str::<BytesLabel>(json) {
+        Some(b'{') => match serde_json::from_str::<BytesLabel>(json) {
             Ok(BytesLabel { base64 }) if BASE64_STANDARD.decode(&base64).is_ok() => {
                 (base64, LabelType::Bytes)
             }
             _ => verbatim(LabelType::Any),
         },
+        _ => verbatim(LabelType::Any),
     }
 }
 
@@ -187,6 +188,7 @@ mod tests {
                 LabelType::Any,
             ),
             ("[1, 2]", "[1, 2]", LabelType::Any),
+            (r#"["mail"]"#, r#"["mail"]"#, LabelType::Any),
             ("null", "null", LabelType::Any),
         ] {
             assert_eq!(encode_label(json), (text.to_owned(), label_type), "{json}");

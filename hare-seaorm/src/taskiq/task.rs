@@ -89,7 +89,8 @@ impl Task {
     /// Adds a label, which brokers, middlewares and the task's `Context` can read.
     ///
     /// Strings, numbers and booleans keep their types. Any other value arrives as a string that
-    /// contains its JSON. If a name is given twice, the last value is used.
+    /// contains its JSON, except for `{"base64": "..."}`, the stored form of
+    /// [`label_bytes`](Self::label_bytes). If a name is given twice, the last value is used.
     ///
     /// The labels `queue_name`, `priority` and `delay` affect delivery. See
     /// [`TaskiqDelivery`](super::TaskiqDelivery).
