@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rdkafka::client::ClientContext;
-use rdkafka::config::ClientConfig;
+use rdkafka::config::{ClientConfig, FromClientConfigAndContext};
 use rdkafka::consumer::ConsumerContext;
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::metadata::Metadata;
@@ -31,6 +31,9 @@ const PURGE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// How long a closing producer may take to send its remaining messages.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The advice for invalid brokers. Errors never quote them, because they can contain a password.
+const BROKERS_ADVICE: &str = "use the form `host1:9092,host2:9092`";
 
 /// Options that we set defaults for, each with the alias that librdkafka also accepts.
 const ALIASES: [(&str, &str); 2] = [
@@ -82,7 +85,7 @@ impl Options {
 
     /// Returns a client configuration with the user's options and the `defaults`. A default is
     /// skipped if the user has set the option, by its name or by its alias.
-    pub(crate) fn config(&self, defaults: &[(&str, &str)]) -> ClientConfig {
+    fn config(&self, defaults: &[(&str, &str)]) -> ClientConfig {
         let is_set = |name: &str| {
             let alias = ALIASES.iter().find(|(option, _)| *option == name);
             self.0.contains_key(name) || alias.is_some_and(|(_, alias)| self.0.contains_key(*alias))
@@ -94,19 +97,37 @@ impl Options {
         self.0.clone().into_iter().chain(defaults).collect()
     }
 
+    fn brokers(&self) -> &str {
+        self.0.get("bootstrap.servers").map_or("", String::as_str)
+    }
+
+    /// Creates a client with these options, which override `defaults`. Unlike librdkafka's errors,
+    /// the error quotes no secret.
+    pub(crate) fn create_client<C: FromClientConfigAndContext<LastError>>(
+        &self,
+        defaults: &[(&str, &str)],
+        context: LastError,
+    ) -> KafkaResult<C> {
+        // librdkafka would treat `user:password@` as part of the host name, and quote it in errors.
+        if self.brokers().contains('@') {
+            let message = format!("the brokers are not valid: {BROKERS_ADVICE}");
+            return Err(KafkaError::ClientCreation(message));
+        }
+        let created = self.config(defaults).create_with_context(context);
+        created.map_err(|error| KafkaError::ClientCreation(self.redacted_message(&error)))
+    }
+
     /// Validates the options and returns a message for each problem. `owner` is the public type
     /// that has the options.
     ///
     /// librdkafka validates options when it creates a client, so this creates a temporary producer.
     /// `bootstrap.servers` is removed for that producer, so it opens no connection.
     pub(crate) fn problems(&self, owner: &str, defaults: &[(&str, &str)]) -> Vec<String> {
-        let brokers = self.0.get("bootstrap.servers").map_or("", String::as_str);
         let is_address = |broker: &str| !broker.trim().is_empty() && !broker.contains('@');
         let mut problems = Vec::new();
-        if !brokers.split(',').all(is_address) {
-            // Do not quote the value: an invalid address can contain a password.
+        if !self.brokers().split(',').all(is_address) {
             problems.push(format!(
-                "the brokers of `{owner}` are not valid: use the form `host1:9092,host2:9092`"
+                "the brokers of `{owner}` are not valid: {BROKERS_ADVICE}"
             ));
         }
         let mut config = self.config(defaults);
@@ -124,8 +145,10 @@ impl Options {
     /// Returns the message of `error`. librdkafka quotes the value of an invalid option, so the
     /// value is redacted if the option may be a secret.
     fn redacted_message(&self, error: &KafkaError) -> String {
-        let KafkaError::ClientConfig(_, text, name, _) = error else {
-            return error.to_string();
+        let (text, name) = match error {
+            KafkaError::ClientConfig(_, text, name, _) => (text, name),
+            KafkaError::ClientCreation(text) => return text.clone(),
+            other => return other.to_string(),
         };
         match self.0.get(name).filter(|value| !value.is_empty()) {
             Some(value) if is_secret(name) => text.replace(value, "[redacted]"),
@@ -316,8 +339,8 @@ impl ProducerCache {
             return Ok(producer.clone());
         }
         let last_error = LastError::default();
-        let config = self.options.config(defaults);
-        let producer: FutureProducer<LastError> = config.create_with_context(last_error.clone())?;
+        let producer: FutureProducer<LastError> =
+            self.options.create_client(defaults, last_error.clone())?;
         Ok(cached.insert(Producer::new(producer, last_error)).clone())
     }
 

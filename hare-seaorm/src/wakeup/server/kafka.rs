@@ -234,8 +234,8 @@ impl Cluster {
     where
         C: FromClientConfigAndContext<LastError> + Send,
     {
-        let config = self.producers.options.config(defaults);
-        let client = config.create_with_context(LastError::default());
+        let options = &self.producers.options;
+        let client = options.create_client(defaults, LastError::default());
         client.map(Detached::new).map_err(WakeupError::new)
     }
 
