@@ -1,5 +1,7 @@
 //! Publishes events to NATS JetStream and waits for the streams to acknowledge them.
 
+mod connect;
+
 use std::error::Error as StdError;
 use std::fmt;
 use std::future::poll_fn;
@@ -12,13 +14,13 @@ use async_nats::connection::State;
 use async_nats::jetstream::context::{PublishAckFuture, PublishError, PublishErrorKind};
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::{self, Context, ErrorCode};
-use async_nats::{Client, ConnectOptions, HeaderMap, HeaderName, HeaderValue, ServerAddr};
+use async_nats::{Client, HeaderMap, HeaderName, HeaderValue};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use percent_encoding::percent_decode_str;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
+use self::connect::{connect, parse_addresses};
 use super::batch::{fail_all, in_order};
 use super::cloud_events::Content;
 use super::header_filter::HeaderFilter;
@@ -27,13 +29,9 @@ use super::limits::response_timeout;
 use super::{
     BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deduplication_id, deliver_one,
 };
-use crate::delivery::tls::install_default_crypto_provider;
 use crate::error::ConfigError;
 use crate::logs::Chain;
 use crate::outbox::OutboxEvent;
-
-/// The interval between pings. The client drops a connection that is silent for three intervals.
-const PING_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How often a batch checks that its connection is still up. This is also the delay before retrying
 /// a message that the client rejected because too many acknowledgements were pending.
@@ -120,7 +118,7 @@ impl NatsDelivery {
     /// Creates a delivery for the server at `nats://[user:password@]host[:port]`.
     ///
     /// A token can replace the user and password. Use `tls://` to require TLS. For a cluster,
-    /// separate the URLs with commas.
+    /// separate the URLs with commas. They are tried in a random order until one connects.
     ///
     /// The delivery connects when it sends the first event, and reconnects if the connection is
     /// lost.
@@ -313,33 +311,6 @@ impl Server {
             let _ = context.client().drain().await;
         }
     }
-}
-
-/// Connects to one of the comma-separated `urls`, with the first credentials found in them.
-async fn connect(urls: &str) -> Result<Client, async_nats::Error> {
-    install_default_crypto_provider();
-    let addresses = parse_addresses(urls)?;
-    // Allow the client only one reconnect attempt, because the delivery replaces a lost connection
-    // itself. The client buffers messages while it is disconnected. If it reconnected much later,
-    // it would send messages that the delivery has already reported as undelivered.
-    let options = ConnectOptions::new()
-        .ping_interval(PING_INTERVAL)
-        .max_reconnects(1);
-    // The client ignores credentials in a URL, so pass them as options.
-    let decode = |part: &str| percent_decode_str(part).decode_utf8_lossy().into_owned();
-    let credentials = addresses
-        .iter()
-        .find_map(|address| Some((address.username()?, address.password())));
-    let options = match credentials {
-        Some((user, Some(password))) => options.user_and_password(decode(user), decode(password)),
-        Some((token, None)) => options.token(decode(token)),
-        None => options,
-    };
-    Ok(options.connect(addresses).await?)
-}
-
-fn parse_addresses(urls: &str) -> std::io::Result<Vec<ServerAddr>> {
-    urls.split(',').map(|url| url.trim().parse()).collect()
 }
 
 fn is_connected(client: &Client) -> bool {
