@@ -40,7 +40,7 @@ fn all() -> Vec<Box<dyn OutboxDelivery>> {
             .build(),
     );
     let secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
-    let kafka = KafkaDelivery::new("kafka-1:9092,kafka-2:9092").topic("shop-events");
+    let kafka = KafkaDelivery::new("kafka-1:9092,kafka-2:9092").topic_per_entity();
     let rabbitmq =
         RabbitMqDelivery::new("amqp://user:password@localhost:5672/%2f").exchange("events");
     let nats = NatsDelivery::new("nats://user:password@localhost:4222").subject_prefix("events");

@@ -52,7 +52,7 @@ fn blocks(page: &str) -> Vec<(usize, String)> {
 fn every_block_of_code_is_in_a_source_that_is_run() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut sources = Vec::new();
-    for folder in ["tests/manual", "examples"] {
+    for folder in ["tests/manual", "tests/transports", "examples"] {
         files(&root.join(folder), &[".rs", ".py"], &mut sources);
     }
     let sources: Vec<String> = sources

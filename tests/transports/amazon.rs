@@ -17,6 +17,7 @@ use serde_json::json;
 
 use crate::deduplication::replays_arrive_and_retries_do_not;
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
+use crate::ordering::{assert_no_warning, assert_one_warning, events_of};
 
 const MAX_MESSAGE_SIZE: usize = 100_000;
 
@@ -407,4 +408,17 @@ fn invalid_options_are_rejected() {
     assert_rejects_pattern(&queue.forward_headers(["trace*"]));
     let topic = SnsDelivery::new(client!(aws_sdk_sns, moto()), "arn:aws:sns:eu-central-1:1:a");
     assert_rejects_pattern(&topic.forward_headers(["trace*"]));
+}
+
+#[tokio::test]
+async fn a_second_event_of_a_key_without_fifo_is_reported_once() {
+    let events = events_of(["a", "a"]);
+    let fifo = Queue::new(true).await;
+    assert_no_warning(&fifo.delivery(), &events).await;
+    assert_no_warning(&topic_for(&fifo).await, &events).await;
+    let standard = Queue::new(false).await;
+    // A retry is not a second event.
+    assert_no_warning(&standard.delivery(), &events[..1]).await;
+    assert_one_warning(&standard.delivery(), &events, &[&standard.url, "FIFO"]).await;
+    assert_one_warning(&topic_for(&standard).await, &events, &["arn:", "FIFO"]).await;
 }

@@ -30,13 +30,14 @@ use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 use sea_orm::{DatabaseConnection, DbBackend};
 
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
+use crate::ordering::{assert_no_warning, assert_one_warning, events_of};
 
 /// The timeout for operations that are expected to succeed.
 const MINUTE: Duration = Duration::from_secs(60);
 
 type DeliveryResult = Result<Receipt, DeliveryError>;
 
-fn brokers() -> String {
+pub(crate) fn brokers() -> String {
     let url = std::env::var("HARE_TEST_KAFKA_URL")
         .unwrap_or_else(|_| "kafka://127.0.0.1:9092".to_owned());
     url.trim_start_matches("kafka://").to_owned()
@@ -54,7 +55,7 @@ fn admin(brokers: &str) -> AdminClient<DefaultClientContext> {
 }
 
 /// Creates a topic, and retries until the broker is available.
-async fn create(brokers: &str, topic: &str, partitions: i32) {
+pub(crate) async fn create(brokers: &str, topic: &str, partitions: i32) {
     let admin = admin(brokers);
     let options = AdminOptions::new().request_timeout(Some(Duration::from_secs(5)));
     let new = NewTopic::new(topic, partitions, TopicReplication::Fixed(1));
@@ -78,7 +79,7 @@ async fn create(brokers: &str, topic: &str, partitions: i32) {
 /// Returns a consumer of all partitions of a topic, from the beginning. There may be more
 /// partitions than were requested, because the broker creates a topic automatically if a producer
 /// uses it first.
-fn reader(brokers: &str, topic: &str) -> StreamConsumer {
+pub(crate) fn reader(brokers: &str, topic: &str) -> StreamConsumer {
     let reader: StreamConsumer = config(brokers).create().unwrap();
     let metadata = reader.fetch_metadata(Some(topic), MINUTE).unwrap();
     let mut assigned = TopicPartitionList::new();
@@ -91,7 +92,7 @@ fn reader(brokers: &str, topic: &str) -> StreamConsumer {
     reader
 }
 
-async fn next(reader: &StreamConsumer) -> OwnedMessage {
+pub(crate) async fn next(reader: &StreamConsumer) -> OwnedMessage {
     loop {
         // Errors are connection errors, after which the consumer reconnects.
         if let Ok(message) = reader.recv().await {
@@ -841,4 +842,114 @@ async fn relays_are_woken_again_after_a_restart_of_the_broker() {
         within(woken).await;
     }
     within(relay.stop()).await;
+}
+
+#[tokio::test]
+async fn client_errors_omit_secrets_even_without_a_check() {
+    let event = event("a", &1);
+    let delivery = KafkaDelivery::new("127.0.0.1:1").option("sasl.pasword", "hidden");
+    let wakeup = KafkaWakeup::new("127.0.0.1:1").option("sasl.pasword", "hidden");
+    // The unknown option ensures that no client is created, so this name is never resolved.
+    let with_password = KafkaDelivery::new("me:hidden@127.0.0.1:1").option("unknown", "1");
+    let (db, signals) = Default::default();
+    let errors = [
+        format!("{:?}", delivery.deliver(&event).await),
+        format!("{:?}", wakeup.listen(&db, &signals).await),
+        format!("{:?}", with_password.deliver(&event).await),
+    ];
+    for (error, part) in errors
+        .iter()
+        .zip(["sasl.pasword", "sasl.pasword", "brokers"])
+    {
+        assert!(
+            error.contains(part) && !error.contains("hidden"),
+            "{errors:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_key_in_two_topics_is_reported_once() {
+    let (first, second) = (unique_name(), unique_name());
+    create(&brokers(), &first, 1).await;
+    create(&brokers(), &second, 1).await;
+    let events = events_of([&first, &second]);
+    assert_no_warning(&KafkaDelivery::new(brokers()).topic(&first), &events).await;
+    let delivery = KafkaDelivery::new(brokers());
+    assert_no_warning(&delivery, &events_of([&first, &first])).await;
+    assert_one_warning(&delivery, &events, &[&first, &second, "topic_per_entity"]).await;
+}
+
+#[tokio::test]
+async fn topic_per_entity_sends_every_operation_to_one_topic() {
+    let entity = unique_name();
+    create(&brokers(), &entity, 3).await;
+    let reader = reader(&brokers(), &entity);
+    let delivery: &dyn OutboxDelivery = &KafkaDelivery::new(brokers()).topic_per_entity();
+    let events = [".inserted", ".snapshot", ".updated", ".deleted", ""]
+        .map(|suffix| event(&format!("{entity}{suffix}"), &1));
+    assert_no_warning(delivery, &events).await;
+    for event in &events {
+        let arrived = arrived(&within(next(&reader)).await);
+        assert_eq!(arrived.header("hare-outbox-topic"), Some(&*event.topic));
+        assert_eq!(
+            delivery.receiver_of(&event.topic),
+            delivery.receiver_of(&entity)
+        );
+    }
+    for other in ["a.paid", "a.undeleted", "adeleted", "a.deleted.v2"] {
+        assert_ne!(delivery.receiver_of(other), delivery.receiver_of("a"));
+    }
+}
+
+#[tokio::test]
+async fn encode_with_sets_the_record_and_fails_only_its_own_event() {
+    let topic = unique_name();
+    create(&brokers(), &topic, 1).await;
+    let reader = reader(&brokers(), &topic);
+    let delivery = KafkaDelivery::new(brokers())
+        .topic(&topic)
+        .forward_headers(FORWARDED)
+        .encode_with(|event: &outbox::Model, record| {
+            match event.topic.as_str() {
+                "error" => return Err("no schema".into()),
+                "panic" => panic!("no schema"),
+                "binary" => {
+                    record.key = Some(vec![0, 254]);
+                    record.value = Some(vec![0, 255]);
+                    record.headers = vec![("schema".to_owned(), vec![200])];
+                }
+                _ => {}
+            }
+            Ok(())
+        });
+    let events = ["error", "panic", "binary", "unchanged"]
+        .map(|topic| with_mixed_headers(with_key(topic, topic, 7)));
+    let results = send(&delivery, &events).await;
+    for result in &results[..2] {
+        assert!(is_failed(result) && format!("{result:?}").contains("no schema"));
+    }
+    assert!(results[2..].iter().all(Result::is_ok), "{results:?}");
+
+    let binary = within(next(&reader)).await;
+    assert_eq!(binary.key().unwrap(), [0, 254]);
+    assert_eq!(binary.payload().unwrap(), [0, 255]);
+    let header = binary.headers().unwrap().get(0);
+    assert_eq!((header.key, header.value), ("schema", Some(&[200][..])));
+    let unchanged = arrived(&within(next(&reader)).await);
+    assert_filtered(&unchanged);
+    assert_eq!(unchanged.key.unwrap(), "unchanged");
+    assert_eq!(unchanged.body, "7");
+}
+
+#[tokio::test]
+async fn encode_with_for_another_outbox_is_rejected() {
+    use hare_seaorm_tests::shop::outbox::billing;
+
+    let delivery = KafkaDelivery::new(brokers()).encode_with(|_: &billing::Model, _| Ok(()));
+    let error = OutboxDelivery::<outbox::Model>::check(&delivery).unwrap_err();
+    assert!(error.to_string().contains("another outbox"), "{error}");
+    assert!(is_failed(
+        &delivery.deliver(&event(&unique_name(), &1)).await
+    ));
 }

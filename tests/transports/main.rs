@@ -8,14 +8,17 @@
 
 mod amazon;
 mod cloud_events;
+mod compacted_topic;
 mod databases;
 mod deduplication;
 mod headers;
 mod inbox;
 mod kafka;
+mod logs;
 mod missed;
 mod nats;
 mod node;
+mod ordering;
 mod rabbitmq;
 mod redis;
 mod redis_cluster;

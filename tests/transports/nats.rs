@@ -23,6 +23,7 @@ use tokio::sync::Mutex;
 
 use crate::deduplication::replays_arrive_and_retries_do_not;
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
+use crate::ordering::{assert_no_warning, assert_one_warning, events_of};
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -546,4 +547,57 @@ async fn killing_the_server_neither_loses_nor_reorders_acknowledged_events() {
     for number in 0..events.len() {
         assert_eq!(next(&mut arriving).await.body, number.to_string());
     }
+}
+
+#[tokio::test]
+async fn one_attempt_tries_every_url() {
+    let server = NatsServer::start().await;
+    server.stream(with_subjects("a")).await;
+    let refusing = tokio::net::TcpSocket::new_v4().unwrap();
+    refusing.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let urls = format!(
+        "nats://{},nats://{},{}",
+        refusing.local_addr().unwrap(),
+        silent.local_addr().unwrap(),
+        server.url()
+    );
+    // Each delivery tries the URLs in a random order.
+    let attempts =
+        (0..12).map(|_| async { NatsDelivery::new(&urls).deliver(&event("a", &1)).await });
+    let results = within(join_all(attempts)).await;
+    assert!(results.iter().all(Result::is_ok), "{results:?}");
+}
+
+#[tokio::test]
+async fn one_tls_url_requires_tls_for_every_url() {
+    let server = NatsServer::start().await;
+    server.stream(with_subjects("a")).await;
+    let urls = format!("{},tls://127.0.0.1:{}", server.url(), server.port);
+    let error = error_of(&NatsDelivery::new(urls), "a").await;
+    assert!(error.is_unavailable(), "{error}");
+}
+
+#[tokio::test]
+async fn the_clients_debug_log_omits_secrets() {
+    let server = NatsServer::start().await;
+    server.stream(with_subjects("a")).await;
+    crate::logs::listen();
+    for credentials in ["me:hidden", "hidden"] {
+        let delivery = NatsDelivery::new(format!("nats://{credentials}@127.0.0.1:{}", server.port));
+        within(delivery.deliver(&event("a", &1))).await.unwrap();
+    }
+    assert!(!crate::logs::containing(&server.port.to_string()).is_empty());
+    assert_eq!(crate::logs::containing("hidden"), [""; 0]);
+}
+
+#[tokio::test]
+async fn a_key_in_two_streams_is_reported_once() {
+    let server = NatsServer::start().await;
+    let first = server.stream(with_subjects("a.>")).await;
+    let second = server.stream(with_subjects("b.>")).await;
+    let names = [&first, &second].map(|stream| stream.cached_info().config.name.as_str());
+    let delivery = NatsDelivery::new(server.url());
+    assert_no_warning(&delivery, &events_of(["a.inserted", "a.deleted"])).await;
+    assert_one_warning(&delivery, &events_of(["a.inserted", "b.deleted"]), &names).await;
 }

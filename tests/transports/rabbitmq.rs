@@ -37,6 +37,7 @@ use tokio::sync::Mutex;
 
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
 use crate::node::{Forwarder, Node};
+use crate::ordering::{assert_no_warning, assert_one_warning, events_of};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 
@@ -979,4 +980,16 @@ async fn has_queues_yet(exchange: &str) -> bool {
         .exchange_declare(exchange.into(), kind, passive, none)
         .await;
     found.is_ok() && has_queues(exchange).await
+}
+
+#[tokio::test]
+async fn a_key_in_two_queues_is_reported_once() {
+    let (first, second) = (Queue::new().await, Queue::new().await);
+    let exchange = unique_name();
+    first.bind(&exchange).await;
+    let events = events_of([&first.name, &second.name]);
+    let delivery = || RabbitMqDelivery::new(&url());
+    assert_no_warning(&delivery().exchange(exchange), &events).await;
+    assert_no_warning(&delivery().routing_key(&first.name), &events).await;
+    assert_one_warning(&delivery(), &events, &[&first.name, &second.name]).await;
 }

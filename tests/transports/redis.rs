@@ -29,6 +29,7 @@ use serde_json::value::RawValue;
 use uuid::Uuid;
 
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
+use crate::ordering::{assert_no_warning, assert_one_warning, events_of};
 use crate::redis_server::{RedisServer, connect};
 
 /// The timeout for operations that are expected to succeed.
@@ -983,4 +984,15 @@ async fn each_stream_of_a_cluster_gets_its_events_in_order() {
         error.is_unavailable() && error.to_string().contains("`ClusterConnection`")
     };
     assert!(refused.iter().all(names_the_fix), "{refused:?}");
+}
+
+#[tokio::test]
+async fn a_key_in_two_streams_is_reported_once() {
+    let (first, second) = (unique_name(), unique_name());
+    let events = events_of([&first, &second]);
+    let delivery = || RedisStreamsDelivery::new(url());
+    assert_no_warning(&delivery().stream(&first), &events).await;
+    assert_one_warning(&delivery(), &events, &[&first, &second, "`stream`"]).await;
+    let mut connection = connect(&url()).await.unwrap();
+    let _: () = connection.del(&[first, second]).await.unwrap();
 }

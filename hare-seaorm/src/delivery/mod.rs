@@ -28,6 +28,15 @@ mod memory;
 #[cfg(feature = "nats")]
 mod nats;
 mod one_by_one;
+#[cfg(any(
+    feature = "kafka",
+    feature = "nats",
+    feature = "rabbitmq",
+    feature = "redis",
+    feature = "sns",
+    feature = "sqs"
+))]
+pub(crate) mod ordering;
 #[cfg(feature = "rabbitmq")]
 pub(crate) mod rabbitmq;
 mod receipt;
@@ -64,7 +73,7 @@ pub(crate) use gate::{BatchGate, BatchPermit};
 pub(crate) use guard::deliver_traced_batch;
 pub use headers::HeaderNames;
 #[cfg(feature = "kafka")]
-pub use kafka::KafkaDelivery;
+pub use kafka::{KafkaDelivery, KafkaRecord};
 pub use limits::BatchLimits;
 pub(crate) use limits::SendControl;
 pub use memory::MemoryDelivery;

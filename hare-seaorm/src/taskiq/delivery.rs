@@ -12,6 +12,7 @@ use redis::{Cmd, Value};
 
 use super::message::TaskMessage;
 use crate::delivery::header_filter::HeaderFilter;
+use crate::delivery::ordering::OrderMonitor;
 use crate::delivery::rabbitmq::amqp::{
     Broker, MAX_NAME_LEN, Message, PERSISTENT, Publisher, name_problem, short_string,
 };
@@ -59,6 +60,9 @@ const RABBITMQ_ROUTING_HEADERS: [&str; 2] = ["CC", "BCC"];
 /// | `priority` | RabbitMQ | Sets the message priority, from 0 to 255 |
 /// | `delay` | RabbitMQ | Holds the task in the [`delay_queue`](Self::delay_queue) for that many seconds |
 ///
+/// These labels can reorder the tasks of an ordering key. The delivery logs
+/// `hare.order_not_preserved` once if it sends a key to a second queue or with a second priority.
+///
 /// To delay a task on any broker, set [`not_before`](crate::OutboxMessage::not_before) on its
 /// event.
 #[doc(alias = "python", alias = "task queue")]
@@ -71,6 +75,7 @@ pub struct TaskiqDelivery {
     routes_by_label: bool,
     /// Selects the headers that become labels. `None` sends no headers.
     headers: Option<HeaderNames>,
+    order: OrderMonitor,
 }
 
 /// The kind of taskiq broker, with the client that connects to it.
@@ -153,6 +158,9 @@ impl TaskiqDelivery {
             delay_queue: None,
             routes_by_label: false,
             headers: None,
+            order: OrderMonitor::new(
+                "give the tasks of a key the same `queue_name`, `priority` and `delay` labels",
+            ),
         }
     }
 
@@ -251,6 +259,7 @@ impl TaskiqDelivery {
     fn redis_command<M: OutboxEvent>(&self, event: &M) -> Result<Cmd, DeliveryError> {
         let task = self.build_task(event)?;
         let queue = task.label(QUEUE_LABEL).unwrap_or(&self.queue);
+        self.order.record(event, queue);
         if let Transport::RedisList(_) = self.transport {
             // Workers pop from the right, so pushing on the left keeps the tasks in order.
             return Ok(Cmd::lpush(queue, task.to_json()?));
@@ -338,6 +347,13 @@ impl TaskiqDelivery {
                      delay the event with `not_before`",
                 )
             })?;
+        }
+        match properties.priority() {
+            None => self.order.record(event, routing_key),
+            Some(priority) => {
+                let destination = format!("{routing_key} (priority {priority})");
+                self.order.record(event, &destination);
+            }
         }
         let message = Message::new(&id, routing_key, properties, task.to_json()?)?;
         Ok((route, message))

@@ -11,7 +11,7 @@ use hare_seaorm::testing::event;
 use hare_seaorm::{
     Error, OutboxDelivery, OutboxMessage, OutboxRelay, TaskiqDelivery, begin, outbox,
 };
-use hare_seaorm_tests::{Backend, TestDb, on_every_broker, within};
+use hare_seaorm_tests::{Backend, TestDb, on_every_broker, unique_name, within};
 use lapin::message::BasicGetMessage;
 use lapin::options::{BasicAckOptions, BasicGetOptions};
 use redis::streams::StreamRangeReply;
@@ -20,6 +20,7 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use crate::headers::{FORWARDED, assert_rejects_pattern, with_mixed_headers};
+use crate::ordering::{assert_no_warning, assert_one_warning};
 use crate::rabbitmq;
 use crate::redis::url as redis_url;
 use crate::redis_server::connect;
@@ -79,6 +80,7 @@ async fn a_worker_executes_a_task_after_its_commit_and_never_after_a_rollback(
         .label("yes", true)
         .label("no", false)
         .label_bytes("raw", [0, 255])
+        .label("tags", ["mail"])
         .label("other", [1, 2]);
     let task_id = enqueue_task(&txn, task).await.unwrap().event.id;
     txn.commit().await.unwrap();
@@ -94,6 +96,7 @@ async fn a_worker_executes_a_task_after_its_commit_and_never_after_a_rollback(
             "text": ["str", "é 5"], "whole": ["int", -5], "part": ["float", 1.5],
             "yes": ["bool", true], "no": ["bool", false],
             "raw": ["bytes", [0, 255]], "other": ["str", "[1,2]"],
+            "tags": ["str", r#"["mail"]"#],
         },
     });
     assert_eq!(call, expected);
@@ -488,4 +491,29 @@ fn invalid_options_are_rejected() {
             "{error}"
         );
     }
+}
+
+#[tokio::test]
+async fn a_label_that_reorders_a_key_is_reported_once() {
+    let tasks = |labels: Value| {
+        [labels, json!({})].map(|labels| event(TOPIC, &json!({"name": "a", "labels": labels})))
+    };
+    let (name, queue) = (unique_name(), rabbitmq::Queue::new().await);
+    let rerouted = tasks(json!({"queue_name": queue.name}));
+    let prioritized = tasks(json!({"priority": 5}));
+    let delayed = tasks(json!({"delay": 60}));
+
+    let list = TaskiqDelivery::redis_list(redis_url()).queue(&name);
+    assert_no_warning(&list, &prioritized).await;
+    assert_one_warning(&list, &rerouted, &[&name, &queue.name]).await;
+    let mut connection = connect(&redis_url()).await.unwrap();
+    let delete = redis::Cmd::del(&[&name, &queue.name]);
+    delete.exec_async(&mut connection).await.unwrap();
+
+    queue.bind(&name).await;
+    let amqp = || TaskiqDelivery::rabbitmq(&rabbitmq::url()).exchange(&name);
+    assert_no_warning(&amqp(), &rerouted).await;
+    assert_one_warning(&amqp().queue_by_label(), &rerouted, &[&queue.name]).await;
+    assert_one_warning(&amqp(), &prioritized, &["priority 5"]).await;
+    assert_one_warning(&amqp().delay_queue(&queue.name), &delayed, &[&queue.name]).await;
 }

@@ -9,7 +9,7 @@ mod throttling;
 use std::time::Duration;
 
 use hare_seaorm::delivery::BatchLimits;
-use hare_seaorm::delivery::webhook::Target;
+use hare_seaorm::delivery::webhook::{Target, Url};
 use hare_seaorm::json::JsonText;
 use hare_seaorm::testing::deliveries::{Arrived, TestedDelivery};
 use hare_seaorm::testing::event;
@@ -405,4 +405,116 @@ async fn all_invalid_options_are_reported_together_without_secrets() {
     assert_eq!(error.problems.len(), 9, "{error}");
     let shown = format!("{error} {delivery:?}");
     assert!(!shown.contains("hidden"), "{shown}");
+}
+
+#[tokio::test]
+async fn a_clone_uses_its_own_client_settings() {
+    let receiver = Receiver::new().await;
+    let original = WebhookDelivery::new(receiver.url("/"));
+    for name in ["first", "second"] {
+        let clone = original
+            .clone()
+            .client(move |client| client.user_agent(name));
+        send(&clone, &event("a", &1)).await;
+        assert_eq!(receiver.next().await.event.header("user-agent"), Some(name));
+    }
+    send(&original, &event("a", &1)).await;
+    let arrived = receiver.next().await.event;
+    assert!(
+        arrived
+            .header("user-agent")
+            .unwrap()
+            .starts_with("hare-seaorm/")
+    );
+}
+
+#[tokio::test]
+async fn a_clone_shares_connections_unless_its_timeout_or_policy_differs() {
+    let receiver = Receiver::new().await;
+    let (built, clients) = std::sync::mpsc::channel();
+    let original = WebhookDelivery::new(receiver.url("/")).client(move |client| {
+        built.send(()).unwrap();
+        client
+    });
+    let allow = |_: Url| std::future::ready(true);
+    let mut new_clients = Vec::new();
+    for clone in [
+        original.clone(),
+        original.clone().header("x-shop", "7"),
+        original.clone().time_limit(Duration::from_secs(50)),
+        original.clone().allows_url(allow),
+    ] {
+        send(&clone, &event("a", &1)).await;
+        new_clients.push(clients.try_iter().count());
+    }
+    assert_eq!(new_clients, [1, 0, 1, 1]);
+}
+
+#[tokio::test]
+async fn a_report_omits_secrets_that_the_receiver_echoes() {
+    const STANDARD_KEY: &str = "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
+    for status in [200, 401] {
+        let receiver = Receiver::responding(move |request| {
+            let header = |name| request.event.header(name).unwrap();
+            let echoed = [
+                header("x-token"),
+                &header("x-token").replace('/', "\\/"),
+                header("authorization").trim_start_matches("Basic "),
+                "p@ssword",
+                "query-token",
+                "plain-secret",
+                STANDARD_KEY,
+            ];
+            (status, format!("got\n{}", echoed.join(",")))
+        })
+        .await;
+        let url = format!(
+            "http://me:p%40ssword@{}/?a=1&key=query-token",
+            receiver.address
+        );
+        let target = Target::new(url)
+            .secret("plain-secret")
+            .standard_secret(format!("whsec_{STANDARD_KEY}"));
+        let delivery = WebhookDelivery::new(target)
+            .header("x-token", "header/token")
+            .reports_to("result");
+        let result = format!("{:?}", within(delivery.deliver(&event("a", &1))).await);
+        let body = format!("got\n{}", ["[redacted]"; 7].join(","));
+        assert!(result.contains(&format!("{body:?}")), "{result}");
+    }
+}
+
+#[tokio::test]
+async fn forwarding_headers_to_customers_without_an_allow_list_is_reported_once() {
+    async fn warnings(delivery: impl OutboxDelivery, headers: &serde_json::Value) -> Vec<String> {
+        crate::logs::listen();
+        let events = [with_headers(headers.clone()), with_headers(headers.clone())];
+        let limits = BatchLimits::new(1, Duration::from_secs(30));
+        let results = within(delivery.deliver_batch(&events, limits)).await;
+        assert!(results.iter().all(Result::is_ok), "{results:?}");
+        crate::logs::containing("hare.headers_forwarded")
+    }
+    let receiver = Receiver::new().await;
+    let customers = || {
+        let target = Target::new(receiver.url("/"));
+        WebhookDelivery::with_target(move |_: outbox::Model| {
+            std::future::ready(Ok::<_, std::io::Error>(target.clone()))
+        })
+    };
+    let private = json!({"actor": "hidden"});
+    let public = json!({"traceparent": "00-1", "hare-outbox-replay": true});
+    let wrapped = hare_seaorm::Receiver::new("customers", customers()).forward_headers(["actor"]);
+    for lines in [
+        warnings(customers(), &public).await,
+        warnings(customers().forward_headers(["actor"]), &private).await,
+        warnings(wrapped, &private).await,
+        warnings(WebhookDelivery::new(receiver.url("/")), &private).await,
+    ] {
+        assert_eq!(lines, [""; 0]);
+    }
+    let lines = warnings(customers(), &private).await;
+    assert!(
+        matches!(&lines[..], [line] if line.contains("actor") && !line.contains("hidden")),
+        "{lines:?}"
+    );
 }

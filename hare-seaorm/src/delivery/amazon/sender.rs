@@ -13,6 +13,7 @@ use super::message::Message;
 use super::service::{SendResult, Service};
 use crate::delivery::batch::{DeliveryResult, in_order, split_failures};
 use crate::delivery::limits::response_timeout;
+use crate::delivery::ordering::OrderMonitor;
 use crate::delivery::{BatchLimits, DeliveryError, HeaderNames, Receipt};
 use crate::outbox::OutboxEvent;
 
@@ -28,6 +29,7 @@ pub(super) struct BatchSender<S> {
     /// The queue URL or the topic ARN.
     pub(super) destination: String,
     pub(super) names: HeaderNames,
+    order: OrderMonitor,
 }
 
 impl<S: Service> BatchSender<S> {
@@ -36,6 +38,7 @@ impl<S: Service> BatchSender<S> {
             service,
             destination,
             names: HeaderNames::default(),
+            order: OrderMonitor::for_unordered_destination("use a FIFO queue or topic"),
         }
     }
 
@@ -172,6 +175,9 @@ impl<S: Service> Batch<'_, S> {
             return Err(self.sender.delivery_error(error.clone()));
         }
         self.limits.check_may_start(event)?;
+        if !self.sender.is_fifo() {
+            self.sender.order.record(event, &self.sender.destination);
+        }
         Message::from_event(event, &self.sender.names, self.sender.is_fifo())
     }
 

@@ -284,10 +284,9 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
             .encoder
             .encode(&self.events[index])
             .map_err(EnqueueError::Failed)?;
-        let mut record = FutureRecord::to(encoded.topic)
-            .payload(encoded.value.as_bytes())
-            .headers(encoded.headers);
-        record.key = encoded.key.map(str::as_bytes);
+        let mut record = FutureRecord::to(encoded.topic).headers(encoded.headers);
+        record.key = encoded.key.as_deref();
+        record.payload = encoded.value.as_deref();
         let enqueued = self.producer.client.send(record);
         enqueued.map_err(|error| match error.rdkafka_error_code() {
             Some(Code::QueueFull) => EnqueueError::QueueFull,

@@ -8,6 +8,7 @@ pub(crate) mod client;
 mod error;
 mod record;
 
+use std::error::Error as StdError;
 use std::fmt;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
@@ -18,9 +19,11 @@ use rdkafka::producer::FutureProducer;
 
 use self::batch::{Batch, PRODUCER_DEFAULTS};
 use self::client::{Options, ProducerCache, topic_problem};
-use self::record::RecordEncoder;
+pub use self::record::KafkaRecord;
+use self::record::{Hook, RecordEncoder, TopicMapping};
 use super::batch::fail_all;
 use super::header_filter::HeaderFilter;
+use super::ordering::OrderMonitor;
 use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, deliver_one};
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
@@ -36,7 +39,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// # async fn start(db: sea_orm::DatabaseConnection) -> Result<(), Box<dyn std::error::Error>> {
 /// let delivery = KafkaDelivery::new("kafka-1:9092,kafka-2:9092")
 ///     .option("compression.type", "gzip")
-///     .topic("shop-events");
+///     .topic_per_entity();
 /// let relay = OutboxRelay::new(db, delivery).start()?;
 /// # relay.stop().await;
 /// # Ok(())
@@ -44,10 +47,20 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// ```
 ///
 /// The message value is the unmodified payload. The message key is the ordering key, if the event
-/// has one, so all events of a key go to the same partition. The partitioner is compatible with the
-/// Java client's. The [event's headers](super::HeaderNames) are sent in UTF-8.
+/// has one. The [event's headers](super::HeaderNames) are sent in UTF-8. To change any of these,
+/// use [`encode_with`](Self::encode_with).
 ///
 /// The delivery does not create topics, but the brokers may create them automatically.
+///
+/// # Ordering
+///
+/// Within one Kafka topic, the events of a key go to the same partition, in order. The partitioner
+/// is compatible with the Java client's.
+///
+/// Kafka keeps no order between topics. **By default, a captured row's insert, update and delete go
+/// to three topics**, so a consumer can get the delete before the insert. To prevent this, call
+/// [`topic_per_entity`](Self::topic_per_entity) or [`topic`](Self::topic). The delivery logs
+/// `hare.order_not_preserved` once if it sends a key to a second topic.
 ///
 /// # Delivery guarantees
 ///
@@ -88,6 +101,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 pub struct KafkaDelivery {
     producers: ProducerCache,
     encoder: RecordEncoder,
+    order: OrderMonitor,
 }
 
 impl fmt::Debug for KafkaDelivery {
@@ -95,7 +109,7 @@ impl fmt::Debug for KafkaDelivery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("KafkaDelivery")
             .field("options", &self.producers.options)
-            .field("topic", &self.encoder.fixed_topic)
+            .field("topic", &self.encoder.topics)
             .field("headers", &self.encoder.names)
             .finish_non_exhaustive()
     }
@@ -134,6 +148,9 @@ impl KafkaDelivery {
         Self {
             producers,
             encoder: RecordEncoder::default(),
+            order: OrderMonitor::new(
+                "send them to one Kafka topic, with `KafkaDelivery::topic_per_entity` or `topic`",
+            ),
         }
     }
 
@@ -143,7 +160,67 @@ impl KafkaDelivery {
     /// hyphens. Without a fixed topic, an event fails if its own topic is not a valid name.
     #[must_use]
     pub fn topic(mut self, name: impl Into<String>) -> Self {
-        self.encoder.fixed_topic = Some(name.into());
+        self.encoder.topics = TopicMapping::Fixed(name.into());
+        self
+    }
+
+    /// Sends all changes of an entity to one Kafka topic, which keeps each row's events in order.
+    ///
+    /// The Kafka topic is the event's topic without a final `.inserted`, `.updated`, `.deleted` or
+    /// `.snapshot`, so `shop.order.updated` goes to `shop.order`. The rule also applies to custom
+    /// events. Any other topic is unchanged, and the topic header always has the event's topic.
+    ///
+    /// Of this method and [`topic`](Self::topic), the last call applies.
+    #[doc(alias = "topic per table", alias = "ordering")]
+    #[must_use]
+    pub fn topic_per_entity(mut self) -> Self {
+        self.encoder.topics = TopicMapping::PerEntity;
+        self
+    }
+
+    /// Sets a function that determines the key, value and headers of each message, for example to
+    /// send tombstones, Avro or Protobuf.
+    ///
+    /// `encode` gets the event and the record that the delivery would otherwise send. `M` is the
+    /// model of the relay's outbox. The relay refuses to start with any other type.
+    ///
+    /// ```
+    /// use hare_seaorm::{KafkaDelivery, outbox};
+    ///
+    /// let delivery = KafkaDelivery::new("kafka-1:9092")
+    ///     .topic_per_entity()
+    ///     .encode_with(|event: &outbox::Model, record| {
+    ///         if event.topic.ends_with(".deleted") {
+    ///             record.value = None;
+    ///         }
+    ///         Ok(())
+    ///     });
+    /// # drop(delivery);
+    /// ```
+    ///
+    /// Two events stay in order only if they have the same ordering key and the same record key.
+    ///
+    /// The function can run several times for an event, and must not block. An error or a panic
+    /// fails only that event. Return a [`permanent`](DeliveryError::permanent) error to make it a
+    /// dead letter immediately. The error is logged and stored, so keep payloads out of it.
+    #[doc(
+        alias = "serializer",
+        alias = "tombstone",
+        alias = "Avro",
+        alias = "Protobuf"
+    )]
+    #[must_use]
+    pub fn encode_with<M, F>(mut self, encode: F) -> Self
+    where
+        M: OutboxEvent,
+        F: Fn(&M, &mut KafkaRecord) -> Result<(), Box<dyn StdError + Send + Sync>>
+            + Send
+            + Sync
+            + 'static,
+    {
+        let hook: Hook<M> =
+            Box::new(move |event, record| encode(event, record).map_err(DeliveryError::from_any));
+        self.encoder.hook = Some(Box::new(hook));
         self
     }
 
@@ -225,6 +302,11 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
             Ok(producer) => producer,
             Err(error) => return fail_all(events, || DeliveryError::unavailable(error.clone())),
         };
+        if !self.encoder.topics.is_fixed() {
+            for event in indexes.iter().map(|index| &events[*index]) {
+                self.order.record(event, self.encoder.topic(event));
+            }
+        }
         let timeout = limits.timeout.min(MAX_TIMEOUT);
         Batch::new(&self.producers, &self.encoder, events, producer, timeout)
             .deliver(indexes, &limits)
@@ -232,8 +314,8 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
     }
 
     fn check(&self) -> Result<(), ConfigError> {
-        let mut problems = Vec::new();
-        if let Some(topic) = &self.encoder.fixed_topic {
+        let mut problems = Vec::from_iter(self.encoder.hook::<M>().err());
+        if let TopicMapping::Fixed(topic) = &self.encoder.topics {
             problems.extend(topic_problem("KafkaDelivery", topic));
         }
         let options = &self.producers.options;
@@ -253,10 +335,8 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
     /// independently. Returns `None` if all events go to one fixed topic.
     fn receiver_of(&self, topic: &str) -> Option<u64> {
         let hasher = BuildHasherDefault::<DefaultHasher>::new();
-        self.encoder
-            .fixed_topic
-            .is_none()
-            .then(|| hasher.hash_one(topic))
+        let topics = &self.encoder.topics;
+        (!topics.is_fixed()).then(|| hasher.hash_one(topics.apply(topic)))
     }
 
     async fn close(&self) -> Result<(), DeliveryError> {

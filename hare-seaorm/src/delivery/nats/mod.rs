@@ -26,6 +26,7 @@ use super::cloud_events::Content;
 use super::header_filter::HeaderFilter;
 use super::headers::{encoded_name, encoded_value};
 use super::limits::response_timeout;
+use super::ordering::OrderMonitor;
 use super::{
     BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deduplication_id, deliver_one,
 };
@@ -70,6 +71,9 @@ const STREAM_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// An event is delivered when the stream acknowledges that it is stored. The events of an ordering
 /// key are stored in order, but a duplicate can appear after later events.
 ///
+/// There is no order between streams or between consumers, so let one of each cover all subjects of
+/// an entity. The delivery logs `hare.order_not_preserved` once if a second stream stores a key.
+///
 /// # Error classification
 ///
 /// | Condition | Classified as |
@@ -99,6 +103,7 @@ pub struct NatsDelivery {
     server: Server,
     subject_prefix: Option<String>,
     names: HeaderNames,
+    order: OrderMonitor,
 }
 
 /// The source of the delivery's JetStream context.
@@ -141,6 +146,7 @@ impl NatsDelivery {
             server,
             subject_prefix: None,
             names: HeaderNames::default(),
+            order: OrderMonitor::new("store all subjects of a key in one JetStream stream"),
         }
     }
 
@@ -360,7 +366,8 @@ async fn wait_for_interruption(
     Interruption::Disconnected
 }
 
-/// Waits until the stream acknowledges the message, or until `interruption` completes.
+/// Waits until the stream acknowledges the message, or until `interruption` completes. Returns the
+/// name of the stream.
 ///
 /// If there is no acknowledgement by `diagnose_at`, this function queries the stream's state and
 /// keeps waiting. After a timeout, that state decides whether the event failed or JetStream is
@@ -375,7 +382,7 @@ async fn wait_for_ack(
     ack: PublishAckFuture,
     diagnose_at: Instant,
     interruption: impl Future<Output = Interruption>,
-) -> Result<Receipt, DeliveryError> {
+) -> Result<String, DeliveryError> {
     let mut ack = pin!(ack.into_future());
     let mut interruption = pin!(interruption);
     let diagnosis = async {
@@ -399,8 +406,9 @@ async fn wait_for_ack(
             },
         }
     };
-    let Err(error) = result else {
-        return Ok(Receipt::default());
+    let error = match result {
+        Ok(ack) => return Ok(ack.stream),
+        Err(error) => error,
     };
     match error.kind() {
         // The server reported "no responders": the stream is missing or has no leader.
@@ -573,10 +581,11 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
                     let limits = &limits;
                     pending_acks.push(async move {
                         let result = waiting.await;
-                        if let Err(error) = &result {
-                            limits.report_failure(event, error);
+                        match &result {
+                            Ok(stream) => self.order.record(event, stream),
+                            Err(error) => limits.report_failure(event, error),
                         }
-                        (index, result)
+                        (index, result.map(|_| Receipt::default()))
                     });
                 }
                 Err(error) => results.push((index, Err(error))),

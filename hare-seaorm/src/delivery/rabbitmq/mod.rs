@@ -12,6 +12,7 @@ use self::amqp::{
 };
 use super::cloud_events::Content;
 use super::header_filter::HeaderFilter;
+use super::ordering::OrderMonitor;
 use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one};
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
@@ -66,6 +67,10 @@ const MAX_HEADER_PREFIX_LEN: usize = 200;
 /// Each event is confirmed before the next event of its ordering key is sent, so the queue stores
 /// them in order. To process them in order, use a
 /// [single active consumer](https://www.rabbitmq.com/docs/consumers#single-active-consumer).
+///
+/// There is no order between queues, so bind one queue to all topics of an entity, for example with
+/// `shop.order.*`. On the default exchange, each topic has its own queue, and the delivery logs
+/// `hare.order_not_preserved` once if it sends a key to a second one.
 #[doc(alias = "AMQP")]
 #[derive(Debug)]
 pub struct RabbitMqDelivery {
@@ -74,6 +79,7 @@ pub struct RabbitMqDelivery {
     routing_key: Option<String>,
     headers: HeaderNames,
     binary_cloud_events: bool,
+    order: OrderMonitor,
 }
 
 impl RabbitMqDelivery {
@@ -100,6 +106,7 @@ impl RabbitMqDelivery {
             routing_key: None,
             headers: HeaderNames::default(),
             binary_cloud_events: false,
+            order: OrderMonitor::new("set the `exchange` or `routing_key` of `RabbitMqDelivery`"),
         }
     }
 
@@ -182,6 +189,10 @@ impl RabbitMqDelivery {
             properties = properties.with_timestamp(created_at);
         }
         let routing_key = self.routing_key.as_deref().unwrap_or_else(|| event.topic());
+        // Only on the default exchange does the routing key identify the queue.
+        if self.exchange.is_empty() && self.routing_key.is_none() {
+            self.order.record(event, routing_key);
+        }
         let id = event.id().to_string();
         Message::new(&id, routing_key, properties, &*content.body)
     }

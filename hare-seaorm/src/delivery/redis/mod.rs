@@ -11,6 +11,7 @@ use uuid::Uuid;
 
 use self::server::{Redis, max_length_problem, xadd};
 use super::header_filter::HeaderFilter;
+use super::ordering::OrderMonitor;
 use super::{BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deliver_one};
 use crate::error::ConfigError;
 use crate::json::JsonText;
@@ -50,8 +51,14 @@ use crate::outbox::OutboxEvent;
 ///
 /// A batch is sent as one pipeline, without a transaction. A rejected entry fails only its own
 /// event. If the connection is lost, the whole batch is sent again, including the entries that were
-/// already stored. The events of an ordering key are stored in order, but a duplicate can appear
-/// after later events.
+/// already stored.
+///
+/// # Ordering
+///
+/// A stream stores the events of an ordering key in order, but a duplicate can appear after later
+/// events. **By default, a captured row's insert, update and delete go to three streams**, with no
+/// order between them, so set [`stream`](Self::stream). The delivery logs
+/// `hare.order_not_preserved` once if it sends a key to a second stream.
 ///
 /// # Error classification
 ///
@@ -80,6 +87,7 @@ pub struct RedisStreamsDelivery {
     stream: Option<String>,
     max_length: Option<u64>,
     names: HeaderNames,
+    order: OrderMonitor,
 }
 
 /// The JSON object in the `event` field of a stream entry.
@@ -125,6 +133,7 @@ impl RedisStreamsDelivery {
             stream: None,
             max_length: None,
             names: HeaderNames::default(),
+            order: OrderMonitor::new("set the `stream` of `RedisStreamsDelivery`"),
         }
     }
 
@@ -185,6 +194,9 @@ impl RedisStreamsDelivery {
             payload: event.payload(),
         };
         let json = serde_json::to_vec(&field).map_err(DeliveryError::failed)?;
+        if self.stream.is_none() {
+            self.order.record(event, event.topic());
+        }
         let mut command = xadd(
             self.stream.as_deref().unwrap_or(event.topic()),
             self.max_length,
