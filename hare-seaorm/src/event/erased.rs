@@ -4,24 +4,46 @@
 //! object that describes a change, identifies one. Erasing keeps five keys and writes them in
 //! sorted order, whereas an envelope that has not been erased always starts with `model`.
 //!
-//! Invariant: every erased payload is recognised, and no captured payload is mistaken for an erased
-//! one. Tested in `tests/it/relay/replay.rs`.
+//! A custom payload can have the same form, so `enqueue` marks such an event with a header. Marking
+//! erased events instead would miss those that earlier releases erased.
+//!
+//! Invariant: every erased event is recognised, and no event that this release wrote is mistaken
+//! for one. Tested in `tests/it/relay/replay.rs` and `tests/it/subscriptions/replays.rs`.
 
 use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
+use uuid::Uuid;
 
 use crate::json::JsonText;
 
 /// The envelope keys that remain after erasure, in sorted order.
 const KEPT_KEYS: [&str; 5] = ["changed", "model", "occurred_at", "operation", "pk"];
 
-/// Returns true if the payload is an erased envelope, either plain or inside a CloudEvent.
+/// The operation names of an envelope, in every `operation_format`.
+const OPERATIONS: [&str; 7] = [
+    "insert", "inserted", "update", "updated", "delete", "deleted", "snapshot",
+];
+
+/// Marks a custom event that [looks erased](looks_erased). The value is the event's id, so the
+/// header has no effect if a consumer copies it to another event.
+pub(crate) const NOT_ERASED_HEADER: &str = "hare-outbox-not-erased";
+
+/// Returns true if the event with this id, payload and headers has been erased.
+pub(crate) fn is_erased(id: Uuid, payload: &JsonText, headers: &JsonText) -> bool {
+    looks_erased(payload.as_str()) && marked_id(headers) != Some(id)
+}
+
+fn marked_id(headers: &JsonText) -> Option<Uuid> {
+    let headers: BTreeMap<String, Box<RawValue>> = headers.parse().ok()?;
+    serde_json::from_str(headers.get(NOT_ERASED_HEADER)?.get()).ok()
+}
+
+/// Returns true if the payload has the form of an erased envelope, plain or inside a CloudEvent.
 ///
 /// Erasing sorts the keys, so an erased envelope starts with `changed`, and its CloudEvent with
 /// `data`. A payload that starts differently is rejected without being parsed.
-pub(crate) fn is_erased(payload: &JsonText) -> bool {
-    let text = payload.as_str();
+pub(crate) fn looks_erased(text: &str) -> bool {
     if !text.starts_with(r#"{"data":{"changed":"#) {
         return is_erased_envelope(text);
     }
@@ -39,9 +61,8 @@ fn is_erased_envelope(text: &str) -> bool {
     parse_sorted_object(text).is_some_and(|envelope| {
         let is_string = |key: &str| envelope[key].get().starts_with('"');
         envelope.keys().map(String::as_str).eq(KEPT_KEYS)
-            && ["model", "occurred_at", "operation"]
-                .into_iter()
-                .all(is_string)
+            && OPERATIONS.contains(&envelope["operation"].get().trim_matches('"'))
+            && ["model", "occurred_at"].into_iter().all(is_string)
             && serde_json::from_str::<Option<Vec<String>>>(envelope["changed"].get()).is_ok()
     })
 }
@@ -61,10 +82,6 @@ mod tests {
 
     const ERASED: &str = r#"{"changed":["status"],"model":"a.Loan","occurred_at":"2026-12-01T12:00:00+00:00","operation":"update","pk":7}"#;
 
-    fn is_erased_text(text: &str) -> bool {
-        is_erased(&JsonText::from_text(text).unwrap())
-    }
-
     fn cloud_event(data: &str) -> String {
         format!(r#"{{"data":{data},"id":"1","specversion":"1.0"}}"#)
     }
@@ -77,10 +94,19 @@ mod tests {
             ERASED.replace(":7", r#":{"z": 1, "a": "b"}"#),
         ] {
             assert!(
-                is_erased_text(&text) && is_erased_text(&cloud_event(&text)),
+                looks_erased(&text) && looks_erased(&cloud_event(&text)),
                 "{text}"
             );
         }
+    }
+
+    #[test]
+    fn the_marker_applies_only_to_its_own_event() {
+        let payload = JsonText::from_text(ERASED).unwrap();
+        let id = Uuid::now_v7();
+        let headers = JsonText::of(&BTreeMap::from([(NOT_ERASED_HEADER, id)])).unwrap();
+        assert!(!is_erased(id, &payload, &headers));
+        assert!(is_erased(Uuid::now_v7(), &payload, &headers));
     }
 
     #[test]
@@ -94,15 +120,16 @@ mod tests {
             ERASED.replace(":7", r#":7,"reader":"Ada""#),
             ERASED.replace(r#","pk":7"#, ""),
             ERASED.replace(r#""a.Loan""#, "1"),
+            ERASED.replace("update", "renew"),
             ERASED.replace(r#"["status"]"#, "true"),
             r#"{"changed":null,"pk":7,"model":"a","occurred_at":"x","operation":"insert"}"#
                 .to_owned(),
         ] {
             assert!(
-                !is_erased_text(&text) && !is_erased_text(&cloud_event(&text)),
+                !looks_erased(&text) && !looks_erased(&cloud_event(&text)),
                 "{text}"
             );
         }
-        assert!(!is_erased_text(&format!(r#"{{"data":{ERASED},"id":"1"}}"#)));
+        assert!(!looks_erased(&format!(r#"{{"data":{ERASED},"id":"1"}}"#)));
     }
 }

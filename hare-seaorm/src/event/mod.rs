@@ -21,7 +21,7 @@ pub(crate) mod topics;
 pub use backlog::Backlog;
 pub(crate) use columns::{library_column_getters, model_with_library_columns};
 pub use dead_letter::DeadLetter;
-pub(crate) use erased::is_erased;
+pub(crate) use erased::{NOT_ERASED_HEADER, is_erased, looks_erased};
 pub(crate) use headers::{Headers, abbreviate};
 pub use model::{OutboxEntity, OutboxEvent};
 pub use recorded::RecordedChanges;

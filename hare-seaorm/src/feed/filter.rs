@@ -29,7 +29,7 @@ impl<M: OutboxEvent> Candidate<M> {
             if backfill_recipient(event.headers().as_str(), event.id()).is_some() {
                 return Self::Addressed;
             }
-            if is_erased(event.payload()) {
+            if is_erased(event.id(), event.payload(), event.headers()) {
                 return Self::Erased(FeedEvent::new(event, step));
             }
             return Self::Event(FeedEvent::new(event, step));

@@ -17,7 +17,7 @@ use super::validation::{
 };
 use crate::context;
 use crate::error::Error;
-use crate::event::{Headers, OutboxEntity};
+use crate::event::{Headers, NOT_ERASED_HEADER, OutboxEntity, looks_erased};
 use crate::json::to_text;
 use crate::store::insert::NewEvent;
 use crate::wakeup::OutboxWakeup;
@@ -242,13 +242,17 @@ impl<E: OutboxEntity> OutboxMessage<E> {
             .check(reject_nul, built_in_column_reason)?;
         let mut headers = context::headers();
         headers.extend(&draft.headers);
+        let id = draft.id.unwrap_or_else(Uuid::now_v7);
+        if looks_erased(&draft.payload) {
+            headers.set(NOT_ERASED_HEADER, &id)?;
+        }
         let headers = headers.to_json();
         if reject_nul {
             reject_nul_in("the payload", &draft.payload)?;
             reject_nul_in("a header", &headers)?;
         }
         let event = NewEvent {
-            id: draft.id.unwrap_or_else(Uuid::now_v7),
+            id,
             topic: draft.topic,
             payload: draft.payload,
             headers,

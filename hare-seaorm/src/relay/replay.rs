@@ -22,11 +22,13 @@ use super::mode::Mode;
 use super::outbox_handle::NEEDS_ONE_QUEUE;
 use super::queue::Consumer;
 use super::resend::Resender;
+use crate::capture::Operation;
 use crate::delivery::REPLAY_ID_HEADER;
 use crate::error::{ConfigError, Error};
 use crate::event::deferral::has_been_postponed;
 use crate::event::is_erased;
 use crate::event::subscription::backfill_recipient;
+use crate::inbox::ReceivedChange;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::store::Store;
 use crate::store::events::{DeliveredFilter, ListOptions};
@@ -41,7 +43,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// [Erased](crate::history::erase) events are skipped, because their payloads no longer match
     /// the contract. [`Progress::skipped`] and the log event `hare.replay_skipped` report their
     /// number. With [`previous_events`](Self::previous_events), the event after a skipped one names
-    /// the predecessor of the skipped one.
+    /// the predecessor of the skipped one. Skipping an update or a delete can leave the consumer
+    /// with an outdated row, so the replay then logs the warning `hare.replay_incomplete`.
     ///
     /// If the outbox has subscriptions, a replay of the whole outbox leaves out their backfills. It
     /// also leaves out an event that is not due yet, and the later events of its key.
@@ -115,6 +118,8 @@ pub struct Replay<'r, E: OutboxEntity> {
 pub struct Progress {
     events: u64,
     skipped: u64,
+    /// The number of updates and deletes among the skipped events.
+    skipped_changes: u64,
     last: i64,
 }
 
@@ -224,6 +229,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
         let mut progress = Progress {
             events: 0,
             skipped: 0,
+            skipped_changes: 0,
             last: self.filter.after,
         };
         let result = self.deliver_batches(consumer, &mut progress).await;
@@ -233,6 +239,16 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
                 outbox = self.relay.outbox.store().outbox(),
                 events = progress.skipped,
                 "the replay skipped erased events"
+            );
+        }
+        if progress.skipped_changes > 0 {
+            let store = self.relay.outbox.store();
+            tracing::warn!(
+                name: "hare.replay_incomplete",
+                outbox = store.outbox(), subscription = store.subscription_name(),
+                events = progress.skipped_changes,
+                "the replay skipped erased updates or deletes, so a consumer that has an older \
+                 version of those rows keeps it; repeat the erasure in the consumer"
             );
         }
         result.map(|()| progress.events)
@@ -252,7 +268,11 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
         // While a batch is decoded, its rows and its events are both in memory.
         let max_bytes = options.memory_budget / 2;
         let mut limit = options.batch_size;
+        let is_whole_outbox = store.subscription().is_none();
         let mut waiting_keys = HashSet::new();
+        if is_whole_outbox {
+            waiting_keys.extend(store.keys_waiting_before(&self.filter).await?);
+        }
         let masking = OutageMasking::default();
         loop {
             let mut batch: Vec<E::Model> = store
@@ -267,7 +287,6 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
             let Some(last) = batch.last().map(OutboxEvent::sequence) else {
                 return Ok(());
             };
-            let is_whole_outbox = store.subscription().is_none();
             if is_whole_outbox {
                 remove_waiting(&store, &mut batch, &mut waiting_keys).await?;
             }
@@ -280,8 +299,9 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
                 predecessors.relink::<E>(&mut event);
                 let is_for_another = is_whole_outbox
                     && backfill_recipient(event.headers().as_str(), event.id()).is_some();
-                if is_for_another || is_erased(event.payload()) {
+                if is_for_another || is_erased(event.id(), event.payload(), event.headers()) {
                     skipped += u64::from(!is_for_another);
+                    progress.skipped_changes += u64::from(is_update_or_delete(&event));
                     if options.previous_events {
                         predecessors.record(&event);
                     }
@@ -384,6 +404,11 @@ impl SkippedPredecessors {
             set_header::<E>(event, PREVIOUS_HEADER, earlier.as_ref());
         }
     }
+}
+
+fn is_update_or_delete(event: &impl OutboxEvent) -> bool {
+    let change = event.payload().parse::<ReceivedChange<Box<RawValue>>>();
+    change.is_ok_and(|change| change.operation != Operation::Insert)
 }
 
 fn previous_id(event: &impl OutboxEvent) -> Option<Uuid> {

@@ -14,7 +14,7 @@ use super::run::{Store, count, model, or_default, sequence};
 use super::sql::{Fragment, number, padded, sql, statement, table_sql};
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_indexed};
-use super::waiting::head_of_key;
+use super::waiting::{has_been_postponed, head_of_key};
 use crate::error::Error;
 use crate::event::listed::ListedEvent;
 use crate::event::topics::TopicFilter;
@@ -128,6 +128,21 @@ impl Store {
         }
     }
 
+    /// Returns the ordering keys that have an event before the start of `filter` which was
+    /// dispatched early and is still not due.
+    pub(crate) async fn keys_waiting_before(
+        &self,
+        filter: &DeliveredFilter,
+    ) -> Result<Vec<String>, Error> {
+        if filter.after <= 0 && filter.since.is_none() {
+            return Ok(Vec::new());
+        }
+        let statement = waiting_keys_statement(&self.names, filter);
+        let read = |row: &QueryResult| row.try_get("", "ordering_key");
+        self.all("looking for scheduled events", statement, read)
+            .await
+    }
+
     /// Returns the events with these sequences, in sequence order. Events that do not exist or
     /// belong to other topics are omitted.
     pub(crate) async fn events_by_sequence(
@@ -214,6 +229,31 @@ fn delivered_statement(
         conditions = Fragment::joined("", conditions.into_iter().flatten()),
         topics = and_topics_indexed(names.backend, "o.", &filter.topics),
         limit = number(limit),
+    )
+}
+
+fn waiting_keys_statement(names: &TableNames, filter: &DeliveredFilter) -> Statement {
+    let has_key = match filter.ordering_key.as_deref() {
+        Some(key) => sql!("o.ordering_key = {key}", key),
+        None => Fragment::text("o.ordering_key IS NOT NULL"),
+    };
+    let or_is_older = filter.since.map(|since| {
+        sql!(
+            " OR o.created_at < {since}",
+            since = time_value(names.backend, Some(since))
+        )
+    });
+    statement!(
+        names,
+        "SELECT DISTINCT o.ordering_key FROM {table} AS o\
+         \nWHERE {o_scope}{has_key} AND (o.sequence <= {after}{or_is_older}) AND NOT o.releases_key{topics}\
+         \n  AND o.next_attempt_at > o.published_at AND o.next_attempt_at > {now}\
+         \n  AND o.next_attempt_at <> {parked} AND {is_postponed} IS NOT TRUE",
+        has_key,
+        after = filter.after,
+        or_is_older = or_is_older.unwrap_or_default(),
+        topics = and_topics_indexed(names.backend, "o.", &filter.topics),
+        is_postponed = has_been_postponed("o."),
     )
 }
 
@@ -320,6 +360,7 @@ mod tests {
                 100,
             ),
             delivered_statement(names, &names.columns(Some("o")), &filter, 100),
+            waiting_keys_statement(names, &filter),
             find_statement(names, Uuid::nil()),
             head_statement(names, Uuid::nil()),
         ]

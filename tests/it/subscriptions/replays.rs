@@ -1,8 +1,9 @@
 //! Replays and retained starts leave out the events that their consumer must not get.
 
+use hare_seaorm::json::JsonText;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{MemoryDelivery, Start, Subscription};
+use hare_seaorm::{MemoryDelivery, OutboxMessage, Start, Subscription, outbox};
 use hare_seaorm_tests::{on_every_backend, unique_name};
 
 use super::backfill::{Notebook, new_note};
@@ -10,7 +11,7 @@ use super::fixtures::{
     HOUR, Migrated, admin, clean_up, empty_relay, flush, permanent, relay_for, relay_of, taken,
     taken_by_key, write_scheduled,
 };
-use crate::relay::bench::{manual_delivery, relay, write, write_keys};
+use crate::relay::bench::{manual_delivery, relay, set, write, write_keys};
 use crate::relay::logs;
 
 #[on_every_backend]
@@ -66,7 +67,19 @@ async fn a_replay_of_the_outbox_stops_a_key_at_an_event_that_is_not_due(t: Migra
         .clock(clock.clone());
     plain.replay().await.unwrap();
     assert_eq!(taken_by_key(&delivery), [first, other]);
+    plain.replay().sequences(blocked..).await.unwrap();
+    assert_eq!(taken_by_key(&delivery), [other]);
+    set(&t, scheduled, "created_at = '2001-01-01 00:00:00'").await;
+    set(&t, first, "created_at = '2001-01-01 00:00:00'").await;
+    plain
+        .replay()
+        .written_since(chrono::Utc::now() - HOUR)
+        .await
+        .unwrap();
+    assert_eq!(taken_by_key(&delivery), [other]);
     clock.advance(2 * HOUR);
+    assert_eq!(plain.replay().sequences(blocked..).await.unwrap(), 2);
+    delivery.take();
     plain.replay().await.unwrap();
     assert_eq!(taken_by_key(&delivery), [first, scheduled, blocked, other]);
 }
@@ -110,4 +123,48 @@ async fn a_replay_warns_when_a_cleanup_overtakes_it(t: Migrated) {
     let (replayed, ()) = tokio::join!(replaying.replay(), cleaning);
     assert_eq!(replayed.unwrap(), 1);
     logs::named("hare.replay_overtaken", &name).await;
+}
+
+const ERASED_DELETE: &str = concat!(
+    r#"{"changed":null,"model":"a.Loan","occurred_at":"2026-12-01T12:00:00+00:00","#,
+    r#""operation":"delete","pk":7}"#
+);
+
+#[on_every_backend]
+async fn a_custom_event_that_looks_erased_is_not_skipped(t: Migrated) {
+    let payload = JsonText::from_text(ERASED_DELETE).unwrap();
+    outbox::enqueue(&t.db, OutboxMessage::new("custom", &payload).unwrap())
+        .await
+        .unwrap();
+    let erased = write(&t, "erased", None).await;
+    set(&t, erased, &format!("payload = '{ERASED_DELETE}'")).await;
+    flush(&relay_for(&t.db, ["mail"]).0).await;
+
+    let delivery = MemoryDelivery::new();
+    relay(&t.db, delivery.clone()).replay().await.unwrap();
+    let late = Subscription::new("late", delivery.clone()).start_at(Start::Retained);
+    flush(&empty_relay(&t.db).subscribe(late)).await;
+    assert_eq!(delivery.topics(), ["custom", "custom"]);
+    assert_eq!(delivery.events()[0].payload.as_str(), ERASED_DELETE);
+}
+
+#[on_every_backend]
+async fn a_replay_warns_if_it_skips_an_erased_update_or_delete(t: Migrated) {
+    logs::listen();
+    let name = unique_name();
+    let subscribed = relay_for(&t.db, [name.as_str()]).0;
+    for operation in ["insert", "update", "delete"] {
+        let erased = write(&t, "erased", None).await;
+        let payload = ERASED_DELETE.replace("delete", operation);
+        set(&t, erased, &format!("payload = '{payload}'")).await;
+        flush(&subscribed).await;
+        let subscription = subscribed.subscription(&name).await.unwrap();
+        assert_eq!(subscription.replay().await.unwrap(), 0);
+    }
+    let mut lines = logs::about(&name);
+    lines.retain(|line| line.name == "hare.replay_incomplete");
+    assert_eq!(
+        Vec::from_iter(lines.iter().map(|line| &line.fields["events"])),
+        ["1", "2"]
+    );
 }

@@ -204,13 +204,15 @@ async fn write(
 /// Decodes an event, and whether it has been erased.
 fn decode(row: &QueryResult) -> Result<(Candidate, bool), DbErr> {
     // An undecodable payload is reported when the event is delivered.
-    let payload = row
-        .try_get::<Option<JsonText>>("", "payload")
-        .unwrap_or_default();
-    Ok((
-        Candidate::decode(row)?,
-        payload.as_ref().is_some_and(is_erased),
-    ))
+    let json = |column| {
+        row.try_get::<Option<JsonText>>("", column)
+            .unwrap_or_default()
+    };
+    let was_erased = match json("payload").zip(json("all_headers")) {
+        Some((payload, headers)) => is_erased(row.try_get("", "id")?, &payload, &headers),
+        None => false,
+    };
+    Ok((Candidate::decode(row)?, was_erased))
 }
 
 fn is_dispatched_since(names: &TableNames, since: DateTimeUtc) -> Fragment {
@@ -243,7 +245,7 @@ fn retained_statement(
     };
     statement!(
         names,
-        "SELECT {columns},\
+        "SELECT {columns}, o.headers AS all_headers,\
          \n  CASE WHEN SUBSTR({payload_text}, 1, 11) IN ({prefixes}) THEN o.payload END AS payload\
          \nFROM {outbox_table} AS o{by_primary} WHERE o.sequence > {after} AND o.sequence <= {last} AND {condition}\
          \nORDER BY o.sequence LIMIT {limit}",
