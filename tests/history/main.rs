@@ -4,10 +4,14 @@
 mod both;
 mod constraints;
 mod entities;
+mod erasure;
 mod forget;
 mod gaps;
 mod horizon;
 mod library;
+#[expect(dead_code, reason = "shared with the tests of the relay")]
+#[path = "../it/relay/logs.rs"]
+mod logs;
 mod paging;
 mod random;
 mod read;
@@ -16,3 +20,4 @@ mod tenants;
 mod unchanged;
 mod undo;
 mod values;
+mod warnings;

@@ -7,6 +7,9 @@ use sea_orm::sea_query::{ColumnDef, Expr, OnConflict};
 use sea_orm::{EntityTrait, NotSet, QueryOrder, Set};
 use sea_orm_migration::{MigrationTrait, MigratorTrait, SchemaManager};
 
+use crate::entities::warnings;
+use crate::logs;
+
 mod tenant_outbox {
     #[hare_seaorm::outbox_event(table_name = "unchanged_outbox")]
     pub struct Model {
@@ -58,7 +61,12 @@ page!(
     exclude(notes),
     skip_unchanged(ignore(touched))
 );
-page!(page, "unchanged_page", skip_unchanged(ignore(touched)));
+page!(
+    page,
+    "unchanged_page",
+    exclude(notes),
+    skip_unchanged(ignore(touched))
+);
 
 struct Migrator;
 
@@ -215,4 +223,38 @@ async fn without_history_an_ignored_column_is_unknown(t: Pages) {
         error.contains("between this event") && error.contains("`skip_unchanged`"),
         "{error}"
     );
+}
+
+#[on_every_backend]
+async fn undo_warns_if_it_deletes_a_column_that_can_change_without_an_event(t: Pages) {
+    logs::listen();
+    page::row("draft", 0).insert(&t.db).await.unwrap();
+    let annotate = page::Entity::update_many().col_expr(page::Column::Notes, Expr::val("keep"));
+    annotate.exec(&t.db).await.unwrap();
+    kept_page::row("draft", 0).insert(&t.db).await.unwrap();
+    let untracked = history::of_id::<page::Entity>(1, &t.db).await.unwrap();
+    let tracked = history::of_id::<kept_page::Entity>(1, &t.db).await.unwrap();
+    for (changes, expected) in [(untracked.changes, 1), (tracked.changes, 0)] {
+        history::undo(&changes, &t.db).await.unwrap();
+        assert_eq!(warnings(changes[0].event_id, "`notes`"), expected);
+    }
+}
+
+#[on_every_backend]
+async fn outbox_columns_are_erased_or_reported(t: Pages) {
+    kept_page::row("draft", 0).insert(&t.db).await.unwrap();
+    kept_page::row("final", 0).update(&t.db).await.unwrap();
+    t.execute("UPDATE unchanged_outbox SET published_at = created_at")
+        .await;
+    let history = history::of_id::<kept_page::Entity>(1, &t.db).await.unwrap();
+    let erase = async |options| {
+        let report = history::erase_with(&history.changes[..1], options, &t.db).await;
+        Vec::from_iter(report.unwrap().remaining_columns)
+    };
+    let options = history::EraseOptions::new();
+    let remaining = erase(options.clone()).await;
+    let options = options.column::<tenant_outbox::Entity>(tenant_outbox::Column::TenantId, 0);
+    assert!(erase(options).await.is_empty());
+    assert_eq!(counts(&t).await, (1, 2));
+    assert_eq!(remaining, ["tenant_id"]);
 }

@@ -680,3 +680,14 @@ async fn a_change_lost_in_a_restore_is_not_undone_on_a_later_row(t: Library) {
         "{reason}"
     );
 }
+
+#[on_every_backend]
+async fn undo_sees_a_later_change_under_a_new_ordering_key_template(t: Library) {
+    in_request("one", add_author(&t, "Ada")).await;
+    t.execute("UPDATE hare_history SET ordering_key = 'authors'")
+        .await;
+    let hidden = author::Entity::update_many().col_expr(author::Column::Email, Expr::val("new"));
+    hidden.exec(&t.db).await.unwrap();
+    let reason = refused_undo(&t, &changes_of(&t, "one").await).await;
+    assert!(reason.contains("changed again"), "{reason}");
+}

@@ -384,8 +384,12 @@ async fn undo_restores_rows_deleted_before_and_after_a_column_was_added(t: Sampl
     remove_field(&t, "hare_history", "body").await;
     let new = with_body(2, "kept").insert(&t.db).await.unwrap();
     delete_all(&t, "one").await;
+    crate::logs::listen();
     undo_request(&t.db, "one").await;
     assert_eq!(samples(&t).await, [old, new]);
+    let changes = changes_of(&t.db, "one").await;
+    assert_eq!(warnings(changes[0].event_id, "`body`"), 1);
+    assert_eq!(warnings(changes[1].event_id, "`body`"), 0);
 }
 
 #[on_every_backend]

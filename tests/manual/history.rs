@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use chrono::{TimeDelta, Utc};
 use hare_seaorm::capture::{ContextHeaders, with_context};
-use hare_seaorm::history::{self, Change, PageOptions};
+use hare_seaorm::history::{self, Change, EraseOptions, PageOptions};
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
 use sea_orm::{
     ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbErr, EntityTrait,
@@ -135,8 +135,11 @@ async fn a_rows_history_can_be_read_undone_and_erased() -> Result<(), Box<dyn st
     OutboxRelay::new(db.clone(), MemoryDelivery::new())
         .flush(100)
         .await?;
-    let history = history::of_id::<loan::Entity>(loan.id, &db).await?;
-    history::erase(&history.changes, &db).await?;
+    let changes = history::with_key::<loan::Entity>(loan.id, &db).await?;
+    let options = EraseOptions::new().header("user");
+    let report = history::erase_with(&changes, options, &db).await?;
+    println!("still stored: {:?}", report.remaining_headers);
+    assert_eq!(Vec::from_iter(report.remaining_headers), ["request"]);
     let erased = history::of(&loan, &db).await?;
     assert!(
         erased.changes.len() == 3 && erased.changes.iter().all(|change| change.after.is_none())

@@ -242,10 +242,11 @@ impl ExpectedRow {
     /// Returns the ordering keys under which the row can have later events.
     ///
     /// Normally that is just the ordering key of its newest undone change. A renamed entity adds
-    /// one ordering key for each label (name in events) that the entity has had.
+    /// one ordering key for each label (name in events) that the entity has had. Without
+    /// `history`, the entity's template may also have changed since then.
     fn ordering_keys(&self) -> Vec<String> {
         let mut keys = Vec::new();
-        if !self.entity.former_labels.is_empty() {
+        if !self.entity.former_labels.is_empty() || self.entity.history.is_none() {
             keys.extend(labels_of(self.entity).filter_map(|label| {
                 history_key(self.entity, label, self.key.clone())
                     .ok()

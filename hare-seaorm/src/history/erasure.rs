@@ -1,23 +1,33 @@
-//! Removes column values from stored events, for erasure requests (GDPR).
+//! Removes personal data from stored events, for erasure requests (GDPR).
+
+use std::collections::HashSet;
 
 use futures_util::FutureExt;
 use itertools::Itertools;
-use sea_orm::ConnectionTrait;
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, IdenStatic, Iterable};
 use serde_json::value::RawValue;
+use uuid::Uuid;
 
 use super::change::Change;
-use super::entity::Entity;
-use super::image::{Image, to_json_text};
+use super::entity::{Column, Entity};
+use super::erase_options::{EraseOptions, ErasureReport};
+use super::image::{Image, parse_object, to_json_text};
+use super::scanner::Scanner;
 use super::source::{check_tenants_of, table_names};
 use super::subscriptions::{check_received, unlisted_snapshots};
-use crate::capture::TableName;
+use super::warnings::warn_if_values_remain;
+use crate::capture::{AnyEntity, TableName, table_ref};
 #[cfg(feature = "rbac")]
-use crate::capture::{Operation, check_permission, table_ref};
+use crate::capture::{Operation, check_permission};
 use crate::connection::Conn;
 use crate::error::Error;
+use crate::event::NOT_ERASED_HEADER;
+use crate::event::subscription::BACKFILL_HEADER;
 use crate::json::JsonText;
 use crate::store::attempts;
-use crate::store::history::{self as store, NewPayload, StoredPayload};
+use crate::store::history::{
+    self as store, Direction, ErasedEvent, EventFilter, EventSearch, StoredPayload,
+};
 use crate::store::publish::EventRef;
 use crate::store::subscriptions::erasure as deliveries;
 use crate::store::table::TableNames;
@@ -27,13 +37,13 @@ use crate::store::table::TableNames;
 ///
 /// It removes the `before` and `after` values and any data that the entity's `extend` function
 /// added. It also removes the events' recorded delivery errors, which may quote the values. The
-/// primary key, operation, column names, time and headers remain, so a header should identify a
-/// user by id rather than by name.
+/// keys, headers and custom outbox columns remain. Use [`erase_with`] to remove those too.
 ///
-/// To erase a person's data, erase the history of each row that holds it. Erased changes cannot be
-/// undone, and a replay skips them. With `capture(history)`, both copies of each event are erased.
-/// So are the snapshots of the same rows from a [subscription's backfill](crate::Start::Backfill),
-/// which `hare_history` does not list.
+/// To erase a person's data, find the changes of each row that holds it with
+/// [`with_key`](super::with_key). Erased changes cannot be undone, and a replay skips them.
+///
+/// With `capture(history)`, both copies of each event are erased. So are the snapshots of the same
+/// rows from a [subscription's backfill](crate::Start::Backfill), which `hare_history` omits.
 ///
 /// # Errors
 ///
@@ -57,16 +67,51 @@ use crate::store::table::TableNames;
     alias = "forget"
 )]
 pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), Error> {
-    erase_on(Conn::new(db), changes).boxed().await
+    erase_with(changes, EraseOptions::new(), db).await?;
+    entities_of(changes).for_each(warn_if_values_remain);
+    Ok(())
 }
 
-/// Implements [`erase`].
-async fn erase_on(conn: Conn<'_>, changes: &[Change]) -> Result<(), Error> {
+/// Like [`erase`], but can also remove headers, keys and custom outbox columns, and reports which
+/// of them remain.
+///
+/// Do not erase the same event concurrently with different options. One call could write back a
+/// header or key that the other has removed.
+///
+/// # Errors
+///
+/// Returns the errors of [`erase`]. In these cases too, nothing is erased:
+///
+/// - [`Error::Validation`] if the options are invalid.
+/// - [`Error::Unsupported`] if [`keys`](EraseOptions::keys) is set, and `changes` omits an event
+///   with the same primary key and ordering key as one of them.
+///
+/// # Cancel safety
+///
+/// If cancelled, some changes may already be erased. Call it again.
+pub async fn erase_with(
+    changes: &[Change],
+    options: EraseOptions,
+    db: &impl ConnectionTrait,
+) -> Result<ErasureReport, Error> {
+    erase_on(Conn::new(db), changes, &options).boxed().await
+}
+
+/// Implements [`erase_with`].
+async fn erase_on(
+    conn: Conn<'_>,
+    changes: &[Change],
+    options: &EraseOptions,
+) -> Result<ErasureReport, Error> {
+    options.check(conn.backend() == DbBackend::Postgres)?;
     check_tenants_of(conn, changes).await?;
-    let erase_error = |source| Error::database("erasing a history", source);
-    let snapshots = unlisted_snapshots(conn, changes)
-        .await
-        .map_err(erase_error)?;
+    let snapshots = if options.keeps_values {
+        Vec::new()
+    } else {
+        unlisted_snapshots(conn, changes)
+            .await
+            .map_err(erase_error)?
+    };
     let ids_by_table = changes
         .iter()
         .chain(&snapshots)
@@ -75,77 +120,199 @@ async fn erase_on(conn: Conn<'_>, changes: &[Change]) -> Result<(), Error> {
         .into_group_map();
     // Check all tables before writing to any, so that a rejected call erases nothing.
     let mut erasures = Vec::new();
-    for (outbox, ids) in ids_by_table {
+    for (table, ids) in ids_by_table {
+        let erasure = TableErasure::load(conn, table, &ids).await?;
+        if options.erases_keys {
+            erasure.check_whole_rows(conn, changes).await?;
+        }
+        erasures.push(erasure);
+    }
+    for erasure in &erasures {
+        erasure.write(conn, options).await.map_err(erase_error)?;
+    }
+    Ok(report(&erasures, changes, options))
+}
+
+fn erase_error(source: DbErr) -> Error {
+    Error::database("erasing a history", source)
+}
+
+/// The events to erase in one table.
+struct TableErasure<'t> {
+    table: &'t TableName,
+    names: TableNames,
+    events: Vec<StoredPayload>,
+    /// Whether the events may have rows in `hare_delivery`.
+    has_deliveries: bool,
+}
+
+impl<'t> TableErasure<'t> {
+    /// Reads the events with these ids, and fails if a consumer may still receive one.
+    async fn load(conn: Conn<'_>, table: &'t TableName, ids: &[Uuid]) -> Result<Self, Error> {
         #[cfg(feature = "rbac")]
-        check_permission(conn, &table_ref(outbox), Operation::Update).map_err(erase_error)?;
-        let names = table_names(conn, outbox);
-        let events = store::read_payloads(conn, &names, &ids)
+        check_permission(conn, &table_ref(table), Operation::Update).map_err(erase_error)?;
+        let names = table_names(conn, table);
+        let mut events = store::read_payloads(conn, &names, ids)
             .await
             .map_err(erase_error)?;
-        check_delivered(outbox, &events)?;
-        let is_outbox = *outbox != TableName::of::<Entity>();
+        events.sort_by_key(|event| event.sequence);
+        check_delivered(table, &events)?;
+        let is_outbox = *table != TableName::of::<Entity>();
         let has_deliveries = !events.is_empty()
             && is_outbox
             && deliveries::has_tables(conn, &names)
                 .await
                 .map_err(erase_error)?;
-        let erasure = TableErasure::new(names, &events, has_deliveries);
+        let references = events.iter().map(reference).collect_vec();
         // A dispatch adds an event's rows before it publishes the event, so they are visible.
         if has_deliveries {
-            check_received(conn, &erasure.names, &erasure.events).await?;
+            check_received(conn, &names, &references).await?;
         } else if is_outbox {
-            deliveries::require_no_hidden_tables(conn, &erasure.names, &erasure.events).await?;
+            deliveries::require_no_hidden_tables(conn, &names, &references).await?;
         }
-        erasures.push(erasure);
-    }
-    for erasure in erasures {
-        store::replace_payloads(conn, &erasure.names, &erasure.payloads)
-            .await
-            .map_err(erase_error)?;
-        if erasure.has_deliveries {
-            deliveries::clear_errors(conn, &erasure.names, &erasure.events)
-                .await
-                .map_err(erase_error)?;
-        }
-        let event_ids = erasure.events.iter().map(|event| event.id).collect_vec();
-        attempts::remove(conn, &event_ids)
-            .await
-            .map_err(erase_error)?;
-    }
-    Ok(())
-}
-
-/// The writes that erase some events of one table.
-struct TableErasure {
-    names: TableNames,
-    /// The events' payloads without their column values.
-    payloads: Vec<NewPayload>,
-    /// The events whose recorded delivery errors are removed.
-    events: Vec<EventRef>,
-    /// Whether the events may have rows in `hare_delivery`.
-    has_deliveries: bool,
-}
-
-impl TableErasure {
-    fn new(names: TableNames, events: &[StoredPayload], has_deliveries: bool) -> Self {
-        let payloads = events.iter().filter_map(|event| {
-            Some(NewPayload {
-                sequence: event.sequence,
-                id: event.id,
-                payload: without_values(&event.payload)?,
-            })
-        });
-        let references = events.iter().map(|event| EventRef {
-            sequence: event.sequence,
-            id: event.id,
-        });
-        Self {
+        Ok(Self {
+            table,
             names,
-            payloads: payloads.collect(),
-            events: references.collect(),
+            events,
             has_deliveries,
-        }
+        })
     }
+
+    /// Fails if a row of `changes` has further events under the same ordering keys. An event
+    /// without keys leaves its row's history, so `at` and `undo` could misread the remaining ones.
+    async fn check_whole_rows(&self, conn: Conn<'_>, changes: &[Change]) -> Result<(), Error> {
+        let ids: HashSet<Uuid> = self.events.iter().map(|event| event.id).collect();
+        let rows: HashSet<_> = changes
+            .iter()
+            .map(|change| (&change.model, change.pk.as_str()))
+            .collect();
+        let keys = self
+            .events
+            .iter()
+            .filter_map(|event| event.ordering_key.clone())
+            .unique()
+            .collect_vec();
+        for keys in keys.chunks(deliveries::MAX_SEARCHED_KEYS) {
+            let search = EventSearch {
+                filter: EventFilter::Keys(keys.to_vec()),
+                after: 0,
+                before: i64::MAX,
+                direction: Direction::OldestFirst,
+            };
+            let mut scanner = Scanner::new(conn, self.table, search, usize::MAX);
+            while let Some(found) = scanner.next_changes().await.map_err(erase_error)? {
+                let omitted = found.iter().find(|other| {
+                    !ids.contains(&other.event_id)
+                        && rows.contains(&(&other.model, other.pk.as_str()))
+                });
+                if let Some(omitted) = omitted {
+                    return Err(Error::cannot(
+                        format!("erase the keys of a row of `{}`", omitted.model),
+                        format!(
+                            "event {} has the same keys and is not in the list; pass all changes \
+                             that `history::with_key` finds for its primary key",
+                            omitted.event_id
+                        ),
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Erases the events. Their keys and headers go last, oldest event first, so that a caller can
+    /// find the unfinished events again after a failure.
+    async fn write(&self, conn: Conn<'_>, options: &EraseOptions) -> Result<(), DbErr> {
+        if self.has_deliveries {
+            let references = self.events.iter().map(reference).collect_vec();
+            deliveries::clear(conn, &self.names, "last_error", &references).await?;
+            if options.erases_keys {
+                deliveries::clear(conn, &self.names, "ordering_key", &references).await?;
+            }
+        }
+        let ids = self.events.iter().map(|event| event.id).collect_vec();
+        attempts::remove(conn, &ids).await?;
+        if let Some(columns) = options.columns.get(self.table) {
+            let values = columns.clone().into_values();
+            store::overwrite_columns(conn, table_ref(self.table), &ids, &values).await?;
+        }
+        let erased = self
+            .events
+            .iter()
+            .map(|event| erased(event, options))
+            .collect_vec();
+        store::erase(conn, &self.names, &erased, options.erases_keys).await
+    }
+}
+
+fn reference(event: &StoredPayload) -> EventRef {
+    EventRef {
+        sequence: event.sequence,
+        id: event.id,
+    }
+}
+
+/// Returns the contents that an event has after the erasure.
+fn erased(event: &StoredPayload, options: &EraseOptions) -> ErasedEvent {
+    let mut headers = parse_object(Some(&event.headers));
+    let count = headers.len();
+    headers.retain(|name, _| !options.headers.contains(name));
+    let mut payload = None;
+    if !options.keeps_values {
+        headers.remove(NOT_ERASED_HEADER);
+        payload = without_values(&event.payload, options);
+    }
+    ErasedEvent {
+        event: reference(event),
+        payload,
+        headers: serde_json::to_string(&headers)
+            .ok()
+            .filter(|_| headers.len() < count),
+    }
+}
+
+fn report(
+    erasures: &[TableErasure<'_>],
+    changes: &[Change],
+    options: &EraseOptions,
+) -> ErasureReport {
+    let events = erasures.iter().flat_map(|erasure| &erasure.events);
+    let count = events.clone().unique_by(|event| event.id).count();
+    let remaining_headers = events
+        .flat_map(|event| parse_object(Some(&event.headers)).into_keys())
+        .filter(|name| !options.headers.contains(name))
+        .filter(|name| name != BACKFILL_HEADER && name != NOT_ERASED_HEADER)
+        .collect();
+    let remaining_columns = entities_of(changes)
+        .flat_map(|entity| remaining_columns(entity, options))
+        .map(str::to_owned)
+        .collect();
+    ErasureReport {
+        events: count,
+        remaining_headers,
+        remaining_columns,
+        has_remaining_keys: count > 0 && !options.erases_keys,
+    }
+}
+
+/// Returns the entity's part of [`ErasureReport::remaining_columns`].
+fn remaining_columns(entity: &AnyEntity, options: &EraseOptions) -> Vec<&'static str> {
+    let overwritten = options.columns.get(&entity.outbox.table).cloned();
+    let overwritten = overwritten.unwrap_or_default().into_values();
+    let mut columns = entity.outbox.columns.clone();
+    columns.retain(|&name| {
+        Column::iter().all(|built_in| built_in.as_str() != name)
+            && overwritten.iter().all(|value| value.column != name)
+    });
+    columns.extend(entity.topic_with.is_some().then_some("topic"));
+    columns
+}
+
+fn entities_of(changes: &[Change]) -> impl Iterator<Item = &'static AnyEntity> {
+    changes
+        .iter()
+        .unique_by(|change| (&change.model, &change.location.outbox))
+        .filter_map(Change::entity)
 }
 
 /// Returns the tables that may hold a copy of a change's event, possibly with duplicates.
@@ -175,17 +342,24 @@ fn check_delivered(outbox: &TableName, events: &[StoredPayload]) -> Result<(), E
 }
 
 /// Returns a change's payload with only the `RETAINED` members, which drops `before`, `after` and
-/// any custom members. A CloudEvent keeps its attributes, and only its `data` is filtered. Returns
-/// `None` if the payload or its `data` is not a JSON object.
-fn without_values(payload: &JsonText) -> Option<String> {
+/// any custom members. In a CloudEvent, the members of its `data` are filtered. Returns `None` if
+/// the payload or its `data` is not a JSON object.
+fn without_values(payload: &JsonText, options: &EraseOptions) -> Option<String> {
     const RETAINED: [&str; 5] = ["model", "operation", "pk", "changed", "occurred_at"];
     let mut members: Image = payload.parse().ok()?;
     let is_cloud_event = members.contains_key("specversion");
     if is_cloud_event && let Some(data) = members.get("data") {
-        let erased = without_values(&to_json_text(data))?;
+        let erased = without_values(&to_json_text(data), options)?;
         members.insert("data".to_owned(), RawValue::from_string(erased).ok()?);
     } else {
         members.retain(|name, _| RETAINED.contains(&name.as_str()));
+    }
+    if options.erases_keys {
+        members.remove("subject");
+        // The member stays, because erased events are recognised by their members.
+        if let Some(pk) = members.get_mut("pk") {
+            *pk = RawValue::from_string("null".to_owned()).ok()?;
+        }
     }
     serde_json::to_string(&members).ok()
 }
@@ -198,7 +372,9 @@ mod tests {
     fn an_erased_change_keeps_its_key_and_no_value() {
         let envelope = r#"{"model":"library.Loan","operation":"update","pk":7,"changed":["status"],"before":{"status":"open"},"after":{"status":"lost"},"occurred_at":"2026-12-01T12:00:00+00:00","reader":"Ada"}"#;
         let kept = r#"{"changed":["status"],"model":"library.Loan","occurred_at":"2026-12-01T12:00:00+00:00","operation":"update","pk":7}"#;
-        let erased = |text: String| without_values(&JsonText::from_text(text).unwrap()).unwrap();
+        let erased = |text: String| {
+            without_values(&JsonText::from_text(text).unwrap(), &EraseOptions::new()).unwrap()
+        };
         assert_eq!(erased(envelope.to_owned()), kept);
         let wrapped = |data: &str| format!(r#"{{"data":{data},"id":"1","specversion":"1.0"}}"#);
         assert_eq!(erased(wrapped(envelope)), wrapped(kept));

@@ -1,6 +1,7 @@
 //! Converts primary keys to and from the JSON in which events record them.
 
 use itertools::Itertools;
+use sea_orm::Value;
 use serde_json::value::RawValue;
 
 use super::image::Image;
@@ -51,4 +52,11 @@ pub(super) fn key_from_image(entity: &AnyEntity, image: &Image) -> Option<Key> {
 fn key_from_members(entity: &AnyEntity, members: &Image) -> Option<Key> {
     let value = |column: &Column| value_from_json(column, members.get(column.field)?.get(), false);
     entity.key().map(value).collect()
+}
+
+/// Returns true if two values are different texts that are equal apart from case and trailing
+/// spaces, which a collation may ignore.
+pub(super) fn is_respelling(a: &Value, b: &Value) -> bool {
+    let fold = |text: &str| text.trim_end_matches(' ').to_lowercase();
+    matches!((a, b), (Value::String(Some(a)), Value::String(Some(b))) if a != b && fold(a) == fold(b))
 }

@@ -81,6 +81,8 @@
 //!   the `history` option. An entity with a `sink` has no history at all.
 //! - If you change an entity's `app` or `name`, declare the old one with `renamed_from`.
 //! - If a row's primary key was changed, its whole history is found under the new key.
+//! - After a change of the `ordering_key` template, only [`with_key`] finds a row's older events,
+//!   unless the entity has the `history` option.
 //!
 //! # Performance
 //!
@@ -106,8 +108,10 @@ mod conflicts;
 mod decoded_change;
 mod difference;
 mod entity;
+mod erase_options;
 mod erasure;
 mod image;
+mod key_search;
 mod keys;
 mod paging;
 mod read;
@@ -122,11 +126,14 @@ mod subscriptions;
 mod timeline;
 mod undo;
 mod undo_errors;
+mod warnings;
 
 pub use change::Change;
 pub use difference::Difference;
 pub use entity::{ActiveModel, Column, Entity, Model, PrimaryKey, Relation};
-pub use erasure::erase;
+pub use erase_options::{EraseOptions, ErasureReport};
+pub use erasure::{erase, erase_with};
+pub use key_search::with_key;
 pub use paging::{
     ChangePage, Cursor, HistoryPage, PageOptions, of_id_paged, of_paged, with_header_paged,
 };

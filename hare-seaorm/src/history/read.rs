@@ -20,19 +20,22 @@ use super::change_order::sort_changes;
 use super::image::{json_eq, parse_object};
 use super::keys::{key_from_image, key_from_pk, key_text, key_text_from_pk};
 use super::recorded::RecordedRow;
-use super::renames::{find_undeclared_label, labels_of};
+use super::renames::{
+    find_undeclared_label, has_former_template, labels_of, oldest_events, topics_of,
+};
 use super::source::{
     check_readable, check_tenants, check_tenants_of, history_table, read_error, table_names,
 };
 use super::timeline::{History, RowState};
+use super::warnings::{EARLIER_OWNER, FORMER_TEMPLATE, UNREADABLE_ROW, warn_incomplete};
 use crate::capture::{
     self, AnyEntity, CapturedEntity, Code, Key, Operation, Row, TableName, history_key,
-    matches_keys, resolve_stored_keys, select_rows, topics_for_label,
+    matches_keys, resolve_stored_keys, select_rows,
 };
 use crate::connection::{Conn, Kind};
 use crate::error::Error;
 use crate::json::JsonText;
-use crate::store::history::{self as store, ReadMode};
+use crate::store::history::{self as store, EventKey, ReadMode};
 use crate::store::horizon::{self, Horizon};
 
 /// Loads the history of a row from the events that are still stored.
@@ -64,6 +67,9 @@ where
 }
 
 /// Loads the history of a row by its primary key, even if the row was deleted.
+///
+/// A deleted row is found only by the exact spelling of its key. For an erasure request, use
+/// [`with_key`](super::with_key), which finds more events.
 ///
 /// The result is unbounded: it holds all of the row's changes in memory. To read a long history,
 /// use [`of_id_paged`](super::of_id_paged).
@@ -253,9 +259,27 @@ async fn load_changes_and_state(
         let earliest = changes
             .first()
             .map_or_else(|| state.clone(), RowState::before);
-        check_undeclared_rename(conn, entity, key, earliest).await?;
+        check_earlier_events(conn, entity, key, earliest).await?;
     }
     Ok((changes, state))
+}
+
+/// Looks for the reason why a history does not start with the row's insert. Fails for an undeclared
+/// rename, and warns about a former ordering key template.
+pub(super) async fn check_earlier_events(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    key: &Key,
+    earliest: RowState,
+) -> Result<(), Error> {
+    let sample = oldest_events(conn, entity).await.map_err(read_error)?;
+    if has_former_template(conn, entity, &sample)
+        .await
+        .map_err(read_error)?
+    {
+        warn_incomplete(entity, FORMER_TEMPLATE);
+    }
+    check_undeclared_rename(conn, entity, key, earliest, &sample).await
 }
 
 /// Fails if the row seems to have earlier events under a label that the entity does not declare.
@@ -265,12 +289,13 @@ pub(super) async fn check_undeclared_rename(
     entity: &'static AnyEntity,
     key: &Key,
     earliest: RowState,
+    sample: &[EventKey],
 ) -> Result<(), Error> {
     let earliest = match &earliest {
         RowState::Present(recorded) => Some(recorded),
         _ => None,
     };
-    let Some(label) = find_undeclared_label(conn, entity, key, earliest)
+    let Some(label) = find_undeclared_label(conn, entity, key, earliest, sample)
         .await
         .map_err(read_error)?
     else {
@@ -293,10 +318,7 @@ pub(super) async fn load_horizon(
     // Horizons are recorded per topic, so list the entity's topics. `topics` is `None` if a
     // function chooses them at run time. `horizon::read` then returns the latest horizon of any
     // topic.
-    let topics = labels_of(entity)
-        .map(|label| topics_for_label(entity, label))
-        .collect::<Option<Vec<_>>>()
-        .map(|topics_per_label| topics_per_label.concat());
+    let topics = topics_of(entity);
     let names = table_names(conn, history_table(entity));
     horizon::read(conn, &names, topics.as_deref())
         .await
@@ -321,6 +343,8 @@ async fn load_row_changes(
     // can return to a key, for example if the row's key went from 1 to 2 and back to 1.
     let mut unvisited: HashMap<String, Vec<Change>> = HashMap::new();
     let mut next_key = Some(key.clone());
+    // The last event under `key` before the row took that key.
+    let mut preceding_id = None;
     while let Some(key) = next_key.take() {
         let text = key_text(entity, key.clone())?;
         let mut under_key = match unvisited.remove(&text) {
@@ -352,7 +376,13 @@ async fn load_row_changes(
                 break;
             }
         }
+        if !is_old_key {
+            preceding_id = under_key.last().map(|change| change.event_id);
+        }
         unvisited.insert(text, under_key);
+    }
+    if preceding_id.is_some_and(|id| newest_first.iter().all(|change| change.event_id != id)) {
+        warn_incomplete(entity, EARLIER_OWNER);
     }
     newest_first.reverse();
     Ok(newest_first)
@@ -407,11 +437,7 @@ pub(super) fn ordering_keys(entity: &'static AnyEntity, key: &Key) -> Result<Vec
             reason,
         )
     };
-    if entity.code == Code::Sink {
-        let action = format!("load the history of `{}`", entity.label);
-        let reason = "the entity sends its changes to a `sink`, so no outbox stores them";
-        return Err(Error::cannot(action, reason));
-    }
+    check_stored(entity)?;
     if entity.ordering_key_with.is_some() && entity.history.is_none() {
         return Err(cannot_load(
             "the entity uses `ordering_key_with`, so the events of one row can have different \
@@ -424,6 +450,16 @@ pub(super) fn ordering_keys(entity: &'static AnyEntity, key: &Key) -> Result<Vec
         })
     };
     labels_of(entity).map(ordering_key).collect()
+}
+
+/// Fails if no table stores the entity's changes.
+pub(super) fn check_stored(entity: &AnyEntity) -> Result<(), Error> {
+    if entity.code == Code::Sink {
+        let action = format!("load the history of `{}`", entity.label);
+        let reason = "the entity sends its changes to a `sink`, so no outbox stores them";
+        return Err(Error::cannot(action, reason));
+    }
+    Ok(())
 }
 
 /// The result of reading a row from its table.
@@ -464,6 +500,7 @@ pub(super) async fn load_current_row(
 ) -> Result<CurrentRow, Error> {
     let permission = check_readable(conn, &entity.table);
     if has_events && permission.is_err() {
+        log_unreadable_row(entity, "the RBAC user may not read the table");
         return Ok(CurrentRow::without_key(RowState::Unknown));
     }
     permission?;
@@ -490,6 +527,7 @@ pub(super) async fn load_current_row(
 /// Logs that a history is loaded without its row. The error itself is not logged, because it can
 /// quote the primary key or a column value.
 fn log_unreadable_row(entity: &AnyEntity, reason: &str) {
+    warn_incomplete(entity, UNREADABLE_ROW);
     tracing::debug!(
         name: "hare.history_row_unreadable",
         model = %entity.label,

@@ -1,4 +1,4 @@
-//! Finds events that were written under a former label of their entity.
+//! Finds events that were written under a former label or ordering key template of their entity.
 //!
 //! A *label* is an entity's name in its events, such as `library.Loan`. By default, a row's
 //! ordering key starts with the label and a colon, so renaming an entity changes its rows' ordering
@@ -10,16 +10,19 @@ use itertools::Itertools;
 use sea_orm::DbErr;
 
 use super::change::Change;
-use super::keys::{key_text, key_text_from_pk};
+use super::keys::{key_from_pk, key_text, key_text_from_pk};
 use super::recorded::RecordedRow;
 use super::scanner::Scanner;
 use super::source::{history_table, table_names};
-use crate::capture::{self, AnyEntity, Key, history_key};
+use crate::capture::{self, AnyEntity, Key, history_key, topics_for_label};
 use crate::connection::Conn;
-use crate::store::history::{self as store, Direction, EventFilter, EventSearch};
+use crate::store::history::{self as store, Direction, EventFilter, EventKey, EventSearch};
 
-/// How many of a table's oldest events are searched for undeclared labels.
+/// How many of a table's oldest events are searched for undeclared labels and former templates.
 const MAX_SAMPLED_EVENTS: u64 = 1_000;
+
+/// How many of the sampled topics are checked for a former template, with one event each.
+const MAX_SAMPLED_TOPICS: usize = 16;
 
 /// Returns the entity's label, followed by its former labels.
 pub(super) fn labels_of(entity: &AnyEntity) -> impl Iterator<Item = &str> {
@@ -28,9 +31,64 @@ pub(super) fn labels_of(entity: &AnyEntity) -> impl Iterator<Item = &str> {
         .map(String::as_str)
 }
 
+/// Returns a sample of the table that holds the entity's history.
+pub(super) async fn oldest_events(
+    conn: Conn<'_>,
+    entity: &AnyEntity,
+) -> Result<Vec<EventKey>, DbErr> {
+    let names = table_names(conn, history_table(entity));
+    store::oldest_keys(conn, &names, MAX_SAMPLED_EVENTS).await
+}
+
+/// Returns true if one of the entity's first events in `sample` has an ordering key under which a
+/// lookup of its row would not find it.
+pub(super) async fn has_former_template(
+    conn: Conn<'_>,
+    entity: &'static AnyEntity,
+    sample: &[EventKey],
+) -> Result<bool, DbErr> {
+    let topics = topics_of(entity);
+    let sequences = sample
+        .iter()
+        .filter(|event| {
+            topics
+                .as_ref()
+                .is_none_or(|topics| topics.contains(&event.topic))
+        })
+        .unique_by(|event| &event.topic)
+        .map(|event| event.sequence)
+        .take(MAX_SAMPLED_TOPICS)
+        .collect_vec();
+    if entity.history.is_some() || sequences.is_empty() {
+        return Ok(false);
+    }
+    let table = history_table(entity);
+    let events = store::events_at(conn, &table_names(conn, table), &sequences).await?;
+    let is_hidden = |change: Change| {
+        key_from_pk(entity, &change.pk).is_some_and(|key| {
+            labels_of(entity)
+                .filter_map(|label| history_key(entity, label, key.clone()).ok())
+                .all(|expected| expected != change.location.ordering_key)
+        })
+    };
+    Ok(events
+        .into_iter()
+        .filter_map(|event| Change::from_stored(table, event))
+        .filter(|change| change.model == entity.label && change.pk.as_str() != "null")
+        .any(is_hidden))
+}
+
+/// Returns the entity's topics under all of its labels, or `None` if a function computes them.
+pub(super) fn topics_of(entity: &AnyEntity) -> Option<Vec<String>> {
+    labels_of(entity)
+        .map(|label| topics_for_label(entity, label))
+        .collect::<Option<Vec<_>>>()
+        .map(|topics_per_label| topics_per_label.concat())
+}
+
 /// Detects an entity that was renamed without `renamed_from`. Returns a label under which the row
-/// seems to have events, although no entity declares that label. Only the labels of the table's
-/// oldest [`MAX_SAMPLED_EVENTS`] events are tried.
+/// seems to have events, although no entity declares that label. Only the labels in `sample` are
+/// tried.
 ///
 /// `earliest` holds the row's earliest known values, if there are any.
 pub(super) async fn find_undeclared_label(
@@ -38,15 +96,14 @@ pub(super) async fn find_undeclared_label(
     entity: &'static AnyEntity,
     key: &Key,
     earliest: Option<&RecordedRow>,
+    sample: &[EventKey],
 ) -> Result<Option<String>, DbErr> {
     let table = history_table(entity);
-    let names = table_names(conn, table);
-    let sampled_keys = store::oldest_keys(conn, &names, MAX_SAMPLED_EVENTS).await?;
     // Extract the labels from the sample, such as `library.Loan` from `library.Loan:7`. For each
     // label that no entity declares, compute the ordering key that the row would have had.
-    let candidate_keys: Vec<String> = sampled_keys
+    let candidate_keys: Vec<String> = sample
         .iter()
-        .filter_map(|ordering_key| Some(ordering_key.split_once(':')?.0))
+        .filter_map(|event| Some(event.ordering_key.as_ref()?.split_once(':')?.0))
         .unique()
         .filter(|label| label.contains('.') && !is_declared(label))
         .filter_map(|label| history_key(entity, label, key.clone()).ok().flatten())

@@ -27,7 +27,7 @@ const MAX_LIST_LEN: usize = 512;
 /// A search in progress.
 pub(super) struct Scanner<'c> {
     conn: Conn<'c>,
-    table: &'static TableName,
+    table: &'c TableName,
     names: TableNames,
     /// The part of the search that is not listed yet. `None` once all events are listed.
     unlisted: Option<EventSearch>,
@@ -43,14 +43,14 @@ impl<'c> Scanner<'c> {
     /// stop. It limits only how far the scanner reads ahead.
     pub(super) fn new(
         conn: Conn<'c>,
-        table: &'static TableName,
+        table: &'c TableName,
         search: EventSearch,
         expected: usize,
     ) -> Self {
         // Without an index, each further match for a header can cost a scan of the rest of the
         // table. A page may need only the first match, to compare it with those of other tables.
         let list_len = match search.filter {
-            EventFilter::Keys(_) => MIN_LIST_LEN,
+            EventFilter::Keys(_) | EventFilter::Text { .. } => MIN_LIST_LEN,
             EventFilter::Header { .. } => 1,
         };
         Self {

@@ -25,6 +25,7 @@ use super::recorded::RecordedRow;
 use super::source::{check_tenants_of, table_names};
 use super::step::Step;
 use super::undo_errors::{REVERT_MANUALLY, skipped_update_hint, undo_error};
+use super::warnings::warn_if_inexact;
 use crate::capture::{Key, TableName, all_foreign_keys, check_capture, route};
 use crate::connection::{Conn, Kind, begin, log_rollback_failure};
 use crate::error::Error;
@@ -41,6 +42,9 @@ use crate::transaction::{Written, atomic};
 /// These writes are captured like any others, each with its own event and the context headers of
 /// this call. SeaORM's hooks do not run. On a pool, the undo runs in its own transaction. Inside a
 /// transaction, it runs in a savepoint.
+///
+/// If the events cannot show that a value is restored exactly, the undo proceeds and logs the
+/// warning `hare.undo_inexact`.
 ///
 /// ```
 /// # use hare_seaorm::capture::{ContextHeaders, with_context};
@@ -186,6 +190,7 @@ impl UndoPlan {
         // compiler's recursion limit.
         Box::pin(lock_and_check(conn, &self.expected, &self.event_ids)).await?;
         let foreign_keys = Box::pin(all_foreign_keys(conn)).await?;
+        warn_if_inexact(&self.steps, &foreign_keys, conn.backend());
         let was_reordered = Box::pin(apply_steps(conn, &foreign_keys, self.steps)).await?;
         // `apply_steps` postpones a step that violates a constraint. A postponed write to a parent
         // can cascade to a child that was already restored. So if the steps were reordered, have

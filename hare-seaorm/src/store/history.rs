@@ -8,10 +8,12 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::sea_query::{Expr, PostgresQueryBuilder, Query};
+use sea_orm::sea_query::{Expr, ExprTrait, PostgresQueryBuilder, Query, TableRef};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
+use super::insert::ExtraValue;
+use super::publish::EventRef;
 use super::run::{all, model};
 use super::settle;
 use super::sql::{
@@ -205,22 +207,27 @@ fn deferrable_statement(quoted_tables: &[String]) -> Statement {
     .into_statement(DbBackend::Postgres)
 }
 
-/// Returns the ordering keys of the table's first `limit` events, including duplicates. Events
-/// without a key are skipped.
+/// A row of [`oldest_keys`].
+#[derive(Debug, FromQueryResult)]
+pub(crate) struct EventKey {
+    pub(crate) sequence: i64,
+    pub(crate) topic: String,
+    pub(crate) ordering_key: Option<String>,
+}
+
+/// Returns the topics and ordering keys of the table's first `limit` events.
 pub(crate) async fn oldest_keys(
     conn: Conn<'_>,
     names: &TableNames,
     limit: u64,
-) -> Result<Vec<String>, DbErr> {
-    let read = |row: &QueryResult| row.try_get::<Option<String>>("", "ordering_key");
-    let keys = all(&conn, oldest_keys_statement(names, limit), read).await?;
-    Ok(keys.into_iter().flatten().collect())
+) -> Result<Vec<EventKey>, DbErr> {
+    all(&conn, oldest_keys_statement(names, limit), model).await
 }
 
 fn oldest_keys_statement(names: &TableNames, limit: u64) -> Statement {
     statement!(
         names,
-        "SELECT o.ordering_key FROM {table} AS o ORDER BY o.sequence LIMIT {limit}",
+        "SELECT o.sequence, o.topic, o.ordering_key FROM {table} AS o ORDER BY o.sequence LIMIT {limit}",
         limit = number(limit)
     )
 }
@@ -318,6 +325,34 @@ fn header_condition(backend: DbBackend, name: &str, value: &JsonText) -> Fragmen
     }
 }
 
+/// Returns the condition of [`EventFilter::Text`] for the event `o`.
+fn text_condition(backend: DbBackend, labels: &[String], words: &[String]) -> Fragment {
+    let (has_label, and_has_word) = match backend {
+        // Under a Turkish collation, the lower case of `I` would not be `i`.
+        DbBackend::Postgres => (
+            "strpos(CAST(o.payload AS text), {json}) > 0",
+            " AND strpos(lower(CAST(o.payload AS text) COLLATE \"C\"), {word}) > 0",
+        ),
+        _ => (
+            "INSTR(o.payload, {json}) > 0",
+            " AND INSTR(LOWER(o.payload), {word}) > 0",
+        ),
+    };
+    let labels = labels.iter().map(|label| {
+        let mut json = String::new();
+        write_string(&mut json, label);
+        sql!(has_label, json)
+    });
+    let words = words
+        .iter()
+        .map(|word| sql!(and_has_word, word = word.as_str()));
+    sql!(
+        "({labels}){words}",
+        labels = Fragment::joined(" OR ", labels),
+        words = Fragment::joined("", words),
+    )
+}
+
 /// Returns `text` as a quoted and escaped PostgreSQL string literal.
 fn postgres_literal(text: &str) -> String {
     let select = Query::select()
@@ -344,6 +379,12 @@ pub(crate) enum EventFilter {
     Keys(Vec<String>),
     /// The events of [`events_with_header`], including its false positives.
     Header { name: String, value: JsonText },
+    /// The events whose payload contains one of `labels` as a JSON string, and all of `words` in
+    /// any case. The words must be lower-case ASCII. This scans the table.
+    Text {
+        labels: Vec<String>,
+        words: Vec<String>,
+    },
 }
 
 /// The order of a search, by sequence.
@@ -383,6 +424,11 @@ fn event_sizes_statement(names: &TableNames, search: &EventSearch, limit: usize)
             names,
             "{table} AS o WHERE {condition}",
             condition = header_condition(names.backend, name, value),
+        ),
+        EventFilter::Text { labels, words } => table_sql!(
+            names,
+            "{table} AS o WHERE {condition}",
+            condition = text_condition(names.backend, labels, words),
         ),
     };
     let direction = match search.direction {
@@ -447,12 +493,14 @@ fn existing_ids_statement(names: &TableNames, ids: &[Uuid]) -> Statement {
     )
 }
 
-/// The payload of an event, and the time of its delivery if it was delivered.
+/// The erasable parts of an event, and the time of its delivery if it was delivered.
 #[derive(Debug, FromQueryResult)]
 pub(crate) struct StoredPayload {
     pub(crate) sequence: i64,
     pub(crate) id: Uuid,
     pub(crate) payload: JsonText,
+    pub(crate) headers: JsonText,
+    pub(crate) ordering_key: Option<String>,
     pub(crate) published_at: Option<DateTimeUtc>,
 }
 
@@ -473,59 +521,111 @@ pub(crate) async fn read_payloads(
 fn payloads_statement(names: &TableNames, ids: &[Uuid]) -> Statement {
     statement!(
         names,
-        "SELECT o.sequence, o.id, o.payload, o.published_at FROM {table} AS o WHERE o.id IN ({ids})",
+        "SELECT o.sequence, o.id, o.payload, o.headers, o.ordering_key, o.published_at FROM {table} AS o WHERE o.id IN ({ids})",
         ids = padded(ids),
     )
 }
 
-/// The new payload of an event. The row must match both `sequence` and `id`, because another event
-/// can reuse the sequence after a failover.
+/// The new contents of an event. `None` leaves a column unchanged.
 #[derive(Debug)]
-pub(crate) struct NewPayload {
-    pub(crate) sequence: i64,
-    pub(crate) id: Uuid,
-    pub(crate) payload: String,
+pub(crate) struct ErasedEvent {
+    pub(crate) event: EventRef,
+    pub(crate) payload: Option<String>,
+    pub(crate) headers: Option<String>,
 }
 
-/// Replaces the payloads of these events. Also clears their `last_error`, in which a receiver may
-/// have quoted the old payload.
-pub(crate) async fn replace_payloads(
+/// Stores the new contents of these events, and optionally clears their ordering keys. Also clears
+/// their `last_error`, in which a receiver may have quoted them.
+pub(crate) async fn erase(
     conn: Conn<'_>,
     names: &TableNames,
-    payloads: &[NewPayload],
+    events: &[ErasedEvent],
+    clears_keys: bool,
 ) -> Result<(), DbErr> {
-    for chunk in payloads.chunks(MAX_CHUNK_ROWS) {
-        conn.execute_raw(replace_payloads_statement(names, chunk))
+    for chunk in events.chunks(MAX_CHUNK_ROWS) {
+        conn.execute_raw(erase_statement(names, chunk, clears_keys))
             .await?;
     }
     Ok(())
 }
 
-/// Builds one `UPDATE` that gives each event its new payload, through a `CASE` on the event id.
-fn replace_payloads_statement(names: &TableNames, payloads: &[NewPayload]) -> Statement {
-    let sequences: Vec<i64> = payloads.iter().map(|new| new.sequence).collect();
-    let ids: Vec<Uuid> = payloads.iter().map(|new| new.id).collect();
-    let when_clause = |new: &NewPayload| {
+/// Builds one `UPDATE` for all `events`. A row must match both `sequence` and `id`, because another
+/// event can reuse the sequence after a failover.
+fn erase_statement(names: &TableNames, events: &[ErasedEvent], clears_keys: bool) -> Statement {
+    let sequences: Vec<i64> = events.iter().map(|new| new.event.sequence).collect();
+    let ids: Vec<Uuid> = events.iter().map(|new| new.event.id).collect();
+    let template = match names.backend {
+        DbBackend::Postgres => {
+            "{column} = CAST(CASE id{cases} ELSE CAST({column} AS text) END AS json), "
+        }
+        _ => "{column} = CASE id{cases} ELSE {column} END, ",
+    };
+    let assignment = |column: &str, json_of: fn(&ErasedEvent) -> Option<&str>| {
+        let cases: Vec<Fragment> = events
+            .iter()
+            .filter_map(|new| {
+                Some(sql!(
+                    " WHEN {id} THEN {json}",
+                    id = new.event.id,
+                    json = json_of(new)?
+                ))
+            })
+            .collect();
+        if cases.is_empty() {
+            return Fragment::default();
+        }
         sql!(
-            " WHEN {id} THEN {payload}",
-            id = new.id,
-            payload = new.payload
+            template,
+            column = Fragment::text(column),
+            cases = Fragment::joined("", pad(&cases).cloned()),
         )
     };
-    let mut payload_by_id = sql!(
-        "CASE id{cases} END",
-        cases = Fragment::joined("", pad(payloads).map(when_clause))
-    );
-    if names.backend == DbBackend::Postgres {
-        payload_by_id = sql!("CAST({payloads} AS json)", payloads = payload_by_id);
-    }
     statement!(
         names,
-        "UPDATE {table}{by_primary} SET payload = {payloads}, last_error = NULL WHERE sequence IN ({sequences}) AND id IN ({ids})",
-        payloads = payload_by_id,
+        "UPDATE {table}{by_primary} SET {payloads}{headers}{keys}last_error = NULL\
+         \nWHERE sequence IN ({sequences}) AND id IN ({ids})",
+        payloads = assignment("payload", |new| new.payload.as_deref()),
+        headers = assignment("headers", |new| new.headers.as_deref()),
+        keys = Fragment::text(if clears_keys {
+            "ordering_key = NULL, "
+        } else {
+            ""
+        }),
         ids = padded(&ids),
         sequences = padded(&sequences),
     )
+}
+
+/// Assigns `values`, which must not be empty, to the custom columns of the events with these ids.
+pub(crate) async fn overwrite_columns(
+    conn: Conn<'_>,
+    table: TableRef,
+    ids: &[Uuid],
+    values: &[ExtraValue],
+) -> Result<(), DbErr> {
+    for chunk in ids.chunks(MAX_CHUNK_ROWS) {
+        let statement = overwrite_statement(conn.backend(), table.clone(), chunk, values);
+        conn.execute_raw(statement).await?;
+    }
+    Ok(())
+}
+
+fn overwrite_statement(
+    backend: DbBackend,
+    table: TableRef,
+    ids: &[Uuid],
+    values: &[ExtraValue],
+) -> Statement {
+    let update = Query::update()
+        .table(table)
+        .values(
+            values
+                .iter()
+                .map(|value| (value.column, value.expr.clone())),
+        )
+        .and_where(Expr::col("id").is_in(pad(ids).copied()))
+        .take();
+    backend.build(&update)
 }
 
 /// A row of [`event_ages`].
@@ -608,11 +708,21 @@ mod tests {
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         let names = &TableNames::of::<history::Entity>(names.backend);
         let keys = ["library.Loan:7".to_owned()];
-        let payloads = [1, 2].map(|sequence| NewPayload {
-            sequence,
-            id: Uuid::nil(),
-            payload: "{}".to_owned(),
+        let erased = [1, 2].map(|sequence| ErasedEvent {
+            event: EventRef {
+                sequence,
+                id: Uuid::nil(),
+            },
+            payload: Some("{}".to_owned()),
+            headers: (sequence == 1).then(|| "{}".to_owned()),
         });
+        let tenant = ExtraValue {
+            column: "tenant_id",
+            value: 0.into(),
+            expr: Expr::val(0),
+            has_valid_type: true,
+        };
+        let outbox = table_ref(None, "tenant_outbox".to_owned());
         let by_key = EventSearch {
             filter: EventFilter::Keys(keys.to_vec()),
             after: 0,
@@ -627,6 +737,13 @@ mod tests {
             direction: Direction::OldestFirst,
             ..by_key.clone()
         };
+        let by_text = EventSearch {
+            filter: EventFilter::Text {
+                labels: vec!["library.Loan".to_owned()],
+                words: vec!["7".to_owned()],
+            },
+            ..by_key.clone()
+        };
         vec![
             table_exists_statement(names),
             generated_columns_statement(names),
@@ -635,12 +752,14 @@ mod tests {
             with_header_statement(names, "user", &JsonText::of(&17).unwrap()),
             event_sizes_statement(names, &by_key, 16),
             event_sizes_statement(names, &by_header, 16),
+            event_sizes_statement(names, &by_text, 16),
             events_at_statement(names, &[1, 3]),
             existing_ids_statement(names, &[Uuid::nil(); 2]),
             payloads_statement(names, &[Uuid::nil(); 2]),
             oldest_keys_statement(names, 1000),
             deferrable_statement(&["loan".to_owned()]),
-            replace_payloads_statement(names, &payloads),
+            erase_statement(names, &erased, true),
+            overwrite_statement(names.backend, outbox, &[Uuid::nil()], &[tenant]),
             event_ages_statement(names, Duration::from_secs(60), 0, 1000),
             delete_statement(names, &[1, 2], Duration::from_secs(60)),
         ]

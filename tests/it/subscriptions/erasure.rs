@@ -123,3 +123,24 @@ async fn an_erasure_commits_without_the_tables_of_subscriptions(t: Notebook) {
         (1, 0)
     );
 }
+
+#[on_every_backend]
+async fn erased_ordering_keys_are_removed_from_the_subscriptions_too(t: Notebook) {
+    insert_uncaptured(&t, 2).await;
+    backfilling(&t, &MemoryDelivery::new())
+        .flush(100)
+        .await
+        .unwrap();
+    let changes = history::with_key::<note::Entity>(1, &t.db).await.unwrap();
+    history::erase_with(&changes, history::EraseOptions::new().keys(), &t.db)
+        .await
+        .unwrap();
+    assert_eq!(events_with_secret(&t).await, 1);
+    for table in ["hare_outbox", "hare_delivery"] {
+        assert_eq!(
+            t.count(&format!("{table} WHERE ordering_key IS NOT NULL"))
+                .await,
+            1
+        );
+    }
+}

@@ -38,7 +38,8 @@ pub struct ChangePage {
 /// [`with_header`](crate::history::with_header). See [`PageOptions`] for an example.
 ///
 /// The pages return the same changes as `with_header`, oldest first. They are separate reads, so
-/// changes that commit after the first page was read may be missing. Like `with_header`, this
+/// changes that commit after the first page was read may be missing, even parts of a transaction.
+/// For a snapshot, read all pages in one `REPEATABLE READ` transaction. Like `with_header`, this
 /// function does not report deleted events.
 ///
 /// If the database's clock has stepped back, a row's times can decrease from one page to the next.

@@ -20,6 +20,7 @@ use crate::history::keys::{key_text, key_text_from_pk};
 use crate::history::read::{ordering_keys, previous_key};
 use crate::history::scanner::Scanner;
 use crate::history::source::{history_table, read_error};
+use crate::history::warnings::{EARLIER_OWNER, warn_incomplete};
 use crate::store::history::{Direction, EventFilter, EventSearch};
 
 /// The unread part of a row's history.
@@ -73,6 +74,8 @@ impl KeyPath {
     ) -> Result<Option<Self>, Error> {
         let mut path = Self::new(entity, key.clone());
         let mut has_changes = false;
+        // The last event under `key` before the row took that key, unless it is the row's own.
+        let mut foreign_id = None;
         let mut scan = path.scan_oldest_key(conn, Direction::NewestFirst, usize::MAX)?;
         while let Some(change) = scan.next_change().await? {
             has_changes = true;
@@ -82,13 +85,20 @@ impl KeyPath {
                 path.after = change.location.sequence;
                 break;
             }
+            foreign_id = foreign_id.filter(|id| *id != change.event_id);
             if let Some(key_change) = KeyChange::of(entity, &change) {
+                if !is_old_key {
+                    foreign_id = scan.next_change().await?.map(|earlier| earlier.event_id);
+                }
                 path.key_changes.push(key_change);
                 scan = path.scan_oldest_key(conn, Direction::NewestFirst, usize::MAX)?;
             } else if is_old_key && change.creates_row() {
                 path.after = change.location.sequence - 1;
                 break;
             }
+        }
+        if foreign_id.is_some() {
+            warn_incomplete(entity, EARLIER_OWNER);
         }
         Ok(has_changes.then_some(path))
     }

@@ -21,7 +21,7 @@ use crate::error::Error;
 use crate::history::change::Change;
 use crate::history::keys::key_text;
 use crate::history::read::{
-    check_undeclared_rename, keep_time_monotonic, load_current_row, load_horizon,
+    check_earlier_events, keep_time_monotonic, load_current_row, load_horizon,
 };
 use crate::history::source::{check_readable, check_tenants, history_table};
 use crate::history::timeline::{History, RowState};
@@ -270,7 +270,7 @@ async fn read_window(
         let earliest = changes
             .first()
             .map_or_else(|| current.clone(), RowState::before);
-        check_undeclared_rename(conn, entity, path.key(), earliest).await?;
+        check_earlier_events(conn, entity, path.key(), earliest).await?;
     }
     Ok(Window {
         changes,

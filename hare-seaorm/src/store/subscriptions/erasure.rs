@@ -125,24 +125,26 @@ fn undelivered_statement(names: &TableNames, events: &[EventRef]) -> Statement {
     )
 }
 
-/// Clears the `last_error` of `events` in every subscription, because it may quote the payload.
-pub(crate) async fn clear_errors(
+/// Sets a nullable `column` of `events` to `NULL` in every subscription.
+pub(crate) async fn clear(
     conn: Conn<'_>,
     names: &TableNames,
+    column: &'static str,
     events: &[EventRef],
 ) -> Result<(), DbErr> {
     for chunk in events.chunks(MAX_CHUNK_ROWS) {
-        conn.execute_raw(clear_errors_statement(names, chunk))
+        conn.execute_raw(clear_statement(names, column, chunk))
             .await?;
     }
     Ok(())
 }
 
-fn clear_errors_statement(names: &TableNames, events: &[EventRef]) -> Statement {
+fn clear_statement(names: &TableNames, column: &'static str, events: &[EventRef]) -> Statement {
     statement!(
         names,
-        "UPDATE {delivery_table}{by_primary} SET last_error = NULL\
-         \nWHERE {is_listed} AND last_error IS NOT NULL",
+        "UPDATE {delivery_table}{by_primary} SET {column} = NULL\
+         \nWHERE {is_listed} AND {column} IS NOT NULL",
+        column = Fragment::text(column),
         is_listed = RowFilter::ById(events).condition(names.backend, ""),
     )
 }
@@ -201,7 +203,7 @@ mod tests {
             marker_statement(names),
             copying_statement(names),
             undelivered_statement(names, &events),
-            clear_errors_statement(names, &events),
+            clear_statement(names, "last_error", &events),
             backfill_events_statement(names, Some(&keys), 0),
             backfill_events_statement(names, None, 0),
         ]

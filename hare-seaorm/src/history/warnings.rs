@@ -1,0 +1,120 @@
+//! Warns about results that may be incomplete, but that are too often correct to refuse.
+
+use std::any::TypeId;
+use std::collections::BTreeSet;
+
+use itertools::Itertools;
+use parking_lot::Mutex;
+use sea_orm::DbBackend;
+
+use super::keys::is_respelling;
+use super::step::Step;
+use crate::capture::{Action, AnyEntity, Column, ForeignKey, Operation, same_name};
+
+pub(super) const UNREADABLE_ROW: &str = "the row could not be read, so `at` assumes that it has not \
+    changed since its last event; check that the role can read the table, and the entity decode it";
+
+pub(super) const FORMER_TEMPLATE: &str = "the entity has events from before its current \
+    `ordering_key` template, which a lookup by row omits; use `history::with_key` to find them";
+
+pub(super) const EARLIER_OWNER: &str = "an earlier row had the same primary key, and the history \
+    omits that row; use `history::with_key` to find the changes of both";
+
+/// Logs that a history of this entity may be incomplete, once per process and `problem`.
+pub(super) fn warn_incomplete(entity: &AnyEntity, problem: &'static str) {
+    if is_first(entity, problem) {
+        tracing::warn!(
+            name: "hare.history_incomplete",
+            model = %entity.label,
+            problem,
+            "a row's history may be incomplete"
+        );
+    }
+}
+
+/// Logs once per process if the entity's events can hold column values outside their payloads.
+pub(super) fn warn_if_values_remain(entity: &AnyEntity) {
+    let copies_values = !entity.copied_columns.is_empty()
+        || entity.ordering_key_with.is_some()
+        || entity.topic_with.is_some();
+    if copies_values && is_first(entity, "erasure") {
+        tracing::warn!(
+            name: "hare.erasure_incomplete",
+            model = %entity.label,
+            "`erase` keeps the values from `outbox_columns`, `ordering_key_with` and `topic_with`; \
+             use `history::erase_with` to remove or review them"
+        );
+    }
+}
+
+fn is_first(entity: &AnyEntity, warning: &'static str) -> bool {
+    static WARNED: Mutex<BTreeSet<(TypeId, &str)>> = Mutex::new(BTreeSet::new());
+    WARNED.lock().insert((entity.id, warning))
+}
+
+/// Logs the columns that the steps of one undo may not restore exactly, once per column and cause.
+pub(super) fn warn_if_inexact(steps: &[Step], foreign_keys: &[ForeignKey], backend: DbBackend) {
+    let mut warned = BTreeSet::new();
+    for step in steps {
+        for column in step.entity.model_columns() {
+            if let Some(reason) = inexact_reason(step, column, foreign_keys, backend)
+                && warned.insert((step.entity.id, column.field, reason))
+            {
+                tracing::warn!(
+                    name: "hare.undo_inexact",
+                    model = %step.entity.label,
+                    event_id = %step.change.event_id,
+                    reason,
+                    "an undo may lose a value of the field `{}`",
+                    column.field
+                );
+            }
+        }
+    }
+}
+
+fn inexact_reason(
+    step: &Step,
+    column: &Column,
+    foreign_keys: &[ForeignKey],
+    backend: DbBackend,
+) -> Option<&'static str> {
+    let entity = step.entity;
+    match step.operation {
+        Operation::Insert => {
+            let is_missing = step.to.json(column).is_none()
+                && entity
+                    .image_columns()
+                    .any(|recorded| recorded.field == column.field);
+            is_missing.then_some(
+                "the event lacks the column, so the restored row gets its default; that is wrong \
+                 if the column existed but was not captured",
+            )
+        }
+        Operation::Delete => {
+            let is_unchecked =
+                step.from.json(column).is_none() && entity.may_change_unrecorded(column);
+            is_unchecked.then_some(
+                "the undo deletes a row, and `skip_unchanged` may have hidden a later update of \
+                 this column; add `history` to the capture options to detect such updates",
+            )
+        }
+        Operation::Update => {
+            let cascades = |key: &ForeignKey| {
+                key.on_update == Action::Cascade
+                    && key.parent.is(&entity.table, backend)
+                    && key
+                        .referenced
+                        .iter()
+                        .any(|name| same_name(name, column.name, backend))
+            };
+            let respells = step.columns().contains(&column.name)
+                && is_respelling(&step.from.value(column)?, &step.to.value(column)?)
+                && foreign_keys.iter().any(cascades);
+            respells.then_some(
+                "the undo changes only the spelling of a key, which also cascades to references \
+                 that had the newer spelling all along",
+            )
+        }
+    }
+}
