@@ -412,7 +412,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
             rate_limit: self.token_bucket(),
             ..ReceiverSpec::named(self.name.clone())
         };
-        Receivers::explicit(spec, self.address())
+        Receivers::explicit(spec, self.address(), self.delivery.receivers())
     }
 
     fn receiver_of(&self, topic: &str) -> Option<u64> {

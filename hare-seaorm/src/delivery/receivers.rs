@@ -11,6 +11,7 @@ use itertools::Itertools;
 
 use crate::event::rate_limit::RateLimit;
 use crate::event::routes::RouteFilter;
+use crate::event::topics::rules::Rules;
 
 /// The name of a plain delivery's receiver, and of a router's default route.
 pub(super) const DEFAULT_NAME: &str = "default";
@@ -25,7 +26,11 @@ pub(crate) type DestinationFn = Arc<dyn Fn(&str) -> Option<u64> + Send + Sync>;
 /// relay's options. Other values come from a [`Receiver`](super::Receiver) or a
 /// [`TopicRouter`](super::TopicRouter).
 #[derive(Debug, Clone)]
-pub struct Receivers(Vec<Entry>);
+pub struct Receivers {
+    entries: Vec<Entry>,
+    /// The routes of the delivery, including those inside a `Receiver` and unreachable ones.
+    pub(crate) rules: Rules,
+}
 
 #[derive(Debug, Clone)]
 struct Entry {
@@ -90,18 +95,25 @@ impl fmt::Debug for ReceiverSpec {
 
 impl Default for Receivers {
     fn default() -> Self {
-        Self(vec![Entry {
+        let entries = vec![Entry {
             spec: ReceiverSpec::named(DEFAULT_NAME),
             name_source: NameSource::Default,
-        }])
+        }];
+        Self {
+            entries,
+            rules: Rules::default(),
+        }
     }
 }
 
 impl Receivers {
-    /// Describes the `Receiver` at the memory address `address`.
-    pub(super) fn explicit(spec: ReceiverSpec, address: usize) -> Self {
+    /// Describes the `Receiver` at the memory address `address`, which wraps `inner`.
+    pub(super) fn explicit(spec: ReceiverSpec, address: usize, inner: Self) -> Self {
         let name_source = NameSource::Explicit { address };
-        Self(vec![Entry { spec, name_source }])
+        Self {
+            entries: vec![Entry { spec, name_source }],
+            rules: inner.rules,
+        }
     }
 
     /// Places these receivers behind a router's route, which is named `route_name` and selects
@@ -113,7 +125,7 @@ impl Receivers {
         destination_of: &DestinationFn,
     ) -> Self {
         let filter = Arc::new(filter);
-        for Entry { spec, name_source } in &mut self.0 {
+        for Entry { spec, name_source } in &mut self.entries {
             match *name_source {
                 NameSource::Default => {
                     spec.name = route_name.to_owned();
@@ -133,9 +145,9 @@ impl Receivers {
 
     /// Combines the receivers of a router's routes. A `Receiver` that several nested routers share
     /// becomes one receiver with the topics of all its routes.
-    pub(super) fn combined(routes: impl IntoIterator<Item = Self>) -> Self {
+    pub(super) fn combined(routes: impl IntoIterator<Item = Self>, rules: Rules) -> Self {
         let mut entries: Vec<Entry> = Vec::new();
-        for entry in routes.into_iter().flat_map(|receivers| receivers.0) {
+        for entry in routes.into_iter().flat_map(|receivers| receivers.entries) {
             let is_same = |other: &Entry| {
                 other.name_source == entry.name_source && other.spec.name == entry.spec.name
             };
@@ -149,12 +161,12 @@ impl Receivers {
                 entries.push(entry);
             }
         }
-        Self(entries)
+        Self { entries, rules }
     }
 
     /// Returns the name of each `Receiver`. A name occurs twice if two of them use it.
     pub(super) fn explicit_names(&self) -> impl Iterator<Item = &str> {
-        self.0
+        self.entries
             .iter()
             .filter(|entry| entry.is_explicit())
             .map(|entry| entry.spec.name.as_str())
@@ -167,7 +179,7 @@ impl Receivers {
     pub(crate) fn resolve(mut self) -> Vec<ReceiverSpec> {
         let mut used_names = HashSet::new();
         let explicit_first = self
-            .0
+            .entries
             .iter_mut()
             .sorted_by_key(|entry| !entry.is_explicit());
         for Entry { spec, .. } in explicit_first {
@@ -178,7 +190,7 @@ impl Receivers {
                 spec.name = format!("{name}#{number}");
             }
         }
-        self.0.into_iter().map(|entry| entry.spec).collect()
+        self.entries.into_iter().map(|entry| entry.spec).collect()
     }
 }
 

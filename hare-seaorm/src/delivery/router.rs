@@ -22,6 +22,7 @@ use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, panic_text};
 use crate::error::ConfigError;
 use crate::event::glob::Glob;
 use crate::event::routes::RouteFilter;
+use crate::event::topics::rules::{Rule, Rules};
 use crate::outbox::{self, OutboxEvent};
 
 /// The name of the receiver whose pipeline fails the events that have no route.
@@ -59,7 +60,8 @@ const UNROUTED_NAME: &str = "unrouted";
 ///
 /// An exact route always takes precedence. Otherwise the router uses the first matching pattern, in
 /// the order in which the routes were added, and then the default route. An event without a route
-/// fails: it is retried and eventually becomes a dead letter.
+/// fails: it is retried and eventually becomes a dead letter. A relay logs
+/// `hare.rule_never_matches` when it starts, for each route that none of its topics can reach.
 ///
 /// # Receivers
 ///
@@ -246,6 +248,23 @@ impl<M: OutboxEvent> TopicRouter<M> {
         receivers.behind_route(&self.route_names[index], filter, &destination_of)
     }
 
+    /// Returns the routes in order of precedence.
+    fn rules(&self) -> Rules {
+        let exact = self.exact.iter().sorted();
+        let exact = exact.map(|(topic, &index)| Rule::route("route", topic, index));
+        let patterns = self
+            .patterns
+            .iter()
+            .map(|route| Rule::route("route", &route.pattern, route.delivery_index));
+        let default = self
+            .default
+            .map(|index| Rule::route("default_route", "*", index));
+        Rules {
+            list: exact.chain(patterns).chain(default).flatten().collect(),
+            nested: Vec::from_iter(self.deliveries.iter().map(|inner| inner.receivers().rules)),
+        }
+    }
+
     /// Returns the distinct names of the outbox columns in which the deliveries store their
     /// reports.
     fn report_columns(&self) -> BTreeSet<&str> {
@@ -345,7 +364,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
             .enumerate()
             .filter(|(_, filter)| filter.constant_verdict() != Some(false))
             .map(|(index, filter)| self.receivers_at(index, filter));
-        Receivers::combined(routes)
+        Receivers::combined(routes, self.rules())
     }
 
     /// Returns an id for the destination of `topic`: a hash of the index of the topic's delivery

@@ -129,7 +129,7 @@ impl DecisionList {
 /// Returns `None` if such topics may get different verdicts.
 fn common_verdict(prefix: &str, globs: &VecDeque<(Glob, bool)>, otherwise: bool) -> Option<bool> {
     let mut common = None;
-    for (glob, verdict) in globs.iter().filter(|(glob, _)| overlaps(glob, prefix)) {
+    for (glob, verdict) in globs.iter().filter(|(glob, _)| glob.overlaps(prefix)) {
         if *common.get_or_insert(*verdict) != *verdict {
             return None;
         }
@@ -143,11 +143,6 @@ fn common_verdict(prefix: &str, globs: &VecDeque<(Glob, bool)>, otherwise: bool)
 /// Returns true if `glob` matches every topic that starts with `prefix`.
 fn covers(glob: &Glob, prefix: &str) -> bool {
     glob.is_prefix() && prefix.starts_with(glob.literal_prefix())
-}
-
-/// Returns true if `glob` may match a topic that starts with `prefix`.
-fn overlaps(glob: &Glob, prefix: &str) -> bool {
-    prefix.starts_with(glob.literal_prefix()) || glob.literal_prefix().starts_with(prefix)
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 //! `benchmarks/build_time.py` measures this.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use derive_where::derive_where;
 use futures_util::FutureExt;
@@ -14,7 +15,7 @@ use super::context::RunContext;
 use super::mode::Mode;
 use super::queue::Queue;
 use super::run::Run;
-use super::{PollOutcome, poll, subscriptions};
+use super::{PollOutcome, notices, poll, subscriptions};
 use crate::delivery::StopSignal;
 use crate::error::Error;
 use crate::outbox::{self, OutboxEntity};
@@ -52,6 +53,7 @@ fn run<E: OutboxEntity>(
     wakeups: Wakeups,
     stop: StopSignal,
 ) -> Running {
+    check_rules::<E>(&context, &mode);
     Run::<E>::new(context, wakeups, mode).until(stop).boxed()
 }
 
@@ -60,11 +62,23 @@ fn poll<'r, E: OutboxEntity>(
     mode: &'r Mode<E::Model>,
     limit: usize,
 ) -> Poll<'r> {
+    check_rules::<E>(context, mode);
     match mode {
         Mode::Plain(consumer) => {
             let queue = Queue::<E>::of_outbox(context, consumer.clone());
             async move { poll::poll(&queue, limit).await }.boxed()
         }
         Mode::Subscriptions(all) => subscriptions::poll::<E>(context, all, limit).boxed(),
+    }
+}
+
+/// Warns about rules that can never match, at the relay's first run or poll.
+fn check_rules<E: OutboxEntity>(context: &RunContext, mode: &Mode<E::Model>) {
+    if !context
+        .state
+        .has_checked_rules
+        .swap(true, Ordering::Relaxed)
+    {
+        notices::warn_of_rules(context, mode.unreachable_rules(&context.options));
     }
 }

@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use derive_where::derive_where;
 
+use super::options::RelayOptions;
 use super::queue::Consumer;
 use super::state::QueueStates;
 use super::subscriptions::Subscriptions;
+use crate::outbox::OutboxEvent;
 
 /// The consumers of a relay. Clones share their state.
 #[derive_where(Clone)]
@@ -17,7 +19,24 @@ pub(super) enum Mode<M> {
     Subscriptions(Subscriptions<M>),
 }
 
-impl<M> Mode<M> {
+impl<M: OutboxEvent> Mode<M> {
+    /// Returns a message for each rule of the relay and its consumers that can never match.
+    pub(super) fn unreachable_rules(&self, options: &RelayOptions) -> Vec<String> {
+        let topics = options.topics.to_set();
+        let mut problems = options.topics.unreachable();
+        problems.extend(options.retentions.rules().unreachable(&topics));
+        match self {
+            Self::Plain(consumer) => {
+                problems.extend(options.dead_letter_policies.rules().unreachable(&topics));
+                problems.extend(consumer.delivery.receivers().rules.unreachable(&topics));
+            }
+            Self::Subscriptions(all) => {
+                problems.extend(all.declarations.unreachable_rules(options))
+            }
+        }
+        problems
+    }
+
     pub(super) fn states(&self) -> QueueStates {
         match self {
             Self::Plain(consumer) => QueueStates::Plain(Arc::clone(&consumer.state)),

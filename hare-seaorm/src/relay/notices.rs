@@ -1,5 +1,5 @@
-//! Log messages about the state of the outbox: leases of other relays, a misconfigured sequence and
-//! unbounded growth.
+//! Log messages about the state of the outbox: leases of other relays, a misconfigured sequence,
+//! rules that can never match and unbounded growth.
 //!
 //! Invariant: only a relay's first poll waits for a notice. It must wait, or the relay would report
 //! its own leases as those of other relays. A notice whose query fails is skipped.
@@ -26,6 +26,19 @@ pub(super) async fn log_startup_notices(context: &RunContext) {
     if let Ok(held) = context.store.leases_by_relay(&context.topics).await {
         log_leases(context, &held);
         log_sequence_findings(context).await;
+    }
+}
+
+/// Warns about rules that can never match. A relay logs each problem once.
+pub(super) fn warn_of_rules(context: &RunContext, problems: Vec<String>) {
+    for problem in problems {
+        if context.state.reported_rules.lock().insert(problem.clone()) {
+            tracing::warn!(
+                name: "hare.rule_never_matches",
+                outbox = context.store.outbox(), problem,
+                "a rule of the relay can never match, so it has no effect"
+            );
+        }
     }
 }
 

@@ -415,6 +415,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// `pattern` has the same syntax as for [`topics`](Self::topics). Call this method once for
     /// each pattern. An exact topic name takes precedence, regardless of the order of the calls.
     /// Otherwise the first matching pattern applies. The default is [`DeadLetterPolicy::Block`].
+    ///
+    /// Add narrower patterns first, such as `mail.bill.*` before `mail.*`.
+    /// A starting relay logs `hare.rule_never_matches` for a policy that can never apply.
     pub fn dead_letter_policy(self, pattern: impl AsRef<str>, policy: DeadLetterPolicy) -> Self {
         self.with(|options| options.dead_letter_policies.add(pattern.as_ref(), policy))
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use itertools::Itertools;
 use parking_lot::Mutex;
+use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use crate::error::Error;
@@ -42,14 +43,23 @@ impl PauseCache {
     }
 
     /// Returns the paused topics. While there are any, every call queries the database, so that a
-    /// topic that is resumed is claimed at once.
-    pub(super) async fn paused_topics(&self, store: &Store) -> Result<Vec<TopicPattern>, Error> {
+    /// topic that is resumed is claimed at once. All queues of a relay share `access_checked`.
+    pub(super) async fn paused_topics(
+        &self,
+        store: &Store,
+        access_checked: &OnceCell<()>,
+    ) -> Result<Vec<TopicPattern>, Error> {
         let now = store.clock().monotonic();
         let last = self.0.lock().clone();
         if last.topics.is_empty() && last.valid_until.is_some_and(|until| now < until) {
             return Ok(Vec::new());
         }
         let result = look_up(store, last.outbox, now).await;
+        if result.as_ref().is_ok_and(|lookup| lookup.outbox.is_none()) {
+            access_checked
+                .get_or_try_init(|| warn_if_denied(store))
+                .await?;
+        }
         let mut cached = self.0.lock();
         // The table may have been dropped, so the next lookup checks for it again.
         let lookup = result.inspect_err(|_| cached.outbox = None)?;
@@ -81,6 +91,18 @@ async fn look_up(store: &Store, outbox: Option<OutboxName>, now: Instant) -> Res
         outbox,
         valid_until: Some(now + MAX_CACHE_AGE),
     })
+}
+
+async fn warn_if_denied(store: &Store) -> Result<(), Error> {
+    if store.is_denied_operations().await? {
+        tracing::warn!(
+            name: "hare.pauses_unreadable",
+            outbox = store.outbox(),
+            "the relay ignores pauses, and does not hold new events during a replay; grant its \
+             role `SELECT` on `hare_operation`"
+        );
+    }
+    Ok(())
 }
 
 fn log_change(store: &Store, paused: &[TopicPattern]) {

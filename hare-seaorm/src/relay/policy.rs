@@ -1,5 +1,8 @@
 //! Per-topic policies for whether a dead letter blocks its ordering key.
 
+use itertools::Itertools;
+
+use crate::event::topics::rules::Rules;
 use crate::outbox::topics::TopicPattern;
 
 /// Determines whether a dead letter blocks the later events of its ordering key.
@@ -34,15 +37,24 @@ impl Policies {
             .map(|problem| format!("`dead_letter_policy` {problem}"))
     }
 
-    /// Returns the policy for `topic`. An exact name takes precedence. Otherwise the first matching
-    /// pattern applies.
+    /// Returns the policy for `topic`.
     pub(super) fn of(&self, topic: &str) -> DeadLetterPolicy {
+        self.by_precedence()
+            .find(|(pattern, _)| pattern.matches(topic))
+            .map_or_else(DeadLetterPolicy::default, |(_, policy)| policy)
+    }
+
+    pub(super) fn rules(&self) -> Rules {
+        let patterns = self.by_precedence().map(|(pattern, _)| pattern.clone());
+        Rules::new("dead_letter_policy", patterns)
+    }
+
+    /// Returns the exact names and then the prefixes, each in the order in which they were added.
+    fn by_precedence(&self) -> impl Iterator<Item = (&TopicPattern, DeadLetterPolicy)> {
         self.0
             .iter()
             .filter_map(|(pattern, policy)| Some((pattern.as_ref().ok()?, *policy)))
-            .filter(|(pattern, _)| pattern.matches(topic))
-            .min_by_key(|(pattern, _)| matches!(pattern, TopicPattern::Prefix(_)))
-            .map_or_else(DeadLetterPolicy::default, |(_, policy)| policy)
+            .sorted_by_key(|(pattern, _)| matches!(pattern, TopicPattern::Prefix(_)))
     }
 }
 

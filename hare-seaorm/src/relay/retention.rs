@@ -3,8 +3,12 @@
 //! Invariant: an event is deleted only if the most specific pattern that matches its topic sets a
 //! retention period for its state.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
+use itertools::Itertools;
+
+use crate::event::topics::rules::Rules;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
 use crate::store::cleanup::{CleanupFilter, FinalState};
 
@@ -85,6 +89,18 @@ impl Retentions {
             });
             invalid.into_iter().chain(zero)
         })
+    }
+
+    pub(super) fn rules(&self) -> Rules {
+        let patterns = self
+            .0
+            .iter()
+            .filter_map(|(pattern, _)| TopicPattern::parse(pattern).ok());
+        let most_specific_first = patterns.sorted_by_key(|pattern| match pattern {
+            TopicPattern::Name(_) => Reverse(usize::MAX),
+            TopicPattern::Prefix(prefix) => Reverse(prefix.len()),
+        });
+        Rules::new("topic_retention", most_specific_first)
     }
 
     /// Returns whether any retention deletes published events.

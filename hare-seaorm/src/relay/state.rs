@@ -1,6 +1,6 @@
 //! The state that a relay keeps from one poll or run to the next.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 
@@ -33,6 +33,12 @@ pub(super) struct RelayState {
     pub(super) format_checked: OnceCell<()>,
     /// Whether `hare_attempt` exists. Looked up at the first failure.
     pub(super) has_attempts_table: OnceCell<bool>,
+    /// Set once the relay has checked whether it lacks the privilege to read pauses.
+    pub(super) pause_access_checked: OnceCell<()>,
+    /// Whether the relay has searched its options for rules that can never match.
+    pub(super) has_checked_rules: AtomicBool,
+    /// The messages about such rules that it has logged.
+    pub(super) reported_rules: Mutex<BTreeSet<String>>,
     pub(super) horizons: HorizonCache,
     pub(super) send_lock: SendLock,
     pub(super) spare_connection: SpareConnection,
@@ -47,6 +53,9 @@ impl RelayState {
             runs: AtomicUsize::default(),
             format_checked: OnceCell::new(),
             has_attempts_table: OnceCell::new(),
+            pause_access_checked: OnceCell::new(),
+            has_checked_rules: AtomicBool::default(),
+            reported_rules: Mutex::default(),
             horizons: HorizonCache::default(),
             send_lock: SendLock::default(),
             spare_connection: SpareConnection::default(),

@@ -34,7 +34,9 @@ use super::charset::Charset;
 use super::run::{Store, model};
 use super::sql::{Fragment, if_usable, number, sql, statement};
 use super::table::TableNames;
-use crate::error::{Error, is_denied};
+use crate::error::{Error, is_denied, is_unknown_table};
+
+const LOOKING_FOR_PAUSES: &str = "looking for paused topics";
 
 /// The kind of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -115,21 +117,45 @@ impl Store {
     ///
     /// Returns `None` if `hare_operation` is missing or the role may not read it.
     pub(crate) async fn name_in_operations(&self) -> Result<Option<OutboxName>, Error> {
-        const DURING: &str = "looking for paused topics";
         let name = self
-            .optional(DURING, name_statement(&self.names), model::<OutboxName>)
+            .optional(
+                LOOKING_FOR_PAUSES,
+                name_statement(&self.names),
+                model::<OutboxName>,
+            )
             .await?;
         // MySQL's catalog lists a table for a user with any privilege on it, so `name` can be
         // `Some` for a user without `SELECT`. Try a read to find out.
-        if name.is_some() && self.backend() == DbBackend::MySql {
-            let probe =
-                Statement::from_string(self.backend(), "SELECT 1 FROM hare_operation LIMIT 1");
-            match self.exists(DURING, probe).await {
-                Err(Error::Database { source, .. }) if is_denied(&source) => return Ok(None),
-                result => result?,
-            };
+        if name.is_some()
+            && self.backend() == DbBackend::MySql
+            && self.is_denied_operations().await?
+        {
+            return Ok(None);
         }
         Ok(name)
+    }
+
+    /// Returns whether the role lacks the privilege to read `hare_operation`. MariaDB and MySQL
+    /// deny such a role whether or not the table exists.
+    pub(crate) async fn is_denied_operations(&self) -> Result<bool, Error> {
+        let probe = |text: &str| {
+            self.exists(
+                LOOKING_FOR_PAUSES,
+                Statement::from_string(self.backend(), text),
+            )
+        };
+        match self.backend() {
+            DbBackend::Postgres => {
+                let text = "SELECT 1 WHERE NOT has_table_privilege(to_regclass('hare_operation'), 'SELECT')";
+                probe(text).await
+            }
+            DbBackend::MySql => match probe("SELECT 1 FROM hare_operation LIMIT 1").await {
+                Err(Error::Database { source, .. }) if is_denied(&source) => Ok(true),
+                Err(Error::Database { source, .. }) if is_unknown_table(&source) => Ok(false),
+                result => result.map(|_| false),
+            },
+            _ => Ok(false),
+        }
     }
 
     /// Adds a hold that starts immediately, and returns its id.

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Write};
 use std::sync::{Mutex, Once};
+use std::thread::{self, ThreadId};
 
 use hare_seaorm_tests::within;
 use tokio::sync::Notify;
@@ -23,6 +24,7 @@ pub(crate) struct Line {
     pub(crate) name: &'static str,
     pub(crate) fields: BTreeMap<&'static str, String>,
     pub(crate) text: String,
+    thread: ThreadId,
 }
 
 struct CaptureLayer;
@@ -55,6 +57,7 @@ impl<S: Subscriber> Layer<S> for CaptureLayer {
                 name: event.metadata().name(),
                 fields: fields.by_name,
                 text: fields.text,
+                thread: thread::current().id(),
             });
             WRITTEN.notify_waiters();
         }
@@ -83,6 +86,12 @@ pub(crate) fn about(needle: &impl ToString) -> Vec<Line> {
         .filter(|line| line.text.contains(&needle))
         .cloned()
         .collect()
+}
+
+/// Removes and returns the lines with this name that the test's own thread has logged.
+pub(crate) fn take_own(name: &str) -> Vec<Line> {
+    let is_own = |line: &mut Line| line.name == name && line.thread == thread::current().id();
+    LINES.lock().unwrap().extract_if(.., is_own).collect()
 }
 
 /// Waits for a line that has this name and contains `needle`.

@@ -38,6 +38,7 @@ mod retention;
 mod route_sql;
 mod router;
 mod routes;
+pub(crate) mod rules;
 mod settle;
 mod steady;
 mod suspects;

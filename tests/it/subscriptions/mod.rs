@@ -24,6 +24,7 @@ mod renames;
 mod replays;
 mod restores;
 mod retention;
+mod rules;
 mod run_time;
 mod start;
 mod switching;

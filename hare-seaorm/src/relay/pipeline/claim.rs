@@ -263,7 +263,10 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             .queue
             .state
             .pauses
-            .paused_topics(&self.queue.store)
+            .paused_topics(
+                &self.queue.store,
+                &self.queue.context.state.pause_access_checked,
+            )
             .await?;
         Ok(self.topics.clone().without(&paused))
     }

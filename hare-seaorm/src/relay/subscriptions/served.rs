@@ -14,10 +14,12 @@ use super::registration::Registrar;
 use crate::capture::check_format;
 use crate::error::Error;
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
+use crate::event::topics::set::TopicSet;
 use crate::logs::Chain;
 use crate::outbox::topics::parse_patterns;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::context::RunContext;
+use crate::relay::notices::warn_of_rules;
 use crate::relay::options::RelayOptions;
 use crate::relay::queue::{Consumer, Queue};
 use crate::relay::state::{QueueState, Registration, SubscriptionState, SubscriptionStates};
@@ -255,7 +257,14 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
             }
         };
         let delivery = Arc::clone(&definition.delivery);
-        let new_state = || Arc::new(QueueState::new(delivery.receivers()));
+        let new_state = || {
+            let receivers = delivery.receivers();
+            if class == QueueClass::RunTime {
+                // Its routes serve all subscriptions of one function, whose topics differ.
+                warn_of_rules(context, receivers.rules.unreachable(&TopicSet::all()));
+            }
+            Arc::new(QueueState::new(receivers))
+        };
         let state = Arc::clone(entry.queue.get_or_insert_with(new_state));
         let pipelines = entries.values().filter(|entry| entry.is_local).count();
         context.memory.set_pipelines(pipelines);

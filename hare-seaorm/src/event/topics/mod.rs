@@ -7,11 +7,15 @@
 //! [`crate::store::topics`]. The topics that wake a relay are therefore those that it claims,
 //! counts and cleans up. Tested in `tests/it/relay/topics.rs`.
 
+pub(crate) mod rules;
+pub(crate) mod set;
+
 use std::fmt;
 use std::sync::Arc;
 
 use itertools::Itertools;
 
+use super::glob::Glob;
 use super::routes::RouteFilter;
 
 /// The maximum length of a topic, in characters.
@@ -69,6 +73,13 @@ impl TopicPattern {
             (Self::Prefix(prefix), Self::Prefix(other)) => other.starts_with(prefix),
             (Self::Name(_), Self::Prefix(_)) => false,
         }
+    }
+
+    fn to_glob(&self) -> Arc<Glob> {
+        Arc::new(match self {
+            Self::Name(name) => Glob::literal(name),
+            Self::Prefix(prefix) => Glob::prefix(prefix),
+        })
     }
 
     /// Returns true if the pattern is `*`.
