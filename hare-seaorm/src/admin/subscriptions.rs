@@ -8,6 +8,7 @@ use super::OutboxAdmin;
 use crate::capture::Report;
 use crate::error::Error;
 use crate::event::subscription::{Start, StoredSubscription};
+use crate::event::topics::quote_list;
 use crate::relay::Scope;
 
 /// A stored subscription and its backlog, returned by [`OutboxAdmin::subscriptions`].
@@ -149,16 +150,26 @@ impl OutboxAdmin {
         if !store.has_subscription_tables().await? {
             return Ok(());
         }
-        if let Err(error) = store.subscriptions().await?.require_no_switch_back() {
+        let set = store.subscriptions().await?;
+        if let Err(error) = set.require_no_switch_back() {
             report.add_problem(error.problems.concat());
+        }
+        let topics = store.bypassed_topics(&set).await?;
+        if !topics.is_empty() {
+            report.add_problem(format!(
+                "a relay that predates subscriptions or cannot see `hare_subscription` is \
+                 delivering and deleting events of {}, which no subscription receives: stop that \
+                 relay, and run a backfill",
+                quote_list(&topics)
+            ));
         }
         let Some(bypassed) = store.bypassed_events(None).await? else {
             return Ok(());
         };
         let finding = format!(
             "{} events between the sequences {} and {} were delivered by a relay that predates \
-             subscriptions, so no subscription received them: stop that relay, and replay this range \
-             from the outbox to each consumer",
+             subscriptions or cannot see `hare_subscription`, so no subscription received them: \
+             stop that relay, and replay this range from the outbox to each consumer",
             bypassed.events, bypassed.first_sequence, bypassed.last_sequence
         );
         match store.bypassed_events(Some(DAY)).await? {

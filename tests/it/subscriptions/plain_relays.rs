@@ -7,7 +7,7 @@ use hare_seaorm::relay::{DeadLetterFilter, Retention};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, InProcessWakeup, MemoryDelivery, OutboxWakeup};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_every_backend, unique_name, within};
 
 use super::fixtures::{
     HOUR, Migrated, admin, dead_letters_of, flush, migrate, relay_for, taken, taken_by_key,
@@ -223,4 +223,35 @@ async fn events_that_a_released_relay_took_are_reported(t: Migrated) {
         (line.level, &line.fields["sequence"]),
         (tracing::Level::ERROR, &bypassed[0].to_string())
     );
+}
+
+#[on_every_backend]
+async fn a_relay_that_bypasses_subscriptions_and_deletes_on_delivery_is_reported(t: Migrated) {
+    logs::listen();
+    let topic = unique_name();
+    write(&t, &topic, None).await;
+    let retention = Retention::new().published(Duration::ZERO);
+    flush(&relay(&t.db, MemoryDelivery::new()).retention(retention)).await;
+    let (subscribed, _) = relay_for(&t.db, ["mail"]);
+    subscribed.register_subscriptions().await.unwrap();
+    admin(&t).check().await.unwrap().into_result().unwrap();
+
+    // Make the subscription older than that delivery.
+    let long_ago = at(&t, -3600.0);
+    t.execute(&format!(
+        "UPDATE hare_subscription SET created_at = {long_ago}"
+    ))
+    .await;
+    let report = admin(&t).check().await.unwrap();
+    assert!(
+        matches!(report.problems(), [problem] if problem.contains(&topic)),
+        "{report:?}"
+    );
+
+    let clock = TestClock::new();
+    let handle = subscribed.clock(clock.clone()).start().unwrap();
+    within(clock.until_idle()).await;
+    clock.advance(6 * SECOND);
+    logs::named("hare.bypassed_events_deleted", &topic).await;
+    within(handle.stop()).await;
 }

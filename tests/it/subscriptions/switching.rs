@@ -5,13 +5,15 @@ use std::time::Duration;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::relay::Retention;
 use hare_seaorm::{MemoryDelivery, Subscription};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::role::Role;
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 use super::fixtures::{
     HOUR, Migrated, admin, assert_error, empty_relay, flush, permanent, relay_for, relay_of,
     status_of, taken, write_bulk,
 };
 use crate::relay::bench::{at, relay, write, write_keys};
+use crate::relay::logs;
 
 /// Has a cleanup delete the only event, which must be published.
 async fn expire_the_event(t: &TestDb) {
@@ -89,6 +91,72 @@ async fn a_plain_relay_that_deletes_on_delivery_prevents_the_switch(t: Migrated)
 
     let (billing, _) = relay_of(&t, "billing", &["billing.*"]);
     assert_error(billing.register_subscriptions().await, &["`mail.welcome`"]);
+}
+
+/// Has a plain relay deliver and delete a `mail.welcome`, and then stay idle for an hour.
+async fn leave_only_a_horizon(t: &TestDb) {
+    let retention = Retention::new().published(Duration::ZERO);
+    write(t, "mail.welcome", None).await;
+    flush(&relay(&t.db, MemoryDelivery::new()).retention(retention)).await;
+    let long_ago = at(t, -3600.0);
+    t.execute(&format!(
+        "UPDATE hare_horizon SET deleted_until = {long_ago}"
+    ))
+    .await;
+}
+
+#[on_every_backend]
+async fn an_idle_plain_relay_that_deletes_on_delivery_prevents_the_switch(t: Migrated) {
+    leave_only_a_horizon(&t).await;
+    let (billing, _) = relay_of(&t, "billing", &["billing.*"]);
+    assert_error(billing.register_subscriptions().await, &["`mail.welcome`"]);
+    let billing = billing.abandon_topics(["mail.*"]);
+    billing.register_subscriptions().await.unwrap();
+}
+
+#[on_every_backend]
+async fn a_first_run_time_subscription_warns_of_the_topics_of_deleted_events(t: Migrated) {
+    logs::listen();
+    leave_only_a_horizon(&t).await;
+    let admin = admin(&t);
+    // The second switch is not concerned with events from before the first.
+    for name in ["first", "second"] {
+        admin
+            .create_subscription(name)
+            .topics(["order"])
+            .await
+            .unwrap();
+        admin.remove_subscription(name).await.unwrap();
+    }
+    let lines = logs::take_own("hare.switch_unverified");
+    assert!(
+        matches!(&lines[..], [line] if line.text.contains("`mail.welcome`")),
+        "{lines:?}"
+    );
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_switch_by_a_role_that_cannot_read_the_horizon_warns(t: Migrated) {
+    logs::listen();
+    leave_only_a_horizon(&t).await;
+    let role = Role::new(&t).await;
+    role.grant_only(&[
+        "SELECT ON hare_outbox",
+        "SELECT, INSERT, UPDATE ON hare_subscription",
+    ])
+    .await;
+    let billing = Subscription::new("billing", MemoryDelivery::new()).topics(["billing.*"]);
+    let registered = empty_relay(&role.db)
+        .subscribe(billing)
+        .register_subscriptions()
+        .await;
+    role.drop().await;
+    registered.unwrap();
+    let lines = logs::take_own("hare.switch_unverified");
+    assert!(
+        matches!(&lines[..], [line] if line.text.contains("`hare_horizon`")),
+        "{lines:?}"
+    );
 }
 
 #[on_every_backend]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::error::Error;
-use crate::outbox::topics::TopicFilter;
+use crate::outbox::topics::{TopicFilter, quote_list};
 use crate::relay::context::RunContext;
 use crate::relay::monitor::{HEALTH_INTERVAL, log_failure, measurement_interval};
 use crate::relay::state::SubscriptionStates;
@@ -63,6 +63,7 @@ async fn measure(store: &Store, states: &SubscriptionStates) -> Infallible {
         if result.is_ok() && now >= next_search_at {
             next_search_at = now + BYPASS_INTERVAL;
             result = report_bypassed(store, &mut last_bypassed).await;
+            result = result.and(report_bypassed_topics(store, states).await);
         }
         if let Err(error) = result {
             log_failure(store.outbox(), &error);
@@ -116,8 +117,23 @@ async fn report_bypassed(store: &Store, reported: &mut Option<i64>) -> Result<()
         tracing::error!(
             name: "hare.subscriptions_bypassed",
             outbox = store.outbox(), events = bypassed.events, sequence = bypassed.first_sequence,
-            "a relay that predates subscriptions has delivered events, which no subscription \
-             received; stop that relay"
+            "a relay that predates subscriptions or cannot see `hare_subscription` has delivered \
+             events, which no subscription received; stop that relay"
+        );
+    }
+    Ok(())
+}
+
+/// Logs the topics whose bypassed events are deleted on delivery, and so cannot be counted.
+async fn report_bypassed_topics(store: &Store, states: &SubscriptionStates) -> Result<(), Error> {
+    let set = Arc::clone(&states.set.lock());
+    let topics = store.bypassed_topics(&set).await?;
+    if !topics.is_empty() {
+        tracing::error!(
+            name: "hare.bypassed_events_deleted",
+            outbox = store.outbox(), topics = quote_list(&topics),
+            "a relay that predates subscriptions or cannot see `hare_subscription` is delivering \
+             and deleting events, which no subscription receives; stop that relay"
         );
     }
     Ok(())

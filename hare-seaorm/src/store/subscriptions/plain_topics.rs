@@ -1,4 +1,4 @@
-//! Finds the topics that plain relays deliver, before an outbox starts dispatching.
+//! Finds the topics that plain relays deliver, before and after an outbox starts dispatching.
 //!
 //! Dispatching stops all plain relays, and discards the events that no subscription matches. Plain
 //! relays register nowhere, so the evidence is an event that one has published, failed or leased
@@ -14,6 +14,7 @@ use super::dispatch::DISPATCHED_MARKER;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::{NewSubscription, SubscriptionSet};
 use crate::event::topics::{TopicPattern, quote_list};
+use crate::store::horizon::TopicHorizon;
 use crate::store::run::{Store, model};
 use crate::store::sql::{inline_number, statement};
 use crate::store::table::TableNames;
@@ -23,6 +24,28 @@ const PAGE_SIZE: usize = 50_000;
 
 /// A topic whose last event has been deleted counts as in use for this long after that event.
 const MAX_TOPIC_IDLE_TIME: Duration = Duration::from_secs(400 * 24 * 60 * 60);
+
+/// How far ahead a plain relay raises a horizon, plus a margin for a claim during the switch.
+const MAX_HORIZON_LEAD: Duration = Duration::from_secs(65);
+
+/// The origin of an outbox's first subscriptions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Switch {
+    /// A starting relay that serves only declared subscriptions.
+    Declared,
+    /// An operator, a repair after a restore, or a relay with run-time subscriptions. The outbox's
+    /// deleted events may then have been dispatched, without a record of that.
+    AtRunTime,
+}
+
+/// The evidence of plain relays among the stored events.
+enum Evidence {
+    /// The topics that the subscriptions leave out. Deleted events need not be considered.
+    Conclusive(Vec<String>),
+    /// Plain relays deliver topics of the subscriptions, and possibly others.
+    OfCoveredTopics,
+    None,
+}
 
 /// Some sequences of one topic's events in a page.
 #[derive(FromQueryResult)]
@@ -35,19 +58,28 @@ struct TopicInPage {
 
 impl Store {
     /// Fails if `set` is empty, and plain relays deliver a topic that is neither in one of `first`
-    /// nor `abandoned`.
+    /// nor `abandoned`. Warns if that cannot be determined.
     pub(crate) async fn check_switch(
         &self,
         set: &SubscriptionSet,
         first: &[NewSubscription],
         abandoned: &[String],
+        switch: Switch,
     ) -> Result<(), Error> {
         let covered = first.iter().flat_map(|new| &new.topics).chain(abandoned);
         let covered = Vec::from_iter(covered.filter_map(|text| TopicPattern::parse(text).ok()));
         if !set.list.is_empty() || covered.iter().any(TopicPattern::is_every_topic) {
             return Ok(());
         }
-        let mut left_out = self.plain_topics_outside(&covered).await?;
+        let mut left_out = match self.stored_evidence(&covered).await? {
+            Evidence::Conclusive(topics) => topics,
+            evidence => {
+                let has_plain_relay = matches!(evidence, Evidence::OfCoveredTopics)
+                    || (switch == Switch::Declared && set.changes.is_empty());
+                self.deleted_plain_topics(set, &covered, has_plain_relay)
+                    .await?
+            }
+        };
         for pattern in set.switched_back_topics() {
             if !covered.iter().any(|other| other.covers(pattern)) {
                 left_out.push(pattern.to_string());
@@ -66,10 +98,29 @@ impl Store {
         .into())
     }
 
-    /// Reads the outbox backwards, up to the first page that has such topics or a dispatched event.
-    async fn plain_topics_outside(&self, covered: &[TopicPattern]) -> Result<Vec<String>, Error> {
-        let is_left_out = |topic: &str| !covered.iter().any(|pattern| pattern.matches(topic));
-        let mut has_plain_events = false;
+    /// Returns the topics whose events a plain relay has deleted on delivery in the last minute,
+    /// although the outbox had the subscriptions `set`. Without access to the horizon, finds none.
+    pub(crate) async fn bypassed_topics(
+        &self,
+        set: &SubscriptionSet,
+    ) -> Result<Vec<String>, Error> {
+        let Some(switched_at) = set.list.iter().map(|stored| stored.created_at).min() else {
+            return Ok(Vec::new());
+        };
+        let mut horizons = self
+            .recent_horizons(Duration::ZERO)
+            .await?
+            .unwrap_or_default();
+        horizons.retain(|horizon| {
+            horizon.is_ahead && horizon.deleted_until > switched_at + MAX_HORIZON_LEAD
+        });
+        Ok(topics_of(horizons))
+    }
+
+    /// Reads the outbox backwards, up to the first page that has a dispatched event, or a plain
+    /// relay's event outside `covered`.
+    async fn stored_evidence(&self, covered: &[TopicPattern]) -> Result<Evidence, Error> {
+        let mut evidence = Evidence::None;
         let mut before = i64::MAX;
         loop {
             let statement = page_statement(&self.names, before);
@@ -77,33 +128,67 @@ impl Store {
                 .all("looking for plain relays", statement, model)
                 .await?;
             let Some(first_event) = page.iter().map(|row| row.first_event).min() else {
-                let mut deleted = self.deleted_plain_topics(has_plain_events).await?;
-                deleted.retain(|topic| is_left_out(topic));
-                return Ok(deleted);
+                return Ok(evidence);
             };
             let last_dispatched = page.iter().filter_map(|row| row.last_dispatched).max();
             page.retain(|row| row.last_plain > last_dispatched);
-            has_plain_events |= !page.is_empty();
-            page.retain(|row| is_left_out(&row.topic));
+            if !page.is_empty() {
+                evidence = Evidence::OfCoveredTopics;
+            }
+            page.retain(|row| is_left_out(&row.topic, covered));
             if !page.is_empty() || last_dispatched.is_some() {
-                return Ok(page.into_iter().map(|row| row.topic).collect());
+                let topics = page.into_iter().map(|row| row.topic);
+                return Ok(Evidence::Conclusive(topics.collect()));
             }
             before = first_event;
         }
     }
 
-    /// Returns the topics of the deleted events of an outbox that holds no dispatched event.
+    /// Returns the topics outside `covered` whose events have been deleted.
     ///
-    /// Those events may have been dispatched too, so they count only if something shows that the
-    /// outbox has a plain relay. Only such a relay raises a horizon in advance.
-    async fn deleted_plain_topics(&self, has_plain_events: bool) -> Result<Vec<String>, Error> {
-        let horizons = self.recent_horizons(MAX_TOPIC_IDLE_TIME).await?;
-        let horizons = horizons.unwrap_or_default();
-        if !has_plain_events && !horizons.iter().any(|horizon| horizon.is_ahead) {
+    /// Those events may have been dispatched too, so they only cause a warning unless something
+    /// shows that the outbox has a plain relay. Only such a relay raises a horizon in advance.
+    async fn deleted_plain_topics(
+        &self,
+        set: &SubscriptionSet,
+        covered: &[TopicPattern],
+        has_plain_relay: bool,
+    ) -> Result<Vec<String>, Error> {
+        let Some(mut horizons) = self.recent_horizons(MAX_TOPIC_IDLE_TIME).await? else {
+            self.warn_of_switch("this role lacks `SELECT` on `hare_horizon`");
             return Ok(Vec::new());
+        };
+        let has_plain_relay = has_plain_relay || horizons.iter().any(|horizon| horizon.is_ahead);
+        horizons.retain(|horizon| is_left_out(&horizon.topic, covered));
+        if has_plain_relay {
+            return Ok(topics_of(horizons));
         }
-        Ok(horizons.into_iter().map(|horizon| horizon.topic).collect())
+        // Plain relays can only have resumed after the last subscription was removed.
+        horizons.retain(|horizon| horizon.deleted_until.timestamp_micros() > set.last_change());
+        if !horizons.is_empty() {
+            let topics = quote_list(&topics_of(horizons));
+            self.warn_of_switch(&format!("the events of {topics} have been deleted"));
+        }
+        Ok(Vec::new())
     }
+
+    fn warn_of_switch(&self, reason: &str) {
+        tracing::warn!(
+            name: "hare.switch_unverified",
+            outbox = self.outbox(), reason,
+            "cannot verify that the subscriptions cover the topics of all plain relays; if such a \
+             relay exists, create a subscription for its topics now, or nobody receives them"
+        );
+    }
+}
+
+fn is_left_out(topic: &str, covered: &[TopicPattern]) -> bool {
+    !covered.iter().any(|pattern| pattern.matches(topic))
+}
+
+fn topics_of(horizons: Vec<TopicHorizon>) -> Vec<String> {
+    let topics = horizons.into_iter().map(|horizon| horizon.topic);
+    topics.sorted().dedup().collect()
 }
 
 fn page_statement(names: &TableNames, before: i64) -> Statement {
