@@ -9,6 +9,7 @@
 mod admin;
 mod capture;
 mod connection;
+mod dashboard_warnings;
 mod error;
 mod feed;
 mod migration;

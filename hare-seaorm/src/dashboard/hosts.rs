@@ -10,16 +10,16 @@ use axum::http::uri::Authority;
 
 /// Returns true if the request is addressed to one of `hosts`. An entry without a port allows
 /// every port.
-pub(super) fn is_allowed(hosts: &[String], request: &Parts) -> bool {
+pub(super) fn is_allowed(hosts: &[impl AsRef<str>], request: &Parts) -> bool {
     // HTTP/2 has the host in the URI instead of a header.
     let from_header = || Authority::try_from(request.headers.get(header::HOST)?.as_bytes()).ok();
     let Some(authority) = request.uri.authority().cloned().or_else(from_header) else {
         return false;
     };
-    let matches = |host: &String| {
+    let matches = |host: &str| {
         host.eq_ignore_ascii_case(authority.host()) || host.eq_ignore_ascii_case(authority.as_str())
     };
-    hosts.iter().any(matches)
+    hosts.iter().map(AsRef::as_ref).any(matches)
 }
 
 #[cfg(test)]

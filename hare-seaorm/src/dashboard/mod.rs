@@ -24,6 +24,9 @@
 //! [layer](https://docs.rs/axum/0.8/axum/middleware/index.html), and set
 //! [`Dashboard::allowed_hosts`] to prevent DNS rebinding. The dashboard is read-only unless you set
 //! [`Dashboard::operator`].
+//!
+//! The dashboard logs `hare.dashboard_without_login` at the first request that has neither an
+//! `Authorization` nor a `Cookie` header, unless its host is `localhost`, `127.0.0.1` or `[::1]`.
 
 mod cache;
 mod chart;
@@ -43,6 +46,7 @@ mod widgets;
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
@@ -99,6 +103,7 @@ pub struct Dashboard {
     authorizer: Option<Box<Authorizer>>,
     /// `None` allows every host.
     allowed_hosts: Option<Vec<String>>,
+    has_warned_of_login: AtomicBool,
 }
 
 impl fmt::Debug for Dashboard {
@@ -120,6 +125,7 @@ impl Dashboard {
             outboxes: vec![Outbox::new("hare_outbox")],
             authorizer: None,
             allowed_hosts: None,
+            has_warned_of_login: AtomicBool::new(false),
         }
     }
 
@@ -157,7 +163,8 @@ impl Dashboard {
         self
     }
 
-    /// Restricts the dashboard to these host names. By default every host is allowed.
+    /// Restricts the dashboard to these host names. By default every host is allowed, and
+    /// [`into_router`](Self::into_router) logs `hare.dashboard_accepts_all_hosts`.
     ///
     /// Requests for any other host get `403 Forbidden`.
     ///
@@ -180,6 +187,14 @@ impl Dashboard {
     /// path exactly as you wrote it.
     #[doc(alias = "mount")]
     pub fn into_router(self) -> Router {
+        if self.allowed_hosts.is_none() {
+            tracing::warn!(
+                name: "hare.dashboard_accepts_all_hosts",
+                outbox = self.outboxes[0].table,
+                "the dashboard accepts all hosts, so without a login any website can read \
+                 payloads through DNS rebinding; set `Dashboard::allowed_hosts`"
+            );
+        }
         Router::new()
             .route("/", get(handle_get).post(handle_post))
             .with_state(Arc::new(self))
@@ -199,9 +214,26 @@ impl Dashboard {
         (!is_allowed).then(|| (StatusCode::FORBIDDEN, TEXT).into_response())
     }
 
+    /// Warns once if a request for a remote host has reached the dashboard without credentials.
+    fn warn_if_anonymous(&self, parts: &Parts) {
+        let is_anonymous = !parts.headers.contains_key(header::AUTHORIZATION)
+            && !parts.headers.contains_key(header::COOKIE)
+            && !hosts::is_allowed(&["localhost", "127.0.0.1", "[::1]"], parts);
+        if is_anonymous && !self.has_warned_of_login.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                name: "hare.dashboard_without_login",
+                outbox = self.outboxes[0].table,
+                "the dashboard served a request without an `Authorization` or `Cookie` header; \
+                 unless you authenticate users in another way, anyone who can reach it can read \
+                 payloads, so put it behind a login"
+            );
+        }
+    }
+
     /// Resolves the outbox and the operator of a request. If the `outbox` parameter is missing or
     /// unknown, the first outbox is used. [`View::select_scope`] then resolves the subscription.
     fn view<'r>(&'r self, params: &'r Params, parts: &Parts) -> View<'r> {
+        self.warn_if_anonymous(parts);
         let operator = self
             .authorizer
             .as_ref()
