@@ -247,7 +247,15 @@ async fn every_command_warns_about_an_unknown_topic(t: TestDb) {
         &["status", "--topic"][..],
         &["tail", "--no-follow", "--topic"],
         &["retry", "--topic"],
-        &["replay", "--to", &redis, "--key", "none", "--topic"],
+        &[
+            "replay",
+            "--to",
+            &redis,
+            "--key",
+            "none",
+            "--forward-headers",
+            "--topic",
+        ],
         &["dead", "list", "--topic"],
         &["dead", "retry", "--topic"],
         &["dead", "delete", "--yes", "--topic"],
@@ -1059,11 +1067,14 @@ async fn a_replay_reports_its_first_failure_while_it_retries(t: TestDb) {
     let sequence = write(&t, "mail.sent", None).await;
     set(&t, sequence, &format!("published_at = {}", at(&t, 0.0))).await;
     let url = redis_url().replacen("://", "://unknown:s3cret@", 1);
-    let mut replay = program(&t.url, &["replay", "--to", &url, "--json"])
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut replay = program(
+        &t.url,
+        &["replay", "--to", &url, "--json", "--forward-headers"],
+    )
+    .stdout(Stdio::piped())
+    .stderr(Stdio::piped())
+    .spawn()
+    .unwrap();
     let mut lines = BufReader::new(replay.stderr.take().unwrap()).lines();
     let warning = within(async {
         assert_eq!(
@@ -1095,6 +1106,16 @@ async fn a_replay_reports_its_first_failure_while_it_retries(t: TestDb) {
             .unwrap()
             .stdout
             .is_empty()
+    );
+}
+
+#[on_backends(sqlite)]
+async fn a_replay_without_an_allow_list_warns_before_it_starts(t: TestDb) {
+    let (code, _, errors) = run(&t.url, &["replay", "--to", &redis_url()]).await;
+    let (before, _) = errors.split_once("Replaying events").unwrap();
+    assert!(
+        code == 0 && before.starts_with("warning: ") && before.contains("--forward-headers"),
+        "{errors}"
     );
 }
 

@@ -8,6 +8,7 @@ use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name};
 use sea_orm_migration::SchemaManager;
 use serde_json::{Value as Json, json};
 
+use super::fixtures::{flush, relay_for, write_scheduled};
 use crate::program::{objects, redis_url, run, run_at_a_terminal};
 use crate::relay::bench::{MINUTE, at, write};
 
@@ -518,4 +519,30 @@ async fn the_commands_switch_rename_and_switch_back(t: TestDb) {
     assert_prints(&t, &switch_back[..2], 2, &["--yes"]).await;
     assert_eq!(fields(&t, &switch_back, &["returned"]).await, json!([[1]]));
     assert_eq!(plain.flush(10).await.unwrap().delivered, 1);
+}
+
+#[on_backends(sqlite)]
+async fn a_replay_warns_of_the_events_that_it_leaves_out(t: TestDb) {
+    migrate(&t).await;
+    write_scheduled(&t, "reminder", "k").await;
+    flush(&relay_for(&t.db, ["mail"]).0).await;
+    let (code, _, errors) = run(&t.url, &["replay", "--to", &redis_url()]).await;
+    assert!(
+        code == 0 && errors.contains("warning: the replay left out"),
+        "{errors}"
+    );
+}
+
+#[on_backends(sqlite)]
+async fn the_warnings_of_the_library_are_printed_with_their_fields(t: TestDb) {
+    migrate(&t).await;
+    t.execute(&format!(
+        "INSERT INTO hare_horizon (outbox, topic, deleted_until) VALUES ('hare_outbox', 'mail', {})",
+        at(&t, -3600.0)
+    )).await;
+    let (code, _, errors) = run(&t.url, &["subscriptions", "create", "a", "--topic", "a"]).await;
+    assert!(
+        code == 0 && errors.starts_with("warning: ") && errors.contains("`mail`"),
+        "{errors}"
+    );
 }

@@ -1,5 +1,6 @@
 //! Progress output on standard error: a bar or spinner on a terminal, and periodic lines elsewhere.
 
+use std::cell::RefCell;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -11,6 +12,16 @@ use crate::text::format_duration;
 /// The time between two progress lines if standard error is not a terminal.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
+thread_local! {
+    /// The latest progress bar. The program's runtime has a single thread.
+    static BAR: RefCell<ProgressBar> = RefCell::new(ProgressBar::hidden());
+}
+
+/// Writes `text` to standard error without garbling a progress bar.
+pub(crate) fn write_above_bar(text: &str) {
+    BAR.with_borrow(|bar| bar.suspend(|| write_stderr(text)));
+}
+
 /// Starts a spinner, which is only drawn on a terminal.
 pub(crate) fn spinner(message: &'static str) -> ProgressBar {
     let bar = ProgressBar::new_spinner().with_message(message);
@@ -20,6 +31,7 @@ pub(crate) fn spinner(message: &'static str) -> ProgressBar {
 
 /// Awaits `work` and then clears `bar`. Without a terminal, prints the bar's message periodically.
 pub(crate) async fn with_progress<W: IntoFuture>(bar: &ProgressBar, work: W) -> W::Output {
+    BAR.set(bar.clone());
     let print_progress = || {
         if bar.is_hidden() {
             write_stderr(&format!(

@@ -1,18 +1,14 @@
-//! The `replay` command, which reports its progress and its failed attempts on standard error.
+//! The `replay` command, which reports its progress on standard error.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use hare_seaorm::admin::{OutboxAdmin, receiver};
 use hare_seaorm::{Error, Receiver};
-use indicatif::ProgressBar;
-use tracing::field::Field;
-use tracing::{Event, Metadata, Subscriber, span};
 
 use crate::arguments::ReplayOptions;
-use crate::errors::{BoxError, error_chain, redact_passwords};
+use crate::errors::{BoxError, error_chain};
 use crate::output::ReplayCounts;
 use crate::progress::{spinner, with_progress};
 use crate::terminal::write_stderr;
@@ -39,6 +35,13 @@ pub(crate) async fn replay(
         .into());
     }
     let relay = admin.relay_to(delivery);
+    if options.forward_headers.is_none() {
+        write_stderr(
+            "warning: the replay sends all event headers, including any that your application's \
+             allow-list withholds\n\
+             hint: pass the allowed names to --forward-headers, or the flag alone to allow none\n",
+        );
+    }
 
     let bar = spinner(if options.hold_new {
         "Waiting for in-flight deliveries, then replaying events"
@@ -49,10 +52,6 @@ pub(crate) async fn replay(
     if bar.is_hidden() {
         write_stderr(&format!("{}\n", bar.message()));
     }
-    tracing::subscriber::set_global_default(FailureReporter {
-        url: url.to_owned(),
-        bar: bar.clone(),
-    })?;
 
     let mut last_sequence = options.after;
     let mut skipped = 0;
@@ -102,56 +101,4 @@ fn time_ago(age: Duration) -> Result<DateTime<Utc>, &'static str> {
         .ok()
         .and_then(|age| Utc::now().checked_sub_signed(age))
         .ok_or("invalid value for `--since`: the duration is too long")
-}
-
-/// Prints a warning for each failed attempt that the replay is going to retry.
-///
-/// The library retries for about ten minutes before it returns an error. Until then, it reports
-/// failures only as `hare.replay_failed` log events, so this type is a `tracing` subscriber. It
-/// disables all other log events, because a driver's log can contain payloads.
-struct FailureReporter {
-    /// The broker URL that was passed to `--to`.
-    url: String,
-    /// The spinner, which is hidden while a warning is printed.
-    bar: ProgressBar,
-}
-
-impl Subscriber for FailureReporter {
-    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.name() == "hare.replay_failed"
-    }
-
-    /// Prints a `hare.replay_failed` log event as a warning.
-    fn event(&self, event: &Event<'_>) {
-        let mut sequence = String::new();
-        let mut error = String::new();
-        let mut retry_after_ms = String::new();
-        event.record(
-            &mut |field: &Field, value: &dyn fmt::Debug| match field.name() {
-                "sequence" => sequence = format!("{value:?}"),
-                "error" => error = format!("{value:?}"),
-                "retry_after_ms" => retry_after_ms = format!("{value:?}"),
-                _ => {}
-            },
-        );
-        let seconds = retry_after_ms.parse::<f64>().unwrap_or_default() / 1000.0;
-        let cause = explain_failure(&self.url, &sanitize(&redact_passwords(&error)));
-        let warning = format!(
-            "warning: delivery failed at sequence {sequence}, retrying in {seconds:.1}s: {cause}\n"
-        );
-        self.bar.suspend(|| write_stderr(&warning));
-    }
-
-    // No span is ever enabled, so the remaining methods are stubs.
-    fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {
-        span::Id::from_u64(1)
-    }
-
-    fn record(&self, _: &span::Id, _: &span::Record<'_>) {}
-
-    fn record_follows_from(&self, _: &span::Id, _: &span::Id) {}
-
-    fn enter(&self, _: &span::Id) {}
-
-    fn exit(&self, _: &span::Id) {}
 }
