@@ -10,11 +10,14 @@
 //!
 //! Tested in `tests/it/sequence.rs`, and with few privileges in `tests/databases/rights.rs`.
 
-use sea_orm::{DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
+use std::time::Duration;
+
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 
 use super::run::{Store, model};
-use super::sql::{Fragment, statement};
+use super::sql::{Fragment, number, statement};
 use super::table::TableNames;
+use crate::connection::Conn;
 use crate::error::Error;
 
 /// The results of the check. Each entry is a message that ends with the fix.
@@ -105,6 +108,26 @@ async fn inspect_mysql<F: Future<Output = Result<Vec<QueryResult>, DbErr>>>(
         ));
     }
     Ok(findings)
+}
+
+/// Returns true if the server shares its `AUTO_INCREMENT` values with other nodes.
+pub(crate) async fn is_interleaved(conn: Conn<'_>, names: &TableNames) -> Result<bool, DbErr> {
+    if names.backend != DbBackend::MySql {
+        return Ok(false);
+    }
+    let row = conn.query_one_raw(server_statement(names)).await?;
+    Ok(row.map_or(Ok(1_i64), |row| row.try_get("", "increment"))? > 1)
+}
+
+/// Returns true if several nodes have written the latest `events` events, not counting those that
+/// are over a minute old. Only for a server that [`is_interleaved`].
+pub(crate) async fn has_several_writers(
+    conn: Conn<'_>,
+    names: &TableNames,
+    events: usize,
+) -> Result<bool, DbErr> {
+    let row = conn.query_one_raw(writers_statement(names, events)).await?;
+    Ok(row.map_or(Ok(0_i64), |row| row.try_get("", "nodes"))? > 1)
 }
 
 /// The PostgreSQL sequence that feeds the column, and the current role's privileges.
@@ -266,6 +289,19 @@ fn server_statement(names: &TableNames) -> Statement {
     )
 }
 
+/// Builds the query for [`has_several_writers`]. Each node has its own `auto_increment_offset`:
+/// <https://dev.mysql.com/doc/mysql-shell/8.0/en/mysql-innodb-cluster-auto-increment.html>.
+fn writers_statement(names: &TableNames, events: usize) -> Statement {
+    statement!(
+        names,
+        "SELECT COUNT(DISTINCT latest.sequence MOD @@auto_increment_increment) AS nodes FROM (\
+         \n  SELECT o.sequence, o.created_at FROM {table} AS o ORDER BY o.sequence DESC LIMIT {limit}\
+         \n) AS latest WHERE latest.created_at > {time}",
+        limit = number(events),
+        time = names.before(Duration::from_secs(60)),
+    )
+}
+
 /// Returns true if each TiDB server caches a range of ids for the table that `create_table`
 /// defines. Only in MySQL compatibility mode do ids increase across servers:
 /// <https://docs.pingcap.com/tidb/stable/auto-increment/#mysql-compatibility-mode>.
@@ -291,7 +327,7 @@ mod tests {
                 position_statement(names, &sequence(true)),
                 position_statement(names, &sequence(false)),
             ],
-            _ => vec![server_statement(names)],
+            _ => vec![server_statement(names), writers_statement(names, 100)],
         }
     }
 

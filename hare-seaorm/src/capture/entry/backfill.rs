@@ -27,11 +27,17 @@ use crate::connection::reservation::Reserve;
 use crate::connection::{Conn, Kind, unknown_connection};
 use crate::error::Error;
 use crate::event::DEFAULT_MEMORY_BUDGET;
-use crate::outbox::check_key;
+use crate::logs::Chain;
+use crate::outbox::{self, check_key};
+use crate::store::sequence::{has_several_writers, is_interleaved};
+use crate::store::table::TableNames;
 
 /// The maximum number of times that a row is looked up by its key. A lookup is repeated because
 /// another session may delete the row and insert it again.
 const MAX_LOOKUPS: usize = 5;
+
+/// How many events, in addition to those of a batch, are checked for other writing nodes.
+const NODE_SAMPLE_SIZE: usize = 1000;
 
 /// The type of an entity's primary key.
 type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::ValueType;
@@ -48,7 +54,7 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 /// The application can keep writing during a backfill. A snapshot includes all earlier changes to
 /// its row, and later changes are ordered after it. A consumer that applies each key's events in
 /// order therefore ends up with the row's current state. This guarantee does not hold on a Galera
-/// cluster with several writing nodes.
+/// cluster with several writing nodes, where the backfill logs `hare.backfill_unordered`.
 ///
 /// A consumer may already have the row, so it must handle a snapshot as an upsert. In older
 /// versions of this crate, [`ReceivedChange`](crate::inbox::ReceivedChange) has no `is_snapshot`
@@ -333,6 +339,9 @@ impl TableScan {
             Some(key) => pager.locate(key).await?,
             None => None,
         };
+        let outbox = TableNames::of::<outbox::Entity>(conn.backend())
+            .in_table(entity.outbox.table_ref.clone());
+        let mut watches_nodes = is_interleaved(conn, &outbox).await?;
         let mut total_rows = 0;
         let mut throttled_until = None;
         loop {
@@ -352,6 +361,9 @@ impl TableScan {
                     emit_batch(conn, &spec, &pager, cursor.as_ref(), key_count, batch).await?;
                 total_rows += rows as u64;
                 on_batch(total_rows, last_key).await;
+                if watches_nodes && warn_of_other_nodes(conn, entity, &outbox, rows).await {
+                    watches_nodes = false;
+                }
                 throttled_until = rate_limit.map(|rows_per_second| {
                     started_at + Duration::from_secs_f64(rows as f64 / f64::from(rows_per_second))
                 });
@@ -400,6 +412,29 @@ fn check_preconditions(
         .into());
     }
     Ok(())
+}
+
+/// Warns and returns true if another cluster node may have written during a batch of `rows` rows.
+/// The batch's row locks do not reach that node.
+async fn warn_of_other_nodes(
+    conn: Conn<'_>,
+    entity: &AnyEntity,
+    outbox: &TableNames,
+    rows: usize,
+) -> bool {
+    let reason = match has_several_writers(conn, outbox, rows + NODE_SAMPLE_SIZE).await {
+        Ok(false) => return false,
+        Ok(true) => "several cluster nodes are writing events".to_owned(),
+        // A backfill needs no privilege to read the outbox.
+        Err(error) => format!("cannot check for other writing nodes: {}", Chain(&error)),
+    };
+    tracing::warn!(
+        name: "hare.backfill_unordered",
+        model = %entity.label, reason,
+        "a snapshot can follow a newer change of its row from another cluster node; send all \
+         writes to one node, and run the backfill again"
+    );
+    true
 }
 
 /// Sleeps until `deadline`, if there is one, and returns the current time.
