@@ -1,12 +1,14 @@
 //! The headers that a relay adds to an event before delivering it.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::str::FromStr;
 
+use parking_lot::Mutex;
 use sea_orm::ModelTrait;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
+use super::retention::Retentions;
 use crate::json::JsonText;
 use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
@@ -37,6 +39,29 @@ pub(super) fn set_header<E: OutboxEntity>(
     }
     if let Ok(text) = JsonText::of(&headers) {
         event.set(column, text.into());
+    }
+}
+
+/// Warns if one of `events` has an ordering key and is deleted on delivery, so that the next event
+/// of its key cannot name it. Logged once per process and outbox.
+pub(super) fn warn_if_not_retained<'e, E: OutboxEntity>(
+    outbox: &'static str,
+    retentions: &Retentions,
+    events: impl Iterator<Item = &'e E::Model>,
+) {
+    static WARNED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let deleted = retentions.zero_retention_topics();
+    let topic = events
+        .filter(|event| event.ordering_key().is_some())
+        .map(|event| event.topic())
+        .find(|topic| deleted.iter().any(|topics| topics.includes(topic)));
+    if let Some(topic) = topic.filter(|_| WARNED.lock().insert(outbox)) {
+        tracing::warn!(
+            name: "hare.previous_not_retained",
+            outbox, topic,
+            "consumers cannot detect gaps with `previous_events`, because this topic's retention \
+             is zero; keep events for longer than the longest interval between two events of a key"
+        );
     }
 }
 

@@ -22,7 +22,7 @@ use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::breaker::Destination;
 use crate::relay::lane::{Lane, arrange};
 use crate::relay::lease::{Leases, Renewal};
-use crate::relay::marks::set_previous_headers;
+use crate::relay::marks::{set_previous_headers, warn_if_not_retained};
 use crate::relay::memory::BatchMemory;
 use crate::relay::observer::{LeasesLost, Report};
 use crate::relay::outcomes::Outcomes;
@@ -209,6 +209,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             destinations.clear();
         }
         if self.queue.options.previous_events {
+            let retentions = &self.queue.context.options.retentions;
+            warn_if_not_retained::<E>(store.outbox(), retentions, lanes.iter().flatten());
             set_previous_headers::<E>(store, lanes.iter_mut().flatten()).await;
         }
         let _sending = self.queue.context.sending.subscribe();
