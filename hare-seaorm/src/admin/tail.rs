@@ -4,11 +4,14 @@
 
 use std::time::Duration;
 
+use sea_orm::prelude::DateTimeUtc;
+
 use super::OutboxAdmin;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::about_subscription;
 use crate::feed::MissedReason;
 use crate::feed::cursor::Cursor;
+use crate::feed::deleted::is_deleted_after;
 use crate::feed::paging::Pager;
 use crate::outbox::listed::ListedEvent;
 use crate::relay::OutboxHandle;
@@ -54,6 +57,8 @@ pub struct Tail<'r> {
     /// `None` until the first call to `next` succeeds.
     cursor: Option<Cursor>,
     pager: Pager,
+    /// The database's time at the start. `None` once the tail has warned of deleted events.
+    watches_deletions_since: Option<DateTimeUtc>,
 }
 
 impl OutboxAdmin {
@@ -68,6 +73,7 @@ impl OutboxAdmin {
             with_payload: false,
             cursor: None,
             pager: Pager::of_keys(SCAN_BATCH_SIZE),
+            watches_deletions_since: None,
         }
     }
 }
@@ -90,9 +96,9 @@ impl<'r> Tail<'r> {
     /// committed since, including those that reuse a sequence number after a failover or restore.
     ///
     /// An event that commits out of sequence order is returned however late it commits, within the
-    /// [limits of the live feed](crate::feed#late-commits). Where the feed would send a notice, the
-    /// tail logs the warning `hare.tail_incomplete`. On a replica, an event is missed if it commits
-    /// more than a minute after an event with a higher sequence.
+    /// [limits of the live feed](crate::feed#late-commits). The tail logs the warning
+    /// `hare.tail_incomplete` if it may have missed events: after a failover, if events are deleted
+    /// on delivery, or if a commit reaches a replica more than a minute late.
     ///
     /// This method does not wait for new events, so the result can be empty. The size of the result
     /// is limited, so more events may be available immediately.
@@ -117,8 +123,21 @@ impl<'r> Tail<'r> {
         // The cursor is replaced only after the last query, so an error or a cancellation skips no
         // events.
         let (cursor, events) = match &self.cursor {
-            None => read_initial_events(&store, &options, self.initial_events).await?,
-            Some(cursor) => read_new_events(&store, &options, cursor, &mut self.pager).await?,
+            None => {
+                self.watches_deletions_since = Some(store.current_time().await?);
+                read_initial_events(&store, &options, self.initial_events).await?
+            }
+            Some(cursor) => {
+                let read = read_new_events(&store, &options, cursor, &mut self.pager).await?;
+                if let Some(since) = self.watches_deletions_since {
+                    let since = since.max(cursor.newest_created_at().unwrap_or(since));
+                    if is_deleted_after(&store, &options.topics, since).await? {
+                        self.watches_deletions_since = None;
+                        warn_of_miss(&store, MissedReason::Deleted);
+                    }
+                }
+                read
+            }
         };
         self.cursor = Some(cursor);
         Ok(events)
@@ -165,12 +184,16 @@ async fn read_new_events(
     } else {
         store.events_by_sequence(options, &sequences).await?
     };
-    if page.missed == Some(MissedReason::LateCommit) {
-        tracing::warn!(
-            name: "hare.tail_incomplete",
-            outbox = store.outbox(),
-            "the tail may have missed the events of a long transaction"
-        );
+    if let Some(reason) = page.missed {
+        warn_of_miss(store, reason);
     }
     Ok((cursor, events))
+}
+
+fn warn_of_miss(store: &Store, reason: MissedReason) {
+    tracing::warn!(
+        name: "hare.tail_incomplete",
+        outbox = store.outbox(),
+        "the tail may have missed events: {reason}"
+    );
 }

@@ -1,7 +1,8 @@
 //! Reads each committed event of an outbox once. The live feed and `admin::Tail` both use it.
 //!
 //! Invariant: every event that commits after the cursor has started is returned, unless it is
-//! deleted first or a page reports a miss. Tested in `tests/it/feed/` and `tests/it/admin.rs`.
+//! deleted first or a page reports a miss. The [exceptions](super#exceptions) of the feed apply.
+//! Tested in `tests/it/feed/` and `tests/it/admin.rs`.
 //!
 //! Invariant: an event is never returned before one that has a lower sequence and committed
 //! earlier. One statement reads the [gaps](super::gaps) and the new events, in sequence order.
@@ -15,6 +16,7 @@
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
+use uuid::Uuid;
 
 use super::gaps::Gaps;
 use super::missed::MissedReason;
@@ -23,8 +25,10 @@ use super::position::{Anchor, Position, Progress};
 use super::seen::Seen;
 use super::sequences::Sequences;
 use crate::error::Error;
+use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::feed::{Scan, ScannedRow, Visibility};
+use crate::store::horizon::Horizon;
 
 /// The maximum number of events whose keys one query reads.
 const KEY_BATCH_SIZE: usize = 512;
@@ -36,6 +40,8 @@ pub(crate) struct Cursor {
     seen: Seen,
     /// The sequences that are unread again because the events at the head have disappeared.
     reopened: Sequences,
+    /// The last [`Survivor::presumed_id`] that was checked, so that it causes one notice at most.
+    presumed_survivor: Option<Uuid>,
     /// See [`Progress::horizon`].
     pub(super) horizon: Option<DateTimeUtc>,
 }
@@ -46,6 +52,9 @@ struct Survivor {
     sequence: i64,
     /// Whether an event above it has reused a sequence.
     is_reused: bool,
+    /// Its id, if it was recognised only by its `created_at`. It may then be a new event from a
+    /// server whose clock is behind.
+    presumed_id: Option<Uuid>,
 }
 
 /// The result of one read.
@@ -57,6 +66,8 @@ pub(crate) struct Page {
     pub(crate) missed: Option<MissedReason>,
     /// Whether an unread sequence below the new head had no event.
     pub(super) has_gaps: bool,
+    /// The lowest sequence that this read has closed without finding an event.
+    pub(super) first_closed: Option<i64>,
     /// The progress before these rows, after any rewind.
     pub(super) before: Progress,
 }
@@ -68,6 +79,7 @@ impl Cursor {
     /// standby.
     pub(crate) async fn start(store: &Store, grace: Duration) -> Result<Self, Error> {
         let gaps = Gaps::start(store, grace).await?;
+        log_sequence_problems(store).await;
         let head = gaps.unread().head();
         let mut seen = Seen::new(head);
         // `find_survivor` would take this event for a new one.
@@ -78,6 +90,7 @@ impl Cursor {
             gaps,
             seen,
             reopened: Sequences::default(),
+            presumed_survivor: None,
             horizon: None,
         };
         let mut pager = Pager::of_keys(KEY_BATCH_SIZE);
@@ -134,6 +147,13 @@ impl Cursor {
                     missed = Some(MissedReason::SequencesReused);
                     continue;
                 }
+                if is_head_lost
+                    && let Some(id) = survivor.presumed_id
+                    && next.presumed_survivor.replace(id) != Some(id)
+                    && !next.is_behind_horizon(store).await?
+                {
+                    missed = Some(MissedReason::SequencesReused);
+                }
                 if is_head_lost && would_advance {
                     let lost = Sequences::above(survivor.sequence).without(next.gaps.unread());
                     next.reopened = next.reopened.union(&lost);
@@ -161,11 +181,13 @@ impl Cursor {
             }
             let closed = next.reopened.without(next.gaps.unread());
             next.reopened = next.reopened.without(&closed);
+            let given_up = missing.without(next.gaps.unread());
             let page = Page {
                 rows,
                 is_full: last.is_some(),
                 missed,
                 has_gaps: !missing.ranges().is_empty(),
+                first_closed: given_up.ranges().first().map(|range| range.0),
                 before,
             };
             return Ok((next, page));
@@ -177,6 +199,10 @@ impl Cursor {
         self.gaps.unread().contains(sequence)
     }
 
+    pub(super) fn unread(&self) -> &Sequences {
+        self.gaps.unread()
+    }
+
     pub(super) fn progress(&self) -> Progress {
         Progress {
             unread: self.gaps.unread().clone(),
@@ -186,7 +212,7 @@ impl Cursor {
     }
 
     /// Returns the latest `created_at` among the events that were read.
-    pub(super) fn newest_created_at(&self) -> Option<DateTimeUtc> {
+    pub(crate) fn newest_created_at(&self) -> Option<DateTimeUtc> {
         self.seen.newest_created_at()
     }
 
@@ -198,6 +224,12 @@ impl Cursor {
             anchor: last.map_or(Anchor::NONE, |(sequence, id)| Anchor::new(sequence, id)),
             progress: self.progress(),
         }
+    }
+
+    /// Returns true if retention explains why the newest seen event is gone.
+    async fn is_behind_horizon(&self, store: &Store) -> Result<bool, Error> {
+        let horizon = store.horizon_of_topics(&TopicFilter::default()).await?;
+        Ok(matches!(horizon, Horizon::At(time) if Some(time) >= self.newest_created_at()))
     }
 
     fn rewind(&mut self, head: i64) {
@@ -224,6 +256,7 @@ impl Cursor {
                     return Ok(Survivor {
                         sequence: event.sequence,
                         is_reused,
+                        presumed_id: (!self.seen.has_id_for(event.sequence)).then_some(event.id),
                     });
                 }
                 is_reused |= !self.gaps.is_open(event.sequence);
@@ -236,6 +269,19 @@ impl Cursor {
         Ok(Survivor {
             sequence: 0,
             is_reused,
+            presumed_id: None,
         })
+    }
+}
+
+/// Warns if the database can allocate a sequence that a reader has already passed.
+async fn log_sequence_problems(store: &Store) {
+    // The check is advisory, as in a relay. The next read reports an unavailable database.
+    for problem in store.inspect_sequence().await.unwrap_or_default().problems {
+        tracing::warn!(
+            name: "hare.sequence_misconfigured",
+            outbox = store.outbox(), %problem,
+            "a live feed or tail can miss events"
+        );
     }
 }

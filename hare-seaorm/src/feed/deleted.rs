@@ -3,7 +3,7 @@
 //! In the table, a deleted event looks the same as a rollback. Only the
 //! [horizon](crate::store::horizon) distinguishes the two. Tested in `tests/it/feed/deletions.rs`.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::time::Duration;
 
 use chrono::TimeDelta;
@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::cursor::{Cursor, Page};
 use super::position::Progress;
+use super::sequences::Sequences;
 use crate::error::Error;
 use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
@@ -76,6 +77,16 @@ pub(super) async fn may_be_deleted(
     })
 }
 
+/// Returns true if an event of `topics` that was created after `time` may have been deleted.
+pub(crate) async fn is_deleted_after(
+    store: &Store,
+    topics: &TopicFilter,
+    time: DateTimeUtc,
+) -> Result<bool, Error> {
+    let horizon = store.horizon_of_topics(topics).await?;
+    Ok(matches!(horizon, Horizon::At(horizon) if horizon - time > ROUNDING))
+}
+
 /// Returns the next value of [`Progress::horizon`]. It is valid once a read that starts after this
 /// call has reached the end of the outbox.
 pub(super) async fn next_horizon(
@@ -130,6 +141,9 @@ impl Losses {
 ///
 /// A cleanup raises the horizon to the events that it deletes. A relay that deletes events on
 /// delivery raises it in advance, so its further deletions leave no trace, and are assumed.
+///
+/// Deleting a late commit may not raise the horizon either. A gap that closes without an event
+/// therefore counts as a loss for each topic whose horizon has passed the events before the gap.
 pub(super) struct DeletionWatch {
     /// `None` if the next page must be checked.
     checked_at: Option<Instant>,
@@ -139,6 +153,12 @@ pub(super) struct DeletionWatch {
     known: HashSet<(String, DateTimeUtc)>,
     /// Whether a page since the last check may have left out an event that is not the newest.
     may_have_skipped: bool,
+    /// The lowest sequence that was closed without an event since the last check.
+    first_closed: Option<i64>,
+    /// The latest `created_at` among the events that were read or are known to be deleted.
+    passed_until: DateTimeUtc,
+    /// The head and `passed_until` of earlier checks, from the last one before the first open gap.
+    checkpoints: VecDeque<(i64, DateTimeUtc)>,
     /// The topics whose horizon has been in the future since `repeated_at`.
     ahead: BTreeSet<String>,
     repeated_at: Instant,
@@ -153,6 +173,9 @@ impl DeletionWatch {
             caught_up_at: Instant::now(),
             known: HashSet::new(),
             may_have_skipped: false,
+            first_closed: None,
+            passed_until: DateTimeUtc::UNIX_EPOCH,
+            checkpoints: VecDeque::new(),
             ahead: BTreeSet::new(),
             repeated_at: Instant::now(),
             has_warned: false,
@@ -172,13 +195,21 @@ impl DeletionWatch {
         is_delayed: bool,
     ) -> Result<Losses, Error> {
         self.may_have_skipped |= page.has_gaps || page.is_full || is_delayed;
+        self.first_closed = self.first_closed.into_iter().chain(page.first_closed).min();
         let now = Instant::now();
         if !is_delayed && self.checked_at.is_some_and(|at| now - at < CHECK_INTERVAL) {
             return Ok(Losses::NONE);
         }
+        let newest_read = cursor.newest_created_at();
+        self.passed_until = self.passed_until.max(newest_read.unwrap_or_default());
+        let before_gap = self.first_closed.and_then(|gap| self.passed_before(gap));
         let recent = store
-            .recent_horizons(now - self.caught_up_at + RECENT)
+            .horizons_since(
+                now - self.caught_up_at + RECENT,
+                before_gap.or(Some(self.passed_until)),
+            )
             .await?;
+        self.first_closed = None;
         self.checked_at = Some(now);
         if !page.is_full {
             self.caught_up_at = now;
@@ -191,17 +222,46 @@ impl DeletionWatch {
                  every resume causes a notice; grant its role `SELECT` on `hare_horizon`"
             );
         }
-        Ok(match recent {
-            Some(recent) => Losses::Topics(self.update(recent, cursor.newest_created_at(), now)),
+        let losses = match recent {
+            Some(recent) => Losses::Topics(self.update(recent, newest_read, before_gap, now)),
             None if is_delayed => Losses::AnyTopic,
             None => Losses::NONE,
-        })
+        };
+        self.add_checkpoint(cursor.unread());
+        Ok(losses)
+    }
+
+    /// Returns `passed_until` from before the feed reached `sequence`, or else from its start.
+    fn passed_before(&self, sequence: i64) -> Option<DateTimeUtc> {
+        let checkpoint = self.checkpoints.get(self.checkpoint_before(sequence));
+        checkpoint.map(|&(_, time)| time)
+    }
+
+    /// Returns the index of the last checkpoint before `sequence`, or 0.
+    fn checkpoint_before(&self, sequence: i64) -> usize {
+        let count = self
+            .checkpoints
+            .partition_point(|&(head, _)| head < sequence);
+        count.saturating_sub(1)
+    }
+
+    fn add_checkpoint(&mut self, unread: &Sequences) {
+        let head = unread.head();
+        // The head moves back after a failover.
+        self.checkpoints.retain(|&(earlier, _)| earlier <= head);
+        if self.checkpoints.back().is_none_or(|&(last, _)| last < head) {
+            self.checkpoints.push_back((head, self.passed_until));
+        }
+        let first_unread = unread.ranges().first().map_or(0, |range| range.0);
+        self.checkpoints
+            .drain(..self.checkpoint_before(first_unread));
     }
 
     fn update(
         &mut self,
         recent: Vec<TopicHorizon>,
         newest_read: Option<DateTimeUtc>,
+        before_gap: Option<DateTimeUtc>,
         now: Instant,
     ) -> BTreeSet<String> {
         let mut lost = BTreeSet::new();
@@ -215,14 +275,19 @@ impl DeletionWatch {
             topic,
             deleted_until,
             is_ahead,
+            is_recent,
         } in recent
         {
+            let is_after = |time: DateTimeUtc| deleted_until - time > ROUNDING;
             if is_ahead {
                 self.ahead.insert(topic.clone());
+            } else {
+                self.passed_until = self.passed_until.max(deleted_until);
             }
-            let is_unread = newest_read.is_none_or(|newest| deleted_until - newest > ROUNDING);
+            let covers_gap = !is_ahead && before_gap.is_some_and(is_after);
+            let is_unread = newest_read.is_none_or(is_after) || (is_recent && may_have_skipped);
             let entry = (topic.clone(), deleted_until);
-            if (is_unread || may_have_skipped) && !known.contains(&entry) {
+            if covers_gap || (is_unread && !known.contains(&entry)) {
                 lost.insert(topic);
             }
             self.known.insert(entry);
@@ -244,9 +309,10 @@ mod tests {
                 topic: "mail".to_owned(),
                 deleted_until: DateTimeUtc::UNIX_EPOCH,
                 is_ahead: second < 12,
+                is_recent: true,
             };
             let now = start + Duration::from_secs(second);
-            !watch.update(vec![horizon], None, now).is_empty()
+            !watch.update(vec![horizon], None, None, now).is_empty()
         });
         assert_eq!(Vec::from_iter(notified), [0, 5, 10, 15]);
     }

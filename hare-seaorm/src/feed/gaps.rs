@@ -14,6 +14,7 @@ use std::time::Duration;
 use sea_orm::DbBackend;
 use tokio::time::Instant;
 
+use super::expired::ExpiredGaps;
 use super::sequences::Sequences;
 use super::writers::{GracePeriod, LockHolders, empty_ranges};
 use crate::error::Error;
@@ -59,9 +60,11 @@ struct Unwatched {
 /// The findings of [`Gaps::review`]. They take effect with the next read.
 #[derive(Debug, Default)]
 pub(super) struct Review {
-    /// Whether an event may have been committed in the unwatched range.
+    /// Whether an event may have been committed in the unwatched range or in an expired gap.
     pub(super) has_missed: bool,
     closed: Sequences,
+    /// Whether `closed` relies on the grace period.
+    is_presumed: bool,
     unwatched: Option<Unwatched>,
 }
 
@@ -77,6 +80,7 @@ pub(super) struct Gaps {
     unwatched_writers: Option<Vec<i64>>,
     holders: LockHolders,
     grace: GracePeriod,
+    expired: ExpiredGaps,
     /// The time of the last review, and the number of gaps that it left open.
     last_review: Option<(Instant, usize)>,
 }
@@ -92,6 +96,7 @@ impl Gaps {
             unwatched_writers: None,
             holders: LockHolders::new(0),
             grace: GracePeriod::new(grace),
+            expired: ExpiredGaps::new(),
             last_review: None,
         };
         if gaps.backend == DbBackend::MySql {
@@ -172,13 +177,18 @@ impl Gaps {
     pub(super) async fn review(&mut self, store: &Store) -> Result<Review, Error> {
         let head = self.unread.head();
         let gaps = self.unread.through(head);
+        let mut has_missed = self.expired.check(store).await?;
         if !self.is_review_due(gaps.ranges().len()) {
-            return Ok(Review::default());
+            return Ok(Review {
+                has_missed,
+                ..Review::default()
+            });
         }
         let watermark = match self.backend {
             DbBackend::Postgres => self.holders.sample(store, head).await?,
             _ => None,
         };
+        let is_presumed = watermark.is_none();
         // Under heavy load, the grace period of the oldest gaps ends early.
         let watermark = watermark.unwrap_or_else(|| {
             let expired = self.grace.expired(head, Instant::now());
@@ -188,7 +198,7 @@ impl Gaps {
         if self.backend == DbBackend::MySql {
             closed = empty_ranges(store, closed).await?;
         }
-        let has_missed = self.check_unwatched(store, watermark).await?;
+        has_missed |= self.check_unwatched(store, watermark).await?;
         let open = gaps.without(&closed);
         let unwatched = match excess(&open) {
             Some(range) => Some(self.extend_unwatched(store, range).await?),
@@ -198,6 +208,7 @@ impl Gaps {
         Ok(Review {
             has_missed,
             closed,
+            is_presumed,
             unwatched,
         })
     }
@@ -272,6 +283,9 @@ impl Gaps {
     /// to `read_through`.
     pub(super) fn advance(&mut self, review: &Review, found: &Sequences, read_through: i64) {
         let closed = review.closed.through(read_through);
+        if review.is_presumed {
+            self.expired.extend(&closed.without(found));
+        }
         self.unread = self.unread.without(found).without(&closed);
         if self.backend == DbBackend::Sqlite {
             self.unread = Sequences::above(self.unread.head());
@@ -292,6 +306,7 @@ impl Gaps {
         self.holders = LockHolders::new(0);
         self.unwatched_writers = None;
         self.grace = GracePeriod::new(self.grace.length);
+        self.expired.rewind(head);
         self.last_review = None;
     }
 

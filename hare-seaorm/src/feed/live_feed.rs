@@ -264,8 +264,8 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
     /// Starts the listener.
     ///
     /// Every matching event that commits after this method has returned reaches the listener, or
-    /// the listener gets a notice. To keep a copy of some data up to date, start the listener first
-    /// and then load the data.
+    /// the listener gets a notice, with a few [exceptions](crate::feed#exceptions). To keep a copy
+    /// of some data up to date, start the listener first and then load the data.
     ///
     /// # Errors
     ///

@@ -25,8 +25,8 @@
 //! # Guarantees
 //!
 //! - A listener receives every matching event that commits after it has started, or a
-//!   [`FeedItem::Missed`] notice. Rollbacks alone cause no notice, except for some
-//!   [untracked transactions](#late-commits).
+//!   [`FeedItem::Missed`] notice, apart from the [exceptions](#exceptions) below. Rollbacks alone
+//!   cause no notice, except for some [untracked transactions](#late-commits).
 //! - Events with the same ordering key arrive in order, unless their transactions overlap. Then
 //!   the event that commits first can arrive first. Changes of one row never overlap.
 //! - An event arrives when it commits, whatever its delivery state. Pauses, retries and
@@ -40,6 +40,10 @@
 //! sequences. The feed keeps checking each gap in the sequences until the database shows that no
 //! transaction can fill it. There is no time limit.
 //!
+//! MariaDB and MySQL show neither an `INSERT` that waits for a lock nor a transaction on another
+//! cluster node. If its event appears more than 5 s late, connected listeners get
+//! [`MissedReason::LateCommit`].
+//!
 //! The feed tracks about 1,000 open gaps. If a long transaction keeps more gaps open, a commit in
 //! one of the others causes [`MissedReason::LateCommit`]. On PostgreSQL this also applies to a
 //! transaction that was already more than 4,096 sequences old when the first listener started.
@@ -52,10 +56,24 @@
 //!
 //! The feed reads the outbox table, so it needs [retention](crate::relay::Retention). If relays
 //! delete events on delivery, the listeners of those topics get [`MissedReason::Deleted`] every few
-//! seconds. Keep events for at least a minute.
+//! seconds. Keep events for at least a minute, and for longer than your longest transaction.
 //!
 //! Connect the feed to the server that the writers use. Other servers cannot see their open
 //! transactions.
+//!
+//! # Exceptions
+//!
+//! A listener can miss an event without a notice in these cases:
+//!
+//! - On MariaDB and MySQL, a blocked `INSERT` or another node's transaction is more than 5 s late,
+//!   and the listener is disconnected when the feed finds it. The same applies if the feed does not
+//!   watch its gap. It watches the last 5,000 closed gaps, for at least an hour.
+//! - The event is deleted before the next poll, and the deletion is not recorded in `hare_horizon`
+//!   or the event's transaction is older than the feed.
+//! - A failover loses hundreds of events, the new server's clock is behind, and a relay deletes
+//!   events on delivery.
+//! - The database does not allocate sequences in order. The feed logs
+//!   `hare.sequence_misconfigured`.
 
 // Each module uses only the modules listed above it.
 mod missed;
@@ -66,6 +84,8 @@ mod position;
 
 mod writers;
 
+mod expired;
+
 mod gaps;
 
 mod seen;
@@ -74,7 +94,7 @@ pub(crate) mod paging;
 
 pub(crate) mod cursor;
 
-mod deleted;
+pub(crate) mod deleted;
 
 mod item;
 

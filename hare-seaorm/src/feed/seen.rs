@@ -47,11 +47,16 @@ impl Seen {
     /// Returns whether `event` was seen. An event that is too old to be recognised by id counts as
     /// seen if it is no newer than the newest seen event.
     pub(super) fn contains(&self, event: &NumberedEvent) -> bool {
-        if event.sequence > self.ids_after {
+        if self.has_id_for(event.sequence) {
             self.ids.get(&event.sequence) == Some(&event.id)
         } else {
             event.created_at <= self.newest_created_at
         }
+    }
+
+    /// Returns true if an event with this sequence is recognised by id, and not by time.
+    pub(super) fn has_id_for(&self, sequence: i64) -> bool {
+        sequence > self.ids_after
     }
 
     /// Returns the sequence and the id of the seen event with the highest sequence.

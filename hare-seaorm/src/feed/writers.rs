@@ -9,7 +9,8 @@
 //!   above a snapshot's `xmax`.
 //! - InnoDB shows uncommitted rows to a READ UNCOMMITTED transaction. An `INSERT` allocates
 //!   consecutive sequences for its rows, so one uncommitted row keeps its whole gap open. A grace
-//!   period covers the time between the allocation and the first row.
+//!   period covers the time between the allocation and the first row. The gap is then
+//!   [checked less often](super::expired).
 //! - SQLite has one writer at a time, so its events commit in sequence order.
 
 use std::collections::{HashMap, VecDeque};

@@ -56,6 +56,8 @@ pub(crate) struct TopicHorizon {
     pub(crate) deleted_until: DateTimeUtc,
     /// Whether it is more than [`MIN_LEAD`] in the future: a relay deletes events on delivery.
     pub(crate) is_ahead: bool,
+    /// Whether it is within the age that was passed to [`Store::horizons_since`].
+    pub(crate) is_recent: bool,
 }
 
 /// The time to raise each topic's horizon to. The topics are sorted, so concurrent upserts lock
@@ -85,7 +87,7 @@ pub(crate) async fn read(
 
 /// Raises the horizon to cover these events. Call it before deleting the events.
 ///
-/// Succeeds without recording anything if `hare_horizon` is missing or the role may not write it.
+/// Only logs a warning if `hare_horizon` is missing or the role may not write it.
 pub(crate) async fn record(
     conn: Conn<'_>,
     names: &TableNames,
@@ -115,11 +117,24 @@ impl Store {
         &self,
         age: Duration,
     ) -> Result<Option<Vec<TopicHorizon>>, Error> {
-        let statement = |location: &Location| recent_statement(&self.names, location, age);
+        self.horizons_since(age, None).await
+    }
+
+    /// Like [`recent_horizons`](Self::recent_horizons), but adds those that are later than `since`.
+    pub(crate) async fn horizons_since(
+        &self,
+        age: Duration,
+        since: Option<DateTimeUtc>,
+    ) -> Result<Option<Vec<TopicHorizon>>, Error> {
+        let statement = |location: &Location| recent_statement(&self.names, location, age, since);
         let rows = Executor::Store(self).query(&self.names, statement).await?;
-        rows.map(|rows| rows.iter().map(read_topic_horizon).collect())
-            .transpose()
-            .map_err(database_error)
+        rows.map(|rows| {
+            rows.iter()
+                .map(|row| read_topic_horizon(row, age))
+                .collect()
+        })
+        .transpose()
+        .map_err(database_error)
     }
 
     /// Like [`record`], for relays and operators.
@@ -141,12 +156,14 @@ impl Store {
 }
 
 /// Decodes a row of [`recent_statement`].
-fn read_topic_horizon(row: &QueryResult) -> Result<TopicHorizon, DbErr> {
+fn read_topic_horizon(row: &QueryResult, age: Duration) -> Result<TopicHorizon, DbErr> {
     let deleted_until = row.try_get("", "deleted_until")?;
+    let read_at: DateTimeUtc = row.try_get("", "read_at")?;
     Ok(TopicHorizon {
         topic: row.try_get("", "topic")?,
         deleted_until,
-        is_ahead: deleted_until > row.try_get::<DateTimeUtc>("", "read_at")? + MIN_LEAD,
+        is_ahead: deleted_until > read_at + MIN_LEAD,
+        is_recent: deleted_until > read_at - age,
     })
 }
 
@@ -282,8 +299,7 @@ impl Executor<'_> {
 
     /// Writes `times` to the first location that exists and is writable.
     ///
-    /// Succeeds without writing if no location is usable. In that case it logs a warning if
-    /// privileges were missing.
+    /// Logs a warning and succeeds if no location is usable.
     async fn raise(self, names: &TableNames, times: &TopicTimes) -> Result<(), Error> {
         if times.is_empty() {
             return Ok(());
@@ -300,9 +316,7 @@ impl Executor<'_> {
                 result => return result,
             }
         }
-        if was_denied {
-            warn_once(&names.name);
-        }
+        warn_once(&names.name, was_denied);
         Ok(())
     }
 
@@ -385,16 +399,21 @@ fn into_db_error(error: Error) -> DbErr {
     }
 }
 
-/// Logs missing privileges once per process and outbox.
-fn warn_once(outbox: &str) {
+/// Logs a missing table or missing privileges, once per process and outbox.
+fn warn_once(outbox: &str, was_denied: bool) {
     static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let is_first = WARNED.lock().insert(outbox.to_owned());
     if is_first {
+        let fix = if was_denied {
+            "grant SELECT, INSERT and UPDATE on `hare_horizon`"
+        } else {
+            "`hare_horizon` is missing: run `hare_seaorm_migration::operation_migrations()`"
+        };
         tracing::warn!(
             name: "hare.horizon_not_recorded",
             outbox,
-            "deleting events without recording it, so `history` may not detect the gap; grant SELECT, \
-             INSERT and UPDATE on `hare_horizon`"
+            "deleting events without recording it, so `history` and live feeds may not detect the \
+             gap; {fix}"
         );
     }
 }
@@ -455,14 +474,20 @@ fn and_older_than(names: &TableNames, age: Duration) -> Fragment {
     sql!(" AND deleted_until <= {time}", time = names.before(age))
 }
 
-fn recent_statement(names: &TableNames, location: &Location, age: Duration) -> Statement {
+fn recent_statement(
+    names: &TableNames,
+    location: &Location,
+    age: Duration,
+    since: Option<DateTimeUtc>,
+) -> Statement {
     statement!(
         names,
         "SELECT topic, deleted_until, {now} AS read_at FROM {horizon}\
-         \nWHERE outbox = {outbox} AND deleted_until > {time}",
+         \nWHERE outbox = {outbox} AND (deleted_until > {time} OR deleted_until > {since})",
         horizon = location.table,
         outbox = location.outbox,
         time = names.before(age),
+        since = time_value(names.backend, since),
     )
 }
 
@@ -522,7 +547,7 @@ mod tests {
             read_statement(backend, &location, &and_named(None)),
             read_statement(backend, &location, &and_named(Some(topics.as_slice()))),
             read_statement(backend, &location, &and_older_than(names, Duration::ZERO)),
-            recent_statement(names, &location, Duration::ZERO),
+            recent_statement(names, &location, Duration::ZERO, Some(time)),
             raise_statement(
                 backend,
                 &location,

@@ -8,6 +8,7 @@ use hare_seaorm::relay::Retention;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{LiveFeed, MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::role::Role;
+use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::ConnectionTrait;
 
@@ -222,6 +223,65 @@ async fn a_cleanup_notifies_a_connected_listener_only_of_unread_events(t: TestDb
     drop(listen(&feed).await);
     assert_eq!(next_notice(&mut listener).await, MissedReason::Deleted);
     expect(&mut listener, &[next]).await;
+}
+
+#[on_every_backend]
+async fn a_cleanup_of_an_old_unread_event_notifies_a_connected_listener(t: TestDb) {
+    write_old(&t, "a", 2.0 * HOUR).await;
+    let feed = on_demand(&t);
+    let mut listener = listen(&feed).await;
+    clean_up(&t, write_old(&t, "a", HOUR).await).await;
+    drop(listen(&feed).await);
+    assert_eq!(next_notice(&mut listener).await, MissedReason::Deleted);
+}
+
+/// Makes `feed` read until its position lists no gap.
+async fn close_gaps(feed: &LiveFeed) {
+    eventually(async || listen(feed).await.start_position().split('.').count() <= 5).await;
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_cleanup_of_a_late_commit_notifies_a_connected_listener(t: TestDb) {
+    let expired = write_old(&t, "other", 3.0 * HOUR).await;
+    let feed = on_demand(&t);
+    let mut listener = listen_to(&feed, "t", "").await;
+    let mut other = listen_to(&feed, "other", "").await;
+    let (slow, late) = write_uncommitted(&t).await;
+    let early = write_old(&t, "t", HOUR).await;
+    write(&t, "kept", None).await;
+    drop(listen(&feed).await);
+    expect(&mut listener, &[early]).await;
+    clean_up(&t, expired).await;
+    clean_up(&t, early).await;
+    drop(listen(&feed).await);
+
+    // This deletion does not move the horizon.
+    slow.commit().await.unwrap();
+    set(&t, late, &format!("created_at = {}", at(&t, -2.0 * HOUR))).await;
+    clean_up(&t, late).await;
+    close_gaps(&feed).await;
+    let next = write(&t, "other", None).await;
+    write(&t, "t", None).await;
+    drop(listen(&feed).await);
+    assert_eq!(next_notice(&mut listener).await, MissedReason::Deleted);
+    expect(&mut other, &[next]).await;
+}
+
+#[on_every_backend]
+async fn the_retention_of_all_but_a_very_old_event_causes_no_notice(t: TestDb) {
+    insert(&t, &t.db, &[1, 1000, 2000]).await;
+    t.execute(&format!(
+        "UPDATE hare_outbox SET created_at = {}",
+        at(&t, -HOUR)
+    ))
+    .await;
+    let feed = on_demand(&t);
+    let mut listener = listen(&feed).await;
+    clean_up(&t, 1000).await;
+    clean_up(&t, 2000).await;
+    insert(&t, &t.db, &[2001]).await;
+    drop(listen(&feed).await);
+    expect(&mut listener, &[2001]).await;
 }
 
 #[on_every_backend]

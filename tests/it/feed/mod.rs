@@ -6,6 +6,7 @@ mod deletions;
 mod positions;
 mod replica;
 mod sse;
+mod warnings;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -387,6 +388,43 @@ async fn an_untracked_gap_causes_a_notice_only_if_it_is_committed(t: TestDb) {
             expect(&mut listener, &[4000]).await;
         }
     }
+}
+
+/// The row of a blocked `INSERT`, or of another cluster node, is invisible until it is stored.
+#[on_backends(mariadb, mysql)]
+async fn a_commit_in_a_gap_that_looked_empty_causes_a_notice(t: TestDb) {
+    let mut listener = listen(&polling(&t)).await;
+    // With so many gaps, the grace period of the oldest ends early.
+    let sequences = with_many_gaps();
+    insert(&t, &t.db, &sequences).await;
+    expect(&mut listener, &sequences).await;
+    for late in [1, 2] {
+        insert(&t, &t.db, &[late]).await;
+        assert_eq!(next_notice(&mut listener).await, MissedReason::LateCommit);
+    }
+    insert(&t, &t.db, &[4000]).await;
+    expect(&mut listener, &[4000]).await;
+}
+
+#[on_every_backend]
+async fn a_failover_to_a_server_with_a_slow_clock_causes_a_notice(t: TestDb) {
+    insert(&t, &t.db, &[1, 1000, 2000]).await;
+    let feed = on_demand(&t);
+    let mut listener = listen(&feed).await;
+    t.execute("DELETE FROM hare_outbox WHERE sequence > 1")
+        .await;
+    for reused in [2, 3] {
+        insert(&t, &t.db, &[reused]).await;
+        set(&t, reused, &format!("created_at = {}", at(&t, -60.0))).await;
+        drop(listen(&feed).await);
+        assert_eq!(
+            next_notice(&mut listener).await,
+            MissedReason::SequencesReused
+        );
+    }
+    insert(&t, &t.db, &[2001]).await;
+    drop(listen(&feed).await);
+    expect(&mut listener, &[2001]).await;
 }
 
 #[on_backends(postgres)]
