@@ -380,6 +380,8 @@ impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
         if self.header_filter.allows_all() {
             return self.delivery.deliver_batch(events, limits).await;
         }
+        #[cfg(feature = "webhook")]
+        let limits = limits.with_header_allow_list();
         self.deliver_filtered(events, limits).await
     }
 
