@@ -12,7 +12,6 @@ use crate::event::subscription::{
     definition_problems,
 };
 use crate::outbox::topics::quote_list;
-use crate::store::subscriptions::Switch;
 
 impl OutboxAdmin {
     /// Creates a subscription at run time. Relays deliver its events if they
@@ -132,9 +131,7 @@ impl CreateSubscription<'_> {
             return Ok(false);
         }
         let set = store.dispatch_existing(IDLE_TIMEOUT).await?;
-        store
-            .check_switch(&set, &missing, &abandoned, Switch::AtRunTime)
-            .await?;
+        store.check_switch(&set, &missing, &abandoned).await?;
         let ids = store.add_subscriptions(&missing).await?;
         admin.outbox.wake_relays().await;
         // Another session may have stored the same names first.

@@ -93,6 +93,14 @@ async fn a_plain_relay_that_deletes_on_delivery_prevents_the_switch(t: Migrated)
     assert_error(billing.register_subscriptions().await, &["`mail.welcome`"]);
 }
 
+fn assert_switch_warning(words: &str) {
+    let lines = logs::take_own("hare.switch_unverified");
+    assert!(
+        matches!(&lines[..], [line] if line.text.contains(words)),
+        "{lines:?}"
+    );
+}
+
 /// Has a plain relay deliver and delete a `mail.welcome`, and then stay idle for an hour.
 async fn leave_only_a_horizon(t: &TestDb) {
     let retention = Retention::new().published(Duration::ZERO);
@@ -106,12 +114,12 @@ async fn leave_only_a_horizon(t: &TestDb) {
 }
 
 #[on_every_backend]
-async fn an_idle_plain_relay_that_deletes_on_delivery_prevents_the_switch(t: Migrated) {
+async fn a_switch_warns_of_an_idle_plain_relay_that_deletes_on_delivery(t: Migrated) {
+    logs::listen();
     leave_only_a_horizon(&t).await;
     let (billing, _) = relay_of(&t, "billing", &["billing.*"]);
-    assert_error(billing.register_subscriptions().await, &["`mail.welcome`"]);
-    let billing = billing.abandon_topics(["mail.*"]);
     billing.register_subscriptions().await.unwrap();
+    assert_switch_warning("`mail.welcome`");
 }
 
 #[on_every_backend]
@@ -128,11 +136,7 @@ async fn a_first_run_time_subscription_warns_of_the_topics_of_deleted_events(t: 
             .unwrap();
         admin.remove_subscription(name).await.unwrap();
     }
-    let lines = logs::take_own("hare.switch_unverified");
-    assert!(
-        matches!(&lines[..], [line] if line.text.contains("`mail.welcome`")),
-        "{lines:?}"
-    );
+    assert_switch_warning("`mail.welcome`");
 }
 
 #[on_backends(postgres, mariadb, mysql)]
@@ -152,11 +156,7 @@ async fn a_switch_by_a_role_that_cannot_read_the_horizon_warns(t: Migrated) {
         .await;
     role.drop().await;
     registered.unwrap();
-    let lines = logs::take_own("hare.switch_unverified");
-    assert!(
-        matches!(&lines[..], [line] if line.text.contains("`hare_horizon`")),
-        "{lines:?}"
-    );
+    assert_switch_warning("`hare_horizon`");
 }
 
 #[on_every_backend]

@@ -18,6 +18,7 @@ mod text;
 mod topics;
 mod urls;
 mod waits;
+mod warnings;
 
 use std::process::ExitCode;
 

@@ -141,11 +141,6 @@ impl<M: OutboxEvent> Declarations<M> {
         .concat()
     }
 
-    /// Returns whether the relay serves subscriptions that are created at run time.
-    pub(super) fn has_factories(&self) -> bool {
-        !self.factories.is_empty()
-    }
-
     fn fixed(&self, name: &str) -> Option<&Arc<Definition<M>>> {
         self.fixed.iter().find(|definition| definition.name == name)
     }

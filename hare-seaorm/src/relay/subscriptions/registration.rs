@@ -15,7 +15,7 @@ use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicPattern, parse_patterns};
 use crate::relay::state::Registration;
 use crate::store::Store;
-use crate::store::subscriptions::{Switch, new_id};
+use crate::store::subscriptions::new_id;
 
 /// How often a relay reads the stored subscriptions while others keep changing them.
 const MAX_ROUNDS: usize = 10;
@@ -101,14 +101,9 @@ impl<M: OutboxEvent> Registrar<'_, M> {
         if let Some(refusal) = self.state.refusal.clone().filter(|_| set.list.is_empty()) {
             return Err(refusal.into());
         }
-        let switch = if self.declarations.has_factories() || self.state.confirmed_at.is_some() {
-            Switch::AtRunTime
-        } else {
-            Switch::Declared
-        };
         let checked = self
             .store
-            .check_switch(set, first, &self.declarations.abandoned, switch)
+            .check_switch(set, first, &self.declarations.abandoned)
             .await;
         if let Err(Error::Config(refusal)) = &checked {
             self.state.refusal = Some(refusal.clone());

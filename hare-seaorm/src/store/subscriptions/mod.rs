@@ -42,7 +42,6 @@ pub(crate) use discard::InFlight;
 pub(super) use dispatch::DISPATCHED_MARKER;
 pub(crate) use dispatch::{DispatchOptions, Dispatched};
 pub(crate) use overview::{SERVED_INTERVAL, SubscriptionBacklog};
-pub(crate) use plain_topics::Switch;
 pub(crate) use registry::new_id;
 pub(super) use registry::{claim_columns, subscription_marker};
 pub(super) use retention::{is_unneeded, nobody_is_copying};

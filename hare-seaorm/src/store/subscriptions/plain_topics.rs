@@ -28,16 +28,6 @@ const MAX_TOPIC_IDLE_TIME: Duration = Duration::from_secs(400 * 24 * 60 * 60);
 /// How far ahead a plain relay raises a horizon, plus a margin for a claim during the switch.
 const MAX_HORIZON_LEAD: Duration = Duration::from_secs(65);
 
-/// The origin of an outbox's first subscriptions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Switch {
-    /// A starting relay that serves only declared subscriptions.
-    Declared,
-    /// An operator, a repair after a restore, or a relay with run-time subscriptions. The outbox's
-    /// deleted events may then have been dispatched, without a record of that.
-    AtRunTime,
-}
-
 /// The evidence of plain relays among the stored events.
 enum Evidence {
     /// The topics that the subscriptions leave out. Deleted events need not be considered.
@@ -64,7 +54,6 @@ impl Store {
         set: &SubscriptionSet,
         first: &[NewSubscription],
         abandoned: &[String],
-        switch: Switch,
     ) -> Result<(), Error> {
         let covered = first.iter().flat_map(|new| &new.topics).chain(abandoned);
         let covered = Vec::from_iter(covered.filter_map(|text| TopicPattern::parse(text).ok()));
@@ -74,8 +63,7 @@ impl Store {
         let mut left_out = match self.stored_evidence(&covered).await? {
             Evidence::Conclusive(topics) => topics,
             evidence => {
-                let has_plain_relay = matches!(evidence, Evidence::OfCoveredTopics)
-                    || (switch == Switch::Declared && set.changes.is_empty());
+                let has_plain_relay = matches!(evidence, Evidence::OfCoveredTopics);
                 self.deleted_plain_topics(set, &covered, has_plain_relay)
                     .await?
             }

@@ -1,7 +1,5 @@
 //! Runs the commands through [`OutboxAdmin`] and prints their results.
 
-mod warnings;
-
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
@@ -77,7 +75,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Outcome, BoxError> {
                 .into(),
         );
     }
-    warnings::install(&arguments.command)?;
+    crate::warnings::install(&arguments.command)?;
     let db = connect(&url).await?;
     let is_audit_log = OutboxAdmin::new(db.clone())
         .table(&arguments.table)

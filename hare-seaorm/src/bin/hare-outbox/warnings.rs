@@ -16,7 +16,7 @@ use crate::text::sanitize;
 use crate::urls::explain_failure;
 
 /// Starts printing warnings. Call it once, before `command` runs.
-pub(super) fn install(command: &Command) -> Result<(), SetGlobalDefaultError> {
+pub(crate) fn install(command: &Command) -> Result<(), SetGlobalDefaultError> {
     let broker_url = match command {
         Command::Replay(options) => options.to.clone(),
         _ => String::new(),
