@@ -65,7 +65,7 @@ pub async fn pool_interrupted_by(
 }
 
 pub fn is_about_foreign_keys(sql: &str) -> bool {
-    if sql == "SHOW WARNINGS" || sql.starts_with("SHOW CREATE TABLE") {
+    if sql.contains("SHOW WARNINGS") || sql.starts_with("SHOW CREATE TABLE") {
         return true;
     }
     // A write may contain a catalog query of its own.

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::conn::Conn;
 use super::kind::Kind;
-use crate::error::{Error, cannot_be_prepared};
+use crate::error::Error;
 
 /// How long to retry while a table is locked. The session that alters the table may itself be
 /// waiting for this transaction, and the server cannot detect that deadlock.
@@ -41,7 +41,7 @@ impl Conn<'_> {
     /// Returns [`Error::Retryable`] if a table is still omitted after [`LOCKED_TABLE_TIMEOUT`].
     pub(crate) async fn query_catalog(
         self,
-        query: Statement,
+        mut query: Statement,
         scope: CatalogScope,
     ) -> Result<Vec<QueryResult>, DbErr> {
         // Only a MariaDB transaction can omit a table, so run the query just once on any other
@@ -52,26 +52,23 @@ impl Conn<'_> {
         {
             return self.query_all_raw(query).await;
         }
-        // MariaDB reports an omitted table only as a warning, which the loop below reads with
-        // `SHOW WARNINGS`. Any statement in between would clear the warning, so lock a
-        // `crate::Transaction` against other statements. Other transactions have no such lock. They
-        // can lose the warning only if the application uses them concurrently.
-        let guard = match self.kind() {
-            Kind::CapturingTransaction(session) if !self.holds_session_lock => {
-                Some(session.lock().await?)
-            }
-            _ => None,
-        };
-        let conn = guard
-            .as_ref()
-            .map_or(self, |guard| self.with_session_guard(guard));
-        let started_at = Instant::now();
-        loop {
-            let rows = conn.query_all_raw(query.clone()).await?;
-            if scope == CatalogScope::OneTable && !rows.is_empty() {
+        if scope == CatalogScope::OneTable {
+            let rows = self.query_all_raw(query.clone()).await?;
+            if !rows.is_empty() {
                 return Ok(rows);
             }
-            let Some(warning) = conn.skipped_table_warning().await? else {
+        }
+        // Read the warnings in the same statement, or another task's statement on this transaction
+        // could clear them first. MySQL ignores these comments, and never omits a table. See
+        // <https://mariadb.com/kb/en/using-compound-statements-outside-of-stored-programs/>.
+        query.sql = format!(
+            "/*M! BEGIN NOT ATOMIC */ {} /*M! ; SHOW WARNINGS; END */",
+            query.sql
+        );
+        let started_at = Instant::now();
+        loop {
+            let mut rows = self.query_all_raw(query.clone()).await?;
+            let Some(warning) = take_skipped_table_warning(&mut rows)? else {
                 return Ok(rows);
             };
             if started_at.elapsed() > LOCKED_TABLE_TIMEOUT {
@@ -92,22 +89,16 @@ impl Conn<'_> {
             sleep(started_at.elapsed().min(MAX_RETRY_DELAY)).await;
         }
     }
+}
 
-    /// Returns the text of the server's warning if the last statement omitted a table.
-    async fn skipped_table_warning(self) -> Result<Option<String>, DbErr> {
-        let show = Statement::from_string(DbBackend::MySql, "SHOW WARNINGS");
-        let warnings = match self.query_all_raw(show).await {
-            // Report no warning on MySQL 8, which cannot prepare `SHOW WARNINGS`. MySQL 8 stores
-            // its catalog in dedicated tables, and never omits a table.
-            Err(error) if cannot_be_prepared(&error) => return Ok(None),
-            warnings => warnings?,
-        };
-        // The columns are `Level`, `Code` and `Message`.
-        for warning in warnings {
-            if warning.try_get_by_index::<u32>(1)? == ER_WARN_I_S_SKIPPED_TABLE {
-                return warning.try_get_by_index(2);
-            }
+/// Removes the output of `SHOW WARNINGS` from the end of `rows`. Returns the text of a warning
+/// about an omitted table, if there is one.
+fn take_skipped_table_warning(rows: &mut Vec<QueryResult>) -> Result<Option<String>, DbErr> {
+    while let Some(warning) = rows.pop_if(|row| row.column_names() == ["Level", "Code", "Message"])
+    {
+        if warning.try_get_by_index::<u32>(1)? == ER_WARN_I_S_SKIPPED_TABLE {
+            return warning.try_get_by_index(2);
         }
-        Ok(None)
     }
+    Ok(None)
 }

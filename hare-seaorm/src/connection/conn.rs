@@ -34,9 +34,6 @@ pub(crate) struct Conn<'a> {
     kind: Kind<'a>,
     /// See [`Self::may_be_deferred`].
     may_be_deferred: bool,
-    /// Whether this `Conn` already holds the session's lock: the mutex that serializes the
-    /// statements of a [`crate::Transaction`].
-    pub(super) holds_session_lock: bool,
     /// See [`Self::depth`].
     depth: u8,
     /// See [`Self::captures_statements`].
@@ -84,7 +81,6 @@ impl<'a> Conn<'a> {
             },
             kind,
             may_be_deferred: matches!(kind, Kind::Transaction(_)),
-            holds_session_lock: false,
             depth: 0,
             captures_statements,
             preferred_entity: None,
@@ -125,7 +121,6 @@ impl<'a> Conn<'a> {
     pub(super) fn with_session_guard(self, guard: &'a SessionGuard<'_>) -> Self {
         Self {
             inner: guard,
-            holds_session_lock: true,
             preferred_entity: None,
             schema_cache: Some(&guard.session.pool().schema_cache),
             #[cfg(feature = "rbac")]

@@ -186,9 +186,12 @@ pub(crate) fn is_unknown_index(error: &DbErr) -> bool {
     driver_details(error).mysql_number == Some(1176)
 }
 
-/// Returns true if MySQL cannot run the statement as a prepared statement (`ER_UNSUPPORTED_PS`).
-pub(crate) fn cannot_be_prepared(error: &DbErr) -> bool {
-    driver_details(error).mysql_number == Some(1295)
+/// Returns true for SQLSTATE class 42: the server does not know the statement's syntax or one of
+/// its names, or the role lacks a privilege.
+pub(crate) fn is_unknown_or_denied(error: &DbErr) -> bool {
+    driver_details(error)
+        .code
+        .is_some_and(|code| code.starts_with("42"))
 }
 
 /// Returns true if the result of a MySQL function exceeded `max_allowed_packet`.

@@ -754,18 +754,17 @@ async fn foreign_keys_are_queried_only_if_a_write_may_trigger_one(t: Market) {
     .unwrap();
     let max_lookups = match t.backend {
         Backend::Postgres => 0,
-        Backend::MariaDb | Backend::MySql => 7,
+        Backend::MariaDb | Backend::MySql => 5,
         Backend::Sqlite => 1,
     };
     assert!(lookups() <= max_lookups);
     folder::Entity::delete_by_id(3).exec(&db).await.unwrap();
     // Other tests change tables on the same MariaDB server, which forces a reload: the version, two
-    // lists with their warnings, and the version again; or only the lists. MySQL has no version: it
-    // checks for referrers, then reads the two lists. Versions that can prepare it add `SHOW
-    // WARNINGS`.
+    // lists and the version again; or only the lists. MySQL has no version: it checks for
+    // referrers, then reads the two lists.
     let expected: &[usize] = match t.backend {
-        Backend::MariaDb => &[1, 4, 5, 6],
-        Backend::MySql => &[3, 5],
+        Backend::MariaDb => &[1, 2, 3, 4],
+        Backend::MySql => &[3],
         _ => &[1],
     };
     let lookups = lookups();

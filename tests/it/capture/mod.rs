@@ -54,6 +54,7 @@ mod one_statement;
 mod outbox_columns;
 mod profile;
 mod restricted;
+mod schema_caches;
 mod schema_changes;
 mod schema_lookups;
 mod shared;

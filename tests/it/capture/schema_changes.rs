@@ -3,13 +3,14 @@
 use std::sync::Once;
 
 use hare_seaorm::capture::{ContextHeaders, with_context};
+use hare_seaorm::connection::{ConnectionWrapper, register_wrapper};
 use hare_seaorm::{Connection, Error, OutboxMessage, history, outbox};
 use hare_seaorm_tests::database::{until_sessions_wait_for_a_lock, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 use sea_orm::sea_query::{Expr, OnConflict};
 use sea_orm::{
-    ColumnTrait, ConnectionTrait, DatabaseTransaction, DbErr, ExecResult, QueryFilter, Set,
-    TransactionTrait,
+    ColumnTrait, ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, ExecResult, QueryFilter,
+    QueryResult, Set, Statement, TransactionTrait,
 };
 use tokio::runtime::Handle;
 use tokio::task::{JoinHandle, block_in_place};
@@ -280,6 +281,48 @@ async fn a_delete_waits_for_ddl_while_its_transaction_runs_other_statements(t: M
     }
     deleted.unwrap();
     capturing.commit().await.unwrap();
+    assert_eq!(event_summaries(&t.take_events().await), ["delete Volume 3"]);
+}
+
+/// A plain transaction on which another statement runs right after each query for several rows.
+#[derive(ConnectionWrapper)]
+struct Shared {
+    #[hare(connection)]
+    txn: DatabaseTransaction,
+}
+
+#[async_trait::async_trait]
+impl ConnectionTrait for Shared {
+    fn get_database_backend(&self) -> DbBackend {
+        self.txn.get_database_backend()
+    }
+    async fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
+        self.txn.execute_raw(statement).await
+    }
+    async fn execute_unprepared(&self, sql: &str) -> Result<ExecResult, DbErr> {
+        self.txn.execute_unprepared(sql).await
+    }
+    async fn query_one_raw(&self, statement: Statement) -> Result<Option<QueryResult>, DbErr> {
+        self.txn.query_one_raw(statement).await
+    }
+    async fn query_all_raw(&self, statement: Statement) -> Result<Vec<QueryResult>, DbErr> {
+        let rows = self.txn.query_all_raw(statement).await?;
+        self.txn.execute_unprepared("SELECT * FROM wagon").await?;
+        Ok(rows)
+    }
+}
+
+#[on_backends(mariadb)]
+async fn a_delete_waits_for_ddl_while_its_plain_transaction_runs_other_statements(t: Market) {
+    register_wrapper::<Shared>();
+    let shared = Shared {
+        txn: active_transaction(&t).await,
+    };
+    let ddl = PendingDdl::begin(&t, "volume").await;
+    ddl.run_blocked(&t, shelf::Entity::delete_by_id(2).exec(&shared))
+        .await
+        .unwrap();
+    shared.txn.commit().await.unwrap();
     assert_eq!(event_summaries(&t.take_events().await), ["delete Volume 3"]);
 }
 

@@ -106,7 +106,10 @@ impl StatementCache {
         if let Some(kind) = *self.table_kind.lock() {
             return Ok(kind);
         }
-        let table = inspect_table(conn, entity).await?;
+        let Some(table) = inspect_table(conn, entity).await? else {
+            // Cache nothing, because a migration may still create it as a view.
+            return Ok(TableKind::Ordinary);
+        };
         self.cascades_on_delete
             .fetch_or(table.cascades_on_delete, Ordering::Relaxed);
         self.set_table_kind(table.kind);

@@ -28,7 +28,7 @@ pub(super) enum TableKind {
     HasRules,
 }
 
-/// Queries the catalog for the entity's table. A missing table is reported as an ordinary one.
+/// Queries the catalog for the entity's table. Returns `None` if it does not exist.
 ///
 /// This has to run before the entity's first write, because just attempting the write is unsafe:
 ///
@@ -36,7 +36,10 @@ pub(super) enum TableKind {
 /// - The write contains a check that stops it if foreign keys would cascade. On a view, this check
 ///   misses the foreign keys, because they reference the underlying table.
 /// - A DELETE that this check stops still fires statement-level triggers.
-pub(super) async fn inspect_table(conn: Conn<'_>, entity: &AnyEntity) -> Result<TableInfo, DbErr> {
+pub(super) async fn inspect_table(
+    conn: Conn<'_>,
+    entity: &AnyEntity,
+) -> Result<Option<TableInfo>, DbErr> {
     let query = Query::select()
         // Also true for a view, which PostgreSQL implements as a rule.
         .expr(Expr::cust("c.relhasrules"))
@@ -55,10 +58,7 @@ pub(super) async fn inspect_table(conn: Conn<'_>, entity: &AnyEntity) -> Result<
     let row =
         attribution::as_library(conn.query_one_raw(DbBackend::Postgres.build(&query))).await?;
     let Some(row) = row else {
-        return Ok(TableInfo {
-            kind: TableKind::Ordinary,
-            cascades_on_delete: false,
-        });
+        return Ok(None);
     };
     let (has_rules, has_update_trigger, has_no_cascade) =
         <(bool, bool, bool)>::try_get_many_by_index(&row)?;
@@ -69,8 +69,8 @@ pub(super) async fn inspect_table(conn: Conn<'_>, entity: &AnyEntity) -> Result<
     } else {
         TableKind::Ordinary
     };
-    Ok(TableInfo {
+    Ok(Some(TableInfo {
         kind,
         cascades_on_delete: !has_no_cascade,
-    })
+    }))
 }

@@ -6,8 +6,7 @@ use itertools::Itertools;
 use sea_orm::sea_query::{Expr, Query};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, Value};
 
-use super::cache::has_mysql_version_failed;
-use super::query::query_value;
+use super::cache::is_mysql_version_refused;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::table_name::TableName;
@@ -121,7 +120,8 @@ async fn may_be_referenced_on_sqlite(
         sql,
         names.map(|name| Value::from(name.cloned())),
     );
-    Ok(query_value::<i64>(conn, statement).await? != Some(0))
+    let row = conn.query_one_raw(statement).await?;
+    row.map_or(Ok(true), |row| Ok(row.try_get_by_index::<i64>(0)? > 0))
 }
 
 /// Returns true if the server is MySQL and no foreign key changes other rows when rows of `table`
@@ -131,8 +131,8 @@ async fn may_be_referenced_on_sqlite(
 /// finds the keys that reference one table by index.
 ///
 /// The check is only needed if the foreign key [cache](super::cache) is unusable. The cache is
-/// validated with a query that always fails on MySQL. Until that query has failed once in this
-/// process, this function returns false without querying.
+/// validated with a query that always fails on MySQL. Unless that query was refused recently,
+/// this function returns false without querying.
 ///
 /// On MariaDB the result is always false. MariaDB hides the rows of `referential_constraints` from
 /// some roles, so an empty result would prove nothing. The first `SELECT` therefore always returns
@@ -143,7 +143,7 @@ pub(crate) async fn is_unreferenced_on_mysql(
     conn: Conn<'_>,
     table: &TableName,
 ) -> Result<bool, DbErr> {
-    if conn.backend() != DbBackend::MySql || !has_mysql_version_failed() {
+    if conn.backend() != DbBackend::MySql || !is_mysql_version_refused() {
         return Ok(false);
     }
     let sql = "\

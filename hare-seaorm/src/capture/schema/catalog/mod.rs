@@ -7,7 +7,6 @@
 mod cache;
 mod checks;
 mod exact_keys;
-mod query;
 mod read;
 pub(super) mod sqlite;
 
