@@ -22,17 +22,29 @@ entity!(cast_label, "collated_cast_label", [name = "CollatedCastLabel"], {
     pub code: String,
 });
 
-/// Creates labels, and stickers 1, 2 and 3 for `a`, `A` and `b`. Deletes the label `a`, and asserts
-/// that the events name the stickers that are gone. Then does the same through an uncaptured
-/// parent.
+/// Runs [`assert_cascade`] with the label's code as its primary key, and stickers for `a`, `A` and
+/// `b`.
 async fn assert_deleted(t: &TestDb, [parent, child]: [&str; 2], labels: &str, expected: &[i64]) {
+    let parent = format!("{parent} PRIMARY KEY");
+    let stickers = "(1, 'a'), (2, 'A'), (3, 'b')";
+    assert_cascade(t, [&parent, child], [labels, stickers], expected).await;
+}
+
+/// Creates labels and three stickers. Deletes the label `a`, and asserts that the events name the
+/// stickers that are gone. Then does the same through an uncaptured parent.
+async fn assert_cascade(
+    t: &TestDb,
+    [parent, child]: [&str; 2],
+    [labels, stickers]: [&str; 2],
+    expected: &[i64],
+) {
     let captured = if parent.starts_with("extensions.") {
         "collated_cast_label"
     } else {
         "collated_label"
     };
     for table in [captured, "uncaptured_label"] {
-        t.execute(&format!("CREATE TABLE {table} (code {parent} PRIMARY KEY)"))
+        t.execute(&format!("CREATE TABLE {table} (code {parent})"))
             .await;
         t.execute(&format!(
             "CREATE TABLE collated_sticker (id INTEGER PRIMARY KEY, code {child} NOT NULL, \
@@ -41,7 +53,7 @@ async fn assert_deleted(t: &TestDb, [parent, child]: [&str; 2], labels: &str, ex
         .await;
         t.execute(&format!("INSERT INTO {table} VALUES {labels}"))
             .await;
-        t.execute("INSERT INTO collated_sticker VALUES (1, 'a'), (2, 'A'), (3, 'b')")
+        t.execute(&format!("INSERT INTO collated_sticker VALUES {stickers}"))
             .await;
         if table == "collated_label" {
             label::Entity::delete_by_id("a").exec(&t.db).await.unwrap();
@@ -72,6 +84,7 @@ async fn assert_deleted(t: &TestDb, [parent, child]: [&str; 2], labels: &str, ex
 }
 
 const TWO_LABELS: &str = "('a'), ('b')";
+const PADDED_ROWS: [&str; 2] = [TWO_LABELS, "(1, 'a'), (2, 'a '), (3, 'a   ')"];
 
 #[on_backends(postgres)]
 async fn citext_matches_any_case(t: TestDb) {
@@ -123,4 +136,51 @@ async fn the_collation_of_the_parent_decides(t: TestDb) {
         &[1],
     )
     .await;
+}
+
+#[on_backends(sqlite)]
+async fn an_index_with_another_collation_is_ignored(t: TestDb) {
+    let rows = [TWO_LABELS, "(1, 'a'), (2, 'A'), (3, 'b')"];
+    for parent in [
+        "text COLLATE NOCASE PRIMARY KEY, UNIQUE (code COLLATE BINARY)",
+        "text COLLATE 'nocase' CHECK (code COLLATE RTRIM <> ''), \
+         UNIQUE (code COLLATE BINARY), UNIQUE (code)",
+    ] {
+        assert_cascade(&t, [parent, "text"], rows, &[1, 2]).await;
+    }
+}
+
+#[on_backends(postgres, postgres18)]
+async fn a_reference_to_a_char_key_ignores_padding(t: TestDb) {
+    for child in ["varchar(9)", "text", "char(6)"] {
+        assert_cascade(&t, ["char(4) PRIMARY KEY", child], PADDED_ROWS, &[1, 2, 3]).await;
+    }
+}
+
+#[on_backends(postgres)]
+async fn a_reference_to_a_char_domain_ignores_padding(t: TestDb) {
+    t.execute("CREATE DOMAIN code AS char(4)").await;
+    assert_cascade(&t, ["code PRIMARY KEY", "text"], PADDED_ROWS, &[1, 2, 3]).await;
+}
+
+#[on_backends(postgres)]
+async fn a_char_reference_to_a_varchar_key_does_not_match_a_padded_key(t: TestDb) {
+    t.execute(
+        "CREATE TABLE uncaptured_label (code varchar(4) PRIMARY KEY); \
+         CREATE TABLE collated_sticker (id int PRIMARY KEY, \
+            code char(4) REFERENCES uncaptured_label ON DELETE CASCADE); \
+         INSERT INTO uncaptured_label VALUES ('a'), ('a '); \
+         INSERT INTO collated_sticker VALUES (1, 'a')",
+    )
+    .await;
+    let delete = sea_orm::sea_query::Query::delete()
+        .from_table("uncaptured_label")
+        .and_where(sea_orm::sea_query::Expr::cust("code = 'a '"))
+        .take();
+    let db = hare_seaorm::Connection::new(t.db.clone());
+    db.execute(&delete).await.unwrap();
+    assert_eq!(
+        (t.count("collated_sticker").await, t.events().await.len()),
+        (1, 0)
+    );
 }

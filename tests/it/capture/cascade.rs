@@ -1066,3 +1066,21 @@ async fn a_not_enforced_foreign_key_emits_no_cascade_events(t: Market) {
         (vec![], 1)
     );
 }
+
+#[on_backends(sqlite)]
+async fn a_reference_to_a_rowid_is_compared_as_a_number(t: TestDb) {
+    t.execute(
+        "CREATE TABLE shelf (id INTEGER PRIMARY KEY, room INT); \
+         CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT, \
+            untyped REFERENCES shelf ON DELETE CASCADE); \
+         INSERT INTO shelf VALUES (1, 1), (2, 1); \
+         INSERT INTO volume VALUES (1, 0, 1), (2, 0, '1'), (3, 0, '2')",
+    )
+    .await;
+    shelf::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    assert_eq!(t.count("volume").await, 1);
+    assert_eq!(
+        event_summaries(&t.take_events().await),
+        ["delete Volume 1", "delete Volume 2"]
+    );
+}

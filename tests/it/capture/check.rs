@@ -115,9 +115,9 @@ async fn a_migrated_database_has_no_problems_or_warnings(t: Shop) {
         .await
         .unwrap();
     assert_eq!(
-        report.notes(),
-        [] as [String; 0],
-        "a capturing transaction captures every write"
+        report.notes().len(),
+        usize::from(t.backend == Backend::MySql),
+        "only MySQL's isolation level limits a capturing transaction: {report}"
     );
     report.into_result().unwrap();
 }

@@ -35,6 +35,7 @@ macro_rules! new_widget {
 
 mod abort;
 mod atomicity;
+mod blind_spots;
 mod bulk;
 mod bypass;
 mod cascade;

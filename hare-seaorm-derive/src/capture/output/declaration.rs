@@ -112,6 +112,7 @@ impl CheckedEntity<'_> {
                         json_with: #json_with,
                         compared: #compared,
                         outbox_columns: #outbox_columns,
+                        sensitive: #sensitive,
                         refusal: #private::sensitive_key::<Entity>(#sensitive),
                         topic: #topic,
                         topic_with: #topic_with,

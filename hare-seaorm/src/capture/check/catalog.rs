@@ -7,8 +7,10 @@ use std::collections::BTreeMap;
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
 
-use crate::capture::data::operation::Operations;
+use crate::capture::data::operation::{Operation, Operations};
 use crate::capture::data::table_name::{TableName, same_name};
+use crate::capture::sql::definition::raising_trigger;
+use crate::capture::sql::quoted;
 use crate::connection::{CatalogScope, Conn};
 use crate::store::layout::NeededIndex;
 
@@ -220,52 +222,131 @@ async fn postgres_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Di
 /// SQLite's catalog describes a trigger only by its SQL text, so that text is searched. See
 /// <https://www.sqlite.org/lang_createtrigger.html>.
 async fn sqlite_diversions(conn: Conn<'_>, table: &TableName) -> Result<Vec<Diversion>, DbErr> {
-    let schema = table
-        .schema
-        .as_deref()
-        .unwrap_or("main")
-        .replace('"', "\"\"");
+    let schema = quoted(table.schema.as_deref().unwrap_or("main"));
     let sql = format!(
-        "SELECT name, tbl_name, sql FROM \"{schema}\".sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE ORDER BY name"
+        "SELECT name, tbl_name, sql FROM {schema}.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE ORDER BY name"
     );
     let statement =
         Statement::from_sql_and_values(conn.backend(), sql, [table.table.clone().into()]);
     let mut diversions = Vec::new();
     for row in conn.query_all_raw(statement).await? {
         let (name, table, definition): (String, String, String) = row.try_get_many_by_index()?;
-        if let Some(operations) = parse_raise_ignore_trigger(&definition, &name) {
+        if let Some((operation, _)) = raising_trigger(&definition, "ignore") {
             diversions.push(Diversion {
                 kind: DiversionKind::RaiseIgnoreTrigger,
                 name,
                 table,
-                operations,
+                operations: Operations {
+                    insert: operation == Operation::Insert,
+                    update: operation == Operation::Update,
+                    delete: operation == Operation::Delete,
+                },
             });
         }
     }
     Ok(diversions)
 }
 
-/// Returns the operation that fires a SQLite trigger, as a set with one element. Returns `None` if
-/// the trigger does not contain `RAISE(IGNORE)`.
-///
-/// `definition` has the form `CREATE TRIGGER name [BEFORE | AFTER | INSTEAD OF] operation ...`.
-fn parse_raise_ignore_trigger(definition: &str, name: &str) -> Option<Operations> {
-    // The operation is the first of the words `insert`, `update` and `delete` in the text. Remove
-    // the trigger's name first, because a name such as `"log update"` would match too early.
-    let text = definition.replacen(name, "", 1).to_lowercase();
-    let words: Vec<&str> = text
-        .split(|c: char| !c.is_alphanumeric() && c != '_')
-        .filter(|word| !word.is_empty())
-        .collect();
-    if !words.windows(2).any(|pair| pair == ["raise", "ignore"]) {
-        return None;
-    }
-    let is_operation = |word: &&str| ["insert", "update", "delete"].contains(word);
-    words.into_iter().find(is_operation).map(|word| Operations {
-        insert: word == "insert",
-        update: word == "update",
-        delete: word == "delete",
-    })
+/// The SQL text of a trigger, a PostgreSQL rule or a SQLite table.
+pub(super) struct Definition {
+    /// `trigger`, `rule` or `table`.
+    pub(super) kind: String,
+    pub(super) name: String,
+    /// The table that the object is defined on, or the table itself.
+    pub(super) table: TableName,
+    /// For a trigger on a server, only its body.
+    pub(super) sql: String,
+}
+
+/// Returns the enabled triggers and rules in `schema`, and on SQLite also its tables. MariaDB and
+/// MySQL show a trigger's body only to a role with the `TRIGGER` privilege.
+pub(super) async fn definitions(
+    conn: Conn<'_>,
+    schema: Option<&str>,
+) -> Result<Vec<Definition>, DbErr> {
+    let backend = conn.backend();
+    let in_schema = |sql: &str| {
+        Statement::from_sql_and_values(backend, sql, [schema.map(str::to_owned).into()])
+    };
+    let query = match backend {
+        // `tgparentid = 0` skips the copies of a trigger on partitions.
+        DbBackend::Postgres => in_schema(
+            "SELECT d.kind, d.name::text, c.relname::text, d.body FROM (\
+                SELECT 'trigger', t.tgname, t.tgrelid, f.prosrc FROM pg_catalog.pg_trigger t \
+                JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid \
+                WHERE NOT t.tgisinternal AND t.tgenabled IN ('O', 'A') AND t.tgparentid = 0 \
+                UNION ALL \
+                SELECT 'rule', rulename, ev_class, pg_catalog.pg_get_ruledef(oid) \
+                FROM pg_catalog.pg_rewrite WHERE ev_enabled IN ('O', 'A') AND ev_type <> '1'\
+             ) d (kind, name, relation, body) \
+             JOIN pg_catalog.pg_class c ON c.oid = d.relation \
+             JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace \
+             WHERE COALESCE(n.nspname = $1, pg_catalog.pg_table_is_visible(c.oid)) ORDER BY 3, 2",
+        ),
+        DbBackend::MySql => in_schema(
+            "SELECT 'trigger', CAST(trigger_name AS CHAR), CAST(event_object_table AS CHAR), \
+                CAST(action_statement AS CHAR) FROM information_schema.triggers \
+             WHERE event_object_schema = COALESCE(?, DATABASE()) ORDER BY 3, 2",
+        ),
+        _ => {
+            let sql = format!(
+                "SELECT type, name, tbl_name, sql FROM {}.sqlite_schema \
+                 WHERE type IN ('trigger', 'table') ORDER BY 3, 2",
+                quoted(schema.unwrap_or("main"))
+            );
+            Statement::from_string(backend, sql)
+        }
+    };
+    let rows = conn.query_catalog(query, CatalogScope::ManyTables).await?;
+    let read = |row: &QueryResult| {
+        let (kind, name, table, sql): (_, _, _, Option<String>) = row.try_get_many_by_index()?;
+        let schema = schema.map(str::to_owned);
+        Ok(Definition {
+            kind,
+            name,
+            table: TableName { schema, table },
+            sql: sql.unwrap_or_default(),
+        })
+    };
+    rows.iter().map(read).collect()
+}
+
+/// Returns the SQL text of a view, or `None` if `name` is not a view. The text is empty if a
+/// MariaDB or MySQL role lacks `SHOW VIEW`.
+pub(super) async fn view_definition(
+    conn: Conn<'_>,
+    name: &TableName,
+) -> Result<Option<String>, DbErr> {
+    let query = match conn.backend() {
+        DbBackend::Postgres => {
+            let sql = "SELECT pg_catalog.pg_get_viewdef(c.oid) FROM pg_catalog.pg_class c \
+                JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace \
+                WHERE c.relname = $1 AND c.relkind = 'v' \
+                AND COALESCE(n.nspname = $2, pg_catalog.pg_table_is_visible(c.oid))";
+            table_query(conn, sql, name)
+        }
+        DbBackend::MySql => {
+            let sql = "SELECT CAST(view_definition AS CHAR) FROM information_schema.views \
+                WHERE table_name = ? AND table_schema = COALESCE(?, DATABASE())";
+            table_query(conn, sql, name)
+        }
+        backend => {
+            let sql = format!(
+                "SELECT sql FROM {}.sqlite_schema WHERE type = 'view' AND name = ? COLLATE NOCASE",
+                quoted(name.schema.as_deref().unwrap_or("main"))
+            );
+            Statement::from_sql_and_values(backend, sql, [name.table.clone().into()])
+        }
+    };
+    let rows = conn.query_catalog(query, CatalogScope::OneTable).await?;
+    rows.first().map_or(Ok(None), |row| row.try_get_by_index(0))
+}
+
+/// Returns true if an SQL condition on the session's settings holds.
+pub(super) async fn holds(conn: Conn<'_>, condition: &str) -> Result<bool, DbErr> {
+    let query = Statement::from_string(conn.backend(), format!("SELECT {condition}"));
+    let row = conn.query_one_raw(query).await?;
+    row.map_or(Ok(false), |row| read_bool(&row, 0))
 }
 
 /// Reads a boolean column, which MariaDB and SQLite return as an integer.

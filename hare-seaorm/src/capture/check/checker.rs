@@ -29,14 +29,20 @@ impl<'a> Checker<'a> {
 
     /// Returns the column names of a table. The list is empty if the table does not exist.
     pub(super) async fn existing_columns(&self, table: &TableName) -> Result<Vec<String>, DbErr> {
-        // On SQLite, querying the columns fails if the table's database is not attached.
-        if self.conn.backend() == DbBackend::Sqlite
-            && let Some(schema) = &table.schema
-            && !catalog::sqlite_has_database(self.conn, schema).await?
-        {
+        if self.is_detached(table.schema.as_deref()).await? {
             return Ok(Vec::new());
         }
         catalog::columns(self.conn, table).await
+    }
+
+    /// Returns true if `schema` is a SQLite database that is not attached. Queries on it fail.
+    pub(super) async fn is_detached(&self, schema: Option<&str>) -> Result<bool, DbErr> {
+        match schema {
+            Some(schema) if self.conn.backend() == DbBackend::Sqlite => {
+                Ok(!catalog::sqlite_has_database(self.conn, schema).await?)
+            }
+            _ => Ok(false),
+        }
     }
 
     /// Returns the `required` columns that are not among the `existing` ones.

@@ -3,16 +3,13 @@
 //!
 //! An entity's *label* is its name in events, such as `library.Loan`.
 
-use sea_orm::DbErr;
+use sea_orm::{DbBackend, DbErr};
 
 use super::catalog::{self, Diversion, DiversionKind};
 use super::checker::{Checker, format_names};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{Delete, Insert, Update};
-use crate::capture::data::operation::Operations;
-use crate::capture::data::options::OnPool;
-use crate::capture::schema::catalog::foreign_keys;
-use crate::capture::schema::foreign_keys::{ForeignKey, ParentChange};
+use crate::capture::schema::foreign_keys::{ForeignKey, ForeignKeys, ParentChange};
 use crate::capture::schema::labels;
 
 impl Checker<'_> {
@@ -36,7 +33,25 @@ impl Checker<'_> {
         }
         self.check_shared_table(entity, entities);
         self.check_reused_label(entity, entities);
+        self.check_sensitive_fields(entity);
         self.check_entity_table(entity).await
+    }
+
+    /// Warns if `fields(...)` puts a `sensitive` value into events, and no `json_with` masks it.
+    fn check_sensitive_fields(&mut self, entity: &AnyEntity) {
+        for index in &entity.sensitive_indexes {
+            let column = &entity.columns[*index];
+            if entity.has_images()
+                && entity.image_indexes.contains(index)
+                && column.json_with.is_none()
+            {
+                self.report.add_warning(format!(
+                    "the events of `{}` contain `{}`, although it is marked `sensitive`: remove it \
+                     from `fields(...)`, mask it with `json_with`, or remove the mark",
+                    entity.label, column.field
+                ));
+            }
+        }
     }
 
     /// Warns if more than one of `entities` captures the table of `entity`.
@@ -105,6 +120,33 @@ impl Checker<'_> {
         for diversion in catalog::diversions(self.conn, table).await? {
             self.check_diversion(entity, &diversion);
         }
+        self.note_undeclared_unique_columns(entity).await
+    }
+
+    /// Notes the unique columns of a PostgreSQL table that `entity` does not declare as such. A
+    /// write to one takes no lock against new foreign keys.
+    async fn note_undeclared_unique_columns(&mut self, entity: &AnyEntity) -> Result<(), DbErr> {
+        let backend = self.conn.backend();
+        if backend != DbBackend::Postgres {
+            return Ok(());
+        }
+        let mut indexes = catalog::indexes(self.conn, &entity.table).await?;
+        indexes.retain(|index| index.is_unique_key() && index.columns.len() == 1);
+        let fields = entity.fields_where(|column| {
+            !column.is_key
+                && !column.is_unique
+                && indexes
+                    .iter()
+                    .any(|index| index.has_column(column.name, backend))
+        });
+        if !fields.is_empty() {
+            self.report.add_note(format!(
+                "`{}` does not declare {} as unique, so an update can miss the cascade of a \
+                 foreign key that is being added at that moment: add `#[sea_orm(unique)]`",
+                entity.label,
+                format_names(fields)
+            ));
+        }
         Ok(())
     }
 
@@ -154,44 +196,9 @@ impl Checker<'_> {
         ));
     }
 
-    /// Adds a note that lists the entities whose inserts and deletes are rejected when code that is
-    /// generic over `ActiveModelTrait` runs them on a SeaORM `DatabaseConnection`.
-    ///
-    /// This is only a note, because the check cannot determine whether the application has such
-    /// code. The note is omitted if the check runs on the library's
-    /// [`Connection`](crate::Connection) or its transaction, where such writes succeed.
-    pub(super) fn note_rejected_generic_writes(&mut self, entities: &[&'static AnyEntity]) {
-        const MAX_LISTED_LABELS: usize = 5;
-        let labels: Vec<_> = entities
-            .iter()
-            .filter(|entity| {
-                let Operations { insert, delete, .. } = entity.operations;
-                (insert || delete) && entity.on_pool == OnPool::Refuse
-            })
-            .map(|entity| &entity.label)
-            .collect();
-        if labels.is_empty() || self.conn.captures_statements() {
-            return;
-        }
-        let and_more = match labels.len().saturating_sub(MAX_LISTED_LABELS) {
-            0 => String::new(),
-            unlisted => format!(" and {unlisted} more"),
-        };
-        self.report.add_note(format!(
-            "functions that are generic over `ActiveModelTrait` cannot insert or delete rows of \
-             {}{and_more} on a pool: such calls fail before anything is written; if the \
-             application has any, pass them a `hare_seaorm::Connection` or a transaction",
-            format_names(labels.iter().take(MAX_LISTED_LABELS))
-        ));
-    }
-
     /// Warns about foreign keys through which a write to an uncaptured table cascades to the table
     /// of one of `entities`.
-    pub(super) async fn check_cascades(
-        &mut self,
-        entities: &[&'static AnyEntity],
-    ) -> Result<(), DbErr> {
-        let keys = foreign_keys(self.conn).await?;
+    pub(super) fn check_cascades(&mut self, entities: &[&'static AnyEntity], keys: &ForeignKeys) {
         let backend = self.conn.backend();
         for entity in entities {
             for key in keys.all.iter() {
@@ -208,7 +215,6 @@ impl Checker<'_> {
                 }
             }
         }
-        Ok(())
     }
 
     /// Warns if `key` cascades `parent_change` from an uncaptured parent table to the rows of

@@ -2,14 +2,17 @@
 //!
 //! The startup check verifies that the database has everything that the captured entities and their
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
-//! in [`entities`], [`outbox_table`] and [`settings`], and their queries are in [`catalog`].
+//! in [`entities`], [`outbox_table`], [`server_writes`], [`plain_connection`] and [`settings`],
+//! and their queries are in [`catalog`].
 
 pub(super) mod bypass;
 mod catalog;
 mod checker;
 mod entities;
 mod outbox_table;
+mod plain_connection;
 mod report;
+mod server_writes;
 mod settings;
 
 use futures_util::FutureExt;
@@ -21,6 +24,7 @@ pub use self::report::Report;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_outbox::column_names;
 use crate::capture::data::table_name::TableName;
+use crate::capture::schema::catalog::foreign_keys;
 use crate::capture::schema::registry;
 use crate::connection::Conn;
 use crate::error::Error;
@@ -39,7 +43,13 @@ use crate::store::Store;
 /// - each outbox numbers its events in increasing order;
 /// - entities of different tables that share an outbox have different names;
 /// - no foreign key cascades from an uncaptured table into a captured one;
-/// - no trigger or rule can divert rows from a captured table.
+/// - no trigger or rule can divert rows from a captured table;
+/// - no trigger, rule or `ON CONFLICT REPLACE` constraint changes captured rows;
+/// - no captured view hides a cascade;
+/// - `fields(...)` lists no `sensitive` field.
+///
+/// Pass the connection that the application writes through, because some findings apply only to a
+/// plain SeaORM connection.
 ///
 /// On PostgreSQL, the check reports a problem if an outbox's sequence is cached, descending, or
 /// behind the highest value in its table. The message includes the SQL that fixes the sequence.
@@ -148,9 +158,16 @@ async fn run_all_checks(
     for entity in entities {
         checker.check_entity(entity, entities).await?;
     }
-    checker.note_rejected_generic_writes(entities);
+    let keys = foreign_keys(checker.conn).await?;
+    checker.note_plain_connection(entities, &keys);
     checker.check_deferred_transactions();
-    checker.check_cascades(entities).await?;
+    checker.check_cascades(entities, &keys);
+    checker.check_definitions(entities, &keys).await?;
+    for entity in entities {
+        checker.check_view(entity, &keys).await?;
+    }
+    checker.note_catalog_snapshot().await?;
+    checker.check_rollback_on_timeout().await?;
     checker.check_binlog_format().await?;
     checker.check_foreign_key_enforcement().await
 }

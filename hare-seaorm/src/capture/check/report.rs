@@ -27,9 +27,9 @@ impl Report {
         &self.warnings
     }
 
-    /// Returns the notes, which are informational. They list the writes that are rejected in
-    /// generic code, the SQLite transactions that a relay can fail, and the checks that were
-    /// skipped because the role lacks privileges.
+    /// Returns the notes, which are informational. They list the limits that apply only if the
+    /// application runs certain writes or migrations, and the checks that were skipped because the
+    /// role lacks privileges.
     pub fn notes(&self) -> &[String] {
         &self.notes
     }
@@ -60,7 +60,9 @@ impl Report {
     }
 
     pub(super) fn add_note(&mut self, note: String) {
-        self.notes.push(note);
+        if !self.notes.contains(&note) {
+            self.notes.push(note);
+        }
     }
 }
 

@@ -35,6 +35,45 @@ impl Checker<'_> {
         Ok(())
     }
 
+    /// Warns if a lock wait timeout ends a transaction, which only the library's own notices:
+    /// <https://dev.mysql.com/doc/refman/8.4/en/innodb-error-handling.html>.
+    pub(super) async fn check_rollback_on_timeout(&mut self) -> Result<(), DbErr> {
+        if self.conn.backend() == DbBackend::MySql
+            && !self.conn.captures_statements()
+            && catalog::holds(self.conn, "@@innodb_rollback_on_timeout").await?
+        {
+            self.report.add_warning(
+                "`innodb_rollback_on_timeout` is on, so a plain SeaORM transaction that continues \
+                 after a lock wait timeout can commit a row without its event: turn it off, or \
+                 write through a `hare_seaorm::Connection`"
+                    .to_owned(),
+            );
+        }
+        Ok(())
+    }
+
+    /// Adds a note if transactions read the catalog from their snapshot by default.
+    pub(super) async fn note_catalog_snapshot(&mut self) -> Result<(), DbErr> {
+        let condition = match self.conn.backend() {
+            DbBackend::Postgres => {
+                "current_setting('default_transaction_isolation') NOT LIKE 'read%'"
+            }
+            // MariaDB's catalog has no snapshots. It skips comments with a version of MySQL 8:
+            // <https://mariadb.com/kb/en/comment-syntax/>.
+            DbBackend::MySql => "FALSE /*!80000 OR @@transaction_isolation NOT LIKE 'READ%' */",
+            _ => return Ok(()),
+        };
+        if catalog::holds(self.conn, condition).await? {
+            self.report.add_note(
+                "at the default isolation level, a transaction does not see foreign keys that are \
+                 newer than its snapshot, so their cascades produce no events: use READ COMMITTED, \
+                 or pause writers while a migration adds a cascading foreign key"
+                    .to_owned(),
+            );
+        }
+        Ok(())
+    }
+
     /// Reports when a relay can fail the deferred transactions of a plain SQLite pool.
     pub(super) fn check_deferred_transactions(&mut self) {
         let size = match self.conn.kind() {

@@ -41,6 +41,8 @@ pub struct AnyEntity {
     pub(crate) model_indexes: Vec<usize>,
     /// The indexes in `columns` of the [image columns](Self::image_columns).
     pub(crate) image_indexes: Vec<usize>,
+    /// The indexes in `columns` of the columns that are marked `sensitive`.
+    pub(crate) sensitive_indexes: Vec<usize>,
     /// The indexes in `columns` of the [compared columns](Self::compared_columns). `None` unless
     /// the entity sets `skip_unchanged`.
     pub(crate) compared_indexes: Option<Vec<usize>>,

@@ -78,6 +78,7 @@ impl AnyEntity {
             history: has_history_copies.then(AnyOutbox::of::<H>),
             model_indexes: columns.indexes_of(&stored),
             image_indexes: columns.indexes_of(&field_names(declaration.held)),
+            sensitive_indexes: columns.indexes_of(&field_names(declaration.sensitive)),
             compared_indexes: columns.compared_indexes(&key_indexes, compared.as_deref()),
             key_indexes,
             copied_columns: columns.with_sources(declaration.outbox_columns),

@@ -179,6 +179,8 @@ pub struct Declaration<E: EntityTrait> {
     pub compared: Option<&'static [(&'static str, E::Column)]>,
     /// The outbox's custom columns that are copied from the row.
     pub outbox_columns: Vec<OutboxColumn>,
+    /// The fields that are marked `sensitive`, and their columns.
+    pub sensitive: &'static [(&'static str, E::Column)],
     /// An error in the options that the derive could not detect at compile time. If present,
     /// captured writes fail with this error.
     pub refusal: Option<ConfigError>,

@@ -91,7 +91,7 @@ impl ForeignKeys {
 
     /// Returns true if applying `cause` to rows of `table` may cascade to rows that emit an event,
     /// through any number of foreign keys.
-    pub(super) fn may_cascade_to_captured(&self, table: &TableName, cause: &ParentChange) -> bool {
+    pub(crate) fn may_cascade_to_captured(&self, table: &TableName, cause: &ParentChange) -> bool {
         self.search_from_table(table, cause, &mut Vec::new())
     }
 
@@ -248,41 +248,37 @@ impl Action {
 ///
 /// A query for child rows must use the same comparison. With any other, it could find different
 /// rows than the cascade changes.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Comparison {
-    /// With a plain `=`.
-    Plain,
-    /// In the parent's collation, which SQLite and PostgreSQL use instead of the child's
-    /// (<https://www.sqlite.org/foreignkeys.html#fk_basics>).
-    Collation {
-        schema: Option<String>,
-        name: String,
-    },
-    /// As `citext`. Without a cast, PostgreSQL compares `citext` with a `text` parameter as `text`,
-    /// which is case-sensitive.
-    Citext,
-    /// As lowercase text, which emulates a `citext` whose operators are not on the `search_path`
-    /// (<https://www.postgresql.org/docs/current/citext.html#CITEXT-LIMITATIONS>).
-    Lowercase,
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Comparison {
+    /// The type in which the values are compared, if a plain `=` could choose another. For example,
+    /// PostgreSQL compares `citext` or `char(n)` with a `text` parameter as `text`, in which case
+    /// and padding matter.
+    pub(super) cast: Option<String>,
+    /// Whether to compare in lower case, which emulates a `citext` whose operators are not on the
+    /// `search_path` (<https://www.postgresql.org/docs/current/citext.html#CITEXT-LIMITATIONS>).
+    pub(super) is_lowercase: bool,
+    /// The schema and name of the parent's collation, which SQLite and PostgreSQL use instead of
+    /// the child's (<https://www.sqlite.org/foreignkeys.html#fk_basics>).
+    pub(super) collation: Option<(Option<String>, String)>,
 }
 
 impl Comparison {
-    /// Wraps one side of an `=` in the collation, cast or function that this comparison needs.
-    fn operand(&self, value: Expr) -> Expr {
-        match self {
-            Self::Plain => value,
-            Self::Collation { schema, name } => {
-                // A collation is not a column, but `Expr::col` renders its name in the required
-                // form: `"name"` or `"schema"."name"`.
-                let collation = match schema {
-                    Some(schema) => Expr::col((schema.clone(), name.clone())),
-                    None => Expr::col(name.clone()),
-                };
-                value.binary(BinOper::Custom("COLLATE"), collation)
-            }
-            Self::Citext => value.cast_as("citext"),
-            Self::Lowercase => Func::lower(value.cast_as("text")).into(),
+    /// Wraps one side of an `=` in the cast, function and collation that this comparison needs.
+    fn operand(&self, mut value: Expr) -> Expr {
+        if let Some(name) = &self.cast {
+            value = value.cast_as(name.clone());
         }
+        if self.is_lowercase {
+            value = Func::lower(value).into();
+        }
+        // A collation is not a column, but `Expr::col` renders its name in the required form:
+        // `"name"` or `"schema"."name"`.
+        let collation = match self.collation.clone() {
+            Some((Some(schema), name)) => Expr::col((schema, name)),
+            Some((None, name)) => Expr::col(name),
+            None => return value,
+        };
+        value.binary(BinOper::Custom("COLLATE"), collation)
     }
 }
 

@@ -8,6 +8,7 @@
 //! application.
 
 mod assigned_value;
+pub(crate) mod definition;
 mod insert_parts;
 mod quote;
 mod redact;

@@ -79,7 +79,8 @@ pub(crate) fn written_tables(sql: &str, backend: DbBackend) -> Vec<WrittenTable>
         .collect()
 }
 
-/// Returns the columns that `sql` may assign, in any table. `sql` must be rendered by sea-query.
+/// Returns the columns that `sql` may assign, in any table. Misses the forms `t.a = ...` and
+/// `(a, b) = ...`.
 ///
 /// An identifier counts as assigned if it has `SET` or a comma before it and `=` after it. The
 /// result can therefore include columns that are only compared.
@@ -108,7 +109,7 @@ fn is_definition_with_body(mut cursor: TokenCursor<'_, '_>) -> bool {
 }
 
 /// Returns the tables that one statement writes, starting with those in its `WITH` clause.
-fn parse_statement(mut cursor: TokenCursor<'_, '_>) -> Vec<WrittenTable> {
+pub(super) fn parse_statement(mut cursor: TokenCursor<'_, '_>) -> Vec<WrittenTable> {
     skip_executing_prefix(&mut cursor);
     let mut tables = if cursor.eat("with") {
         parse_with_clause(&mut cursor)
@@ -176,9 +177,15 @@ fn parse_with_clause(cursor: &mut TokenCursor<'_, '_>) -> Vec<WrittenTable> {
             break;
         };
         tables.extend(parse_statement(query));
-        // Skip the `SEARCH` and `CYCLE` clauses that can follow a recursive query.
-        if cursor.is_at_any(&["search", "cycle"]) {
-            cursor.take_until_keyword(&["insert", "update", "delete", "merge", "select"]);
+        // Skip `SEARCH ... BY columns SET column` and `CYCLE columns SET ... USING column`:
+        // <https://www.postgresql.org/docs/current/sql-select.html#SQL-WITH>.
+        if cursor.eat("search") && cursor.skip_past("by") {
+            while cursor.take_identifier().is_some() && cursor.eat_symbol(',') {}
+            cursor.eat("set");
+            cursor.take_identifier();
+        }
+        if cursor.eat("cycle") && cursor.skip_past("using") {
+            cursor.take_identifier();
         }
         if !cursor.eat_symbol(',') {
             break;
@@ -374,8 +381,8 @@ fn parse_table_names(cursor: &mut TokenCursor<'_, '_>) -> Vec<QualifiedName> {
 
 /// A table and its alias in the table list of a MySQL UPDATE or DELETE.
 #[derive(Debug, Clone)]
-struct TableReference {
-    name: QualifiedName,
+pub(super) struct TableReference {
+    pub(super) name: QualifiedName,
     alias: Option<String>,
 }
 
@@ -397,7 +404,7 @@ impl TableReference {
 
 /// Returns the tables in a MySQL table list such as `a AS b JOIN c ON ..., (d, e)`. Tables inside
 /// subqueries are omitted, because they are only read.
-fn parse_table_references(mut cursor: TokenCursor<'_, '_>) -> Vec<TableReference> {
+pub(super) fn parse_table_references(mut cursor: TokenCursor<'_, '_>) -> Vec<TableReference> {
     let mut tables = Vec::new();
     let mut expects_table = true;
     while !cursor.is_at_end() {
@@ -443,16 +450,20 @@ fn to_written_tables(
     operations: &[Operation],
     names: impl IntoIterator<Item = QualifiedName>,
 ) -> Vec<WrittenTable> {
-    let to_table = |mut name: QualifiedName| WrittenTable {
-        // The database in `database.schema.table` is ignored.
-        name: TableName {
-            table: name.pop().unwrap_or_default(),
-            schema: name.pop(),
-        },
+    let to_table = |name| WrittenTable {
+        name: to_table_name(name),
         kind,
         operations: operations.to_vec(),
     };
     names.into_iter().map(to_table).collect()
+}
+
+/// Converts a dotted name. The database in `database.schema.table` is ignored.
+pub(super) fn to_table_name(mut name: QualifiedName) -> TableName {
+    TableName {
+        table: name.pop().unwrap_or_default(),
+        schema: name.pop(),
+    }
 }
 
 /// Returns the target table of a REPLACE. Its operations are insert and delete, because REPLACE
@@ -570,6 +581,15 @@ mod tests {
             "Postgres | WITH gone AS NOT MATERIALIZED (DELETE FROM a RETURNING *), n AS (INSERT INTO b SELECT * FROM gone) SELECT 1 | DELETE a d, INSERT b i",
             "Postgres | WITH RECURSIVE a AS (SELECT 1) SEARCH DEPTH FIRST BY x SET y INSERT INTO t SELECT 1 | INSERT t i",
             "all | WITH a AS (SELECT 1) SELECT * FROM a |",
+        ]);
+    }
+
+    #[test]
+    fn writes_after_a_search_or_cycle_clause_are_found() {
+        assert_written_tables(&[
+            "Postgres | WITH RECURSIVE a AS (SELECT 1) SEARCH DEPTH FIRST BY x, y SET z, b AS (DELETE FROM t) SELECT 1 | DELETE t d",
+            "Postgres | WITH RECURSIVE a AS (SELECT 1) CYCLE x, y SET z TO 1 DEFAULT 0 USING p, b AS (DELETE FROM t) SELECT 1 | DELETE t d",
+            "Postgres | WITH RECURSIVE a AS (SELECT 1) SEARCH BREADTH FIRST BY set SET z CYCLE x SET c USING p, b AS (DELETE FROM t) UPDATE u SET a = 1 | DELETE t d, UPDATE u u",
         ]);
     }
 

@@ -40,9 +40,7 @@ pub(super) fn referenced_values<'m>(
             .iter()
             .map(|name| find_column(entity, name, keys.backend))
             .collect::<Result<Vec<_>, _>>()?;
-        let tuples = rows
-            .clone()
-            .flat_map(|row| tuples_of(row, &columns, keys.backend));
+        let tuples = rows.clone().filter_map(|row| tuple_of(row, &columns));
         values.insert(names.clone(), tuples.collect());
     }
     Ok(values)
@@ -61,33 +59,13 @@ fn find_column<'e>(
         .ok_or_else(|| missing_column_error(entity, name))
 }
 
-/// Returns the tuples of values by which a child can reference `columns` of `row`.
-///
-/// There is usually one tuple. There is none if a value is null, and there are several if a child
-/// can store a value in two forms, as with a padded and an unpadded `char(n)`.
-fn tuples_of(row: &Row, columns: &[&Column], backend: DbBackend) -> Vec<Vec<Expr>> {
-    columns
-        .iter()
-        .map(|column| value_forms(row, column, backend))
-        .multi_cartesian_product()
-        .collect()
-}
-
-/// Returns the forms in which a child can store the row's value of `column`. The list is empty if
-/// the value is null.
-fn value_forms(row: &Row, column: &Column, backend: DbBackend) -> Vec<Expr> {
-    let stored = row.stored_value(column);
-    let in_model = row.get(column);
-    if stored == stored.as_null() {
-        return Vec::new();
-    }
-    // A `varchar` can reference a PostgreSQL `char(n)` with or without its padding. For a
-    // `char(4)`, `in_model` is `"ab  "` and `stored` is `"ab"`, so return both.
-    let padded = (backend == DbBackend::Postgres && in_model != stored).then_some(in_model);
-    std::iter::once(stored)
-        .chain(padded)
-        .map(|value| column.value_expr(value))
-        .collect()
+/// Returns the values of `columns` in `row`, or `None` if one of them is null.
+fn tuple_of(row: &Row, columns: &[&Column]) -> Option<Vec<Expr>> {
+    let value_of = |column: &&Column| {
+        let stored = row.stored_value(column);
+        (stored != stored.as_null()).then(|| column.value_expr(stored))
+    };
+    columns.iter().map(value_of).collect()
 }
 
 fn missing_column_error(entity: &AnyEntity, column: &str) -> Error {

@@ -12,6 +12,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
 use crate::capture::data::table_name::TableName;
 use crate::capture::schema::foreign_keys::{Action, Comparison, ForeignKey, ForeignKeys, Table};
 use crate::capture::schema::registry;
+use crate::capture::sql::definition::column_collation;
 use crate::capture::sql::quoted;
 use crate::connection::{CatalogScope, Conn};
 
@@ -52,6 +53,7 @@ async fn read_postgres(conn: Conn<'_>, filter: &str) -> Result<Vec<ForeignKey>, 
     // - `conparentid = 0` skips the copies of a key that PostgreSQL creates for partitions.
     // - The query returns no rows if `session_replication_role` is `replica`. Such a session does
     //   not enforce foreign keys, so nothing cascades.
+    // - `conpfeqop` has the operators with which the key compares its columns.
     // - Schema and column names are selected with subqueries instead of joins. With those catalogs
     //   in the join, planning takes fifty times as long as execution.
     let sql = format!(
@@ -95,7 +97,12 @@ async fn read_postgres(conn: Conn<'_>, filter: &str) -> Result<Vec<ForeignKey>, 
                     collname)::text \
                 FROM pg_catalog.pg_collation WHERE NOT collisdeterministic AND oid = (\
                     SELECT attcollation FROM pg_catalog.pg_attribute \
-                    WHERE attrelid = k.confrelid AND attnum = x.other)) \
+                    WHERE attrelid = k.confrelid AND attnum = x.other)), \
+            CASE (SELECT oprleft FROM pg_catalog.pg_operator WHERE oid = k.conpfeqop[x.place]) \
+                WHEN 'bpchar'::regtype THEN 'bpchar' \
+                WHEN 'text'::regtype THEN (SELECT 'text' FROM pg_catalog.pg_attribute \
+                    WHERE attrelid = k.conrelid AND attnum = x.own \
+                        AND atttypid NOT IN ('text'::regtype, 'varchar'::regtype)) END \
         FROM pg_catalog.pg_constraint k \
         JOIN named cx ON cx.base = k.conrelid \
         JOIN named px ON px.base = k.confrelid \
@@ -128,19 +135,25 @@ async fn read_postgres(conn: Conn<'_>, filter: &str) -> Result<Vec<ForeignKey>, 
     Ok(merge_columns(columns))
 }
 
-/// Decodes the last two columns of a [`read_postgres`] row, which describe the referenced column's
-/// type and collation.
+/// Decodes the last three columns of a [`read_postgres`] row, which describe the referenced
+/// column's type and collation.
 fn decode_postgres_comparison(row: &QueryResult) -> Result<Comparison, DbErr> {
     // For a nondeterministic collation, a JSON array of its schema and name. NULL for any other.
     let collation: Option<String> = row.try_get_by_index(14)?;
     let collation = collation.and_then(|json| serde_json::from_str(&json).ok());
     // NULL unless the type is `citext` or a domain over it.
     let is_citext_on_search_path: Option<bool> = row.try_get_by_index(13)?;
-    Ok(match (is_citext_on_search_path, collation) {
-        (Some(true), _) => Comparison::Citext,
-        (Some(false), _) => Comparison::Lowercase,
-        (None, Some((schema, name))) => Comparison::Collation { schema, name },
-        (None, None) => Comparison::Plain,
+    Ok(match is_citext_on_search_path {
+        Some(is_on_path) => Comparison {
+            cast: Some(if is_on_path { "citext" } else { "text" }.to_owned()),
+            is_lowercase: !is_on_path,
+            collation: None,
+        },
+        None => Comparison {
+            cast: row.try_get_by_index(15)?,
+            is_lowercase: false,
+            collation,
+        },
     })
 }
 
@@ -200,22 +213,17 @@ async fn read_mysql(conn: Conn<'_>) -> Result<Vec<ForeignKey>, DbErr> {
 pub(super) async fn read_sqlite(conn: Conn<'_>, database: &str) -> Result<Vec<ForeignKey>, DbErr> {
     // - `f."to"` is NULL for a key that names no referenced columns. Such a key references the
     //   parent's primary key, so `COALESCE` substitutes that column.
-    // - The last result column is the collation of the referenced column. It is read from the
-    //   column's unique index. Every referenced column has such an index, except for the rowid.
-    // - The collation is NULL if neither table declares one. The library's queries for child rows
-    //   then have no `COLLATE` clause. An unnecessary one can keep SQLite from using the child's
-    //   index.
+    // - No pragma returns the collation of a column, and an index may have a different one. The
+    //   query therefore returns the definitions of both tables, and the positions of the columns.
+    // - A primary key without an index is the rowid.
     let sql = format!(
-        "WITH collated AS MATERIALIZED (\
-            SELECT name FROM {schema}.sqlite_schema WHERE type = 'table' AND sql LIKE '%COLLATE%') \
-        SELECT k.*, CASE WHEN k.name IN collated OR k.parent COLLATE NOCASE IN collated THEN (\
-            SELECT x.coll FROM pragma_index_list(k.parent, ?1) l \
-            JOIN pragma_index_xinfo(l.name, ?1) x \
-            WHERE l.\"unique\" AND NOT l.partial AND x.key \
-                AND x.name = k.referenced COLLATE NOCASE \
-                AND (SELECT COUNT(*) FROM pragma_index_info(l.name, ?1)) = \
-                    (SELECT COUNT(*) FROM pragma_foreign_key_list(k.name, ?1) WHERE id = k.number) \
-            ORDER BY l.origin = 'c' LIMIT 1) END \
+        "WITH collated AS MATERIALIZED (SELECT name, sql FROM {schema}.sqlite_schema \
+            WHERE type = 'table' AND sql LIKE '%COLLATE%') \
+        SELECT k.*, (SELECT sql FROM collated WHERE name = k.parent COLLATE NOCASE), p.cid, \
+            (SELECT sql FROM collated WHERE name = k.name), c.cid, \
+            CASE WHEN p.pk AND NOT EXISTS (\
+                SELECT 1 FROM pragma_index_list(k.parent, ?1) WHERE origin = 'pk') \
+                THEN upper(c.type) END \
         FROM (\
             SELECT m.name || '/' || f.id AS id, NULL, m.name, 1, NULL, f.\"table\" AS parent, 1, \
                 f.\"from\", \
@@ -224,6 +232,8 @@ pub(super) async fn read_sqlite(conn: Conn<'_>, database: &str) -> Result<Vec<Fo
                 f.on_delete, f.on_update, f.seq, f.id AS number \
             FROM {schema}.sqlite_schema m JOIN pragma_foreign_key_list(m.name, ?1) f \
             WHERE m.type = 'table') k \
+        LEFT JOIN pragma_table_xinfo(k.parent, ?1) p ON p.name = k.referenced COLLATE NOCASE \
+        LEFT JOIN pragma_table_xinfo(k.name, ?1) c ON c.name = k.\"from\" COLLATE NOCASE \
         ORDER BY k.name, k.number, k.seq",
         schema = quoted(database)
     );
@@ -231,13 +241,38 @@ pub(super) async fn read_sqlite(conn: Conn<'_>, database: &str) -> Result<Vec<Fo
     let mut columns = Vec::new();
     for row in &conn.query_all_raw(statement).await? {
         let mut column = KeyColumn::decode(row, Actions::decode(row, 9)?)?;
-        let collation: Option<String> = row.try_get_by_index(13)?;
-        if let Some(name) = collation {
-            column.key.comparisons = vec![Comparison::Collation { schema: None, name }];
-        }
+        column.key.comparisons = vec![decode_sqlite_comparison(row)?];
         columns.push(column);
     }
     Ok(merge_columns(columns))
+}
+
+/// Decodes the last five columns of a [`read_sqlite`] row.
+///
+/// The result has a cast or a collation only if it needs one, because either can keep SQLite from
+/// using the child's index.
+fn decode_sqlite_comparison(row: &QueryResult) -> Result<Comparison, DbErr> {
+    let declared_at = |index: usize| {
+        let table: Option<String> = row.try_get_by_index(index)?;
+        let position: Option<u32> = row.try_get_by_index(index + 1)?;
+        Ok::<_, DbErr>(table.and_then(|table| column_collation(&table, position?)))
+    };
+    let collation = match (declared_at(13)?, declared_at(15)?) {
+        (None, Some(_)) => Some("BINARY".to_owned()),
+        (parent, _) => parent,
+    };
+    // The text '01' references the rowid 1. A column stays text only if it has no numeric affinity:
+    // <https://www.sqlite.org/datatype3.html#determination_of_column_affinity>.
+    let rowid_reference_type: Option<String> = row.try_get_by_index(17)?;
+    let may_be_text = rowid_reference_type.is_some_and(|name| {
+        let parts = ["CHAR", "CLOB", "TEXT", "BLOB", "ANY"];
+        name.is_empty() || parts.iter().any(|part| name.contains(part))
+    });
+    Ok(Comparison {
+        cast: may_be_text.then(|| "numeric".to_owned()),
+        is_lowercase: false,
+        collation: collation.map(|name| (None, name)),
+    })
 }
 
 /// One column of a foreign key.
@@ -267,7 +302,7 @@ impl KeyColumn {
             columns: vec![row.try_get_by_index(7)?],
             parent: decode_table(row, 4)?,
             referenced: vec![referenced.unwrap_or_default()],
-            comparisons: vec![Comparison::Plain],
+            comparisons: vec![Comparison::default()],
             on_delete: actions.on_delete,
             on_update: actions.on_update,
             kept_on_delete: Vec::new(),

@@ -1,0 +1,140 @@
+//! Reads the facts about tables, views and triggers that a catalog has only as SQL text.
+
+use itertools::Itertools;
+use sea_orm::DbBackend;
+
+use super::token_cursor::TokenCursor;
+use super::tokens::{Token, Tokenizer};
+use super::written_table::{WrittenTable, parse_statement, parse_table_references, to_table_name};
+use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
+use crate::capture::data::table_name::TableName;
+
+const SQLITE: DbBackend = DbBackend::Sqlite;
+
+/// Returns the collation that a SQLite `CREATE TABLE` declares for the column at `position`, which
+/// starts at 0.
+pub(crate) fn column_collation(create_table: &str, position: u32) -> Option<String> {
+    let mut tokenizer = Tokenizer::new(create_table, SQLITE);
+    // SQLite accepts a string in place of a name: <https://www.sqlite.org/lang_keywords.html>.
+    let tokens = std::iter::from_fn(|| tokenizer.next_with_span())
+        .map(
+            |(token, span)| match create_table[span].strip_prefix('\'') {
+                Some(rest) => Token::Quoted(rest.strip_suffix('\'').unwrap_or(rest), '\''),
+                None => token,
+            },
+        )
+        .collect_vec();
+    let mut cursor = TokenCursor::new(&tokens, SQLITE);
+    cursor.take_until(|token| token == Token::Symbol('('));
+    let mut columns = cursor.take_parenthesized()?;
+    for _ in 0..position {
+        columns.take_until(|token| token == Token::Symbol(','));
+        columns.advance();
+    }
+    let mut column = columns.take_until(|token| token == Token::Symbol(','));
+    let mut last = None;
+    while column.skip_past("collate") {
+        last = column.take_identifier();
+    }
+    last
+}
+
+/// Returns true if a SQLite `CREATE TABLE` has a constraint that deletes conflicting rows. After
+/// `NOT NULL`, the same clause only substitutes the default:
+/// <https://www.sqlite.org/lang_conflict.html>.
+pub(crate) fn replaces_on_conflict(create_table: &str) -> bool {
+    Tokenizer::new(create_table, SQLITE)
+        .tuple_windows()
+        .any(|(before, on, conflict, action)| {
+            !before.is_keyword("null")
+                && on.is_keyword("on")
+                && conflict.is_keyword("conflict")
+                && action.is_keyword("replace")
+        })
+}
+
+/// Returns the operation that fires a SQLite trigger, and whether it is an `AFTER` trigger. Returns
+/// `None` unless the trigger contains `RAISE(action)`.
+///
+/// See <https://www.sqlite.org/lang_createtrigger.html>.
+pub(crate) fn raising_trigger(create_trigger: &str, action: &str) -> Option<(Operation, bool)> {
+    let tokens = Tokenizer::new(create_trigger, SQLITE);
+    let mut calls = tokens.clone().tuple_windows();
+    if !calls.any(|(name, _, first)| name.is_keyword("raise") && first.is_keyword(action)) {
+        return None;
+    }
+    tokens.tuple_windows().find_map(|(before, token)| {
+        let is_token = |operation: &Operation| token.is_keyword(operation.as_str());
+        let operation = [Insert, Update, Delete].into_iter().find(is_token)?;
+        Some((operation, before.is_keyword("after")))
+    })
+}
+
+/// Returns the tables that the statements of a trigger or rule write. Dynamic SQL and called
+/// routines are not inspected.
+pub(crate) fn tables_written_in_body(body: &str, backend: DbBackend) -> Vec<WrittenTable> {
+    const WRITES: &[&str] = &["insert", "replace", "update", "delete", "merge", "truncate"];
+    let tokens = Tokenizer::new(body, backend).collect_vec();
+    let mut tables = Vec::new();
+    for statement in tokens.split(|token| *token == Token::Symbol(';')) {
+        let mut cursor = TokenCursor::new(statement, backend);
+        while !cursor.is_at_end() {
+            // `FOR UPDATE`, `KEY UPDATE`, `OR REPLACE` and `replace(...)` start no statement.
+            let is_call = cursor.remaining().get(1) == Some(&Token::Symbol('('));
+            if cursor.is_at_any(&["for", "key", "or"]) {
+                cursor.advance();
+            } else if cursor.is_at_any(WRITES) && !is_call {
+                tables.extend(parse_statement(cursor.clone()));
+            }
+            cursor.advance();
+        }
+    }
+    tables
+}
+
+/// Returns the tables and views in the outermost `FROM` clauses of a view's definition.
+pub(crate) fn view_sources(definition: &str, backend: DbBackend) -> Vec<TableName> {
+    let tokens = Tokenizer::new(definition, backend)
+        .filter(|token| backend != DbBackend::Postgres || !token.is_keyword("only"))
+        .collect_vec();
+    let mut cursor = TokenCursor::new(&tokens, backend);
+    let mut sources = Vec::new();
+    while cursor.skip_past("from") {
+        let clause = cursor.take_until_keyword(&["from", "where", "group", "order", "select"]);
+        let tables = parse_table_references(clause);
+        sources.extend(tables.into_iter().map(|table| to_table_name(table.name)));
+    }
+    sources
+}
+
+#[cfg(test)]
+mod tests {
+    use sea_orm::DatabaseBackend::{MySql, Postgres};
+
+    use super::*;
+
+    #[test]
+    fn a_column_has_its_last_declared_collation() {
+        let sql = "CREATE TABLE \"a(\" (a DECIMAL(1, 2) DEFAULT ',' /* COLLATE x, */, \
+            'b' COLLATE rtrim COLLATE [nocase], c CHECK (c COLLATE x), UNIQUE (a COLLATE x))";
+        let found = [0, 1, 2].map(|position| column_collation(sql, position));
+        assert_eq!(found, [None, Some("nocase".to_owned()), None]);
+    }
+
+    #[test]
+    fn writes_are_found_inside_control_flow() {
+        let body = "BEGIN IF a THEN UPDATE one SET x = replace(y, 1, 2); \
+            ELSE INSERT INTO two VALUES ('DELETE FROM z') ON DUPLICATE KEY UPDATE x = 1; END IF; \
+            SELECT x FROM z FOR UPDATE NOWAIT; WHILE b DO DELETE FROM s.three; END WHILE; END";
+        let tables = tables_written_in_body(body, MySql);
+        let names = tables.iter().map(|table| &table.name).join(" ");
+        assert_eq!(names, "one two s.three");
+    }
+
+    #[test]
+    fn the_sources_of_a_view_exclude_subqueries() {
+        let sql = "SELECT (SELECT 1 FROM z) FROM (ONLY a x JOIN s.b ON (x.id = b.id)), c \
+            WHERE x.id IN (SELECT id FROM z) ORDER BY y, z;";
+        assert_eq!(view_sources(sql, Postgres).iter().join(" "), "a s.b c");
+    }
+}
