@@ -2,9 +2,10 @@
 
 use hare_seaorm::history::{self, Change, EraseOptions};
 use hare_seaorm::{Error, outbox};
+use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
-use sea_orm::{EntityTrait, Set};
+use sea_orm::{EntityTrait, Set, TransactionTrait};
 
 use crate::entities::*;
 use crate::library::{Library, add_shelf, in_request, keyed, renumber, shelf};
@@ -122,6 +123,26 @@ async fn a_header_can_be_erased_without_the_values(t: Items) {
         .unwrap();
     assert_eq!(t.outbox().await[0].headers.as_str(), "{}");
     assert_eq!(payloads(&t, "hare_outbox").await, before);
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn an_erasure_does_not_restore_what_a_concurrent_one_removed(t: Items) {
+    add_item(&t.db, 1, 1).await;
+    t.execute(r#"UPDATE hare_outbox SET headers = '{"ip":"::1","user":"Zoe"}'"#)
+        .await;
+    deliver(&t.db).await;
+    let changes = history::with_header("user", "Zoe", &t.db).await.unwrap();
+    let txn = t.begin().await.unwrap();
+    let options = EraseOptions::new().header("user").keys();
+    history::erase_with(&changes, options, &txn).await.unwrap();
+    let second = history::erase_with(&changes, EraseOptions::new().header("ip"), &t.db);
+    let commit = async {
+        until_someone_waits_for_a_lock(&t).await;
+        txn.commit().await.unwrap();
+    };
+    tokio::join!(second, commit).0.unwrap();
+    assert_eq!(t.outbox().await[0].headers.as_str(), "{}");
+    assert!(t.event().await.payload["pk"].is_null());
 }
 
 #[on_every_backend]

@@ -171,6 +171,11 @@ pub(crate) fn is_unknown_table(error: &DbErr) -> bool {
         || details.mysql_number == Some(1146)
 }
 
+/// Returns true if SQLite rejected `_rowid_`, which a view or a `WITHOUT ROWID` table lacks.
+pub(crate) fn lacks_rowid(error: &DbErr) -> bool {
+    driver_details(error).message == "no such column: _rowid_"
+}
+
 /// Returns true if the name of the violated unique key ends with `suffix`.
 ///
 /// `error` must be a MySQL duplicate-entry error, whose message ends with the key's quoted name.

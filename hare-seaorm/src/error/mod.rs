@@ -22,7 +22,7 @@ pub(crate) use self::database::{
     is_query_canceled, is_read_only, is_sqlite_read_only, is_too_large, is_undecodable,
     is_unknown_index, is_unknown_or_denied, is_unknown_setting, is_unknown_table,
     is_unlockable_relation, is_unmatched_sqlite_conflict_target, is_unsupported_in_cte,
-    violated_key_ends_with,
+    lacks_rowid, violated_key_ends_with,
 };
 use self::database::{is_lock_timeout, retry_reason};
 use crate::logs::Chain;

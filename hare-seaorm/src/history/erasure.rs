@@ -19,7 +19,7 @@ use super::warnings::warn_if_values_remain;
 use crate::capture::{AnyEntity, TableName, table_ref};
 #[cfg(feature = "rbac")]
 use crate::capture::{Operation, check_permission};
-use crate::connection::Conn;
+use crate::connection::{Conn, Kind};
 use crate::error::Error;
 use crate::event::NOT_ERASED_HEADER;
 use crate::event::subscription::BACKFILL_HEADER;
@@ -31,6 +31,7 @@ use crate::store::history::{
 use crate::store::publish::EventRef;
 use crate::store::subscriptions::erasure as deliveries;
 use crate::store::table::TableNames;
+use crate::transaction::{Written, atomic};
 
 /// Permanently removes the column values from changes, for example to honour an erasure request
 /// (GDPR).
@@ -74,9 +75,6 @@ pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), 
 
 /// Like [`erase`], but can also remove headers, keys and custom outbox columns, and reports which
 /// of them remain.
-///
-/// Do not erase the same event concurrently with different options. One call could write back a
-/// header or key that the other has removed.
 ///
 /// # Errors
 ///
@@ -223,8 +221,8 @@ impl<'t> TableErasure<'t> {
     /// Erases the events. Their keys and headers go last, oldest event first, so that a caller can
     /// find the unfinished events again after a failure.
     async fn write(&self, conn: Conn<'_>, options: &EraseOptions) -> Result<(), DbErr> {
+        let references = self.events.iter().map(reference).collect_vec();
         if self.has_deliveries {
-            let references = self.events.iter().map(reference).collect_vec();
             deliveries::clear(conn, &self.names, "last_error", &references).await?;
             if options.erases_keys {
                 deliveries::clear(conn, &self.names, "ordering_key", &references).await?;
@@ -236,13 +234,48 @@ impl<'t> TableErasure<'t> {
             let values = columns.clone().into_values();
             store::overwrite_columns(conn, table_ref(self.table), &ids, &values).await?;
         }
-        let erased = self
-            .events
-            .iter()
-            .map(|event| erased(event, options))
-            .collect_vec();
-        store::erase(conn, &self.names, &erased, options.erases_keys).await
+        // A mock has no result for a second read.
+        if conn.is_mock() {
+            return store_erased(conn, &self.names, &self.events, options).await;
+        }
+        for chunk in references.chunks(store::MAX_LOCKED_EVENTS) {
+            if matches!(conn.kind(), Kind::Pool(_)) {
+                let (names, chunk, options) = (self.names.clone(), chunk.to_vec(), options.clone());
+                atomic(conn, move |conn| {
+                    Box::pin(async move {
+                        let result = rewrite(conn, &names, &chunk, &options).await;
+                        result.map(Written::without_events)
+                    })
+                })
+                .await?;
+            } else {
+                rewrite(conn, &self.names, chunk, options).await?;
+            }
+        }
+        Ok(())
     }
+}
+
+/// Erases the payloads, headers and keys of `events`, in a transaction. They are read again with a
+/// lock, or this would write back what a concurrent erasure has removed.
+async fn rewrite(
+    conn: Conn<'_>,
+    names: &TableNames,
+    events: &[EventRef],
+    options: &EraseOptions,
+) -> Result<(), DbErr> {
+    let events = store::lock_payloads(conn, names, events).await?;
+    store_erased(conn, names, &events, options).await
+}
+
+async fn store_erased(
+    conn: Conn<'_>,
+    names: &TableNames,
+    events: &[StoredPayload],
+    options: &EraseOptions,
+) -> Result<(), DbErr> {
+    let erased = Vec::from_iter(events.iter().map(|event| erased(event, options)));
+    store::erase(conn, names, &erased, options.erases_keys).await
 }
 
 fn reference(event: &StoredPayload) -> EventRef {

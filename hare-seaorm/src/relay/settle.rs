@@ -8,6 +8,7 @@
 //! `tests/it/relay/settle.rs` and `tests/it/relay/retention.rs`.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -312,15 +313,12 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     /// the outcomes are already recorded and each event has its `last_error`.
     async fn write_attempts(&self, attempts: &[NewAttempt]) {
         let queue = self.queue;
-        let has_table = || queue.store.has_attempts_table("INSERT");
+        let has_table = &queue.context.state.has_attempts_table;
         if !attempts.is_empty()
-            && let Ok(true) = queue
-                .context
-                .state
-                .has_attempts_table
-                .get_or_try_init(has_table)
-                .await
+            && (has_table.load(Ordering::Relaxed)
+                || matches!(queue.store.has_attempts_table("INSERT").await, Ok(true)))
         {
+            has_table.store(true, Ordering::Relaxed);
             drop(
                 queue
                     .store

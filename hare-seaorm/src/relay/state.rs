@@ -31,8 +31,8 @@ pub(super) struct RelayState {
     pub(super) runs: AtomicUsize,
     /// Set once the outbox table is known to have a supported format.
     pub(super) format_checked: OnceCell<()>,
-    /// Whether `hare_attempt` exists. Looked up at the first failure.
-    pub(super) has_attempts_table: OnceCell<bool>,
+    /// Whether `hare_attempt` is known to exist. Until then, each batch with a failure looks it up.
+    pub(super) has_attempts_table: AtomicBool,
     /// Set once the relay has checked whether it lacks the privilege to read pauses.
     pub(super) pause_access_checked: OnceCell<()>,
     /// Whether the relay has searched its options for rules that can never match.
@@ -52,7 +52,7 @@ impl RelayState {
             queues,
             runs: AtomicUsize::default(),
             format_checked: OnceCell::new(),
-            has_attempts_table: OnceCell::new(),
+            has_attempts_table: AtomicBool::default(),
             pause_access_checked: OnceCell::new(),
             has_checked_rules: AtomicBool::default(),
             reported_rules: Mutex::default(),

@@ -493,6 +493,13 @@ fn existing_ids_statement(names: &TableNames, ids: &[Uuid]) -> Statement {
     )
 }
 
+/// The maximum number of events that [`lock_payloads`] accepts.
+pub(crate) const MAX_LOCKED_EVENTS: usize = MAX_CHUNK_ROWS;
+
+/// The columns of a [`StoredPayload`].
+const PAYLOAD_COLUMNS: &str =
+    "o.sequence, o.id, o.payload, o.headers, o.ordering_key, o.published_at";
+
 /// The erasable parts of an event, and the time of its delivery if it was delivered.
 #[derive(Debug, FromQueryResult)]
 pub(crate) struct StoredPayload {
@@ -518,10 +525,41 @@ pub(crate) async fn read_payloads(
     Ok(payloads)
 }
 
+/// Like [`read_payloads`], but locks the events until the transaction ends. Accepts at most
+/// [`MAX_LOCKED_EVENTS`] events.
+pub(crate) async fn lock_payloads(
+    conn: Conn<'_>,
+    names: &TableNames,
+    events: &[EventRef],
+) -> Result<Vec<StoredPayload>, DbErr> {
+    all(&conn, lock_payloads_statement(names, events), model).await
+}
+
+fn lock_payloads_statement(names: &TableNames, events: &[EventRef]) -> Statement {
+    let (sequences, ids): (Vec<i64>, Vec<Uuid>) = events
+        .iter()
+        .map(|event| (event.sequence, event.id))
+        .unzip();
+    let lock = match names.backend {
+        DbBackend::Sqlite => "",
+        _ => " FOR UPDATE",
+    };
+    statement!(
+        names,
+        "SELECT {columns} FROM {table} AS o{by_primary}\
+         \nWHERE o.sequence IN ({sequences}) AND o.id IN ({ids}) ORDER BY o.sequence{lock}",
+        columns = Fragment::text(PAYLOAD_COLUMNS),
+        sequences = padded(&sequences),
+        ids = padded(&ids),
+        lock = Fragment::text(lock),
+    )
+}
+
 fn payloads_statement(names: &TableNames, ids: &[Uuid]) -> Statement {
     statement!(
         names,
-        "SELECT o.sequence, o.id, o.payload, o.headers, o.ordering_key, o.published_at FROM {table} AS o WHERE o.id IN ({ids})",
+        "SELECT {columns} FROM {table} AS o WHERE o.id IN ({ids})",
+        columns = Fragment::text(PAYLOAD_COLUMNS),
         ids = padded(ids),
     )
 }
@@ -756,6 +794,7 @@ mod tests {
             events_at_statement(names, &[1, 3]),
             existing_ids_statement(names, &[Uuid::nil(); 2]),
             payloads_statement(names, &[Uuid::nil(); 2]),
+            lock_payloads_statement(names, &[erased[0].event]),
             oldest_keys_statement(names, 1000),
             deferrable_statement(&["loan".to_owned()]),
             erase_statement(names, &erased, true),

@@ -244,3 +244,45 @@ async fn the_limits_of_a_plain_connection_are_notes(t: Market) {
         assert!(!has_note(&t.db, "shop.Buyer", part).await, "{part}");
     }
 }
+
+#[on_backends(mariadb, mysql)]
+async fn a_parent_table_that_the_role_cannot_see_is_a_warning(t: Market) {
+    let role = Role::new(&t).await;
+    let grants = [
+        "SELECT ON hare_outbox",
+        "SELECT, DELETE ON volume",
+        "SELECT ON shelf",
+    ];
+    let mut warned = Vec::new();
+    for count in [2, 3] {
+        role.grant_only(&grants[..count]).await;
+        let warnings = check(&role.db, "shop.Volume").await.warnings().concat();
+        warned.push(warnings.contains("cannot see `shelf`"));
+    }
+    role.drop().await;
+    assert_eq!(warned, [true, false]);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_foreign_key_between_char_and_varchar_without_padding_is_a_note(t: TestDb) {
+    let no_pad = match t.backend {
+        Backend::MariaDb => "utf8mb4_general_nopad_ci",
+        _ => "utf8mb4_0900_ai_ci",
+    };
+    for (parent, child, collation, is_noted) in [
+        ("CHAR", "VARCHAR", no_pad, true),
+        ("VARCHAR", "CHAR", no_pad, true),
+        ("CHAR", "CHAR", no_pad, false),
+        ("CHAR", "VARCHAR", "utf8mb4_general_ci", false),
+    ] {
+        t.execute(&format!(
+            "CREATE TABLE bay (code {parent}(4) PRIMARY KEY) COLLATE {collation}; \
+             CREATE TABLE volume (id INT PRIMARY KEY, shelf_id INT, bay {child}(4), \
+             FOREIGN KEY (bay) REFERENCES bay (code) ON DELETE CASCADE) COLLATE {collation}"
+        ))
+        .await;
+        let found = has_note(&t.db, "shop.Volume", "CHAR and VARCHAR").await;
+        assert_eq!(found, is_noted, "{parent} {child} {collation}");
+        t.execute("DROP TABLE volume, bay").await;
+    }
+}

@@ -109,3 +109,18 @@ async fn events_are_delivered_without_the_attempts_table(t: TestDb) {
         "{shown:?}"
     );
 }
+
+#[on_every_backend]
+async fn a_relay_records_attempts_once_their_table_exists(t: TestDb) {
+    write(&t, "mail.sent", None).await;
+    let receiver = MemoryDelivery::new();
+    let (relay, clock) = relay_with_clock(&t.db, receiver.clone());
+    for (from, to) in [("hare_attempt", "hidden"), ("hidden", "hare_attempt")] {
+        t.execute(&format!("ALTER TABLE {from} RENAME TO {to}"))
+            .await;
+        receiver.fail_next(1);
+        assert_eq!(relay.flush(10).await.unwrap().failed, 1);
+        clock.advance(10 * MINUTE);
+    }
+    assert_eq!(t.count("hare_attempt").await, 1);
+}

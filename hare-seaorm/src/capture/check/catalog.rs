@@ -342,6 +342,21 @@ pub(super) async fn view_definition(
     rows.first().map_or(Ok(None), |row| row.try_get_by_index(0))
 }
 
+/// Returns the name of each MariaDB or MySQL column that the role can see, with its type if its
+/// collation is `NO PAD`.
+pub(super) async fn no_pad_types(
+    conn: Conn<'_>,
+    table: &TableName,
+) -> Result<Vec<(String, Option<String>)>, DbErr> {
+    let sql = "SELECT CAST(column_name AS CHAR), CAST(CASE WHEN collation_name LIKE '%nopad%' \
+            OR collation_name LIKE '%0900%' THEN data_type END AS CHAR) \
+        FROM information_schema.columns \
+        WHERE table_name = ? AND table_schema = COALESCE(?, DATABASE())";
+    let query = table_query(conn, sql, table);
+    let rows = conn.query_catalog(query, CatalogScope::OneTable).await?;
+    rows.iter().map(|row| row.try_get_many_by_index()).collect()
+}
+
 /// Returns true if an SQL condition on the session's settings holds.
 pub(super) async fn holds(conn: Conn<'_>, condition: &str) -> Result<bool, DbErr> {
     let query = Statement::from_string(conn.backend(), format!("SELECT {condition}"));

@@ -2,13 +2,14 @@
 //!
 //! The startup check verifies that the database has everything that the captured entities and their
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
-//! in [`entities`], [`outbox_table`], [`server_writes`], [`plain_connection`] and [`settings`],
-//! and their queries are in [`catalog`].
+//! in [`entities`], [`outbox_table`], [`server_writes`], [`mysql_keys`], [`plain_connection`] and
+//! [`settings`], and their queries are in [`catalog`].
 
 pub(super) mod bypass;
 mod catalog;
 mod checker;
 mod entities;
+mod mysql_keys;
 mod outbox_table;
 mod plain_connection;
 mod report;
@@ -162,6 +163,7 @@ async fn run_all_checks(
     checker.note_plain_connection(entities, &keys);
     checker.check_deferred_transactions();
     checker.check_cascades(entities, &keys);
+    checker.check_mysql_keys(entities, &keys).await?;
     checker.check_definitions(entities, &keys).await?;
     for entity in entities {
         checker.check_view(entity, &keys).await?;

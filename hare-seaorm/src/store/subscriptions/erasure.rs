@@ -36,7 +36,7 @@ pub(crate) async fn has_tables(conn: Conn<'_>, names: &TableNames) -> Result<boo
         return Ok(false);
     }
     let rows = conn
-        .query_catalog(marker_statement(names), CatalogScope::OneTable)
+        .query_catalog(marker_statement(names), CatalogScope::ManyTables)
         .await?;
     match rows.first() {
         Some(row) => Ok(row.try_get::<i32>("", "found")? == 1),

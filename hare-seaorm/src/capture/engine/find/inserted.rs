@@ -10,6 +10,7 @@ use super::keys::matches_keys;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::row::{Row, json_columns, select_rows};
 use crate::connection::Conn;
+use crate::error::lacks_rowid;
 
 /// Reads the newly inserted `row` again to get the stored text of its JSON columns.
 ///
@@ -64,7 +65,7 @@ async fn read_highest_rowid(
         .order_by_expr(Expr::cust("_rowid_"), Order::Desc)
         .limit(1);
     match conn.query_one(&select).await {
-        Err(error) if error.to_string().ends_with("no such column: _rowid_") => Ok(None),
+        Err(error) if lacks_rowid(&error) => Ok(None),
         result => result?.map(|row| Row::read(entity, &row)).transpose(),
     }
 }
