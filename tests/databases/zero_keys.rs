@@ -130,6 +130,18 @@ async fn key_0_is_an_ordinary_key_where_the_server_stores_it(t: TestDb) {
     }
 }
 
+#[on_backends(mariadb)]
+async fn key_0_is_generated_although_the_sql_mode_hides_auto_increment(t: TestDb) {
+    create_row_zero(&t).await;
+    let db = t.another_pool(1).await;
+    db.execute_unprepared("SET sql_mode = 'NO_FIELD_OPTIONS'")
+        .await
+        .unwrap();
+    let insert = Entity::insert_many([row(Some(0), "a"), row(Some(50), "b")]);
+    insert.exec_without_returning(&db).await.unwrap();
+    assert_inserted(&t, 2).await;
+}
+
 #[on_backends(mariadb, mysql)]
 async fn an_insert_that_selects_key_0_is_refused(t: TestDb) {
     create_row_zero(&t).await;

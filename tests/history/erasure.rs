@@ -229,6 +229,31 @@ async fn with_key_finds_every_owner_of_a_key(t: Library) {
     assert_eq!(remains, [false, false, true], "{stored}");
 }
 
+#[on_every_backend]
+async fn the_keys_of_a_deleted_row_are_erased_without_those_of_its_successor(t: Items) {
+    add_item(&t.db, 1, 1).await;
+    item::Entity::delete_by_id(1).exec(&t.db).await.unwrap();
+    add_item(&t.db, 1, 2).await;
+    deliver(&t.db).await;
+    let changes = history::with_key::<item::Entity>(1, &t.db).await.unwrap();
+    history::erase_with(&changes[..2], EraseOptions::new().keys(), &t.db)
+        .await
+        .unwrap();
+    let remaining = item_history(&t.db, 1).await.changes;
+    assert!(matches!(&remaining[..], [insert] if insert.event_id == changes[2].event_id));
+}
+
+#[on_backends(sqlite)]
+async fn with_key_warns_if_an_erasure_has_removed_a_former_key(t: Library) {
+    logs::listen();
+    let cellar = add_shelf(&t.db, "cellar").await;
+    renumber(&t, cellar.id, 77).await;
+    let changes = history::with_key::<shelf::Entity>(77, &t.db).await.unwrap();
+    history::erase(&changes, &t.db).await.unwrap();
+    history::with_key::<shelf::Entity>(77, &t.db).await.unwrap();
+    assert_eq!(warnings(&changes[0].model, "former key"), 1);
+}
+
 #[on_backends(sqlite)]
 async fn erase_warns_about_a_computed_ordering_key(t: Library) {
     logs::listen();

@@ -57,7 +57,7 @@ pub struct Tail<'r> {
     /// `None` until the first call to `next` succeeds.
     cursor: Option<Cursor>,
     pager: Pager,
-    /// The database's time at the start. `None` once the tail has warned of deleted events.
+    /// The database's time at the start. `None` once the tail has warned about deletions.
     watches_deletions_since: Option<DateTimeUtc>,
 }
 
@@ -131,8 +131,11 @@ impl<'r> Tail<'r> {
                 let read = read_new_events(&store, &options, cursor, &mut self.pager).await?;
                 if let Some(since) = self.watches_deletions_since {
                     let since = since.max(cursor.newest_created_at().unwrap_or(since));
-                    if is_deleted_after(&store, &options.topics, since).await? {
+                    let is_deleted = is_deleted_after(&store, &options.topics, since).await?;
+                    if is_deleted != Some(false) {
                         self.watches_deletions_since = None;
+                    }
+                    if is_deleted == Some(true) {
                         warn_of_miss(&store, MissedReason::Deleted);
                     }
                 }

@@ -47,7 +47,7 @@ impl Conn<'_> {
         schema: Option<&str>,
         table: &str,
     ) -> Result<Vec<MysqlIndex>, DbErr> {
-        match self.show_create_table(schema, table).await {
+        match self.show_create_table("", schema, table).await {
             Ok(definition) => Ok(parse_indexes(&definition)),
             Err(error) if is_unknown_table(&error) => Ok(Vec::new()),
             // Fall back to `information_schema`. `SHOW CREATE TABLE` is denied if the role has only
@@ -65,21 +65,28 @@ impl Conn<'_> {
         table: &str,
         column: &str,
     ) -> Result<Option<bool>, DbErr> {
-        match self.show_create_table(schema, table).await {
+        // In some modes, such as `ORACLE`, MariaDB would omit `AUTO_INCREMENT`.
+        let prefix = "/*M! SET STATEMENT sql_mode = '' FOR */ ";
+        match self.show_create_table(prefix, schema, table).await {
             Ok(definition) => Ok(parse_auto_increment(&definition, column)),
             Err(error) if is_denied(&error) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    /// Returns the statement that creates a table or view.
-    async fn show_create_table(self, schema: Option<&str>, table: &str) -> Result<String, DbErr> {
+    /// Returns the statement that creates a table or view. `prefix` precedes the `SHOW`.
+    async fn show_create_table(
+        self,
+        prefix: &str,
+        schema: Option<&str>,
+        table: &str,
+    ) -> Result<String, DbErr> {
         let quoted_names: Vec<String> = schema
             .into_iter()
             .chain([table])
             .map(|name| format!("`{}`", name.replace('`', "``")))
             .collect();
-        let show = format!("SHOW CREATE TABLE {}", quoted_names.join("."));
+        let show = format!("{prefix}SHOW CREATE TABLE {}", quoted_names.join("."));
         let show = Statement::from_string(DbBackend::MySql, show);
         let Some(row) = self.query_one_raw(show).await? else {
             return Ok(String::new());

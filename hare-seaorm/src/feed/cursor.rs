@@ -226,10 +226,14 @@ impl Cursor {
         }
     }
 
-    /// Returns true if retention explains why the newest seen event is gone.
+    /// Returns true if retention can explain why the newest seen event is gone.
     async fn is_behind_horizon(&self, store: &Store) -> Result<bool, Error> {
         let horizon = store.horizon_of_topics(&TopicFilter::default()).await?;
-        Ok(matches!(horizon, Horizon::At(time) if Some(time) >= self.newest_created_at()))
+        Ok(match horizon {
+            Horizon::At(time) => Some(time) >= self.newest_created_at(),
+            Horizon::Unreadable => true,
+            Horizon::None => false,
+        })
     }
 
     fn rewind(&mut self, head: i64) {

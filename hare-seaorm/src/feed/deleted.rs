@@ -77,14 +77,30 @@ pub(super) async fn may_be_deleted(
     })
 }
 
-/// Returns true if an event of `topics` that was created after `time` may have been deleted.
+/// Returns whether an event of `topics` that was created after `time` may have been deleted. Warns
+/// and returns `None` if the role may not read the horizon.
 pub(crate) async fn is_deleted_after(
     store: &Store,
     topics: &TopicFilter,
     time: DateTimeUtc,
-) -> Result<bool, Error> {
-    let horizon = store.horizon_of_topics(topics).await?;
-    Ok(matches!(horizon, Horizon::At(horizon) if horizon - time > ROUNDING))
+) -> Result<Option<bool>, Error> {
+    Ok(match store.horizon_of_topics(topics).await? {
+        Horizon::At(horizon) => Some(horizon - time > ROUNDING),
+        Horizon::None => Some(false),
+        Horizon::Unreadable => {
+            warn_of_unreadable_horizon(store);
+            None
+        }
+    })
+}
+
+fn warn_of_unreadable_horizon(store: &Store) {
+    tracing::warn!(
+        name: "hare.feed_horizon_unreadable",
+        outbox = store.outbox(),
+        "a live feed or tail cannot detect events that are deleted before it reads them, and \
+         every resume causes a notice; grant its role `SELECT` on `hare_horizon`"
+    );
 }
 
 /// Returns the next value of [`Progress::horizon`]. It is valid once a read that starts after this
@@ -215,12 +231,7 @@ impl DeletionWatch {
             self.caught_up_at = now;
         }
         if recent.is_none() && !std::mem::replace(&mut self.has_warned, true) {
-            tracing::warn!(
-                name: "hare.feed_horizon_unreadable",
-                outbox = store.outbox(),
-                "the live feed cannot detect events that are deleted before it reads them, and \
-                 every resume causes a notice; grant its role `SELECT` on `hare_horizon`"
-            );
+            warn_of_unreadable_horizon(store);
         }
         let losses = match recent {
             Some(recent) => Losses::Topics(self.update(recent, newest_read, before_gap, now)),

@@ -13,7 +13,7 @@ pub enum MissedReason {
     UnknownPosition,
     /// Retention or a cleanup may have deleted events before the listener could read them.
     Deleted,
-    /// A long transaction may have committed events that the feed could not track. See
+    /// A long, blocked or remote transaction may have committed untracked events. See
     /// [late commits](crate::feed#late-commits).
     LateCommit,
     /// The database reuses sequences after a failover or restore. Events that the listener has

@@ -26,7 +26,8 @@
 //!
 //! - A listener receives every matching event that commits after it has started, or a
 //!   [`FeedItem::Missed`] notice, apart from the [exceptions](#exceptions) below. Rollbacks alone
-//!   cause no notice, except for some [untracked transactions](#late-commits).
+//!   cause no notice, except for some [untracked transactions](#late-commits) and those that
+//!   outlast retention.
 //! - Events with the same ordering key arrive in order, unless their transactions overlap. Then
 //!   the event that commits first can arrive first. Changes of one row never overlap.
 //! - An event arrives when it commits, whatever its delivery state. Pauses, retries and
@@ -67,11 +68,11 @@
 //!
 //! - On MariaDB and MySQL, a blocked `INSERT` or another node's transaction is more than 5 s late,
 //!   and the listener is disconnected when the feed finds it. The same applies if the feed does not
-//!   watch its gap. It watches the last 5,000 closed gaps, for at least an hour.
+//!   watch its gap. It watches a closed gap for an hour, or until 5,000 more have closed.
 //! - The event is deleted before the next poll, and the deletion is not recorded in `hare_horizon`
 //!   or the event's transaction is older than the feed.
 //! - A failover loses hundreds of events, the new server's clock is behind, and a relay deletes
-//!   events on delivery.
+//!   events on delivery or the feed may not read `hare_horizon`.
 //! - The database does not allocate sequences in order. The feed logs
 //!   `hare.sequence_misconfigured`.
 

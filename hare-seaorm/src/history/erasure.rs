@@ -1,6 +1,6 @@
 //! Removes personal data from stored events, for erasure requests (GDPR).
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use futures_util::FutureExt;
 use itertools::Itertools;
@@ -16,9 +16,9 @@ use super::scanner::Scanner;
 use super::source::{check_tenants_of, table_names};
 use super::subscriptions::{check_received, unlisted_snapshots};
 use super::warnings::warn_if_values_remain;
-use crate::capture::{AnyEntity, TableName, table_ref};
 #[cfg(feature = "rbac")]
-use crate::capture::{Operation, check_permission};
+use crate::capture::check_permission;
+use crate::capture::{AnyEntity, Operation, TableName, table_ref};
 use crate::connection::{Conn, Kind};
 use crate::error::Error;
 use crate::event::NOT_ERASED_HEADER;
@@ -82,7 +82,7 @@ pub async fn erase(changes: &[Change], db: &impl ConnectionTrait) -> Result<(), 
 ///
 /// - [`Error::Validation`] if the options are invalid.
 /// - [`Error::Unsupported`] if [`keys`](EraseOptions::keys) is set, and `changes` omits an event
-///   with the same primary key and ordering key as one of them.
+///   with the same primary key and ordering key as one of them, with no delete in between.
 ///
 /// # Cancel safety
 ///
@@ -135,6 +135,16 @@ fn erase_error(source: DbErr) -> Error {
     Error::database("erasing a history", source)
 }
 
+fn partial_row_error(model: &str, omitted: Uuid) -> Error {
+    Error::cannot(
+        format!("erase the keys of a row of `{model}`"),
+        format!(
+            "event {omitted} has the same keys and is not in the list; add it if it belongs to the \
+             same row, and otherwise erase without `keys`"
+        ),
+    )
+}
+
 /// The events to erase in one table.
 struct TableErasure<'t> {
     table: &'t TableName,
@@ -178,11 +188,12 @@ impl<'t> TableErasure<'t> {
 
     /// Fails if a row of `changes` has further events under the same ordering keys. An event
     /// without keys leaves its row's history, so `at` and `undo` could misread the remaining ones.
+    /// The events after a delete belong to another row.
     async fn check_whole_rows(&self, conn: Conn<'_>, changes: &[Change]) -> Result<(), Error> {
         let ids: HashSet<Uuid> = self.events.iter().map(|event| event.id).collect();
         let rows: HashSet<_> = changes
             .iter()
-            .map(|change| (&change.model, change.pk.as_str()))
+            .map(|change| (change.model.as_str(), change.pk.as_str()))
             .collect();
         let keys = self
             .events
@@ -198,20 +209,21 @@ impl<'t> TableErasure<'t> {
                 direction: Direction::OldestFirst,
             };
             let mut scanner = Scanner::new(conn, self.table, search, usize::MAX);
-            while let Some(found) = scanner.next_changes().await.map_err(erase_error)? {
-                let omitted = found.iter().find(|other| {
-                    !ids.contains(&other.event_id)
-                        && rows.contains(&(&other.model, other.pk.as_str()))
-                });
-                if let Some(omitted) = omitted {
-                    return Err(Error::cannot(
-                        format!("erase the keys of a row of `{}`", omitted.model),
-                        format!(
-                            "event {} has the same keys and is not in the list; pass all changes \
-                             that `history::with_key` finds for its primary key",
-                            omitted.event_id
-                        ),
-                    ));
+            let mut previous_ids = HashMap::new();
+            while let Some(mut found) = scanner.next_changes().await.map_err(erase_error)? {
+                found.retain(|change| rows.contains(&(change.model.as_str(), change.pk.as_str())));
+                for change in found {
+                    let (row, id) = ((change.model.clone(), change.pk), change.event_id);
+                    let previous = match change.operation {
+                        Operation::Delete => previous_ids.remove(&row),
+                        _ => previous_ids.insert(row, id),
+                    };
+                    let previous = previous.unwrap_or(id);
+                    match (ids.contains(&previous), ids.contains(&id)) {
+                        (true, false) => return Err(partial_row_error(&change.model, id)),
+                        (false, true) => return Err(partial_row_error(&change.model, previous)),
+                        _ => {}
+                    }
                 }
             }
         }
@@ -287,7 +299,7 @@ fn reference(event: &StoredPayload) -> EventRef {
 
 /// Returns the contents that an event has after the erasure.
 fn erased(event: &StoredPayload, options: &EraseOptions) -> ErasedEvent {
-    let mut headers = parse_object(Some(&event.headers));
+    let mut headers = parse_object(event.headers.as_ref());
     let count = headers.len();
     headers.retain(|name, _| !options.headers.contains(name));
     let mut payload = None;
@@ -312,7 +324,7 @@ fn report(
     let events = erasures.iter().flat_map(|erasure| &erasure.events);
     let count = events.clone().unique_by(|event| event.id).count();
     let remaining_headers = events
-        .flat_map(|event| parse_object(Some(&event.headers)).into_keys())
+        .flat_map(|event| parse_object(event.headers.as_ref()).into_keys())
         .filter(|name| !options.headers.contains(name))
         .filter(|name| name != BACKFILL_HEADER && name != NOT_ERASED_HEADER)
         .collect();

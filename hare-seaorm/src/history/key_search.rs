@@ -20,6 +20,7 @@ use super::renames::{labels_of, oldest_events};
 use super::scanner::Scanner;
 use super::source::{check_readable, check_tenants, read_error};
 use super::timeline::RowState;
+use super::warnings::{UNKNOWN_FORMER_KEY, warn_incomplete};
 use crate::capture::{AnyEntity, CapturedEntity, Key, Operation, TableName};
 use crate::connection::Conn;
 use crate::error::Error;
@@ -105,10 +106,17 @@ impl<'c> KeySearch<'c> {
             }
             if let Some(old_key) = previous_key(self.entity, &change) {
                 unvisited.extend(self.changes_before(&change, &old_key).await?);
+            } else if change.before.is_none() && self.sets_key(&change) {
+                warn_incomplete(self.entity, UNKNOWN_FORMER_KEY);
             }
             changes.push(change);
         }
         Ok(changes)
+    }
+
+    fn sets_key(&self, change: &Change) -> bool {
+        let mut fields = change.changed.iter().flatten();
+        fields.any(|field| self.entity.key().any(|column| column.field == field))
     }
 
     /// Returns the changes whose row had `key` before or after the change.

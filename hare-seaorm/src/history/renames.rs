@@ -50,16 +50,13 @@ pub(super) async fn has_former_template(
     let topics = topics_of(entity);
     let sequences = sample
         .iter()
-        .filter(|event| {
-            topics
-                .as_ref()
-                .is_none_or(|topics| topics.contains(&event.topic))
-        })
-        .unique_by(|event| &event.topic)
-        .map(|event| event.sequence)
+        .filter_map(|event| event.topic.as_ref().zip(event.sequence))
+        .filter(|(topic, _)| topics.as_ref().is_none_or(|topics| topics.contains(topic)))
+        .unique_by(|(topic, _)| *topic)
+        .map(|(_, sequence)| sequence)
         .take(MAX_SAMPLED_TOPICS)
         .collect_vec();
-    if entity.history.is_some() || sequences.is_empty() {
+    if entity.history.is_some() || conn.is_mock() || sequences.is_empty() {
         return Ok(false);
     }
     let table = history_table(entity);

@@ -20,6 +20,9 @@ pub(super) const FORMER_TEMPLATE: &str = "the entity has events from before its 
 pub(super) const EARLIER_OWNER: &str = "an earlier row had the same primary key, and the history \
     omits that row; use `history::with_key` to find the changes of both";
 
+pub(super) const UNKNOWN_FORMER_KEY: &str = "an update set the primary key, and its event does not \
+    show the former key; if the key changed, also pass the former one to `history::with_key`";
+
 /// Logs that a history of this entity may be incomplete, once per process and `problem`.
 pub(super) fn warn_incomplete(entity: &AnyEntity, problem: &'static str) {
     if is_first(entity, problem) {

@@ -137,6 +137,10 @@ impl Store {
         if filter.after <= 0 && filter.since.is_none() {
             return Ok(Vec::new());
         }
+        // The query scans the earlier events, and only a dispatch publishes an event early.
+        if matches!(self.has_subscription_tables().await, Ok(false)) {
+            return Ok(Vec::new());
+        }
         let statement = waiting_keys_statement(&self.names, filter);
         let read = |row: &QueryResult| row.try_get("", "ordering_key");
         self.all("looking for scheduled events", statement, read)

@@ -207,11 +207,11 @@ fn deferrable_statement(quoted_tables: &[String]) -> Statement {
     .into_statement(DbBackend::Postgres)
 }
 
-/// A row of [`oldest_keys`].
+/// A row of [`oldest_keys`]. That of a mock may have only the ordering key.
 #[derive(Debug, FromQueryResult)]
 pub(crate) struct EventKey {
-    pub(crate) sequence: i64,
-    pub(crate) topic: String,
+    pub(crate) sequence: Option<i64>,
+    pub(crate) topic: Option<String>,
     pub(crate) ordering_key: Option<String>,
 }
 
@@ -506,7 +506,8 @@ pub(crate) struct StoredPayload {
     pub(crate) sequence: i64,
     pub(crate) id: Uuid,
     pub(crate) payload: JsonText,
-    pub(crate) headers: JsonText,
+    /// `None` only in the row of a mock.
+    pub(crate) headers: Option<JsonText>,
     pub(crate) ordering_key: Option<String>,
     pub(crate) published_at: Option<DateTimeUtc>,
 }

@@ -7,6 +7,7 @@ use hare_seaorm::admin::{OutboxAdmin, Tail};
 use hare_seaorm::capture::backfill;
 use hare_seaorm::relay::Retention;
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::shop::customer;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Shop, TestDb, on_backends, on_every_backend, unique_name};
@@ -101,6 +102,24 @@ async fn a_tail_warns_once_if_its_events_are_deleted_on_delivery(t: TestDb) {
         relay.flush(10).await.unwrap();
         assert_eq!(drain(&mut tail).await, expected, "{topic}");
     }
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_tail_that_may_not_read_the_horizon_warns_only_of_that(t: TestDb) {
+    write(&t, "kept", None).await;
+    write(&t, "mail", None).await;
+    let role = Role::new(&t).await;
+    role.grant_only(&["SELECT ON hare_outbox"]).await;
+    let admin = OutboxAdmin::new(role.db.clone());
+    let mut tail = admin.tail(0);
+    let mut warnings = drain(&mut tail).await;
+    t.execute("DELETE FROM hare_outbox WHERE topic = 'mail'")
+        .await;
+    for _ in 0..2 {
+        warnings.extend(drain(&mut tail).await);
+    }
+    role.drop().await;
+    assert_eq!(warnings, ["hare.feed_horizon_unreadable"]);
 }
 
 #[on_backends(postgres)]

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tracing::field::Field;
 use tracing::subscriber::{SetGlobalDefaultError, set_global_default};
@@ -21,12 +22,17 @@ pub(crate) fn install(command: &Command) -> Result<(), SetGlobalDefaultError> {
         Command::Replay(options) => options.to.clone(),
         _ => String::new(),
     };
-    set_global_default(WarningPrinter { broker_url })
+    set_global_default(WarningPrinter {
+        broker_url,
+        has_withheld: AtomicBool::default(),
+    })
 }
 
 struct WarningPrinter {
     /// The URL that was passed to `--to`. Empty for other commands than `replay`.
     broker_url: String,
+    /// Whether `hare.replay_withheld`, which a replay can log for every batch, has been printed.
+    has_withheld: AtomicBool,
 }
 
 impl Subscriber for WarningPrinter {
@@ -44,6 +50,11 @@ impl Subscriber for WarningPrinter {
     }
 
     fn event(&self, event: &Event<'_>) {
+        if event.metadata().name() == "hare.replay_withheld"
+            && self.has_withheld.swap(true, Ordering::Relaxed)
+        {
+            return;
+        }
         let mut fields = BTreeMap::new();
         event.record(&mut |field: &Field, value: &dyn fmt::Debug| {
             let mut text = sanitize(&redact_passwords(&format!("{value:?}")));

@@ -130,7 +130,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
         let deferral = admission.and_then(|admission| self.record(admission, result.as_ref().ok()));
 
         let mut response = result?;
-        response.redact(target.secrets(&options.headers));
+        response.redact(target.secrets(&options.headers, response.is_success()));
         let mut error = response.to_error(&origin(url));
         if let Some(wait) = deferral {
             error = error.map(|error| error.into_throttled(wait));

@@ -379,7 +379,8 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     ///
     /// If the body echoes a signing secret, the value of a configured header, or the URL's
     /// credentials, path or query, that text becomes `[redacted]`. Values shorter than six bytes
-    /// are kept.
+    /// are kept. After a success, so is a path or query value that consists of short lower-case
+    /// words or numbers, such as `/v1/orders`.
     #[must_use]
     pub fn reports_to(self, column: impl Into<String>) -> Self {
         self.update_options(|options| options.report_column = Some(column.into()))

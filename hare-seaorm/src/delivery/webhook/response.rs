@@ -72,6 +72,10 @@ impl WebhookResponse {
         }
     }
 
+    pub(super) fn is_success(&self) -> bool {
+        self.status.is_success()
+    }
+
     /// Redacts `secrets` in the body, which both the error and the report quote.
     pub(super) fn redact(&mut self, secrets: Vec<String>) {
         if !self.body.is_empty() {

@@ -38,6 +38,15 @@ pub struct Target {
     standard_keys: Vec<Option<Vec<u8>>>,
 }
 
+/// Returns true for a short lower-case word, number or version, which is unlikely to be a token.
+fn is_plain_word(text: &str) -> bool {
+    let is_number = text
+        .trim_start_matches('v')
+        .bytes()
+        .all(|byte| byte.is_ascii_digit());
+    text.len() < 16 && (is_number || text.bytes().all(|byte| byte.is_ascii_lowercase()))
+}
+
 impl Target {
     /// Creates a target for an `http` or `https` URL.
     ///
@@ -139,7 +148,14 @@ impl Target {
 
     /// Returns the strings to redact if a response echoes them: the path, query and credentials of
     /// the URL, the values of the target's headers and of `other_headers`, and the signing secrets.
-    pub(super) fn secrets(&self, other_headers: &[(String, String)]) -> Vec<String> {
+    ///
+    /// The body of a success often names the resource, and applications parse it. For such a body,
+    /// the path and the query values are left out if they are [plain words](is_plain_word).
+    pub(super) fn secrets(
+        &self,
+        other_headers: &[(String, String)],
+        is_success: bool,
+    ) -> Vec<String> {
         let headers = self.headers.iter().chain(other_headers);
         let mut secrets: Vec<String> = headers.map(|(_, value)| value.clone()).collect();
         secrets.extend(self.secret.clone());
@@ -148,10 +164,12 @@ impl Target {
         if let Ok(url) = &self.url {
             let decode = |part: &str| percent_decode_str(part).decode_utf8_lossy().into_owned();
             let (user, password) = (url.username(), url.password().unwrap_or_default());
-            for part in [url.path(), url.query().unwrap_or_default(), user, password] {
+            for part in [url.query().unwrap_or_default(), user, password] {
                 secrets.extend([part.to_owned(), decode(part)]);
             }
-            secrets.extend(url.query_pairs().map(|(_, value)| value.into_owned()));
+            let values = url.query_pairs().map(|(_, value)| value.into_owned());
+            let parts = values.chain([url.path().to_owned(), decode(url.path())]);
+            secrets.extend(parts.filter(|part| !is_success || !part.split('/').all(is_plain_word)));
             // The credentials as they appear in the `authorization` header.
             secrets.push(BASE64_STANDARD.encode(decode(&format!("{user}:{password}"))));
         }

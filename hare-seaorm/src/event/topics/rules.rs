@@ -43,8 +43,8 @@ impl Rule {
         let own = topics.select(&self.glob, &[]);
         if own.is_empty() {
             return format!(
-                "{rule} matches no topic that reaches it: remove it, or check its pattern against \
-                 the topic filters, outer routes and overrides of subscriptions"
+                "{rule} matches no topic that reaches it: unless it is meant for another relay, \
+                 check it against the topic filters, outer routes and overrides of subscriptions"
             );
         }
         let shadowing = earlier

@@ -243,15 +243,20 @@ fn retained_statement(
         DbBackend::Postgres => "CAST(o.payload AS text)",
         _ => "o.payload",
     };
+    let may_be_erased = sql!(
+        "SUBSTR({payload_text}, 1, 11) IN ({prefixes})",
+        payload_text = Fragment::text(payload_text),
+        prefixes = Fragment::list([r#"{"changed":"#, r#"{"data":{"c"#]),
+    );
     statement!(
         names,
-        "SELECT {columns}, o.headers AS all_headers,\
-         \n  CASE WHEN SUBSTR({payload_text}, 1, 11) IN ({prefixes}) THEN o.payload END AS payload\
+        "SELECT {columns},\
+         \n  CASE WHEN {may_be_erased} THEN o.headers END AS all_headers,\
+         \n  CASE WHEN {may_be_erased} THEN o.payload END AS payload\
          \nFROM {outbox_table} AS o{by_primary} WHERE o.sequence > {after} AND o.sequence <= {last} AND {condition}\
          \nORDER BY o.sequence LIMIT {limit}",
         columns = candidate_columns(names.backend),
-        payload_text = Fragment::text(payload_text),
-        prefixes = Fragment::list([r#"{"changed":"#, r#"{"data":{"c"#]),
+        may_be_erased,
         after,
         last,
         condition = unindexed(names.backend, condition),
