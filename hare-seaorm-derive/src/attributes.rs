@@ -21,7 +21,7 @@ const STRUCT_KEYS: [&str; 2] = ["capture", "crate"];
 /// The keys of `#[hare(...)]` on a field.
 const FIELD_KEYS: [&str; 3] = ["json_with", "renamed_from", "sensitive"];
 /// The keys inside `capture(...)`.
-const CAPTURE_KEYS: [&str; 27] = [
+const CAPTURE_KEYS: [&str; 28] = [
     "app",
     "envelope",
     "exclude",
@@ -48,6 +48,7 @@ const CAPTURE_KEYS: [&str; 27] = [
     "strategy",
     "topic",
     "topic_with",
+    "triggers",
     "unordered",
 ];
 /// Pairs of mutually exclusive capture keys. A sink receives changes instead of events, so `sink`
@@ -182,6 +183,8 @@ pub(crate) struct StructAttributes {
     pub(crate) no_shadow: Vec<String>,
     pub(crate) on_pool: Option<&'static str>,
     pub(crate) strategy: Option<&'static str>,
+    /// The value of `triggers`, and the span of the key.
+    pub(crate) triggers: Option<(bool, Span)>,
 }
 
 /// The parsed `#[hare(...)]` attributes of a field. `None` means that the key is absent.
@@ -329,6 +332,7 @@ impl StructAttributes {
                     check_names(&listed, "generated method", &SHADOWING_METHODS, errors);
             }
             "on_pool" => self.on_pool = Some(key.variant("`on_pool` value", ON_POOL)?),
+            "triggers" => self.triggers = Some((key.switch()?, key.span)),
             "strategy" => self.strategy = Some(key.variant("strategy", STRATEGIES)?),
             "crate" => {
                 return Err(key.error(

@@ -76,6 +76,20 @@ impl Key {
         }
     }
 
+    /// Returns the Boolean in `name = false`, or true for a bare name.
+    pub(crate) fn switch(&self) -> Result<bool> {
+        if matches!(self.meta, Meta::Path(_)) {
+            return Ok(true);
+        }
+        let value = self.value("false")?;
+        if let Expr::Lit(literal) = value
+            && let Lit::Bool(boolean) = &literal.lit
+        {
+            return Ok(boolean.value);
+        }
+        Err(self.error_at(value.span(), "expects `true` or `false`"))
+    }
+
     /// Returns the expression in `name = value`.
     fn value(&self, example: &str) -> Result<&Expr> {
         let Meta::NameValue(pair) = &self.meta else {

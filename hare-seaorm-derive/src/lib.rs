@@ -142,6 +142,7 @@ mod template;
 /// | `hooks` | Uses your hooks; see [`behavior`](macro@behavior). | No hooks |
 /// | `no_shadow(a, b)` | Skips these [generated methods](#generated-code). | None |
 /// | `on_pool = "..."` | Rejects (`"refuse"`) or allows (`"non_atomic"`) inserts and deletes by generic code on a plain pool. | `"refuse"` |
+/// | `triggers`, `triggers = false` | Also captures raw SQL and other programs on PostgreSQL; see `hare_seaorm::capture::triggers`. | Off |
 /// | `strategy = "..."` | Selects how a write runs on PostgreSQL: `"auto"` or `"portable"`. | `"auto"` |
 ///
 /// Each target in `outbox_columns` must be a custom field of the outbox. It must have the type of

@@ -27,6 +27,7 @@ mod output;
 mod package;
 mod renames;
 mod selection;
+mod triggers;
 
 const EXPECTED_ITEM: &str = "`ChangeCapture` can only be used on the `Model` struct of an entity";
 
@@ -94,6 +95,7 @@ fn check_entity<'a>(
     let compared = selection::compared_columns(candidates, &attributes.ignored, &fields, errors);
     renames::check_labels(&attributes, errors);
     renames::check_fields(&attributes, &stored, errors);
+    triggers::check_conflicts(&attributes, &selected, errors);
     let app = resolve_app(&attributes, errors);
     CheckedEntity {
         vis: &input.vis,

@@ -2,7 +2,7 @@
 //!
 //! To enable capture, derive `ChangeCapture` on the entity's `Model`. The library then writes each
 //! event in the same transaction as its row, and call sites do not change. Capture runs in the
-//! application, so it does not see raw SQL.
+//! application, so it does not see raw SQL unless you add [`triggers`].
 //!
 //! | Task | Use |
 //! |---|---|
@@ -13,6 +13,7 @@
 //! | Keep SeaORM hooks such as `before_save` | [`CaptureBehavior`] |
 //! | Emit an event for each existing row | [`backfill()`] |
 //! | Write many rows | [`builders`], [`update_each`], [`insert_select`] |
+//! | Capture raw SQL and other programs, on PostgreSQL | [`triggers`] |
 //! | Verify the database schema at startup | [`check()`] |
 //! | Detect uncaptured writes | [`BypassDetector`] |
 
@@ -28,6 +29,8 @@ mod sql;
 mod schema;
 
 mod engine;
+
+pub mod triggers;
 
 mod entry;
 

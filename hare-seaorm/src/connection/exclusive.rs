@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, Weak};
 
 use parking_lot::Mutex;
-use sea_orm::DbErr;
+use sea_orm::{DbErr, Statement};
 use tokio::sync::OwnedMutexGuard;
 
 use super::conn::Conn;
@@ -64,6 +64,14 @@ impl<'a> ExclusiveConn<'a> {
         Self {
             conn,
             lock: WriteLock::Session(guard),
+        }
+    }
+
+    /// Runs `statement` in another task, before any later statement of a [`crate::Transaction`].
+    /// Does nothing unless this value holds the transaction's lock.
+    pub(crate) fn execute_detached(&self, statement: Statement) {
+        if let WriteLock::Session(guard) = &self.lock {
+            guard.execute_detached(statement);
         }
     }
 

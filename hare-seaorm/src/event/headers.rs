@@ -54,6 +54,15 @@ impl Headers {
         }
     }
 
+    /// Keeps only the headers whose names `keep` accepts.
+    pub(crate) fn retain(&mut self, keep: impl Fn(&str) -> bool) {
+        self.0.retain(|(name, _)| keep(name));
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Returns the headers as the text of a JSON object.
     pub(crate) fn to_json(&self) -> String {
         let mut text = String::from("{");

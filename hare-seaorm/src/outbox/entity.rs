@@ -35,7 +35,8 @@ pub fn set_wakeup(wakeup: impl OutboxWakeup) -> Result<(), ConfigError> {
     WAKEUP.set(Arc::new(wakeup)).map_err(|_| {
         ConfigError::new(
             "cannot set the wakeup of the built-in outbox because one is already in use: call \
-             `outbox::set_wakeup` once at startup, before writing an event or starting a relay",
+             `outbox::set_wakeup` once at startup, before writing an event, starting a relay or \
+             setting up capture triggers",
         )
     })
 }

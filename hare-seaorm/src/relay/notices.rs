@@ -1,14 +1,17 @@
 //! Log messages about the state of the outbox: leases of other relays, a misconfigured sequence,
-//! rules that can never match and unbounded growth.
+//! capture triggers that do not work, rules that can never match and unbounded growth.
 //!
 //! Invariant: only a relay's first poll waits for a notice. It must wait, or the relay would report
 //! its own leases as those of other relays. A notice whose query fails is skipped.
 
+use std::any::TypeId;
 use std::convert::Infallible;
 use std::time::Duration;
 
 use super::context::RunContext;
 use super::options::DAY;
+use crate::capture::triggers::status;
+use crate::connection::Conn;
 use crate::store::leases::RelayLeases;
 
 /// The number of published events at which a relay without retention warns about growth.
@@ -17,15 +20,16 @@ const GROWTH_WARNING_THRESHOLD: u64 = 1_000_000;
 /// The maximum number of relay names in one log message.
 const MAX_LOGGED_RELAYS: usize = 5;
 
-/// Logs the notices of a starting relay.
+/// Logs the notices of a starting relay. `outbox` is the type of its outbox entity.
 ///
 /// # Cancel safety
 /// If cancelled, the remaining notices are not logged.
-pub(super) async fn log_startup_notices(context: &RunContext) {
+pub(super) async fn log_startup_notices(context: &RunContext, outbox: TypeId) {
     // If the database is unavailable, the first poll reports that without further delay.
     if let Ok(held) = context.store.leases_by_relay(&context.topics).await {
         log_leases(context, &held);
         log_sequence_findings(context).await;
+        log_trigger_findings(context, outbox).await;
     }
 }
 
@@ -55,6 +59,25 @@ async fn log_sequence_findings(context: &RunContext) {
             outbox, problem,
             "events can be delivered out of order"
         );
+    }
+}
+
+/// Warns about missing, disabled or stale capture triggers.
+async fn log_trigger_findings(context: &RunContext, outbox: TypeId) {
+    let store = &context.store;
+    for entity in status::entities_of(outbox, store.conn().backend()) {
+        let db = store.db().clone();
+        let findings = async move { status::findings(Conn::new(&db), entity).await };
+        let Ok(findings) = store.run("reading capture triggers", findings).await else {
+            return;
+        };
+        for problem in findings {
+            tracing::warn!(
+                name: "hare.triggers_misconfigured",
+                outbox = store.outbox(), problem,
+                "capture triggers need attention"
+            );
+        }
     }
 }
 

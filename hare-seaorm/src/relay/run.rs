@@ -1,5 +1,6 @@
 //! One run of a relay: its scheduler and background tasks, from start to graceful shutdown.
 
+use std::any::TypeId;
 use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -76,12 +77,12 @@ impl<E: OutboxEntity> Run<E> {
     }
 
     async fn deliver(&self, signals: &Signals, stop: &StopSignal) {
-        let context = &self.context;
+        let (context, outbox) = (&self.context, TypeId::of::<E>());
         tokio::select! {
             biased;
             () = stop.requested() => {}
             // A notice that panics is skipped, like one that fails.
-            _ = AssertUnwindSafe(notices::log_startup_notices(context)).catch_unwind() => {}
+            _ = AssertUnwindSafe(notices::log_startup_notices(context, outbox)).catch_unwind() => {}
         }
         scheduler::run::<E>(context, &self.mode, signals, stop).await;
     }

@@ -49,6 +49,7 @@ impl CheckedEntity<'_> {
         let removed_fields = &self.attributes.removed_fields;
         let former_fields = self.former_fields();
         let history = self.history();
+        let triggers = self.triggers();
         let payload = self.enum_option("Payload", self.attributes.payload, "PAYLOAD", "After");
         let operations = self.operations();
         let stored = column_slice(&self.stored_columns);
@@ -123,6 +124,7 @@ impl CheckedEntity<'_> {
                         operation_format: #operation_format,
                         on_pool: #on_pool,
                         strategy: #strategy,
+                        triggers: #triggers,
                     }
                 }
 
@@ -192,6 +194,16 @@ impl CheckedEntity<'_> {
         match &self.attributes.profile {
             Some(profile) if !history => quote!(<#profile as #private::CaptureProfile>::HISTORY),
             _ => quote!(#history),
+        }
+    }
+
+    /// Generates the `bool` for `triggers`.
+    fn triggers(&self) -> TokenStream {
+        let private = &self.private;
+        match (self.attributes.triggers, &self.attributes.profile) {
+            (Some((value, _)), _) => quote!(#value),
+            (None, Some(profile)) => quote!(<#profile as #private::CaptureProfile>::TRIGGERS),
+            (None, None) => quote!(false),
         }
     }
 

@@ -2,8 +2,8 @@
 //!
 //! The startup check verifies that the database has everything that the captured entities and their
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
-//! in [`entities`], [`outbox_table`], [`server_writes`], [`mysql_keys`], [`plain_connection`] and
-//! [`settings`], and their queries are in [`catalog`].
+//! in [`entities`], [`outbox_table`], [`server_writes`], [`mysql_keys`], [`plain_connection`],
+//! [`triggers`] and [`settings`], and their queries are in [`catalog`].
 
 pub(super) mod bypass;
 mod catalog;
@@ -15,6 +15,7 @@ mod plain_connection;
 mod report;
 mod server_writes;
 mod settings;
+mod triggers;
 
 use futures_util::FutureExt;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr};
@@ -46,6 +47,7 @@ use crate::store::Store;
 /// - no foreign key cascades from an uncaptured table into a captured one;
 /// - no trigger or rule can divert rows from a captured table;
 /// - no trigger, rule or `ON CONFLICT REPLACE` constraint changes captured rows;
+/// - [capture triggers](super::triggers) are installed, enabled and current;
 /// - no captured view hides a cascade;
 /// - `fields(...)` lists no `sensitive` field.
 ///
@@ -160,11 +162,16 @@ async fn run_all_checks(
         checker.check_entity(entity, entities).await?;
     }
     let keys = foreign_keys(checker.conn).await?;
-    checker.note_plain_connection(entities, &keys);
+    let (covered, uncovered) = checker.check_triggers(entities).await?;
+    checker.note_plain_connection(&uncovered, &keys);
     checker.check_deferred_transactions();
-    checker.check_cascades(entities, &keys);
+    checker.check_cascades(&uncovered, &keys);
     checker.check_mysql_keys(entities, &keys).await?;
-    checker.check_definitions(entities, &keys).await?;
+    let definitions = checker.definitions(entities).await?;
+    checker
+        .check_definitions(&definitions, &uncovered, &keys)
+        .await?;
+    checker.check_nested_writes(&covered, &definitions, &keys);
     for entity in entities {
         checker.check_view(entity, &keys).await?;
     }

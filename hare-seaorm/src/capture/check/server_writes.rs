@@ -19,26 +19,39 @@ use crate::capture::sql::definition::{
 };
 
 impl Checker<'_> {
-    /// Checks the triggers, rules and SQLite tables in the schemas of `entities`.
+    /// Returns the triggers, rules and SQLite tables in the schemas of `entities`.
+    pub(super) async fn definitions(
+        &self,
+        entities: &[&'static AnyEntity],
+    ) -> Result<Vec<Definition>, DbErr> {
+        let schemas = entities.iter().map(|entity| entity.table.schema.clone());
+        let mut definitions = Vec::new();
+        for schema in schemas.unique().collect_vec() {
+            if !self.is_detached(schema.as_deref()).await? {
+                definitions.extend(catalog::definitions(self.conn, schema.as_deref()).await?);
+            }
+        }
+        Ok(definitions)
+    }
+
+    /// Checks whether `definitions` change rows of `entities` without an event.
     pub(super) async fn check_definitions(
         &mut self,
+        definitions: &[Definition],
         entities: &[&'static AnyEntity],
         keys: &ForeignKeys,
     ) -> Result<(), DbErr> {
-        let schemas = entities.iter().map(|entity| entity.table.schema.clone());
-        for schema in schemas.unique().collect_vec() {
-            if self.is_detached(schema.as_deref()).await? {
-                continue;
-            }
-            for definition in catalog::definitions(self.conn, schema.as_deref()).await? {
-                if definition.kind == "table" {
-                    self.check_replacing_constraint(&definition, entities, keys)
-                        .await?;
-                } else {
-                    self.check_trigger_writes(&definition, entities, keys)
-                        .await?;
-                    self.check_raise_fail(&definition, entities).await?;
-                }
+        if entities.is_empty() {
+            return Ok(());
+        }
+        for definition in definitions {
+            if definition.kind == "table" {
+                self.check_replacing_constraint(definition, entities, keys)
+                    .await?;
+            } else {
+                self.check_trigger_writes(definition, entities, keys)
+                    .await?;
+                self.check_raise_fail(definition, entities).await?;
             }
         }
         Ok(())

@@ -79,6 +79,8 @@ pub struct AnyEntity {
     pub(crate) operation_format: OperationFormat,
     pub(crate) on_pool: OnPool,
     pub(crate) strategy: Strategy,
+    /// Whether the entity sets `triggers` and captures an operation. They may not be installed.
+    pub(crate) has_triggers: bool,
 
     /// The operations that need the entity's Rust type.
     pub(crate) typed: &'static dyn TypedEntity,
@@ -110,6 +112,11 @@ impl AnyEntity {
     /// Returns true if events contain rows, and not only their primary keys.
     pub(crate) fn has_images(&self) -> bool {
         self.payload != Payload::Keys
+    }
+
+    /// Returns true if the entity sets `triggers`, and the option has an effect on `backend`.
+    pub(crate) fn uses_triggers(&self, backend: DbBackend) -> bool {
+        self.has_triggers && backend == DbBackend::Postgres
     }
 
     /// Returns true if the entity sets `skip_unchanged`.

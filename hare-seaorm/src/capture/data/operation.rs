@@ -59,6 +59,11 @@ impl Operations {
         delete: true,
     };
 
+    /// Returns `true` unless the set is empty.
+    pub(crate) fn any(self) -> bool {
+        self.insert || self.update || self.delete
+    }
+
     /// Returns `true` if the set contains `operation`.
     pub fn contains(self, operation: Operation) -> bool {
         match operation {

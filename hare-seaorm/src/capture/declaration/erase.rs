@@ -100,6 +100,7 @@ impl AnyEntity {
             operation_format: declaration.operation_format,
             on_pool: declaration.on_pool,
             strategy: declaration.strategy,
+            has_triggers: declaration.triggers && declaration.operations.any(),
 
             typed: const { &EntityAdapter::<E>(PhantomData) },
             columns: columns.0,

@@ -202,6 +202,8 @@ pub struct Declaration<E: EntityTrait> {
     pub on_pool: OnPool,
     /// How captured writes are executed.
     pub strategy: Strategy,
+    /// Whether PostgreSQL triggers capture the writes that the library does not.
+    pub triggers: bool,
 }
 
 impl<E: EntityTrait> Declaration<E> {

@@ -126,6 +126,12 @@ pub trait CaptureProfile {
     /// To ignore columns such as `updated_at`, set `skip_unchanged(ignore(updated_at))` on the
     /// entity.
     const SKIP_UNCHANGED: bool = false;
+
+    /// Whether PostgreSQL [triggers](crate::capture::triggers) capture the writes that the library
+    /// does not, such as raw SQL. The default is `false`.
+    ///
+    /// It requires `type Functions = ()`. An entity can opt out with `triggers = false`.
+    const TRIGGERS: bool = false;
 }
 
 /// Functions that customise the events of every entity that uses a [`CaptureProfile`].

@@ -29,6 +29,8 @@
 //! 3. *Write*: runs the statement on exactly the locked rows and reads their after images.
 //! 4. *Emit*: builds the events and inserts them into the outbox ([`emit`]).
 //!
+//! With the `triggers` option, both strategies add a [`mark`] to the write.
+//!
 //! # Other entry points
 //!
 //! - [`uncaptured`] runs a write to an uncaptured table that cascades to captured rows.
@@ -45,10 +47,11 @@ pub(super) mod batches;
 pub(super) mod cascade;
 pub(super) mod emit;
 pub(super) mod find;
+pub(super) mod mark;
 mod multi_statement;
 pub(super) mod outcome;
 pub(super) mod plan;
-mod postgres;
+pub(super) mod postgres;
 mod retry;
 pub(super) mod route;
 pub(super) mod run;
@@ -58,3 +61,5 @@ pub(super) mod uncaptured;
 pub(super) mod write;
 pub(super) mod written_tables;
 pub(super) mod zero_key;
+
+pub(super) use single_statement::trigger_event;

@@ -4,6 +4,7 @@
 
 use sea_orm::{DbBackend, DbErr};
 
+use super::mark;
 use super::route::is_captured;
 use super::single_statement;
 use super::write::Write;
@@ -65,6 +66,7 @@ impl Plan {
         if !is_captured && matches!(lookup, CascadeLookup::Done(None)) {
             return Ok(None);
         }
+        mark::reject_second_write(conn, entity, write.statement())?;
         Ok(Some(Self {
             entity,
             write,

@@ -15,6 +15,7 @@ use sea_orm::{Condition, DbErr, ExecResult, QueryResult};
 
 use super::assignments::without_condition;
 use super::cascade::lock_and_count;
+use super::mark;
 use super::retry::retry_if;
 use super::write::Write;
 use crate::capture::data::table_name::{TableName, table_ref};
@@ -150,6 +151,8 @@ async fn attempt(
     let condition = where_condition(conn, table, write)?;
     let locked_count = lock_and_count(conn, table_ref(table), condition.clone()).await?;
     let mut cascade = cascades.find_dependent_rows_where(conn, condition).await?;
+    let mut write = write.clone();
+    write.and_where(mark::expr(conn, cascade.entities()));
     let output = if *returns_rows {
         StatementOutput::Rows(write.query_all(conn).await?)
     } else {

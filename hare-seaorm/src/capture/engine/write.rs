@@ -82,6 +82,19 @@ impl Write {
         }
     }
 
+    /// Adds `condition` to an UPDATE or DELETE.
+    pub(super) fn and_where(&mut self, condition: Option<Expr>) {
+        match self {
+            Self::Insert(_) => {}
+            Self::Update(update) => {
+                update.and_where_option(condition);
+            }
+            Self::Delete(delete) => {
+                delete.and_where_option(condition);
+            }
+        }
+    }
+
     /// Replaces the statement's `RETURNING` clause.
     pub(super) fn set_returning(&mut self, returning: ReturningClause) {
         match self {

@@ -26,7 +26,7 @@
 //! # Limitations
 //!
 //! - On a plain pool, an insert or delete cannot share a transaction with its event. The write is
-//!   rejected unless the entity sets `on_pool = "non_atomic"`.
+//!   rejected unless the entity has working triggers or sets `on_pool = "non_atomic"`.
 //! - If the before-hook of a delete finds no row, no event is emitted. SeaORM's statement may still
 //!   delete a row that another session has inserted in the meantime.
 //! - On MySQL, an update that changes no value returns the row that SeaORM reads afterwards from
@@ -54,12 +54,14 @@ use crate::capture::engine::cascade::reached::existing_keys;
 use crate::capture::engine::emit::{EventBatch, build_events, write_events};
 use crate::capture::engine::find::keys::matches_keys;
 use crate::capture::engine::find::{LockFor, select_for_update, with_stored_json};
+use crate::capture::engine::mark;
 use crate::capture::engine::route::{Route, route};
 use crate::capture::engine::run::{Handled, capture};
 use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::engine::zero_key::reject_replaced_zero;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::{cascades, lookup_needs_transaction};
+use crate::capture::triggers::status::Status;
 use crate::connection::{Conn, ExclusiveConn, Kind};
 use crate::error::{Error, is_unlockable_relation};
 use crate::transaction::{ResumedWrite, Savepoint, Written, atomic, deliver_signals};
@@ -85,13 +87,12 @@ where
         let conn = Conn::new(db);
         let entity = A::Entity::captured();
         if insert {
-            let mode = hook_mode(conn, entity, Operation::Insert)?;
+            let mode = checked_hook_mode(conn, entity, Operation::Insert).await?;
             let active_model = CaptureBehavior::before_save(active_model, db, true).await?;
             if mode == HookMode::Savepoint {
-                let exclusive = ExclusiveConn::acquire(conn).await?;
-                Savepoint::open_between_hooks(&exclusive).await?.suspend();
+                begin_insert(conn, entity).await?;
             }
-            if mode != HookMode::Passthrough || conn.captures_statements() {
+            if mode.emits() || conn.captures_statements() {
                 expect_statement(conn, &active_model, Operation::Insert);
             }
             return Ok(active_model);
@@ -143,7 +144,7 @@ where
             let entity = A::Entity::captured();
             forget_statement(conn, entity, Operation::Insert);
             let mode = hook_mode(conn, entity, Operation::Insert)?;
-            if mode != HookMode::Passthrough {
+            if mode.emits() {
                 let row = Row::of::<A::Entity>(row.clone());
                 finish_write(conn, mode, Operation::Insert, row).await?;
             }
@@ -166,7 +167,7 @@ where
     Box::pin(async move {
         let conn = Conn::new(db);
         let entity = A::Entity::captured();
-        let mode = hook_mode(conn, entity, Operation::Delete)?;
+        let mode = checked_hook_mode(conn, entity, Operation::Delete).await?;
         let active_model = CaptureBehavior::before_delete(active_model, db).await?;
         if conn.captures_statements() {
             expect_statement(conn, &active_model, Operation::Delete);
@@ -179,7 +180,7 @@ where
         // Check for a cascade even in `Passthrough` mode, where this row gets no event. The delete
         // can still cascade to rows of another entity that is captured.
         reject_cascading_delete(conn, entity, &key).await?;
-        if mode == HookMode::Passthrough {
+        if !mode.emits() {
             return Ok(active_model);
         }
         let active_model = match begin_delete(conn, entity, mode, &key).await? {
@@ -212,9 +213,7 @@ where
         // Emit an event only if the row existed. `before_delete` signals that by returning the row
         // with every column `Unchanged`.
         let is_unchanged = |column| matches!(active_model.get(column), ActiveValue::Unchanged(_));
-        if mode != HookMode::Passthrough
-            && <A::Entity as EntityTrait>::Column::iter().all(is_unchanged)
-        {
+        if mode.emits() && <A::Entity as EntityTrait>::Column::iter().all(is_unchanged) {
             let row = Row::of::<A::Entity>(active_model.clone().try_into_model()?);
             finish_write(conn, mode, Operation::Delete, row).await?;
         }
@@ -232,30 +231,59 @@ enum HookMode {
     Savepoint,
     /// On a plain pool with `on_pool = "non_atomic"`: the row and its event commit separately.
     NonAtomic,
+    /// On a plain pool with `triggers`: a trigger writes the event in SeaORM's statement.
+    Trigger,
+}
+
+impl HookMode {
+    /// Returns true if the after-hook writes the event.
+    fn emits(self) -> bool {
+        matches!(self, Self::Savepoint | Self::NonAtomic)
+    }
+}
+
+/// Like [`hook_mode`], but also rejects a write that relies on triggers which do not work.
+fn checked_hook_mode<'c>(
+    conn: Conn<'c>,
+    entity: &'static AnyEntity,
+    operation: Operation,
+) -> BoxFuture<'c, Result<HookMode, DbErr>> {
+    Box::pin(async move {
+        let mode = hook_mode(conn, entity, operation)?;
+        if mode == HookMode::Trigger
+            && let Status::Absent(reason) | Status::Broken(reason) =
+                Status::read(conn, entity).await?
+        {
+            return Err(unsupported_on_pool(entity, operation, &reason));
+        }
+        Ok(mode)
+    })
+}
+
+fn unsupported_on_pool(entity: &AnyEntity, operation: Operation, reason: &str) -> DbErr {
+    let what = format!("a generic {operation} of `{}` on a pool", entity.label);
+    Error::unsupported(what, reason).into()
 }
 
 /// Returns how the hooks capture `operation` on `conn`.
 ///
 /// # Errors
 /// Returns [`Error::Unsupported`] for a captured write on a plain pool, unless the entity allows
-/// non-atomic writes. Errors from [`route`] are passed on.
+/// non-atomic writes or has triggers. Errors from [`route`] are passed on.
 fn hook_mode(conn: Conn<'_>, entity: &AnyEntity, operation: Operation) -> Result<HookMode, DbErr> {
     if conn.captures_statements() || route(conn, entity, operation)? == Route::Plain {
         return Ok(HookMode::Passthrough);
     }
     match (conn.kind(), entity.on_pool) {
-        (Kind::Pool(_), OnPool::Refuse) => Err(Error::unsupported(
-            format!(
-                "a generic {} of `{}` on a pool",
-                operation.as_str(),
-                entity.label
-            ),
+        (Kind::Pool(_), _) if entity.uses_triggers(conn.backend()) => Ok(HookMode::Trigger),
+        (Kind::Pool(_), OnPool::Refuse) => Err(unsupported_on_pool(
+            entity,
+            operation,
             "SeaORM runs it as a standalone statement, which cannot share a transaction with its \
              event; run it in a transaction, call the entity's own method, write through a \
              `hare_seaorm::Connection`, or give up atomicity with `on_pool = \"non_atomic\"` in \
              `#[hare(capture(...))]`",
-        )
-        .into()),
+        )),
         (Kind::Pool(_), OnPool::NonAtomic) => Ok(HookMode::NonAtomic),
         _ => Ok(HookMode::Savepoint),
     }
@@ -337,6 +365,32 @@ async fn would_delete_cascade(
     Ok(!cascade.await?.is_empty())
 }
 
+/// Opens the savepoint of an insert in [`HookMode::Savepoint`].
+fn begin_insert<'c>(
+    conn: Conn<'c>,
+    entity: &'static AnyEntity,
+) -> BoxFuture<'c, Result<(), DbErr>> {
+    Box::pin(async move {
+        let exclusive = ExclusiveConn::acquire(conn).await?;
+        let savepoint = Savepoint::open_between_hooks(&exclusive).await?;
+        suspend(exclusive.conn(), savepoint, entity, Operation::Insert).await
+    })
+}
+
+/// Announces the row to the entity's triggers, and leaves `savepoint` open for [`finish_write`].
+async fn suspend(
+    conn: Conn<'_>,
+    savepoint: Savepoint<'_>,
+    entity: &AnyEntity,
+    operation: Operation,
+) -> Result<(), DbErr> {
+    if let Err(error) = mark::announce_row(conn, entity, operation).await {
+        return Err(savepoint.roll_back(error).await);
+    }
+    savepoint.suspend();
+    Ok(())
+}
+
 /// Locks and returns the row that SeaORM is about to delete, or `None` if it does not exist.
 ///
 /// In [`HookMode::Savepoint`], it first opens a savepoint. If a row is returned, the savepoint
@@ -358,7 +412,7 @@ async fn begin_delete(
     // later, but only this function can still roll the savepoint back on an error.
     match locked.and_then(|row| row.map(Row::checked).transpose()) {
         Ok(Some(row)) => {
-            savepoint.suspend();
+            suspend(exclusive.conn(), savepoint, entity, Operation::Delete).await?;
             Ok(Some(row))
         }
         Ok(None) => savepoint.release().await.map(|()| None),
@@ -379,8 +433,8 @@ async fn lock_row(
     row.map(|row| Row::read(entity, &row)).transpose()
 }
 
-/// Emits the event for the statement that SeaORM ran between the hooks. `mode` must not be
-/// [`HookMode::Passthrough`].
+/// Emits the event for the statement that SeaORM ran between the hooks. `mode` must be one that
+/// [emits](HookMode::emits).
 ///
 /// In [`HookMode::Savepoint`], it then releases the before-hook's savepoint. If the event cannot be
 /// written, it rolls the savepoint back instead, which undoes SeaORM's statement.
@@ -405,6 +459,7 @@ fn finish_write(
         let conn = resumed.conn();
         let savepoint = Savepoint::resume(&resumed);
         let emit_event = async {
+            mark::finish_row(conn, entity, operation).await?;
             let events = build_event(conn, operation, row).await?;
             // Emit no event if the deleted row still exists, which means that a trigger skipped the
             // delete. MySQL needs no such lookup, because its triggers cannot skip a delete.

@@ -21,9 +21,9 @@ mod written_table;
 
 pub(crate) use assigned_value::may_change;
 pub(crate) use insert_parts::{Assignment, Conflict, InsertParts};
-pub(crate) use quote::{quoted, quoted_table};
+pub(crate) use quote::{MAX_IDENTIFIER_LEN, literal, quoted, quoted_table, regclass};
 pub(crate) use redact::redact_literals;
 pub(crate) use row_filter::RowFilter;
-pub(crate) use sql_fragment::{PARAMETER_MARKER, SqlFragment, returning_clause};
+pub(crate) use sql_fragment::{PARAMETER_MARKER, SqlFragment, is_select, returning_clause};
 pub use written_table::BypassKind;
 pub(crate) use written_table::{WrittenTable, assigned_columns, written_tables};

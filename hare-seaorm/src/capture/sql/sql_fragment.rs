@@ -342,3 +342,10 @@ fn ends_at_top_level(text: &str, backend: DbBackend) -> bool {
         .last()
         .is_some_and(|offset| offset > text.len())
 }
+
+/// Returns true if `sql` is a SELECT, and can therefore be used as a subquery.
+pub(crate) fn is_select(sql: &str) -> bool {
+    const KEYWORD: &str = "select ";
+    let start = sql.trim_start().get(..KEYWORD.len());
+    start.is_some_and(|start| start.eq_ignore_ascii_case(KEYWORD))
+}

@@ -371,6 +371,24 @@ pub(crate) struct SessionGuard<'a> {
 }
 
 impl SessionGuard<'_> {
+    /// Runs `statement` in another task, which keeps the session locked. If that fails, the
+    /// transaction becomes rollback-only.
+    pub(super) fn execute_detached(&self, statement: Statement) {
+        let state = Arc::clone(&self.session.state);
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else {
+            return state.set_rollback_only(RollbackReason::IncompleteWrite);
+        };
+        let (inner, lock) = (Arc::clone(self.session.inner()), Arc::clone(&self.lock));
+        runtime.spawn(async move {
+            if inner.execute_raw(statement).await.is_err() {
+                state.set_rollback_only(RollbackReason::IncompleteWrite);
+            }
+            // The next lock holder may commit, which fails while a clone of `inner` exists.
+            drop(inner);
+            drop(lock);
+        });
+    }
+
     /// Runs the statement future that `make_statement` builds, and tracks whether a failure of the
     /// statement has rolled the transaction back.
     ///

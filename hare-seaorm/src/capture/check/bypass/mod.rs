@@ -291,7 +291,7 @@ struct AffectedTable {
 }
 
 /// Finds the captured table that `written` refers to. Returns `None` if the table is not captured,
-/// or if its entities capture none of the statement's operations.
+/// or if its entities capture none of the statement's operations or leave them to triggers.
 fn find_affected_table(written: &WrittenTable, backend: DbBackend) -> Option<AffectedTable> {
     // Accept an inexact match, such as `loan` in the statement and `public.loan` in the entity.
     // Confirming it would take a query, and the metric callback that calls this is synchronous.
@@ -305,7 +305,7 @@ fn find_affected_table(written: &WrittenTable, backend: DbBackend) -> Option<Aff
     let mut labels: Vec<String> = table
         .entities
         .iter()
-        .filter(|entity| overlaps_write(entity.operations))
+        .filter(|entity| overlaps_write(entity.operations) && !entity.uses_triggers(backend))
         .map(|entity| entity.label.clone())
         .collect();
     if labels.is_empty() {

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use sea_orm::DbErr;
 
 use super::reached::ReachedBatch;
+use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::options::Code;
 use crate::capture::engine::emit::{EventBatch, write_events};
 use crate::connection::Conn;
@@ -27,6 +28,11 @@ impl DependentRows {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.batches.is_empty()
+    }
+
+    /// Returns the entity of each batch of rows.
+    pub(crate) fn entities(&self) -> impl Iterator<Item = &'static AnyEntity> {
+        self.batches.iter().map(|batch| batch.entity)
     }
 
     /// Makes [`emit`](Self::emit) check that each row is gone before it emits a delete event.

@@ -91,7 +91,7 @@ async fn write_batch(
     written: &mut Written<Outcome>,
 ) -> Result<(), DbErr> {
     let Writer { conn, entity, .. } = *writer;
-    let delete = match scope {
+    let mut delete = match scope {
         Scope::Keys(filter) => BatchDelete::by_keys(writer, filter, &rows),
         Scope::Original => BatchDelete::without_fallback(statement.clone()),
     };
@@ -99,6 +99,7 @@ async fn write_batch(
     // across the await.
     let find_dependents = writer.find_dependent_rows(&rows);
     let mut cascade = find_dependents.await?;
+    delete.statement.and_where_option(writer.mark(&cascade));
 
     let expected = rows.len() as u64;
     let deleted = delete.execute(writer, expected, &mut written.value).await?;

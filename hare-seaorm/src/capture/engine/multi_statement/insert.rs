@@ -2,7 +2,7 @@
 //!
 //! PostgreSQL and SQLite return the new rows with `RETURNING`. On MySQL they are read back by key.
 
-use sea_orm::sea_query::InsertStatement;
+use sea_orm::sea_query::{InsertStatement, Query};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use super::mysql_insert::insert_and_read;
@@ -50,7 +50,7 @@ async fn run_with_returning(
 ) -> Result<Written<Outcome>, DbErr> {
     let Writer { conn, entity, .. } = *writer;
     let mut statement = statement.clone();
-    statement.returning(writer.returning());
+    statement.returning(Query::returning().exprs(writer.inserted_columns()));
     let returned = conn.query_all(&statement).await?;
     let events = insert_events(entity, &writer.reader().read_all(&returned)?);
     emit(conn, events, Outcome::from_rows(returned, writer.mode)).await

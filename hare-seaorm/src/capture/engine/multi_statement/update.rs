@@ -10,7 +10,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use sea_orm::sea_query::{Query, ReturningClause, UpdateStatement};
+use sea_orm::sea_query::{Expr, Query, ReturningClause, UpdateStatement};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, Statement, Value};
 
 use super::errors::{concurrent_change_error, unsupported_statement};
@@ -29,6 +29,7 @@ use crate::capture::engine::find::keys::{is_key_condition, matches_keys};
 use crate::capture::engine::find::{
     LockFor, LockedRows, Reader, RowOrKey, read_by_keys, select_for_update,
 };
+use crate::capture::engine::mark;
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::{ResultMode, Write, known_value};
 use crate::capture::sql::{RowFilter, SqlFragment, may_change};
@@ -170,14 +171,16 @@ impl<'s> Update<'s> {
             && is_key_condition(entity, filter.condition.as_ref(), conn.backend())
     }
 
-    /// Runs the caller's statement unchanged, reads its one row back and emits the event.
+    /// Runs the caller's statement, reads its one row back and emits the event.
     async fn run_on_one_row(&self, filter: &RowFilter) -> Result<Written<Outcome>, DbErr> {
         let Reader {
             conn,
             entity,
             whole_rows,
         } = self.writer.reader();
-        let mut outcome = Outcome::from_result(conn.execute(self.statement).await?);
+        let mut statement = self.statement.clone();
+        statement.and_where_option(mark::expr(conn, [entity]));
+        let mut outcome = Outcome::from_result(conn.execute(&statement).await?);
         if outcome.affected == 0 {
             return Ok(Written::without_events(outcome));
         }
@@ -213,7 +216,9 @@ impl<'s> Update<'s> {
 
         let outcome = &mut written.value;
         let after = if self.writer.has_returning() {
-            self.execute_with_returning(scope, &keys, outcome).await?
+            let mark = self.writer.mark(&cascade);
+            self.execute_with_returning(scope, &keys, mark, outcome)
+                .await?
         } else {
             self.execute_and_read(scope, &keys, outcome).await?
         };
@@ -242,13 +247,14 @@ impl<'s> Update<'s> {
         &self,
         scope: Scope<'_>,
         keys: &[Key],
+        mark: Option<Expr>,
         outcome: &mut Outcome,
     ) -> Result<Vec<RowOrKey>, DbErr> {
         let mut statement = match scope {
             Scope::Keys(filter) => self.statement_for_keys(filter, keys)?,
             Scope::Original => self.statement.clone(),
         };
-        statement.returning(self.returning());
+        statement.and_where_option(mark).returning(self.returning());
         let returned = self.writer.conn.query_all(&statement).await?;
         outcome.result = self.last_exec_result().await?;
         let mut after = self.writer.reader().read_all(&returned)?;

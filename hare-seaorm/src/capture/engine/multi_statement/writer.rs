@@ -1,7 +1,7 @@
 //! The state and the operations that all kinds of write share during one attempt.
 
 use futures_util::future::BoxFuture;
-use sea_orm::sea_query::ReturningClause;
+use sea_orm::sea_query::{Expr, ReturningClause};
 use sea_orm::{DbBackend, DbErr, QueryResult};
 
 use super::errors::TooManyRows;
@@ -9,6 +9,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::cascade::{DependentRows, find_dependent_rows};
 use crate::capture::engine::find::keys::MAX_CHUNK_ROWS;
 use crate::capture::engine::find::{Reader, RowOrKey};
+use crate::capture::engine::mark;
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::schema::lookup::Cascades;
@@ -38,6 +39,20 @@ impl<'w> Writer<'w> {
     pub(super) fn returning(&self) -> ReturningClause {
         self.entity
             .returning(self.conn.backend(), self.reader().whole_rows)
+    }
+
+    /// Returns the columns for the `RETURNING` clause of an INSERT. They end with its mark, if it
+    /// needs one, because an INSERT has no `WHERE` clause.
+    pub(super) fn inserted_columns(&self) -> impl Iterator<Item = Expr> {
+        let columns = self.entity.columns_to_read(self.reader().whole_rows);
+        columns
+            .map(|column| column.returning_expr(self.conn.backend()))
+            .chain(mark::expr(self.conn, [self.entity]))
+    }
+
+    /// Returns the [`mark`] for a statement that also changes the rows of `cascade`.
+    pub(super) fn mark(&self, cascade: &DependentRows) -> Option<Expr> {
+        mark::expr(self.conn, cascade.entities().chain([self.entity]))
     }
 
     /// Returns `true` if `RETURNING` can be used on this database.
@@ -84,6 +99,7 @@ impl<'w> Writer<'w> {
         mut write: Write,
         returning: ReturningClause,
     ) -> Result<Vec<QueryResult>, DbErr> {
+        write.and_where(mark::expr(self.conn, [self.entity]));
         write.set_returning(returning);
         if self.mode == ResultMode::Rows || self.needs_result() {
             return write.query_all(self.conn).await;

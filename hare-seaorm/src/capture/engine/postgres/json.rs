@@ -9,7 +9,9 @@
 
 use sea_orm::sea_query::ArrayType;
 
+use crate::capture::data::column::Column;
 use crate::capture::data::value_kind::ValueKind;
+use crate::capture::sql::MAX_IDENTIFIER_LEN;
 
 /// An upper bound on the length of a value's text, for the types that [`is_short`] accepts. It
 /// covers a timestamp with its offset, an IPv6 network and a 64-bit number.
@@ -31,6 +33,15 @@ pub(crate) fn json_of(kind: &ValueKind, value: &str) -> Option<String> {
         )),
         _ => scalar_json(kind, value),
     }
+}
+
+/// Returns true if SQL can produce the column's key and value in an event.
+pub(crate) fn is_encodable(column: &Column) -> bool {
+    let kind = column.kind.as_ref();
+    // The field name is used as a column alias, which becomes the JSON key.
+    column.field.len() <= MAX_IDENTIFIER_LEN
+        && column.json_with.is_none()
+        && kind.is_some_and(|kind| json_of(kind, "value").is_some())
 }
 
 /// Like [`json_of`], but accepts every kind of value.
@@ -200,7 +211,7 @@ fn time(value: &str) -> String {
 }
 
 /// Returns SQL for a `timestamptz` in UTC, with the offset `+00:00`.
-fn utc_date_time(value: &str) -> String {
+pub(crate) fn utc_date_time(value: &str) -> String {
     date_time(&format!("({value} AT TIME ZONE 'UTC')"), "+00:00")
 }
 

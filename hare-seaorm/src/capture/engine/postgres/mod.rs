@@ -1,4 +1,4 @@
 //! PostgreSQL expressions that both strategies use.
 
-pub(super) mod json;
+pub(crate) mod json;
 pub(super) mod old_row;

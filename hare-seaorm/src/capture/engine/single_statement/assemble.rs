@@ -8,7 +8,7 @@ use sea_orm::{DbBackend, Statement, Value};
 use super::cached_statement::CachedStatement;
 use super::template::EventMetadata;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::sql::SqlFragment;
+use crate::capture::sql::{SqlFragment, is_select};
 use crate::connection::{Conn, Kind};
 use crate::context;
 use crate::error::Error;
@@ -66,7 +66,7 @@ pub(super) fn assemble(
     let notification = match (&wakeup, conn.kind()) {
         (Some(wakeup), Kind::Transaction(_)) => wakeup
             .in_transaction(DbBackend::Postgres, &cached.topics)
-            .filter(is_select),
+            .filter(|statement| is_select(&statement.sql)),
         _ => None,
     };
     let mut signals = SignalBatch::default();
@@ -76,20 +76,13 @@ pub(super) fn assemble(
         signals.add(&wakeup, cached.topics.clone());
     }
 
-    let postcondition = cached.postcondition.as_deref();
+    let conditions = cached.conditions.iter().map(String::as_str);
     let notify_condition = notification.is_some().then_some(NOTIFY_IF_WRITTEN);
-    push_where(&mut body, postcondition.into_iter().chain(notify_condition));
+    push_where(&mut body, conditions.chain(notify_condition));
     Ok(AssembledStatement {
         statement: into_statement(notification, body),
         signals,
     })
-}
-
-/// Returns true if the statement is a SELECT, and can therefore be used as a CTE.
-fn is_select(statement: &Statement) -> bool {
-    const KEYWORD: &str = "select ";
-    let start = statement.sql.trim_start().get(..KEYWORD.len());
-    start.is_some_and(|start| start.eq_ignore_ascii_case(KEYWORD))
 }
 
 /// Appends a `WHERE` clause that requires all `conditions`, or nothing if there are none.

@@ -18,9 +18,8 @@ use super::rewrite::rewrite;
 use super::shape::StatementShape;
 use super::table::{TableKind, inspect_table};
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::column::Column;
 use crate::capture::data::options::Strategy;
-use crate::capture::engine::postgres::json::json_of;
+use crate::capture::engine::postgres::json::is_encodable;
 use crate::connection::Conn;
 
 /// The number of statements cached per entity. It matches the default capacity of sqlx's prepared
@@ -30,10 +29,6 @@ const MAX_CACHED_STATEMENTS: usize = 100;
 /// A write is cached only if the caller's statement has at most this many bytes. Longer statements
 /// list many rows and rarely repeat.
 const MAX_CACHED_TEXT_LEN: usize = 4096;
-
-/// The length in bytes beyond which PostgreSQL truncates an identifier
-/// (<https://www.postgresql.org/docs/current/limits.html>).
-const MAX_IDENTIFIER_LEN: usize = 63;
 
 /// An entity's most recently used statements, and the known properties of its table.
 ///
@@ -153,15 +148,7 @@ impl StatementCache {
 /// The entity must use the automatic strategy and have no Rust code that sees its changes. Each
 /// column of its before and after images must have a JSON form that SQL can produce.
 fn supports_single_statement(entity: &AnyEntity) -> bool {
-    let is_encodable_in_sql = |column: &Column| {
-        let kind = column.kind.as_ref();
-        // The field name is used as a column alias, which becomes the JSON key. PostgreSQL would
-        // truncate an alias that exceeds `MAX_IDENTIFIER_LEN`.
-        column.field.len() <= MAX_IDENTIFIER_LEN
-            && column.json_with.is_none()
-            && kind.is_some_and(|kind| json_of(kind, "value").is_some())
-    };
     entity.strategy == Strategy::Auto
         && !entity.has_callbacks()
-        && entity.image_columns().all(is_encodable_in_sql)
+        && entity.image_columns().all(is_encodable)
 }

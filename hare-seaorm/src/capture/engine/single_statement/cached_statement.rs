@@ -5,13 +5,16 @@
 use std::sync::atomic::AtomicBool;
 
 use itertools::Itertools;
+use sea_orm::DbBackend;
 
 use super::event::{EventSpec, insert_prefix, select_events};
 use super::outbox_columns;
 use super::returned::ReturnedColumns;
 use super::rewrite::RewrittenWrite;
+use super::target::Target;
 use super::template::Template;
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::engine::mark;
 use crate::capture::engine::write::ResultMode;
 use crate::capture::event::routing::topic_of;
 use crate::capture::sql::quoted;
@@ -22,8 +25,9 @@ pub(super) struct CachedStatement {
     /// The CTEs and the main query. The leading `WITH` and the main query's `WHERE` clause are
     /// added for each execution.
     pub(super) template: Template,
-    /// A condition for the main query's `WHERE` clause, which checks the result of the write.
-    pub(super) postcondition: Option<String>,
+    /// The conditions for the main query's `WHERE` clause, which set the [`mark`] and check the
+    /// result of the write.
+    pub(super) conditions: Vec<String>,
     /// The topics of the events that the statement may emit.
     pub(super) topics: Vec<String>,
     /// The columns that an upsert assigns in existing rows. Empty for other writes.
@@ -47,7 +51,8 @@ impl CachedStatement {
             .iter()
             .filter(|event| entity.operations.contains(event.operation))
             .collect();
-        let event_rows = select_all_events(entity, &write.returned, &captured)?;
+        let target = Target::declared(entity);
+        let event_rows = select_all_events(entity, &target, &write.returned, &captured)?;
 
         let aliases: Vec<String> = write.returned.aliases().collect();
         let mut sql = write.leading_ctes;
@@ -60,10 +65,7 @@ impl CachedStatement {
         sql.push(")");
 
         let may_skip_rows = captured.iter().any(|event| event.changes.is_some());
-        let mut insert = insert_events(entity, event_rows, &mut sql);
-        if may_skip_rows && entity.history.is_some() {
-            insert.push(" WHERE \"is_delivered\"");
-        }
+        let insert = insert_events(entity, &target, event_rows, may_skip_rows, &mut sql);
         let has_one_event_per_row = captured.len() == write.events.len() && !may_skip_rows;
         if mode != ResultMode::Rows && has_one_event_per_row {
             // The caller needs only the number of written rows. The INSERT adds one event per
@@ -86,9 +88,10 @@ impl CachedStatement {
             .iter()
             .map(|event| topic_of(entity, event.operation.past_tense()))
             .collect();
+        let mark = mark::condition(DbBackend::Postgres, [entity]);
         Some(Self {
             template: sql,
-            postcondition: write.postcondition,
+            conditions: mark.into_iter().chain(write.postcondition).collect(),
             topics,
             upserted_columns: write.upserted_columns,
             is_guarded_upsert: write.is_guarded_upsert,
@@ -101,6 +104,7 @@ impl CachedStatement {
 /// Rust.
 fn select_all_events(
     entity: &AnyEntity,
+    target: &Target,
     returned: &ReturnedColumns<'_>,
     events: &[&EventSpec],
 ) -> Option<Template> {
@@ -109,7 +113,7 @@ fn select_all_events(
         if index > 0 {
             sql.push(" UNION ALL ");
         }
-        sql.append(select_events(entity, returned, event)?);
+        sql.append(select_events(entity, target, returned, event)?);
     }
     Some(sql)
 }
@@ -119,13 +123,19 @@ fn select_all_events(
 /// If the entity also copies its events to `hare_history`, appends two CTEs to `ctes`. `hare_built`
 /// builds the rows once for both tables, and `hare_copies` inserts them into the history table.
 /// Taking the rows from the outbox INSERT with `RETURNING` instead would need the SELECT privilege
-/// on the outbox. With `skip_unchanged`, `hare_built` has the column `is_delivered`, by which the
-/// caller can filter the returned INSERT.
-fn insert_events(entity: &AnyEntity, rows: Template, ctes: &mut Template) -> Template {
+/// on the outbox. With `skip_unchanged`, `hare_built` has the column `is_delivered`, which filters
+/// the returned INSERT if `may_skip_rows` is true.
+pub(super) fn insert_events(
+    entity: &AnyEntity,
+    target: &Target,
+    rows: Template,
+    may_skip_rows: bool,
+    ctes: &mut Template,
+) -> Template {
     const SHARED: &str = "\"id\", \"topic\", \"payload\", \"headers\"";
     let custom_columns = outbox_columns::names(entity);
-    let mut insert = Template::from_text(insert_prefix(&entity.outbox, &custom_columns));
-    let Some(history) = &entity.history else {
+    let mut insert = Template::from_text(insert_prefix(&target.outbox, &custom_columns));
+    let Some(history) = &target.history else {
         insert.push("SELECT * FROM (");
         insert.append(rows);
         insert.push(") AS \"event\"");
@@ -148,6 +158,9 @@ fn insert_events(entity: &AnyEntity, rows: Template, ctes: &mut Template) -> Tem
     insert.push(&format!(
         "SELECT {SHARED}, \"ordering_key\"{copied} FROM \"hare_built\""
     ));
+    if may_skip_rows {
+        insert.push(" WHERE \"is_delivered\"");
+    }
     insert
 }
 

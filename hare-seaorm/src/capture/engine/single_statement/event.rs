@@ -12,15 +12,13 @@
 //! The columns of an image are named after the entity's fields, which can have any name. To avoid
 //! ambiguity, every column reference is qualified, and every record's name starts with `hare_`.
 
-use sea_orm::DbBackend;
-
 use super::key_text::{ordering_key, primary_key_text};
 use super::returned::{ReturnedColumns, RowVersion};
+use super::target::Target;
 use super::template::Template;
-use super::unchanged::ChangeConditions;
+use super::unchanged::{ChangeConditions, Fingerprints};
 use super::{exact, outbox_columns};
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::data::column::Column;
 use crate::capture::data::operation::Operation;
 use crate::capture::data::options::{EnvelopeForm, Payload};
@@ -29,13 +27,12 @@ use crate::capture::event::envelope::write_list;
 use crate::capture::event::exact::EXACT;
 use crate::capture::event::routing::{HISTORY_KEY, topic_of};
 use crate::capture::sql::quoted;
-use crate::store::table;
 
 /// Describes the events that a write emits for one operation.
 pub(super) struct EventSpec {
     pub(super) operation: Operation,
-    /// The names of the fields that an update assigns. `None` for an insert or a delete.
-    pub(super) changed: Option<Vec<&'static str>>,
+    /// `None` for an insert or a delete.
+    pub(super) changed: Option<Changed>,
     /// A condition on `hare_written` that selects the rows with this operation. `None` selects all.
     pub(super) row_filter: Option<&'static str>,
     /// The before image, if the write returns it as JSON. Only an upsert does.
@@ -46,15 +43,45 @@ pub(super) struct EventSpec {
 
 impl EventSpec {
     /// Describes the events of a write that performs `operation` on every row.
-    pub(super) fn for_all_rows(operation: Operation, changed: Option<Vec<&'static str>>) -> Self {
+    pub(super) fn for_all_rows(operation: Operation) -> Self {
         Self {
             operation,
-            changed,
+            changed: None,
             row_filter: None,
             before: None,
             changes: None,
         }
     }
+
+    /// Describes the events of an update, and adds the columns that they need to `returned`.
+    ///
+    /// Returns `None` if `skip_unchanged` compares a column that can only be encoded in Rust.
+    pub(super) fn for_update<'e>(
+        entity: &'e AnyEntity,
+        returned: &mut ReturnedColumns<'e>,
+        changed: Changed,
+    ) -> Option<Self> {
+        if entity.payload == Payload::BeforeAndAfter {
+            returned.add(RowVersion::Old, entity.image_columns());
+        }
+        let mut event = Self::for_all_rows(Operation::Update);
+        event.changed = Some(changed);
+        if entity.skips_unchanged() {
+            returned.add(RowVersion::Written, entity.tracked_columns());
+            returned.add(RowVersion::Old, entity.tracked_columns());
+            let old = Fingerprints::of(entity, |column| returned.value(RowVersion::Old, column))?;
+            event.changes = Some(ChangeConditions::new(entity, returned, &old)?);
+        }
+        Some(event)
+    }
+}
+
+/// The value of an update's `changed`.
+pub(super) enum Changed {
+    /// The names of the fields that the statement assigns.
+    Assigned(Vec<&'static str>),
+    /// SQL for a JSON array of names.
+    Sql(&'static str),
 }
 
 /// SQL for an image that the write returns as JSON instead of as columns.
@@ -65,15 +92,14 @@ pub(super) struct JsonImage {
     pub(super) exact: &'static str,
 }
 
-/// Returns the start of an INSERT of events into `outbox`, up to the last built-in column.
-pub(super) fn insert_start(outbox: &AnyOutbox) -> String {
-    let table = table::quoted(DbBackend::Postgres, outbox.table_ref.clone());
+/// Returns the start of an INSERT of events into `table`, up to the last built-in column.
+pub(super) fn insert_start(table: &str) -> String {
     format!("INSERT INTO {table} (\"id\", \"topic\", \"payload\", \"headers\", \"ordering_key\"")
 }
 
 /// Returns an INSERT of events into `outbox`, without the query for its rows. `custom_columns`
 /// lists further columns, each preceded by a comma.
-pub(super) fn insert_prefix(outbox: &AnyOutbox, custom_columns: &str) -> String {
+pub(super) fn insert_prefix(outbox: &str, custom_columns: &str) -> String {
     format!("{}{custom_columns}) ", insert_start(outbox))
 }
 
@@ -86,6 +112,7 @@ pub(super) fn insert_prefix(outbox: &AnyOutbox, custom_columns: &str) -> String 
 /// Returns `None` if a value can only be encoded in Rust.
 pub(super) fn select_events(
     entity: &AnyEntity,
+    target: &Target,
     returned: &ReturnedColumns<'_>,
     event: &EventSpec,
 ) -> Option<Template> {
@@ -109,7 +136,7 @@ pub(super) fn select_events(
             .as_deref()
             .unwrap_or("row_to_json(\"hare_envelope\")")
     };
-    builder.push_select_list(&topic, payload)?;
+    builder.push_select_list(target, &topic, payload)?;
     builder.push_from_clause();
     builder.join_envelope()?;
     if exact_envelope.is_some() {
@@ -145,7 +172,7 @@ struct SelectBuilder<'a> {
 
 impl SelectBuilder<'_> {
     /// Appends `SELECT` and the columns of an outbox row. `payload` is SQL for the event's JSON.
-    fn push_select_list(&mut self, topic: &str, payload: &str) -> Option<()> {
+    fn push_select_list(&mut self, target: &Target, topic: &str, payload: &str) -> Option<()> {
         let entity = self.entity;
         let operation = self.event.operation;
         let sql = &mut self.sql;
@@ -158,7 +185,7 @@ impl SelectBuilder<'_> {
             Some(pieces) => sql.append(ordering_key(entity, pieces, self.returned, operation)?),
             None => sql.push("NULL"),
         }
-        sql.push(&outbox_columns::values(entity, self.returned)?);
+        sql.push(&outbox_columns::values(entity, target, self.returned)?);
         if entity.history.is_some() {
             sql.push(", ");
             sql.append(ordering_key(
@@ -212,7 +239,8 @@ impl SelectBuilder<'_> {
         sql.push(&format!(" AS \"operation\", {key} AS \"pk\", "));
         match &self.event.changed {
             None => sql.push("NULL"),
-            Some(fields) => {
+            Some(Changed::Sql(array)) => sql.push(array),
+            Some(Changed::Assigned(fields)) => {
                 let mut list = String::new();
                 write_list(&mut list, fields);
                 sql.push("CAST(");

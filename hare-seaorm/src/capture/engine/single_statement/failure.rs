@@ -8,6 +8,7 @@ use super::event::insert_start;
 use super::request::Attempt;
 use super::rewrite::KEY_CHANGED;
 use super::table::TableKind;
+use super::target::declared_name;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_outbox::AnyOutbox;
 use crate::capture::engine::emit::WRITING_EVENT;
@@ -86,7 +87,7 @@ fn is_caused_by(outbox: &AnyOutbox, error: &DbErr, sql: &str) -> bool {
         Some(ErrorLocation::Table(table)) => table == outbox.table.table,
         // PostgreSQL's position is 1-based and counts characters, not bytes.
         Some(ErrorLocation::Position(position)) => sql
-            .find(&insert_start(outbox))
+            .find(&insert_start(&declared_name(outbox)))
             .is_some_and(|start| sql[..start].chars().count() < position),
     }
 }

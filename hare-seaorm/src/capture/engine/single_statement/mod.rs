@@ -34,7 +34,9 @@ mod returned;
 mod rewrite;
 mod shape;
 mod table;
+mod target;
 mod template;
+pub(crate) mod trigger_event;
 mod unchanged;
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};

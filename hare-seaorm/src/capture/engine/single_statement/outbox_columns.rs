@@ -4,6 +4,7 @@
 use sea_orm::sea_query::{ArrayType, Expr, PostgresQueryBuilder, Query};
 
 use super::returned::{ReturnedColumns, RowVersion};
+use super::target::Target;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::sql::quoted;
 
@@ -26,7 +27,11 @@ pub(super) fn aliases(entity: &AnyEntity) -> String {
 /// Returns SQL for the value of each column in [`names`], each preceded by a comma.
 ///
 /// Returns `None` if a value can only be converted in Rust.
-pub(super) fn values(entity: &AnyEntity, returned: &ReturnedColumns<'_>) -> Option<String> {
+pub(super) fn values(
+    entity: &AnyEntity,
+    outbox: &Target,
+    returned: &ReturnedColumns<'_>,
+) -> Option<String> {
     let mut values = Vec::new();
     for (target, source) in entity.outbox_columns() {
         let kind = source.kind.as_ref()?;
@@ -39,6 +44,10 @@ pub(super) fn values(entity: &AnyEntity, returned: &ReturnedColumns<'_>) -> Opti
             }
             _ => returned.value(RowVersion::Written, source)?,
         };
+        if let Some(column_type) = outbox.column_types.get(target.name) {
+            values.push(format!("CAST({value} AS {column_type})"));
+            continue;
+        }
         // To get the expression as text, render it as a SELECT and remove the keyword.
         let select = Query::select()
             .expr((target.save_as)(Expr::cust(value)))

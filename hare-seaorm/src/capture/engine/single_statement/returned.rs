@@ -1,5 +1,7 @@
 //! The columns that the write returns, from which the events are built.
 
+use std::iter::repeat;
+
 use sea_orm::sea_query::{Expr, Query, ReturningClause};
 
 use crate::capture::data::any_entity::AnyEntity;
@@ -78,6 +80,12 @@ impl<'e> ReturnedColumns<'e> {
             .enumerate()
             .map(|(index, column)| old_expr(index, column));
         Query::returning().exprs(written.chain(old).chain(extra))
+    }
+
+    /// Returns the columns and their versions, in the order of the `RETURNING` clause.
+    pub(super) fn columns(&self) -> impl Iterator<Item = (RowVersion, &'e Column)> {
+        let written = repeat(RowVersion::Written).zip(self.written.iter().copied());
+        written.chain(repeat(RowVersion::Old).zip(self.old.iter().copied()))
     }
 
     /// Returns the quoted names of the columns, in the order of the `RETURNING` clause.

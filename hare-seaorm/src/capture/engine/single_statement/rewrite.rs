@@ -8,7 +8,7 @@ use sea_orm::sea_query::{
 };
 use sea_orm::{Condition, DbBackend};
 
-use super::event::{EventSpec, JsonImage};
+use super::event::{Changed, EventSpec, JsonImage};
 use super::request::Request;
 use super::returned::{ReturnedColumns, RowVersion};
 use super::shape::StatementShape;
@@ -95,7 +95,7 @@ fn rewrite_delete<'e>(
     let mut delete = statement.clone();
     delete.and_where_option(guard::for_update_or_delete(request, shape));
     delete.returning(returned.returning_clause(returning_written, returning_old, None));
-    let event = EventSpec::for_all_rows(Operation::Delete, None);
+    let event = EventSpec::for_all_rows(Operation::Delete);
     RewrittenWrite::new(&SqlFragment::of(&delete, POSTGRES), returned, event)
 }
 
@@ -117,7 +117,7 @@ fn rewrite_insert<'e>(
             return rewrite_upsert(request, shape, statement, &parts, returned);
         }
     }
-    let event = EventSpec::for_all_rows(Operation::Insert, None);
+    let event = EventSpec::for_all_rows(Operation::Insert);
     Some(RewrittenWrite::new(&sql, returned, event))
 }
 
@@ -178,7 +178,7 @@ fn rewrite_upsert<'e>(
     };
     let updated = EventSpec {
         operation: Operation::Update,
-        changed: Some(upserted_fields(entity, assignments)),
+        changed: Some(Changed::Assigned(upserted_fields(entity, assignments))),
         row_filter: Some("\"hare_written\".\"was\" <> ''"),
         before: before_image.map(|image| image.read),
         changes,
@@ -273,17 +273,8 @@ fn rewrite_update<'e>(
     let guard = guard::for_update_or_delete(request, shape);
     let needs_before = entity.needs_old_rows();
     let mut returned = ReturnedColumns::new(entity, shape.mode);
-    if entity.payload == Payload::BeforeAndAfter {
-        returned.old = entity.image_columns().collect();
-    }
-    let changed = Some(updated_fields(entity, statement));
-    let mut event = EventSpec::for_all_rows(Operation::Update, changed);
-    if entity.skips_unchanged() {
-        returned.add(RowVersion::Written, entity.tracked_columns());
-        returned.add(RowVersion::Old, entity.tracked_columns());
-        let old = Fingerprints::of(entity, |column| returned.value(RowVersion::Old, column))?;
-        event.changes = Some(ChangeConditions::new(entity, &returned, &old)?);
-    }
+    let changed = Changed::Assigned(updated_fields(entity, statement));
+    let event = EventSpec::for_update(entity, &mut returned, changed)?;
     let unfiltered = without_condition(entity.table_ref.clone(), statement);
     let filter = RowFilter::of_update(statement, &unfiltered, POSTGRES);
 

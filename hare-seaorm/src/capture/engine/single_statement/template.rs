@@ -4,7 +4,7 @@ use sea_orm::Value;
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
-use crate::capture::sql::{PARAMETER_MARKER, SqlFragment};
+use crate::capture::sql::{PARAMETER_MARKER, SqlFragment, literal};
 use crate::error::Error;
 use crate::json::write_value;
 
@@ -78,7 +78,7 @@ impl Template {
         if text.contains(['\\', PARAMETER_MARKER]) {
             self.push_slot(Slot::Constant(text.to_owned()));
         } else {
-            self.push(&format!("'{}'", text.replace('\'', "''")));
+            self.push(&literal(text));
         }
     }
 
@@ -113,6 +113,25 @@ impl Template {
     fn push_slot(&mut self, slot: Slot) {
         self.text.push(PARAMETER_MARKER);
         self.slots.push(slot);
+    }
+
+    /// Returns the SQL with a literal or a PL/pgSQL variable for each placeholder, or `None` if it
+    /// has a parameter of a caller.
+    pub(super) fn into_plpgsql(self) -> Option<String> {
+        let mut parts = self.text.split(PARAMETER_MARKER);
+        let mut sql = parts.next()?.to_owned();
+        for (slot, part) in self.slots.iter().zip(parts) {
+            match slot {
+                Slot::CallerParameter(_) => return None,
+                Slot::Constant(text) => sql.push_str(&literal(text)),
+                Slot::Headers => sql.push_str("hare_headers"),
+                Slot::OccurredAt => sql.push_str("hare_occurred_at"),
+                Slot::IdHigh => sql.push_str("hare_id_high"),
+                Slot::IdLow => sql.push_str("hare_id_low"),
+            }
+            sql.push_str(part);
+        }
+        Some(sql)
     }
 
     /// Returns the SQL with a value for each placeholder. `parameters` are all values of the

@@ -9,7 +9,22 @@ use super::capturing_connection::{CapturingConnection, ReturnKind};
 use crate::capture::engine::run::Handled;
 use crate::capture::engine::uncaptured::StatementOutput;
 use crate::capture::entry::unprepared::announce;
+use crate::capture::triggers::session::RawContext;
 use crate::connection::{CallbackConn, Connection, Transaction, downcast_statement};
+
+/// Runs a raw statement on `$inner`, with the context headers for any capture triggers.
+macro_rules! run_raw {
+    ($capturing:expr, $inner:expr, $method:ident($statement:ident)) => {{
+        let conn = $capturing.conn();
+        let Some(context) = RawContext::of(conn, &$statement.sql) else {
+            return $inner.$method($statement).await;
+        };
+        let result = context.around(conn, $statement, |conn, statement| {
+            Box::pin(async move { conn.$method(statement).await })
+        });
+        result.await
+    }};
+}
 
 /// Implements `ConnectionTrait` for `$connection`.
 ///
@@ -35,23 +50,30 @@ macro_rules! impl_connection_trait {
             }
 
             async fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
-                self.$inner().execute_raw(statement).await
+                run_raw!($capturing(self), self.$inner(), execute_raw(statement))
             }
 
             async fn execute_unprepared(&self, sql: &str) -> Result<ExecResult, DbErr> {
-                announce($capturing(self).conn(), sql).await;
-                self.$inner().execute_unprepared(sql).await
+                let conn = $capturing(self).conn();
+                announce(conn, sql).await;
+                let Some(context) = RawContext::of(conn, sql) else {
+                    return self.$inner().execute_unprepared(sql).await;
+                };
+                let result = context.around(conn, sql.to_owned(), |conn, sql| {
+                    Box::pin(async move { conn.execute_unprepared(&sql).await })
+                });
+                result.await
             }
 
             async fn query_one_raw(
                 &self,
                 statement: Statement,
             ) -> Result<Option<QueryResult>, DbErr> {
-                self.$inner().query_one_raw(statement).await
+                run_raw!($capturing(self), self.$inner(), query_one_raw(statement))
             }
 
             async fn query_all_raw(&self, statement: Statement) -> Result<Vec<QueryResult>, DbErr> {
-                self.$inner().query_all_raw(statement).await
+                run_raw!($capturing(self), self.$inner(), query_all_raw(statement))
             }
 
             async fn execute<S: StatementBuilder>(

@@ -11,7 +11,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::table_name::TableName;
 use crate::capture::schema::foreign_keys::ParentChange;
-use crate::capture::sql::quoted_table;
+use crate::capture::sql::{literal, regclass};
 use crate::connection::{Conn, MysqlIndex};
 
 /// Returns true if `cause` is a delete, or assigns a primary key or unique column of `entity`.
@@ -177,10 +177,7 @@ pub(crate) fn no_cascade_condition(entity: &AnyEntity, cause: &ParentChange) -> 
             "k.confupdtype IN ('c', 'n', 'd') AND EXISTS (\
                 SELECT FROM pg_catalog.pg_attribute a WHERE a.attrelid = k.confrelid \
                 AND a.attnum = ANY (k.confkey) AND a.attname IN ({}))",
-            columns
-                .iter()
-                .map(|(name, _)| string_literal(name))
-                .join(", ")
+            columns.iter().map(|(name, _)| literal(name)).join(", ")
         ),
     };
     // PostgreSQL enforces a foreign key with triggers on the referenced table. Find the keys
@@ -200,13 +197,4 @@ pub(crate) fn no_cascade_condition(entity: &AnyEntity, cause: &ParentChange) -> 
          AND (SELECT k.confrelid = t.tgrelid AND {changes_children} \
          FROM pg_catalog.pg_constraint k WHERE k.oid = t.tgconstraint))"
     ))
-}
-
-/// Returns a PostgreSQL expression for the OID of the entity's table.
-fn regclass(entity: &AnyEntity) -> String {
-    format!("to_regclass({})", string_literal(&quoted_table(entity)))
-}
-
-fn string_literal(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
 }

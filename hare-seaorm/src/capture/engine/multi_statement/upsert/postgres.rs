@@ -11,7 +11,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::row::Row;
 use crate::capture::data::value_kind::ValueKind;
 use crate::capture::engine::emit::emit;
-use crate::capture::engine::find::{Reader, RowOrKey};
+use crate::capture::engine::find::RowOrKey;
 use crate::capture::engine::multi_statement::writer::Writer;
 use crate::capture::engine::outcome::Outcome;
 use crate::capture::engine::postgres::json::decodable_json_of;
@@ -27,18 +27,11 @@ pub(crate) async fn run(
     statement: &InsertStatement,
     assignments: &[Assignment],
 ) -> Result<Written<Outcome>, DbErr> {
-    let Reader {
-        conn,
-        entity,
-        whole_rows,
-    } = writer.reader();
+    let Writer { conn, entity, .. } = *writer;
     let needs_before_images = entity.needs_old_rows();
     let old_row = old_row_sql(entity, statement, assignments, needs_before_images);
 
-    let mut columns: Vec<Expr> = entity
-        .columns_to_read(whole_rows)
-        .map(|column| column.returning_expr(DbBackend::Postgres))
-        .collect();
+    let mut columns: Vec<Expr> = writer.inserted_columns().collect();
     let old_row_index = columns.len();
     columns.push(Expr::cust(old_row.returning));
     let mut statement = statement.clone();

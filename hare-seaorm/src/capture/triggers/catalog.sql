@@ -1,0 +1,66 @@
+-- $1 is the captured table, $2 the outbox, $3 the history table or NULL, and $4 the function.
+-- The result is the JSON form of `Table` in `catalog.rs`.
+WITH relation AS (
+  SELECT wanted.role, c.oid, c.relkind, c.relowner, c.relnamespace, c.relispartition, n.nspname,
+    concat('"', replace(n.nspname, '"', '""'), '"."', replace(c.relname, '"', '""'), '"') AS name,
+    (SELECT coalesce(json_object_agg(a.attname, json_build_object(
+        'type_schema', tn.nspname, 'type_name', t.typname,
+        'is_text', t.typcategory IN ('S', 'E'),
+        'is_generated', a.attgenerated <> '', 'is_virtual', a.attgenerated = 'v')), '{}')
+      FROM pg_catalog.pg_attribute a
+      JOIN pg_catalog.pg_type t ON t.oid = a.atttypid
+      JOIN pg_catalog.pg_namespace tn ON tn.oid = t.typnamespace
+      WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped) AS columns
+  FROM (VALUES ('table', $1), ('outbox', $2), ('history', $3)) AS wanted (role, name)
+  JOIN pg_catalog.pg_class c ON c.oid = to_regclass(wanted.name)
+  JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+), member AS (
+  SELECT c.oid, c.relname, c.relkind, c.oid = r.oid AS is_root
+  FROM relation r JOIN pg_catalog.pg_class c ON c.oid = ANY (
+    r.oid || ARRAY(SELECT CAST(relid AS oid) FROM pg_catalog.pg_partition_tree(r.oid)))
+  WHERE r.role = 'table'
+)
+SELECT CAST(json_build_object(
+  'name', r.name,
+  'schema', r.nspname,
+  'columns', r.columns,
+  'owner', pg_get_userbyid(r.relowner),
+  'is_owned', pg_has_role(r.relowner, 'USAGE'),
+  'obstacle', CASE
+    WHEN r.relkind NOT IN ('r', 'p') THEN 'is a view or a foreign table'
+    WHEN r.relispartition THEN 'is a partition of another table'
+    WHEN EXISTS (SELECT FROM member WHERE relkind = 'f') THEN 'has a foreign table as a partition'
+    WHEN r.relkind = 'r' AND EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhparent = r.oid)
+      THEN 'has inheritance children, which do not inherit triggers' END,
+  'outboxes', ARRAY(
+    SELECT json_build_object('name', o.name, 'columns', o.columns,
+      'is_writable', has_schema_privilege(r.relowner, o.relnamespace, 'USAGE')
+        AND has_any_column_privilege(r.relowner, o.oid, 'INSERT'),
+      'is_readable', has_table_privilege(o.oid, 'SELECT'))
+    FROM relation o WHERE o.role <> 'table' ORDER BY o.role DESC),
+  'function', (
+    SELECT json_build_object('body', f.prosrc,
+      'is_secured', f.prosecdef
+        AND coalesce('search_path=pg_catalog, pg_temp' = ANY (f.proconfig), false),
+      'is_granted', EXISTS (SELECT FROM aclexplode(coalesce(f.proacl, acldefault('f', f.proowner)))
+        WHERE grantee <> f.proowner))
+    FROM pg_catalog.pg_proc f WHERE f.proname = $4 AND f.pronargs = 0
+      AND f.pronamespace = r.relnamespace AND f.proowner = r.relowner),
+  'triggers', ARRAY(
+    SELECT json_build_object('name', t.tgname, 'kind', t.tgtype, 'is_on_root', m.is_root,
+      'is_enabled', t.tgenabled IN ('O', 'A'), 'function', ARRAY[fn.nspname, f.proname])
+    FROM member m
+    JOIN pg_catalog.pg_trigger t ON t.tgrelid = m.oid
+    JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid
+    JOIN pg_catalog.pg_namespace fn ON fn.oid = f.pronamespace
+    WHERE starts_with(t.tgname, '0_hare') AND starts_with(f.proname, 'hare_capture_')),
+  'new_partitions', ARRAY(
+    SELECT m.relname FROM member m WHERE NOT m.is_root AND m.relkind = 'r' AND NOT EXISTS (
+      SELECT FROM pg_catalog.pg_trigger t JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid
+      WHERE t.tgrelid = m.oid AND t.tgname = '0_hare_truncate'
+        AND f.proname = $4 AND f.pronamespace = r.relnamespace)
+    ORDER BY 1),
+  'is_switched_off', current_setting('session_replication_role') = 'replica'
+    OR CAST(nullif(current_setting('hare_seaorm.triggers', true), '') AS boolean) IS FALSE
+) AS text)
+FROM relation r WHERE r.role = 'table'

@@ -1,0 +1,208 @@
+//! The DDL that creates, updates or drops the triggers of one table.
+//!
+//! A script is one idempotent `DO` block, so it is atomic on a pool, behind a pooler and in `psql`.
+
+use std::time::Duration;
+
+use itertools::Itertools;
+
+use super::catalog::Table;
+use super::function::{Function, VARIABLES};
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::engine::mark::{self, ANNOUNCED_ROWS, MARK};
+use crate::capture::sql::literal;
+
+/// The advisory lock that serializes scripts: `haretrig` in ASCII.
+const LOCK_KEY: i64 = i64::from_be_bytes(*b"haretrig");
+
+// The bits of `pg_trigger.tgtype`:
+// <https://github.com/postgres/postgres/blob/master/src/include/catalog/pg_trigger.h>.
+const ROW: u8 = 1;
+const BEFORE: u8 = 2;
+const INSERT: u8 = 4;
+const DELETE: u8 = 8;
+const UPDATE: u8 = 16;
+const TRUNCATE: u8 = 32;
+
+/// A trigger that the entity's table needs.
+struct Trigger {
+    /// Triggers fire in the order of their names, and the row trigger must precede any that writes
+    /// the row again (<https://www.postgresql.org/docs/current/sql-createtrigger.html>).
+    name: &'static str,
+    kind: u8,
+    /// The part of `CREATE TRIGGER` between the name and `EXECUTE`.
+    definition: String,
+}
+
+fn triggers(entity: &AnyEntity, table: &Table) -> Vec<Trigger> {
+    let (name, operations) = (&table.name, entity.operations);
+    let (events, bits): (Vec<&str>, Vec<u8>) = [
+        operations.insert.then_some(("INSERT", INSERT)),
+        operations.update.then_some(("UPDATE", UPDATE)),
+        operations.delete.then_some(("DELETE", DELETE)),
+    ]
+    .into_iter()
+    .flatten()
+    .unzip();
+    // `WHEN` only saves the call for the usual mark. The function checks the mark again.
+    let mark = mark::value(&[format!("CAST({} AS regclass)", literal(name))]);
+    let rows = Trigger {
+        name: "0_hare",
+        kind: ROW | bits.iter().sum::<u8>(),
+        definition: format!(
+            "AFTER {} ON {name} FOR EACH ROW WHEN (pg_trigger_depth() > 0 \
+             OR current_setting('{MARK}', true) IS DISTINCT FROM {mark})",
+            events.join(" OR ")
+        ),
+    };
+    let generic_insert = operations.insert.then(|| Trigger {
+        name: "0_hare_insert",
+        kind: INSERT,
+        definition: format!(
+            "AFTER INSERT ON {name} WHEN (current_setting('{ANNOUNCED_ROWS}', true) <> '')"
+        ),
+    });
+    let truncate = operations.delete.then(|| Trigger {
+        name: "0_hare_truncate",
+        kind: BEFORE | TRUNCATE,
+        definition: format!("BEFORE TRUNCATE ON {name}"),
+    });
+    itertools::chain!([rows], generic_insert, truncate).collect()
+}
+
+/// Returns true if `table` has its function and exactly the triggers that `entity` needs.
+pub(super) fn is_complete(entity: &AnyEntity, table: &Table) -> bool {
+    let function = table.qualified_function(entity);
+    let installed = table
+        .root_triggers()
+        .filter(|trigger| trigger.qualified_function() == function)
+        .map(|trigger| (trigger.name.as_str(), trigger.kind));
+    let needed = triggers(entity, table);
+    let needed = needed.iter().map(|trigger| (trigger.name, trigger.kind));
+    table.function.is_some() && installed.sorted().eq(needed)
+}
+
+/// Returns a script that drops the table's function, and with it all its triggers.
+pub(super) fn remove(entity: &AnyEntity, table: &Table, lock_timeout: Duration) -> String {
+    block(&drop_functions(entity, table), lock_timeout)
+}
+
+/// Returns a script that installs `function`. It locks the table against writes only if the
+/// triggers themselves have to be created.
+pub(super) fn install(
+    entity: &AnyEntity,
+    table: &Table,
+    function: &Function,
+    lock_timeout: Duration,
+) -> String {
+    let name = format!("{}()", table.qualified_function(entity));
+    let mut steps = vec![create_function(&name, function), secure(&name, table)];
+    if !is_complete(entity, table) || table.triggers.iter().any(|trigger| !trigger.is_enabled) {
+        steps.insert(0, drop_functions(entity, table));
+        steps.extend(triggers(entity, table).iter().map(|trigger| {
+            let (trigger, definition) = (trigger.name, &trigger.definition);
+            format!("CREATE TRIGGER \"{trigger}\" {definition} EXECUTE FUNCTION {name};")
+        }));
+    }
+    if entity.operations.delete {
+        steps.push(cover_partitions(&name, table));
+    }
+    steps.push(format!("{};", function.dry_run));
+    block(&steps.join("\n"), lock_timeout)
+}
+
+/// Also drops the function that a renamed table had under its former name.
+fn drop_functions(entity: &AnyEntity, table: &Table) -> String {
+    let mut names = vec![table.qualified_function(entity)];
+    for trigger in table.root_triggers() {
+        names.push(trigger.qualified_function());
+    }
+    let names = names.iter().unique().join("(), ");
+    format!("DROP FUNCTION IF EXISTS {names}() CASCADE;")
+}
+
+/// The body is parsed in the writer's session, so the function fixes the settings that affect its
+/// meaning (<https://www.postgresql.org/docs/current/sql-createfunction.html>, "Writing SECURITY
+/// DEFINER Functions Safely"). Without a generic plan, PostgreSQL may plan the event of every row.
+fn create_function(name: &str, function: &Function) -> String {
+    format!(
+        "CREATE OR REPLACE FUNCTION {name} RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
+SET search_path = pg_catalog, pg_temp SET standard_conforming_strings = on
+SET plan_cache_mode = force_generic_plan{} AS {};",
+        function.settings,
+        dollar_quoted(&function.body())
+    )
+}
+
+/// Gives the function to the table's owner, and revokes `EXECUTE` from all other roles, including
+/// those with default privileges.
+///
+/// The owner needs `EXECUTE` to add partitions. It also controls the column types and their casts,
+/// which must not run with the privileges of an administrator who installs the triggers.
+fn secure(function: &str, table: &Table) -> String {
+    format!(
+        "EXECUTE format('ALTER FUNCTION %s OWNER TO %s', {function},
+  (SELECT CAST(relowner AS regrole) FROM pg_class WHERE oid = to_regclass({table})));
+FOR hare_name IN SELECT 'PUBLIC' UNION SELECT CAST(CAST(grantee AS regrole) AS text)
+  FROM pg_proc, aclexplode(proacl)
+  WHERE oid = to_regprocedure({function}) AND grantee NOT IN (0, proowner)
+LOOP
+  EXECUTE format('REVOKE ALL ON FUNCTION %s FROM %s CASCADE', {function}, hare_name);
+END LOOP;",
+        function = literal(function),
+        table = literal(&table.name)
+    )
+}
+
+/// Adds the `TRUNCATE` trigger to the partitions that lack it.
+fn cover_partitions(function: &str, table: &Table) -> String {
+    format!(
+        "FOR hare_name IN SELECT relid FROM pg_partition_tree(to_regclass({table}))
+  WHERE isleaf AND NOT EXISTS (SELECT FROM pg_trigger
+    WHERE tgrelid = relid AND tgname = '0_hare_truncate' AND tgfoid = to_regprocedure({function}))
+LOOP
+  EXECUTE format('DROP TRIGGER IF EXISTS \"0_hare_truncate\" ON %s', hare_name);
+  EXECUTE format('CREATE TRIGGER \"0_hare_truncate\" BEFORE TRUNCATE ON %s EXECUTE FUNCTION %s',
+    hare_name, {function});
+END LOOP;",
+        function = literal(function),
+        table = literal(&table.name)
+    )
+}
+
+/// Wraps `steps` in a block that restores the settings that it changes, because it may run in the
+/// caller's transaction.
+fn block(steps: &str, lock_timeout: Duration) -> String {
+    // Zero would disable the timeout.
+    let milliseconds = i32::try_from(lock_timeout.as_millis().max(1)).unwrap_or(i32::MAX);
+    let body = format!(
+        "
+#variable_conflict use_variable
+DECLARE
+  hare_path text := current_setting('search_path');
+  hare_timeout text := current_setting('lock_timeout');
+  hare_messages text := current_setting('client_min_messages');
+  hare_name text;
+  {VARIABLES}
+BEGIN
+SET LOCAL search_path = pg_catalog, pg_temp;
+SET LOCAL lock_timeout = {milliseconds};
+SET LOCAL client_min_messages = warning;
+PERFORM pg_advisory_xact_lock({LOCK_KEY});
+{steps}
+PERFORM set_config('search_path', hare_path, true), set_config('lock_timeout', hare_timeout, true),
+  set_config('client_min_messages', hare_messages, true);
+END
+"
+    );
+    format!("DO {};\n", dollar_quoted(&body))
+}
+
+/// Quotes `text`, which must end with a line break, with a tag that it does not contain.
+fn dollar_quoted(text: &str) -> String {
+    let mut tag = "$hare$".to_owned();
+    while text.contains(&tag) {
+        tag.insert(1, '_');
+    }
+    format!("{tag}{text}{tag}")
+}

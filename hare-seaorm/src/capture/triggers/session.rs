@@ -1,0 +1,129 @@
+//! The transaction-local settings that control the triggers: the off switch and the headers.
+
+use std::sync::LazyLock;
+
+use futures_util::future::BoxFuture;
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
+
+use crate::capture::schema::registry;
+use crate::connection::{Conn, ExclusiveConn, Kind, unknown_connection};
+use crate::context;
+use crate::error::{Error, is_aborted};
+
+/// The header that identifies an event of a trigger. Its value is `trigger`.
+pub const ORIGIN_HEADER: &str = "hare-outbox-origin";
+
+/// The start of the header names that a session cannot set, in any letter case.
+pub(super) const RESERVED_PREFIX: &str = "hare-outbox-";
+
+/// The Boolean setting that switches the triggers off.
+pub(super) const SWITCH: &str = "hare_seaorm.triggers";
+
+/// The setting in which a session supplies headers, as a JSON object.
+pub(super) const HEADERS: &str = "hare_seaorm.headers";
+
+/// Like [`HEADERS`], but set by the library, and with a lower precedence.
+pub(super) const CONTEXT: &str = "hare_seaorm.context";
+
+/// Switches the triggers off until `transaction` ends, so that its raw SQL produces no events. The
+/// library still captures the writes that it runs itself.
+///
+/// It runs `SET LOCAL hare_seaorm.triggers = off` on PostgreSQL, and nothing on other databases. In
+/// a nested transaction, the setting lasts until the outermost one ends, unless the nested one is
+/// rolled back.
+///
+/// # Errors
+/// Returns [`Error::Unsupported`] if `transaction` is a PostgreSQL pool, and [`Error::Database`] if
+/// the statement fails.
+///
+/// # Cancel safety
+/// If cancelled, the triggers may already be off.
+#[doc(alias = "off switch", alias = "suppress", alias = "skip")]
+pub async fn disable_for<C: ConnectionTrait>(transaction: &C) -> Result<(), Error> {
+    let conn = Conn::new(transaction);
+    if conn.backend() != DbBackend::Postgres || conn.is_mock() {
+        return Ok(());
+    }
+    match conn.kind() {
+        Kind::Pool(_) => Err(Error::unsupported(
+            "disabling capture triggers on a pool",
+            "the setting lasts for one transaction; pass the transaction that runs the writes",
+        )),
+        Kind::Unknown(type_name) => Err(unknown_connection(type_name)),
+        Kind::Transaction(_) | Kind::CapturingTransaction(_) => conn
+            .execute_unprepared(&format!("SET LOCAL {SWITCH} = off"))
+            .await
+            .map(drop)
+            .map_err(|source| Error::database("disabling capture triggers", source)),
+    }
+}
+
+/// The headers of `with_context` for one raw statement, as a JSON object.
+pub(crate) struct RawContext(String);
+
+impl RawContext {
+    /// Returns the current headers if `sql` may fire a trigger and `conn` can pass them to it.
+    pub(crate) fn of(conn: Conn<'_>, sql: &str) -> Option<Self> {
+        static IS_USED: LazyLock<bool> =
+            LazyLock::new(|| registry::all().any(|entity| entity.has_triggers));
+        let is_exclusive = match conn.kind() {
+            Kind::CapturingTransaction(_) => true,
+            // The statement comes from a callback of a captured write.
+            Kind::Transaction(_) => conn.depth() > 0,
+            Kind::Pool(_) | Kind::Unknown(_) => false,
+        };
+        if !*IS_USED || !is_exclusive || conn.backend() != DbBackend::Postgres || conn.is_mock() {
+            return None;
+        }
+        let mut headers = context::headers();
+        headers.retain(|name| !name.to_ascii_lowercase().starts_with(RESERVED_PREFIX));
+        (!headers.is_empty() && may_write(sql)).then(|| Self(headers.to_json()))
+    }
+
+    /// Sets the headers, calls `run` with `input` and clears them again. If they stayed set, a
+    /// later statement in another context would get them.
+    pub(crate) async fn around<I, T>(
+        self,
+        conn: Conn<'_>,
+        input: I,
+        run: for<'c> fn(Conn<'c>, I) -> BoxFuture<'c, Result<T, DbErr>>,
+    ) -> Result<T, DbErr> {
+        let exclusive = ExclusiveConn::acquire(conn).await?;
+        let conn = exclusive.conn();
+        let mut on_cancel = ClearOnDrop(Some(&exclusive));
+        let result = match conn.execute_raw(set_context(&self.0)).await {
+            // In an aborted transaction, the SQL may start by rolling back to a savepoint.
+            Err(error) if !is_aborted(&error) => Err(error),
+            _ => run(conn, input).await,
+        };
+        let cleared = conn.execute_raw(set_context("")).await;
+        on_cancel.0 = None;
+        result.and_then(|value| cleared.map(|_| value))
+    }
+}
+
+struct ClearOnDrop<'a>(Option<&'a ExclusiveConn<'a>>);
+
+impl Drop for ClearOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some(exclusive) = self.0 {
+            exclusive.execute_detached(set_context(""));
+        }
+    }
+}
+
+fn set_context(headers: &str) -> Statement {
+    let sql = format!("SELECT set_config('{CONTEXT}', $1, true)");
+    Statement::from_sql_and_values(DbBackend::Postgres, sql, [headers.into()])
+}
+
+/// Returns false for SQL that cannot write rows. `SET TRANSACTION` must not follow a query, and a
+/// `SAVEPOINT` must not save the headers. A `SELECT` can write through a function.
+fn may_write(sql: &str) -> bool {
+    const COMMANDS: [&str; 10] = [
+        "call", "copy", "delete", "do", "execute", "insert", "merge", "select", "truncate",
+        "update",
+    ];
+    sql.split(|c: char| !c.is_alphanumeric() && c != '_')
+        .any(|word| COMMANDS.iter().any(|c| c.eq_ignore_ascii_case(word)))
+}

@@ -1,0 +1,222 @@
+//! Installs, refreshes and removes the triggers.
+
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use itertools::Itertools;
+use sea_orm::{ConnectionTrait, DbBackend};
+
+use super::catalog::{StoredColumn, Table};
+use super::function::Function;
+use super::script;
+use super::status::{Status, refusal};
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::schema::registry;
+use crate::connection::{Conn, attribution};
+use crate::error::{ConfigError, Error, is_retryable};
+
+/// Installs the triggers of every entity that sets `triggers`, and refreshes existing ones.
+///
+/// First deploy the option to every process that writes these entities. The writes of a process
+/// without it get two events.
+pub fn install() -> Setup {
+    Setup::new(Action::Install)
+}
+
+/// Updates the installed triggers to match the entities and their tables. Run it after every
+/// `Migrator::up`.
+///
+/// It also restores triggers that were dropped or disabled, but installs none for an entity that
+/// never had them. If the triggers are current, it blocks no write and needs no privilege.
+pub fn refresh() -> Setup {
+    Setup::new(Action::Refresh)
+}
+
+/// Removes the triggers from the tables of all captured entities, with or without the option.
+///
+/// Run it before you deploy a version that lacks the option.
+#[doc(alias = "uninstall")]
+pub fn remove() -> Setup {
+    Setup::new(Action::Remove)
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Action {
+    Install,
+    Refresh,
+    Remove,
+}
+
+/// A change to the capture triggers, from [`install`], [`refresh`] or [`remove`].
+///
+/// If you call [`outbox::set_wakeup`](crate::outbox::set_wakeup), do so first. The triggers then
+/// notify a `ListenNotifyWakeup` too.
+#[derive(Debug, Clone)]
+#[must_use = "nothing happens until you call `run` or `sql`"]
+pub struct Setup {
+    action: Action,
+    entities: Vec<&'static AnyEntity>,
+    lock_timeout: Duration,
+}
+
+/// The change to one table.
+struct Step {
+    entity: &'static AnyEntity,
+    script: String,
+    /// Whether the script only makes sessions compile the function again.
+    is_reload: bool,
+}
+
+impl Setup {
+    fn new(action: Action) -> Self {
+        let entities = registry::all()
+            .filter(|entity| entity.has_triggers || action == Action::Remove)
+            .sorted_by_key(|entity| (&entity.table, !entity.has_triggers, &entity.label));
+        Self {
+            action,
+            entities: entities.collect(),
+            lock_timeout: Duration::from_secs(2),
+        }
+    }
+
+    /// Keeps only the entities for whose label, such as `library.Loan`, `is_wanted` returns true.
+    pub fn only(mut self, is_wanted: impl Fn(&str) -> bool) -> Self {
+        self.entities.retain(|entity| is_wanted(&entity.label));
+        self
+    }
+
+    /// Sets how long to wait for each lock. Other statements on the table can be blocked for as
+    /// long. The default is 2 s, and the minimum is 1 ms.
+    pub fn lock_timeout(mut self, timeout: Duration) -> Self {
+        self.lock_timeout = timeout;
+        self
+    }
+
+    /// Applies the change, and returns the labels of the entities whose triggers have changed.
+    ///
+    /// The role must own the tables. Each table changes atomically, and on a pool in its own
+    /// transaction. It is safe to repeat the call, and to run it in several processes at once.
+    ///
+    /// # Errors
+    /// - [`Error::Config`] lists the entities that cannot have triggers. Nothing has changed.
+    /// - [`Error::Retryable`] names a table that could not be locked in time.
+    /// - [`Error::Database`] if a statement fails for another reason.
+    ///
+    /// # Cancel safety
+    /// If cancelled, some tables may already have changed.
+    pub async fn run<C: ConnectionTrait>(&self, db: &C) -> Result<Vec<String>, Error> {
+        self.apply(Conn::new(db)).boxed().await
+    }
+
+    /// Returns the SQL that [`run`](Self::run) would execute, and changes nothing. It is empty if
+    /// there is nothing to do.
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] or [`Error::Database`], like `run`.
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe, because it only reads.
+    #[doc(alias = "dry run", alias = "print")]
+    pub async fn sql<C: ConnectionTrait>(&self, db: &C) -> Result<String, Error> {
+        let steps = self.plan(Conn::new(db)).boxed().await?;
+        Ok(steps.into_iter().map(|step| step.script).collect())
+    }
+
+    async fn apply(&self, conn: Conn<'_>) -> Result<Vec<String>, Error> {
+        let mut changed = Vec::new();
+        for step in self.plan(conn).await? {
+            let table = &step.entity.table;
+            match attribution::as_library(conn.execute_unprepared(&step.script)).await {
+                Ok(_) if step.is_reload => {}
+                Ok(_) => changed.push(step.entity.label.clone()),
+                Err(source) if is_retryable(&source) => {
+                    return Err(Error::Retryable {
+                        what: "changing capture triggers",
+                        reason: format!(
+                            "`{table}` could not be locked within {:?}; try again, or raise \
+                             `lock_timeout`",
+                            self.lock_timeout
+                        ),
+                        source: Some(source),
+                    });
+                }
+                Err(source) => return Err(Error::database("changing capture triggers", source)),
+            }
+        }
+        Ok(changed)
+    }
+
+    async fn plan(&self, conn: Conn<'_>) -> Result<Vec<Step>, Error> {
+        if conn.backend() != DbBackend::Postgres || conn.is_mock() {
+            return Ok(Vec::new());
+        }
+        let mut problems = Vec::new();
+        let mut tables: Vec<(&'static AnyEntity, Table)> = Vec::new();
+        for &entity in &self.entities {
+            let table = Table::read(conn, entity)
+                .await
+                .map_err(|source| Error::database("reading capture triggers", source))?;
+            let is_install = self.action == Action::Install;
+            match table {
+                Some(table) if is_install || table.was_installed() => tables.push((entity, table)),
+                None if is_install => {
+                    let reason = format!(
+                        "`{}` is missing: run the application's migrations first, or exclude the \
+                         entity with `only`",
+                        entity.table
+                    );
+                    problems.push(refusal(entity, &reason));
+                }
+                _ => {}
+            }
+        }
+        // A renamed table goes first. It drops its old function, whose name a new table may need.
+        tables.sort_by_key(|(_, table)| (table.function.is_some(), table.name.clone()));
+        let mut steps = Vec::new();
+        for sharing in tables.chunk_by(|(_, a), (_, b)| a.name == b.name) {
+            match self.step(sharing) {
+                Ok(step) => steps.extend(step),
+                Err(problem) => problems.push(problem),
+            }
+        }
+        ConfigError::check(problems)?;
+        Ok(steps)
+    }
+
+    /// Plans the change to the table that all of `sharing` are declared on, or returns a problem.
+    fn step(&self, sharing: &[(&'static AnyEntity, Table)]) -> Result<Option<Step>, String> {
+        let (entity, table) = &sharing[0];
+        if self.action == Action::Remove {
+            return Ok(Some(Step {
+                entity,
+                script: script::remove(entity, table, self.lock_timeout),
+                is_reload: false,
+            }));
+        }
+        let generate =
+            |entity, table| Function::new(entity, table).map_err(|reason| refusal(entity, &reason));
+        let function = generate(entity, table)?;
+        for (other, table) in &sharing[1..] {
+            if generate(other, table)?.logic != function.logic {
+                let reason = format!(
+                    "`{}` has them on the same table: set `triggers` on only one of them",
+                    entity.label
+                );
+                return Err(refusal(other, &reason));
+            }
+        }
+        let is_current = matches!(
+            Status::of(entity, table, &function),
+            Status::Working { warnings } if warnings.is_empty()
+        );
+        // A migration may have replaced an enum with a new type of the same name. Open sessions
+        // keep their plans for the old type until the function is replaced.
+        let needs_reload =
+            table.is_owned && table.columns.values().any(StoredColumn::has_custom_type);
+        Ok((!is_current || needs_reload).then(|| Step {
+            entity,
+            script: script::install(entity, table, &function, self.lock_timeout),
+            is_reload: is_current,
+        }))
+    }
+}

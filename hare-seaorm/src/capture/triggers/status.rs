@@ -1,0 +1,129 @@
+//! Compares the installed triggers with those that an entity needs.
+
+use std::any::TypeId;
+
+use sea_orm::{DbBackend, DbErr};
+
+use super::catalog::Table;
+use super::function::{Function, check_declaration, split_body};
+use super::script::is_complete;
+use super::session::SWITCH;
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::schema::registry;
+use crate::connection::Conn;
+
+const REFRESH: &str = "run `capture::triggers::refresh`";
+
+/// The state of an entity's triggers. Each message names the fix.
+pub(crate) enum Status {
+    /// The triggers are enabled and current.
+    Working { warnings: Vec<String> },
+    /// There are no triggers, as during a rollout or on another database.
+    Absent(String),
+    /// The triggers can lose events or fail writes, or the entity cannot have any.
+    Broken(String),
+}
+
+impl Status {
+    /// Inspects the triggers of an entity that sets the option.
+    pub(crate) async fn read(conn: Conn<'_>, entity: &AnyEntity) -> Result<Self, DbErr> {
+        let label = &entity.label;
+        if let Err(reason) = check_declaration(entity) {
+            return Ok(Self::Broken(refusal(entity, &reason)));
+        }
+        if conn.backend() != DbBackend::Postgres {
+            return Ok(Self::Absent(format!(
+                "`{label}` sets `triggers`, which needs PostgreSQL, so raw SQL produces no events \
+                 on this database"
+            )));
+        }
+        let Some(table) = Table::read(conn, entity).await? else {
+            return Ok(Self::not_installed(entity));
+        };
+        let status = match Function::new(entity, &table) {
+            Ok(function) => Self::of(entity, &table, &function),
+            Err(reason) => Self::Broken(refusal(entity, &reason)),
+        };
+        Ok(match status {
+            Self::Working { .. } if table.is_switched_off => Self::Broken(format!(
+                "the capture triggers of `{label}` are switched off in this session: reset \
+                 `{SWITCH}` and `session_replication_role`, and set them only with `SET LOCAL`"
+            )),
+            status => status,
+        })
+    }
+
+    fn not_installed(entity: &AnyEntity) -> Self {
+        Self::Absent(format!(
+            "the capture triggers of `{}` are not installed, so raw SQL produces no events: run \
+             `capture::triggers::install` once every process has the `triggers` option",
+            entity.label
+        ))
+    }
+
+    pub(super) fn of(entity: &AnyEntity, table: &Table, needed: &Function) -> Self {
+        let message = |state: &str| {
+            let label = &entity.label;
+            format!("the capture triggers of `{label}` {state}: {REFRESH}")
+        };
+        let stale = || {
+            Self::Broken(message(
+                "are stale, so raw SQL can fail or produce outdated events",
+            ))
+        };
+        if !table.was_installed() {
+            return Self::not_installed(entity);
+        }
+        if table.triggers.iter().any(|trigger| !trigger.is_enabled) {
+            return Self::Broken(message("are disabled, so raw SQL can lack events"));
+        }
+        let Some(installed) = &table.function else {
+            return stale();
+        };
+        let (logic, notification) = split_body(&installed.body);
+        if logic != needed.logic || !installed.is_secured {
+            return stale();
+        }
+        if !is_complete(entity, table) {
+            return Self::Broken(message("are missing, so raw SQL can lack events"));
+        }
+        let mut warnings = Vec::new();
+        if entity.operations.delete && !table.new_partitions.is_empty() {
+            let names = table.new_partitions.join("`, `");
+            warnings.push(message(&format!(
+                "miss a direct `TRUNCATE` of the new partition `{names}`"
+            )));
+        }
+        if notification != needed.notification {
+            warnings.push(message(
+                "do not notify this process's wakeup, so their events wait for a poll",
+            ));
+        }
+        if installed.is_granted {
+            warnings.push(message("have a function that other roles can execute"));
+        }
+        Self::Working { warnings }
+    }
+}
+
+pub(super) fn refusal(entity: &AnyEntity, reason: &str) -> String {
+    let label = &entity.label;
+    format!("`{label}` cannot have capture triggers, because {reason}")
+}
+
+/// Returns the entities that set the option and write to the outbox entity `outbox`.
+pub(crate) fn entities_of(outbox: TypeId, backend: DbBackend) -> Vec<&'static AnyEntity> {
+    registry::all()
+        .filter(|entity| entity.outbox.id == outbox && entity.uses_triggers(backend))
+        .collect()
+}
+
+/// Returns the findings for a starting relay. It skips an entity whose table is in another
+/// database.
+pub(crate) async fn findings(conn: Conn<'_>, entity: &AnyEntity) -> Result<Vec<String>, DbErr> {
+    Ok(match Status::read(conn, entity).await? {
+        Status::Working { warnings } => warnings,
+        _ if Table::read(conn, entity).await?.is_none() => Vec::new(),
+        Status::Absent(message) | Status::Broken(message) => vec![message],
+    })
+}
