@@ -8,8 +8,11 @@ use sha2::{Digest, Sha256};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::trigger_event::Target;
-use crate::capture::sql::{MAX_IDENTIFIER_LEN, quoted, quoted_table};
+use crate::capture::sql::{MAX_IDENTIFIER_LEN, literal, quoted, quoted_table};
 use crate::connection::Conn;
+
+/// The name of the row trigger.
+pub(super) const ROW_TRIGGER: &str = "0_hare";
 
 /// A captured table.
 #[derive(Deserialize)]
@@ -17,17 +20,15 @@ pub(super) struct Table {
     /// Quoted and qualified.
     pub(super) name: String,
     schema: String,
-    pub(super) columns: BTreeMap<String, StoredColumn>,
+    columns: BTreeMap<String, StoredColumn>,
     pub(super) owner: String,
-    /// Whether the current role has the owner's privileges.
-    pub(super) is_owned: bool,
     /// Why triggers cannot see all writes, as the predicate of a sentence.
     pub(super) obstacle: Option<String>,
     /// The outbox and then the history table, if they exist.
     pub(super) outboxes: Vec<Outbox>,
     /// The function called [`function_name`]. One that another role owns is not trusted.
     pub(super) function: Option<InstalledFunction>,
-    /// The library's triggers on the table and its partitions.
+    /// The library's triggers on the table and its partitions, except those of a parent table.
     pub(super) triggers: Vec<InstalledTrigger>,
     /// The partitions without a `TRUNCATE` trigger, which they do not inherit.
     pub(super) new_partitions: Vec<String>,
@@ -111,14 +112,29 @@ impl Table {
             .map_err(|error| DbErr::Json(error.to_string()))
     }
 
+    /// Returns the column that `name` refers to in SQL, which truncates a long name.
+    pub(super) fn column(&self, name: &str) -> Option<&StoredColumn> {
+        self.columns
+            .get(&name[..name.floor_char_boundary(MAX_IDENTIFIER_LEN)])
+    }
+
+    /// Returns a constant for the table's OID. A cached plan that contains it depends on the table.
+    pub(super) fn regclass(&self) -> String {
+        format!("CAST({} AS regclass)", literal(&self.name))
+    }
+
     pub(super) fn root_triggers(&self) -> impl Iterator<Item = &InstalledTrigger> {
         self.triggers.iter().filter(|trigger| trigger.is_on_root)
     }
 
     /// Returns true if triggers were installed and not removed. A renamed table keeps its triggers,
-    /// and a table that was dropped and created again keeps its function.
+    /// and a table that was dropped and created again keeps its function. Only the row trigger
+    /// counts, because a detached partition keeps its parent's `TRUNCATE` trigger.
     pub(super) fn was_installed(&self) -> bool {
-        self.function.is_some() || self.root_triggers().next().is_some()
+        self.function.is_some()
+            || self
+                .root_triggers()
+                .any(|trigger| trigger.name == ROW_TRIGGER)
     }
 
     /// Returns the name that the table's trigger function should have.

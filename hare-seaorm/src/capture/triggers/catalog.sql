@@ -1,7 +1,8 @@
 -- $1 is the captured table, $2 the outbox, $3 the history table or NULL, and $4 the function.
 -- The result is the JSON form of `Table` in `catalog.rs`.
-WITH relation AS (
-  SELECT wanted.role, c.oid, c.relkind, c.relowner, c.relnamespace, c.relispartition, n.nspname,
+WITH RECURSIVE relation AS (
+  SELECT wanted.role, c.oid, c.relname, c.relkind, c.relowner, c.relnamespace, c.relispartition,
+    n.nspname,
     concat('"', replace(n.nspname, '"', '""'), '"."', replace(c.relname, '"', '""'), '"') AS name,
     (SELECT coalesce(json_object_agg(a.attname, json_build_object(
         'type_schema', tn.nspname, 'type_name', t.typname,
@@ -15,17 +16,18 @@ WITH relation AS (
   JOIN pg_catalog.pg_class c ON c.oid = to_regclass(wanted.name)
   JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 ), member AS (
-  SELECT c.oid, c.relname, c.relkind, c.oid = r.oid AS is_root
-  FROM relation r JOIN pg_catalog.pg_class c ON c.oid = ANY (
-    r.oid || ARRAY(SELECT CAST(relid AS oid) FROM pg_catalog.pg_partition_tree(r.oid)))
-  WHERE r.role = 'table'
+  -- `pg_partition_tree` would wait for a lock on each partition, without a timeout.
+  SELECT oid, relname, relkind, true AS is_root FROM relation WHERE role = 'table'
+  UNION ALL
+  SELECT c.oid, c.relname, c.relkind, false FROM member m
+  JOIN pg_catalog.pg_inherits i ON i.inhparent = m.oid AND m.relkind = 'p'
+  JOIN pg_catalog.pg_class c ON c.oid = i.inhrelid
 )
 SELECT CAST(json_build_object(
   'name', r.name,
   'schema', r.nspname,
   'columns', r.columns,
   'owner', pg_get_userbyid(r.relowner),
-  'is_owned', pg_has_role(r.relowner, 'USAGE'),
   'obstacle', CASE
     WHEN r.relkind NOT IN ('r', 'p') THEN 'is a view or a foreign table'
     WHEN r.relispartition THEN 'is a partition of another table'
@@ -53,7 +55,8 @@ SELECT CAST(json_build_object(
     JOIN pg_catalog.pg_trigger t ON t.tgrelid = m.oid
     JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid
     JOIN pg_catalog.pg_namespace fn ON fn.oid = f.pronamespace
-    WHERE starts_with(t.tgname, '0_hare') AND starts_with(f.proname, 'hare_capture_')),
+    WHERE starts_with(t.tgname, '0_hare') AND starts_with(f.proname, 'hare_capture_')
+      AND (t.tgparentid = 0 OR NOT m.is_root)),
   'new_partitions', ARRAY(
     SELECT m.relname FROM member m WHERE NOT m.is_root AND m.relkind = 'r' AND NOT EXISTS (
       SELECT FROM pg_catalog.pg_trigger t JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid

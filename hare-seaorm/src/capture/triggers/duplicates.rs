@@ -71,10 +71,14 @@ impl Event {
             (false, true) => (&other.envelope, &self.envelope),
             _ => return false,
         };
-        // Two updates can only be compared by a value that changed.
+        // Two updates can only be compared by a value that the library assigned and that changed.
+        let assigned = library["changed"].as_array().map_or(&[][..], Vec::as_slice);
         let is_comparable = trigger["changed"].as_array().is_none_or(|fields| {
-            let mut fields = fields.iter().filter_map(Value::as_str);
-            fields.any(|field| trigger["after"].get(field).is_some())
+            fields
+                .iter()
+                .filter(|field| assigned.contains(field))
+                .filter_map(Value::as_str)
+                .any(|field| trigger["after"].get(field).is_some())
         });
         is_comparable
             && (self.created_at - other.created_at).abs() < TimeDelta::seconds(1)

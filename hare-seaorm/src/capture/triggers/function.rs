@@ -52,9 +52,13 @@ impl Function {
             insert_event(entity, &target, operation, from)
                 .ok_or_else(|| format!("only Rust can encode its events: {OPT_OUT}"))
         };
+        // PL/pgSQL caches the column types of `old` and `new` in its plans. With this condition,
+        // `ALTER TABLE` invalidates a plan, for example if it replaces an enum.
+        let depends_on_table = format!("{} IS NOT NULL", table.regclass());
+        let differs = |column| format!("{depends_on_table} AND {}", differs(column));
         let if_captured = |operation: Operation| {
             if entity.operations.contains(operation) {
-                event(operation, "")
+                event(operation, &format!(" WHERE {depends_on_table}"))
             } else {
                 Ok("NULL".to_owned())
             }
@@ -148,7 +152,7 @@ type Columns<'a> = Vec<(&'a Column, &'a StoredColumn)>;
 
 /// Pairs each of the model's columns with its catalog entry.
 fn stored_columns<'a>(entity: &'a AnyEntity, table: &'a Table) -> Result<Columns<'a>, String> {
-    let pair = |column: &'a Column| match table.columns.get(column.name) {
+    let pair = |column: &'a Column| match table.column(column.name) {
         None => Err(format!(
             "`{}` has no column `{}`: run the application's migrations first",
             entity.table, column.name
@@ -217,7 +221,7 @@ fn prepare_row(entity: &AnyEntity, table: &Table, columns: &Columns<'_>) -> Stri
     ));
     format!(
         "BEGIN
-      hare_is_valid := hare_table = to_regclass({name}) AND {checks};
+      hare_is_valid := hare_table = {regclass} AND {checks};
     EXCEPTION WHEN syntax_error_or_access_rule_violation OR invalid_schema_name THEN
       hare_is_valid := false;
     END;
@@ -230,7 +234,7 @@ fn prepare_row(entity: &AnyEntity, table: &Table, columns: &Columns<'_>) -> Stri
     hare_id_high := lpad(to_hex(CAST(floor(date_part('epoch', hare_now) * 1000) AS bigint)), 12, '0')
       || '7' || left(hare_random, 3);
     hare_id_low := CAST(CAST('x8' || right(hare_random, 15) AS bit(64)) AS bigint);",
-        name = literal(&table.name),
+        regclass = table.regclass(),
         checks = checks.format(" AND "),
         time = utc_date_time("hare_now"),
     )

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use itertools::Itertools;
 
-use super::catalog::Table;
+use super::catalog::{ROW_TRIGGER, Table};
 use super::function::{Function, VARIABLES};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::mark::{self, ANNOUNCED_ROWS, MARK};
@@ -45,9 +45,9 @@ fn triggers(entity: &AnyEntity, table: &Table) -> Vec<Trigger> {
     .flatten()
     .unzip();
     // `WHEN` only saves the call for the usual mark. The function checks the mark again.
-    let mark = mark::value(&[format!("CAST({} AS regclass)", literal(name))]);
+    let mark = mark::value(&[table.regclass()]);
     let rows = Trigger {
-        name: "0_hare",
+        name: ROW_TRIGGER,
         kind: ROW | bits.iter().sum::<u8>(),
         definition: format!(
             "AFTER {} ON {name} FOR EACH ROW WHEN (pg_trigger_depth() > 0 \
@@ -111,14 +111,25 @@ pub(super) fn install(
     block(&steps.join("\n"), lock_timeout)
 }
 
-/// Also drops the function that a renamed table had under its former name.
+/// Also drops the function that a renamed table had under its former name, and the trigger that a
+/// detached partition has kept.
+///
+/// The script looks that function up when it runs. If two tables have swapped names, an earlier
+/// script has already reused the function's name.
 fn drop_functions(entity: &AnyEntity, table: &Table) -> String {
-    let mut names = vec![table.qualified_function(entity)];
-    for trigger in table.root_triggers() {
-        names.push(trigger.qualified_function());
-    }
-    let names = names.iter().unique().join("(), ");
-    format!("DROP FUNCTION IF EXISTS {names}() CASCADE;")
+    format!(
+        "FOR hare_name IN SELECT CAST(tgfoid AS regprocedure) FROM pg_trigger
+  JOIN pg_proc ON pg_proc.oid = tgfoid AND starts_with(proname, 'hare_capture_')
+  WHERE tgrelid = to_regclass({literal}) AND tgname = '{ROW_TRIGGER}' AND tgparentid = 0
+LOOP
+  EXECUTE format('DROP FUNCTION %s CASCADE', hare_name);
+END LOOP;
+DROP FUNCTION IF EXISTS {function}() CASCADE;
+DROP TRIGGER IF EXISTS \"0_hare_truncate\" ON {name};",
+        literal = literal(&table.name),
+        function = table.qualified_function(entity),
+        name = table.name
+    )
 }
 
 /// The body is parsed in the writer's session, so the function fixes the settings that affect its

@@ -6,7 +6,7 @@ use futures_util::FutureExt;
 use itertools::Itertools;
 use sea_orm::{ConnectionTrait, DbBackend};
 
-use super::catalog::{StoredColumn, Table};
+use super::catalog::Table;
 use super::function::Function;
 use super::script;
 use super::status::{Status, refusal};
@@ -63,8 +63,6 @@ pub struct Setup {
 struct Step {
     entity: &'static AnyEntity,
     script: String,
-    /// Whether the script only makes sessions compile the function again.
-    is_reload: bool,
 }
 
 impl Setup {
@@ -127,7 +125,6 @@ impl Setup {
         for step in self.plan(conn).await? {
             let table = &step.entity.table;
             match attribution::as_library(conn.execute_unprepared(&step.script)).await {
-                Ok(_) if step.is_reload => {}
                 Ok(_) => changed.push(step.entity.label.clone()),
                 Err(source) if is_retryable(&source) => {
                     return Err(Error::Retryable {
@@ -190,7 +187,6 @@ impl Setup {
             return Ok(Some(Step {
                 entity,
                 script: script::remove(entity, table, self.lock_timeout),
-                is_reload: false,
             }));
         }
         let generate =
@@ -209,14 +205,9 @@ impl Setup {
             Status::of(entity, table, &function),
             Status::Working { warnings } if warnings.is_empty()
         );
-        // A migration may have replaced an enum with a new type of the same name. Open sessions
-        // keep their plans for the old type until the function is replaced.
-        let needs_reload =
-            table.is_owned && table.columns.values().any(StoredColumn::has_custom_type);
-        Ok((!is_current || needs_reload).then(|| Step {
+        Ok((!is_current).then(|| Step {
             entity,
             script: script::install(entity, table, &function, self.lock_timeout),
-            is_reload: is_current,
         }))
     }
 }

@@ -1,0 +1,167 @@
+//! How `check` and a starting relay report missing, disabled or stale triggers, and duplicates.
+
+use hare_seaorm::capture::triggers;
+use hare_seaorm::{MemoryDelivery, OutboxRelay};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
+use sea_orm::{ConnectionTrait, NotSet, Set};
+
+use crate::fixture::{CREATE_LOAN, entity, install, named, take, take_summaries};
+use crate::installation::{
+    CREATE_PARTITIONED_LOAN, CREATE_PERMIT, assert_finding, assert_healthy, findings, permit,
+    refresh,
+};
+
+#[path = "../transports/logs.rs"]
+mod logs;
+
+entity!(fine, "fine", [triggers], {
+    #[sea_orm(primary_key, auto_increment = false)]
+    pub id: i32,
+    pub cents: i32,
+});
+
+// `Fine` in a process that lacks the option.
+entity!(unmarked_fine, "fine", [name = "Fine"], {
+    #[sea_orm(primary_key, auto_increment = false)]
+    pub id: i32,
+    pub cents: i32,
+});
+
+/// DDL that breaks the triggers of a partitioned `loan`, and the state that is then reported.
+const DAMAGE: [(&str, &str); 9] = [
+    ("DROP TRIGGER \"0_hare\" ON loan", "are missing"),
+    ("DROP TRIGGER \"0_hare_truncate\" ON loan", "are missing"),
+    (
+        "ALTER TRIGGER \"0_hare\" ON loan RENAME TO late",
+        "are missing",
+    ),
+    ("ALTER TABLE loan DISABLE TRIGGER USER", "are disabled"),
+    ("ALTER TABLE loan_low DISABLE TRIGGER USER", "are disabled"),
+    (
+        "ALTER TABLE loan ENABLE REPLICA TRIGGER \"0_hare\"",
+        "are disabled",
+    ),
+    ("ALTER TABLE loan ALTER status TYPE varchar", "are stale"),
+    (
+        "ALTER FUNCTION hare_capture_loan SECURITY INVOKER",
+        "are stale",
+    ),
+    ("ALTER FUNCTION hare_capture_loan RESET ALL", "are stale"),
+];
+
+#[on_backends(postgres, postgres18)]
+async fn check_reports_damaged_triggers_and_refresh_repairs_them(t: TestDb) {
+    t.execute(CREATE_PARTITIONED_LOAN).await;
+    assert_finding(&t.db, "Loan", "warning", "triggers::install").await;
+    install(&t, "INSERT INTO loan VALUES (1)", &["Loan"]).await;
+    for (ddl, state) in DAMAGE {
+        t.execute(ddl).await;
+        assert_finding(&t.db, "Loan", "problem", state).await;
+        assert_eq!(refresh(&t.db, &["Loan"]).await, ["library.Loan"]);
+        assert_healthy(&t.db, &["Loan"]).await;
+        t.execute("UPDATE loan SET status = 'late'").await;
+        assert_eq!(take_summaries(&t).await, ["update Loan:1"], "{ddl}");
+    }
+}
+
+#[on_backends(postgres, postgres18)]
+async fn check_reports_a_session_in_which_triggers_are_off(t: TestDb) {
+    install(&t, CREATE_LOAN, &["Loan"]).await;
+    for sql in [
+        "SET hare_seaorm.triggers = off",
+        "SET session_replication_role = replica",
+    ] {
+        let db = t.another_pool(1).await;
+        db.execute_unprepared(sql).await.unwrap();
+        assert_finding(&db, "Loan", "problem", "switched off").await;
+    }
+}
+
+/// Runs a relay until it has delivered an event, and returns its warnings about triggers.
+async fn relay_warnings(t: &TestDb) -> Vec<String> {
+    logs::listen();
+    t.insert_event("hare_outbox", &[]).await.unwrap();
+    let receiver = MemoryDelivery::new();
+    let relay = OutboxRelay::new(t.db.clone(), receiver.clone());
+    let relay = relay.start().unwrap();
+    within(receiver.wait_for(1)).await;
+    relay.stop().await;
+    logs::containing("hare.triggers_misconfigured")
+}
+
+#[tokio::test]
+async fn a_starting_relay_logs_damaged_triggers_and_delivers() {
+    let t = TestDb::new(Backend::Postgres).await;
+    let absent = (CREATE_PARTITIONED_LOAN, "are not installed");
+    for (ddl, state) in [absent].into_iter().chain(DAMAGE) {
+        t.execute(ddl).await;
+        let lines = relay_warnings(&t).await;
+        let expected = format!("`library.Loan` {state}");
+        assert!(
+            matches!(&lines[..], [line] if line.contains(&expected)),
+            "{lines:?}"
+        );
+        let setup = triggers::install().only(named(&["Loan"]));
+        setup.run(&t.db).await.unwrap();
+    }
+    assert_eq!(relay_warnings(&t).await, [""; 0]);
+}
+
+/// Gives all events one time, so that a slow machine cannot affect the search for duplicates.
+const ALIGN_TIMES: &str = "UPDATE hare_outbox SET created_at = now()";
+
+#[on_backends(postgres, postgres18)]
+async fn check_reports_duplicates_from_an_entity_without_the_option(t: TestDb) {
+    let ddl = "CREATE TABLE fine (id int PRIMARY KEY, cents int NOT NULL)";
+    install(&t, ddl, &["Fine"]).await;
+    assert_finding(&t.db, "Fine", "problem", "does not set `triggers`").await;
+    let row = |cents| unmarked_fine::ActiveModel {
+        id: Set(1),
+        cents: Set(cents),
+    };
+    let assert_reported = async || {
+        t.execute(ALIGN_TIMES).await;
+        let warning = findings(&t.db, &["Fine"]).await.pop().unwrap();
+        assert!(warning.starts_with("warning: the events"), "{warning}");
+        let events = take(&t).await;
+        assert_eq!(events.len(), 2);
+        for event in events {
+            assert!(warning.contains(&event.id.to_string()), "{warning}");
+        }
+    };
+    row(1).insert(&t.db).await.unwrap();
+    assert_reported().await;
+    row(2).update(&t.db).await.unwrap();
+    assert_reported().await;
+    row(2).delete(&t.db).await.unwrap();
+    assert_reported().await;
+
+    let setup = triggers::remove().only(named(&["Fine"]));
+    assert_eq!(setup.run(&t.db).await.unwrap(), ["library.Fine"]);
+    assert_finding(&t.db, "Fine", "warning", "are not installed").await;
+    row(1).insert(&t.db).await.unwrap();
+    assert_eq!(take_summaries(&t).await, ["*insert Fine:1"]);
+}
+
+#[on_backends(postgres, postgres18)]
+async fn alternating_raw_and_library_writes_are_not_duplicates(t: TestDb) {
+    install(&t, CREATE_PERMIT, &["Permit"]).await;
+    // `holder` is sensitive, so an update of it repeats the image of the previous event.
+    let row = |holder: &str| permit::ActiveModel {
+        id: Set(1),
+        holder: Set(Some(holder.to_owned())),
+        status: NotSet,
+    };
+    row("Ada").insert(&t.db).await.unwrap();
+    for sql in [
+        "DELETE FROM permit; INSERT INTO permit VALUES (1)",
+        "UPDATE permit SET status = 'late'",
+        "UPDATE permit SET status = status",
+        "UPDATE permit SET holder = 'Bob'",
+    ] {
+        t.execute(sql).await;
+        row(sql).update(&t.db).await.unwrap();
+    }
+    t.execute(ALIGN_TIMES).await;
+    assert_healthy(&t.db, &["Permit"]).await;
+}
