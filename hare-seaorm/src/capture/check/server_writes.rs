@@ -8,6 +8,7 @@ use sea_orm::{DbBackend, DbErr};
 
 use super::catalog::{self, Definition};
 use super::checker::Checker;
+use super::triggers::{WritePaths, cascades_to_any};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
 use crate::capture::data::table_name::TableName;
@@ -18,12 +19,19 @@ use crate::capture::sql::definition::{
     raising_trigger, replaces_on_conflict, tables_written_in_body, view_sources,
 };
 
+/// The schema objects through which the database writes rows itself.
+pub(super) struct Definitions {
+    pub(super) all: Vec<Definition>,
+    /// `None` unless one of the checked entities uses capture triggers.
+    pub(super) paths: Option<WritePaths>,
+}
+
 impl Checker<'_> {
     /// Returns the triggers, rules and SQLite tables in the schemas of `entities`.
     pub(super) async fn definitions(
         &self,
         entities: &[&'static AnyEntity],
-    ) -> Result<Vec<Definition>, DbErr> {
+    ) -> Result<Definitions, DbErr> {
         let schemas = entities.iter().map(|entity| entity.table.schema.clone());
         let mut definitions = Vec::new();
         for schema in schemas.unique().collect_vec() {
@@ -31,25 +39,29 @@ impl Checker<'_> {
                 definitions.extend(catalog::definitions(self.conn, schema.as_deref()).await?);
             }
         }
-        Ok(definitions)
+        Ok(Definitions {
+            all: definitions,
+            paths: WritePaths::read(self.conn, entities).await?,
+        })
     }
 
     /// Checks whether `definitions` change rows of `entities` without an event.
     pub(super) async fn check_definitions(
         &mut self,
-        definitions: &[Definition],
+        definitions: &Definitions,
         entities: &[&'static AnyEntity],
         keys: &ForeignKeys,
     ) -> Result<(), DbErr> {
         if entities.is_empty() {
             return Ok(());
         }
-        for definition in definitions {
+        let uses_triggers = definitions.paths.is_some();
+        for definition in &definitions.all {
             if definition.kind == "table" {
                 self.check_replacing_constraint(definition, entities, keys)
                     .await?;
             } else {
-                self.check_trigger_writes(definition, entities, keys)
+                self.check_trigger_writes(definition, entities, keys, uses_triggers)
                     .await?;
                 self.check_raise_fail(definition, entities).await?;
             }
@@ -73,12 +85,14 @@ impl Checker<'_> {
         }))
     }
 
-    /// Warns if a trigger or rule writes captured rows, directly or through a foreign key.
+    /// Warns if a trigger or rule writes captured rows, directly or through a foreign key. With
+    /// `uses_triggers`, a cascade must reach `entities`, because triggers may capture other rows.
     async fn check_trigger_writes(
         &mut self,
         trigger: &Definition,
         entities: &[&'static AnyEntity],
         keys: &ForeignKeys,
+        uses_triggers: bool,
     ) -> Result<(), DbErr> {
         let Definition {
             kind,
@@ -94,6 +108,7 @@ impl Checker<'_> {
                 operations.contains(&change.operation())
                     && keys.may_cascade_to_captured(&target, change)
                     && !is_alias(table, &target, keys)
+                    && (!uses_triggers || cascades_to_any(&target.table, entities, keys))
             };
             let rows = match self.find_capturing(entities, &target, &operations).await? {
                 Some(entity) => format!("rows of `{}`", entity.label),

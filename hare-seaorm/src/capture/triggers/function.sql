@@ -13,19 +13,22 @@ BEGIN
   IF pg_trigger_depth() = 1 AND left(hare_mark, 16) = {STATEMENT_ID} THEN
     IF hare_table = ANY (CAST(substr(hare_mark, 17) AS oid[])) THEN RETURN NULL; END IF;
   END IF;
-  IF hare_announced <> '' AND pg_trigger_depth() = 1 THEN
+  -- Only a statement in SeaORM's format can belong to a generic write.
+  IF hare_announced <> '' AND pg_trigger_depth() = 1
+    AND current_query() LIKE ANY (ARRAY['%INSERT INTO "% RETURNING %', '%DELETE FROM "%$1%']) THEN
     hare_entry := concat(':', hare_table, ':', lower(TG_OP), ';');
     IF TG_LEVEL = 'STATEMENT' THEN
-      -- SeaORM calls no after-hook for a row that was not inserted, so remove its entry here.
-      IF strpos(current_query(), ' DO NOTHING') > 0 THEN
-        hare_announced := replace(hare_announced, 'open' || hare_entry, '');
-      ELSIF strpos(hare_announced, 'done' || hare_entry) = 0 THEN
+      -- SeaORM calls no after-hook for a row of VALUES that was not inserted, so remove its entry
+      -- here. Each inserted row has added a `+`. Further entries belong to concurrent writes.
+      FOR hare_row IN cardinality(string_to_array(hare_announced, '+'))
+        .. cardinality(string_to_array(current_query(), '), (')) LOOP
         hare_announced := regexp_replace(hare_announced, 'open' || hare_entry, '');
-      END IF;
-      PERFORM set_config('{ANNOUNCED_ROWS}', hare_announced, true);
+      END LOOP;
+      PERFORM set_config('{ANNOUNCED_ROWS}', replace(hare_announced, '+', ''), true);
     ELSIF strpos(hare_announced, 'open' || hare_entry) > 0 THEN
-      PERFORM set_config('{ANNOUNCED_ROWS}',
-        regexp_replace(hare_announced, 'open' || hare_entry, 'done' || hare_entry), true);
+      PERFORM set_config('{ANNOUNCED_ROWS}', concat(
+        regexp_replace(hare_announced, 'open' || hare_entry, 'done' || hare_entry),
+        CASE TG_OP WHEN 'INSERT' THEN '+' END), true);
       RETURN NULL;
     ELSIF strpos(hare_announced, 'done' || hare_entry) > 0 THEN
       RAISE object_not_in_prerequisite_state USING MESSAGE = format(

@@ -99,6 +99,9 @@ const MAX_RECORDED_BYPASSES: usize = 1_000;
 /// An operation that the entity's `operations(...)` leaves out is not reported, unless another
 /// entity on the same table captures it. A statement is reported even if it fails.
 ///
+/// On PostgreSQL, the detector ignores entities that set `triggers`. Use
+/// [`check`](crate::capture::check()) to verify that their triggers are installed.
+///
 /// In code that is generic over `ActiveModelTrait`, SeaORM runs the statement and the entity's
 /// hooks emit its event. The hook that runs before the write tells the detector not to report that
 /// statement. If the write is cancelled before the statement runs, the exemption remains. The same
