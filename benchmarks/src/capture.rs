@@ -14,9 +14,12 @@ use crate::comparison::Comparison;
 use crate::entities::{audited, captured, outbox, plain};
 
 /// How many times a single-row write is repeated in each round.
-const REPEATS: u32 = 300;
+pub const REPEATS: u32 = 300;
 
-/// Builds an active model that inserts a loan. `$entity` is a module of `crate::entities`.
+/// The number of turns over which a variant spreads its [`REPEATS`].
+pub const TURNS: u32 = 10;
+
+/// Builds an active model that inserts a loan. `$entity` is the module of a loan entity.
 macro_rules! new_loan {
     ($entity:ident) => {
         $entity::ActiveModel {
@@ -43,7 +46,7 @@ macro_rules! loan_update {
 }
 
 /// Runs `work` `repeats` times in a row, and returns the mean time per run.
-async fn mean_time(
+pub async fn mean_time(
     repeats: u32,
     mut work: impl AsyncFnMut() -> Result<(), DbErr>,
 ) -> Result<Duration, DbErr> {
@@ -121,7 +124,7 @@ async fn truncate_tables(db: &DatabaseConnection) -> Result<(), DbErr> {
 }
 
 #[derive(Clone, Copy)]
-enum Write {
+pub enum Write {
     Insert,
     Update,
     Delete,
@@ -137,6 +140,9 @@ macro_rules! write_loan {
         }
     };
 }
+
+#[cfg(feature = "capture-triggers")]
+pub(crate) use {loan_update, new_loan, write_loan};
 
 #[derive(Clone, Copy)]
 enum Variant {
@@ -181,7 +187,6 @@ async fn time_variants(
     write: Write,
     first_id: i32,
 ) -> Result<[Duration; 5], DbErr> {
-    const TURNS: u32 = 10;
     let mut ids = first_id..;
     let mut times = [Duration::ZERO; 5];
     for _ in 0..TURNS {

@@ -38,6 +38,8 @@ macro_rules! loan {
         }
     };
 }
+#[cfg(feature = "capture-triggers")]
+pub(crate) use loan;
 
 loan!(plain, "loan", ,);
 loan!(captured, "loan", ChangeCapture, #[hare(capture(app = "library", name = "Loan", payload = "before_and_after"))]);

@@ -30,6 +30,8 @@ mod scaling;
 mod selection;
 mod steady;
 mod subscriptions;
+#[cfg(feature = "capture-triggers")]
+mod triggers;
 
 use clap::{Parser, ValueEnum};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, DbBackend, DbErr};
@@ -57,6 +59,9 @@ enum Scenario {
     /// Inserts and updates with `capture(history)`, compared with plain capture.
     #[value(name = "capture-history")]
     History,
+    /// Captured and raw writes with and without `capture(triggers)`, on PostgreSQL.
+    #[value(name = "capture-triggers")]
+    Triggers,
     /// A relay draining a queue of `--events`.
     Relay,
     /// A relay draining a queue in a table that holds up to a million other events.
@@ -121,10 +126,11 @@ struct Arguments {
     #[arg(long)]
     json: bool,
     /// The database server. The benchmark creates a database on it, and drops it afterwards.
-    /// All scenarios except `capture-bulk`, `relay-latency`, `relay-readers` and `relay-scaling`
-    /// also run on MariaDB and MySQL (mysql://root@127.0.0.1:3306/mysql).
-    /// The `capture-` scenarios, `relay`, `relay-memory`, `relay-readers`, `steady` and the
-    /// `subscriptions` scenarios run on SQLite, in a new file: sqlite:/tmp/new.db?mode=rwc
+    /// All scenarios except `capture-bulk`, `capture-triggers`, `relay-latency`, `relay-readers`
+    /// and `relay-scaling` also run on MariaDB and MySQL (mysql://root@127.0.0.1:3306/mysql).
+    /// `relay`, `relay-memory`, `relay-readers`, `steady`, the `subscriptions` scenarios and the
+    /// `capture-` scenarios except `capture-triggers` run on SQLite, in a new file:
+    /// sqlite:/tmp/new.db?mode=rwc
     #[arg(
         long,
         env = "HARE_TEST_POSTGRES_URL",
@@ -176,7 +182,9 @@ async fn drop_database(server: &DatabaseConnection) -> Result<(), DbErr> {
 /// Returns an error if the scenario cannot run on this kind of database.
 fn check_supported(scenario: Scenario, backend: DbBackend) -> Result<(), DbErr> {
     let is_supported = match scenario {
-        Scenario::Latency | Scenario::Scaling => backend == DbBackend::Postgres,
+        Scenario::Latency | Scenario::Scaling | Scenario::Triggers => {
+            backend == DbBackend::Postgres
+        }
         Scenario::LongTable | Scenario::Idle | Scenario::Receivers => backend != DbBackend::Sqlite,
         Scenario::Bulk => backend != DbBackend::MySql,
         Scenario::Readers => backend == DbBackend::Sqlite,
@@ -254,7 +262,11 @@ fn pool_size(scenario: Scenario, backend: DbBackend) -> u32 {
         Scenario::Memory | Scenario::Scaling | Scenario::Fairness | Scenario::Steady => 1,
         Scenario::Import => import::TASKS,
         // Sequential writes share one connection, so that its statement cache stays warm.
-        Scenario::Single | Scenario::Many | Scenario::Bulk | Scenario::History => 1,
+        Scenario::Single
+        | Scenario::Many
+        | Scenario::Bulk
+        | Scenario::History
+        | Scenario::Triggers => 1,
     }
 }
 
@@ -316,6 +328,12 @@ async fn run_scenario(
         Scenario::Many => capture::many(db, rounds).await,
         Scenario::Bulk => capture::bulk(db, rounds).await,
         Scenario::History => capture::history(db, rounds).await,
+        #[cfg(feature = "capture-triggers")]
+        Scenario::Triggers => triggers::run(db, rounds).await,
+        #[cfg(not(feature = "capture-triggers"))]
+        Scenario::Triggers => Err(error::to_db_err(
+            "this scenario needs the feature `capture-triggers`",
+        )),
         Scenario::Import => import::run(db, rounds).await,
         Scenario::Relay => relay::drain(db, rounds, events, batch_size, selection).await,
         Scenario::LongTable => relay::long_table(db, rounds, events, batch_size, selection).await,
