@@ -7,10 +7,10 @@ use std::sync::LazyLock;
 use async_graphql::Context;
 use async_graphql::dynamic::Schema;
 use hare_seaorm::capture::BypassKind;
-use hare_seaorm_frameworks::{create_table, database, take_events, topics};
+use hare_seaorm_frameworks::{create_table, database, mutate, take_events, topics};
 use sea_orm::{DatabaseConnection, EntityTrait, PaginatorTrait, Set, Unchanged};
 use seaography::{Builder, BuilderContext, CustomFields};
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
 mod loan {
     use hare_seaorm::ChangeCapture;
@@ -68,15 +68,6 @@ async fn schema(db: &DatabaseConnection, loan_mutations: bool) -> Schema {
     seaography::register_entity!(builder, visit);
     builder.register_custom_mutation::<Desk>();
     builder.schema_builder().data(db.clone()).finish().unwrap()
-}
-
-/// Runs a mutation and returns its data, or the message of its first error.
-async fn mutate(schema: &Schema, mutation: &str) -> Result<Json, String> {
-    let response = schema.execute(format!("mutation {{ {mutation} }}")).await;
-    match response.errors.first() {
-        Some(error) => Err(error.message.clone()),
-        None => Ok(response.data.into_json().unwrap()),
-    }
 }
 
 #[tokio::test]
