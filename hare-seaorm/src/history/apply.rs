@@ -87,7 +87,7 @@ pub(super) async fn apply_steps(
 type RowIdByKey = (TypeId, Key);
 
 /// Returns the ids of a step's row. There are two if the step changes the primary key.
-fn row_ids(step: &Step) -> impl Iterator<Item = RowIdByKey> {
+pub(super) fn row_ids(step: &Step) -> impl Iterator<Item = RowIdByKey> {
     step.keys.iter().map(|key| (step.entity.id, key.clone()))
 }
 

@@ -15,6 +15,7 @@ use uuid::Uuid;
 use super::difference::{Difference, differences};
 use super::image::{Image, parse_object, to_json_text};
 use super::recorded::RecordedRow;
+use crate::capture::triggers::ORIGIN_HEADER;
 use crate::capture::{self, AnyEntity, EXACT, Operation, TableName};
 use crate::error::Error;
 use crate::inbox::ReceivedChange;
@@ -37,7 +38,7 @@ pub struct Change {
     /// [`backfill`](crate::capture::backfill), rather than a write.
     pub is_snapshot: bool,
     /// The field names of the columns that the update set, including sensitive ones. `None` for an
-    /// insert or a delete.
+    /// insert or a delete. A [trigger](crate::capture::triggers) lists the columns that differ.
     pub changed: Option<Vec<String>>,
     /// The row before the change, as an object with one member per column.
     ///
@@ -160,6 +161,11 @@ impl Change {
         })
     }
 
+    /// Returns true if a capture trigger wrote the event.
+    pub(super) fn is_from_trigger(&self) -> bool {
+        parse_object(Some(&self.headers)).contains_key(ORIGIN_HEADER)
+    }
+
     /// Returns the columns whose values changed, sorted by name.
     ///
     /// If the update set a column that events omit, that column is included without values.
@@ -259,7 +265,8 @@ pub(super) struct EventLocation {
     /// When the event was stored, according to the database's clock.
     pub(super) created_at: DateTimeUtc,
     /// The `occurred_at` of the event's payload, which comes from the application's clock. It is
-    /// the same for all rows of one statement.
+    /// the same for all rows of one statement. A trigger uses the database's clock, and shares the
+    /// time only among a statement's key changes.
     pub(super) written_at: DateTimeUtc,
 }
 

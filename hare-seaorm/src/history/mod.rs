@@ -102,6 +102,7 @@
 //! ```
 
 mod apply;
+mod cascade_order;
 mod change;
 mod change_order;
 mod conflicts;

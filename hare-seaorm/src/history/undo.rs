@@ -14,6 +14,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 use uuid::Uuid;
 
 use super::apply::apply_steps;
+use super::cascade_order::undo_causes_first;
 use super::change::Change;
 use super::change_order::sort_changes;
 use super::conflicts::{
@@ -185,17 +186,22 @@ impl UndoPlan {
 
     /// Locks and checks the rows, runs the steps, and checks the result. The caller must provide a
     /// transaction or savepoint, and roll it back on an error.
-    async fn run(self, conn: Conn<'_>) -> Result<(), DbErr> {
+    async fn run(mut self, conn: Conn<'_>) -> Result<(), DbErr> {
         // Box the nested futures. Unboxed, they could make the caller's future type exceed the
         // compiler's recursion limit.
         Box::pin(lock_and_check(conn, &self.expected, &self.event_ids)).await?;
         let foreign_keys = Box::pin(all_foreign_keys(conn)).await?;
         warn_if_inexact(&self.steps, &foreign_keys, conn.backend());
+        let has_trigger_events = self.steps.iter().any(|step| step.change.is_from_trigger());
+        if has_trigger_events {
+            self.steps = undo_causes_first(self.steps, &foreign_keys);
+        }
         let was_reordered = Box::pin(apply_steps(conn, &foreign_keys, self.steps)).await?;
         // `apply_steps` postpones a step that violates a constraint. A postponed write to a parent
         // can cascade to a child that was already restored. So if the steps were reordered, have
-        // `check_restored` also compare the rows' foreign key columns.
-        let foreign_keys_to_verify = if was_reordered {
+        // `check_restored` also compare the rows' foreign key columns. The same applies to the
+        // events of triggers, because `undo_causes_first` cannot move every step.
+        let foreign_keys_to_verify = if was_reordered || has_trigger_events {
             &foreign_keys[..]
         } else {
             &[]
