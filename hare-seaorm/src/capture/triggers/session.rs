@@ -6,6 +6,7 @@ use futures_util::future::BoxFuture;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
 use crate::capture::schema::registry;
+use crate::capture::sql::literal;
 use crate::connection::{Conn, ExclusiveConn, Kind, unknown_connection};
 use crate::context;
 use crate::error::{Error, is_aborted};
@@ -58,11 +59,19 @@ pub async fn disable_for<C: ConnectionTrait>(transaction: &C) -> Result<(), Erro
     }
 }
 
-/// The headers of `with_context` for one raw statement, as a JSON object.
-pub(crate) struct RawContext(String);
+/// How one raw statement gets the headers of `with_context`, which are a JSON object.
+pub(crate) enum RawContext {
+    /// A query binds the headers, which keeps them out of statement logs.
+    Bound(String),
+    /// `SET LOCAL` sets the headers. A query would take the transaction's snapshot, which must not
+    /// precede `SET TRANSACTION` or `LOCK`.
+    Literal(String),
+    /// The statement gets no headers, but may roll back to a savepoint that has saved some.
+    ClearOnly,
+}
 
 impl RawContext {
-    /// Returns the current headers if `sql` may fire a trigger and `conn` can pass them to it.
+    /// Returns `None` if `sql` needs no extra statements, or `conn` cannot pass headers to it.
     pub(crate) fn of(conn: Conn<'_>, sql: &str) -> Option<Self> {
         static IS_USED: LazyLock<bool> =
             LazyLock::new(|| registry::all().any(|entity| entity.has_triggers));
@@ -77,7 +86,29 @@ impl RawContext {
         }
         let mut headers = context::headers();
         headers.retain(|name| !name.to_ascii_lowercase().starts_with(RESERVED_PREFIX));
-        (!headers.is_empty() && may_write(sql)).then(|| Self(headers.to_json()))
+        if headers.is_empty() || !words(sql).any(may_write) {
+            let is_rollback = words(sql).any(|word| word.eq_ignore_ascii_case("rollback"));
+            is_rollback.then_some(Self::ClearOnly)
+        } else if words(sql).next().is_some_and(may_write) {
+            Some(Self::Bound(headers.to_json()))
+        } else {
+            Some(Self::Literal(headers.to_json()))
+        }
+    }
+
+    async fn set(self, conn: Conn<'_>) -> Result<(), DbErr> {
+        match self {
+            Self::Bound(headers) => {
+                let sql = format!("SELECT set_config('{CONTEXT}', $1, true)");
+                let query = Statement::from_sql_and_values(conn.backend(), sql, [headers.into()]);
+                conn.execute_raw(query).await.map(drop)
+            }
+            Self::Literal(headers) => {
+                let sql = format!("SET LOCAL {CONTEXT} = {}", literal(&headers));
+                conn.execute_unprepared(&sql).await.map(drop)
+            }
+            Self::ClearOnly => Ok(()),
+        }
     }
 
     /// Sets the headers, calls `run` with `input` and clears them again. If they stayed set, a
@@ -91,12 +122,12 @@ impl RawContext {
         let exclusive = ExclusiveConn::acquire(conn).await?;
         let conn = exclusive.conn();
         let mut on_cancel = ClearOnDrop(Some(&exclusive));
-        let result = match conn.execute_raw(set_context(&self.0)).await {
+        let result = match self.set(conn).await {
             // In an aborted transaction, the SQL may start by rolling back to a savepoint.
             Err(error) if !is_aborted(&error) => Err(error),
             _ => run(conn, input).await,
         };
-        let cleared = conn.execute_raw(set_context("")).await;
+        let cleared = conn.execute_raw(clear_context()).await;
         on_cancel.0 = None;
         result.and_then(|value| cleared.map(|_| value))
     }
@@ -107,23 +138,25 @@ struct ClearOnDrop<'a>(Option<&'a ExclusiveConn<'a>>);
 impl Drop for ClearOnDrop<'_> {
     fn drop(&mut self) {
         if let Some(exclusive) = self.0 {
-            exclusive.execute_detached(set_context(""));
+            exclusive.execute_detached(clear_context());
         }
     }
 }
 
-fn set_context(headers: &str) -> Statement {
-    let sql = format!("SELECT set_config('{CONTEXT}', $1, true)");
-    Statement::from_sql_and_values(DbBackend::Postgres, sql, [headers.into()])
+fn clear_context() -> Statement {
+    Statement::from_string(DbBackend::Postgres, format!("SET LOCAL {CONTEXT} = ''"))
 }
 
-/// Returns false for SQL that cannot write rows. `SET TRANSACTION` must not follow a query, and a
-/// `SAVEPOINT` must not save the headers. A `SELECT` can write through a function.
-fn may_write(sql: &str) -> bool {
-    const COMMANDS: [&str; 10] = [
-        "call", "copy", "delete", "do", "execute", "insert", "merge", "select", "truncate",
-        "update",
-    ];
+fn words(sql: &str) -> impl Iterator<Item = &str> {
     sql.split(|c: char| !c.is_alphanumeric() && c != '_')
-        .any(|word| COMMANDS.iter().any(|c| c.eq_ignore_ascii_case(word)))
+        .filter(|word| !word.is_empty())
+}
+
+/// Returns true if `word` starts a command that can write rows. A `SELECT` can call a function.
+fn may_write(word: &str) -> bool {
+    const COMMANDS: [&str; 11] = [
+        "call", "copy", "delete", "do", "execute", "insert", "merge", "select", "truncate",
+        "update", "with",
+    ];
+    COMMANDS.iter().any(|c| c.eq_ignore_ascii_case(word))
 }

@@ -79,21 +79,13 @@ impl<'a> CapturingConnection<'a> {
 
     /// Runs `statement` and emits its events.
     ///
-    /// `statement` is `None` for anything that is not one of sea-query's data statements, such as
-    /// DDL or a custom `StatementBuilder`. Such a statement is never captured, even if it writes
-    /// rows.
-    ///
-    /// Returns [`Handled::Passthrough`], without running the statement, if `statement` is `None` or
-    /// cannot produce an event. The output of a captured statement is of the kind that `returns`
-    /// requests.
+    /// Returns [`Handled::Passthrough`], without running the statement, if it cannot produce an
+    /// event. The output of a captured statement is of the kind that `returns` requests.
     pub(super) async fn run(
         &self,
-        statement: Option<DataStatement<'_>>,
+        statement: DataStatement<'_>,
         returns: ReturnKind,
     ) -> Result<Handled<StatementOutput>, DbErr> {
-        let Some(statement) = statement else {
-            return Ok(Handled::Passthrough);
-        };
         if self.conn.is_mock() {
             return Ok(Handled::Passthrough);
         }

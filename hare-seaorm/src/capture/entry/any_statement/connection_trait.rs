@@ -28,9 +28,10 @@ macro_rules! run_raw {
 
 /// Implements `ConnectionTrait` for `$connection`.
 ///
-/// Raw SQL runs uncaptured on the connection that the method `$inner` returns.
+/// Raw SQL runs uncaptured on the connection that the method `$inner` returns. So do DDL and custom
+/// `StatementBuilder`s, even if they write rows.
 ///
-/// A sea-query statement goes to [`CapturingConnection::run`], on the wrapper that the function
+/// Any other statement goes to [`CapturingConnection::run`], on the wrapper that the function
 /// `$capturing` creates from `self`. If `run` returns [`Handled::Passthrough`], the statement runs
 /// uncaptured.
 macro_rules! impl_connection_trait {
@@ -80,11 +81,12 @@ macro_rules! impl_connection_trait {
                 &self,
                 statement: &S,
             ) -> Result<ExecResult, DbErr> {
+                let Some(data) = downcast_statement(statement) else {
+                    let raw = self.get_database_backend().build(statement);
+                    return self.execute_raw(raw).await;
+                };
                 let capturing = $capturing(self);
-                match capturing
-                    .run(downcast_statement(statement), ReturnKind::ExecResult)
-                    .await?
-                {
+                match capturing.run(data, ReturnKind::ExecResult).await? {
                     Handled::Captured(StatementOutput::Result(result)) => Ok(result),
                     _ => capturing.conn().execute(statement).await,
                 }
@@ -94,11 +96,12 @@ macro_rules! impl_connection_trait {
                 &self,
                 statement: &S,
             ) -> Result<Option<QueryResult>, DbErr> {
+                let Some(data) = downcast_statement(statement) else {
+                    let raw = self.get_database_backend().build(statement);
+                    return self.query_one_raw(raw).await;
+                };
                 let capturing = $capturing(self);
-                match capturing
-                    .run(downcast_statement(statement), ReturnKind::Rows)
-                    .await?
-                {
+                match capturing.run(data, ReturnKind::Rows).await? {
                     Handled::Captured(StatementOutput::Rows(rows)) => Ok(rows.into_iter().next()),
                     _ => capturing.conn().query_one(statement).await,
                 }
@@ -108,11 +111,12 @@ macro_rules! impl_connection_trait {
                 &self,
                 statement: &S,
             ) -> Result<Vec<QueryResult>, DbErr> {
+                let Some(data) = downcast_statement(statement) else {
+                    let raw = self.get_database_backend().build(statement);
+                    return self.query_all_raw(raw).await;
+                };
                 let capturing = $capturing(self);
-                match capturing
-                    .run(downcast_statement(statement), ReturnKind::Rows)
-                    .await?
-                {
+                match capturing.run(data, ReturnKind::Rows).await? {
                     Handled::Captured(StatementOutput::Rows(rows)) => Ok(rows),
                     _ => capturing.conn().query_all(statement).await,
                 }
