@@ -47,6 +47,7 @@ use std::collections::BTreeMap;
 use itertools::Itertools;
 use serde_json::{Map, Value as Json, json};
 
+use crate::capture::triggers::ORIGIN_HEADER;
 use crate::capture::{AnyEntity, CapturedEntity, all_captured};
 use crate::delivery::HeaderNames;
 use crate::relay::PREVIOUS_HEADER;
@@ -278,7 +279,7 @@ impl Contract {
 
     /// Returns the schema of the headers that this library adds to events.
     fn header_schema(&self) -> Json {
-        json!({
+        let mut schema = json!({
             "type": "object",
             "properties": {
                 self.headers.event_id(): {"type": "string", "format": "uuid", "description": "The event id. Duplicates have the same id."},
@@ -286,7 +287,13 @@ impl Contract {
                 self.headers.idempotency_key(): {"type": "string"},
                 PREVIOUS_HEADER: {"type": "string", "format": "uuid", "description": "The id of the previous event with the same topic and ordering key."},
             },
-        })
+        });
+        if self.entities.iter().any(|entity| entity.has_triggers) {
+            let description = "`trigger` if a database trigger wrote the event.";
+            schema["properties"][ORIGIN_HEADER] =
+                json!({"type": "string", "description": description});
+        }
+        schema
     }
 }
 
