@@ -207,8 +207,12 @@ async fn only_a_pool_needs_working_triggers(t: TestDb) {
     ] {
         t.execute(ddl).await;
         let db = t.another_pool(1).await;
-        assert_unsupported(insert(&db, 1).await, reason);
-        assert_unsupported(delete(&db, 1).await, reason);
+        let error = insert(&db, 1).await.unwrap_err();
+        assert!(error.to_string().contains(reason), "{error}");
+        // A stale trigger rejects the write itself, and therefore only if there is a row.
+        if reason != "stale" {
+            assert_unsupported(delete(&db, 1).await, reason);
+        }
         let txn = db.begin().await.unwrap();
         insert(&txn, 1).await.unwrap();
         delete(&txn, 1).await.unwrap();

@@ -7,5 +7,25 @@
     reason = "a test may panic, and print its seed"
 )]
 
+mod column_types;
+mod comparison;
+mod delivery;
+mod drift;
 mod fixture;
+mod generic_writes;
+mod history;
+mod identifiers;
+mod installation;
+mod lending;
+mod library_writes;
+mod nested;
+mod options;
+mod partitions;
+mod privileges;
+mod programs;
 mod raw_sql;
+mod refusals;
+mod released;
+mod rollout;
+mod session;
+mod setup;

@@ -221,3 +221,27 @@ async fn check_reports_nested_writes_to_entities_without_triggers(t: TestDb) {
         );
     }
 }
+
+#[on_backends(postgres, postgres18)]
+async fn check_notes_the_rows_that_a_mark_can_hide(t: TestDb) {
+    set_up(&t).await;
+    add_parent(&t, "renewal", "reader", "CASCADE").await;
+    let has_note = async |part: &str| {
+        let report = check_only(&t.db, named(&["Renewal"])).await.unwrap();
+        report.notes().iter().any(|note| note.contains(part))
+    };
+    for (ddl, part) in [
+        (
+            "ALTER TABLE renewal ENABLE ROW LEVEL SECURITY",
+            "row-level security hides",
+        ),
+        (
+            "CREATE FUNCTION purge() RETURNS void LANGUAGE sql AS 'DELETE FROM renewal'",
+            "calls `purge`",
+        ),
+    ] {
+        assert!(!has_note(part).await, "{part}");
+        t.execute(ddl).await;
+        assert!(has_note(part).await, "{part}");
+    }
+}

@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
 
+use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::{Operation, Operations};
 use crate::capture::data::table_name::{TableName, same_name};
 use crate::capture::sql::definition::raising_trigger;
-use crate::capture::sql::quoted;
+use crate::capture::sql::{quoted, regclass};
 use crate::connection::{CatalogScope, Conn};
 use crate::store::layout::NeededIndex;
 
@@ -309,6 +310,14 @@ pub(super) async fn definitions(
         })
     };
     rows.iter().map(read).collect()
+}
+
+/// Returns true if row-level security is enabled on the entity's PostgreSQL table.
+pub(super) async fn has_row_security(conn: Conn<'_>, entity: &AnyEntity) -> Result<bool, DbErr> {
+    let table = regclass(entity);
+    let sql = format!("SELECT FROM pg_catalog.pg_class WHERE oid = {table} AND relrowsecurity");
+    let query = Statement::from_string(DbBackend::Postgres, sql);
+    Ok(conn.query_one_raw(query).await?.is_some())
 }
 
 /// Returns the SQL text of a view, or `None` if `name` is not a view. The text is empty if a

@@ -3,13 +3,14 @@
 //! The startup check verifies that the database has everything that the captured entities and their
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
 //! in [`entities`], [`outbox_table`], [`server_writes`], [`mysql_keys`], [`plain_connection`],
-//! [`triggers`] and [`settings`], and their queries are in [`catalog`].
+//! [`triggers`], [`nested_writes`] and [`settings`], and their queries are in [`catalog`].
 
 pub(super) mod bypass;
 mod catalog;
 mod checker;
 mod entities;
 mod mysql_keys;
+mod nested_writes;
 mod outbox_table;
 mod plain_connection;
 mod report;
@@ -169,11 +170,14 @@ async fn run_all_checks(
     checker.check_mysql_keys(entities, &keys).await?;
     let definitions = checker.definitions(entities).await?;
     checker
-        .check_definitions(&definitions, &uncovered, &keys)
+        .check_definitions(&definitions, &uncovered, &keys, !covered.is_empty())
         .await?;
-    checker.check_nested_writes(&covered, &definitions, &keys);
+    checker
+        .check_nested_writes(&covered, &definitions, &keys)
+        .await?;
     for entity in entities {
         checker.check_view(entity, &keys).await?;
+        checker.note_row_security(entity, &keys).await?;
     }
     checker.note_catalog_snapshot().await?;
     checker.check_rollback_on_timeout().await?;

@@ -8,7 +8,7 @@ use sea_orm::{DbBackend, DbErr};
 
 use super::catalog::{self, Definition};
 use super::checker::Checker;
-use super::triggers::{WritePaths, cascades_to_any};
+use super::nested_writes::cascades_to_any;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
 use crate::capture::data::table_name::TableName;
@@ -19,19 +19,12 @@ use crate::capture::sql::definition::{
     raising_trigger, replaces_on_conflict, tables_written_in_body, view_sources,
 };
 
-/// The schema objects through which the database writes rows itself.
-pub(super) struct Definitions {
-    pub(super) all: Vec<Definition>,
-    /// `None` unless one of the checked entities uses capture triggers.
-    pub(super) paths: Option<WritePaths>,
-}
-
 impl Checker<'_> {
     /// Returns the triggers, rules and SQLite tables in the schemas of `entities`.
     pub(super) async fn definitions(
         &self,
         entities: &[&'static AnyEntity],
-    ) -> Result<Definitions, DbErr> {
+    ) -> Result<Vec<Definition>, DbErr> {
         let schemas = entities.iter().map(|entity| entity.table.schema.clone());
         let mut definitions = Vec::new();
         for schema in schemas.unique().collect_vec() {
@@ -39,24 +32,21 @@ impl Checker<'_> {
                 definitions.extend(catalog::definitions(self.conn, schema.as_deref()).await?);
             }
         }
-        Ok(Definitions {
-            all: definitions,
-            paths: WritePaths::read(self.conn, entities).await?,
-        })
+        Ok(definitions)
     }
 
     /// Checks whether `definitions` change rows of `entities` without an event.
     pub(super) async fn check_definitions(
         &mut self,
-        definitions: &Definitions,
+        definitions: &[Definition],
         entities: &[&'static AnyEntity],
         keys: &ForeignKeys,
+        uses_triggers: bool,
     ) -> Result<(), DbErr> {
         if entities.is_empty() {
             return Ok(());
         }
-        let uses_triggers = definitions.paths.is_some();
-        for definition in &definitions.all {
+        for definition in definitions {
             if definition.kind == "table" {
                 self.check_replacing_constraint(definition, entities, keys)
                     .await?;
@@ -215,6 +205,26 @@ impl Checker<'_> {
                 None => {}
             }
             seen.push(table);
+        }
+        Ok(())
+    }
+
+    /// Notes that a cascade also changes the rows that row-level security hides from capture
+    /// (<https://www.postgresql.org/docs/current/ddl-rowsecurity.html>).
+    pub(super) async fn note_row_security(
+        &mut self,
+        entity: &AnyEntity,
+        keys: &ForeignKeys,
+    ) -> Result<(), DbErr> {
+        if keys.backend == DbBackend::Postgres
+            && !keys.child_columns(&entity.table).is_empty()
+            && catalog::has_row_security(self.conn, entity).await?
+        {
+            self.report.add_note(format!(
+                "a cascade can lack the events of the rows of `{}` that row-level security hides: \
+                 let a role that changes a parent select and update all its children",
+                entity.label
+            ));
         }
         Ok(())
     }

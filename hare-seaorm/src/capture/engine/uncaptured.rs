@@ -1,7 +1,7 @@
 //! Runs a write to an uncaptured table that cascades to captured rows.
 //!
 //! The rows that match the statement's condition are locked first, and the captured rows that
-//! reference them are read. The statement then runs unchanged.
+//! reference them are read. The statement then runs with its own condition.
 //!
 //! If the statement affects more rows than were locked, it is rolled back, because the children of
 //! the extra rows were not read. Affecting fewer rows is not an error: a self-referencing foreign

@@ -242,7 +242,7 @@ impl HookMode {
     }
 }
 
-/// Like [`hook_mode`], but also rejects a write that relies on triggers which do not work.
+/// Like [`hook_mode`], but also rejects a write that relies on triggers which may not fire.
 fn checked_hook_mode<'c>(
     conn: Conn<'c>,
     entity: &'static AnyEntity,

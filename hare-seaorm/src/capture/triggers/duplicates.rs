@@ -8,7 +8,7 @@ use sea_orm::prelude::{DateTimeUtc, Uuid};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 use serde_json::Value;
 
-use super::catalog::Table;
+use super::catalog::{ROW_TRIGGER, Table};
 use super::session::ORIGIN_HEADER;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::operation::Operation::{Delete, Insert, Update};
@@ -26,26 +26,29 @@ pub(crate) async fn unmarked_writers(
     conn: Conn<'_>,
     entities: &[&'static AnyEntity],
 ) -> Result<Vec<String>, DbErr> {
-    let sql = "SELECT FROM pg_catalog.pg_trigger t JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid \
-               WHERE t.tgrelid = to_regclass($1) AND t.tgname = '0_hare' AND t.tgparentid = 0 \
-               AND t.tgenabled IN ('O', 'A') AND strpos(f.prosrc, $2) > 0";
+    let mut unmarked = entities.to_vec();
+    unmarked.retain(|entity| !entity.has_triggers && entity.operations.any());
+    let tables: Value = unmarked.iter().map(|entity| quoted_table(entity)).collect();
+    let sql = format!(
+        "SELECT f.prosrc FROM json_array_elements_text(CAST($1 AS json)) \
+         WITH ORDINALITY AS wanted (name, n) \
+         LEFT JOIN pg_catalog.pg_trigger t ON t.tgname = '{ROW_TRIGGER}' AND t.tgparentid = 0 \
+         AND t.tgenabled IN ('O', 'A') AND t.tgrelid = to_regclass(wanted.name) \
+         LEFT JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid ORDER BY n"
+    );
+    let query =
+        Statement::from_sql_and_values(DbBackend::Postgres, sql, [tables.to_string().into()]);
+    let rows = conn.query_all_raw(query).await?;
     let mut problems = Vec::new();
-    for entity in entities {
-        if entity.has_triggers || !entity.operations.any() {
+    for (entity, row) in unmarked.iter().zip(rows) {
+        let Some(body) = row.try_get_by_index::<Option<String>>(0)? else {
             continue;
-        }
+        };
         let label = &entity.label;
         // If another entity of the table has the option, triggers with another label are its own.
         let is_shared =
             registry::all().any(|other| other.has_triggers && other.table == entity.table);
-        let needle = if is_shared {
-            literal(label)
-        } else {
-            String::new()
-        };
-        let values = [quoted_table(entity).into(), needle.into()];
-        let query = Statement::from_sql_and_values(DbBackend::Postgres, sql, values);
-        if conn.query_one_raw(query).await?.is_some() {
+        if !is_shared || body.contains(&literal(label)) {
             problems.push(format!(
                 "`{}` has capture triggers, but `{label}` does not set `triggers`, so its writes \
                  produce duplicate events: set the option, or run `capture::triggers::remove`",

@@ -48,8 +48,8 @@ impl Function {
         }
         let columns = stored_columns(entity, table)?;
         let target = target(entity, table)?;
-        let event = |operation, from: &str| {
-            insert_event(entity, &target, operation, from)
+        let event = |operation, clauses: &str| {
+            insert_event(entity, &target, operation, clauses)
                 .ok_or_else(|| format!("only Rust can encode its events: {OPT_OUT}"))
         };
         // PL/pgSQL caches the column types of `old` and `new` in its plans. With this condition,
@@ -231,8 +231,8 @@ fn prepare_row(entity: &AnyEntity, table: &Table, columns: &Columns<'_>) -> Stri
     hare_now := clock_timestamp();
     hare_occurred_at := to_json({time});
     hare_random := encode(uuid_send(gen_random_uuid()), 'hex');
-    hare_id_high := lpad(to_hex(CAST(floor(date_part('epoch', hare_now) * 1000) AS bigint)), 12, '0')
-      || '7' || left(hare_random, 3);
+    hare_id_high := lpad(to_hex(CAST(floor(date_part('epoch', hare_now) * 1000) AS bigint)),
+      12, '0') || '7' || left(hare_random, 3);
     hare_id_low := CAST(CAST('x8' || right(hare_random, 15) AS bit(64)) AS bigint);",
         regclass = table.regclass(),
         checks = checks.format(" AND "),

@@ -70,7 +70,8 @@ BEGIN
     FOR hare_leaf IN
       SELECT c.oid FROM pg_trigger own, pg_class c
       WHERE own.tgrelid = TG_RELID AND own.tgname = TG_NAME AND c.relkind = 'r'
-        AND c.oid = ANY (TG_RELID || ARRAY(SELECT CAST(relid AS oid) FROM pg_partition_tree(TG_RELID)))
+        AND c.oid = ANY (TG_RELID
+          || ARRAY(SELECT CAST(relid AS oid) FROM pg_partition_tree(TG_RELID)))
         AND EXISTS (SELECT FROM pg_trigger t
           WHERE t.tgrelid = c.oid AND t.tgfoid = own.tgfoid AND t.tgname <> TG_NAME)
         AND (c.oid = TG_RELID OR NOT EXISTS (SELECT FROM pg_trigger t
@@ -78,8 +79,8 @@ BEGIN
         -- An old snapshot can also miss triggers and partitions.
       UNION SELECT TG_RELID WHERE current_setting('transaction_isolation') NOT LIKE 'read %'
     LOOP
-      IF current_setting('transaction_isolation') NOT LIKE 'read %' OR row_security_active(hare_leaf)
-      THEN
+      IF current_setting('transaction_isolation') NOT LIKE 'read %'
+        OR row_security_active(hare_leaf) THEN
         RAISE feature_not_supported USING MESSAGE = format(
           'cannot capture TRUNCATE of %I above READ COMMITTED or under forced row-level security, '
           'because it could miss rows: use DELETE', TG_TABLE_NAME);
@@ -99,7 +100,12 @@ BEGIN
       hare_changed := to_json(array_remove(CAST(ARRAY[{changed_fields}] AS text[]), NULL));
       -- History recognises the key changes of one statement by their common time.
       IF {key_differs} THEN
-        IF starts_with(current_setting('hare_seaorm.moved', true), concat(new.cmin, ' ')) THEN
+        -- The writer can set the saved time, so it must lie within the client's statement.
+        IF CAST(substring(current_setting('hare_seaorm.moved', true)
+            FROM concat('^', new.cmin,
+              ' "([0-9]{{4}}(-[0-9]{{2}}){{2}}T[0-9]{{2}}(:[0-9]{{2}}){{2}}'
+              '([.][0-9]{{6}})?[+]00:00)"$')) AS timestamptz)
+          BETWEEN statement_timestamp() AND hare_now THEN
           hare_occurred_at := split_part(current_setting('hare_seaorm.moved'), ' ', 2);
         END IF;
         PERFORM set_config('hare_seaorm.moved', concat(new.cmin, ' ', hare_occurred_at), true);

@@ -86,13 +86,15 @@ impl RawContext {
         }
         let mut headers = context::headers();
         headers.retain(|name| !name.to_ascii_lowercase().starts_with(RESERVED_PREFIX));
+        let mentions = |keyword| words(sql).any(|word| word.eq_ignore_ascii_case(keyword));
         if headers.is_empty() || !words(sql).any(may_write) {
-            let is_rollback = words(sql).any(|word| word.eq_ignore_ascii_case("rollback"));
-            is_rollback.then_some(Self::ClearOnly)
-        } else if words(sql).next().is_some_and(may_write) {
-            Some(Self::Bound(headers.to_json()))
-        } else {
+            mentions("rollback").then_some(Self::ClearOnly)
+        } else if !words(sql).next().is_some_and(may_write)
+            && (mentions("lock") || mentions("transaction"))
+        {
             Some(Self::Literal(headers.to_json()))
+        } else {
+            Some(Self::Bound(headers.to_json()))
         }
     }
 

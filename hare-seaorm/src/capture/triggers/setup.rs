@@ -150,6 +150,11 @@ impl Setup {
         let mut problems = Vec::new();
         let mut tables: Vec<(&'static AnyEntity, Table)> = Vec::new();
         for &entity in &self.entities {
+            if self.action == Action::Refresh {
+                // Initialise the wakeup even without triggers. Otherwise a late `set_wakeup` would
+                // start to fail only after `install`.
+                (entity.outbox.wakeup)();
+            }
             let table = Table::read(conn, entity)
                 .await
                 .map_err(|source| Error::database("reading capture triggers", source))?;
@@ -189,18 +194,14 @@ impl Setup {
                 script: script::remove(entity, table, self.lock_timeout),
             }));
         }
-        let generate =
-            |entity, table| Function::new(entity, table).map_err(|reason| refusal(entity, &reason));
-        let function = generate(entity, table)?;
-        for (other, table) in &sharing[1..] {
-            if generate(other, table)?.logic != function.logic {
-                let reason = format!(
-                    "`{}` has them on the same table: set `triggers` on only one of them",
-                    entity.label
-                );
-                return Err(refusal(other, &reason));
-            }
+        if let Some((other, _)) = sharing.get(1) {
+            let reason = format!(
+                "`{}` has them on the same table: set `triggers` on only one of them",
+                entity.label
+            );
+            return Err(refusal(other, &reason));
         }
+        let function = Function::new(entity, table).map_err(|reason| refusal(entity, &reason))?;
         let is_current = matches!(
             Status::of(entity, table, &function),
             Status::Working { warnings } if warnings.is_empty()

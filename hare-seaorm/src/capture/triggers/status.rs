@@ -20,7 +20,10 @@ pub(crate) enum Status {
     Working { warnings: Vec<String> },
     /// There are no triggers, as during a rollout or on another database.
     Absent(String),
-    /// The triggers can lose events or fail writes, or the entity cannot have any.
+    /// The triggers were generated for another version of the entity or table, as an old process
+    /// finds during a rolling upgrade. A write still gets an event or fails.
+    Stale(String),
+    /// The triggers can lose events, or the entity cannot have any.
     Broken(String),
 }
 
@@ -45,10 +48,12 @@ impl Status {
             Err(reason) => Self::Broken(refusal(entity, &reason)),
         };
         Ok(match status {
-            Self::Working { .. } if table.is_switched_off => Self::Broken(format!(
-                "the capture triggers of `{label}` are switched off in this session: reset \
+            Self::Working { .. } | Self::Stale(_) if table.is_switched_off => {
+                Self::Broken(format!(
+                    "the capture triggers of `{label}` are switched off in this session: reset \
                  `{SWITCH}` and `session_replication_role`, and set them only with `SET LOCAL`"
-            )),
+                ))
+            }
             status => status,
         })
     }
@@ -66,11 +71,7 @@ impl Status {
             let label = &entity.label;
             format!("the capture triggers of `{label}` {state}: {REFRESH}")
         };
-        let stale = || {
-            Self::Broken(message(
-                "are stale, so raw SQL can fail or produce outdated events",
-            ))
-        };
+        let stale = message("are stale, so raw SQL can fail or produce outdated events");
         if !table.was_installed() {
             return Self::not_installed(entity);
         }
@@ -78,14 +79,16 @@ impl Status {
             return Self::Broken(message("are disabled, so raw SQL can lack events"));
         }
         let Some(installed) = &table.function else {
-            return stale();
+            return Self::Broken(format!(
+                "{stale}, as a member of both roles if the table's owner has changed"
+            ));
         };
-        let (logic, notification) = split_body(&installed.body);
-        if logic != needed.logic || !installed.is_secured {
-            return stale();
-        }
         if !is_complete(entity, table) {
             return Self::Broken(message("are missing, so raw SQL can lack events"));
+        }
+        let (logic, notification) = split_body(&installed.body);
+        if logic != needed.logic || !installed.is_secured {
+            return Self::Stale(stale);
         }
         let mut warnings = Vec::new();
         if entity.operations.delete && !table.new_partitions.is_empty() {
@@ -124,6 +127,6 @@ pub(crate) async fn findings(conn: Conn<'_>, entity: &AnyEntity) -> Result<Vec<S
     Ok(match Status::read(conn, entity).await? {
         Status::Working { warnings } => warnings,
         _ if Table::read(conn, entity).await?.is_none() => Vec::new(),
-        Status::Absent(message) | Status::Broken(message) => vec![message],
+        Status::Absent(message) | Status::Stale(message) | Status::Broken(message) => vec![message],
     })
 }

@@ -17,13 +17,13 @@ pub(crate) use super::target::Target;
 /// Returns a PL/pgSQL statement that inserts the event of one row into `target`, or `None` if a
 /// value can only be encoded in Rust.
 ///
-/// It reads the variables of [`Template::into_plpgsql`], and `hare_changed` for an update. `from`
-/// is a `FROM` clause that provides `old` and `new`, or empty if they are variables.
+/// It reads the variables of [`Template::into_plpgsql`], and `hare_changed` for an update. `clauses`
+/// follow the select list that reads `old` and `new`.
 pub(crate) fn insert_event(
     entity: &AnyEntity,
     target: &Target,
     operation: Operation,
-    from: &str,
+    clauses: &str,
 ) -> Option<String> {
     let mut returned = ReturnedColumns::new(entity, ResultMode::Count);
     let event = if operation == Operation::Update {
@@ -36,7 +36,7 @@ pub(crate) fn insert_event(
         old_value(if is_old { "old" } else { "new" }, column)
     });
     let mut sql = Template::from_text(format!(
-        "WITH \"hare_written\" ({}) AS (SELECT {}{from})",
+        "WITH \"hare_written\" ({}) AS (SELECT {}{clauses})",
         returned.aliases().join(", "),
         values.collect::<Option<Vec<_>>>()?.join(", ")
     ));
