@@ -21,6 +21,7 @@ mod pages;
 mod relay;
 mod subscriptions;
 mod testing;
+mod triggers;
 
 use sea_orm::{ConnectOptions, Database, DatabaseConnection};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};

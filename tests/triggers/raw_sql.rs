@@ -138,7 +138,11 @@ async fn only_the_declared_operations_are_captured(t: TestDb) {
 async fn truncate_includes_rows_committed_while_it_waits(t: TestDb) {
     install(&t, CREATE_LOAN, &["Loan"]).await;
     let txn = t.db.begin().await.unwrap();
-    row!(loan, 1).insert(&txn).await.unwrap();
+    let row = loan::ActiveModel {
+        id: sea_orm::Set(1),
+        ..Default::default()
+    };
+    row.insert(&txn).await.unwrap();
     tokio::join!(t.execute("TRUNCATE loan"), async {
         until_someone_waits_for_a_lock(&t).await;
         txn.commit().await.unwrap();
