@@ -17,8 +17,8 @@ pub(crate) use super::target::Target;
 /// Returns a PL/pgSQL statement that inserts the event of one row into `target`, or `None` if a
 /// value can only be encoded in Rust.
 ///
-/// It reads the variables of [`Template::into_plpgsql`], and `hare_changed` for an update. `clauses`
-/// follow the select list that reads `old` and `new`.
+/// It reads the variables of [`Template::into_plpgsql`], and `hare_changed` for an update.
+/// `clauses` follow the select list that reads `old` and `new`.
 pub(crate) fn insert_event(
     entity: &AnyEntity,
     target: &Target,
