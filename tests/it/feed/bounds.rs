@@ -4,13 +4,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use futures_util::FutureExt;
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 use hare_seaorm::LiveFeed;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::feed::{Listener, MissedReason};
 use hare_seaorm::json::JsonText;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend, within};
-use sea_orm::{ConnectionTrait, Database, DatabaseConnection, Statement};
+use sea_orm::{ConnectionTrait, Database, DatabaseConnection, Statement, TransactionTrait};
 
 use super::{expect, listen, next_event, next_notice, on_demand, write_uncommitted};
 use crate::relay::bench::{MINUTE, set, write};
@@ -253,7 +253,8 @@ async fn a_tail_with_payloads_is_bounded_in_bytes(t: TestDb) {
 
 #[on_every_backend]
 async fn a_thousand_resuming_listeners_run_two_statements_at_a_time(t: TestDb) {
-    let mut db = t.another_pool(8).await;
+    const POOL_SIZE: u32 = 8;
+    let mut db = t.another_pool(POOL_SIZE).await;
     // Each statement adds 1 when it starts, and -1 when it ends.
     let changes = Arc::new(Mutex::new(Vec::new()));
     let recorded = Arc::clone(&changes);
@@ -262,7 +263,7 @@ async fn a_thousand_resuming_listeners_run_two_statements_at_a_time(t: TestDb) {
         let statement = [(now - info.elapsed, 1), (now, -1)];
         recorded.lock().unwrap().extend(statement);
     });
-    let feed = on_demand_with(db);
+    let feed = on_demand_with(db.clone());
     let mut live = listen(&feed).await;
     let sequences = write_sized(&t, "t", &[100, 100]).await;
     drop(listen(&feed).await);
@@ -274,8 +275,14 @@ async fn a_thousand_resuming_listeners_run_two_statements_at_a_time(t: TestDb) {
     changes.lock().unwrap().clear();
     // A listener that is no longer polled must not keep the others waiting.
     let (stalled, polled) = listeners.split_at_mut(10);
+    // Another thread could finish a read during the first poll, so exhaust the pool until then.
+    let transactions = try_join_all((0..POOL_SIZE).map(|_| db.begin()));
+    let transactions = within(transactions).await.unwrap();
     for listener in stalled.iter_mut() {
         assert!(next_event(listener).now_or_never().is_none());
+    }
+    for transaction in transactions {
+        transaction.rollback().await.unwrap();
     }
     for listeners in [polled, stalled] {
         let resumes = listeners.iter_mut().map(|it| expect(it, &sequences[1..]));
