@@ -57,7 +57,7 @@ fn all() -> Vec<Box<dyn OutboxDelivery>> {
     let customers = WebhookDelivery::with_target(|event: outbox::Model| async move {
         find_customers_url(&event.topic).await.map(Target::new)
     })
-    .allows_url(PublicUrlPolicy::new())
+    .url_policy(PublicUrlPolicy::new())
     .forward_headers(["traceparent"]);
 
     let print = CallableDelivery::new(|event: outbox::Model| async move {

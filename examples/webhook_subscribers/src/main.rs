@@ -58,7 +58,7 @@ fn define_subscription(db: DatabaseConnection, name: &str) -> Subscription {
     // example's local receivers. In production, remove it and add `https_only()`.
     let policy = PublicUrlPolicy::new().except(|address| address == Ipv4Addr::LOCALHOST);
     let webhook = WebhookDelivery::with_target(resolve_target)
-        .allows_url(policy)
+        .url_policy(policy)
         .forward_headers(["traceparent"]);
     Subscription::new(name, webhook)
 }

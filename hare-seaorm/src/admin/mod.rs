@@ -127,6 +127,8 @@ impl OutboxAdmin {
     ///
     /// The patterns have the same syntax as in [`OutboxRelay::topics`]. The filter does not apply
     /// to [`check`](Self::check), [`show`](Self::show) or pauses.
+    ///
+    /// Each call replaces the patterns of the previous call, so pass them all at once.
     pub fn topics<T: Into<String>>(mut self, patterns: impl IntoIterator<Item = T>) -> Self {
         self.outbox
             .set_topics(patterns.into_iter().map(Into::into).collect());

@@ -62,6 +62,8 @@ impl CreateSubscription<'_> {
     /// Restricts the subscription to the topics that match one of the patterns, which have the same
     /// syntax as for [`OutboxRelay::topics`](crate::OutboxRelay::topics). There can be 10,000, of
     /// which 500 can be prefixes. The default is all topics.
+    ///
+    /// Each call replaces the patterns of the previous call, so pass them all at once.
     pub fn topics<T: Into<String>>(mut self, patterns: impl IntoIterator<Item = T>) -> Self {
         self.new.topics = patterns.into_iter().map(Into::into).collect();
         self

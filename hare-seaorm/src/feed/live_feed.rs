@@ -231,6 +231,9 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
     ///
     /// A pattern is an exact topic name, or a prefix followed by `*`, such as `library.*`. Matching
     /// is case-sensitive. The list must not be empty.
+    ///
+    /// Each call **adds** to the selection, as [`entity`](Self::entity) does. This differs from
+    /// `topics` on a relay or a subscription, where a call replaces the previous patterns.
     #[doc(alias = "filter")]
     pub fn topics<T: Into<String>>(mut self, patterns: impl IntoIterator<Item = T>) -> Self {
         let topics = self.topics.get_or_insert_default();

@@ -60,8 +60,12 @@ use crate::transaction::{Written, atomic};
 ///
 /// # Errors
 ///
-/// A failed undo changes nothing. The [`DbErr`] contains an [`Error::Unsupported`] (see
-/// [`Error::find`]) in these cases:
+/// Unlike the other functions of this module, `undo` returns a [`DbErr`]. It writes to your tables,
+/// so it fails like any captured write: [`DbErr::sql_err`] identifies a violated constraint, and
+/// [`Error::find`] extracts this library's [`Error`]. An `Error` converts to a `DbErr`, so a
+/// function that returns `DbErr` can apply `?` to both.
+///
+/// A failed undo changes nothing. The error contains an [`Error::Unsupported`] in these cases:
 ///
 /// - A row was changed again by a write that is not in `changes`. The message names that write's
 ///   event, if it is known. Later changes that cancel out, such as a change and its undo, are fine.

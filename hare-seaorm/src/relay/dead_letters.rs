@@ -49,6 +49,8 @@ impl DeadLetterFilter {
     ///
     /// The patterns have the same syntax as for [`OutboxRelay::topics`]. The list must not be
     /// empty.
+    ///
+    /// Each call replaces the patterns of the previous call, so pass them all at once.
     pub fn topics<T: Into<String>>(mut self, patterns: impl IntoIterator<Item = T>) -> Self {
         self.topics = Some(patterns.into_iter().map(Into::into).collect());
         self

@@ -362,6 +362,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// The filter applies to claims, wakeups, [`backlog`](Self::backlog),
     /// [`dead_letters`](Self::dead_letters), replays and cleanups. An undelivered event of another
     /// topic still blocks the later events of its ordering key.
+    ///
+    /// Each call replaces the patterns of the previous call, so pass them all at once.
     #[doc(alias = "filter")]
     pub fn topics<T: Into<String>>(self, patterns: impl IntoIterator<Item = T>) -> Self {
         let patterns = patterns.into_iter().map(Into::into).collect();
@@ -373,6 +375,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// The patterns have the same syntax as for `topics`. By default, no topic is excluded. The
     /// list must not be empty or contain `*`.
+    ///
+    /// Each call replaces the patterns of the previous call, so pass them all at once.
     pub fn exclude_topics<T: Into<String>>(self, patterns: impl IntoIterator<Item = T>) -> Self {
         let patterns = patterns.into_iter().map(Into::into).collect();
         self.with(|options| options.topics.excluded = Some(patterns))

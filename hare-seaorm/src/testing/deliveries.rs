@@ -106,17 +106,21 @@ pub trait TestedDelivery: Send + Sync {
 /// hare_seaorm::delivery_contract!(a_function, make);
 /// # fn main() {}
 /// ```
+///
+/// Each test is named after the function in [`deliveries`](crate::testing::deliveries) that it
+/// calls. If the function has a deprecated name, the test keeps that name, so that test filters
+/// still match.
 #[macro_export]
 macro_rules! delivery_contract {
     ($name:ident, $make:expr) => {
         $crate::__contract! { $name, $make, deliveries:
-            a_payload_arrives_to_the_letter
-            headers_arrive_as_texts_and_the_librarys_win
-            an_ordering_key_arrives
-            events_sent_one_after_the_other_arrive_in_order
-            a_batch_arrives_whole_and_is_answered_in_place
-            a_refused_event_fails_alone
-            closed_it_is_opened_by_its_next_use
+            a_payload_arrives_unchanged as a_payload_arrives_to_the_letter,
+            headers_arrive_and_cannot_override_reserved_ones as headers_arrive_as_texts_and_the_librarys_win,
+            an_ordering_key_arrives,
+            events_sent_one_after_the_other_arrive_in_order,
+            a_batch_returns_one_result_per_event as a_batch_arrives_whole_and_is_answered_in_place,
+            a_refused_event_fails_alone,
+            a_closed_delivery_can_be_reused as closed_it_is_opened_by_its_next_use,
         }
     };
 }
@@ -159,7 +163,7 @@ fn numbered_event(number: usize, key: &str) -> outbox::Model {
 }
 
 /// Checks that the payload arrives byte for byte, including its digits, whitespace and key order.
-pub async fn a_payload_arrives_to_the_letter(tested: impl TestedDelivery) {
+pub async fn a_payload_arrives_unchanged(tested: impl TestedDelivery) {
     const UNUSUAL_JSON: &str = r#"{"b": 0.1000, "a":1180591620717411303424,"é😀":"\"\\\n","b":[]}"#;
     let mut event = event("contract.odd", "");
     event.payload = JsonText::from_text(UNUSUAL_JSON).unwrap_or_else(|error| panic!("{error}"));
@@ -170,7 +174,7 @@ pub async fn a_payload_arrives_to_the_letter(tested: impl TestedDelivery) {
 /// Checks that string headers arrive unchanged and other values arrive as JSON.
 ///
 /// The test also checks that an event's own headers cannot override the event id or the topic.
-pub async fn headers_arrive_as_texts_and_the_librarys_win(tested: impl TestedDelivery) {
+pub async fn headers_arrive_and_cannot_override_reserved_ones(tested: impl TestedDelivery) {
     let mut event = event("contract.with.headers", &1);
     event.idempotency_key = Some("once".to_owned());
     event.headers = to_json_text(&serde_json::json!({
@@ -224,7 +228,7 @@ pub async fn events_sent_one_after_the_other_arrive_in_order(tested: impl Tested
 }
 
 /// Checks that every event of a batch arrives, and that the delivery returns one result per event.
-pub async fn a_batch_arrives_whole_and_is_answered_in_place(tested: impl TestedDelivery) {
+pub async fn a_batch_returns_one_result_per_event(tested: impl TestedDelivery) {
     assert!(send_batch(&tested, &[]).await.is_empty());
     let events: Vec<_> = (0..50)
         .map(|number| numbered_event(number, &number.to_string()))
@@ -272,7 +276,7 @@ pub async fn a_refused_event_fails_alone(tested: impl TestedDelivery) {
 /// Checks that `close` can be called twice, and that the delivery can be used again afterwards.
 ///
 /// A relay closes its delivery when it stops, and reuses the delivery after a restart.
-pub async fn closed_it_is_opened_by_its_next_use(tested: impl TestedDelivery) {
+pub async fn a_closed_delivery_can_be_reused(tested: impl TestedDelivery) {
     for number in 0..2 {
         send(&tested, &numbered_event(number, "one")).await;
         assert_eq!(receive(&tested).await.body, number.to_string());
@@ -281,4 +285,28 @@ pub async fn closed_it_is_opened_by_its_next_use(tested: impl TestedDelivery) {
             assert!(closed.is_ok(), "`close` failed: {closed:?}");
         }
     }
+}
+
+/// Deprecated name of [`a_payload_arrives_unchanged`].
+#[deprecated(note = "renamed to `a_payload_arrives_unchanged`")]
+pub async fn a_payload_arrives_to_the_letter(tested: impl TestedDelivery) {
+    a_payload_arrives_unchanged(tested).await;
+}
+
+/// Deprecated name of [`headers_arrive_and_cannot_override_reserved_ones`].
+#[deprecated(note = "renamed to `headers_arrive_and_cannot_override_reserved_ones`")]
+pub async fn headers_arrive_as_texts_and_the_librarys_win(tested: impl TestedDelivery) {
+    headers_arrive_and_cannot_override_reserved_ones(tested).await;
+}
+
+/// Deprecated name of [`a_batch_returns_one_result_per_event`].
+#[deprecated(note = "renamed to `a_batch_returns_one_result_per_event`")]
+pub async fn a_batch_arrives_whole_and_is_answered_in_place(tested: impl TestedDelivery) {
+    a_batch_returns_one_result_per_event(tested).await;
+}
+
+/// Deprecated name of [`a_closed_delivery_can_be_reused`].
+#[deprecated(note = "renamed to `a_closed_delivery_can_be_reused`")]
+pub async fn closed_it_is_opened_by_its_next_use(tested: impl TestedDelivery) {
+    a_closed_delivery_can_be_reused(tested).await;
 }

@@ -43,14 +43,18 @@ pub struct TestedWakeup {
 /// hare_seaorm::wakeup_contract!(in_process, make);
 /// # fn main() {}
 /// ```
+///
+/// Each test is named after the function in [`wakeups`](crate::testing::wakeups) that it
+/// calls. If the function has a deprecated name, the test keeps that name, so that test filters
+/// still match.
 #[macro_export]
 macro_rules! wakeup_contract {
     ($name:ident, $make:expr) => {
         $crate::__contract! { $name, $make, wakeups:
-            every_listener_hears_of_every_topic
-            a_signal_without_a_topic_is_for_everybody
-            a_listener_that_is_dropped_harms_no_other
-            closed_it_is_opened_by_its_next_use
+            every_listener_hears_of_every_topic,
+            a_signal_without_a_topic_is_for_everybody,
+            a_listener_that_is_dropped_harms_no_other,
+            a_closed_wakeup_can_be_reused as closed_it_is_opened_by_its_next_use,
         }
     };
 }
@@ -158,11 +162,17 @@ pub async fn a_listener_that_is_dropped_harms_no_other(tested: TestedWakeup) {
 }
 
 /// Checks that `close` flushes pending signals, and that the wakeup can be used again afterwards.
-pub async fn closed_it_is_opened_by_its_next_use(tested: TestedWakeup) {
+pub async fn a_closed_wakeup_can_be_reused(tested: TestedWakeup) {
     let listener = Listener::start(&tested).await;
     for topic in ["a", "b"] {
         signal(&tested, &[topic]).await;
         wait_for("`close` to return", tested.here.close()).await;
         listener.wait_for_topics(&[topic]).await;
     }
+}
+
+/// Deprecated name of [`a_closed_wakeup_can_be_reused`].
+#[deprecated(note = "renamed to `a_closed_wakeup_can_be_reused`")]
+pub async fn closed_it_is_opened_by_its_next_use(tested: TestedWakeup) {
+    a_closed_wakeup_can_be_reused(tested).await;
 }

@@ -128,7 +128,7 @@ async fn only_a_fixed_url_is_unavailable_when_it_cannot_be_reached() {
             |delivery| {
                 let policy = PublicUrlPolicy::new()
                     .resolver(|_| async { Err(std::io::Error::other("no such name")) });
-                delivery.allows_url(policy)
+                delivery.url_policy(policy)
             },
             true,
         ),
@@ -136,7 +136,7 @@ async fn only_a_fixed_url_is_unavailable_when_it_cannot_be_reached() {
             "the name has no address",
             by_name.clone(),
             |delivery| {
-                delivery.allows_url(PublicUrlPolicy::new().resolver(|_| async { Ok(Vec::new()) }))
+                delivery.url_policy(PublicUrlPolicy::new().resolver(|_| async { Ok(Vec::new()) }))
             },
             true,
         ),
@@ -175,7 +175,7 @@ async fn only_a_fixed_url_is_unavailable_when_it_cannot_be_reached() {
         (
             "the URL is not allowed",
             receiver.url("/"),
-            |delivery| delivery.allows_url(|_: Url| async { false }),
+            |delivery| delivery.url_policy(|_: Url| async { false }),
             false,
         ),
         ("the URL is invalid", "http://".to_owned(), unchanged, false),
@@ -201,6 +201,7 @@ async fn a_request_times_out_before_the_relays_delivery_timeout() {
 }
 
 #[tokio::test]
+#[expect(deprecated, reason = "the former name must keep working")]
 async fn errors_show_no_more_of_a_url_than_its_host() {
     let receiver = Receiver::responding(|_| (500, "hidden")).await;
     let (closed, silent) = (ClosedPort::new(), Peer::new(hold_open).await);

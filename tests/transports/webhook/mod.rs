@@ -442,7 +442,7 @@ async fn a_clone_shares_connections_unless_its_timeout_or_policy_differs() {
         original.clone(),
         original.clone().header("x-shop", "7"),
         original.clone().time_limit(Duration::from_secs(50)),
-        original.clone().allows_url(allow),
+        original.clone().url_policy(allow),
     ] {
         send(&clone, &event("a", &1)).await;
         new_clients.push(clients.try_iter().count());
@@ -477,7 +477,7 @@ async fn a_report_omits_secrets_that_the_receiver_echoes() {
             .standard_secret(format!("whsec_{STANDARD_KEY}"));
         let delivery = WebhookDelivery::new(target)
             .header("x-token", "header/token")
-            .reports_to("result");
+            .store_reports_in("result");
         let result = format!("{:?}", within(delivery.deliver(&event("a", &1))).await);
         let body = format!("got\n{}", ["[redacted]"; 7].join(","));
         assert!(result.contains(&format!("{body:?}")), "{result}");
@@ -485,6 +485,7 @@ async fn a_report_omits_secrets_that_the_receiver_echoes() {
 }
 
 #[tokio::test]
+#[expect(deprecated, reason = "the former name must keep working")]
 async fn the_report_of_a_success_keeps_the_plain_words_of_the_url() {
     for (path, stored) in [("/v1/orders", "/v1/orders"), ("/hooks/T0aB1", "[redacted]")] {
         let receiver = Receiver::responding(move |_| (201, format!("{path}/7 in 123456"))).await;

@@ -24,7 +24,7 @@ fn counting_clients(url: &str, policy: PublicUrlPolicy) -> (WebhookDelivery, Arc
     let clients = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&clients);
     let delivery = WebhookDelivery::new(url)
-        .allows_url(policy)
+        .url_policy(policy)
         .client(move |client| {
             counter.fetch_add(1, Ordering::SeqCst);
             client
@@ -109,7 +109,7 @@ async fn dns_rebinding_after_the_check_has_no_effect() {
     let url = format!("http://localhost:{port}/");
     // A second lookup for the same request would return the address of the decoy.
     let (policy, lookups) = resolving_in_turn(&[OTHER_LOOPBACK, LOOPBACK]);
-    let delivery = WebhookDelivery::<outbox::Model>::new(url).allows_url(policy);
+    let delivery = WebhookDelivery::<outbox::Model>::new(url).url_policy(policy);
     within(delivery.deliver(&event("a", &1))).await.unwrap();
     assert_eq!(
         receiver.next().await.event.header("host"),
@@ -139,7 +139,7 @@ async fn hosts_with_the_same_address_are_checked_separately() {
         let url = format!("http://{}:{port}/", event.topic);
         async move { Ok::<_, std::io::Error>(url.as_str().into()) }
     })
-    .allows_url(policy);
+    .url_policy(policy);
     // Some system resolvers query DNS for `b.localhost`. If the delivery uses the system resolver,
     // the test fails at `localhost`, before that query.
     let hosts = ["localhost", "b.localhost", "localhost"];
@@ -166,7 +166,7 @@ async fn a_redirect_to_a_non_public_address_is_not_followed() {
     for status in [301, 302, 303, 307, 308] {
         let (policy, _) = resolving_in_turn(&[LOOPBACK]);
         let url = format!("http://localhost:{}/{status}", receiver.address.port());
-        let delivery = WebhookDelivery::new(url).allows_url(policy);
+        let delivery = WebhookDelivery::new(url).url_policy(policy);
         let error = within(delivery.deliver(&event("a", &1))).await.unwrap_err();
         assert!(error.to_string().contains(&status.to_string()), "{error}");
     }

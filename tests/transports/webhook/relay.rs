@@ -65,8 +65,8 @@ async fn each_attempt_stores_its_response_or_error(t: TestDb) {
         };
         async move { Ok::<_, std::io::Error>(Target::new(url)) }
     })
-    .allows_url(|url: Url| async move { url.path() != "/not-allowed" })
-    .reports_to("result");
+    .url_policy(|url: Url| async move { url.path() != "/not-allowed" })
+    .store_reports_in("result");
     let relay = OutboxRelay::for_outbox::<reported::Entity>(t.db.clone(), delivery)
         .retry_base(Duration::from_micros(1));
     assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
@@ -129,7 +129,7 @@ async fn a_dropped_report_column_does_not_undo_a_delivery(t: TestDb) {
             Ok::<_, sea_orm::DbErr>(Target::new(url))
         }
     })
-    .reports_to("result");
+    .store_reports_in("result");
     let relay = OutboxRelay::for_outbox::<reported::Entity>(t.db.clone(), delivery);
     assert_eq!(relay.poll_once().await.unwrap().delivered, 1);
     assert_eq!(
@@ -141,7 +141,7 @@ async fn a_dropped_report_column_does_not_undo_a_delivery(t: TestDb) {
 #[tokio::test]
 async fn a_relay_does_not_start_without_the_column_for_reports() {
     let t = TestDb::new(Backend::Sqlite).await;
-    let delivery = WebhookDelivery::new("http://127.0.0.1:1/").reports_to("nothing");
+    let delivery = WebhookDelivery::new("http://127.0.0.1:1/").store_reports_in("nothing");
     let error = OutboxRelay::new(t.db.clone(), delivery)
         .start()
         .unwrap_err()
@@ -166,7 +166,7 @@ async fn a_deferral_without_a_request_keeps_the_last_report() {
         let target = Target::new(&url);
         async move { Ok::<_, std::io::Error>(target) }
     })
-    .reports_to("result");
+    .store_reports_in("result");
     let clock = hare_seaorm::testing::TestClock::new();
     let relay =
         OutboxRelay::for_outbox::<reported::Entity>(t.db.clone(), delivery).clock(clock.clone());
@@ -195,7 +195,7 @@ async fn a_url_that_the_policy_rejects_is_checked_again_on_retry() {
     let is_allowed = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&is_allowed);
     let delivery = WebhookDelivery::new(receiver.url("/"))
-        .allows_url(move |_: Url| std::future::ready(flag.load(Ordering::SeqCst)));
+        .url_policy(move |_: Url| std::future::ready(flag.load(Ordering::SeqCst)));
     let relay = OutboxRelay::new(t.db.clone(), delivery).retry_base(Duration::from_micros(1));
     relay.poll_once().await.unwrap();
     let event = &t.outbox().await[0];

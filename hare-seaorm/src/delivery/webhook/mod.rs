@@ -58,7 +58,7 @@ const MAX_LOGGED_HEADERS: usize = 20;
 /// ```
 ///
 /// Clones share their connections. A clone gets its own when you call [`client`](Self::client),
-/// [`time_limit`](Self::time_limit) or [`allows_url`](Self::allows_url) on it.
+/// [`time_limit`](Self::time_limit) or [`url_policy`](Self::url_policy) on it.
 ///
 /// # Error classification
 ///
@@ -361,13 +361,20 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// use hare_seaorm::{OutboxDelivery, WebhookDelivery};
     ///
     /// let delivery = WebhookDelivery::new("https://stock.example/events")
-    ///     .allows_url(|url: Url| std::future::ready(url.scheme() == "https"));
+    ///     .url_policy(|url: Url| std::future::ready(url.scheme() == "https"));
     /// # fn is_delivery(_: &impl OutboxDelivery) {} is_delivery(&delivery);
     /// ```
-    #[doc(alias = "SSRF", alias = "allowlist", alias = "url_policy")]
+    #[doc(alias = "SSRF", alias = "allowlist")]
     #[must_use]
-    pub fn allows_url(self, policy: impl UrlPolicy) -> Self {
+    pub fn url_policy(self, policy: impl UrlPolicy) -> Self {
         self.update_connection_options(|options| options.policy = Some(Arc::new(policy)))
+    }
+
+    /// Deprecated name of [`url_policy`](Self::url_policy).
+    #[must_use]
+    #[deprecated(note = "renamed to `url_policy`")]
+    pub fn allows_url(self, policy: impl UrlPolicy) -> Self {
+        self.url_policy(policy)
     }
 
     /// Stores the result of each event's last attempt in `column`, which must be a JSON column of a
@@ -382,8 +389,15 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// are kept. After a success, so is a path or query value that consists of short lower-case
     /// words or numbers, such as `/v1/orders`.
     #[must_use]
-    pub fn reports_to(self, column: impl Into<String>) -> Self {
+    pub fn store_reports_in(self, column: impl Into<String>) -> Self {
         self.update_options(|options| options.report_column = Some(column.into()))
+    }
+
+    /// Deprecated name of [`store_reports_in`](Self::store_reports_in).
+    #[must_use]
+    #[deprecated(note = "renamed to `store_reports_in`")]
+    pub fn reports_to(self, column: impl Into<String>) -> Self {
+        self.store_reports_in(column)
     }
 
     /// Sets the maximum number of concurrent requests to each endpoint. It applies only to a

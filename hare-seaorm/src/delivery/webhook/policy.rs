@@ -114,7 +114,7 @@ type AddressPredicate = dyn Fn(IpAddr) -> bool + Send + Sync;
 ///     // Look up the subscriber for `event.topic` here.
 ///     Ok::<_, sea_orm::DbErr>(Target::new("https://customer.example/hook"))
 /// })
-/// .allows_url(PublicUrlPolicy::new().https_only().ports([443]));
+/// .url_policy(PublicUrlPolicy::new().https_only().ports([443]));
 /// # fn is_delivery(_: &impl hare_seaorm::OutboxDelivery) {} is_delivery(&delivery);
 /// ```
 ///

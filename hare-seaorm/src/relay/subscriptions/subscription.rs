@@ -80,6 +80,8 @@ impl<M: OutboxEvent> Subscription<M> {
     /// process therefore cannot make the subscription miss a new topic. To remove a pattern, also
     /// call [`set_subscription_topics`](crate::admin::OutboxAdmin::set_subscription_topics). Until
     /// then its events stay pending, and block the later events of their keys.
+    ///
+    /// Each call replaces the patterns of the previous call, so pass them all at once.
     #[doc(alias = "filter")]
     pub fn topics<T: Into<String>>(mut self, patterns: impl IntoIterator<Item = T>) -> Self {
         self.topics = Some(patterns.into_iter().map(Into::into).collect());
@@ -222,7 +224,7 @@ impl<M: OutboxEvent> Definition<M> {
         own.extend(self.delivery.report_column().map(|column| {
             format!(
                 "its delivery reports to the column `{column}`, which all subscriptions would \
-                 overwrite: remove `reports_to`"
+                 overwrite: remove `store_reports_in`"
             )
         }));
         let mut problems = definition_problems(&self.name, &self.to_new().topics);
