@@ -86,7 +86,7 @@ enum Scenario {
     /// Throughput by number of relays, split of topics, pool size and rate limit, on PostgreSQL.
     #[value(name = "relay-scaling")]
     Scaling,
-    /// The throughput of 3, 10 and 30 subscriptions and the latency of 3, compared with a plain
+    /// The throughput of 3, 10 and 30 subscriptions and the latency of 3, compared with a direct
     /// relay.
     Subscriptions,
     /// How much a fan-out, idle subscriptions and a backfill delay another subscription, and the

@@ -1,5 +1,5 @@
 //! The `subscriptions` benchmark: the throughput and latency of a relay with subscriptions,
-//! compared with a plain relay that has the same options.
+//! compared with a direct relay that has the same options.
 //!
 //! Every subscription receives every event. Each variant makes the same number of deliveries, so
 //! its backlog has fewer events the more subscriptions it has.
@@ -30,12 +30,12 @@ const WRITE_SECONDS: u32 = 5;
 #[derive(Clone, Copy)]
 pub struct Variant {
     pub name: &'static str,
-    /// `None` for a plain relay.
+    /// `None` for a direct relay.
     subscriptions: Option<u32>,
 }
 
-pub const PLAIN: Variant = Variant {
-    name: "plain relay",
+pub const DIRECT: Variant = Variant {
+    name: "direct relay",
     subscriptions: None,
 };
 pub const THREE: Variant = Variant {
@@ -57,7 +57,7 @@ impl Variant {
     }
 
     /// Deletes all events and subscriptions, and returns a relay whose subscriptions are stored.
-    /// Calls `new_delivery` once per subscription, or once for a plain relay.
+    /// Calls `new_delivery` once per subscription, or once for a direct relay.
     pub async fn prepare<D: OutboxDelivery>(
         self,
         db: &DatabaseConnection,
@@ -104,8 +104,8 @@ pub async fn clear(db: &DatabaseConnection) -> Result<(), DbErr> {
 /// The times per delivery with one batch size.
 struct Throughput {
     batch_size: usize,
-    /// Each ratio is a variant's deliveries per second, relative to the plain relay's.
-    against_plain: Comparison,
+    /// Each ratio is a variant's deliveries per second, relative to the direct relay's.
+    against_direct: Comparison,
     /// The same times. Ratios near 1 mean that they do not depend on the number of subscriptions.
     by_subscriptions: Comparison,
 }
@@ -135,12 +135,12 @@ pub async fn run(
     let mut throughputs = [
         Throughput {
             batch_size: 100,
-            against_plain: Comparison::new("time per delivery, batches of 100", PLAIN.name),
+            against_direct: Comparison::new("time per delivery, batches of 100", DIRECT.name),
             by_subscriptions: Comparison::new("3 to 30 subscriptions, batches of 100", THIRTY.name),
         },
         Throughput {
             batch_size: 1_000,
-            against_plain: Comparison::new("time per delivery, batches of 1,000", PLAIN.name),
+            against_direct: Comparison::new("time per delivery, batches of 1,000", DIRECT.name),
             by_subscriptions: Comparison::new(
                 "3 to 30 subscriptions, batches of 1,000",
                 THIRTY.name,
@@ -162,17 +162,17 @@ pub async fn run(
     let is_selected = |variant: &Variant| selection.includes(variant.name);
     for _ in 0..rounds {
         for throughput in &mut throughputs {
-            for variant in [PLAIN, THREE, TEN, THIRTY].into_iter().filter(is_selected) {
+            for variant in [DIRECT, THREE, TEN, THIRTY].into_iter().filter(is_selected) {
                 let time =
                     time_per_delivery(db, variant, deliveries, throughput.batch_size).await?;
-                throughput.against_plain.add(variant.name, time);
+                throughput.against_direct.add(variant.name, time);
                 if variant.subscriptions.is_some() {
                     throughput.by_subscriptions.add(variant.name, time);
                 }
             }
         }
         for load in &mut loads {
-            for variant in [PLAIN, THREE].into_iter().filter(is_selected) {
+            for variant in [DIRECT, THREE].into_iter().filter(is_selected) {
                 let latencies = measure_latencies(db, variant, load.commits_per_second).await?;
                 load.median
                     .add(variant.name, percentile(latencies.clone(), 50));
@@ -182,7 +182,7 @@ pub async fn run(
     }
     let comparisons = throughputs
         .into_iter()
-        .flat_map(|throughput| [throughput.against_plain, throughput.by_subscriptions]);
+        .flat_map(|throughput| [throughput.against_direct, throughput.by_subscriptions]);
     let latencies = loads.into_iter().flat_map(|load| [load.median, load.p99]);
     Ok(comparisons.chain(latencies).collect())
 }

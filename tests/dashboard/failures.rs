@@ -110,7 +110,7 @@ async fn a_subscription_is_unavailable_until_its_receiver_recovers(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn an_outage_of_a_plain_relay_or_a_route_raises_an_alert(t: TestDb) {
+async fn an_outage_of_a_direct_relay_or_a_route_raises_an_alert(t: TestDb) {
     for is_routed in [false, true] {
         let partner = failing(outage);
         let relay = if is_routed {

@@ -19,7 +19,7 @@ use crate::comparison::Comparison;
 use crate::error::to_db_err;
 use crate::pool;
 use crate::selection::Selection;
-use crate::subscriptions::{self, PLAIN, THREE, Variant};
+use crate::subscriptions::{self, DIRECT, THREE, Variant};
 
 const CAPTURE_ONLY: &str = "capture only";
 
@@ -47,11 +47,11 @@ impl Results {
                 rows_per_second,
                 duration: Duration::from_secs(3),
             },
-            cpu: Comparison::new(title("CPU per row"), PLAIN.name),
-            relay_cpu: Comparison::new(title("CPU per row above capture"), PLAIN.name),
-            median: Comparison::new(title("median latency"), PLAIN.name),
-            p99: Comparison::new(title("p99 latency"), PLAIN.name),
-            achieved_rate: Comparison::with_unit(title("achieved rate"), PLAIN.name, "rows/s"),
+            cpu: Comparison::new(title("CPU per row"), DIRECT.name),
+            relay_cpu: Comparison::new(title("CPU per row above capture"), DIRECT.name),
+            median: Comparison::new(title("median latency"), DIRECT.name),
+            p99: Comparison::new(title("p99 latency"), DIRECT.name),
+            achieved_rate: Comparison::with_unit(title("achieved rate"), DIRECT.name, "rows/s"),
         }
     }
 
@@ -90,10 +90,10 @@ pub async fn run(
     OutboxTable::new(OUTBOX)
         .create_subscription_tables(&SchemaManager::new(&db))
         .await?;
-    let mut relays = vec![PLAIN, THREE];
+    let mut relays = vec![DIRECT, THREE];
     relays.retain(|relay| selection.includes(relay.name));
     let mut rates = [Results::new(200), Results::new(1_000)];
-    let mut lone = Comparison::new("median latency of a lone event", PLAIN.name);
+    let mut lone = Comparison::new("median latency of a lone event", DIRECT.name);
     for _ in 0..rounds {
         for results in &mut rates {
             results.measure(&db, &relays).await?;

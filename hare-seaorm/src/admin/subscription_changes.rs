@@ -1,4 +1,4 @@
-//! Changes, renames and removes subscriptions, and switches back to plain relays.
+//! Changes, renames and removes subscriptions, and switches back to direct relays.
 
 use std::time::Duration;
 
@@ -78,7 +78,7 @@ impl OutboxAdmin {
     /// not wait, and counts the events in flight as discarded.
     ///
     /// A relay that still declares the subscription creates a new one when its process restarts,
-    /// so change its code first. To keep the events for a plain relay, use
+    /// so change its code first. To keep the events for a direct relay, use
     /// [`switch_back`](Self::switch_back).
     ///
     /// # Errors
@@ -143,11 +143,11 @@ impl OutboxAdmin {
         Ok(true)
     }
 
-    /// Removes all subscriptions, and returns their undelivered events to the outbox for plain
+    /// Removes all subscriptions, and returns their undelivered events to the outbox for direct
     /// relays. Returns the number of those events.
     ///
     /// Dead letters stay dead letters, and scheduled events keep their due time. The call waits
-    /// for the events in flight. Plain relays then resume by themselves. First stop or upgrade
+    /// for the events in flight. Direct relays then resume by themselves. First stop or upgrade
     /// the relays of releases without this method, which would keep dispatching.
     ///
     /// # Errors
@@ -200,14 +200,14 @@ fn in_flight() -> InFlight {
     }
 }
 
-/// Fails if plain relays could not continue exactly where the subscriptions stop.
+/// Fails if direct relays could not continue exactly where the subscriptions stop.
 async fn check_switch_back(store: &Store, set: &SubscriptionSet) -> Result<(), Error> {
     for (one, other) in set.list.iter().cartesian_product(&set.list) {
         if one.id != other.id
             && let Some(shared) = one.topics.iter().find(|pattern| other.covers(pattern))
         {
             let problem = format!(
-                "it shares the topic {} with {}, but plain relays deliver an event to only one \
+                "it shares the topic {} with {}, but direct relays deliver an event to only one \
                  consumer: remove one of the two, or change its topics",
                 quote(&shared.to_string()),
                 quote(&other.name)
@@ -227,7 +227,7 @@ async fn check_switch_back(store: &Store, set: &SubscriptionSet) -> Result<(), E
             .active_holds(outbox)
             .await?;
         if holds.iter().any(|hold| hold.subscription.is_some()) {
-            let problem = "it has a pause, which plain relays would not obey: pause the topic in \
+            let problem = "it has a pause, which direct relays would not obey: pause the topic in \
                            the whole outbox instead";
             return Err(refusal(&stored.name, problem));
         }

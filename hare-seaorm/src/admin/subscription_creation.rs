@@ -26,7 +26,7 @@ impl OutboxAdmin {
     /// # Errors
     /// Awaiting the builder returns [`Error::Config`] if the name or a pattern is invalid, if the
     /// tables are missing, if the subscription exists with other topics, or if it would leave out
-    /// [topics of plain relays](CreateSubscription::together_with). It returns
+    /// [topics of direct relays](CreateSubscription::together_with). It returns
     /// [`Error::Database`] if a statement fails.
     ///
     /// # Cancel safety
@@ -79,7 +79,7 @@ impl CreateSubscription<'_> {
 
     /// Also creates the subscription `name`, atomically with this one. It starts at [`Start::Now`].
     ///
-    /// An outbox's first subscription stops all plain relays, so it is refused if the outbox shows
+    /// An outbox's first subscription stops all direct relays, so it is refused if the outbox shows
     /// that they deliver other topics too. Call this method for each of their consumers.
     pub fn together_with<T: Into<String>>(
         mut self,

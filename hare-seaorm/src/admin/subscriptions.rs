@@ -157,7 +157,7 @@ impl OutboxAdmin {
         let topics = store.bypassed_topics(&set).await?;
         if !topics.is_empty() {
             report.add_problem(format!(
-                "a relay that predates subscriptions or cannot see `hare_subscription` is \
+                "a relay that runs version 0.1.0 or cannot see `hare_subscription` is \
                  delivering and deleting events of {}, which no subscription receives: stop that \
                  relay, and run a backfill",
                 quote_list(&topics)
@@ -167,8 +167,8 @@ impl OutboxAdmin {
             return Ok(());
         };
         let finding = format!(
-            "{} events between the sequences {} and {} were delivered by a relay that predates \
-             subscriptions or cannot see `hare_subscription`, so no subscription received them: \
+            "{} events between the sequences {} and {} were delivered by a relay that runs \
+             version 0.1.0 or cannot see `hare_subscription`, so no subscription received them: \
              stop that relay, and replay this range from the outbox to each consumer",
             bypassed.events, bypassed.first_sequence, bypassed.last_sequence
         );

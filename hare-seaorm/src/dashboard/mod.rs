@@ -250,7 +250,7 @@ impl Dashboard {
         View {
             outboxes: &self.outboxes,
             outbox,
-            scope: Scope::PlainOutbox,
+            scope: Scope::DirectOutbox,
             admin,
             params,
             operator,

@@ -40,7 +40,7 @@ pub(super) enum Tab {
 #[derive(PartialEq, Eq)]
 pub(super) enum Scope {
     /// An outbox without subscriptions.
-    PlainOutbox,
+    DirectOutbox,
     /// An outbox whose events are dispatched to subscriptions instead of delivered.
     AllSubscriptions,
     Subscription(SubscriptionRef),
@@ -99,7 +99,7 @@ impl View<'_> {
     pub(super) fn subscription(&self) -> Option<&SubscriptionRef> {
         match &self.scope {
             Scope::Subscription(subscription) => Some(subscription),
-            Scope::PlainOutbox | Scope::AllSubscriptions => None,
+            Scope::DirectOutbox | Scope::AllSubscriptions => None,
         }
     }
 
@@ -234,7 +234,7 @@ impl View<'_> {
             (Tab::Operations, "Audit log", "operations"),
         ];
         let is_audit_log = self.admin.is_audit_log();
-        let subscriptions = (self.scope != Scope::PlainOutbox).then(|| {
+        let subscriptions = (self.scope != Scope::DirectOutbox).then(|| {
             let link = self.outbox_link([("show", "subscriptions")]);
             let aria_current = (current == Tab::Subscriptions).then_some("page");
             nav_link("Subscriptions", &link, aria_current)
@@ -294,7 +294,7 @@ impl View<'_> {
     /// outbox has none.
     pub(super) fn scope_note(&self) -> Option<Html> {
         match &self.scope {
-            Scope::PlainOutbox => None,
+            Scope::DirectOutbox => None,
             Scope::AllSubscriptions => Some(html!("<p>This affects <b>all subscriptions</b>.</p>")),
             Scope::Subscription(selected) => Some(html!(
                 "<p>This affects only the subscription <b>{}</b>.</p>",

@@ -31,11 +31,12 @@ const MIN_RATE_INTERVAL: Duration = Duration::from_micros(1);
 /// The longest time that a rate limit may take to allow a full burst again.
 const MAX_REFILL_TIME: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-/// A delivery with a name, and with its own concurrency, in-flight limit and rate limit.
+/// Names a delivery's receiver, and sets its concurrency, in-flight limit and rate limit.
 ///
-/// A relay runs an independent pipeline for each receiver. A plain delivery is one receiver, and a
-/// [`TopicRouter`](super::TopicRouter) has one for each of its deliveries. Wrap a delivery in a
-/// `Receiver` to set the limits of its pipeline, or to give it a stable name in
+/// A *receiver* is the broker, endpoint or function that a delivery sends to. A relay runs an
+/// independent pipeline for each one, including each route of a
+/// [`TopicRouter`](super::TopicRouter). Wrap a delivery in a `Receiver` to set the limits of its
+/// pipeline, or to give it a stable name in
 /// [health reports](crate::OutboxRelay::health), logs and metrics. A `Receiver` can also
 /// [limit the headers](Self::forward_headers) that its delivery gets.
 ///

@@ -1,6 +1,6 @@
 //! Describes the receivers of a delivery, for each of which a relay runs one pipeline.
 //!
-//! Invariant: every topic belongs to exactly one receiver. A plain delivery has a single receiver,
+//! Invariant: every topic belongs to exactly one receiver. A transport has a single receiver,
 //! and a router divides the topics with [`RouteFilter::partition`].
 
 use std::collections::HashSet;
@@ -13,7 +13,7 @@ use crate::event::rate_limit::RateLimit;
 use crate::event::routes::RouteFilter;
 use crate::event::topics::rules::Rules;
 
-/// The name of a plain delivery's receiver, and of a router's default route.
+/// The name of an unnamed delivery's receiver, and of a router's default route.
 pub(super) const DEFAULT_NAME: &str = "default";
 
 /// A delivery's [`receiver_of`](super::OutboxDelivery::receiver_of) method.
@@ -41,7 +41,7 @@ struct Entry {
 /// The origin of a receiver's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum NameSource {
-    /// The receiver is a plain delivery. A router replaces its name with that of the route.
+    /// The receiver is unnamed. A router replaces its default name with that of the route.
     Default,
     /// The name is that of a route. An outer router puts the name of its own route in front.
     Route,

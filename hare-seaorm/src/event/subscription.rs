@@ -113,7 +113,7 @@ pub(crate) struct StoredSubscription {
     pub(crate) start: Start,
     /// Whether the retained events have been copied, or the backfill has been written.
     pub(crate) is_started: bool,
-    /// Whether its events are being returned to the outbox, for plain relays.
+    /// Whether its events are being returned to the outbox, for direct relays.
     pub(crate) is_switching_back: bool,
     /// A random number that changes with any of the fields above.
     pub(crate) revision: i64,
@@ -165,8 +165,8 @@ impl StoredSubscription {
 pub(crate) struct OperatorChange {
     /// Is higher for each later change.
     pub(crate) number: i64,
-    /// The topics that a switch back has handed to plain relays. Empty for other changes.
-    pub(crate) plain_topics: Vec<TopicPattern>,
+    /// The topics that a switch back has handed to direct relays. Empty for other changes.
+    pub(crate) direct_topics: Vec<TopicPattern>,
 }
 
 /// All subscriptions of an outbox at one point in time.
@@ -201,21 +201,21 @@ impl SubscriptionSet {
         number(self) > number(earlier)
     }
 
-    /// Returns the topics that were handed to plain relays, if the last change was a switch back.
+    /// Returns the topics that were handed to direct relays, if the last change was a switch back.
     pub(crate) fn switched_back_topics(&self) -> impl Iterator<Item = &TopicPattern> {
         let last = self.last_change();
         let changes = self
             .changes
             .values()
             .filter(move |change| change.number == last);
-        changes.flat_map(|change| &change.plain_topics)
+        changes.flat_map(|change| &change.direct_topics)
     }
 
     /// Fails during a switch back, when only that operation may dispatch events.
     pub(crate) fn require_no_switch_back(&self) -> Result<(), ConfigError> {
         if self.list.iter().any(|stored| stored.is_switching_back) {
             return Err(ConfigError::new(
-                "the outbox is switching back to plain relays: if that was interrupted, run \
+                "the outbox is switching back to direct relays: if that was interrupted, run \
                  `hare-outbox subscriptions switch-back` again",
             ));
         }

@@ -62,7 +62,7 @@ mod sealed {
 
 /// A delivery that calls an async function with each change of one entity, as an [`EntityChange`].
 ///
-/// Use it with a plain relay or as a route of a [`TopicRouter`](crate::TopicRouter). For a
+/// Use it with a direct relay or as a route of a [`TopicRouter`](crate::TopicRouter). For a
 /// subscription, use [`Subscription::for_changes`](crate::Subscription::for_changes).
 ///
 /// The function's result is treated as that of a [`CallableDelivery`]. An event that cannot be
@@ -132,7 +132,7 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
 
     /// Counts custom events and the changes of other entities as delivered, without a call.
     ///
-    /// By default such an event fails, because a plain relay is its only consumer and skipping it
+    /// By default such an event fails, because a direct relay is its only consumer and skipping it
     /// would lose it.
     #[must_use]
     pub fn skip_other_events(mut self) -> Self {

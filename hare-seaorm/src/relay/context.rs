@@ -56,7 +56,7 @@ impl RunContext {
             last_round_trip: Arc::clone(&state.last_round_trip),
         };
         let receivers = match &state.queues {
-            QueueStates::Plain(queue) => queue.pipelines.len(),
+            QueueStates::Direct(queue) => queue.pipelines.len(),
             QueueStates::Subscriptions(_) => 0,
         };
         Self {

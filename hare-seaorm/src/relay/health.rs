@@ -157,7 +157,7 @@ impl HealthSource {
     pub(super) fn snapshot(&self) -> RelayHealth {
         let now = self.clock.monotonic();
         let (receivers, cannot_dispatch) = match &self.state.queues {
-            QueueStates::Plain(queue) => {
+            QueueStates::Direct(queue) => {
                 let pipelines = queue.pipelines.iter();
                 let receivers = pipelines.map(|state| receiver_health(state, now));
                 (receivers.collect(), false)

@@ -64,7 +64,7 @@ fn poll<'r, E: OutboxEntity>(
 ) -> Poll<'r> {
     check_rules::<E>(context, mode);
     match mode {
-        Mode::Plain(consumer) => {
+        Mode::Direct(consumer) => {
             let queue = Queue::<E>::of_outbox(context, consumer.clone());
             async move { poll::poll(&queue, limit).await }.boxed()
         }

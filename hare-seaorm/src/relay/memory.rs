@@ -26,7 +26,7 @@ pub(super) struct MemoryBudget {
     /// The half that pipelines borrow from.
     lendable: usize,
     usage: Mutex<Usage>,
-    /// The slots for the oversized events of a plain relay, or of declared subscriptions.
+    /// The slots for the oversized events of a direct relay, or of declared subscriptions.
     slots: Semaphore,
     run_time_slots: Semaphore,
 }
@@ -39,7 +39,7 @@ struct Usage {
 }
 
 impl MemoryBudget {
-    /// Creates a budget for the `receivers` of a plain relay, each of which gets a slot for an
+    /// Creates a budget for the `receivers` of a direct relay, each of which gets a slot for an
     /// oversized event. A relay with subscriptions passes 0.
     pub(super) fn new(bytes: usize, receivers: usize) -> Self {
         Self {

@@ -138,7 +138,7 @@ const NOT_FOR_SUBSCRIPTIONS: &str = "this relay has a delivery instead of subscr
 pub struct OutboxRelay<E: OutboxEntity = outbox::Entity> {
     outbox: OutboxHandle<E>,
     mode: Mode<E::Model>,
-    /// Whether a subscription was added to a plain relay, which the relay reports when it starts.
+    /// Whether a subscription was added to a direct relay, which the relay reports when it starts.
     has_misplaced_subscription: bool,
     observer: Option<Arc<dyn RelayObserver>>,
     state: Arc<RelayState>,
@@ -185,7 +185,7 @@ impl std::ops::AddAssign for PollOutcome {
 impl OutboxRelay {
     /// Creates a relay for the built-in outbox. The relay does nothing until it is started.
     pub fn new(db: DatabaseConnection, delivery: impl OutboxDelivery<outbox::Model>) -> Self {
-        Self::plain(
+        Self::direct(
             OutboxHandle::new(db, Scope::Outbox),
             delivery,
             loops::BUILT_IN,
@@ -198,22 +198,22 @@ impl OutboxRelay {
         db: DatabaseConnection,
         delivery: impl OutboxDelivery<E::Model>,
     ) -> OutboxRelay<E> {
-        OutboxRelay::plain(OutboxHandle::new(db, Scope::Outbox), delivery, Loops::new())
+        OutboxRelay::direct(OutboxHandle::new(db, Scope::Outbox), delivery, Loops::new())
     }
 
     /// Creates a relay with the table, scope and options of `outbox`.
     pub(crate) fn for_handle(outbox: &OutboxHandle, delivery: impl OutboxDelivery) -> Self {
-        Self::plain(outbox.for_new_relay(), delivery, loops::BUILT_IN)
+        Self::direct(outbox.for_new_relay(), delivery, loops::BUILT_IN)
     }
 }
 
 impl<E: OutboxEntity> OutboxRelay<E> {
-    fn plain(
+    fn direct(
         outbox: OutboxHandle<E>,
         delivery: impl OutboxDelivery<E::Model>,
         loops: Loops<E>,
     ) -> Self {
-        let mode = Mode::Plain(Consumer::new(Arc::new(delivery)));
+        let mode = Mode::Direct(Consumer::new(Arc::new(delivery)));
         Self::from_parts(outbox, mode, loops)
     }
 
@@ -398,7 +398,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ) -> Result<(), ConfigError> {
         let options = &self.outbox.options;
         let mut problems = match &self.mode {
-            Mode::Plain(consumer) => delivery_problems::<E>(&*consumer.delivery),
+            Mode::Direct(consumer) => delivery_problems::<E>(&*consumer.delivery),
             Mode::Subscriptions(all) => all.declarations.problems(&TableName::of::<E>(), options),
         };
         if self.has_misplaced_subscription {
@@ -450,7 +450,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     }
 }
 
-/// Returns a message for each problem of a plain relay's delivery.
+/// Returns a message for each problem of a direct relay's delivery.
 fn delivery_problems<E: OutboxEntity>(delivery: &dyn OutboxDelivery<E::Model>) -> Vec<String> {
     let error = delivery.check().err();
     let mut problems = error.map_or_else(Vec::new, |error| error.problems);

@@ -14,7 +14,7 @@ use crate::outbox::OutboxEvent;
 #[derive_where(Clone)]
 pub(super) enum Mode<M> {
     /// The relay delivers one queue itself.
-    Plain(Consumer<M>),
+    Direct(Consumer<M>),
     /// The relay dispatches the outbox, and delivers the queues of the subscriptions it serves.
     Subscriptions(Subscriptions<M>),
 }
@@ -26,7 +26,7 @@ impl<M: OutboxEvent> Mode<M> {
         let mut problems = options.topics.unreachable();
         problems.extend(options.retentions.rules().unreachable(&topics));
         match self {
-            Self::Plain(consumer) => {
+            Self::Direct(consumer) => {
                 problems.extend(options.dead_letter_policies.rules().unreachable(&topics));
                 problems.extend(consumer.delivery.receivers().rules.unreachable(&topics));
             }
@@ -39,7 +39,7 @@ impl<M: OutboxEvent> Mode<M> {
 
     pub(super) fn states(&self) -> QueueStates {
         match self {
-            Self::Plain(consumer) => QueueStates::Plain(Arc::clone(&consumer.state)),
+            Self::Direct(consumer) => QueueStates::Direct(Arc::clone(&consumer.state)),
             Self::Subscriptions(all) => QueueStates::Subscriptions(Arc::clone(&all.states)),
         }
     }

@@ -1,4 +1,4 @@
-//! A queue during one run: the outbox of a plain relay, or the rows of one subscription.
+//! A queue during one run: the outbox of a direct relay, or the rows of one subscription.
 
 use std::sync::Arc;
 
@@ -46,7 +46,7 @@ pub(super) struct Queue<'r, E: OutboxEntity> {
 }
 
 impl<'r, E: OutboxEntity> Queue<'r, E> {
-    /// Creates the queue of a plain relay.
+    /// Creates the queue of a direct relay.
     pub(super) fn of_outbox(context: &'r RunContext, consumer: Consumer<E::Model>) -> Self {
         let store = context.store.clone();
         let options = context.options.clone();

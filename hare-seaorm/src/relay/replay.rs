@@ -206,7 +206,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
 
     async fn run(self) -> Result<u64, Error> {
         self.relay.check_for_delivery([])?;
-        let Mode::Plain(consumer) = &self.relay.mode else {
+        let Mode::Direct(consumer) = &self.relay.mode else {
             return Err(ConfigError::new(NEEDS_ONE_QUEUE).into());
         };
         if !self.holds_new_events {

@@ -71,7 +71,7 @@ impl<E: OutboxEntity> Run<E> {
             }
         }
         match &self.mode {
-            Mode::Plain(consumer) => self.context.close(&*consumer.delivery).await,
+            Mode::Direct(consumer) => self.context.close(&*consumer.delivery).await,
             Mode::Subscriptions(all) => all.declarations.close(&self.context).await,
         }
     }
@@ -104,7 +104,7 @@ impl<E: OutboxEntity> Run<E> {
             })
             .boxed(),
             self.restart_after_panics(|| match &self.mode {
-                Mode::Plain(consumer) => monitor::measure_lag(context, &consumer.state).boxed(),
+                Mode::Direct(consumer) => monitor::measure_lag(context, &consumer.state).boxed(),
                 Mode::Subscriptions(all) => subscriptions::monitor(context, &all.states).boxed(),
             })
             .boxed(),

@@ -32,11 +32,11 @@ pub(super) async fn run<E: OutboxEntity>(
     stop: &StopSignal,
 ) {
     let (queues, delivering) = match mode {
-        Mode::Plain(consumer) => {
+        Mode::Direct(consumer) => {
             let queue = Arc::new(Queue::<E>::of_outbox(context, consumer.clone()));
             let running = Arc::clone(&queue);
             let pipelines = async move { run_pipelines(&running, stop).await };
-            (Queues::Plain(queue), pipelines.boxed())
+            (Queues::Direct(queue), pipelines.boxed())
         }
         Mode::Subscriptions(all) => {
             let (dispatcher, tasks) = Dispatcher::new(context, all, signals);
@@ -70,7 +70,7 @@ struct Scheduler<'r, E: OutboxEntity> {
 
 /// The queues of a running relay.
 enum Queues<'r, E: OutboxEntity> {
-    Plain(Arc<Queue<'r, E>>),
+    Direct(Arc<Queue<'r, E>>),
     Subscriptions(Dispatcher<'r, E>),
 }
 
@@ -109,7 +109,7 @@ impl<E: OutboxEntity> Scheduler<'_, E> {
     async fn round(&mut self) -> NextClaim {
         match &mut self.queues {
             Queues::Subscriptions(dispatcher) => dispatcher.round(&mut self.reasons).await,
-            Queues::Plain(queue) => {
+            Queues::Direct(queue) => {
                 let reasons = std::mem::take(&mut self.reasons);
                 queue.demand.dispatch(&reasons.signals);
                 if reasons.is_poll_due {
@@ -134,7 +134,7 @@ impl<E: OutboxEntity> Scheduler<'_, E> {
     }
 }
 
-/// Wakes all pipelines of a plain relay, unless the outbox has nothing for them to do.
+/// Wakes all pipelines of a direct relay, unless the outbox has nothing for them to do.
 async fn poll_outbox<E: OutboxEntity>(queue: &Queue<'_, E>, signals: &Signals) {
     // The query may be waiting for a dead connection, which must not delay new events.
     let forward_signals = async {

@@ -68,7 +68,7 @@ impl RelayState {
 /// The state of a relay's queues, without their deliveries.
 #[derive(Debug)]
 pub(super) enum QueueStates {
-    Plain(Arc<QueueState>),
+    Direct(Arc<QueueState>),
     Subscriptions(Arc<SubscriptionStates>),
 }
 
@@ -79,7 +79,7 @@ pub(super) struct QueueState {
     pub(super) pipelines: Vec<Arc<PipelineState>>,
     /// The index of the pipeline with which `poll_once` starts, so that receivers take turns.
     pub(super) first_to_poll: AtomicUsize,
-    /// Only for the queue of a plain relay.
+    /// Only for the queue of a direct relay.
     pub(super) subscription_check: Mutex<SubscriptionCheck>,
     pub(super) pauses: PauseCache,
 }
@@ -94,7 +94,7 @@ impl QueueState {
     }
 }
 
-/// The result of a plain relay's last check for subscriptions.
+/// The result of a direct relay's last check for subscriptions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum SubscriptionCheck {
     /// Their tables are not known to exist.
@@ -139,7 +139,7 @@ pub(super) struct Registration {
     pub(super) confirmed_at: Option<DateTimeUtc>,
     /// What a restore has lost of each known subscription, by id, until that has been repaired.
     pub(super) lost: BTreeMap<i64, NewSubscription>,
-    /// Why the switch from plain relays was refused. It holds until the outbox has a subscription,
+    /// Why the switch from direct relays was refused. It holds until the outbox has a subscription,
     /// because retention may delete the evidence.
     pub(super) refusal: Option<ConfigError>,
 }

@@ -25,8 +25,8 @@ impl OutboxRelay {
     /// keeps it until every subscription has received it.
     ///
     /// While an outbox has a subscription, relays without subscriptions deliver none of its events,
-    /// and report an error. Versions of this crate that predate subscriptions do not notice them.
-    /// Stop their relays and cleanups before you create the first subscription.
+    /// and report an error. Version 0.1.0 of this crate may not notice subscriptions. Stop its
+    /// relays and cleanups before you create the first subscription.
     #[doc(alias = "fan-out")]
     pub fn with_subscriptions(db: DatabaseConnection) -> Self {
         Self::for_subscriptions(db, loops::BUILT_IN)
@@ -90,8 +90,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
     /// Allows the switch to subscriptions although nobody will receive these topics any more.
     ///
-    /// An outbox's first subscription stops all plain relays. A relay therefore refuses to store
-    /// it, or to dispatch without one, if the outbox shows that plain relays deliver other topics
+    /// An outbox's first subscription stops all direct relays. A relay therefore refuses to store
+    /// it, or to dispatch without one, if the outbox shows that direct relays deliver other topics
     /// too. The patterns have the same syntax as for [`topics`](Self::topics). They have no effect
     /// once the outbox has a subscription.
     pub fn abandon_topics<T: Into<String>>(
@@ -112,7 +112,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// # Errors
     /// Returns [`Error::Config`] if the options are invalid, if the tables are missing, or if the
-    /// subscriptions leave out [topics of plain relays](Self::abandon_topics). Returns
+    /// subscriptions leave out [topics of direct relays](Self::abandon_topics). Returns
     /// [`Error::Database`] if a statement fails.
     ///
     /// # Cancel safety
@@ -141,7 +141,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         let scope = Scope::Subscription(stored.reference());
         let mut outbox = self.outbox.with_scope(scope);
         outbox.options = options;
-        Ok(Self::from_parts(outbox, Mode::Plain(consumer), self.loops))
+        Ok(Self::from_parts(outbox, Mode::Direct(consumer), self.loops))
     }
 
     fn for_subscriptions(db: DatabaseConnection, loops: Loops<E>) -> Self {
@@ -152,7 +152,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     fn declare(mut self, change: impl FnOnce(&mut Declarations<E::Model>)) -> Self {
         match &mut self.mode {
             Mode::Subscriptions(subscriptions) => change(&mut subscriptions.declarations),
-            Mode::Plain(_) => self.has_misplaced_subscription = true,
+            Mode::Direct(_) => self.has_misplaced_subscription = true,
         }
         self
     }
@@ -161,7 +161,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
         self.check_for_delivery([])?;
         match &self.mode {
             Mode::Subscriptions(subscriptions) => Ok(&subscriptions.declarations),
-            Mode::Plain(_) => Err(ConfigError::new(NOT_FOR_SUBSCRIPTIONS)),
+            Mode::Direct(_) => Err(ConfigError::new(NOT_FOR_SUBSCRIPTIONS)),
         }
     }
 }

@@ -16,7 +16,7 @@ const MAX_TURNS: usize = 4;
 /// The queues that share turns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum QueueClass {
-    /// The queue of a plain relay, which needs no turn.
+    /// The queue of a direct relay, which needs no turn.
     Outbox,
     /// The subscriptions of `subscribe`.
     Declared,

@@ -553,7 +553,7 @@ async fn failures_are_logged_under_fixed_names_with_every_cause(t: TestDb) {
             .split(',')
             .map(|field| field.trim().trim_matches('`'))
             .collect();
-        // A plain relay omits this one.
+        // A direct relay omits this one.
         documented.retain(|field| *field != "subscription");
         documented.sort_unstable();
         let logged: Vec<_> = line

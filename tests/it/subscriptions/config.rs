@@ -80,13 +80,13 @@ async fn starting_reports_all_invalid_subscriptions_at_once(t: Migrated) {
         &empty_relay(&t.db).start().unwrap_err(),
         "the relay has no subscription",
     );
-    let plain = relay(&t.db, MemoryDelivery::new());
+    let direct = relay(&t.db, MemoryDelivery::new());
     assert_config_error(
-        plain.register_subscriptions().await,
+        direct.register_subscriptions().await,
         "`OutboxRelay::with_subscriptions`",
     );
     assert_contains(
-        &plain.subscribe(named("mail")).start().unwrap_err(),
+        &direct.subscribe(named("mail")).start().unwrap_err(),
         "`OutboxRelay::with_subscriptions`",
     );
 }

@@ -193,9 +193,9 @@ async fn outboxes_with_the_same_sequences_and_subscription_names_stay_apart(t: M
         .unwrap();
     }
     let bills = MemoryDelivery::<billing::Model>::default();
-    let plain = OutboxRelay::for_outbox::<billing::Entity>(t.db.clone(), bills.clone());
+    let direct = OutboxRelay::for_outbox::<billing::Entity>(t.db.clone(), bills.clone());
     assert_eq!(
-        plain.flush(10).await.unwrap().delivered,
+        direct.flush(10).await.unwrap().delivered,
         2,
         "this outbox has no subscription"
     );

@@ -59,19 +59,19 @@ async fn a_cleanup_without_the_grants_deletes_nothing(t: Migrated) {
 }
 
 #[on_backends(postgres, mariadb, mysql)]
-async fn a_plain_relay_without_the_grant_takes_no_event(t: Migrated) {
+async fn a_direct_relay_without_the_grant_takes_no_event(t: Migrated) {
     let role = Role::new(&t).await;
     role.grant_only(&[OUTBOX]).await;
     write_keys(&t, ["k"]).await;
     dispatch(&t).await;
     write_keys(&t, ["k"]).await;
     let delivery = MemoryDelivery::new();
-    let plain = relay(&role.db, delivery.clone());
-    assert_names_the_table(plain.poll_once().await);
+    let direct = relay(&role.db, delivery.clone());
+    assert_names_the_table(direct.poll_once().await);
     // Retention deletes the evidence.
     t.execute("DELETE FROM hare_outbox WHERE published_at IS NOT NULL")
         .await;
-    assert_names_the_table(plain.poll_once().await);
+    assert_names_the_table(direct.poll_once().await);
     assert!(delivery.events().is_empty());
     role.drop().await;
 }
@@ -93,23 +93,23 @@ async fn an_erasure_without_the_grants_erases_nothing(t: Notebook) {
 async fn an_outbox_without_subscriptions_needs_no_grant_on_their_tables(t: Migrated) {
     let role = Role::new(&t).await;
     role.grant_only(&[OUTBOX, HORIZON]).await;
-    let plain = relay(&role.db, MemoryDelivery::new());
+    let direct = relay(&role.db, MemoryDelivery::new());
     for _ in 0..2 {
         write_keys(&t, ["k"]).await;
-        assert_eq!(flush(&plain).await.delivered, 1);
+        assert_eq!(flush(&direct).await.delivered, 1);
     }
-    assert_eq!(plain.cleanup_published(Duration::ZERO).await.unwrap(), 2);
+    assert_eq!(direct.cleanup_published(Duration::ZERO).await.unwrap(), 2);
     role.drop().await;
 }
 
 #[on_backends(mariadb, mysql)]
-async fn dispatched_events_do_not_stop_a_plain_relay_after_the_tables_are_dropped(t: Migrated) {
+async fn dispatched_events_do_not_stop_a_direct_relay_after_the_tables_are_dropped(t: Migrated) {
     write_keys(&t, ["k"]).await;
     dispatch(&t).await;
     t.execute("DROP TABLE hare_subscription, hare_delivery")
         .await;
     write_keys(&t, ["k"]).await;
-    let plain = relay(&t.db, MemoryDelivery::new());
-    assert_eq!(flush(&plain).await.delivered, 1);
-    assert_eq!(plain.cleanup_published(Duration::ZERO).await.unwrap(), 2);
+    let direct = relay(&t.db, MemoryDelivery::new());
+    assert_eq!(flush(&direct).await.delivered, 1);
+    assert_eq!(direct.cleanup_published(Duration::ZERO).await.unwrap(), 2);
 }

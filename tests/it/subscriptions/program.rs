@@ -478,8 +478,8 @@ async fn the_commands_switch_rename_and_switch_back(t: TestDb) {
     for topic in ["billing", "mail", "sms", "obsolete"] {
         write(&t, topic, None).await;
     }
-    let plain = OutboxRelay::new(t.db.clone(), MemoryDelivery::new()).without_wakeup();
-    plain.flush(10).await.unwrap();
+    let direct = OutboxRelay::new(t.db.clone(), MemoryDelivery::new()).without_wakeup();
+    direct.flush(10).await.unwrap();
     let create = ["subscriptions", "create", "billing", "--topic", "billing"];
     assert_prints(&t, &create, 2, &["`mail`, `obsolete`, `sms`", "--with"]).await;
     let others = [
@@ -518,7 +518,7 @@ async fn the_commands_switch_rename_and_switch_back(t: TestDb) {
     let switch_back = ["subscriptions", "switch-back", "--yes"];
     assert_prints(&t, &switch_back[..2], 2, &["--yes"]).await;
     assert_eq!(fields(&t, &switch_back, &["returned"]).await, json!([[1]]));
-    assert_eq!(plain.flush(10).await.unwrap().delivered, 1);
+    assert_eq!(direct.flush(10).await.unwrap().delivered, 1);
 }
 
 #[on_backends(sqlite)]

@@ -62,25 +62,25 @@ async fn a_replay_of_the_outbox_stops_a_key_at_an_event_that_is_not_due(t: Migra
 
     let delivery = MemoryDelivery::new();
     let clock = TestClock::new();
-    let plain = relay(&t.db, delivery.clone())
+    let direct = relay(&t.db, delivery.clone())
         .batch_size(1)
         .clock(clock.clone());
-    plain.replay().await.unwrap();
+    direct.replay().await.unwrap();
     assert_eq!(taken_by_key(&delivery), [first, other]);
-    plain.replay().sequences(blocked..).await.unwrap();
+    direct.replay().sequences(blocked..).await.unwrap();
     assert_eq!(taken_by_key(&delivery), [other]);
     set(&t, scheduled, "created_at = '2001-01-01 00:00:00'").await;
     set(&t, first, "created_at = '2001-01-01 00:00:00'").await;
-    plain
+    direct
         .replay()
         .written_since(chrono::Utc::now() - HOUR)
         .await
         .unwrap();
     assert_eq!(taken_by_key(&delivery), [other]);
     clock.advance(2 * HOUR);
-    assert_eq!(plain.replay().sequences(blocked..).await.unwrap(), 2);
+    assert_eq!(direct.replay().sequences(blocked..).await.unwrap(), 2);
     delivery.take();
-    plain.replay().await.unwrap();
+    direct.replay().await.unwrap();
     assert_eq!(taken_by_key(&delivery), [first, scheduled, blocked, other]);
 }
 

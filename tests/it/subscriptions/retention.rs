@@ -40,35 +40,35 @@ async fn a_cleanup_keeps_the_pending_events_and_dead_letters_of_any_subscription
     let subscribed = subscribed.clock(clock.clone());
     assert_eq!(flush(&subscribed).await.delivered, 4);
     // The process that cleans up knows no subscription.
-    let plain = relay(&t.db, MemoryDelivery::new()).clock(clock.clone());
+    let direct = relay(&t.db, MemoryDelivery::new()).clock(clock.clone());
     clock.advance(2 * MINUTE);
     assert_eq!(
-        plain
+        direct
             .cleanup_published(Duration::ZERO)
             .count()
             .await
             .unwrap(),
         1
     );
-    assert_eq!(clean_up(&plain, &clock).await, 1);
+    assert_eq!(clean_up(&direct, &clock).await, 1);
     assert_eq!(sequences(&t.outbox().await), [failed, dead]);
     assert_eq!(t.count("hare_delivery").await, 4);
 
     mail.recover();
     assert_eq!(flush(&subscribed).await.delivered, 1);
-    assert_eq!(clean_up(&plain, &clock).await, 1);
-    assert_eq!(plain.cleanup_dead_lettered(HOUR).await.unwrap(), 0);
+    assert_eq!(clean_up(&direct, &clock).await, 1);
+    assert_eq!(direct.cleanup_dead_lettered(HOUR).await.unwrap(), 0);
     assert_eq!(
-        plain.cleanup_dead_lettered(MINUTE).count().await.unwrap(),
+        direct.cleanup_dead_lettered(MINUTE).count().await.unwrap(),
         1
     );
-    assert_eq!(plain.cleanup_dead_lettered(MINUTE).await.unwrap(), 1);
+    assert_eq!(direct.cleanup_dead_lettered(MINUTE).await.unwrap(), 1);
     assert_eq!(
         sequences(&t.outbox().await),
         [dead],
         "only the subscription's row is deleted"
     );
-    assert_eq!(clean_up(&plain, &clock).await, 1);
+    assert_eq!(clean_up(&direct, &clock).await, 1);
     assert_eq!(t.count("hare_delivery").await, 0);
 }
 

@@ -1,4 +1,4 @@
-//! The first subscriptions must take over everything that plain relays have delivered.
+//! The first subscriptions must take over everything that direct relays have delivered.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ async fn expire_the_event(t: &TestDb) {
 }
 
 #[on_every_backend]
-async fn a_switch_that_leaves_out_the_topics_of_a_plain_relay_is_refused(t: Migrated) {
+async fn a_switch_that_leaves_out_the_topics_of_a_direct_relay_is_refused(t: Migrated) {
     let throttled = DeliveryError::throttled("429", HOUR);
     for failure in [
         None,
@@ -36,12 +36,12 @@ async fn a_switch_that_leaves_out_the_topics_of_a_plain_relay_is_refused(t: Migr
         if let Some(failure) = failure {
             mail.fail_next_with(failure);
         }
-        let plain = relay(&t.db, mail.clone())
+        let direct = relay(&t.db, mail.clone())
             .topics(["mail.*"])
             .retry_base(HOUR)
             .retry_max(HOUR);
         write(&t, "mail.welcome", None).await;
-        flush(&plain).await;
+        flush(&direct).await;
         mail.take();
         let pending = write(&t, "mail.reset", None).await;
 
@@ -60,7 +60,7 @@ async fn a_switch_that_leaves_out_the_topics_of_a_plain_relay_is_refused(t: Migr
             .serve_subscriptions("*", |name| Subscription::new(name, MemoryDelivery::new()));
         assert_error(customers.poll_once().await, &parts);
 
-        flush(&plain).await;
+        flush(&direct).await;
         assert_eq!(taken(&mail), [pending]);
         // The refusal holds after retention has deleted the evidence.
         t.execute("DELETE FROM hare_outbox").await;
@@ -69,7 +69,7 @@ async fn a_switch_that_leaves_out_the_topics_of_a_plain_relay_is_refused(t: Migr
 }
 
 #[on_every_backend]
-async fn topics_that_never_had_a_plain_relay_need_no_subscriber(t: Migrated) {
+async fn topics_that_never_had_a_direct_relay_need_no_subscriber(t: Migrated) {
     for name in ["first", "second"] {
         write(&t, "unwanted", None).await;
         let wanted = write(&t, "wanted", None).await;
@@ -81,12 +81,12 @@ async fn topics_that_never_had_a_plain_relay_need_no_subscriber(t: Migrated) {
 }
 
 #[on_every_backend]
-async fn a_plain_relay_that_deletes_on_delivery_prevents_the_switch(t: Migrated) {
-    let plain = relay(&t.db, MemoryDelivery::new())
+async fn a_direct_relay_that_deletes_on_delivery_prevents_the_switch(t: Migrated) {
+    let direct = relay(&t.db, MemoryDelivery::new())
         .topics(["mail.*"])
         .retention(Retention::new().published(Duration::ZERO));
     write(&t, "mail.welcome", None).await;
-    flush(&plain).await;
+    flush(&direct).await;
     assert_eq!(t.count("hare_outbox").await, 0);
 
     let (billing, _) = relay_of(&t, "billing", &["billing.*"]);
@@ -101,7 +101,7 @@ fn assert_switch_warning(words: &str) {
     );
 }
 
-/// Has a plain relay deliver and delete a `mail.welcome`, and then stay idle for an hour.
+/// Has a direct relay deliver and delete a `mail.welcome`, and then stay idle for an hour.
 async fn leave_only_a_horizon(t: &TestDb) {
     let retention = Retention::new().published(Duration::ZERO);
     write(t, "mail.welcome", None).await;
@@ -114,7 +114,7 @@ async fn leave_only_a_horizon(t: &TestDb) {
 }
 
 #[on_every_backend]
-async fn a_switch_warns_of_an_idle_plain_relay_that_deletes_on_delivery(t: Migrated) {
+async fn a_switch_warns_of_an_idle_direct_relay_that_deletes_on_delivery(t: Migrated) {
     logs::listen();
     leave_only_a_horizon(&t).await;
     let (billing, _) = relay_of(&t, "billing", &["billing.*"]);
@@ -161,12 +161,12 @@ async fn a_switch_by_a_role_that_cannot_read_the_horizon_warns(t: Migrated) {
 
 #[on_every_backend]
 async fn a_rare_topic_whose_events_have_expired_prevents_the_switch(t: Migrated) {
-    let plain = relay(&t.db, MemoryDelivery::new());
+    let direct = relay(&t.db, MemoryDelivery::new());
     write(&t, "mail.monthly", None).await;
-    flush(&plain).await;
+    flush(&direct).await;
     expire_the_event(&t).await;
     write(&t, "billing.paid", None).await;
-    flush(&plain).await;
+    flush(&direct).await;
 
     let (billing, _) = relay_of(&t, "billing", &["billing.*"]);
     assert_error(billing.register_subscriptions().await, &["`mail.monthly`"]);
@@ -188,7 +188,7 @@ async fn expired_events_that_were_dispatched_to_nobody_do_not_prevent_a_switch(t
 }
 
 #[on_every_backend]
-async fn the_backoff_of_a_plain_relay_ends_with_the_switch(t: Migrated) {
+async fn the_backoff_of_a_direct_relay_ends_with_the_switch(t: Migrated) {
     for failure in [
         DeliveryError::failed("500"),
         DeliveryError::throttled("429", HOUR),
@@ -208,10 +208,10 @@ async fn the_backoff_of_a_plain_relay_ends_with_the_switch(t: Migrated) {
 async fn two_services_switch_one_at_a_time_once_both_have_a_subscription(t: Migrated) {
     let failing = MemoryDelivery::new();
     failing.fail_next_with(permanent());
-    let plain = relay(&t.db, failing);
+    let direct = relay(&t.db, failing);
     for topic in ["mail.dead", "billing.paid", "obsolete"] {
         write(&t, topic, None).await;
-        flush(&plain).await;
+        flush(&direct).await;
     }
     let pending = write(&t, "mail.reset", None).await;
     let admin = admin(&t);
@@ -231,7 +231,7 @@ async fn two_services_switch_one_at_a_time_once_both_have_a_subscription(t: Migr
     assert_eq!(taken(&mail), [pending]);
     assert_eq!(status_of(&t, "mail").await.dead_lettered, 1);
 
-    // The topics of the former plain relays no longer matter.
+    // The topics of the former direct relays no longer matter.
     for name in ["billing", "mail"] {
         admin.remove_subscription(name).await.unwrap();
     }
@@ -245,7 +245,7 @@ async fn two_services_switch_one_at_a_time_once_both_have_a_subscription(t: Migr
 }
 
 #[on_every_backend]
-async fn the_evidence_of_a_plain_relay_is_found_behind_a_large_backlog(t: Migrated) {
+async fn the_evidence_of_a_direct_relay_is_found_behind_a_large_backlog(t: Migrated) {
     write(&t, "mail", None).await;
     flush(&relay(&t.db, MemoryDelivery::new())).await;
     write_bulk(&t, 50_000, 1).await;

@@ -1,4 +1,4 @@
-//! A switch back hands every undelivered event to plain relays.
+//! A switch back hands every undelivered event to direct relays.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::relay::bench::{
 };
 
 #[on_every_backend]
-async fn plain_relays_get_the_backlog_dead_letters_and_scheduled_events(t: Migrated) {
+async fn direct_relays_get_the_backlog_dead_letters_and_scheduled_events(t: Migrated) {
     let admin = admin(&t);
     admin
         .create_subscription("mail")
@@ -49,21 +49,21 @@ async fn plain_relays_get_the_backlog_dead_letters_and_scheduled_events(t: Migra
 
     let delivery = MemoryDelivery::new();
     let clock = TestClock::new();
-    let plain = relay(&t.db, delivery.clone()).clock(clock.clone());
-    flush(&plain).await;
+    let direct = relay(&t.db, delivery.clone()).clock(clock.clone());
+    flush(&direct).await;
     assert_eq!(taken_by_key(&delivery), [unserved, undispatched]);
     let all = DeadLetterFilter::all();
     let letters = admin.dead_letters().list(&all, 10, None).await.unwrap();
     assert_eq!(letters[0].last_error.as_deref(), Some("refused"));
     assert_eq!(admin.dead_letters().retry(&all).await.unwrap(), 1);
     clock.advance(2 * HOUR);
-    flush(&plain).await;
+    flush(&direct).await;
     assert_eq!(taken_by_key(&delivery), [dead, blocked, scheduled]);
     admin.check().await.unwrap().into_result().unwrap();
 }
 
 #[on_every_backend]
-async fn a_switch_back_that_plain_relays_could_not_continue_is_refused(t: Migrated) {
+async fn a_switch_back_that_direct_relays_could_not_continue_is_refused(t: Migrated) {
     let admin = admin(&t);
     admin
         .create_subscription("mail")
@@ -107,7 +107,7 @@ async fn an_interrupted_switch_back_is_reported_and_can_be_completed(t: Migrated
     let subscribed = empty_relay(&t.db)
         .subscribe(Subscription::new("mail", delivery))
         .batch_size(1);
-    let plain = MemoryDelivery::new();
+    let direct = MemoryDelivery::new();
     let admin = admin(&t);
     let interrupting = async {
         let in_flight = sends.next().await;
@@ -127,13 +127,13 @@ async fn an_interrupted_switch_back_is_reported_and_can_be_completed(t: Migrated
     assert_error(subscribed.poll_once().await, &["switch-back"]);
     assert_error(admin.create_subscription("new").await, &["switch-back"]);
     assert_error(
-        relay(&t.db, plain.clone()).poll_once().await,
+        relay(&t.db, direct.clone()).poll_once().await,
         &["has subscriptions"],
     );
     assert!(admin.check().await.unwrap().problems()[0].contains("switch-back"));
     assert_eq!(admin.switch_back().await.unwrap(), 3);
-    flush(&relay(&t.db, plain.clone())).await;
-    assert_eq!(taken(&plain), written);
+    flush(&relay(&t.db, direct.clone())).await;
+    assert_eq!(taken(&direct), written);
 }
 
 #[on_every_backend]
@@ -147,9 +147,9 @@ async fn a_dispatch_that_began_before_the_switch_back_takes_no_returned_event(t:
         assert_eq!(admin.switch_back().await.unwrap(), 2);
     });
     assert_eq!(flush(&relay_for(&db, ["mail"]).0).await.claimed, 0);
-    let plain = MemoryDelivery::new();
-    flush(&relay(&t.db, plain.clone())).await;
-    assert_eq!(taken(&plain), written);
+    let direct = MemoryDelivery::new();
+    flush(&relay(&t.db, direct.clone())).await;
+    assert_eq!(taken(&direct), written);
 }
 
 #[on_every_backend]

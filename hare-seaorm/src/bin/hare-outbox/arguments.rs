@@ -245,7 +245,7 @@ pub(crate) enum SubscriptionCommand {
         /// New name
         new_name: String,
     },
-    /// Remove all subscriptions, returning their undelivered events to plain relays
+    /// Remove all subscriptions, returning their undelivered events to direct relays
     ///
     /// First stop or upgrade the relays of releases without this command.
     SwitchBack {
@@ -278,13 +278,13 @@ pub(crate) enum SubscriptionCommand {
     },
 }
 
-// The options for an outbox that switches from plain relays.
+// The options for an outbox that switches from direct relays.
 #[derive(clap::Args)]
 pub(crate) struct SwitchOptions {
     /// Also create this subscription atomically (repeatable, also for several topics of one name)
     #[arg(long, value_name = "NAME=TOPIC", value_parser = parse_name_and_topic)]
     pub(crate) with: Vec<(String, String)>,
-    /// Topic or prefix pattern of a plain relay that nobody needs any more (repeatable)
+    /// Topic or prefix pattern of a direct relay that nobody needs any more (repeatable)
     #[arg(long = "abandon-topic", value_name = "TOPIC")]
     pub(crate) abandoned: Vec<String>,
 }

@@ -111,7 +111,7 @@ pub(super) fn explain_status(
             error
         ),
         WaitsFor::Relay => match view.scope {
-            Scope::PlainOutbox => html!(
+            Scope::DirectOutbox => html!(
                 "<p>This event is due and waiting for a relay to claim it. If it stays pending, check that a \
                  relay is running and that its <code>topics</code> include this topic.</p>"
             ),

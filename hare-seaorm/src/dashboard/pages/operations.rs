@@ -42,7 +42,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         )
     });
     let subject = match view.scope {
-        Scope::PlainOutbox => "this outbox",
+        Scope::DirectOutbox => "this outbox",
         Scope::AllSubscriptions => "the whole outbox. Each subscription has its own audit log",
         Scope::Subscription(_) => "this subscription and on the whole outbox",
     };

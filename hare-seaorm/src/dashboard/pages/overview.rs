@@ -37,7 +37,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let stats = view.outbox.stats(&view.admin).await?;
     let pauses = view.admin.stored_pauses().await?;
     let all = match view.scope {
-        Scope::PlainOutbox => None,
+        Scope::DirectOutbox => None,
         _ => Some(view.outbox.subscriptions(&view.admin).await?),
     };
     let all = all.as_deref();

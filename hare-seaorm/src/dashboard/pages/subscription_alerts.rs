@@ -159,7 +159,8 @@ fn bypass_alert(stats: &SubscriptionStats) -> Option<Html> {
     (stats.bypassed > 0).then(|| {
         html!(
             "<li class=\"bad\"><p><b>{} bypassed the subscriptions</b> in the last {}. Stop the relay \
-             that predates subscriptions, then run <code>hare-outbox check</code>.</p></li>",
+             that runs version 0.1.0 or cannot see <code>hare_subscription</code>, then \
+             run <code>hare-outbox check</code>.</p></li>",
             pluralize(stats.bypassed, "event", "events"),
             format_duration(BYPASS_WINDOW)
         )

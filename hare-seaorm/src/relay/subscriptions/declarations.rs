@@ -31,7 +31,7 @@ pub(in crate::relay) struct Declarations<M> {
     pub(super) fixed: Vec<Arc<Definition<M>>>,
     /// Each factory with the pattern of the names that it serves.
     factories: Vec<(String, Factory<M>)>,
-    /// The topics of plain relays that need no subscription.
+    /// The topics of direct relays that need no subscription.
     pub(in crate::relay) abandoned: Vec<String>,
 }
 
@@ -229,7 +229,7 @@ impl<M: OutboxEvent> Declarations<M> {
     }
 
     /// Returns whether the relay dispatches events to nobody while `set` is empty, so that a first
-    /// customer does not get the events of the past. Otherwise, it leaves them to plain relays.
+    /// customer does not get the events of the past. Otherwise, it leaves them to direct relays.
     pub(super) fn dispatches_to_nobody(&self, set: &SubscriptionSet) -> bool {
         set.list.is_empty()
             && !self.factories.is_empty()

@@ -117,7 +117,7 @@ async fn report_bypassed(store: &Store, reported: &mut Option<i64>) -> Result<()
         tracing::error!(
             name: "hare.subscriptions_bypassed",
             outbox = store.outbox(), events = bypassed.events, sequence = bypassed.first_sequence,
-            "a relay that predates subscriptions or cannot see `hare_subscription` has delivered \
+            "a relay that runs version 0.1.0 or cannot see `hare_subscription` has delivered \
              events, which no subscription received; stop that relay"
         );
     }
@@ -132,7 +132,7 @@ async fn report_bypassed_topics(store: &Store, states: &SubscriptionStates) -> R
         tracing::error!(
             name: "hare.bypassed_events_deleted",
             outbox = store.outbox(), topics = quote_list(&topics),
-            "a relay that predates subscriptions or cannot see `hare_subscription` is delivering \
+            "a relay that runs version 0.1.0 or cannot see `hare_subscription` is delivering \
              and deleting events, which no subscription receives; stop that relay"
         );
     }

@@ -11,7 +11,7 @@
 //! | `registry` | Add and list subscriptions |
 //! | `records` | Change, rename and remove subscriptions, and record that an operator did so |
 //! | `discard` | Delete a subscription's undelivered rows |
-//! | `plain_topics` | Find the topics that a first subscription would take from plain relays |
+//! | `direct_topics` | Find the topics that a first subscription would take from direct relays |
 //! | `switch_back` | Return undelivered events to the outbox |
 //! | `dispatch` | Copy events from the outbox to `hare_delivery` |
 //! | `retained` | Copy retained events to a new or restored subscription |
@@ -22,13 +22,13 @@
 //! | `erasure` | Check and clear the rows of events that are being erased |
 //! | `retention` | Keep the events that subscriptions need, and delete the rows of the others |
 
+mod direct_topics;
 mod discard;
 mod dispatch;
 pub(crate) mod erasure;
 #[cfg(feature = "dashboard")]
 pub(crate) mod failures;
 mod overview;
-mod plain_topics;
 mod records;
 mod registry;
 mod retained;

@@ -124,13 +124,13 @@ pub(super) fn change_statement(
     names: &TableNames,
     id: i64,
     number: i64,
-    plain_topics: &[String],
+    direct_topics: &[String],
 ) -> Statement {
     let values = table_sql!(
         names,
         "{changes_key}, {name}, {topics}, {kind}, TRUE, {number}",
         name = id.to_string(),
-        topics = serde_json::json!(plain_topics).to_string(),
+        topics = serde_json::json!(direct_topics).to_string(),
         kind = CHANGE,
         number,
     );

@@ -145,10 +145,10 @@ fn decode_set(rows: &[QueryResult]) -> Result<SubscriptionSet, DbErr> {
         let number: i64 = row.try_get("", "revision")?;
         match row.try_get::<String>("", "start_mode")?.as_str() {
             CHANGE => {
-                let plain_topics = decode_topics(row)?.unwrap_or_default();
+                let direct_topics = decode_topics(row)?.unwrap_or_default();
                 let change = OperatorChange {
                     number,
-                    plain_topics,
+                    direct_topics,
                 };
                 set.changes
                     .extend(name.parse::<i64>().ok().zip(Some(change)));

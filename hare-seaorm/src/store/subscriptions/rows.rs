@@ -18,7 +18,7 @@ const MAX_EVENTS: usize = 1_000;
 
 /// The columns of `hare_delivery` that a dispatch sets, apart from its key, and their values for
 /// the event `o`. A dead letter stays one, and a delayed event keeps its due time. A backoff ends,
-/// because it concerned the delivery of a plain relay.
+/// because it concerned the delivery of a direct relay.
 const COPIED_COLUMNS: [(&str, &str); 10] = [
     ("topic", "o.topic"),
     ("ordering_key", "o.ordering_key"),

@@ -2,8 +2,8 @@
 //! subscriptions.
 //!
 //! Invariant: an undelivered event is at all times in its subscription's queue, or unpublished in
-//! the outbox. Plain relays resume only after the last step, so they find each key complete. Tested
-//! in `tests/it/subscriptions/switching_back.rs`.
+//! the outbox. Direct relays resume only after the last step, so they find each key complete.
+//! Tested in `tests/it/subscriptions/switching_back.rs`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::store::run::Store;
 use crate::store::sql::{Fragment, in_sequences, statement, table_sql, unindexed};
 use crate::store::table::TableNames;
 
-const DURING: &str = "switching back to plain relays";
+const DURING: &str = "switching back to direct relays";
 
 impl Store {
     /// Switches back, and returns the number of returned events. No two of the subscriptions in
@@ -77,7 +77,7 @@ impl Store {
             .any(|backlog| backlog.pending + backlog.dead_lettered > 0)
         {
             let problem = "events are still being dispatched during the switch back: stop or \
-                           upgrade the relays of earlier releases, and switch back again";
+                           upgrade the relays of version 0.1.0, and switch back again";
             return Err(ConfigError::new(problem).into());
         }
         let is_finished = self.execute_guarded(DURING, finish).await? > 0;

@@ -48,7 +48,7 @@ pub(super) struct Subscription {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Database {
     pub(super) events: BTreeMap<u32, Event>,
-    /// The events that have not been dispatched, including those that a plain relay has delivered.
+    /// The events that have not been dispatched, including those that a direct relay has delivered.
     pub(super) outbox: Queue,
     pub(super) subscriptions: Vec<Subscription>,
 }
@@ -116,7 +116,7 @@ impl Database {
         }
     }
 
-    /// Returns the queue of a subscription, or that of plain relays for `None`.
+    /// Returns the queue of a subscription, or that of direct relays for `None`.
     pub(super) fn queue(&mut self, index: Option<usize>) -> &mut Queue {
         match index {
             Some(index) => &mut self.subscriptions[index].queue,
@@ -172,8 +172,8 @@ impl Database {
         discarded.count() as u64
     }
 
-    /// Returns whether the outbox shows that plain relays deliver a topic outside `topics`.
-    pub(super) fn has_plain_topic_outside(&self, topics: &Topics) -> bool {
+    /// Returns whether the outbox shows that direct relays deliver a topic outside `topics`.
+    pub(super) fn has_direct_topic_outside(&self, topics: &Topics) -> bool {
         let newest_first = self.events.iter().rev();
         newest_first
             .map_while(|(number, event)| Some((*self.outbox.get(number)?, event.topic)))

@@ -76,7 +76,7 @@ pub(super) struct Program<'t> {
 
     clock: TestClock,
     consumers: Arc<Mutex<Consumers>>,
-    plain: OutboxRelay,
+    direct: OutboxRelay,
     /// Serves the subscriptions that are created at run time.
     customers: OutboxRelay,
     services: Vec<Service>,
@@ -89,7 +89,7 @@ pub(super) struct Program<'t> {
     day: u32,
     /// The last number that was given to an event, a subscription or a name.
     last_number: u32,
-    has_had_plain_relay: bool,
+    has_had_direct_relay: bool,
 }
 
 fn configured(relay: OutboxRelay, clock: &TestClock) -> OutboxRelay {
@@ -113,14 +113,14 @@ impl<'t> Program<'t> {
         let customers = empty_relay(&t.db).serve_subscriptions("customer-*", move |name| {
             Subscription::new(name, Consumer(name.to_owned(), Arc::clone(&shared)))
         });
-        let plain = relay(&t.db, Consumer("plain".to_owned(), Arc::clone(&consumers)));
+        let direct = relay(&t.db, Consumer("direct".to_owned(), Arc::clone(&consumers)));
         Self {
             t,
             backup,
             random: StdRng::seed_from_u64(seed),
             trace: vec![format!("seed {seed}")],
             totals,
-            plain: configured(plain, &clock),
+            direct: configured(direct, &clock),
             customers: configured(customers, &clock),
             clock,
             consumers,
@@ -131,7 +131,7 @@ impl<'t> Program<'t> {
             expected: Vec::new(),
             day: 0,
             last_number: 0,
-            has_had_plain_relay: false,
+            has_had_direct_relay: false,
         }
     }
 
@@ -239,17 +239,17 @@ impl<'t> Program<'t> {
         self.check_received();
     }
 
-    /// Runs the plain relay, and the customers' relay if the outbox has subscriptions.
+    /// Runs the direct relay, and the customers' relay if the outbox has subscriptions.
     async fn flush_others(&mut self, failure: Option<Failure>) {
         self.log("flush", &("others", failure));
         if self.model.subscriptions.is_empty() {
-            flush(&self.plain).await;
-            self.has_had_plain_relay = true;
+            flush(&self.direct).await;
+            self.has_had_direct_relay = true;
             let delivered = self.model.deliver(None, &TOPICS.into(), self.day, failure);
-            self.expect("plain", delivered);
+            self.expect("direct", delivered);
             return self.check_received();
         }
-        let result = self.plain.poll_once().await;
+        let result = self.direct.poll_once().await;
         assert!(
             matches!(result, Ok(_) | Err(Error::Config(_))),
             "{result:?}"
@@ -333,8 +333,8 @@ impl<'t> Program<'t> {
             Some(existing) if existing.topics == topics => assert!(!result.unwrap()),
             Some(_) => assert_error(result, &["already exists"]),
             None if is_first
-                && (self.model.has_plain_topic_outside(&topics)
-                    || (self.has_had_plain_relay
+                && (self.model.has_direct_topic_outside(&topics)
+                    || (self.has_had_direct_relay
                         && topics.len() < TOPICS.len()
                         && result.is_err())) =>
             {
@@ -392,14 +392,14 @@ impl<'t> Program<'t> {
     async fn switch_back(&mut self) {
         self.log("switch back", &());
         while let Some(index) = self.model.obstacle() {
-            assert_error(admin(self.t).switch_back().await, &["plain relays"]);
+            assert_error(admin(self.t).switch_back().await, &["direct relays"]);
             self.remove(index).await;
         }
         assert_eq!(
             admin(self.t).switch_back().await.unwrap(),
             self.model.switch_back()
         );
-        self.has_had_plain_relay = true;
+        self.has_had_direct_relay = true;
     }
 
     async fn retry(&mut self, index: Option<usize>) {
@@ -422,7 +422,7 @@ impl<'t> Program<'t> {
         let expected = self.model.clean_up();
         self.log("cleanup", &expected);
         let deleted = self
-            .plain
+            .direct
             .cleanup_published(Duration::ZERO)
             .batch_size(5)
             .await;

@@ -1,4 +1,4 @@
-//! An outbox changes between a relay with one delivery, a *plain* relay, and subscriptions.
+//! An outbox changes between a relay with one delivery, a *direct* relay, and subscriptions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,10 +28,10 @@ fn parked(t: &TestDb) -> &'static str {
 }
 
 #[on_every_backend]
-async fn a_running_plain_relay_delivers_only_while_there_is_no_subscription(t: TestDb) {
-    let plain = MemoryDelivery::new();
+async fn a_running_direct_relay_delivers_only_while_there_is_no_subscription(t: TestDb) {
+    let direct = MemoryDelivery::new();
     let wakeup = Arc::new(InProcessWakeup::new());
-    let handle = relay(&t.db, plain.clone())
+    let handle = relay(&t.db, direct.clone())
         .wakeup(wakeup.clone())
         .start()
         .unwrap();
@@ -41,13 +41,13 @@ async fn a_running_plain_relay_delivers_only_while_there_is_no_subscription(t: T
     migrate(&t).await;
     let after_migration = write_one().await;
     eventually(async || t.count(UNPUBLISHED).await == 0).await;
-    assert_eq!(taken(&plain), [before_migration, after_migration]);
+    assert_eq!(taken(&direct), [before_migration, after_migration]);
 
     let (subscribed, [mail]) = relay_for(&t.db, ["mail"]);
     subscribed.register_subscriptions().await.unwrap();
     let for_mail = write_one().await;
     eventually(async || !handle.health().is_healthy).await;
-    let error = relay(&t.db, plain.clone()).poll_once().await.unwrap_err();
+    let error = relay(&t.db, direct.clone()).poll_once().await.unwrap_err();
     assert!(
         matches!(error, Error::Config(_)) && error.to_string().contains("has subscriptions"),
         "{error}"
@@ -64,14 +64,14 @@ async fn a_running_plain_relay_delivers_only_while_there_is_no_subscription(t: T
     let after_removal = write(&t, "a", Some("k")).await;
     assert_eq!(flush(&subscribed).await.claimed, 0);
     wakeup.signal(&[]).await.unwrap();
-    within(plain.wait_for(3)).await;
+    within(direct.wait_for(3)).await;
     eventually(async || handle.health().is_healthy).await;
     within(handle.stop()).await;
-    assert_eq!(taken(&plain), [after_removal]);
+    assert_eq!(taken(&direct), [after_removal]);
 }
 
 #[on_every_backend]
-async fn the_backlog_of_a_plain_relay_keeps_its_state_in_each_subscription(t: Migrated) {
+async fn the_backlog_of_a_direct_relay_keeps_its_state_in_each_subscription(t: Migrated) {
     let [dead, blocked, skipped, unblocked, waiting, leased] =
         write_keys(&t, ["a", "a", "b", "b", "c", "d"]).await;
     let is_dead = format!(
@@ -135,7 +135,9 @@ async fn the_backlog_of_a_plain_relay_keeps_its_state_in_each_subscription(t: Mi
 }
 
 #[on_every_backend]
-async fn zero_retention_spares_an_event_that_was_dispatched_during_its_plain_delivery(t: Migrated) {
+async fn zero_retention_spares_an_event_that_was_dispatched_during_its_direct_delivery(
+    t: Migrated,
+) {
     // A batch with mixed retentions is recorded by other statements.
     for pattern in ["*", "short"] {
         let written = [
@@ -143,7 +145,7 @@ async fn zero_retention_spares_an_event_that_was_dispatched_during_its_plain_del
             write(&t, "long", None).await,
         ];
         let (delivery, mut sends) = manual_delivery();
-        let plain = relay(&t.db, delivery)
+        let direct = relay(&t.db, delivery)
             .topic_retention(pattern, Retention::new().published(Duration::ZERO));
         let (subscribed, [mail]) = relay_for(&t.db, ["mail"]);
         let switching = async {
@@ -154,7 +156,7 @@ async fn zero_retention_spares_an_event_that_was_dispatched_during_its_plain_del
                 send.answer.send(Ok(())).unwrap();
             }
         };
-        let (outcome, ()) = tokio::join!(within(plain.poll_once()), switching);
+        let (outcome, ()) = tokio::join!(within(direct.poll_once()), switching);
         outcome.unwrap();
         flush(&subscribed).await;
         assert_eq!(

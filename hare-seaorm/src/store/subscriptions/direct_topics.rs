@@ -1,9 +1,9 @@
-//! Finds the topics that plain relays deliver, before and after an outbox starts dispatching.
+//! Finds the topics that direct relays deliver, before and after an outbox starts dispatching.
 //!
-//! Dispatching stops all plain relays, and discards the events that no subscription matches. Plain
-//! relays register nowhere, so the evidence is an event that one has published, failed or leased
-//! since the last dispatched event. The [horizon](crate::store::horizon) adds the topics whose
-//! events have been deleted. Tested in `tests/it/subscriptions/switching.rs`.
+//! Dispatching stops all direct relays, and discards the events that no subscription matches.
+//! Direct relays register nowhere, so the evidence is an event that one has published, failed or
+//! leased since the last dispatched event. The [horizon](crate::store::horizon) adds the topics
+//! whose events have been deleted. Tested in `tests/it/subscriptions/switching.rs`.
 
 use std::time::Duration;
 
@@ -25,14 +25,14 @@ const PAGE_SIZE: usize = 50_000;
 /// A topic whose last event has been deleted counts as in use for this long after that event.
 const MAX_TOPIC_IDLE_TIME: Duration = Duration::from_secs(400 * 24 * 60 * 60);
 
-/// How far ahead a plain relay raises a horizon, plus a margin for a claim during the switch.
+/// How far ahead a direct relay raises a horizon, plus a margin for a claim during the switch.
 const MAX_HORIZON_LEAD: Duration = Duration::from_secs(65);
 
-/// The evidence of plain relays among the stored events.
+/// The evidence of direct relays among the stored events.
 enum Evidence {
     /// The topics that the subscriptions leave out. Deleted events need not be considered.
     Conclusive(Vec<String>),
-    /// Plain relays deliver topics of the subscriptions, and possibly others.
+    /// Direct relays deliver topics of the subscriptions, and possibly others.
     OfCoveredTopics,
     None,
 }
@@ -42,12 +42,12 @@ enum Evidence {
 struct TopicInPage {
     topic: String,
     first_event: i64,
-    last_plain: Option<i64>,
+    last_direct: Option<i64>,
     last_dispatched: Option<i64>,
 }
 
 impl Store {
-    /// Fails if `set` is empty, and plain relays deliver a topic that is neither in one of `first`
+    /// Fails if `set` is empty, and direct relays deliver a topic that is neither in one of `first`
     /// nor `abandoned`. Warns if that cannot be determined.
     pub(crate) async fn check_switch(
         &self,
@@ -63,8 +63,8 @@ impl Store {
         let mut left_out = match self.stored_evidence(&covered).await? {
             Evidence::Conclusive(topics) => topics,
             evidence => {
-                let has_plain_relay = matches!(evidence, Evidence::OfCoveredTopics);
-                self.deleted_plain_topics(set, &covered, has_plain_relay)
+                let has_direct_relay = matches!(evidence, Evidence::OfCoveredTopics);
+                self.deleted_direct_topics(set, &covered, has_direct_relay)
                     .await?
             }
         };
@@ -86,7 +86,7 @@ impl Store {
         .into())
     }
 
-    /// Returns the topics whose events a plain relay has deleted on delivery in the last minute,
+    /// Returns the topics whose events a direct relay has deleted on delivery in the last minute,
     /// although the outbox had the subscriptions `set`. Without access to the horizon, finds none.
     pub(crate) async fn bypassed_topics(
         &self,
@@ -105,7 +105,7 @@ impl Store {
         Ok(topics_of(horizons))
     }
 
-    /// Reads the outbox backwards, up to the first page that has a dispatched event, or a plain
+    /// Reads the outbox backwards, up to the first page that has a dispatched event, or a direct
     /// relay's event outside `covered`.
     async fn stored_evidence(&self, covered: &[TopicPattern]) -> Result<Evidence, Error> {
         let mut evidence = Evidence::None;
@@ -113,13 +113,13 @@ impl Store {
         loop {
             let statement = page_statement(&self.names, before);
             let mut page: Vec<TopicInPage> = self
-                .all("looking for plain relays", statement, model)
+                .all("looking for direct relays", statement, model)
                 .await?;
             let Some(first_event) = page.iter().map(|row| row.first_event).min() else {
                 return Ok(evidence);
             };
             let last_dispatched = page.iter().filter_map(|row| row.last_dispatched).max();
-            page.retain(|row| row.last_plain > last_dispatched);
+            page.retain(|row| row.last_direct > last_dispatched);
             if !page.is_empty() {
                 evidence = Evidence::OfCoveredTopics;
             }
@@ -135,23 +135,23 @@ impl Store {
     /// Returns the topics outside `covered` whose events have been deleted.
     ///
     /// Those events may have been dispatched too, so they only cause a warning unless something
-    /// shows that the outbox has a plain relay. Only such a relay raises a horizon in advance.
-    async fn deleted_plain_topics(
+    /// shows that the outbox has a direct relay. Only such a relay raises a horizon in advance.
+    async fn deleted_direct_topics(
         &self,
         set: &SubscriptionSet,
         covered: &[TopicPattern],
-        has_plain_relay: bool,
+        has_direct_relay: bool,
     ) -> Result<Vec<String>, Error> {
         let Some(mut horizons) = self.recent_horizons(MAX_TOPIC_IDLE_TIME).await? else {
             self.warn_of_switch("this role lacks `SELECT` on `hare_horizon`");
             return Ok(Vec::new());
         };
-        let has_plain_relay = has_plain_relay || horizons.iter().any(|horizon| horizon.is_ahead);
+        let has_direct_relay = has_direct_relay || horizons.iter().any(|horizon| horizon.is_ahead);
         horizons.retain(|horizon| is_left_out(&horizon.topic, covered));
-        if has_plain_relay {
+        if has_direct_relay {
             return Ok(topics_of(horizons));
         }
-        // Plain relays can only have resumed after the last subscription was removed.
+        // Direct relays can only have resumed after the last subscription was removed.
         horizons.retain(|horizon| horizon.deleted_until.timestamp_micros() > set.last_change());
         if !horizons.is_empty() {
             let topics = quote_list(&topics_of(horizons));
@@ -164,7 +164,7 @@ impl Store {
         tracing::warn!(
             name: "hare.switch_unverified",
             outbox = self.outbox(), reason,
-            "cannot verify that the subscriptions cover the topics of all plain relays; if such a \
+            "cannot verify that the subscriptions cover the topics of all direct relays; if such a \
              relay exists, create a subscription for its topics now, or nobody receives them"
         );
     }
@@ -182,11 +182,11 @@ fn topics_of(horizons: Vec<TopicHorizon>) -> Vec<String> {
 fn page_statement(names: &TableNames, before: i64) -> Statement {
     statement!(
         names,
-        "SELECT p.topic, MIN(p.sequence) AS first_event, MAX(p.plain) AS last_plain, MAX(p.dispatched) AS last_dispatched\
+        "SELECT p.topic, MIN(p.sequence) AS first_event, MAX(p.direct) AS last_direct, MAX(p.dispatched) AS last_dispatched\
          \nFROM (SELECT o.topic, o.sequence, CASE WHEN o.leased_by = {marker} THEN o.sequence END AS dispatched,\
          \n    CASE WHEN o.leased_by = {marker} THEN NULL\
          \n      WHEN COALESCE(o.published_at, o.dead_lettered_at, o.lease_until) IS NOT NULL\
-         \n        OR o.attempts > 0 OR o.last_error IS NOT NULL THEN o.sequence END AS plain\
+         \n        OR o.attempts > 0 OR o.last_error IS NOT NULL THEN o.sequence END AS direct\
          \n  FROM {outbox_table} AS o WHERE o.sequence < {before} ORDER BY o.sequence DESC LIMIT {limit}\
          \n) AS p GROUP BY p.topic",
         marker = DISPATCHED_MARKER,
