@@ -4,6 +4,7 @@
 //! Each round measures every variant of a scenario once, in a dedicated database. The program
 //! prints each variant's median over the rounds.
 #![allow(
+    clippy::print_stderr,
     clippy::print_stdout,
     clippy::unwrap_used,
     reason = "a benchmark prints its results and may panic"
@@ -364,6 +365,9 @@ async fn main() -> Result<(), DbErr> {
     }
     if arguments.large_event_child {
         return fairness::run_child(&arguments.url).await;
+    }
+    if cfg!(debug_assertions) {
+        eprintln!("warning: the results of a debug build are not representative; pass `--release`");
     }
     let server = Database::connect(&arguments.url).await?;
     check_supported(arguments.scenario, server.get_database_backend())?;
