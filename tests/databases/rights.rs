@@ -256,7 +256,7 @@ async fn insert_before_parked(t: &TestDb, column: &'static str) -> Result<(), Db
     t.insert_event("hare_outbox", &[key, parked]).await
 }
 
-/// Returns the privileges that `docs/databases.md` documents for `action`.
+/// Returns the privileges that `docs/reference/privileges.md` documents for `action`.
 fn expected(t: &TestDb, action: Action) -> Vec<&'static str> {
     const WHOLE_TABLE: &str = "SELECT ON widget";
     const MODEL_COLUMNS: &str = "SELECT (id, name, size, note) ON widget";

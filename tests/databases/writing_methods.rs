@@ -3,7 +3,8 @@
 //!
 //! The functions are read from Cargo's copy of the source of the SeaORM version in use. A function
 //! that is missing here fails the test. To fix that, find the row that it belongs to in the table
-//! of writes in `docs/capturing.md`, make sure that the row holds for it, and add it to `REVIEWED`.
+//! of writes in `docs/reference/writes.md`, make sure that the row holds for it, and add it to
+//! `REVIEWED`.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::{BTreeMap, BTreeSet};

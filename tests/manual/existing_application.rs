@@ -18,7 +18,7 @@ async fn the_detector_fails_a_test_with_the_report_of_the_guide() {
             .await
     };
     assert!(tokio::spawn(test).await.unwrap_err().is_panic());
-    let guide = include_str!("../../docs/existing-application.md");
+    let guide = include_str!("../../docs/reference/existing-application.md");
     for line in detector.report().lines() {
         assert!(guide.contains(line), "{line}");
     }

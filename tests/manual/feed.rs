@@ -1,4 +1,4 @@
-//! The examples of `docs/live-feed.md`.
+//! The examples of `docs/reference/live-feed.md`.
 
 use axum::extract::State;
 use axum::http::HeaderMap;

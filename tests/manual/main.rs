@@ -10,13 +10,13 @@
 )]
 
 mod capturing;
+mod custom_events;
 mod deliveries;
 mod errors;
 mod existing_application;
 mod feed;
 mod history;
 mod operating;
-mod own_events;
 mod pages;
 mod relay;
 mod subscriptions;

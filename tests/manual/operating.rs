@@ -93,8 +93,8 @@ fn field_names(object: &Value) -> Vec<&String> {
 
 #[tokio::test]
 async fn the_health_response_has_the_documented_form() -> Result<(), Box<dyn std::error::Error>> {
-    let page = include_str!("../../docs/operating.md");
-    let (_, section) = page.split_once("### Health checks").unwrap();
+    let page = include_str!("../../docs/reference/monitoring.md");
+    let (_, section) = page.split_once("## Health checks").unwrap();
     let (_, block) = section.split_once("```json").unwrap();
     let documented: Value = serde_json::from_str(block.split_once("```").unwrap().0)?;
 

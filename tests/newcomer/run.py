@@ -44,7 +44,7 @@ def run(*command, cwd=ROOT, **variables):
 def blocks():
     """Kind, application or file, and text of every block that belongs to an application, in the order of the pages."""
     marked = re.compile(r"<!-- (run|file): (\S+) -->\n```\w+\n(.*?)```", re.DOTALL)
-    for page in [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]:
+    for page in [ROOT / "README.md", *sorted((ROOT / "docs/reference").glob("*.md"))]:
         yield from marked.findall(page.read_text())
 
 

@@ -7,7 +7,7 @@
 //! curl localhost:5150/api/notes -H 'content-type: application/json' -d '{"title": "Dune"}'
 //! ```
 //!
-//! `docs/loco.md` explains each part, and `scripts/loco` tests it.
+//! `docs/reference/loco.md` explains each part, and `scripts/loco` tests it.
 
 mod app;
 mod controllers;

@@ -592,7 +592,7 @@ mod tests {
         assert_eq!(
             delays.sum::<Duration>().as_secs() / 3600,
             114,
-            "as docs/relay.md says"
+            "as docs/reference/relay.md says"
         );
         let topics = options.topics.filter();
         assert_eq!((topics.included, topics.excluded), (None, Vec::new()));

@@ -397,7 +397,7 @@ mod tests {
     #[test]
     fn every_alert_is_tested_and_documented() {
         let rules = read_repository_file("monitoring/alerts.yml");
-        for path in ["monitoring/alerts_test.yml", "docs/operating.md"] {
+        for path in ["monitoring/alerts_test.yml", "docs/reference/monitoring.md"] {
             let text = read_repository_file(path);
             assert_eq!(
                 words(&text, "HareOutbox"),

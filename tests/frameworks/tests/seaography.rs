@@ -1,5 +1,5 @@
-//! Checks that Seaography's built-in mutations on captured entities behave as `docs/capturing.md`
-//! describes.
+//! Checks that Seaography's built-in mutations on captured entities behave as
+//! `docs/reference/writes.md` describes.
 #![deny(warnings)]
 
 use std::sync::LazyLock;

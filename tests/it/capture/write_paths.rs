@@ -1,5 +1,5 @@
-//! Covers the entries in the table of writes in `docs/capturing.md` that no other test does. Each
-//! call is captured or bypasses capture, as the table says.
+//! Covers the entries in the table of writes in `docs/reference/writes.md` that no other test does.
+//! Each call is captured or bypasses capture, as the table says.
 
 use futures_util::TryStreamExt;
 use hare_seaorm::Connection;

@@ -324,8 +324,8 @@ impl Generator {
         };
         Call::Model {
             method,
-            // `docs/guarantees.md` lists an exception for a generic delete of a row that another
-            // session is inserting at that moment.
+            // `docs/reference/guarantees.md` lists an exception for a generic delete of a row that
+            // another session is inserting at that moment.
             generic: self.chance(0.4) && (self.is_single_session || method != Method::Delete),
             fetched: method != Method::Insert && self.chance(0.3),
             row,

@@ -338,7 +338,8 @@ impl<'t> Runner<'t> {
                 // A single-statement write has no savepoint, so it aborts the transaction.
                 state.is_aborted |= !is_mysql_family && !is_pool && target.ping().await.is_err();
             }
-            // `docs/capturing.md` lists the generic writes that are rejected on a plain connection.
+            // `docs/reference/writes.md` lists the generic writes that are rejected on a plain
+            // connection.
             Cause::Refused
                 if write.is_generic() && is_plain_connection && Error::find(&error).is_some() => {}
             // The database does not report which of the conflicting rows it updated.

@@ -1,0 +1,172 @@
+"""Follows `docs/guide` page by page, and runs each page's service on SQLite and PostgreSQL.
+
+A comment such as `<!-- guide: write src/main.rs -->` above a code block names the method of
+`Project` that applies the block. Only the port and the PostgreSQL URL are replaced.
+"""
+
+import json
+import os
+import re
+import shutil
+import socket
+import subprocess
+import tempfile
+import threading
+import time
+import uuid
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
+POSTGRES = os.environ.get("HARE_TEST_POSTGRES_URL", "postgres://postgres@127.0.0.1:5432/postgres")
+GUIDE_PORT = "3000"
+GUIDE_URL = "postgres://postgres@localhost/lending"
+BLOCK = re.compile(r"<!-- guide: ([^\n]+) -->\n```\w+\n(.*?)```", re.DOTALL)
+TIMEOUT_SECONDS = 60
+
+
+def shell(script, folder, **variables):
+    """Runs a script, and returns its standard output."""
+    print(script.strip(), flush=True)
+    environment = {**os.environ, **variables}
+    result = subprocess.run(
+        ["bash", "-ec", script], cwd=folder, env=environment, stdout=subprocess.PIPE, text=True
+    )
+    print(result.stdout, end="", flush=True)
+    result.check_returncode()
+    return result.stdout
+
+
+class Service:
+    """The running service. It is killed after the timeout, which ends every wait for it."""
+
+    def __init__(self, folder, url):
+        self.lines = []
+        self.process = subprocess.Popen(
+            [TARGET / "debug/lending"],
+            cwd=folder,
+            env={**os.environ, "DATABASE_URL": url},
+            stdout=subprocess.PIPE,
+            text=True,
+        )
+        self.timer = threading.Timer(TIMEOUT_SECONDS, self.process.kill)
+        self.timer.start()
+
+    def __enter__(self):
+        self.expect("listening on ...")
+        return self
+
+    def __exit__(self, *_):
+        self.process.terminate()
+        status = self.process.wait()
+        self.timer.cancel()
+        assert status == 0, f"the service exited with status {status}"
+
+    def expect(self, expected):
+        """Waits until the service has printed this line, in which `...` matches any text."""
+        pattern = ".*".join(map(re.escape, expected.split("...")))
+        while not any(re.fullmatch(pattern, line) for line in self.lines):
+            line = self.process.stdout.readline()
+            assert line, f"the service did not print {expected!r}"
+            if "INFO" not in line:
+                print("  ", line, end="", flush=True)
+            self.lines.append(line.rstrip())
+
+
+class Project:
+    """The reader's project. Its databases keep their data from one page to the next."""
+
+    def __init__(self, workspace, postgres):
+        self.folder = workspace / "lending"
+        self.urls = ["sqlite://lending.db?mode=rwc", postgres]
+        self.last_request = None
+
+    def create(self, script):
+        # With the repository's lock file and profiles, Cargo reuses most compiled dependencies.
+        workspace = self.folder.parent
+        profiles = "[profile." + (ROOT / "Cargo.toml").read_text().split("\n[profile.", 1)[1]
+        lints = '[workspace.lints.rust]\nwarnings = "deny"\n'
+        (workspace / "Cargo.toml").write_text(f'[workspace]\nresolver = "3"\n{lints}{profiles}')
+        shutil.copy(ROOT / "Cargo.lock", workspace)
+        shell(script, workspace)
+
+    def run(self, script):
+        shell(script, self.folder)
+
+    def write(self, path, text):
+        (self.folder / path).write_text(text)
+
+    def append(self, path, text):
+        self.write(path, (self.folder / path).read_text() + "\n" + text)
+
+    def edit(self, path, diff):
+        """Applies a diff whose hunks are separated by ` ...`."""
+        text = (self.folder / path).read_text()
+        for hunk in diff.split(" ...\n"):
+            lines = hunk.splitlines(keepends=True)
+            old = "".join(line[1:] for line in lines if line[0] != "+")
+            new = "".join(line[1:] for line in lines if line[0] != "-")
+            assert text.count(old) == 1, f"{path} does not have exactly one match for:\n{old}"
+            text = text.replace(old, new)
+        self.write(path, text)
+
+    def request(self, script):
+        self.last_request = script
+
+    def output(self, text):
+        """Sends the last request, and expects these lines in any order."""
+        self.run("cargo build")
+        for url in self.urls:
+            with Service(self.folder, url) as service:
+                self.run(self.last_request)
+                for line in text.splitlines():
+                    service.expect(line)
+
+    def health(self, script):
+        """Repeats the request until the relay is healthy and reports every subscription."""
+        self.run("cargo build")
+        for url in self.urls:
+            with Service(self.folder, url):
+                while True:
+                    head, body = shell(script, self.folder).split("\n\n")
+                    names = {receiver["name"] for receiver in json.loads(body)["receivers"]}
+                    if head.startswith("HTTP/1.1 200") and names == {"billing", "mail", "search"}:
+                        break
+                    time.sleep(0.1)
+
+    def operate(self, script):
+        """Runs commands of the `hare-outbox` that the workspace's tests have built."""
+        function = 'hare-outbox() { "$CARGO_TARGET_DIR/debug/outbox-program" "$@"; }\n'
+        for url in self.urls:
+            shell(function + script, self.folder, DATABASE_URL=url)
+
+
+def follow_guide(workspace, postgres):
+    project = Project(workspace, postgres)
+    with socket.create_server(("127.0.0.1", 0)) as unused:
+        port = str(unused.getsockname()[1])
+    for page in sorted((ROOT / "docs/guide").glob("*.md")):
+        print(f"== {page.name}", flush=True)
+        text = page.read_text().replace(GUIDE_PORT, port).replace(GUIDE_URL, postgres)
+        blocks = BLOCK.findall(text)
+        assert len(blocks) == text.count("<!-- guide:"), "a marker has no code block"
+        for marker, block in blocks:
+            method, *arguments = marker.split()
+            getattr(project, method)(*arguments, block)
+        project.run("cargo build")
+
+
+def main():
+    os.environ.update(HARE=str(ROOT), CARGO_TARGET_DIR=str(TARGET), CARGO_INCREMENTAL="0")
+    os.environ.pop("TEST_DATABASE_URL", None)
+    name = f"hare_test_guide_{uuid.uuid4().hex[:8]}"
+    subprocess.run(["psql", "-qc", f"CREATE DATABASE {name}", POSTGRES], check=True)
+    try:
+        with tempfile.TemporaryDirectory() as workspace:
+            follow_guide(Path(workspace), f"{POSTGRES.rsplit('/', 1)[0]}/{name}")
+    finally:
+        subprocess.run(["psql", "-qc", f"DROP DATABASE {name} WITH (FORCE)", POSTGRES], check=True)
+
+
+if __name__ == "__main__":
+    main()
