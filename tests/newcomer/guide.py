@@ -30,7 +30,12 @@ def shell(script, folder, **variables):
     print(script.strip(), flush=True)
     environment = {**os.environ, **variables}
     result = subprocess.run(
-        ["bash", "-ec", script], cwd=folder, env=environment, stdout=subprocess.PIPE, text=True
+        ["bash", "-ec", script],
+        cwd=folder,
+        env=environment,
+        stdout=subprocess.PIPE,
+        text=True,
+        check=False,  # a failed script's output is printed first
     )
     print(result.stdout, end="", flush=True)
     result.check_returncode()

@@ -21,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn receivers_still_understand_the_events() {
+    fn consumers_still_understand_the_events() {
         hare_seaorm::testing::assert_contract_kept(&contract(), "asyncapi.json");
     }
 }
