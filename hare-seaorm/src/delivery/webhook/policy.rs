@@ -202,7 +202,7 @@ impl PublicUrlPolicy {
     /// Rejects the addresses for which `is_refused` returns `true`, even if they are public.
     ///
     /// Use this for public addresses that lead into your own network or to your cloud provider's
-    /// internal services.
+    /// internal services. Each call adds to the addresses of earlier calls.
     ///
     /// ```
     /// use std::net::IpAddr;
@@ -218,7 +218,8 @@ impl PublicUrlPolicy {
     #[doc(alias = "denylist", alias = "blocklist")]
     #[must_use]
     pub fn refuse(mut self, is_refused: impl Fn(IpAddr) -> bool + Send + Sync + 'static) -> Self {
-        self.is_refused = Arc::new(is_refused);
+        let earlier = self.is_refused;
+        self.is_refused = Arc::new(move |address| earlier(address) || is_refused(address));
         self
     }
 
@@ -463,5 +464,15 @@ mod tests {
             let error = check(&policy, url).await.expect_err(url).to_string();
             assert!(error.contains(reason), "{url}: {error}");
         }
+    }
+
+    #[test]
+    fn a_second_refusal_keeps_the_first() {
+        let [first, second, other] = [1, 2, 3].map(|host| IpAddr::from([11, 7, 0, host]));
+        let policy = PublicUrlPolicy::new()
+            .refuse(move |address| address == first)
+            .refuse(move |address| address == second);
+        let allowed = [first, second, other].map(|address| policy.allows_address(address));
+        assert_eq!(allowed, [false, false, true]);
     }
 }
