@@ -245,3 +245,17 @@ async fn check_notes_the_rows_that_a_mark_can_hide(t: TestDb) {
         assert!(has_note(part).await, "{part}");
     }
 }
+
+#[on_backends(postgres, postgres18)]
+async fn check_notes_unfinished_writes_only_on_a_plain_connection(t: TestDb) {
+    set_up(&t).await;
+    let plain = check_only(&t.db, named(&["Renewal"])).await;
+    let capturing = check_only(&Connection::new(t.db.clone()), named(&["Renewal"])).await;
+    let has_note = [plain, capturing].map(|report| {
+        report
+            .unwrap()
+            .to_string()
+            .contains("can miss one ORM write")
+    });
+    assert_eq!(has_note, [true, false]);
+}

@@ -165,6 +165,7 @@ async fn run_all_checks(
     let keys = foreign_keys(checker.conn).await?;
     let (covered, uncovered) = checker.check_triggers(entities).await?;
     checker.note_plain_connection(&uncovered, &keys);
+    checker.note_unfinished_writes(&covered);
     checker.check_deferred_transactions();
     checker.check_cascades(&uncovered, &keys);
     checker.check_mysql_keys(entities, &keys).await?;

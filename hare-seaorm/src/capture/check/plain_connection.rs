@@ -53,6 +53,22 @@ impl Checker<'_> {
                 .to_owned(),
         );
     }
+
+    /// Adds a note for `entities`, which have working triggers. If SeaORM never calls the
+    /// after-hook of a generic write, the triggers can skip a later row in its place.
+    pub(super) fn note_unfinished_writes(&mut self, entities: &[&AnyEntity]) {
+        let is_announced =
+            |entity: &AnyEntity| entity.operations.insert || entity.operations.delete;
+        if !self.conn.captures_statements()
+            && let Some(labels) = labels_where(entities, is_announced)
+        {
+            self.report.add_note(format!(
+                "in a plain transaction, the triggers of {labels} can miss one ORM write after a \
+                 generic write was cancelled, or after another trigger skipped a link's delete: \
+                 roll back in these cases, or write through a `hare_seaorm::Connection`"
+            ));
+        }
+    }
 }
 
 /// Formats the labels of the entities that match, or returns `None` if there are none.
