@@ -306,8 +306,8 @@ pub fn behavior(arguments: TokenStream, item: TokenStream) -> TokenStream {
 /// Extra columns accept SeaORM's field attributes. Their types must implement `Clone`, `Debug` and
 /// `PartialEq`.
 ///
-/// Captured writes fill extra columns only through an `extend` or `extend_many` function. If the
-/// outbox receives captured changes, every other extra column must be nullable or have a default.
+/// Captured writes fill extra columns only through `outbox_columns`, `extend` or `extend_many`. If
+/// the outbox receives captured changes, every other one must be nullable or have a default.
 ///
 /// To derive more traits, put `#[sea_orm(model_attrs(derive(...)))]` below this attribute.
 ///

@@ -112,7 +112,7 @@ impl OutboxTable {
     /// Adds an extra column after the standard outbox columns.
     ///
     /// If the outbox receives captured changes, the column must be nullable or have a default,
-    /// unless an `extend` function sets it.
+    /// unless `outbox_columns` or an `extend` function sets it.
     pub fn column(mut self, column: impl IntoColumnDef) -> Self {
         self.columns.push(column.into_column_def());
         self

@@ -180,12 +180,18 @@ impl OutboxAdmin {
     }
 
     /// Returns a handle for listing, retrying and deleting dead letters.
+    ///
+    /// If the outbox has subscriptions, first select one with [`subscription`](Self::subscription).
+    /// Otherwise this method covers only the undispatched events.
     #[doc(alias = "DLQ", alias = "dead letter queue")]
     pub fn dead_letters(&self) -> DeadLetters<'_, outbox::Entity> {
         self.outbox.dead_letters()
     }
 
     /// Skips the backoff of all events that are waiting for a retry, and returns their number.
+    ///
+    /// If the outbox has subscriptions, first select one with [`subscription`](Self::subscription).
+    /// Otherwise this method covers only the undispatched events.
     ///
     /// # Errors
     /// See [`OutboxRelay::retry_waiting`].
@@ -224,8 +230,8 @@ impl OutboxAdmin {
     /// sequence numbers in increasing order. To check captured entities as well, call
     /// [`capture::check`](crate::capture::check()) from the application that defines them.
     ///
-    /// If the outbox has subscriptions, the check also reports retained events that a relay of an
-    /// earlier version took from them. That reads all events since the oldest subscription.
+    /// If the outbox has subscriptions, the check also reports retained events that a direct
+    /// relay took from them. That reads all events since the oldest subscription.
     ///
     /// # Errors
     /// Returns [`Error::Database`] if the database's catalog cannot be read. Problems with the

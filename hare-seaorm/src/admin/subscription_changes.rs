@@ -148,7 +148,7 @@ impl OutboxAdmin {
     ///
     /// Dead letters stay dead letters, and scheduled events keep their due time. The call waits
     /// for the events in flight. Direct relays then resume by themselves. First stop or upgrade
-    /// the relays of releases without this method, which would keep dispatching.
+    /// the relays of version 0.1.0, which may keep dispatching.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if two subscriptions share a topic, or if one is paused or still

@@ -97,6 +97,8 @@ impl CreateSubscription<'_> {
 
     /// Allows the switch to subscriptions although nobody will receive these topics any more, like
     /// [`OutboxRelay::abandon_topics`](crate::OutboxRelay::abandon_topics).
+    ///
+    /// Each call replaces the previous one.
     pub fn abandon_topics<T: Into<String>>(
         mut self,
         patterns: impl IntoIterator<Item = T>,

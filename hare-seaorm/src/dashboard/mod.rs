@@ -174,6 +174,8 @@ impl Dashboard {
     /// Each entry is compared with the `Host` header, ignoring case: `admin.example.com`,
     /// `127.0.0.1` or `[::1]` for any port, or `localhost:3000` for that port only. There are no
     /// wildcards. A reverse proxy must forward the original `Host` header.
+    ///
+    /// Each call replaces the previous one.
     #[doc(alias = "DNS rebinding", alias = "trusted_hosts")]
     pub fn allowed_hosts<T: Into<String>>(mut self, hosts: impl IntoIterator<Item = T>) -> Self {
         self.allowed_hosts = Some(hosts.into_iter().map(Into::into).collect());

@@ -14,8 +14,9 @@ use crate::outbox::OutboxEvent;
 /// The event is delivered when the function returns `Ok`. If the value is a [`Receipt`], it is
 /// passed to the relay. Any other value is ignored.
 ///
-/// If the function returns a [`DeliveryError`], the relay handles it according to its kind. Any
-/// other error counts as a failed attempt, and the event is retried.
+/// If the function returns a [`DeliveryError`], directly or in a `Box<dyn Error>`, the relay
+/// handles it according to its kind. Any other error counts as a failed attempt, even if it wraps a
+/// `DeliveryError`, and the event is retried.
 ///
 /// The function runs outside any transaction and may use the database.
 ///

@@ -167,7 +167,7 @@ impl<M: OutboxEvent> Receiver<M> {
     ///   `hare_seaorm_migration::rate_limit_migrations()` to your migrator to create it.
     /// - The bucket is shared by name between all relays on that database. Give the receiver the
     ///   same name and limit in each of them.
-    /// - Relays of versions without rate limits ignore the limit. It holds once they have stopped.
+    /// - Relays of version 0.1.0 may ignore the limit. It holds once they have stopped.
     /// - A custom delivery that wraps this receiver, or a router that contains it, must forward
     ///   [`OutboxDelivery::receivers`]. Otherwise the relay does not see the limit.
     #[doc(alias = "throttle", alias = "token bucket", alias = "quota")]

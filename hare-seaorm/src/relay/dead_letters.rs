@@ -59,6 +59,8 @@ impl DeadLetterFilter {
     /// Restricts the filter to these event ids.
     ///
     /// At most 10,000 ids are allowed. An empty list matches nothing.
+    ///
+    /// Each call replaces the previous one.
     pub fn ids(mut self, ids: impl IntoIterator<Item = Uuid>) -> Self {
         self.ids = Some(ids.into_iter().collect());
         self
@@ -112,6 +114,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// Returns a handle to list, retry and delete the dead letters of this relay's topics.
     ///
     /// The relay does not need to be running.
+    ///
+    /// On a relay with subscriptions, first select one with [`subscription`](Self::subscription).
+    /// Otherwise the operation fails with [`Error::Config`].
     pub fn dead_letters(&self) -> DeadLetters<'_, E> {
         self.outbox.dead_letters()
     }
@@ -122,6 +127,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// may be hours away. It applies only to this relay's topics and does not reset attempt counts.
     /// It wakes this relay and all relays that share its wakeup. The relay does not need to be
     /// running.
+    ///
+    /// On a relay with subscriptions, first select one with [`subscription`](Self::subscription).
+    /// Otherwise the operation fails with [`Error::Config`].
     ///
     /// ```no_run
     /// # use hare_seaorm::{MemoryDelivery, OutboxRelay};

@@ -26,8 +26,9 @@ pub struct RelayHealth {
     pub outbox: &'static str,
     /// Whether the relay has been started and has not stopped yet.
     pub is_running: bool,
-    /// Whether the relay is running, a database round trip has succeeded in the last 30 s, and no
-    /// receiver is in the state [`PollFailed`](ReceiverState::PollFailed).
+    /// Whether the relay is running, a database round trip has succeeded in the last 30 s, no
+    /// pipeline is in the state [`PollFailed`](ReceiverState::PollFailed), and dispatching to
+    /// subscriptions is not failing.
     ///
     /// An unavailable receiver or a high lag does not make the relay unhealthy.
     pub is_healthy: bool,

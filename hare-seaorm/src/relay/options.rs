@@ -435,6 +435,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// [`poll_once`](Self::poll_once) and [`flush`](Self::flush) do not run this background
     /// cleanup. If you use them, call [`cleanup_published`](Self::cleanup_published).
     ///
+    /// Each call replaces the previous one, so set both periods on one [`Retention`].
+    ///
     /// ```no_run
     /// # use std::time::Duration;
     /// # use hare_seaorm::{MemoryDelivery, OutboxRelay};

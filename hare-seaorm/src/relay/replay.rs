@@ -144,6 +144,8 @@ impl Progress {
 
 impl<'r, E: OutboxEntity> Replay<'r, E> {
     /// Restricts the replay to events with this ordering key.
+    ///
+    /// Each call replaces the previous one.
     pub fn ordering_key(mut self, key: impl Into<String>) -> Self {
         self.filter.ordering_key = Some(key.into());
         self

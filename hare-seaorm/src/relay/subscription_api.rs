@@ -94,6 +94,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// it, or to dispatch without one, if the outbox shows that direct relays deliver other topics
     /// too. The patterns have the same syntax as for [`topics`](Self::topics). They have no effect
     /// once the outbox has a subscription.
+    ///
+    /// Each call replaces the previous one.
     pub fn abandon_topics<T: Into<String>>(
         mut self,
         patterns: impl IntoIterator<Item = T>,

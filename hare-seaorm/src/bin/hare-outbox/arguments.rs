@@ -247,7 +247,7 @@ pub(crate) enum SubscriptionCommand {
     },
     /// Remove all subscriptions, returning their undelivered events to direct relays
     ///
-    /// First stop or upgrade the relays of releases without this command.
+    /// First stop or upgrade the relays of version 0.1.0.
     SwitchBack {
         /// Skip the confirmation prompt
         #[arg(short, long)]

@@ -78,6 +78,8 @@ impl Setup {
     }
 
     /// Keeps only the entities for whose label, such as `library.Loan`, `is_wanted` returns true.
+    ///
+    /// After several calls, an entity must match all of them.
     pub fn only(mut self, is_wanted: impl Fn(&str) -> bool) -> Self {
         self.entities.retain(|entity| is_wanted(&entity.label));
         self

@@ -460,6 +460,8 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// checks of a [`PublicUrlPolicy`].
     ///
     /// The client is built when the first event is sent. If it cannot be built, that event fails.
+    ///
+    /// Each call replaces the previous one, so make all changes in one function.
     #[doc(alias = "proxy", alias = "TLS", alias = "mTLS")]
     #[must_use]
     pub fn client(

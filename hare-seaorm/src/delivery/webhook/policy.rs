@@ -170,6 +170,8 @@ impl PublicUrlPolicy {
     /// Allows only the given ports.
     ///
     /// A URL without a port uses 443 for `https` and 80 for `http`.
+    ///
+    /// Each call replaces the previous one.
     #[must_use]
     pub fn ports(mut self, ports: impl IntoIterator<Item = u16>) -> Self {
         self.ports = Some(ports.into_iter().collect());
@@ -192,6 +194,8 @@ impl PublicUrlPolicy {
     ///
     /// Use this for a receiver in your own network. It takes precedence over
     /// [`refuse`](Self::refuse).
+    ///
+    /// Each call replaces the previous one.
     #[doc(alias = "allowlist")]
     #[must_use]
     pub fn except(mut self, is_allowed: impl Fn(IpAddr) -> bool + Send + Sync + 'static) -> Self {

@@ -89,6 +89,8 @@ impl Target {
     ///
     /// This signature never expires, so anyone who captures a request can replay it. Prefer
     /// [`standard_secret`](Self::standard_secret).
+    ///
+    /// Each call replaces the secret. Only `standard_secret` supports rotation.
     #[doc(alias = "HMAC", alias = "signature")]
     #[must_use]
     pub fn secret(mut self, secret: impl Into<String>) -> Self {
