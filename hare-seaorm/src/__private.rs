@@ -77,3 +77,11 @@ pub fn is_dispatched(event: &crate::outbox::Model) -> bool {
 pub fn is_deferral(last_error: Option<&str>) -> bool {
     crate::event::deferral::is_deferral(last_error)
 }
+
+/// Returns whether `last_error` was written by a send that found the receiver unavailable.
+#[cfg(feature = "dashboard")]
+pub fn is_outage(last_error: Option<&str>) -> bool {
+    last_error
+        .and_then(crate::event::deferral::outage_error)
+        .is_some()
+}

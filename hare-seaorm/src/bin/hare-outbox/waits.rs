@@ -1,6 +1,6 @@
 //! Explains to the user why an event has not been delivered.
 
-use hare_seaorm::__private::is_deferral;
+use hare_seaorm::__private::{is_deferral, is_outage};
 use hare_seaorm::admin::WaitsFor;
 use hare_seaorm::outbox::Status;
 use uuid::Uuid;
@@ -67,14 +67,18 @@ pub(crate) fn explain_wait(
             }
             text
         }
+        WaitsFor::Relay if is_outage(last_error) => {
+            "receiver unavailable; a running relay delivers the event once the receiver recovers"
+                .to_owned()
+        }
         WaitsFor::Relay if subscription.is_some() => {
-            "waiting for a relay; if this lasts, check that a relay serves the subscription and \
-             that its `topics` include this topic"
+            "waiting for a relay; if this lasts, check that a relay serves the subscription, that \
+             its `topics` include this topic and that the receiver is available"
                 .to_owned()
         }
         // This arm handles `WaitsFor::Relay`. It is a wildcard because the enum is non-exhaustive.
-        _ => "waiting for a relay; if this lasts, check that a relay is running and that its \
-              `topics` include this topic"
+        _ => "waiting for a relay; if this lasts, check that a relay is running, that its \
+              `topics` include this topic and that the receiver is available"
             .to_owned(),
     }
 }
@@ -99,6 +103,29 @@ mod tests {
         ] {
             let reason = explain_wait(&waits_for, Uuid::nil(), attempts, last_error, None);
             assert!(reason.contains(expected), "{reason}");
+        }
+    }
+
+    #[test]
+    fn an_outage_is_not_reported_as_a_missing_relay() {
+        for (last_error, expected) in [
+            ("receiver unavailable: down", "receiver unavailable"),
+            (
+                "deferred: receiver unavailable: down",
+                "receiver unavailable",
+            ),
+            ("refused", "waiting for a relay"),
+        ] {
+            for subscription in [None, Some("mail")] {
+                let reason = explain_wait(
+                    &WaitsFor::Relay,
+                    Uuid::nil(),
+                    0,
+                    Some(last_error),
+                    subscription,
+                );
+                assert!(reason.starts_with(expected), "{reason}");
+            }
         }
     }
 }
