@@ -51,6 +51,7 @@ def blocks():
 def packaged():
     """The crates as they would be published, unpacked."""
     packages = [part for crate in CRATES for part in ("-p", crate)]
+    shutil.rmtree(HOME / "package", ignore_errors=True)  # it can hold an earlier version
     run("cargo", "package", "--quiet", "--no-verify", "--allow-dirty", "--target-dir", HOME / "package", *packages)
     folder = HOME / "packages"
     shutil.rmtree(folder, ignore_errors=True)

@@ -115,7 +115,8 @@ macro_rules! delivery_contract {
     ($name:ident, $make:expr) => {
         $crate::__contract! { $name, $make, deliveries:
             a_payload_arrives_unchanged as a_payload_arrives_to_the_letter,
-            headers_arrive_and_cannot_override_reserved_ones as headers_arrive_as_texts_and_the_librarys_win,
+            headers_arrive_and_cannot_override_reserved_ones
+                as headers_arrive_as_texts_and_the_librarys_win,
             an_ordering_key_arrives,
             events_sent_one_after_the_other_arrive_in_order,
             a_batch_returns_one_result_per_event as a_batch_arrives_whole_and_is_answered_in_place,
