@@ -75,7 +75,7 @@ pub(super) async fn begin_with_options(
 #[derive(Debug)]
 #[must_use = "a transaction is rolled back if it is dropped without `commit`"]
 pub struct Transaction {
-    session: Box<Session>,
+    session: Arc<Session>,
 }
 
 /// A nested transaction that a spawned task has begun and the caller has not yet received.

@@ -73,14 +73,14 @@ impl Session {
     /// Creates and registers the session for `inner`. `parent` is the enclosing transaction's
     /// session if `inner` is nested.
     ///
-    /// The session is boxed because the registry stores its address.
+    /// The `Arc` is never cloned. The [registry](registry::insert) needs it instead of a `Box`.
     pub(super) fn new(
         inner: DatabaseTransaction,
         pool: PoolInfo,
         parent: Option<&Self>,
-    ) -> Box<Self> {
+    ) -> Arc<Self> {
         let parent_state = parent.map(|parent| Arc::clone(&parent.state));
-        let session = Box::new(Self {
+        let session = Arc::new(Self {
             inner: Some(Arc::new(inner)),
             connection_lock: parent
                 .map(|parent| Arc::clone(&parent.connection_lock))
@@ -93,7 +93,7 @@ impl Session {
             depth: parent.map_or(0, |parent| parent.depth + 1),
         });
         session.detector.record_depth(session.depth);
-        registry::insert(session.inner(), &session);
+        registry::insert(&session);
         session
     }
 
@@ -192,8 +192,9 @@ impl Session {
     ///
     /// Fails if another clone of the transaction's `Arc` exists. A running statement has such a
     /// clone, so the caller must hold the session's lock, which waits for that statement to finish.
-    pub(super) fn take_transaction(&mut self) -> Result<DatabaseTransaction, DbErr> {
-        self.unregister()
+    pub(super) fn take_transaction(self: &mut Arc<Self>) -> Result<DatabaseTransaction, DbErr> {
+        Arc::get_mut(self)
+            .and_then(Self::unregister)
             .and_then(Arc::into_inner)
             .ok_or_else(|| DbErr::Custom("the transaction is still in use".to_owned()))
     }

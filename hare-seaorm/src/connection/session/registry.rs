@@ -9,7 +9,7 @@
 )]
 
 use std::collections::HashMap;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use parking_lot::RwLock;
 use sea_orm::DatabaseTransaction;
@@ -27,14 +27,17 @@ unsafe impl Send for SessionPtr where Session: Send + Sync {}
 // SAFETY: Same as for `Send`.
 unsafe impl Sync for SessionPtr where Session: Send + Sync {}
 
-/// Records that `session` owns `transaction`.
+/// Records that `session` owns its transaction.
 ///
-/// The session must be boxed, so that its address is stable, and must call [`remove`] before it is
-/// dropped.
-pub(super) fn insert(transaction: &DatabaseTransaction, session: &Session) {
-    SESSIONS
-        .write()
-        .insert(address_of(transaction), SessionPtr(session));
+/// The pointer stays valid when the `Arc` moves. A pointer into a `Box` would not, because moving a
+/// `Box` [asserts unique access][box] to its contents. A `&mut Session` invalidates the pointer
+/// too, so every method that takes one, including `drop`, must call [`remove`].
+///
+/// [box]: https://doc.rust-lang.org/std/boxed/index.html#considerations-for-unsafe-code
+pub(super) fn insert(session: &Arc<Session>) {
+    let address = address_of(session.inner());
+    let pointer = SessionPtr(Arc::as_ptr(session));
+    SESSIONS.write().insert(address, pointer);
 }
 
 pub(super) fn remove(transaction: &DatabaseTransaction) {
@@ -48,7 +51,7 @@ pub(super) fn get(transaction: &DatabaseTransaction) -> Option<&Session> {
     // SAFETY: The key is the address of a transaction that is alive and borrowed, and only one
     // transaction lives at that address. A borrow of the transaction inside a session can only come
     // from the `Deref` impl of the `Transaction` that owns the session. The session therefore lives
-    // as long as the borrow.
+    // as long as the borrow, and is not borrowed mutably during it.
     Some(unsafe { &*session.0 })
 }
 
