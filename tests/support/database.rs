@@ -39,6 +39,14 @@ impl Backend {
         }
     }
 
+    /// Returns the `CREATE DATABASE` options for full Unicode, whatever the server's default is.
+    fn unicode(self) -> &'static str {
+        match self {
+            Self::Postgres => "ENCODING 'UTF8' TEMPLATE template0",
+            _ => "CHARACTER SET utf8mb4",
+        }
+    }
+
     /// Returns the URL of a database that always exists on the shared server, or `None` for SQLite.
     pub fn server_url(self) -> Option<String> {
         let (variable, default) = match self {
@@ -156,7 +164,7 @@ impl TestDb {
     /// Returns a database without tables.
     pub async fn empty(backend: Backend) -> Self {
         let (url, home) = match backend.server_url() {
-            Some(server) => create_on_server(server, "").await.unwrap(),
+            Some(server) => create_on_server(server, backend.unicode()).await.unwrap(),
             None => {
                 let folder = tempfile::tempdir().expect("a folder for the database file");
                 let url = format!(
@@ -194,8 +202,12 @@ impl TestDb {
     }
 
     /// Returns a database with the library's default tables, on the server of the URL `admin`.
+    ///
+    /// On a private server, it has the character set that the test has configured there.
     pub async fn on_server(backend: Backend, admin: String) -> Self {
-        let (url, home) = create_on_server(admin, "").await.unwrap();
+        let is_shared = backend.server_url().as_ref() == Some(&admin);
+        let options = if is_shared { backend.unicode() } else { "" };
+        let (url, home) = create_on_server(admin, options).await.unwrap();
         let made = Self::in_home(backend, url, home).await;
         Migrator::up(&made.db, None)
             .await
