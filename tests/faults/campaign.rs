@@ -28,6 +28,10 @@ use crate::writers::Writers;
 /// How long the remaining events may take to arrive after the last fault.
 const DRAIN: Duration = Duration::from_secs(90);
 
+/// How long the faults go on after their planned end, at most, to complete the
+/// [coverage](crate::coverage).
+const MAX_OVERTIME: Duration = Duration::from_secs(180);
+
 #[derive(Debug, Clone, Copy)]
 enum Fault<S> {
     KillRelay,
@@ -68,7 +72,6 @@ pub(crate) struct Tally {
 /// The state of the outbox when the fourth subscription was added.
 #[derive(Debug)]
 pub(crate) struct Addition {
-    pub(crate) at: Instant,
     /// The newest event just before.
     pub(crate) last_sequence: i64,
     /// The events that had expired just after. The subscription must receive all others.
@@ -136,10 +139,14 @@ impl<T: Topology> Campaign<T> {
         let round = round::<T>();
         let mut remaining = Vec::new();
         let mut faults = 0;
-        while faults < round.len()
-            || self.started_at.elapsed() < self.length
-            || self.is_archive_behind()
-        {
+        let mut overtime_started_at = None;
+        loop {
+            if faults >= round.len() && self.started_at.elapsed() >= self.length {
+                let overtime = overtime_started_at.get_or_insert_with(Instant::now);
+                if overtime.elapsed() > MAX_OVERTIME || self.is_covered().await {
+                    break;
+                }
+            }
             let is_halfway =
                 2 * faults >= round.len() && 2 * self.started_at.elapsed() >= self.length;
             if let Some(cleaner) = &cleaner

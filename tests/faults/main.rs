@@ -32,6 +32,7 @@ mod backlog;
 mod campaign;
 mod compare;
 mod consumers;
+mod coverage;
 mod listening;
 mod receiver;
 mod reckoning;

@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt::Write;
-use std::time::{Duration, SystemTime};
 
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::inbox::ReceivedChange;
@@ -20,7 +19,7 @@ use crate::compare::{Event, Violations, compare, duplicates};
 use crate::consumers::Consumers;
 use crate::receiver::Delivery;
 use crate::replaying::replay_all;
-use crate::routes::{Answer, HANGING_TOPIC, Route, THROTTLING_TOPIC};
+use crate::routes::Route;
 use crate::subscribers::Subscriber;
 use crate::topology::Topology;
 use crate::writers::{Outcome, Transaction, account};
@@ -39,19 +38,9 @@ impl<T: Topology> Campaign<T> {
             }
             Consumers::Subscriptions => self.check_subscriptions(&events).await,
         }
-        self.check_routes(&deliveries).await;
+        self.check_routes(&deliveries);
         self.check_replay().await;
-        let is_an_hour_off = |delivery: &Delivery| {
-            let now = SystemTime::now();
-            let off = now
-                .duration_since(delivery.sent.at)
-                .unwrap_or_else(|ahead| ahead.duration());
-            off.abs_diff(delivery.at.elapsed()) > Duration::from_secs(3_000)
-        };
-        assert!(
-            deliveries.iter().any(is_an_hour_off),
-            "no relay had a wrong clock"
-        );
+        self.check_coverage().await;
         self.relays.stop().await;
     }
 
@@ -153,9 +142,8 @@ impl<T: Topology> Campaign<T> {
         );
     }
 
-    /// Checks that every event went to its own receiver, and that the hanging and the throttling
-    /// receiver really misbehaved.
-    async fn check_routes(&self, deliveries: &[Delivery]) {
+    /// Checks that every event went to its own receiver.
+    fn check_routes(&self, deliveries: &[Delivery]) {
         let seed = self.seed;
         for Delivery { sent, .. } in deliveries {
             assert!(
@@ -163,35 +151,6 @@ impl<T: Topology> Campaign<T> {
                 "HARE_TEST_SEED={seed}: wrong route for {sent:?}"
             );
         }
-        let count = |route: Route, answer: Answer| {
-            deliveries
-                .iter()
-                .filter(|delivery| delivery.sent.route == route && delivery.answer == answer)
-                .count()
-        };
-        let hangs =
-            count(Route::Hanging, Answer::None) + count(Route::Hanging, Answer::AcceptedInSilence);
-        let throttled = count(Route::Throttling, Answer::Throttled);
-        let unavailable = count(Route::Throttling, Answer::Unavailable);
-        // The hanging receiver rejects nothing, so its failed attempts are timeouts.
-        let table = self.consumers.queue_table();
-        let timed_out = format!("{table} WHERE topic = '{HANGING_TOPIC}' AND attempts > 0");
-        let timed_out = self.t.count(&timed_out).await;
-        // Every key also has captured events, which take the default route.
-        let spanning = format!(
-            "(SELECT ordering_key FROM hare_outbox WHERE ordering_key IS NOT NULL \
-             AND topic IN ('{HANGING_TOPIC}', '{THROTTLING_TOPIC}') GROUP BY ordering_key) AS k"
-        );
-        let spanning = self.t.count(&spanning).await;
-        let summary = format!(
-            "{hangs} calls hung, {timed_out} events timed out, {throttled} calls throttled, \
-             {unavailable} answered as unavailable, {spanning} keys spanned receivers"
-        );
-        println!("{summary}");
-        assert!(
-            hangs > 0 && timed_out > 0 && throttled > 0 && unavailable > 0 && spanning > 0,
-            "HARE_TEST_SEED={seed}: each of these must have occurred: {summary}"
-        );
     }
 
     /// Returns the longest time from writing an event to recording its delivery.
@@ -242,7 +201,6 @@ impl<T: Topology> Campaign<T> {
              WHERE ordering_key IS NOT NULL ORDER BY sequence",
             self.consumers.committed()
         );
-        let mut snapshots = 0;
         for event in self.t.rows(&keyed).await {
             let (key, topic): (String, String) = (
                 event.try_get_by_index(0).unwrap(),
@@ -267,13 +225,7 @@ impl<T: Topology> Campaign<T> {
                 count,
                 "{topic} of `{key}` is out of commit order"
             );
-            snapshots += usize::from(is_snapshot);
         }
-        let has_backfill = self.servers.endpoints().len() == 1;
-        assert!(
-            snapshots > 0 || !has_backfill,
-            "the backfill emitted no event"
-        );
         let rows = self
             .t
             .rows("SELECT name, events FROM account WHERE events > 0")

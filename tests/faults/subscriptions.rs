@@ -1,24 +1,21 @@
 //! The steps that only a campaign with subscriptions has: adding the fourth, and checking each.
 
 use std::collections::HashSet;
-use std::time::{Duration, Instant};
 
 use hare_seaorm_tests::waiting::eventually;
 use uuid::Uuid;
 
 use crate::campaign::{Addition, Campaign};
 use crate::compare::{Event, select};
-use crate::consumers::Consumers;
+use crate::coverage::Requirement;
 use crate::receiver::Delivery;
+use crate::reckoning::read_events;
 use crate::retention::{Cleaner, count_retained};
 use crate::subscribers::Subscriber;
 use crate::topology::Topology;
 
 /// A check of fewer events proves too little, and fails the campaign.
 const MIN_EVENTS: usize = 100;
-
-/// How long after the archive's addition the faults go on, at most, if it has too few new events.
-const MAX_CATCH_UP: Duration = Duration::from_secs(90);
 
 impl<T: Topology> Campaign<T> {
     /// Adds the archive as a rolling deploy would. The new processes race to store it, while the
@@ -36,20 +33,32 @@ impl<T: Topology> Campaign<T> {
         let t = &self.t;
         eventually(async || t.count("hare_subscription WHERE name = 'archive'").await == 1).await;
         self.addition = Some(Addition {
-            at: Instant::now(),
             last_sequence,
             expired: cleaner.expired(t).await,
         });
     }
 
-    /// Returns whether the faults must go on, so that the archive receives new events during them.
-    pub(crate) fn is_archive_behind(&self) -> bool {
-        let Some(addition) = &self.addition else {
-            return self.consumers == Consumers::Subscriptions;
-        };
-        let mut deliveries = self.deliveries_to(Subscriber::Archive);
-        deliveries.retain(|delivery| delivery.sent.sequence > addition.last_sequence);
-        accepted(&deliveries).len() < MIN_EVENTS && addition.at.elapsed() < MAX_CATCH_UP
+    /// Requires enough events for each subscription and for the cleanup.
+    pub(crate) async fn subscription_requirements(&self) -> Vec<Requirement> {
+        let events = read_events(&self.t.db, self.consumers).await;
+        let mut requirements = Vec::from(Subscriber::INITIAL.map(|subscriber| {
+            let wanted = events.iter().filter(|one| subscriber.matches(&one.topic));
+            let what = format!("events of {subscriber:?}");
+            Requirement::new(what, wanted.count(), MIN_EVENTS)
+        }));
+        // Only events that have arrived count, so that the archive receives them during the faults.
+        let arrived = accepted(&self.deliveries_to(Subscriber::Archive));
+        let new = self.addition.as_ref().map_or(0, |addition| {
+            let is_new = |event: &&Event| event.sequence > addition.last_sequence;
+            let new = events.iter().filter(is_new);
+            new.filter(|event| arrived.contains(&event.id)).count()
+        });
+        let deleted = self.t.count("deleted_event").await.try_into().unwrap();
+        requirements.extend([
+            Requirement::new("new events of Archive", new, MIN_EVENTS),
+            Requirement::new("events deleted", deleted, MIN_EVENTS),
+        ]);
+        requirements
     }
 
     /// Waits until the archive has a row for each retained event. A failover can undo its start.
@@ -62,8 +71,7 @@ impl<T: Topology> Campaign<T> {
     pub(crate) async fn check_subscriptions(&self, events: &[Event]) {
         for subscriber in Subscriber::INITIAL {
             let is_wanted = |event: &Event| subscriber.matches(&event.topic);
-            let wanted = self.check_subscription(subscriber, events, is_wanted).await;
-            self.require_enough(&format!("events of {subscriber:?}"), wanted.len());
+            self.check_subscription(subscriber, events, is_wanted).await;
         }
 
         // An event that expired during the addition may still have been copied.
@@ -75,11 +83,8 @@ impl<T: Topology> Campaign<T> {
             .check_subscription(Subscriber::Archive, events, is_wanted)
             .await;
         let retained = wanted.partition_point(|event| event.sequence <= addition.last_sequence);
-        self.require_enough("retained events of Archive", retained);
-        self.require_enough("new events of Archive", wanted.len() - retained);
-
-        let deleted = self.t.count("deleted_event").await;
-        self.require_enough("events deleted", usize::try_from(deleted).unwrap());
+        let what = "retained events of Archive";
+        self.require(&Requirement::new(what, retained, MIN_EVENTS));
     }
 
     /// Checks that the subscription has received exactly the wanted events, and returns those.
@@ -100,15 +105,6 @@ impl<T: Topology> Campaign<T> {
         let mut deliveries = self.receiver.deliveries();
         deliveries.retain(|delivery| delivery.sent.subscriber == Some(subscriber));
         deliveries
-    }
-
-    fn require_enough(&self, what: &str, count: usize) {
-        println!("{count} {what}");
-        assert!(
-            count >= MIN_EVENTS,
-            "HARE_TEST_SEED={}: only {count} {what}, but the check needs {MIN_EVENTS}",
-            self.seed
-        );
     }
 }
 
