@@ -8,6 +8,7 @@
 
 mod admin;
 mod capture;
+mod cli;
 mod connection;
 mod dashboard_warnings;
 mod error;
@@ -15,7 +16,6 @@ mod feed;
 mod migration;
 mod migration_rerun;
 mod outbox;
-mod program;
 mod relay;
 mod rolled_back;
 mod sequence;

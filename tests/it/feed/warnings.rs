@@ -178,7 +178,7 @@ async fn the_program_warns_of_a_cleanup_without_the_table_of_horizons(t: TestDb)
     let published = format!("published_at = {}", at(&t, -7200.0));
     set(&t, write(&t, "a", None).await, &published).await;
     let arguments = ["cleanup", "--published", "1h", "--yes"];
-    let (code, _, errors) = crate::program::run(&t.url, &arguments).await;
+    let (code, _, errors) = crate::cli::run(&t.url, &arguments).await;
     assert_eq!((code, t.count("hare_outbox").await), (0, 0), "{errors}");
     assert!(errors.contains("`hare_horizon` is missing"), "{errors}");
 }

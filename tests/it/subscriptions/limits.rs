@@ -4,7 +4,7 @@ use hare_seaorm::Error;
 use hare_seaorm_tests::{on_backends, on_every_backend};
 
 use super::fixtures::{Migrated, admin, flush, relay_of, status_of, taken};
-use crate::program::run;
+use crate::cli::run;
 use crate::relay::bench::write;
 
 fn numbered(count: usize, suffix: &str) -> Vec<String> {

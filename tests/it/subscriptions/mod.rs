@@ -3,6 +3,7 @@
 mod backfill;
 mod backup;
 mod changes;
+mod cli;
 mod config;
 mod cost;
 mod delivery;
@@ -18,7 +19,6 @@ mod limits;
 mod locks;
 mod monitoring;
 mod privileges;
-mod program;
 mod removal;
 mod renames;
 mod replays;

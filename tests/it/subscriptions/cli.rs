@@ -9,7 +9,7 @@ use sea_orm_migration::SchemaManager;
 use serde_json::{Value as Json, json};
 
 use super::fixtures::{flush, relay_for, write_scheduled};
-use crate::program::{objects, redis_url, run, run_at_a_terminal};
+use crate::cli::{objects, redis_url, run, run_at_a_terminal};
 use crate::relay::bench::{MINUTE, at, write};
 
 const UNKNOWN_ID: &str = "0190163d-8694-739b-aea5-966c26f8ad91";
