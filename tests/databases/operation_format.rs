@@ -6,7 +6,7 @@ use hare_seaorm::capture::{
 use hare_seaorm::contract::Contract;
 use hare_seaorm::inbox::ReceivedChange;
 use hare_seaorm::{history, outbox};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::prelude::*;
 use sea_orm::sea_query::OnConflict;
 use sea_orm::{Set, Unchanged};
@@ -94,7 +94,7 @@ async fn the_envelope_is_the_specified_one(t: TestDb) {
     assert_eq!(event.payload, expected);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, mysql, sqlite_with_services)]
 async fn every_kind_of_write_follows_the_option_and_the_contract(t: TestDb) {
     lend_and_return(&t).await;
     let conflict = OnConflict::column(loan::Column::Id)

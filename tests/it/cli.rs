@@ -236,7 +236,7 @@ async fn status_counts_scheduled_and_retrying_events_separately(t: TestDb) {
     assert_eq!(objects(&t.url, &["status"]).await[0]["waiting"], 3);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, mysql, sqlite_with_services)]
 async fn every_command_warns_about_an_unknown_topic(t: TestDb) {
     let delivered = write(&t, "mail.sent", None).await;
     set(&t, delivered, &format!("published_at = {}", at(&t, 0.0))).await;
@@ -519,7 +519,7 @@ async fn a_topic_is_paused_and_resumed(t: TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, mysql, sqlite_with_services)]
 async fn a_replay_delivers_to_a_broker_by_its_url(t: TestDb) {
     let keys = write_keys(&t, ["a", "b", "a"]).await;
     write(&t, "shop.mail", None).await;
@@ -756,7 +756,7 @@ async fn cleanup_deletes_only_after_confirmation(t: TestDb) {
     assert_eq!(sequences(&t.outbox().await), [recent]);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, mysql, sqlite_with_services)]
 async fn cleanup_asks_for_confirmation_and_shows_progress_at_a_terminal(t: TestDb) {
     let [old] = write_keys(&t, [""]).await;
     set(&t, old, &format!("published_at = {}", at(&t, -7200.0))).await;
@@ -780,7 +780,7 @@ async fn cleanup_asks_for_confirmation_and_shows_progress_at_a_terminal(t: TestD
     assert_eq!(t.count("hare_outbox").await, 0);
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, mysql, sqlite_with_services)]
 async fn a_delete_asks_again_if_dead_letters_appear_while_it_waits(t: TestDb) {
     dead(&t, "a").await;
     let mut terminal = start_at_a_terminal(&t.url, &["dead", "delete", "--all"]);
@@ -1062,7 +1062,7 @@ async fn a_broker_password_that_needs_encoding_gets_a_hint(t: TestDb) {
     }
 }
 
-#[on_backends(sqlite)]
+#[on_backends(sqlite_with_services)]
 async fn a_replay_reports_its_first_failure_while_it_retries(t: TestDb) {
     let sequence = write(&t, "mail.sent", None).await;
     set(&t, sequence, &format!("published_at = {}", at(&t, 0.0))).await;
@@ -1109,7 +1109,7 @@ async fn a_replay_reports_its_first_failure_while_it_retries(t: TestDb) {
     );
 }
 
-#[on_backends(sqlite)]
+#[on_backends(sqlite_with_services)]
 async fn a_replay_without_an_allow_list_warns_before_it_starts(t: TestDb) {
     let (code, _, errors) = run(&t.url, &["replay", "--to", &redis_url()]).await;
     let (before, _) = errors.split_once("Replaying events").unwrap();

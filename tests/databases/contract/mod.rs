@@ -6,7 +6,7 @@ use std::process::Stdio;
 use hare_seaorm::capture::backfill;
 use hare_seaorm::contract::Contract;
 use hare_seaorm_tests::shop::{Shop, customer, line, order};
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, within};
 use sea_orm::prelude::*;
 use sea_orm::sea_query::OnConflict;
 use sea_orm::sea_query::value::prelude::MacAddress;
@@ -151,7 +151,7 @@ fn contract() -> Contract {
     Contract::new("tests", "1").snapshots()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, mysql, sqlite_with_services)]
 async fn events_with_every_common_type_match_the_contract(t: TestDb) {
     t.create_table(typed::Entity).await;
     let day = chrono::NaiveDate::from_ymd_opt(2026, 12, 1).unwrap();
@@ -185,7 +185,7 @@ async fn events_with_every_common_type_match_the_contract(t: TestDb) {
     assert_events_match(&t, contract().entity::<typed::Entity>(), 3).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, mysql, sqlite_with_services)]
 async fn events_from_every_write_path_match_the_contract(t: Shop) {
     let ada = customer::ActiveModel {
         name: Set("Ada".to_owned()),
@@ -239,7 +239,7 @@ async fn events_from_every_write_path_match_the_contract(t: Shop) {
     assert_events_match(&t, contract, 15).await;
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, mysql, sqlite_with_services)]
 async fn key_only_events_and_cloud_events_match_the_contract(t: TestDb) {
     t.create_table(keys::Entity).await;
     t.create_table(cloudy::Entity).await;

@@ -363,7 +363,7 @@ async fn a_pause_of_one_subscription_is_listed_and_resumed_with_its_name(t: Test
     );
 }
 
-#[on_backends(sqlite)]
+#[on_backends(sqlite_with_services)]
 async fn a_replay_sends_only_what_the_subscription_has_received(t: TestDb) {
     deliver_two_events(&t).await;
     let redis = redis_url();
@@ -389,7 +389,7 @@ async fn a_replay_sends_only_what_the_subscription_has_received(t: TestDb) {
     .await;
 }
 
-#[on_backends(sqlite)]
+#[on_backends(sqlite_with_services)]
 async fn discarding_events_asks_first(t: TestDb) {
     deliver_two_events(&t).await;
     let set_topics = ["subscriptions", "set-topics", "mail", "--topic", "a"];
@@ -521,7 +521,7 @@ async fn the_commands_switch_rename_and_switch_back(t: TestDb) {
     assert_eq!(direct.flush(10).await.unwrap().delivered, 1);
 }
 
-#[on_backends(sqlite)]
+#[on_backends(sqlite_with_services)]
 async fn a_replay_warns_of_the_events_that_it_leaves_out(t: TestDb) {
     migrate(&t).await;
     write_scheduled(&t, "reminder", "k").await;

@@ -28,7 +28,9 @@ pub fn on_every_backend(arguments: TokenStream, item: TokenStream) -> TokenStrea
 
 /// Like [`macro@on_every_backend`], on the listed backends only.
 ///
-/// The backends are `postgres`, `postgres18`, `mariadb`, `mysql` and `sqlite`.
+/// The backends are `postgres`, `postgres18`, `mariadb`, `mysql` and `sqlite`. A SQLite test that
+/// needs a broker or an installed program uses `sqlite_with_services` instead, which
+/// `scripts/test --sqlite` leaves out.
 ///
 /// ```text
 /// #[on_backends(postgres, mariadb, mysql)]
@@ -190,11 +192,11 @@ fn backend_value(name: &Ident) -> syn::Result<proc_macro2::TokenStream> {
         "postgres18" => quote!(database::postgres(true)),
         "mariadb" => quote!(Backend::MariaDb),
         "mysql" => quote!(Backend::MySql),
-        "sqlite" => quote!(Backend::Sqlite),
+        "sqlite" | "sqlite_with_services" => quote!(Backend::Sqlite),
         unknown => {
             let message = format!(
-                "unknown backend `{unknown}`; use `postgres`, `postgres18`, `mariadb`, `mysql` or \
-                 `sqlite`"
+                "unknown backend `{unknown}`; use `postgres`, `postgres18`, `mariadb`, `mysql`, \
+                 `sqlite` or `sqlite_with_services`"
             );
             return Err(syn::Error::new(name.span(), message));
         }
