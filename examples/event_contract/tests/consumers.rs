@@ -1,4 +1,5 @@
 //! Generates types with the commands in each consumer's header, then runs the consumers.
+#![cfg(unix)]
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::path::Path;
