@@ -59,6 +59,28 @@ jobs:
       - run: scripts/soak baselines
       - run: scripts/soak applications --no-loco
 
+  # Entities register through a linker section that differs on each platform. The quickstart's tests
+  # run the example and check the registration. The `test` job covers Linux.
+  quickstart:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-15, windows-2025]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 45
+    env:
+      CFLAGS: "" # MSVC does not understand the workflow's flags
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install 1.95 --profile minimal --no-self-update
+      - run: rustup default 1.95
+      - uses: Swatinem/rust-cache@v2
+        with:
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      - run: cargo test --locked -p quickstart
+
   features:
     runs-on: ubuntu-24.04
     container: rust:1.94-bookworm # rust-version in Cargo.toml, so this job also checks the MSRV
