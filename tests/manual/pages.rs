@@ -158,6 +158,19 @@ fn every_page_is_in_its_index() {
 }
 
 #[test]
+fn every_example_is_in_the_index() {
+    let examples = root().join("examples");
+    let index = fs::read_to_string(examples.join("README.md")).unwrap();
+    let listed = Vec::from_iter(relative_links(&index).map(|link| examples.join(link)));
+    let missing: Vec<PathBuf> = fs::read_dir(&examples)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .filter(|path| path.is_dir() && !listed.contains(path))
+        .collect();
+    assert!(missing.is_empty(), "examples/README.md lacks {missing:?}");
+}
+
+#[test]
 fn the_readme_of_a_crate_has_no_link_that_needs_the_repository() {
     for page in CRATE_READMES {
         let text = fs::read_to_string(root().join(page)).unwrap();
