@@ -54,7 +54,7 @@ async fn main() -> Result<(), BoxError> {
 
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("helpdesk.db");
-    let sqlite_url = format!("sqlite://{}?mode=rwc", file.display());
+    let sqlite_url = format!("sqlite:{}?mode=rwc", file.display());
     let db = Database::connect(env::var("DATABASE_URL").unwrap_or(sqlite_url)).await?;
     create_tables(&db).await?;
     demo::seed(&db).await?;

@@ -60,7 +60,7 @@ impl OutboxDelivery for LossyDelivery {
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("shop.db");
-    let db = Database::connect(format!("sqlite://{}?mode=rwc", file.display())).await?;
+    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
     Migrator::up(&db, None).await?;
     let table = Schema::new(db.get_database_backend()).create_table_from_entity(payment::Entity);
     db.execute(&table).await?;

@@ -39,7 +39,7 @@ async fn insert_uncaptured_books(db: &impl ConnectionTrait) -> Result<(), DbErr>
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("library.db");
-    let db = Database::connect(format!("sqlite://{}?mode=rwc", file.display())).await?;
+    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
     Migrator::up(&db, None).await?;
     let table = Schema::new(db.get_database_backend()).create_table_from_entity(book::Entity);
     db.execute(&table).await?;

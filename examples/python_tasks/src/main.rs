@@ -52,7 +52,7 @@ async fn sign_up(
 async fn main() -> Result<(), Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("members.db");
-    let db = Database::connect(format!("sqlite://{}?mode=rwc", file.display())).await?;
+    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
     Migrator::up(&db, None).await?;
     let schema = Schema::new(db.get_database_backend());
     db.execute(&schema.create_table_from_entity(member::Entity))

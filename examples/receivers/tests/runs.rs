@@ -75,7 +75,7 @@ async fn assert_processed_once(mut program: Command, queue: &str, delivery: impl
         .env("DATABASE", &file)
         .env(
             "DATABASE_URL",
-            format!("sqlite://{}?mode=rwc", file.display()),
+            format!("sqlite:{}?mode=rwc", file.display()),
         )
         .env("KAFKA_BROKERS", kafka_broker())
         .env("RABBITMQ_URL", rabbitmq())

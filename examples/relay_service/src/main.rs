@@ -70,7 +70,7 @@ async fn enqueue_ticks(db: &DatabaseConnection) -> Result<(), Box<dyn Error>> {
 async fn main() -> Result<(), Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("service.db");
-    let db = Database::connect(format!("sqlite://{}?mode=rwc", file.display())).await?;
+    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
     Migrator::up(&db, None).await?;
 
     let address = std::env::var("LISTEN").unwrap_or_else(|_| "127.0.0.1:3000".to_owned());

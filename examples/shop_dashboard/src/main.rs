@@ -63,7 +63,7 @@ fn app(db: DatabaseConnection, account: Account) -> Router {
 async fn main() -> Result<(), Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("shop.db");
-    let db = Database::connect(format!("sqlite://{}?mode=rwc", file.display())).await?;
+    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
     create_tables(&db).await?;
     shop::seed(&db).await?;
 

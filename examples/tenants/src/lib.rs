@@ -54,7 +54,7 @@ impl Storage {
         match self {
             Self::SqliteFiles(directory) => {
                 let file = directory.join(format!("{name}.db"));
-                let mut options = ConnectOptions::new(format!("sqlite://{}", file.display()));
+                let mut options = ConnectOptions::new(format!("sqlite:{}", file.display()));
                 options
                     .max_connections(pool_size)
                     .map_sqlx_sqlite_opts(|sqlite| {

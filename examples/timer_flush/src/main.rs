@@ -118,7 +118,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 async fn run_demo() -> Result<(), Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("mail.db");
-    let db = Database::connect(format!("sqlite://{}?mode=rwc", file.display())).await?;
+    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
     Migrator::up(&db, None).await?;
     let mail = |topic: &str, to: &str| OutboxMessage::new(topic, &serde_json::json!({"to": to}));
     let welcome = mail("mail.welcome", "Ada")?.idempotency_key("welcome:ada");

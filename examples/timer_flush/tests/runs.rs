@@ -42,7 +42,7 @@ fn an_unreachable_database_fails_the_job() {
 fn the_error_names_a_missing_table() {
     let folder = tempfile::tempdir().unwrap();
     let url = format!(
-        "sqlite://{}?mode=rwc",
+        "sqlite:{}?mode=rwc",
         folder.path().join("empty.db").display()
     );
     let mut job = Command::new(env!("CARGO_BIN_EXE_timer-flush"))

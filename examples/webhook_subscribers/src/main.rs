@@ -144,7 +144,7 @@ fn generate_secret() -> String {
 async fn main() -> Result<(), Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("shop.db");
-    let db = Database::connect(format!("sqlite://{}?mode=rwc", file.display())).await?;
+    let db = Database::connect(format!("sqlite:{}?mode=rwc", file.display())).await?;
     create_tables(&db).await?;
 
     let lookup_db = db.clone();
