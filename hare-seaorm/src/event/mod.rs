@@ -5,8 +5,6 @@
 pub(crate) mod backlog;
 mod columns;
 mod dead_letter;
-pub(crate) mod deferral;
-mod erased;
 pub(crate) mod glob;
 mod headers;
 pub(crate) mod listed;
@@ -21,7 +19,6 @@ pub(crate) mod topics;
 pub use backlog::Backlog;
 pub(crate) use columns::{library_column_getters, model_with_library_columns};
 pub use dead_letter::DeadLetter;
-pub(crate) use erased::{NOT_ERASED_HEADER, is_erased, looks_erased};
 pub(crate) use headers::{Headers, abbreviate};
 pub use model::{OutboxEntity, OutboxEvent};
 pub use recorded::RecordedChanges;

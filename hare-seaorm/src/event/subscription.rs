@@ -4,18 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use sea_orm::prelude::DateTimeUtc;
-use serde_json::value::RawValue;
-use uuid::Uuid;
 
 use super::topics::{MAX_TOPIC_CHARS, TopicFilter, TopicPattern, parse_patterns, quote};
 use super::{Status, abbreviate};
 use crate::error::ConfigError;
-
-/// The header that addresses a backfill's event to one subscription.
-///
-/// Its value is [`backfill_address`]. The address includes the event's id, so that it has no effect
-/// on another event to which an application has copied the headers.
-pub(crate) const BACKFILL_HEADER: &str = "hare-outbox-backfill-for";
 
 const MAX_NAME_CHARS: usize = 200;
 
@@ -264,22 +256,6 @@ impl SubscriptionSet {
     }
 }
 
-/// Returns the value of [`BACKFILL_HEADER`] for an event that only this subscription receives.
-pub(crate) fn backfill_address(subscription_id: i64, event_id: Uuid) -> String {
-    format!("{subscription_id}/{event_id}")
-}
-
-/// Returns the id of the only subscription that receives the event, if its headers name one.
-pub(crate) fn backfill_recipient(headers: &str, event_id: Uuid) -> Option<i64> {
-    if !headers.contains(BACKFILL_HEADER) {
-        return None;
-    }
-    let headers: BTreeMap<String, &RawValue> = serde_json::from_str(headers).ok()?;
-    let address: String = serde_json::from_str(headers.get(BACKFILL_HEADER)?.get()).ok()?;
-    let subscription_id = address.split_once('/')?.0.parse().ok()?;
-    (address == backfill_address(subscription_id, event_id)).then_some(subscription_id)
-}
-
 /// Returns a message for each invalid part of a subscription's name and topic patterns.
 pub(crate) fn definition_problems(name: &str, topics: &[String]) -> Vec<String> {
     let topic_problems = match limit_problem(topics) {
@@ -346,19 +322,4 @@ fn limit_problem(topics: &[String]) -> Option<String> {
 pub(crate) fn about_subscription(name: &str, problem: &str) -> String {
     let name = abbreviate(name);
     format!("the subscription `{}`: {problem}", name.escape_debug())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_address_applies_only_to_its_own_event() {
-        let id = Uuid::now_v7();
-        let headers = serde_json::json!({"user": "ada", BACKFILL_HEADER: backfill_address(7, id)});
-        let headers = headers.to_string();
-        assert_eq!(backfill_recipient(&headers, id), Some(7));
-        assert_eq!(backfill_recipient(&headers, Uuid::now_v7()), None);
-        assert_eq!(backfill_recipient(r#"{"user":"ada"}"#, id), None);
-    }
 }

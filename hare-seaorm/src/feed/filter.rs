@@ -6,10 +6,10 @@ use super::item::{FeedEvent, FeedItem};
 use super::missed::MissedReason;
 use super::position::Step;
 use crate::capture::{AnyEntity, topics_for_label};
-use crate::event::is_erased;
-use crate::event::subscription::backfill_recipient;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicFilter, TopicPattern};
+use crate::store::conventions::backfill::backfill_recipient;
+use crate::store::conventions::erased::is_erased;
 use crate::store::feed::ScannedRow;
 
 /// A row that was read for listeners.

@@ -6,8 +6,8 @@ use sea_orm::Value;
 
 use crate::capture::TableName;
 use crate::error::Error;
-use crate::event::subscription::BACKFILL_HEADER;
 use crate::outbox::{CustomColumns, MANAGED_COLUMN_REASON, OutboxEntity};
+use crate::store::conventions::backfill::BACKFILL_HEADER;
 
 /// Selects the data that [`erase_with`](super::erase_with) removes.
 #[derive(Debug, Clone, Default)]

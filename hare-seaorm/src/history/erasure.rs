@@ -21,10 +21,10 @@ use crate::capture::check_permission;
 use crate::capture::{AnyEntity, Operation, TableName, table_ref};
 use crate::connection::{Conn, Kind};
 use crate::error::Error;
-use crate::event::NOT_ERASED_HEADER;
-use crate::event::subscription::BACKFILL_HEADER;
 use crate::json::JsonText;
 use crate::store::attempts;
+use crate::store::conventions::backfill::BACKFILL_HEADER;
+use crate::store::conventions::erased::NOT_ERASED_HEADER;
 use crate::store::history::{
     self as store, Direction, ErasedEvent, EventFilter, EventSearch, StoredPayload,
 };

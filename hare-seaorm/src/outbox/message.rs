@@ -17,8 +17,9 @@ use super::validation::{
 };
 use crate::context;
 use crate::error::Error;
-use crate::event::{Headers, NOT_ERASED_HEADER, OutboxEntity, looks_erased};
+use crate::event::{Headers, OutboxEntity};
 use crate::json::to_text;
+use crate::store::conventions::erased::{NOT_ERASED_HEADER, looks_erased};
 use crate::store::insert::NewEvent;
 use crate::wakeup::OutboxWakeup;
 

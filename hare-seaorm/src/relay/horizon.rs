@@ -15,10 +15,8 @@ use sea_orm::prelude::DateTimeUtc;
 use crate::error::Error;
 use crate::outbox::OutboxEvent;
 use crate::store::Store;
+use crate::store::conventions::future_horizon::LEAD;
 use crate::store::horizon::TopicTimes;
-
-/// How far ahead a horizon is recorded.
-const LEAD: Duration = Duration::from_secs(60);
 
 /// How long before it is reached a horizon is renewed.
 const RENEWAL: Duration = Duration::from_secs(5);

@@ -25,14 +25,14 @@ use super::resend::Resender;
 use crate::capture::Operation;
 use crate::delivery::REPLAY_ID_HEADER;
 use crate::error::{ConfigError, Error};
-use crate::event::deferral::has_been_postponed;
-use crate::event::is_erased;
-use crate::event::subscription::backfill_recipient;
 use crate::inbox::ReceivedChange;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::store::Store;
+use crate::store::conventions::backfill::backfill_recipient;
+use crate::store::conventions::erased::is_erased;
+use crate::store::conventions::last_error::has_been_postponed;
+use crate::store::conventions::parked::is_parked_until;
 use crate::store::events::{DeliveredFilter, ListOptions};
-use crate::store::waiting::is_parked_until;
 
 impl<E: OutboxEntity> OutboxRelay<E> {
     /// Sends published events that are still in the outbox to this relay's delivery again.

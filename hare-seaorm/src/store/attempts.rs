@@ -10,6 +10,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::charset::Charset;
+use super::conventions::attempt::{relay_column, relay_name};
 use super::run::Store;
 use super::sql::{Fragment, MAX_CHUNK_ROWS, if_usable, number, padded, sql, statement, table_sql};
 use super::table::TableNames;
@@ -22,10 +23,6 @@ const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// The maximum number of expired attempts that one statement deletes. It exceeds the number of rows
 /// that one `INSERT` adds, so that pruning keeps up.
 const MAX_PRUNED_ROWS: u64 = 2 * MAX_CHUNK_ROWS as u64;
-
-/// For an attempt of a subscription, the `relay` column has this prefix, the subscription's id and
-/// a colon before the relay's name.
-const SUBSCRIPTION_PREFIX: &str = "hare:subscription:";
 
 /// The length of the `relay` column.
 const MAX_RELAY_CHARS: usize = 255;
@@ -72,7 +69,8 @@ impl Store {
     ) -> Result<(), Error> {
         const DURING: &str = "recording failed attempts";
         let names = &self.names;
-        let relay = self.attempt_prefix() + relay;
+        let subscription_id = self.subscription().map(|subscription| subscription.id);
+        let relay = relay_column(subscription_id, relay);
         let relay = &relay.chars().take(MAX_RELAY_CHARS).collect::<String>();
         for chunk in attempts.chunks(MAX_CHUNK_ROWS) {
             let insert =
@@ -81,14 +79,6 @@ impl Store {
             self.execute(DURING, prune_statement(names)).await?;
         }
         Ok(())
-    }
-
-    /// Returns the text with which the `relay` column starts for the attempts of this queue.
-    fn attempt_prefix(&self) -> String {
-        self.subscription()
-            .map_or_else(String::new, |subscription| {
-                format!("{SUBSCRIPTION_PREFIX}{}:", subscription.id)
-            })
     }
 
     /// Returns the failed attempts of an event in this queue, oldest first.
@@ -117,10 +107,10 @@ impl Store {
             Err(Error::Database { source, .. }) if is_denied(&source) => Vec::new(),
             result => result?,
         };
-        let prefix = self.attempt_prefix();
+        let subscription_id = self.subscription().map(|subscription| subscription.id);
         let of_this_queue = |mut attempt: FailedAttempt| {
-            attempt.relay = attempt.relay.strip_prefix(&prefix)?.to_owned();
-            (!attempt.relay.starts_with(SUBSCRIPTION_PREFIX)).then_some(attempt)
+            attempt.relay = relay_name(subscription_id, &attempt.relay)?.to_owned();
+            Some(attempt)
         };
         Ok(attempts.into_iter().filter_map(of_this_queue).collect())
     }

@@ -18,10 +18,11 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 
 use super::clock::time_value;
+use super::conventions::{dispatched, expired};
 use super::horizon::{TopicTimes, add_events, event_columns};
 use super::run::{Store, count, sequence};
 use super::sql::{Fragment, in_sequences, max_list_len, number, sql, statement, unindexed};
-use super::subscriptions::{DISPATCHED_MARKER, is_unneeded, nobody_is_copying};
+use super::subscriptions::{is_unneeded, nobody_is_copying};
 use super::table::TableNames;
 use super::topics::{and_all_filters, and_topics};
 use crate::error::Error;
@@ -232,7 +233,7 @@ fn count_statement(
     statement!(
         names,
         "SELECT COUNT(*) AS old FROM {table} AS o\nWHERE {o_scope}{condition}",
-        condition = is_expired(names, filter, protection),
+        condition = matches_filter(names, filter, protection),
     )
 }
 
@@ -250,7 +251,7 @@ fn nth_published_statement(names: &TableNames, topics: &TopicFilter, n: u64) -> 
 
 /// Returns the condition that the row `o` matches `filter`. It repeats the predicates of the
 /// partial indexes, so that the planner can use those indexes.
-fn is_expired(names: &TableNames, filter: &CleanupFilter, protection: Protection) -> Fragment {
+fn matches_filter(names: &TableNames, filter: &CleanupFilter, protection: Protection) -> Fragment {
     let template = match filter.state {
         FinalState::Published => "o.published_at IS NOT NULL AND o.published_at < {before}{topics}",
         FinalState::DeadLettered => {
@@ -299,19 +300,20 @@ fn select_batch_statement(
         (Protection::None, _) | (_, DbBackend::MySql) => "",
         _ => ", o.sequence",
     };
-    let is_old = is_expired(names, filter, Protection::None);
+    let is_old = matches_filter(names, filter, Protection::None);
     let (condition, may_be_needed) = match protection {
         Protection::None => (
             is_old,
             sql!(
-                "o.published_at IS NOT NULL AND o.leased_by = {marker}",
-                marker = DISPATCHED_MARKER
+                "o.published_at IS NOT NULL AND {is_dispatched}",
+                is_dispatched = dispatched::condition()
             ),
         ),
         Protection::Subscriptions => {
             let is_unneeded = is_unneeded(names);
             let has_work = sql!(
-                "(o.ordering_key IS NOT NULL AND NOT o.releases_key OR {is_unneeded})",
+                "(o.ordering_key IS NOT NULL AND {is_unexpired} OR {is_unneeded})",
+                is_unexpired = expired::is_unexpired(),
                 is_unneeded
             );
             (
@@ -341,9 +343,13 @@ fn select_batch_statement(
 fn mark_statement(names: &TableNames, filter: &CleanupFilter, sequences: &[i64]) -> Statement {
     statement!(
         names,
-        "UPDATE {outbox_table} AS o{by_primary} SET releases_key = TRUE\nWHERE {is_one} AND {is_old}",
+        "UPDATE {outbox_table} AS o{by_primary} SET {mark}\nWHERE {is_one} AND {is_old}",
+        mark = expired::assignment(),
         is_one = in_sequences(names.backend, "o.sequence", sequences),
-        is_old = unindexed(names.backend, &is_expired(names, filter, Protection::None)),
+        is_old = unindexed(
+            names.backend,
+            &matches_filter(names, filter, Protection::None)
+        ),
     )
 }
 
@@ -360,7 +366,7 @@ fn delete_statement(
     latest_time: Option<DateTimeUtc>,
 ) -> Statement {
     let backend = names.backend;
-    let mut is_old = is_expired(names, filter, protection);
+    let mut is_old = matches_filter(names, filter, protection);
     // Omit the `latest_time` bound on SQLite, which has no failover. SQLite also compares times as
     // text, so the bound could wrongly keep a row whose time is stored in another format.
     if latest_time.is_some() && backend != DbBackend::Sqlite {

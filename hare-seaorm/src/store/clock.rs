@@ -158,17 +158,6 @@ pub(crate) fn time_value(backend: DbBackend, time: Option<DateTimeUtc>) -> Value
     }
 }
 
-/// Returns the sentinel `next_attempt_at` that marks an event as [parked](super::waiting): blocked
-/// by an earlier event of its key, and kept out of the range that claims scan. The extra
-/// microsecond distinguishes the sentinel from any time that a user is likely to schedule.
-pub(crate) fn parked(backend: DbBackend) -> Fragment {
-    Fragment::text(match backend {
-        DbBackend::Postgres => "timestamptz '9999-01-01 00:00:00.000001+00'",
-        DbBackend::MySql => "timestamp '9999-01-01 00:00:00.000001'",
-        _ => "'9999-01-01 00:00:00.000001+00:00'",
-    })
-}
-
 /// A clock that lets a test advance a relay's time.
 ///
 /// Pass it to [`OutboxRelay::clock`](crate::OutboxRelay::clock). It affects when events are due,

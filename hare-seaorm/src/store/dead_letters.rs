@@ -9,12 +9,12 @@
 use sea_orm::{DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
+use super::conventions::last_error::postponed_condition;
 use super::run::{Store, model};
 use super::settle::delete_clause;
 use super::sql::{Fragment, number, padded, sql, statement, table_sql, unindexed};
 use super::table::TableNames;
 use super::topics::and_all_filters;
-use super::waiting::has_been_postponed;
 use crate::error::Error;
 use crate::event::topics::TopicFilter;
 use crate::event::{DeadLetter, OutboxEvent};
@@ -197,7 +197,7 @@ fn is_in_state(names: &TableNames, prefix: &str, state: FailureState) -> Fragmen
             "{of}published_at IS NULL AND {of}dead_lettered_at IS NULL AND {postponed} \
              AND {of}next_attempt_at > {now} AND {of}next_attempt_at <> {parked}",
             of,
-            postponed = has_been_postponed(prefix),
+            postponed = postponed_condition(prefix),
         ),
     }
 }

@@ -10,11 +10,13 @@ use uuid::Uuid;
 
 use super::budget::fitting_prefix;
 use super::clock::time_value;
+use super::conventions::expired;
+use super::conventions::last_error::postponed_condition;
 use super::run::{Store, count, model, or_default, sequence};
 use super::sql::{Fragment, number, padded, sql, statement, table_sql};
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_indexed};
-use super::waiting::{has_been_postponed, head_of_key};
+use super::waiting::head_of_key;
 use crate::error::Error;
 use crate::event::listed::ListedEvent;
 use crate::event::topics::TopicFilter;
@@ -211,16 +213,15 @@ fn delivered_statement(
     let key = filter.ordering_key.as_deref();
     let since = filter.since.map(to_value);
     let before = filter.before.map(to_value);
+    let is_unexpired = match names.subscription {
+        Some(_) => expired::is_joined_and_unexpired(),
+        None => expired::is_unexpired(),
+    };
     let conditions = [
         key.map(|key| sql!(" AND o.ordering_key = {key}", key)),
         since.map(|since| sql!(" AND o.created_at >= {since}", since)),
         before.map(|before| sql!(" AND o.created_at < {before}", before)),
-        // This leaves out the events that a cleanup has marked as expired. It also leaves out a
-        // subscription's row whose event has been deleted, for which the column is null.
-        Some(Fragment::text(match names.subscription {
-            Some(_) => " AND NOT COALESCE(x.releases_key, TRUE)",
-            None => " AND NOT o.releases_key",
-        })),
+        Some(sql!(" AND {is_unexpired}", is_unexpired)),
     ];
     statement!(
         names,
@@ -250,14 +251,15 @@ fn waiting_keys_statement(names: &TableNames, filter: &DeliveredFilter) -> State
     statement!(
         names,
         "SELECT DISTINCT o.ordering_key FROM {table} AS o\
-         \nWHERE {o_scope}{has_key} AND (o.sequence <= {after}{or_is_older}) AND NOT o.releases_key{topics}\
+         \nWHERE {o_scope}{has_key} AND (o.sequence <= {after}{or_is_older}) AND {is_unexpired}{topics}\
          \n  AND o.next_attempt_at > o.published_at AND o.next_attempt_at > {now}\
          \n  AND o.next_attempt_at <> {parked} AND {is_postponed} IS NOT TRUE",
         has_key,
         after = filter.after,
         or_is_older = or_is_older.unwrap_or_default(),
+        is_unexpired = expired::is_unexpired(),
         topics = and_topics_indexed(names.backend, "o.", &filter.topics),
-        is_postponed = has_been_postponed("o."),
+        is_postponed = postponed_condition("o."),
     )
 }
 

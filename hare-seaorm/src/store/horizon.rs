@@ -23,6 +23,7 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::clock::time_value;
+use super::conventions::future_horizon::is_ahead;
 use super::run::Store;
 use super::sql::{Fragment, MAX_CHUNK_ROWS, in_sequences, max_list_len, padded, sql, statement};
 use super::table::{TableNames, quoted, table_ref};
@@ -33,9 +34,6 @@ use crate::event::topics::TopicFilter;
 
 const TABLE: &str = "hare_horizon";
 const DURING: &str = "accessing the horizon";
-
-/// Distinguishes a horizon that was raised in advance from one that was only rounded up.
-const MIN_LEAD: Duration = Duration::from_secs(1);
 
 /// How far the library has deleted the events of some topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,7 +52,7 @@ pub(crate) enum Horizon {
 pub(crate) struct TopicHorizon {
     pub(crate) topic: String,
     pub(crate) deleted_until: DateTimeUtc,
-    /// Whether it is more than [`MIN_LEAD`] in the future: a relay deletes events on delivery.
+    /// Whether it is [in the future](is_ahead): a relay deletes events on delivery.
     pub(crate) is_ahead: bool,
     /// Whether it is within the age that was passed to [`Store::horizons_since`].
     pub(crate) is_recent: bool,
@@ -162,7 +160,7 @@ fn read_topic_horizon(row: &QueryResult, age: Duration) -> Result<TopicHorizon, 
     Ok(TopicHorizon {
         topic: row.try_get("", "topic")?,
         deleted_until,
-        is_ahead: deleted_until > read_at + MIN_LEAD,
+        is_ahead: is_ahead(deleted_until, read_at),
         is_recent: deleted_until > read_at - age,
     })
 }

@@ -52,6 +52,7 @@ mod charset;
 pub(crate) mod claim;
 pub(crate) mod cleanup;
 pub(crate) mod clock;
+pub(crate) mod conventions;
 pub(crate) mod dead_letters;
 pub(crate) mod deadline;
 pub(crate) mod due;

@@ -17,10 +17,10 @@
 //! that belong to an external outbox.
 //!
 //! An outbox is *external* if it is in a different schema from `hare_operation`. Its first
-//! operation adds a marker row, with an empty `outbox` and the outbox's name in `topic`. Earlier
-//! library versions never read that row.
+//! operation adds a marker row, which earlier library versions never read.
 //!
-//! The name of a subscription is that of its outbox, followed by `#` and the subscription's id.
+//! [`conventions::operation`](super::conventions::operation) defines that row, and the names of
+//! subscriptions.
 //!
 //! Tested in `tests/it/relay/restored_pauses.rs`.
 
@@ -31,6 +31,9 @@ use sea_orm::{DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::charset::Charset;
+use super::conventions::operation::{
+    external_marker_values, is_external_marker, subscription_name,
+};
 use super::run::{Store, model};
 use super::sql::{Fragment, if_usable, number, sql, statement};
 use super::table::TableNames;
@@ -308,7 +311,7 @@ pub(super) fn belongs_to_outbox(names: &TableNames, outbox: &OutboxName) -> Frag
 /// Returns the value of the `outbox` column for the queue of `names`, given that of its outbox.
 fn queue_name(names: &TableNames, outbox: &str) -> String {
     match &names.subscription {
-        Some(subscription) => format!("{outbox}#{}", subscription.id),
+        Some(subscription) => subscription_name(outbox, subscription.id),
         None => outbox.to_owned(),
     }
 }
@@ -321,7 +324,7 @@ fn has_name(names: &TableNames, outbox: &OutboxName, suffix: &str) -> Fragment {
         _ if outbox.is_external => "o.outbox = {name}",
         _ => {
             "(o.outbox = {name} OR RIGHT(o.outbox, CHAR_LENGTH({suffix})) = {suffix} AND NOT EXISTS (\
-             \n  SELECT 1 FROM hare_operation AS m WHERE m.outbox = '' AND {marked_name} = o.outbox AND m.began_at <= o.began_at))"
+             \n  SELECT 1 FROM hare_operation AS m WHERE {is_marker} AND {marked_name} = o.outbox AND m.began_at <= o.began_at))"
         }
     };
     let marked_name = match suffix {
@@ -330,6 +333,7 @@ fn has_name(names: &TableNames, outbox: &OutboxName, suffix: &str) -> Fragment {
     };
     sql!(
         template,
+        is_marker = is_external_marker("m."),
         marked_name,
         name = format!("{}{suffix}", outbox.qualified),
         suffix = format!(".{}{suffix}", names.name)
@@ -359,7 +363,8 @@ fn external_outbox_exists_statement(names: &TableNames, stored_name: &str) -> St
 fn is_marked_statement(names: &TableNames, outbox: &str) -> Statement {
     statement!(
         names,
-        "SELECT 1 AS one FROM hare_operation WHERE outbox = '' AND topic = {outbox}",
+        "SELECT 1 AS one FROM hare_operation WHERE {is_marker} AND topic = {outbox}",
+        is_marker = is_external_marker(""),
         outbox,
     )
 }
@@ -368,9 +373,9 @@ fn is_marked_statement(names: &TableNames, outbox: &str) -> Statement {
 fn mark_statement(names: &TableNames, outbox: &str, id: Uuid) -> Statement {
     statement!(
         names,
-        "INSERT INTO hare_operation (id, outbox, action, topic, ended_at) VALUES ({id}, '', 'external', {outbox}, {now})",
+        "INSERT INTO hare_operation (id, outbox, action, topic, ended_at) VALUES ({id}, {marker}, {now})",
         id,
-        outbox,
+        marker = external_marker_values(outbox),
     )
 }
 

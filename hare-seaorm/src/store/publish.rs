@@ -21,6 +21,7 @@ use std::collections::HashSet;
 use sea_orm::{DbBackend, FromQueryResult, Statement};
 use uuid::Uuid;
 
+use super::conventions::dispatched;
 use super::run::{Store, model};
 use super::settle::{CLEAR_LEASE, delete_clause, unpublished};
 use super::sql::{
@@ -222,8 +223,7 @@ fn remove_statement(names: &TableNames, rows: RowFilter<'_>) -> Statement {
     )
 }
 
-/// Builds the `DELETE` of published events. It keeps one that has been dispatched to subscriptions,
-/// which `leased_by` shows.
+/// Builds the `DELETE` of published events. It keeps one that has been dispatched to subscriptions.
 fn remove_published_statement(names: &TableNames, events: &[EventRef]) -> Statement {
     let (delete, qualifier) = delete_clause(names);
     statement!(
@@ -231,12 +231,7 @@ fn remove_published_statement(names: &TableNames, events: &[EventRef]) -> Statem
         "{delete} WHERE {scope}{rows} AND {published}",
         delete,
         rows = RowFilter::ById(events).condition(names.backend, qualifier),
-        published = unindexed(
-            names.backend,
-            &Fragment::text(format!(
-                "{qualifier}published_at IS NOT NULL AND {qualifier}leased_by IS NULL"
-            ))
-        ),
+        published = unindexed(names.backend, &dispatched::delivered_condition(qualifier)),
     )
 }
 

@@ -17,15 +17,17 @@ use sea_orm::{DbBackend, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::cleanup::FinalState;
+use super::conventions::dispatched::is_dispatched;
+use super::conventions::last_error::{outage_condition, postponed_condition};
+use super::conventions::operation::{may_be_of_subscription, parse_subscription_name};
 use super::events::{LISTED_COLUMNS, read_listed};
 use super::operations::{OutboxName, belongs_to_outbox};
 use super::run::{Store, count, model, or_default};
 use super::sql::{Fragment, inline_number, number, sql, statement, table_sql};
 use super::status::read_recorded;
-use super::subscriptions::DISPATCHED_MARKER;
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_indexed};
-use super::waiting::{due_since, has_been_due, has_been_postponed, has_outage};
+use super::waiting::{due_since, has_been_due};
 use crate::error::Error;
 use crate::event::RecordedChanges;
 use crate::event::listed::ListedEvent;
@@ -48,11 +50,6 @@ const MAX_LISTED_BODY_BYTES: usize = 16 * 1024;
 const DURING_LAST_HOUR: &str = "counting events of the last hour";
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
-
-/// Returns whether an outbox row with this `leased_by` has been dispatched to subscriptions.
-pub(crate) fn is_dispatched(leased_by: Option<&str>) -> bool {
-    leased_by == Some(DISPATCHED_MARKER)
-}
 
 /// The delivery state to search for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,7 +74,7 @@ impl State {
             Self::Retrying => sql!(
                 "{pending} AND {postponed}",
                 pending = Self::Pending.condition(),
-                postponed = has_been_postponed("o."),
+                postponed = postponed_condition("o."),
             ),
             Self::Dead => {
                 Fragment::text("o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL")
@@ -310,10 +307,10 @@ impl Store {
             .all("looking for paused topics", statement, read)
             .await?;
         for queue in &queues {
-            let Some((name, id)) = queue.rsplit_once('#') else {
+            let Some((name, id)) = parse_subscription_name(queue) else {
                 continue;
             };
-            let Some(stored) = id.parse().ok().and_then(|id| subscriptions.get(id)) else {
+            let Some(stored) = subscriptions.get(id) else {
                 continue;
             };
             // A pause under another name can be this outbox's, from before a restore.
@@ -550,7 +547,7 @@ fn undelivered_statement(names: &TableNames) -> Statement {
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN {since} END) AS due_since,\
          \n  MIN(CASE WHEN o.dead_lettered_at IS NULL AND {is_due} THEN o.sequence END) AS first\
          \nFROM {events} GROUP BY o.topic ORDER BY o.topic",
-        postponed = has_been_postponed("o."),
+        postponed = postponed_condition("o."),
         is_due = has_been_due(names, "o"),
         since = due_since(names, "o"),
         events = undelivered_sample(names, COLUMNS),
@@ -608,7 +605,7 @@ fn errors_statement(names: &TableNames, limit: usize) -> Statement {
          \nFROM {events} WHERE o.last_error IS NOT NULL AND ({postponed} OR o.dead_lettered_at IS NOT NULL)\
          \nGROUP BY o.last_error ORDER BY COUNT(*) DESC, o.last_error LIMIT {limit}",
         events = undelivered_sample(names, COLUMNS),
-        postponed = has_been_postponed("o."),
+        postponed = postponed_condition("o."),
         limit = number(limit),
     )
 }
@@ -631,7 +628,7 @@ fn outages_statement(names: &TableNames, limit: usize) -> Statement {
          \nFROM {events} WHERE o.dead_lettered_at IS NULL AND {outage}\
          \nGROUP BY o.last_error ORDER BY COUNT(*) DESC, o.last_error LIMIT {limit}",
         events = undelivered_sample(names, "o.topic, o.dead_lettered_at, o.last_error"),
-        outage = has_outage(),
+        outage = outage_condition(),
         limit = number(limit),
     )
 }
@@ -767,7 +764,7 @@ pub(crate) struct Operation {
 impl Operation {
     /// Returns whether the action applied only to the subscription `id`.
     pub(crate) fn is_of_subscription(&self, id: i64) -> bool {
-        self.outbox.ends_with(&format!("#{id}"))
+        parse_subscription_name(&self.outbox).is_some_and(|(_, stored_id)| stored_id == id)
     }
 }
 
@@ -776,7 +773,8 @@ fn paused_queues_statement(names: &TableNames) -> Statement {
     statement!(
         names,
         "SELECT DISTINCT outbox FROM hare_operation\
-         \nWHERE ended_at IS NULL AND (holds_until IS NULL OR holds_until > {now}) AND topic IS NOT NULL AND outbox LIKE '%#%'",
+         \nWHERE ended_at IS NULL AND (holds_until IS NULL OR holds_until > {now}) AND topic IS NOT NULL AND {of_subscription}",
+        of_subscription = may_be_of_subscription(),
     )
 }
 

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use sea_orm::{DbErr, QueryResult, Statement};
 
 use super::backlog::oldest_pending_age;
+use super::conventions::last_error::postponed_condition;
 use super::run::{Store, count};
 use super::sql::{statement, table_sql};
 use super::table::TableNames;
 use super::topics::{and_topics, and_topics_indexed, unindexed_topic};
-use super::waiting::{due_since, has_been_due, has_been_postponed};
+use super::waiting::{due_since, has_been_due};
 use crate::error::Error;
 use crate::event::RecordedChanges;
 use crate::event::backlog::Counts;
@@ -141,8 +142,8 @@ fn backlog_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
          \n) AS s",
         since = due_since(names, "f"),
         is_due = has_been_due(names, "o"),
-        postponed = has_been_postponed("o."),
-        blocker_postponed = has_been_postponed("d."),
+        postponed = postponed_condition("o."),
+        blocker_postponed = postponed_condition("d."),
         waits,
         topic = unindexed_topic(names.backend, "o."),
         topics = and_topics(names.backend, "o.", topics),

@@ -19,7 +19,9 @@ use sea_orm::sea_query::{
 };
 use sea_orm::{ColumnTrait, DbBackend, IdenStatic, Iterable};
 
-use super::clock::{Clock, interval_value, parked};
+use super::clock::{Clock, interval_value};
+use super::conventions::parked;
+use super::conventions::subscription::{CHANGES_SUFFIX, NAMES_SUFFIX};
 use super::sql::{Fragment, and_without_scan, number, sql};
 use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
@@ -114,16 +116,16 @@ impl TableNames {
             ("subscription_table", _) => self.sibling(SUBSCRIPTION_TABLE),
             ("delivery_table", _) => self.sibling(DELIVERY_TABLE),
             ("outbox_key", _) => self.outbox_key(""),
-            // The keys of the rows that `subscriptions::records` describes.
-            ("changes_key", _) => self.outbox_key("#changes"),
-            ("names_key", _) => self.outbox_key("#names"),
+            // The keys of the records that `conventions::subscription` describes.
+            ("changes_key", _) => self.outbox_key(CHANGES_SUFFIX),
+            ("names_key", _) => self.outbox_key(NAMES_SUFFIX),
             // A condition that ends with `AND`, to put directly after `WHERE`.
             ("scope", _) => self.scope(""),
             (name, _) if name.ends_with("_scope") => self.scope(&name.replace("_scope", ".")),
             ("event_join", _) => self.event_join(),
             ("all_columns", _) => self.columns(Some("o")),
             ("now", backend) => self.clock.now_plus(backend, None),
-            ("parked", backend) => parked(backend),
+            ("parked", backend) => parked::time(backend),
             // True if the row `e` blocks later events of its ordering key.
             ("e_holds_key", _) => Fragment::text(
                 "e.published_at IS NULL AND (e.dead_lettered_at IS NULL OR NOT e.releases_key)",

@@ -6,7 +6,7 @@
 //! An event can also be *blocked* by an earlier event of its ordering key. The *head* of a key is
 //! its earliest event that is pending, or is a dead letter that does not release the key. Blocked
 //! events are due, so every claim would scan and skip them. If there are many, they are *parked*:
-//! their `next_attempt_at` is set to [a time that never comes](super::clock::parked).
+//! their `next_attempt_at` is set to [a time that never comes](super::conventions::parked).
 //!
 //! Invariant: parking never stalls a key. A claim takes parked events together with the head of
 //! their key, so it is enough to ensure that no head stays parked. A parked head is
@@ -22,9 +22,9 @@
 
 use std::collections::BTreeSet;
 
-use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, FromQueryResult, QueryResult, Statement};
 
+use super::conventions::last_error::postponed_condition;
 use super::run::{Store, model};
 use super::sql::{
     Fragment, MAX_CHUNK_ROWS, in_sequences, inline_number, number, pad, selective, sql, statement,
@@ -33,7 +33,6 @@ use super::sql::{
 use super::table::TableNames;
 use super::topics::and_topics;
 use crate::error::Error;
-use crate::event::deferral::DEFERRAL_PREFIX;
 use crate::event::topics::TopicFilter;
 
 /// The number of parked events that one statement scans for heads.
@@ -45,35 +44,6 @@ const MAX_KEYS_WITHOUT_PROBE: usize = 4;
 const DURING_PARKING: &str = "parking blocked events";
 const DURING_UNPARKING: &str = "checking parked events";
 
-/// Returns whether `time` is the `next_attempt_at` that marks an event as parked.
-pub(crate) fn is_parked_until(time: DateTimeUtc) -> bool {
-    // 9999-01-01 00:00:00.000001 UTC, which must match `clock::parked`.
-    time.timestamp_micros() == 253_370_764_800_000_001
-}
-
-/// Returns the condition that a row has had a failed attempt or a deferral. A dead letter that an
-/// operator has retried counts as new. `prefix` is a table alias with a dot, or empty.
-///
-/// The condition can be null, so it must not be negated.
-pub(super) fn has_been_postponed(prefix: &str) -> Fragment {
-    sql!(
-        "({of}attempts > 0 OR {of}last_error LIKE '{deferral}%')",
-        of = Fragment::text(prefix),
-        deferral = Fragment::text(DEFERRAL_PREFIX),
-    )
-}
-
-/// Returns the condition that the last send of the row `o` found its receiver unavailable and
-/// counted no attempt. The condition can be null, so it must not be negated.
-#[cfg(feature = "dashboard")]
-pub(super) fn has_outage() -> Fragment {
-    sql!(
-        "(o.last_error LIKE '{outage}%' OR o.last_error LIKE '{deferral}{outage}%')",
-        outage = Fragment::text(crate::event::deferral::OUTAGE_PREFIX),
-        deferral = Fragment::text(DEFERRAL_PREFIX),
-    )
-}
-
 /// Returns the condition that the pending row `alias` has been due at some point, that is, it was
 /// never delayed or its delay has elapsed. Events that are parked, deferred or await a retry count
 /// too.
@@ -81,7 +51,7 @@ pub(super) fn has_been_due(names: &TableNames, alias: &str) -> Fragment {
     table_sql!(
         names,
         "({postponed} OR {of}.next_attempt_at IS NULL OR {of}.next_attempt_at <= {now} OR {of}.next_attempt_at = {parked})",
-        postponed = has_been_postponed(&format!("{alias}.")),
+        postponed = postponed_condition(&format!("{alias}.")),
         of = Fragment::text(alias),
     )
 }
@@ -97,7 +67,7 @@ pub(super) fn due_since(names: &TableNames, alias: &str) -> Fragment {
         "CASE WHEN {postponed} THEN {of}.created_at\
          \n    WHEN {of}.next_attempt_at > {of}.created_at AND {of}.next_attempt_at <> {parked}\
          \n    THEN {of}.next_attempt_at ELSE {of}.created_at END",
-        postponed = has_been_postponed(&format!("{alias}.")),
+        postponed = postponed_condition(&format!("{alias}.")),
         of = Fragment::text(alias),
     )
 }

@@ -4,11 +4,11 @@ use sea_orm::DatabaseConnection;
 
 use super::events::{Events, written_to};
 use crate::error::Error;
-use crate::event::subscription::backfill_recipient;
 use crate::logs::Chain;
 use crate::outbox::{self, OutboxEntity, OutboxEvent, Status};
 use crate::store::Store;
 use crate::store::clock::Clock;
+use crate::store::conventions::backfill::backfill_recipient;
 
 /// The events of one subscription by their status, returned by [`subscription`].
 ///

@@ -9,7 +9,7 @@ use crate::dashboard::html::{Html, html};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::view::{Scope, View};
 use crate::dashboard::widgets::link_button;
-use crate::event::deferral::{is_deferral, outage_error};
+use crate::store::conventions::last_error::{is_deferral, is_outage};
 
 /// The facts about an undelivered event that [`explain_status`] needs.
 pub(super) struct UndeliveredEvent<'a> {
@@ -87,11 +87,7 @@ pub(super) fn explain_status(
                 id: earlier.id,
                 attempts: earlier.attempts,
                 is_deferred: is_deferral(earlier.last_error.as_deref()),
-                has_outage: earlier
-                    .last_error
-                    .as_deref()
-                    .and_then(outage_error)
-                    .is_some(),
+                has_outage: is_outage(earlier.last_error.as_deref()),
                 last_error: None,
                 waits_for,
             };

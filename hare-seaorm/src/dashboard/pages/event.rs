@@ -19,9 +19,10 @@ use crate::dashboard::json::{JsonObject, pretty_print};
 use crate::dashboard::payload::{CapturedChange, FieldDiff};
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
-use crate::event::deferral::{has_been_postponed, is_deferral, outage_error};
 use crate::outbox::{self, Status};
-use crate::store::search::{SearchFilter, is_dispatched};
+use crate::store::conventions::dispatched::is_dispatched;
+use crate::store::conventions::last_error::{has_been_postponed, is_deferral, is_outage};
+use crate::store::search::SearchFilter;
 
 /// The maximum number of events listed for the event's ordering key.
 const MAX_SAME_KEY_EVENTS: usize = 25;
@@ -303,8 +304,7 @@ fn next_step(shown: &ShownEvent) -> Option<TimelineStep> {
 }
 
 fn has_outage(shown: &ShownEvent) -> bool {
-    let last_error = shown.event.last_error.as_deref();
-    last_error.and_then(outage_error).is_some()
+    is_outage(shown.event.last_error.as_deref())
 }
 
 fn is_retrying(shown: &ShownEvent) -> bool {

@@ -8,9 +8,9 @@ use crate::admin::{EventInSubscription, ShownEvent};
 use crate::dashboard::format::{error_preview, format_number, pluralize, relative_time};
 use crate::dashboard::html::{Html, html};
 use crate::dashboard::view::View;
-use crate::event::deferral::has_been_postponed;
 use crate::outbox::Status;
-use crate::store::search::is_dispatched;
+use crate::store::conventions::dispatched::is_dispatched;
+use crate::store::conventions::last_error::has_been_postponed;
 
 /// Renders the event's subscriptions, most urgent first. Returns `None` if the event has not been
 /// dispatched.

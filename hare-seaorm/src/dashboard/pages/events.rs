@@ -17,8 +17,8 @@ use crate::dashboard::payload::payload_summary;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::dashboard::widgets::{nav_link, text_input};
 use crate::error::Error;
-use crate::event::deferral::has_been_postponed;
 use crate::outbox::Status;
+use crate::store::conventions::last_error::has_been_postponed;
 use crate::store::search::{SearchFilter, SearchHit, State};
 
 /// The number of events on a page.

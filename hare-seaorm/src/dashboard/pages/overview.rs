@@ -20,8 +20,8 @@ use crate::dashboard::subscription_stats::SubscriptionStats;
 use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
-use crate::event::deferral::outage_error;
 use crate::outbox::Status;
+use crate::store::conventions::last_error::{is_outage, outage_error};
 use crate::store::search::{ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS, OutageGroup};
 
 /// The maximum number of alerts of one kind. Retrying events and overdue topics each have this
@@ -108,7 +108,7 @@ async fn alerts_section(
     let retrying: Vec<_> = stats
         .top_errors
         .iter()
-        .filter(|group| group.retrying > 0 && outage_error(&group.error).is_none())
+        .filter(|group| group.retrying > 0 && !is_outage(Some(&group.error)))
         .take(MAX_ALERTS_PER_KIND)
         .collect();
     for group in &retrying {

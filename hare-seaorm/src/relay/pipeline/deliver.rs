@@ -18,12 +18,14 @@ use crate::delivery::{
     BatchLimits, BatchPermit, DeliveryError, Receipt, SendControl, StopSignal, deliver_traced_batch,
 };
 use crate::error::Error;
-use crate::event::deferral::{DEFERRAL_PREFIX, OUTAGE_PREFIX, is_deferral, outage_text};
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::breaker::Destination;
 use crate::relay::lane::Lane;
 use crate::relay::outcomes::{Outcomes, storable_text};
 use crate::relay::rate_limit::take_tokens;
+use crate::store::conventions::last_error::{
+    deferral_text, is_deferral, is_outage_without_deferral, outage_text,
+};
 use crate::store::publish::EventRef;
 use crate::store::rate_limit::Grant;
 use crate::store::settle::Deferral;
@@ -311,7 +313,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
     fn defer(&mut self, sequence: i64, reason: &str, delay: Duration) {
         self.outcomes.deferred.push(Deferral {
             sequence,
-            reason: storable_text(&format!("{DEFERRAL_PREFIX}{reason}")),
+            reason: storable_text(&deferral_text(reason)),
             delay,
         });
     }
@@ -344,7 +346,7 @@ fn due_since(event: &impl OutboxEvent) -> DateTimeUtc {
 /// then stays overdue.
 fn throttled_since(event: &impl OutboxEvent) -> DateTimeUtc {
     // An outage alone leaves the due time unchanged.
-    let has_set_due_time = |error: &str| event.attempts() > 0 || !error.starts_with(OUTAGE_PREFIX);
+    let has_set_due_time = |error: &str| event.attempts() > 0 || !is_outage_without_deferral(error);
     if event.last_error().is_some_and(has_set_due_time) {
         event.created_at()
     } else {

@@ -10,10 +10,11 @@ use std::time::Duration;
 use itertools::Itertools;
 use sea_orm::{FromQueryResult, Statement};
 
-use super::dispatch::DISPATCHED_MARKER;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::{NewSubscription, SubscriptionSet};
 use crate::event::topics::{TopicPattern, quote_list};
+use crate::store::conventions::dispatched;
+use crate::store::conventions::future_horizon::was_raised_after;
 use crate::store::horizon::TopicHorizon;
 use crate::store::run::{Store, model};
 use crate::store::sql::{inline_number, statement};
@@ -24,9 +25,6 @@ const PAGE_SIZE: usize = 50_000;
 
 /// A topic whose last event has been deleted counts as in use for this long after that event.
 const MAX_TOPIC_IDLE_TIME: Duration = Duration::from_secs(400 * 24 * 60 * 60);
-
-/// How far ahead a direct relay raises a horizon, plus a margin for a claim during the switch.
-const MAX_HORIZON_LEAD: Duration = Duration::from_secs(65);
 
 /// The evidence of direct relays among the stored events.
 enum Evidence {
@@ -100,7 +98,7 @@ impl Store {
             .await?
             .unwrap_or_default();
         horizons.retain(|horizon| {
-            horizon.is_ahead && horizon.deleted_until > switched_at + MAX_HORIZON_LEAD
+            horizon.is_ahead && was_raised_after(horizon.deleted_until, switched_at)
         });
         Ok(topics_of(horizons))
     }
@@ -183,13 +181,13 @@ fn page_statement(names: &TableNames, before: i64) -> Statement {
     statement!(
         names,
         "SELECT p.topic, MIN(p.sequence) AS first_event, MAX(p.direct) AS last_direct, MAX(p.dispatched) AS last_dispatched\
-         \nFROM (SELECT o.topic, o.sequence, CASE WHEN o.leased_by = {marker} THEN o.sequence END AS dispatched,\
-         \n    CASE WHEN o.leased_by = {marker} THEN NULL\
+         \nFROM (SELECT o.topic, o.sequence, CASE WHEN {is_dispatched} THEN o.sequence END AS dispatched,\
+         \n    CASE WHEN {is_dispatched} THEN NULL\
          \n      WHEN COALESCE(o.published_at, o.dead_lettered_at, o.lease_until) IS NOT NULL\
          \n        OR o.attempts > 0 OR o.last_error IS NOT NULL THEN o.sequence END AS direct\
          \n  FROM {outbox_table} AS o WHERE o.sequence < {before} ORDER BY o.sequence DESC LIMIT {limit}\
          \n) AS p GROUP BY p.topic",
-        marker = DISPATCHED_MARKER,
+        is_dispatched = dispatched::condition(),
         before,
         limit = inline_number(PAGE_SIZE),
     )

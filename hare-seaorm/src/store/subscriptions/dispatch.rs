@@ -33,6 +33,7 @@ use super::rows::{
 };
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
+use crate::store::conventions::dispatched;
 use crate::store::run::{Store, all, with_label};
 use crate::store::settle::unpublished;
 use crate::store::sql::{Fragment, in_sequences, inline_number, sql, statement, table_sql};
@@ -40,9 +41,6 @@ use crate::store::table::TableNames;
 use crate::store::waiting::DueRange;
 
 const DURING: &str = Purpose::Dispatch.during();
-
-/// The `leased_by` of a dispatched event. A relay without subscriptions leaves that column null.
-pub(in crate::store) const DISPATCHED_MARKER: &str = "hare:dispatched";
 
 /// The number of rows after which a dispatch takes no further event.
 const MAX_ROWS: usize = 10_000;
@@ -351,7 +349,7 @@ fn publish(names: &TableNames, sequences: &[i64]) -> Fragment {
         "UPDATE {outbox_table}{by_primary} SET published_at = {now}, leased_by = {marker}, lease_token = NULL, lease_until = NULL,\
          \n  claims = 0, dead_lettered_at = NULL, releases_key = {no}\
          \nWHERE {is_listed} AND {unpublished}",
-        marker = DISPATCHED_MARKER,
+        marker = dispatched::MARKER,
         no = false,
         is_listed = in_sequences(names.backend, "sequence", sequences),
         unpublished = unpublished(names.backend),

@@ -6,11 +6,11 @@
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 use uuid::Uuid;
 
-use super::dispatch::DISPATCHED_MARKER;
 use super::tables::{is_dispatching, is_hidden, missing_grant, subscription_table_marker};
 use crate::connection::{CatalogScope, Conn};
 use crate::error::Error;
-use crate::event::subscription::BACKFILL_HEADER;
+use crate::store::conventions::backfill::BACKFILL_HEADER;
+use crate::store::conventions::dispatched;
 use crate::store::history::{STORED_EVENT_COLUMNS, StoredEvent};
 use crate::store::publish::{EventRef, RowFilter};
 use crate::store::run::{all, model};
@@ -68,9 +68,9 @@ pub(crate) async fn require_no_hidden_tables(
 fn any_is_dispatched(names: &TableNames, events: &[EventRef]) -> Fragment {
     table_sql!(
         names,
-        "EXISTS (SELECT 1 FROM {outbox_table} AS o{by_primary} WHERE {is_listed} AND o.leased_by = {marker})",
+        "EXISTS (SELECT 1 FROM {outbox_table} AS o{by_primary} WHERE {is_listed} AND {is_dispatched})",
         is_listed = RowFilter::ById(events).condition(names.backend, "o."),
-        marker = DISPATCHED_MARKER,
+        is_dispatched = dispatched::condition(),
     )
 }
 

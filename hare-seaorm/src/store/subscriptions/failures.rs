@@ -5,12 +5,12 @@ use std::collections::HashMap;
 use sea_orm::{QueryResult, Statement};
 use uuid::Uuid;
 
-use super::start::FAILED_TOKEN;
 use crate::error::Error;
+use crate::store::conventions::last_error::{outage_condition, postponed_condition};
+use crate::store::conventions::subscription::has_start_failed;
 use crate::store::run::{Store, count};
 use crate::store::sql::{statement, table_sql};
 use crate::store::table::TableNames;
-use crate::store::waiting::{has_been_postponed, has_outage};
 
 /// The failures of one subscription that relays are still retrying.
 #[derive(Debug, Clone, Copy)]
@@ -34,7 +34,7 @@ impl Store {
             let failures = SubscriptionFailures {
                 is_unavailable: count(row, "unavailable")? > 0,
                 is_retrying: count(row, "retrying")? > 0,
-                has_start_failed: token == Some(FAILED_TOKEN),
+                has_start_failed: has_start_failed(token),
             };
             Ok((row.try_get("", "id")?, failures))
         };
@@ -56,8 +56,8 @@ fn failures_statement(names: &TableNames) -> Statement {
          \n  (SELECT COUNT(*) {pending} AND {postponed}) AS retrying\
          \nFROM {subscription_table} AS s WHERE s.outbox = {outbox_key}",
         pending,
-        outage = has_outage(),
-        postponed = has_been_postponed("o."),
+        outage = outage_condition(),
+        postponed = postponed_condition("o."),
     )
 }
 

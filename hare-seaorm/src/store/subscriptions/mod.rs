@@ -39,7 +39,6 @@ mod switch_back;
 mod tables;
 
 pub(crate) use discard::InFlight;
-pub(super) use dispatch::DISPATCHED_MARKER;
 pub(crate) use dispatch::{DispatchOptions, Dispatched};
 pub(crate) use overview::{SERVED_INTERVAL, SubscriptionBacklog};
 pub(crate) use registry::new_id;

@@ -8,13 +8,13 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
-use super::dispatch::DISPATCHED_MARKER;
 use crate::error::Error;
 use crate::event::Status;
 use crate::event::subscription::{EventInSubscription, SubscriptionRef};
 use crate::store::backlog::oldest_pending_age;
+use crate::store::conventions::dispatched;
 use crate::store::run::{Store, count};
-use crate::store::sql::{Fragment, in_sequences, sql, statement, table_sql};
+use crate::store::sql::{Fragment, in_sequences, statement, table_sql};
 use crate::store::table::TableNames;
 use crate::store::waiting::{due_since, has_been_due};
 
@@ -231,10 +231,7 @@ fn bypassed_statement(names: &TableNames, within: Option<Duration>) -> Statement
          \n  AND o.created_at > {first_created_at} AND {is_undispatched}",
         since = within.map_or_else(|| first_created_at.clone(), |age| names.before(age)),
         first_created_at,
-        is_undispatched = sql!(
-            "COALESCE(o.leased_by, '') <> {marker}",
-            marker = DISPATCHED_MARKER
-        ),
+        is_undispatched = dispatched::negated_condition(),
     )
 }
 

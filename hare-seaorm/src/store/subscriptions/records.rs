@@ -1,20 +1,15 @@
 //! Changes, renames and removes subscriptions for an operator, and keeps a *record* of that.
 //!
-//! A record is a row of `hare_subscription` under another `outbox`, which earlier releases never
-//! read. It commits together with its change.
-//!
-//! | `outbox` | `name` | `revision` | Purpose |
-//! |---|---|---|---|
-//! | `{outbox}#changes` | The subscription's id | The number of its last change | Relays can tell the change from a restore |
-//! | `{outbox}#names` | A former name | The subscription's id | Code that has the name still serves it |
+//! A [record](crate::store::conventions::subscription) commits together with its change.
 
 use std::time::Duration;
 
 use sea_orm::{ConnectionTrait, DbBackend, Statement};
 
-use super::registry::{CHANGE, COLUMNS, FORMER_NAME, new_id, new_revision, topics_statement};
+use super::registry::{COLUMNS, new_id, new_revision, topics_statement};
 use crate::error::Error;
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
+use crate::store::conventions::subscription::{CHANGE, FORMER_NAME};
 use crate::store::run::{Store, with_label};
 use crate::store::sql::{Fragment, statement, table_sql};
 use crate::store::table::TableNames;

@@ -17,16 +17,12 @@ use crate::event::subscription::{
     about_subscription,
 };
 use crate::event::topics::{TopicPattern, parse_patterns};
+use crate::store::conventions::subscription::{
+    CHANGE, FORMER_NAME, is_switching_back, not_switching_back_condition, started_at,
+};
 use crate::store::run::Store;
 use crate::store::sql::{Fragment, statement, table_sql};
 use crate::store::table::TableNames;
-
-/// The `start_position` of a started subscription whose events are being returned to the outbox.
-pub(super) const SWITCHING_BACK: &str = "hare:switching-back";
-
-/// The `start_mode` of the two kinds of [records](super::records).
-pub(super) const CHANGE: &str = "change";
-pub(super) const FORMER_NAME: &str = "former_name";
 
 /// The columns that an `INSERT` sets.
 pub(super) const COLUMNS: &str =
@@ -125,14 +121,15 @@ pub(in crate::store) fn claim_columns(
     table_sql!(
         names,
         "(SELECT COUNT(*) FROM {subscription_table} AS s\
-         \n    WHERE s.id = {id} AND s.name = {name} AND COALESCE(s.start_position, '') <> {switching_back}) AS hare_is_current,\
-         \n  (SELECT COALESCE(CASE WHEN s.start_mode = 'retained' THEN s.lease_until END, s.created_at)\
+         \n    WHERE s.id = {id} AND s.name = {name} AND {is_not_switching_back}) AS hare_is_current,\
+         \n  (SELECT {started_at}\
          \n    FROM {subscription_table} AS s WHERE s.id = {id}) AS hare_started_at,\
          \n  CASE WHEN x.next_attempt_at BETWEEN x.published_at AND {now} THEN x.next_attempt_at\
          \n    ELSE x.published_at END AS hare_queued_at",
         id = subscription.id,
         name = &*subscription.name,
-        switching_back = SWITCHING_BACK,
+        is_not_switching_back = not_switching_back_condition(),
+        started_at = started_at(),
     )
 }
 
@@ -189,7 +186,7 @@ fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
         topics: decode_topics(row)?.ok_or_else(|| invalid("topics"))?,
         start: start.ok_or_else(|| invalid("start_mode"))?,
         is_started: row.try_get("", "is_started")?,
-        is_switching_back: position.as_deref() == Some(SWITCHING_BACK),
+        is_switching_back: is_switching_back(position.as_deref()),
         revision: row.try_get("", "revision")?,
         created_at: row.try_get("", "created_at")?,
         name: name.into(),

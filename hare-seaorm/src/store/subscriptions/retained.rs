@@ -9,17 +9,17 @@ use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
-use super::dispatch::DISPATCHED_MARKER;
 use super::rows::{
     Candidate, Purpose, batch_size, candidate_columns, insert_statement, lock_events,
     with_idle_timeout,
 };
 use crate::error::Error;
-use crate::event::is_erased;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicPattern;
 use crate::json::JsonText;
 use crate::store::clock::time_value;
+use crate::store::conventions::erased::{is_erased, may_be_erased};
+use crate::store::conventions::{dispatched, expired};
 use crate::store::run::{Store, with_label};
 use crate::store::sql::{Fragment, inline_number, sql, statement, unindexed};
 use crate::store::table::TableNames;
@@ -65,8 +65,7 @@ impl Store {
         let selection = Selection {
             subscription_id: subscription.id,
             topics: &subscription.topics,
-            // This leaves out the events that a cleanup has marked as expired.
-            condition: Fragment::text("(o.published_at IS NULL OR NOT o.releases_key)"),
+            condition: expired::is_unpublished_or_unexpired(),
             after: position.and_then(|position| position.parse().ok()),
         };
         self.copy(selection, Some(token), idle_timeout).await
@@ -217,9 +216,9 @@ fn decode(row: &QueryResult) -> Result<(Candidate, bool), DbErr> {
 
 fn is_dispatched_since(names: &TableNames, since: DateTimeUtc) -> Fragment {
     sql!(
-        "o.published_at IS NOT NULL AND o.published_at >= {since} AND o.leased_by = {marker}",
+        "o.published_at IS NOT NULL AND o.published_at >= {since} AND {is_dispatched}",
         since = time_value(names.backend, Some(since)),
-        marker = DISPATCHED_MARKER,
+        is_dispatched = dispatched::condition(),
     )
 }
 
@@ -239,15 +238,6 @@ fn retained_statement(
     last: i64,
     condition: &Fragment,
 ) -> Statement {
-    let payload_text = match names.backend {
-        DbBackend::Postgres => "CAST(o.payload AS text)",
-        _ => "o.payload",
-    };
-    let may_be_erased = sql!(
-        "SUBSTR({payload_text}, 1, 11) IN ({prefixes})",
-        payload_text = Fragment::text(payload_text),
-        prefixes = Fragment::list([r#"{"changed":"#, r#"{"data":{"c"#]),
-    );
     statement!(
         names,
         "SELECT {columns},\
@@ -256,7 +246,7 @@ fn retained_statement(
          \nFROM {outbox_table} AS o{by_primary} WHERE o.sequence > {after} AND o.sequence <= {last} AND {condition}\
          \nORDER BY o.sequence LIMIT {limit}",
         columns = candidate_columns(names.backend),
-        may_be_erased,
+        may_be_erased = may_be_erased(names.backend),
         after,
         last,
         condition = unindexed(names.backend, condition),

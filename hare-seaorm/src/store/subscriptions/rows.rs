@@ -7,11 +7,11 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, QueryResult, S
 use uuid::Uuid;
 
 use super::registry::revision_query;
-use crate::event::subscription::{BACKFILL_HEADER, backfill_recipient};
+use crate::store::conventions::backfill::{BACKFILL_HEADER, backfill_recipient};
+use crate::store::conventions::last_error::postponed_condition;
 use crate::store::run::{all, model, sequence, with_label};
 use crate::store::sql::{Fragment, in_sequences, max_list_len, sql, statement, table_sql};
 use crate::store::table::TableNames;
-use crate::store::waiting::has_been_postponed;
 
 /// The maximum number of events in one transaction.
 const MAX_EVENTS: usize = 1_000;
@@ -240,7 +240,7 @@ pub(super) fn insert(names: &TableNames, rows: &[DeliveryKey], purpose: Purpose)
         (DbBackend::Sqlite, Purpose::Dispatch) => " AND +o.published_at IS NULL",
         _ => "",
     };
-    let postponed = has_been_postponed("o.");
+    let postponed = postponed_condition("o.");
     let values = COPIED_COLUMNS.map(|(_, value)| table_sql!(names, value, postponed));
     table_sql!(
         names,

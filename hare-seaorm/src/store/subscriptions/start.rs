@@ -10,14 +10,12 @@ use uuid::Uuid;
 
 use super::registry::new_revision;
 use crate::error::Error;
+use crate::store::conventions::subscription::{FAILED_TOKEN, started_at_assignment};
 use crate::store::run::Store;
-use crate::store::sql::statement;
+use crate::store::sql::{statement, table_sql};
 use crate::store::table::TableNames;
 
 const DURING: &str = "starting a subscription";
-
-/// The `lease_token` between a failed attempt and the next one. No relay uses it as its token.
-pub(super) const FAILED_TOKEN: Uuid = Uuid::nil();
 
 impl Store {
     /// Takes the lease on the start of the subscription `id`. Returns false if another relay holds
@@ -116,15 +114,16 @@ fn fail_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
     )
 }
 
-/// Builds the `UPDATE` that ends the start. `lease_until` keeps the time at which it ended.
+/// Builds the `UPDATE` that ends the start.
 fn finish_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
     statement!(
         names,
         "UPDATE {subscription_table} SET is_started = {yes}, revision = {revision},\
-         \n  start_position = NULL, lease_token = NULL, lease_until = {now}\
+         \n  start_position = NULL, lease_token = NULL, {set_started_at}\
          \nWHERE id = {id} AND lease_token = {token}",
         yes = true,
         revision = new_revision(),
+        set_started_at = started_at_assignment(&table_sql!(names, "{now}")),
         id,
         token,
     )

@@ -12,10 +12,11 @@ use sea_orm::{DbBackend, Statement};
 
 use super::discard::InFlight;
 use super::records::{change_statement, conflict, next_change};
-use super::registry::{SWITCHING_BACK, new_revision, revision_query};
+use super::registry::{new_revision, revision_query};
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionSet;
 use crate::event::topics::TopicFilter;
+use crate::store::conventions::subscription::SWITCHING_BACK;
 use crate::store::run::Store;
 use crate::store::sql::{Fragment, in_sequences, statement, table_sql, unindexed};
 use crate::store::table::TableNames;

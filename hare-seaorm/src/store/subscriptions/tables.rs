@@ -8,8 +8,8 @@
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
-use super::dispatch::DISPATCHED_MARKER;
 use crate::error::{ConfigError, Error, is_denied, is_unknown_table};
+use crate::store::conventions::dispatched;
 use crate::store::run::{Store, with_label};
 use crate::store::sql::{Fragment, sql, statement, table_sql};
 use crate::store::table::{SUBSCRIPTION_TABLE, TableNames};
@@ -106,12 +106,12 @@ pub(in crate::store) fn may_have_subscriptions(names: &TableNames) -> Fragment {
 
 /// Returns the condition that the most recently published event was dispatched.
 pub(super) fn is_dispatching(names: &TableNames) -> Fragment {
-    table_sql!(
+    let leased_by = table_sql!(
         names,
         "(SELECT p.leased_by FROM {outbox_table} AS p{no_primary} WHERE p.published_at IS NOT NULL\
-         \n    ORDER BY p.published_at DESC LIMIT 1) = {marker}",
-        marker = DISPATCHED_MARKER,
-    )
+         \n    ORDER BY p.published_at DESC LIMIT 1)",
+    );
+    dispatched::condition_on(&leased_by)
 }
 
 /// Returns whether the condition `evidence` holds, and the role may not read `hare_subscription`.

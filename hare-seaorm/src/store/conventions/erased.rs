@@ -12,13 +12,21 @@
 
 use std::collections::BTreeMap;
 
+use sea_orm::DbBackend;
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
 use crate::json::JsonText;
+use crate::store::sql::{Fragment, inline_number, sql};
 
 /// The envelope keys that remain after erasure, in sorted order.
 const KEPT_KEYS: [&str; 5] = ["changed", "model", "occurred_at", "operation", "pk"];
+
+/// The start of an erased envelope.
+const ENVELOPE_START: &str = r#"{"changed":"#;
+
+/// The start of a CloudEvent that contains an erased envelope.
+const CLOUD_EVENT_START: &str = r#"{"data":{"changed":"#;
 
 /// The operation names of an envelope, in every `operation_format`.
 const OPERATIONS: [&str; 7] = [
@@ -34,6 +42,21 @@ pub(crate) fn is_erased(id: Uuid, payload: &JsonText, headers: &JsonText) -> boo
     looks_erased(payload.as_str()) && marked_id(headers) != Some(id)
 }
 
+/// Returns a condition on the event `o` that holds for every erased event, and for few others.
+pub(crate) fn may_be_erased(backend: DbBackend) -> Fragment {
+    let payload_text = match backend {
+        DbBackend::Postgres => "CAST(o.payload AS text)",
+        _ => "o.payload",
+    };
+    let length = ENVELOPE_START.len();
+    sql!(
+        "SUBSTR({payload_text}, 1, {length}) IN ({prefixes})",
+        payload_text = Fragment::text(payload_text),
+        length = inline_number(length),
+        prefixes = Fragment::list([ENVELOPE_START, &CLOUD_EVENT_START[..length]]),
+    )
+}
+
 fn marked_id(headers: &JsonText) -> Option<Uuid> {
     let headers: BTreeMap<String, Box<RawValue>> = headers.parse().ok()?;
     serde_json::from_str(headers.get(NOT_ERASED_HEADER)?.get()).ok()
@@ -44,7 +67,7 @@ fn marked_id(headers: &JsonText) -> Option<Uuid> {
 /// Erasing sorts the keys, so an erased envelope starts with `changed`, and its CloudEvent with
 /// `data`. A payload that starts differently is rejected without being parsed.
 pub(crate) fn looks_erased(text: &str) -> bool {
-    if !text.starts_with(r#"{"data":{"changed":"#) {
+    if !text.starts_with(CLOUD_EVENT_START) {
         return is_erased_envelope(text);
     }
     parse_sorted_object(text).is_some_and(|event| {
@@ -55,7 +78,7 @@ pub(crate) fn looks_erased(text: &str) -> bool {
 /// Returns true if `text` is a compact object with exactly the [`KEPT_KEYS`], in that order, and
 /// its values have the types that an envelope uses.
 fn is_erased_envelope(text: &str) -> bool {
-    if !text.starts_with(r#"{"changed":"#) {
+    if !text.starts_with(ENVELOPE_START) {
         return false;
     }
     parse_sorted_object(text).is_some_and(|envelope| {

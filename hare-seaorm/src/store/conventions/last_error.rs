@@ -6,12 +6,19 @@
 //!
 //! An outage has a prefix too. It changes only `last_error`, so that other processes can report it.
 
+use crate::store::sql::{Fragment, sql};
+
 /// The start of the `last_error` of a deferred event. It contains no `LIKE` wildcard and no quote.
-pub(crate) const DEFERRAL_PREFIX: &str = "deferred: ";
+const DEFERRAL_PREFIX: &str = "deferred: ";
 
 /// Precedes the error of a send that found the receiver unavailable and counted no attempt. It can
 /// follow [`DEFERRAL_PREFIX`], and contains no `LIKE` wildcard and no quote.
-pub(crate) const OUTAGE_PREFIX: &str = "receiver unavailable: ";
+const OUTAGE_PREFIX: &str = "receiver unavailable: ";
+
+/// Returns the `last_error` of an event that is deferred for `reason`.
+pub(crate) fn deferral_text(reason: &str) -> String {
+    format!("{DEFERRAL_PREFIX}{reason}")
+}
 
 /// Returns the `last_error` that replaces `previous` after an outage. A deferred event stays marked
 /// as deferred, because its `next_attempt_at` is still that of the deferral.
@@ -31,6 +38,17 @@ pub(crate) fn outage_error(last_error: &str) -> Option<&str> {
     text.unwrap_or(last_error).strip_prefix(OUTAGE_PREFIX)
 }
 
+/// Returns whether `last_error` was written by a send that found the receiver unavailable.
+#[cfg(feature = "dashboard")]
+pub(crate) fn is_outage(last_error: Option<&str>) -> bool {
+    last_error.and_then(outage_error).is_some()
+}
+
+/// Returns whether `last_error` records an outage of an event that was not deferred.
+pub(crate) fn is_outage_without_deferral(last_error: &str) -> bool {
+    last_error.starts_with(OUTAGE_PREFIX)
+}
+
 /// Returns whether `last_error` was written by a deferral.
 pub(crate) fn is_deferral(last_error: Option<&str>) -> bool {
     last_error.is_some_and(|error| error.starts_with(DEFERRAL_PREFIX))
@@ -39,4 +57,27 @@ pub(crate) fn is_deferral(last_error: Option<&str>) -> bool {
 /// Returns whether an event has had a failed attempt or a deferral.
 pub(crate) fn has_been_postponed(attempts: i32, last_error: Option<&str>) -> bool {
     attempts > 0 || is_deferral(last_error)
+}
+
+/// Returns the condition that a row has had a failed attempt or a deferral. A dead letter that an
+/// operator has retried counts as new. `prefix` is a table alias with a dot, or empty.
+///
+/// The condition can be null, so it must not be negated.
+pub(crate) fn postponed_condition(prefix: &str) -> Fragment {
+    sql!(
+        "({of}attempts > 0 OR {of}last_error LIKE '{deferral}%')",
+        of = Fragment::text(prefix),
+        deferral = Fragment::text(DEFERRAL_PREFIX),
+    )
+}
+
+/// Returns the condition that the last send of the row `o` found its receiver unavailable and
+/// counted no attempt. The condition can be null, so it must not be negated.
+#[cfg(feature = "dashboard")]
+pub(crate) fn outage_condition() -> Fragment {
+    sql!(
+        "(o.last_error LIKE '{outage}%' OR o.last_error LIKE '{deferral}{outage}%')",
+        outage = Fragment::text(OUTAGE_PREFIX),
+        deferral = Fragment::text(DEFERRAL_PREFIX),
+    )
 }

@@ -1,0 +1,40 @@
+//! The `leased_by` that marks a published event as dispatched to subscriptions.
+//!
+//! A direct relay clears the column when it publishes an event. A published event without the
+//! marker has therefore been delivered by such a relay.
+
+use crate::store::sql::{Fragment, sql};
+
+/// The `leased_by` of a dispatched event.
+pub(crate) const MARKER: &str = "hare:dispatched";
+
+/// Returns whether an outbox row with this `leased_by` has been dispatched.
+#[cfg(feature = "dashboard")]
+pub(crate) fn is_dispatched(leased_by: Option<&str>) -> bool {
+    leased_by == Some(MARKER)
+}
+
+/// Returns the condition that the event `o` has been dispatched. The condition can be null, so use
+/// [`negated_condition`] instead of negating it.
+pub(crate) fn condition() -> Fragment {
+    condition_on(&Fragment::text("o.leased_by"))
+}
+
+/// Like [`condition`], for an expression that yields an event's `leased_by`.
+pub(crate) fn condition_on(leased_by: &Fragment) -> Fragment {
+    sql!("{leased_by} = {marker}", leased_by, marker = MARKER)
+}
+
+/// Returns the condition that the event `o` has not been dispatched.
+pub(crate) fn negated_condition() -> Fragment {
+    sql!("COALESCE(o.leased_by, '') <> {marker}", marker = MARKER)
+}
+
+/// Returns the condition that a row was published by a delivery, and not by a dispatch. `prefix` is
+/// a table alias with a dot, or empty.
+pub(crate) fn delivered_condition(prefix: &str) -> Fragment {
+    sql!(
+        "{of}published_at IS NOT NULL AND {of}leased_by IS NULL",
+        of = Fragment::text(prefix)
+    )
+}
