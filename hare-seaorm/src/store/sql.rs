@@ -4,6 +4,13 @@
 //! `MATERIALIZED`, `FORCE INDEX`), so the statements are written as text. Values are never
 //! interpolated. A [`Fragment`] keeps them separate from the text, and placeholders are numbered
 //! when the fragment becomes a statement.
+//!
+//! Invariant: a template with an unknown or unclosed placeholder never becomes a statement. Without
+//! its `{scope}`, for example, a statement would be valid and apply to all subscriptions. A literal
+//! template is checked at compile time, and any other panics in every build profile.
+//!
+//! Templates are `&'static str` and parts are never scanned, so a brace in a user's table name is
+//! not a placeholder.
 
 use sea_orm::{DbBackend, Statement, Value};
 
@@ -12,16 +19,21 @@ use sea_orm::{DbBackend, Statement, Value};
 macro_rules! sql {
     (@part $name:ident) => { &$name };
     (@part $name:ident $part:expr) => { &$part };
-    (@with $common:expr, $template:expr $(, $name:ident $(= $part:expr)?)* $(,)?) => {
+    (@with $known:expr, $common:expr, $template:literal $(, $name:ident $(= $part:expr)?)* $(,)?) => {{
+        const _: () = $crate::store::sql::check_template($template, &[$(stringify!($name)),*], $known);
+        $crate::store::sql::sql!(@fill $common, $template $(, $name $(= $part)?)*)
+    }};
+    (@with $known:expr, $($arguments:tt)*) => { $crate::store::sql::sql!(@fill $($arguments)*) };
+    (@fill $common:expr, $template:expr $(, $name:ident $(= $part:expr)?)* $(,)?) => {
         $crate::store::sql::Fragment::fill($template, &[$((stringify!($name), $crate::store::sql::sql!(@part $name $($part)?))),*], $common)
     };
-    ($($arguments:tt)*) => { $crate::store::sql::sql!(@with &|_| None, $($arguments)*) };
+    ($($arguments:tt)*) => { $crate::store::sql::sql!(@with &[], &|_| None, $($arguments)*) };
 }
 
 /// Like `sql!`, but the template may also use the [common parts](super::table::TableNames::common)
 /// of the table `$names`, such as `{table}` and `{now}`.
 macro_rules! table_sql {
-    ($names:expr, $($arguments:tt)*) => { $crate::store::sql::sql!(@with &|name| $names.common(name), $($arguments)*) };
+    ($names:expr, $($arguments:tt)*) => { $crate::store::sql::sql!(@with $crate::store::sql::COMMON_PARTS, &|name| $names.common(name), $($arguments)*) };
 }
 
 /// Like `table_sql!`, but returns a [`Statement`] for the table's backend.
@@ -30,6 +42,72 @@ macro_rules! statement {
 }
 
 pub(super) use {sql, statement, table_sql};
+
+/// The names of the [common parts](super::table::TableNames::common).
+pub(super) const COMMON_PARTS: &[&str] = &[
+    "all_columns",
+    "by_key_is_safe",
+    "by_lane",
+    "by_primary",
+    "changes_key",
+    "d_scope",
+    "delivery_table",
+    "e_holds_key",
+    "e_scope",
+    "event_join",
+    "f_scope",
+    "i_scope",
+    "in_lane",
+    "in_queue_order",
+    "lane_order",
+    "names_key",
+    "no_primary",
+    "now",
+    "o_scope",
+    "outbox_key",
+    "outbox_table",
+    "p_scope",
+    "parked",
+    "quoted_name",
+    "schema_name",
+    "scope",
+    "subscription_table",
+    "table",
+    "table_name",
+    "without_flush",
+    "without_scan",
+];
+
+/// Panics unless every placeholder of `template` is closed, and is named in `parts` or `common`.
+pub(super) const fn check_template(template: &str, parts: &[&str], common: &[&str]) {
+    let mut rest = template.as_bytes();
+    while let [byte, following @ ..] = rest {
+        assert!(
+            *byte != b'{'
+                || starts_with_name(following, parts)
+                || starts_with_name(following, common),
+            "the SQL template has an unknown or unclosed placeholder"
+        );
+        rest = following;
+    }
+}
+
+/// Returns whether `text` starts with one of `names` and a closing brace.
+const fn starts_with_name(text: &[u8], mut names: &[&str]) -> bool {
+    while let [name, other_names @ ..] = names {
+        let mut rest = (name.as_bytes(), text);
+        while let ([expected, name @ ..], [found, text @ ..]) = rest
+            && *expected == *found
+        {
+            rest = (name, text);
+        }
+        if matches!(rest, ([], [b'}', ..])) {
+            return true;
+        }
+        names = other_names;
+    }
+    false
+}
 
 /// A replacement for a `{name}` in a template. Only a [`Fragment`] is inserted as SQL text.
 /// Everything else, including strings, is bound as a value.
@@ -110,24 +188,29 @@ impl Fragment {
     /// Replaces each `{name}` in `template` with the part of that name. Names that are not in
     /// `parts` are looked up with `common`.
     ///
-    /// The template is not escaped, so it must be SQL written in this crate. An unknown name panics
-    /// in debug builds, and is replaced with nothing in release builds.
+    /// The template is not escaped, so it must be SQL written in this crate.
+    ///
+    /// # Panics
+    /// Panics if a placeholder is unknown or unclosed.
+    #[track_caller]
     pub(crate) fn fill(
-        template: &str,
+        template: &'static str,
         parts: &[(&str, &dyn Part)],
         common: &dyn Fn(&str) -> Option<Self>,
     ) -> Self {
         let mut output = Self::default();
         let mut rest = template;
         while let Some((before, after)) = rest.split_once('{') {
-            let (name, following) = after.split_once('}').unwrap_or((after, ""));
+            let Some((name, following)) = after.split_once('}') else {
+                panic!("the SQL template has an unclosed placeholder: {template}");
+            };
             output.text.push_str(before);
             if let Some((_, part)) = parts.iter().find(|(part_name, _)| *part_name == name) {
                 part.append_to(&mut output);
+            } else if let Some(part) = common(name) {
+                part.append_to(&mut output);
             } else {
-                let part = common(name);
-                debug_assert!(part.is_some(), "the SQL template has no value for `{name}`");
-                part.unwrap_or_default().append_to(&mut output);
+                panic!("the SQL template has no value for `{name}`: {template}");
             }
             rest = following;
         }
@@ -325,6 +408,33 @@ mod tests {
             fragment.into_statement(DbBackend::Sqlite).sql,
             "a = ? AND b IN (?, ?, ?, ?)"
         );
+    }
+
+    #[test]
+    #[should_panic(expected = "no value for `scoep`")]
+    fn an_unknown_placeholder_panics() {
+        let template = "DELETE FROM t WHERE {scoep}TRUE";
+        sql!(template, scope = Fragment::default());
+    }
+
+    #[test]
+    #[should_panic(expected = "unclosed placeholder")]
+    fn an_unclosed_placeholder_panics() {
+        let template = "DELETE FROM t WHERE id = {id";
+        sql!(template, id = 1);
+    }
+
+    #[test]
+    fn the_compile_time_check_accepts_only_exact_names() {
+        let is_accepted = |template: &str| {
+            std::panic::catch_unwind(|| check_template(template, &["id", "ids"], &["now"])).is_ok()
+        };
+        for template in ["", "TRUE", "{ids}{id} < {now}"] {
+            assert!(is_accepted(template), "{template}");
+        }
+        for template in ["{", "{}", "{i}", "{idx}", "{id", "{id {now}", "{id}{x}"] {
+            assert!(!is_accepted(template), "{template}");
+        }
     }
 
     #[test]

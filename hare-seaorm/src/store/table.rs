@@ -22,7 +22,7 @@ use sea_orm::{ColumnTrait, DbBackend, IdenStatic, Iterable};
 use super::clock::{Clock, interval_value};
 use super::conventions::parked;
 use super::conventions::subscription::{CHANGES_SUFFIX, NAMES_SUFFIX};
-use super::sql::{Fragment, and_without_scan, number, sql};
+use super::sql::{COMMON_PARTS, Fragment, and_without_scan, number, sql};
 use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
 
@@ -108,7 +108,8 @@ impl TableNames {
     /// backend has no *common part* of that name.
     ///
     /// Every `table_sql!` and `statement!` template can use these parts without passing them as
-    /// arguments. Some parts expect the table to have the alias `o` or `e`.
+    /// arguments. Some parts expect the table to have the alias `o` or `e`. A new part must also be
+    /// listed in [`COMMON_PARTS`].
     pub(super) fn common(&self, name: &str) -> Option<Fragment> {
         Some(match (name, self.backend) {
             ("table", _) if self.subscription.is_some() => self.sibling(DELIVERY_TABLE),
@@ -121,7 +122,9 @@ impl TableNames {
             ("names_key", _) => self.outbox_key(NAMES_SUFFIX),
             // A condition that ends with `AND`, to put directly after `WHERE`.
             ("scope", _) => self.scope(""),
-            (name, _) if name.ends_with("_scope") => self.scope(&name.replace("_scope", ".")),
+            (name, _) if name.ends_with("_scope") && COMMON_PARTS.contains(&name) => {
+                self.scope(&name.replace("_scope", "."))
+            }
             ("event_join", _) => self.event_join(),
             ("all_columns", _) => self.columns(Some("o")),
             ("now", backend) => self.clock.now_plus(backend, None),
@@ -400,6 +403,7 @@ pub(crate) mod tests {
 
     use super::*;
     use crate::outbox;
+    use crate::store::sql::{statement, table_sql};
 
     #[test]
     fn names_are_quoted_for_the_backend() {
@@ -409,6 +413,28 @@ pub(crate) mod tests {
         assert_eq!(names.table, "`hare_outbox`");
         let names = names.in_table(("b`illing", "outbox").into_table_ref());
         assert_eq!(names.table, "`b``illing`.`outbox`");
+    }
+
+    #[test]
+    fn every_listed_common_part_exists() {
+        // Only MySQL has all of them.
+        let names = TableNames::of::<outbox::Entity>(DbBackend::MySql);
+        for name in COMMON_PARTS {
+            assert!(names.common(name).is_some(), "{name}");
+        }
+        assert_eq!(names.common("oo_scope"), None);
+    }
+
+    #[test]
+    fn braces_in_names_are_not_placeholders() {
+        let names = TableNames::of::<outbox::Entity>(DbBackend::Postgres)
+            .in_table(("{now}", "out{box").into_table_ref());
+        let tables = table_sql!(names, "{table}, {delivery_table}");
+        let column = names.column("{x}");
+        assert_eq!(
+            statement!(names, "SELECT {column} FROM {tables}", column, tables).sql,
+            r#"SELECT "{x}" FROM "{now}"."out{box", "{now}"."hare_delivery""#
+        );
     }
 
     /// Returns the SQL of `statements` for the built-in outbox, separated by blank lines.

@@ -280,7 +280,7 @@ fn write_statements(
 /// there is no such event, it returns one row with only the revision.
 fn front_statement(names: &TableNames) -> Statement {
     let limit = inline_number(batch_size(names));
-    let range = |source: &str, order: Fragment| {
+    let range = |source: &'static str, order: Fragment| {
         table_sql!(
             names,
             "SELECT * FROM (SELECT {columns}\n    FROM {source}\n    ORDER BY {order} LIMIT {limit}) AS w",

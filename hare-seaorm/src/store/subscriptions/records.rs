@@ -164,7 +164,7 @@ fn upsert_statement(names: &TableNames, values: &Fragment) -> Statement {
 }
 
 /// Builds the `DELETE` of a record. `key` is the template of its `outbox`.
-fn forget_statement(names: &TableNames, key: &str, name: &str) -> Statement {
+fn forget_statement(names: &TableNames, key: &'static str, name: &str) -> Statement {
     statement!(
         names,
         "DELETE FROM {subscription_table} WHERE outbox = {key} AND name = {name}",
