@@ -9,18 +9,34 @@
 pub(super) struct Html(String);
 
 /// Builds [`Html`] by replacing each `{}` of a template with an escaped value:
-/// `html!("<td>{}</td>", topic)`.
+/// `html!("<td>{}</td>", topic)`. A wrong number of values is a compile error.
 macro_rules! html {
-    ($template:literal $(, $value:expr)* $(,)?) => {
+    ($template:literal $(, $value:expr)* $(,)?) => {{
+        const _: () = $crate::dashboard::html::check_template($template, &[$(stringify!($value)),*]);
         $crate::dashboard::html::Html::from_template($template, &[$(&$value),*])
-    };
+    }};
 }
 pub(super) use html;
+
+/// Panics unless `template` has one `{}` for each of `values`.
+pub(super) const fn check_template(template: &str, values: &[&str]) {
+    let mut placeholders = 0;
+    let mut rest = template.as_bytes();
+    while let [_, following @ ..] = rest {
+        if matches!(rest, [b'{', b'}', ..]) {
+            placeholders += 1;
+        }
+        rest = following;
+    }
+    assert!(
+        placeholders == values.len(),
+        "the HTML template needs one value per placeholder"
+    );
+}
 
 impl Html {
     /// Replaces each `{}` in `template` with the next of `values`. Call it through `html!`.
     pub(super) fn from_template(template: &'static str, values: &[&dyn Render]) -> Self {
-        debug_assert_eq!(template.matches("{}").count(), values.len(), "{template}");
         let mut out = String::with_capacity(template.len() + 16 * values.len());
         for (index, markup) in template.split("{}").enumerate() {
             out.push_str(markup);
@@ -129,6 +145,12 @@ mod tests {
             row.into_string(),
             "<tr><td title=\"&quot;&gt;&lt;script&gt;alert(&#39;1&#39;)&lt;/script&gt;&amp;amp;\">7</td></tr>"
         );
+    }
+
+    #[test]
+    #[should_panic(expected = "one value per placeholder")]
+    fn a_missing_value_is_rejected() {
+        super::check_template("<td>{}{}</td>", &["topic"]);
     }
 
     #[test]

@@ -37,9 +37,25 @@ pub(super) fn split_failures<T>(
 
 /// Sorts results into the order of their events and removes the indexes.
 ///
-/// Each index of the batch must occur exactly once. Otherwise an event gets the result of another.
+/// # Panics
+/// Panics if an index is repeated or skipped, because an event would get the result of another. The
+/// [guard](super::guard) then fails the whole batch.
 pub(super) fn in_order(mut results: Indexed<DeliveryResult>) -> Vec<DeliveryResult> {
     results.sort_unstable_by_key(|(index, _)| *index);
-    debug_assert!(results.iter().map(|(index, _)| *index).eq(0..results.len()));
+    assert!(
+        results.iter().map(|(index, _)| *index).eq(0..results.len()),
+        "the batch does not have one result per event"
+    );
     results.into_iter().map(|(_, result)| result).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "one result per event")]
+    fn a_repeated_index_panics() {
+        in_order([0, 0].map(|index| (index, Ok(Receipt::default()))).into());
+    }
 }
