@@ -47,6 +47,8 @@ mod function;
 mod script;
 pub(super) mod session;
 mod setup;
+#[cfg(test)]
+mod statement_text;
 pub(crate) mod status;
 
 pub use self::session::{ORIGIN_HEADER, disable_for};
