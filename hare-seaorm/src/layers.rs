@@ -231,7 +231,7 @@ fn the_other_crates_and_the_programs_have_no_import_cycles() {
     for example in fs::read_dir(workspace().join("examples")).unwrap() {
         let example = example.unwrap().path();
         // Its two entities declare a SeaORM relation in both directions.
-        if !example.ends_with("quickstart") {
+        if example.is_dir() && !example.ends_with("quickstart") {
             roots.push(example.join("src/main.rs"));
         }
     }
