@@ -277,7 +277,7 @@ def main():
             "--features", "cli,codegen,runtime-tokio,sqlx-postgres")  # fmt: skip
     os.environ["PATH"] = f"{tools / 'bin'}:{os.environ['PATH']}"
     run("psql", "-qc", f"CREATE DATABASE {NAME}", POSTGRES)
-    mariadb(f"CREATE DATABASE {NAME}")
+    mariadb(f"CREATE DATABASE {NAME} CHARACTER SET utf8mb4")
     try:
         table = "CREATE TABLE product (id serial PRIMARY KEY, name text NOT NULL)"
         run("psql", "-qc", table, postgres)
