@@ -9,7 +9,7 @@ use sea_orm_migration::{MigratorTrait, SchemaManager};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
-use crate::{shipping, tables};
+use crate::{fines, shipping, tables};
 
 /// Returns the path of a program in Cargo's output directory.
 pub(crate) fn program(name: &str) -> PathBuf {
@@ -78,7 +78,9 @@ impl Baseline {
         let session = t.another_pool(1).await;
         session.execute_unprepared(&dump).await.unwrap();
         session.close().await.unwrap();
-        if self.has_subscriptions() {
+        if Self::since("e72e732").contains(&self) {
+            fines::Migrator::up(&t.db, None).await.unwrap();
+        } else if self.has_subscriptions() {
             shipping::Migrator::up(&t.db, None).await.unwrap();
         } else {
             tables::Migrator::up(&t.db, None).await.unwrap();
@@ -135,6 +137,15 @@ pub(crate) struct DumpsSinceE9e1b68;
 impl DumpsSinceE9e1b68 {
     pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
         restore(Baseline::since("e9e1b68"), backend).await
+    }
+}
+
+/// Like [`EveryDump`], for the baselines that have renames, expired events and capture triggers.
+pub(crate) struct DumpsSinceE72e732;
+
+impl DumpsSinceE72e732 {
+    pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
+        restore(Baseline::since("e72e732"), backend).await
     }
 }
 

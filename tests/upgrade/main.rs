@@ -5,6 +5,12 @@
 mod baseline;
 mod beside;
 mod dashboard;
+#[path = "../released/src/fines.rs"]
+#[expect(
+    elided_lifetimes_in_paths,
+    reason = "migrations are written as SeaORM's examples do"
+)]
+mod fines;
 mod formats;
 mod names;
 mod operations;
@@ -17,7 +23,9 @@ mod rate_limits;
 )]
 mod shipping;
 mod stored;
+mod stored_life_cycle;
 mod stored_subscriptions;
+mod stored_triggers;
 mod subscriptions;
 /// The application's entities and migrations, which an upgrade does not change.
 #[path = "../released/src/tables.rs"]

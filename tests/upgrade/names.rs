@@ -8,7 +8,9 @@ use hare_seaorm_tests::{TestDb, on_backends, within};
 use serde_json::Value as Json;
 use tokio::process::Command;
 
-use crate::baseline::{Baseline, DumpsSince31edf3e, DumpsSinceE9e1b68, EveryDump, program};
+use crate::baseline::{
+    Baseline, DumpsSince31edf3e, DumpsSinceE9e1b68, DumpsSinceE72e732, EveryDump, program,
+};
 
 /// Maps each log event, metric or span in a page's tables to its level or kind and its fields.
 fn names(page: &str) -> BTreeMap<&str, BTreeSet<&str>> {
@@ -148,6 +150,13 @@ const COMMANDS_OF_E9E1B68: [(&str, &str); 4] = [
     ("dead retry --all --subscription courier", "retried"),
 ];
 
+/// The same for e72e732, on `fines_outbox`.
+const COMMANDS_OF_E72E732: [(&str, &str); 3] = [
+    ("subscriptions list", "former_names/0"),
+    ("subscriptions rename email post", "name renamed"),
+    ("subscriptions switch-back --yes", "returned"),
+];
+
 async fn assert_prints(t: &TestDb, words: &str, names: &str) {
     let run = Command::new(program("outbox-program"))
         .args(words.split(' '))
@@ -202,6 +211,15 @@ async fn subscriptions_are_printed_under_the_same_names(dumps: DumpsSinceE9e1b68
     for t in dumps {
         for (words, names) in COMMANDS_OF_E9E1B68 {
             assert_prints(&t, &format!("{words} --table shipping_outbox"), names).await;
+        }
+    }
+}
+
+#[on_backends(sqlite)]
+async fn renames_and_switches_are_printed_under_the_same_names(dumps: DumpsSinceE72e732) {
+    for t in dumps {
+        for (words, names) in COMMANDS_OF_E72E732 {
+            assert_prints(&t, &format!("{words} --table fines_outbox"), names).await;
         }
     }
 }

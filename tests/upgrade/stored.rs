@@ -183,12 +183,12 @@ async fn the_inbox_still_recognises_processed_events(dumps: EveryDump) {
 // Runs the program that filled the dumps, built with the current library.
 #[on_every_backend]
 async fn a_released_program_stores_the_same_events(dumps: EveryDump) {
+    let today = TestDb::empty(dumps[0].backend).await;
+    let run = Command::new(env!("CARGO_BIN_EXE_upgraded"))
+        .args(["fill", &today.url])
+        .status();
+    assert!(within(run).await.unwrap().success());
     for t in dumps {
-        let today = TestDb::empty(t.backend).await;
-        let run = Command::new(env!("CARGO_BIN_EXE_upgraded"))
-            .args(["fill", &today.url])
-            .status();
-        assert!(within(run).await.unwrap().success());
         assert_eq!(states(&today.outbox().await), states(&t.outbox().await));
     }
 }

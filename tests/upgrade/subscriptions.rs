@@ -5,6 +5,7 @@ use std::time::Duration;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Start, Subscription, outbox};
+use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_every_backend};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
@@ -163,23 +164,53 @@ async fn the_check_reports_a_released_relay_that_bypasses_subscriptions(t: TestD
     }
 }
 
+// `scripts/soak baselines` also runs this with e9e1b68, which does not know records.
 #[on_every_backend]
 async fn a_released_relay_dispatches_beside_new_ids_and_records(t: TestDb) {
-    add_table::<WithSubscriptions>(&t, "hare_subscription").await;
-    let admin = OutboxAdmin::new(t.db.clone());
-    for name in ["mail", "removed"] {
-        admin.create_subscription(name).await.unwrap();
-    }
-    admin.rename_subscription("mail", "email").await.unwrap();
-    admin.remove_subscription("removed").await.unwrap();
-    let baseline = *Baseline::all().last().unwrap();
-    let mut old_relay = baseline.start("subscribe", &t);
-    enqueue(&t, "both").await;
-    assert!(old_relay.line().await.starts_with("both "));
-    assert!(old_relay.end().await.is_empty());
+    for baseline in Baseline::programs_since("e9e1b68") {
+        let t = t.twin().await;
+        add_table::<WithSubscriptions>(&t, "hare_subscription").await;
+        let admin = OutboxAdmin::new(t.db.clone());
+        for name in ["mail", "removed"] {
+            admin.create_subscription(name).await.unwrap();
+        }
+        admin.rename_subscription("mail", "email").await.unwrap();
+        admin.remove_subscription("removed").await.unwrap();
+        let mut old_relay = baseline.start("subscribe", &t);
+        enqueue(&t, "both").await;
+        assert!(old_relay.line().await.starts_with("both "));
+        assert!(old_relay.end().await.is_empty());
 
-    let stored = admin.subscriptions().await.unwrap();
-    let backlogs = Vec::from_iter(stored.iter().map(|one| (&*one.name, one.pending)));
-    assert_eq!(backlogs, [("email", 1), ("search", 0)]);
-    assert_eq!(t.count("hare_delivery").await, 2);
+        let stored = admin.subscriptions().await.unwrap();
+        let backlogs = Vec::from_iter(stored.iter().map(|one| (&*one.name, one.pending)));
+        assert_eq!(backlogs, [("email", 1), ("search", 0)]);
+        assert_eq!(t.count("hare_delivery").await, 2);
+    }
+}
+
+// A relay that could not read the record would take the removal for a restore, and undo it.
+#[on_every_backend]
+async fn a_running_relay_respects_a_removal_by_a_released_process(t: TestDb) {
+    for baseline in Baseline::programs_since("e72e732") {
+        let t = t.twin().await;
+        let mail = MemoryDelivery::new();
+        let relay = subscribe(&t, &MemoryDelivery::new(), Start::Now)
+            .await
+            .subscribe(Subscription::new("mail", mail.clone()))
+            .poll_interval(Duration::from_millis(10));
+        relay.register_subscriptions().await.unwrap();
+        let running = relay.start().unwrap();
+        let deliver = async |topic| {
+            enqueue(&t, topic).await;
+            eventually(async || mail.take().iter().any(|event| event.topic == topic)).await;
+        };
+        deliver("before").await;
+        baseline.start("remove", &t).end().await;
+        deliver("after").await;
+        running.stop().await;
+
+        let stored = OutboxAdmin::new(t.db.clone()).subscriptions().await;
+        let names = Vec::from_iter(stored.unwrap().into_iter().map(|one| one.name));
+        assert_eq!(names, ["mail"], "{baseline:?}");
+    }
 }

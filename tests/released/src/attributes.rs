@@ -82,6 +82,16 @@ mod since_e9e1b68 {
     }
 }
 
+/// The derive that e72e732 added. Its new key, `triggers`, is in `fines.rs`.
+#[cfg(not(feature = "before-e72e732"))]
+#[derive(hare_seaorm::connection::ConnectionWrapper)]
+#[hare(crate = "hare_seaorm")]
+struct Tenant {
+    name: String,
+    #[hare(connection)]
+    db: sea_orm::DatabaseConnection,
+}
+
 fn length(text: &str) -> usize {
     text.len()
 }

@@ -34,6 +34,8 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
     crate::operations::fill(db).await?;
     #[cfg(not(feature = "before-e9e1b68"))]
     crate::subscriptions::fill(db).await?;
+    #[cfg(not(feature = "before-e72e732"))]
+    crate::life_cycle::fill(db).await?;
     leased(db).await
 }
 

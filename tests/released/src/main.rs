@@ -5,6 +5,7 @@
 //!   released write URL       alternates captured writes and custom events, until its input ends
 //!   released relay URL       prints each delivered event and each pause, until its input ends
 //!   released subscribe URL   the same, for the subscription `search`
+//!   released remove URL      removes the subscription `search`
 //!   released pause URL       pauses `mail.*`
 //!   released resume URL      resumes `mail.*`
 //!   released contract URL    prints the AsyncAPI document
@@ -26,6 +27,10 @@
 
 mod attributes;
 mod fill;
+#[cfg(not(feature = "before-e72e732"))]
+mod fines;
+#[cfg(not(feature = "before-e72e732"))]
+mod life_cycle;
 #[cfg(not(feature = "before-31edf3e"))]
 mod operations;
 #[cfg(not(feature = "before-e9e1b68"))]
@@ -129,6 +134,8 @@ async fn main() -> Outcome {
         "resume" => operations::resume(&db).await,
         #[cfg(not(feature = "before-31edf3e"))]
         "contract" => operations::contract(),
+        #[cfg(not(feature = "before-e72e732"))]
+        "remove" => life_cycle::remove(&db).await,
         other => Err(format!("released: unknown command `{other}`").into()),
     }
 }
