@@ -1,6 +1,13 @@
 //! Implements `ConnectionTrait` for the library's connection types, so that they capture sea-query
 //! statements regardless of which code built them.
+//!
+//! Raw SQL runs uncaptured. So do DDL and custom `StatementBuilder`s, even if they write rows. Any
+//! other statement goes to [`CapturingConnection::run`], and runs uncaptured if that returns
+//! [`Handled::Passthrough`].
 
+use std::pin::Pin;
+
+use futures_util::future::BoxFuture;
 use sea_orm::{
     ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult, Statement, StatementBuilder,
 };
@@ -12,31 +19,116 @@ use crate::capture::entry::unprepared::announce;
 use crate::capture::triggers::session::RawContext;
 use crate::connection::{CallbackConn, Connection, Transaction, downcast_statement};
 
-/// Runs a raw statement on `$inner`, with the context headers for any capture triggers.
-macro_rules! run_raw {
-    ($capturing:expr, $inner:expr, $method:ident($statement:ident)) => {{
-        let conn = $capturing.conn();
-        let Some(context) = RawContext::of(conn, &$statement.sql) else {
-            return $inner.$method($statement).await;
-        };
-        let result = context.around(conn, $statement, |conn, statement| {
-            Box::pin(async move { conn.$method(statement).await })
-        });
-        result.await
-    }};
+type DbFuture<'a, T> = BoxFuture<'a, Result<T, DbErr>>;
+
+/// Defines a function that runs a raw statement, with the context headers for any capture triggers.
+macro_rules! raw_function {
+    ($name:ident -> $output:ty) => {
+        fn $name(db: CapturingConnection<'_>, statement: Statement) -> DbFuture<'_, $output> {
+            Box::pin(async move {
+                let conn = db.conn();
+                let Some(context) = RawContext::of(conn, &statement.sql) else {
+                    return conn.$name(statement).await;
+                };
+                let result = context.around(conn, statement, |conn, statement| {
+                    Box::pin(async move { conn.$name(statement).await })
+                });
+                result.await
+            })
+        }
+    };
 }
 
-/// Implements `ConnectionTrait` for `$connection`.
+raw_function!(execute_raw -> ExecResult);
+raw_function!(query_one_raw -> Option<QueryResult>);
+raw_function!(query_all_raw -> Vec<QueryResult>);
+
+fn execute_unprepared<'a>(db: CapturingConnection<'a>, sql: &'a str) -> DbFuture<'a, ExecResult> {
+    Box::pin(async move {
+        let conn = db.conn();
+        announce(conn, sql).await;
+        let Some(context) = RawContext::of(conn, sql) else {
+            return conn.execute_unprepared(sql).await;
+        };
+        let result = context.around(conn, sql.to_owned(), |conn, sql| {
+            Box::pin(async move { conn.execute_unprepared(&sql).await })
+        });
+        result.await
+    })
+}
+
+fn execute<'a, S: StatementBuilder>(
+    db: CapturingConnection<'a>,
+    statement: &'a S,
+) -> DbFuture<'a, ExecResult> {
+    Box::pin(async move {
+        let Some(data) = downcast_statement(statement) else {
+            return execute_raw(db, db.conn().backend().build(statement)).await;
+        };
+        match db.run(data, ReturnKind::ExecResult).await? {
+            Handled::Captured(StatementOutput::Result(result)) => Ok(result),
+            _ => db.conn().execute(statement).await,
+        }
+    })
+}
+
+fn query_one<'a, S: StatementBuilder>(
+    db: CapturingConnection<'a>,
+    statement: &'a S,
+) -> DbFuture<'a, Option<QueryResult>> {
+    Box::pin(async move {
+        let Some(data) = downcast_statement(statement) else {
+            return query_one_raw(db, db.conn().backend().build(statement)).await;
+        };
+        match db.run(data, ReturnKind::Rows).await? {
+            Handled::Captured(StatementOutput::Rows(rows)) => Ok(rows.into_iter().next()),
+            _ => db.conn().query_one(statement).await,
+        }
+    })
+}
+
+fn query_all<'a, S: StatementBuilder>(
+    db: CapturingConnection<'a>,
+    statement: &'a S,
+) -> DbFuture<'a, Vec<QueryResult>> {
+    Box::pin(async move {
+        let Some(data) = downcast_statement(statement) else {
+            return query_all_raw(db, db.conn().backend().build(statement)).await;
+        };
+        match db.run(data, ReturnKind::Rows).await? {
+            Handled::Captured(StatementOutput::Rows(rows)) => Ok(rows),
+            _ => db.conn().query_all(statement).await,
+        }
+    })
+}
+
+/// Defines a method with the signature that `#[async_trait]` generates, which calls the function of
+/// the same name above.
 ///
-/// Raw SQL runs uncaptured on the connection that the method `$inner` returns. So do DDL and custom
-/// `StatementBuilder`s, even if they write rows.
-///
-/// Any other statement goes to [`CapturingConnection::run`], on the wrapper that the function
-/// `$capturing` creates from `self`. If `run` returns [`Handled::Passthrough`], the statement runs
-/// uncaptured.
+/// The method itself must not contain an `async` block. Under its lifetime bounds, the compiler
+/// [does not cache](https://github.com/rust-lang/rust/issues/87012) the proof that a future is
+/// `Send`, and would repeat it for every method of every type.
+macro_rules! forward {
+    ($capturing:expr, $name:ident $(<$life:lifetime $(, $builder:ident)?>)? ($input:ty) -> $output:ty) => {
+        fn $name<'life0, $($life,)? 'async_trait, $($($builder)?)?>(
+            &'life0 self,
+            statement: $input,
+        ) -> Pin<Box<dyn Future<Output = Result<$output, DbErr>> + Send + 'async_trait>>
+        where
+            $($($builder: 'async_trait + StatementBuilder,)?)?
+            Self: 'async_trait,
+            'life0: 'async_trait,
+            $($life: 'async_trait,)?
+        {
+            $name($capturing(self), statement)
+        }
+    };
+}
+
+/// Implements `ConnectionTrait` for `$connection`. The method `$inner` returns the connection that
+/// it wraps, and the function `$capturing` converts it to a [`CapturingConnection`].
 macro_rules! impl_connection_trait {
     ($connection:ty, $inner:ident, $capturing:expr) => {
-        #[async_trait::async_trait]
         impl ConnectionTrait for $connection {
             fn get_database_backend(&self) -> DbBackend {
                 self.$inner().get_database_backend()
@@ -50,77 +142,13 @@ macro_rules! impl_connection_trait {
                 self.$inner().is_mock_connection()
             }
 
-            async fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
-                run_raw!($capturing(self), self.$inner(), execute_raw(statement))
-            }
-
-            async fn execute_unprepared(&self, sql: &str) -> Result<ExecResult, DbErr> {
-                let conn = $capturing(self).conn();
-                announce(conn, sql).await;
-                let Some(context) = RawContext::of(conn, sql) else {
-                    return self.$inner().execute_unprepared(sql).await;
-                };
-                let result = context.around(conn, sql.to_owned(), |conn, sql| {
-                    Box::pin(async move { conn.execute_unprepared(&sql).await })
-                });
-                result.await
-            }
-
-            async fn query_one_raw(
-                &self,
-                statement: Statement,
-            ) -> Result<Option<QueryResult>, DbErr> {
-                run_raw!($capturing(self), self.$inner(), query_one_raw(statement))
-            }
-
-            async fn query_all_raw(&self, statement: Statement) -> Result<Vec<QueryResult>, DbErr> {
-                run_raw!($capturing(self), self.$inner(), query_all_raw(statement))
-            }
-
-            async fn execute<S: StatementBuilder>(
-                &self,
-                statement: &S,
-            ) -> Result<ExecResult, DbErr> {
-                let Some(data) = downcast_statement(statement) else {
-                    let raw = self.get_database_backend().build(statement);
-                    return self.execute_raw(raw).await;
-                };
-                let capturing = $capturing(self);
-                match capturing.run(data, ReturnKind::ExecResult).await? {
-                    Handled::Captured(StatementOutput::Result(result)) => Ok(result),
-                    _ => capturing.conn().execute(statement).await,
-                }
-            }
-
-            async fn query_one<S: StatementBuilder>(
-                &self,
-                statement: &S,
-            ) -> Result<Option<QueryResult>, DbErr> {
-                let Some(data) = downcast_statement(statement) else {
-                    let raw = self.get_database_backend().build(statement);
-                    return self.query_one_raw(raw).await;
-                };
-                let capturing = $capturing(self);
-                match capturing.run(data, ReturnKind::Rows).await? {
-                    Handled::Captured(StatementOutput::Rows(rows)) => Ok(rows.into_iter().next()),
-                    _ => capturing.conn().query_one(statement).await,
-                }
-            }
-
-            async fn query_all<S: StatementBuilder>(
-                &self,
-                statement: &S,
-            ) -> Result<Vec<QueryResult>, DbErr> {
-                let Some(data) = downcast_statement(statement) else {
-                    let raw = self.get_database_backend().build(statement);
-                    return self.query_all_raw(raw).await;
-                };
-                let capturing = $capturing(self);
-                match capturing.run(data, ReturnKind::Rows).await? {
-                    Handled::Captured(StatementOutput::Rows(rows)) => Ok(rows),
-                    _ => capturing.conn().query_all(statement).await,
-                }
-            }
+            forward!($capturing, execute_raw(Statement) -> ExecResult);
+            forward!($capturing, query_one_raw(Statement) -> Option<QueryResult>);
+            forward!($capturing, query_all_raw(Statement) -> Vec<QueryResult>);
+            forward!($capturing, execute_unprepared<'life1>(&'life1 str) -> ExecResult);
+            forward!($capturing, execute<'life1, S>(&'life1 S) -> ExecResult);
+            forward!($capturing, query_one<'life1, S>(&'life1 S) -> Option<QueryResult>);
+            forward!($capturing, query_all<'life1, S>(&'life1 S) -> Vec<QueryResult>);
         }
     };
 }
