@@ -24,7 +24,7 @@ use crate::error::Error;
 use crate::json::JsonText;
 use crate::store::attempts;
 use crate::store::conventions::backfill::BACKFILL_HEADER;
-use crate::store::conventions::erased::NOT_ERASED_HEADER;
+use crate::store::conventions::erased::{KEPT_KEYS, NOT_ERASED_HEADER};
 use crate::store::history::{
     self as store, Direction, ErasedEvent, EventFilter, EventSearch, StoredPayload,
 };
@@ -386,18 +386,17 @@ fn check_delivered(outbox: &TableName, events: &[StoredPayload]) -> Result<(), E
     Ok(())
 }
 
-/// Returns a change's payload with only the `RETAINED` members, which drops `before`, `after` and
+/// Returns a change's payload with only the [`KEPT_KEYS`], which drops `before`, `after` and
 /// any custom members. In a CloudEvent, the members of its `data` are filtered. Returns `None` if
 /// the payload or its `data` is not a JSON object.
 fn without_values(payload: &JsonText, options: &EraseOptions) -> Option<String> {
-    const RETAINED: [&str; 5] = ["model", "operation", "pk", "changed", "occurred_at"];
     let mut members: Image = payload.parse().ok()?;
     let is_cloud_event = members.contains_key("specversion");
     if is_cloud_event && let Some(data) = members.get("data") {
         let erased = without_values(&to_json_text(data), options)?;
         members.insert("data".to_owned(), RawValue::from_string(erased).ok()?);
     } else {
-        members.retain(|name, _| RETAINED.contains(&name.as_str()));
+        members.retain(|name, _| KEPT_KEYS.contains(&name.as_str()));
     }
     if options.erases_keys {
         members.remove("subject");

@@ -313,7 +313,7 @@ fn select_batch_statement(
             let is_unneeded = is_unneeded(names);
             let has_work = sql!(
                 "(o.ordering_key IS NOT NULL AND {is_unexpired} OR {is_unneeded})",
-                is_unexpired = expired::is_unexpired(),
+                is_unexpired = expired::unexpired_condition(),
                 is_unneeded
             );
             (

@@ -214,8 +214,8 @@ fn delivered_statement(
     let since = filter.since.map(to_value);
     let before = filter.before.map(to_value);
     let is_unexpired = match names.subscription {
-        Some(_) => expired::is_joined_and_unexpired(),
-        None => expired::is_unexpired(),
+        Some(_) => expired::joined_and_unexpired_condition(),
+        None => expired::unexpired_condition(),
     };
     let conditions = [
         key.map(|key| sql!(" AND o.ordering_key = {key}", key)),
@@ -257,7 +257,7 @@ fn waiting_keys_statement(names: &TableNames, filter: &DeliveredFilter) -> State
         has_key,
         after = filter.after,
         or_is_older = or_is_older.unwrap_or_default(),
-        is_unexpired = expired::is_unexpired(),
+        is_unexpired = expired::unexpired_condition(),
         topics = and_topics_indexed(names.backend, "o.", &filter.topics),
         is_postponed = postponed_condition("o."),
     )

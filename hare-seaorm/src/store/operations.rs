@@ -32,7 +32,7 @@ use uuid::Uuid;
 
 use super::charset::Charset;
 use super::conventions::operation::{
-    external_marker_values, is_external_marker, subscription_name,
+    external_marker_condition, external_marker_values, subscription_name,
 };
 use super::run::{Store, model};
 use super::sql::{Fragment, if_usable, number, sql, statement};
@@ -333,7 +333,7 @@ fn has_name(names: &TableNames, outbox: &OutboxName, suffix: &str) -> Fragment {
     };
     sql!(
         template,
-        is_marker = is_external_marker("m."),
+        is_marker = external_marker_condition("m."),
         marked_name,
         name = format!("{}{suffix}", outbox.qualified),
         suffix = format!(".{}{suffix}", names.name)
@@ -364,7 +364,7 @@ fn is_marked_statement(names: &TableNames, outbox: &str) -> Statement {
     statement!(
         names,
         "SELECT 1 AS one FROM hare_operation WHERE {is_marker} AND topic = {outbox}",
-        is_marker = is_external_marker(""),
+        is_marker = external_marker_condition(""),
         outbox,
     )
 }

@@ -173,7 +173,7 @@ async fn a_relay_warns_once_if_it_deletes_previous_events_on_delivery(t: TestDb)
 }
 
 #[on_every_backend]
-async fn the_program_warns_of_a_cleanup_without_the_table_of_horizons(t: TestDb) {
+async fn the_cli_warns_of_a_cleanup_without_the_table_of_horizons(t: TestDb) {
     t.execute("DROP TABLE hare_horizon").await;
     let published = format!("published_at = {}", at(&t, -7200.0));
     set(&t, write(&t, "a", None).await, &published).await;

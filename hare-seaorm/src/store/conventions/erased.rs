@@ -20,7 +20,7 @@ use crate::json::JsonText;
 use crate::store::sql::{Fragment, inline_number, sql};
 
 /// The envelope keys that remain after erasure, in sorted order.
-const KEPT_KEYS: [&str; 5] = ["changed", "model", "occurred_at", "operation", "pk"];
+pub(crate) const KEPT_KEYS: [&str; 5] = ["changed", "model", "occurred_at", "operation", "pk"];
 
 /// The start of an erased envelope.
 const ENVELOPE_START: &str = r#"{"changed":"#;

@@ -11,20 +11,20 @@ pub(crate) fn assignment() -> Fragment {
 }
 
 /// Returns the condition that the event `o`, which must be published, has not expired.
-pub(crate) fn is_unexpired() -> Fragment {
+pub(crate) fn unexpired_condition() -> Fragment {
     Fragment::text("NOT o.releases_key")
 }
 
-/// Like [`is_unexpired`], for an event `o` in any state.
-pub(crate) fn is_unpublished_or_unexpired() -> Fragment {
+/// Like [`unexpired_condition`], for an event `o` in any state.
+pub(crate) fn unpublished_or_unexpired_condition() -> Fragment {
     sql!(
         "(o.published_at IS NULL OR {is_unexpired})",
-        is_unexpired = is_unexpired()
+        is_unexpired = unexpired_condition()
     )
 }
 
 /// Returns the condition that the event `x` of an `{event_join}` has neither expired nor been
 /// deleted.
-pub(crate) fn is_joined_and_unexpired() -> Fragment {
+pub(crate) fn joined_and_unexpired_condition() -> Fragment {
     Fragment::text("NOT COALESCE(x.releases_key, TRUE)")
 }

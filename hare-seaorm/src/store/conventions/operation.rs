@@ -5,7 +5,7 @@
 
 use crate::store::sql::{Fragment, sql};
 
-/// Separates an outbox's name from a subscription's id. It is no `LIKE` wildcard and no quote.
+/// Separates an outbox's name from a subscription's id. It needs no escaping in a `LIKE` pattern.
 const SEPARATOR: char = '#';
 
 /// Returns the `outbox` of the operations on the subscription `id`.
@@ -36,6 +36,6 @@ pub(crate) fn external_marker_values(outbox: &str) -> Fragment {
 
 /// Returns the condition that a row marks an outbox as external. `prefix` is a table alias with a
 /// dot, or empty.
-pub(crate) fn is_external_marker(prefix: &str) -> Fragment {
+pub(crate) fn external_marker_condition(prefix: &str) -> Fragment {
     sql!("{of}outbox = ''", of = Fragment::text(prefix))
 }

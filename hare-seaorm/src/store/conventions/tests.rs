@@ -29,7 +29,7 @@ fn the_dispatch_marker_is_frozen() {
 #[test]
 fn the_expiry_flag_is_frozen() {
     assert_eq!(text(expired::assignment()), "releases_key = TRUE");
-    assert_eq!(text(expired::is_unexpired()), "NOT o.releases_key");
+    assert_eq!(text(expired::unexpired_condition()), "NOT o.releases_key");
 }
 
 #[test]

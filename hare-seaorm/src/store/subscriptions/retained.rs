@@ -65,7 +65,7 @@ impl Store {
         let selection = Selection {
             subscription_id: subscription.id,
             topics: &subscription.topics,
-            condition: expired::is_unpublished_or_unexpired(),
+            condition: expired::unpublished_or_unexpired_condition(),
             after: position.and_then(|position| position.parse().ok()),
         };
         self.copy(selection, Some(token), idle_timeout).await
