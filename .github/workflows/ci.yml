@@ -44,6 +44,8 @@ jobs:
       # --init reaps the servers that tests kill. MySQL keeps its data in /dev/shm if 4 GB are free.
       options: --init --shm-size=6g
     timeout-minutes: 150
+    env:
+      MALLOC_CONF: thp:always,metadata_thp:always # as in .ci/run; only Linux supports it
     steps:
       - uses: actions/checkout@v5
         with:
