@@ -14,6 +14,12 @@ use tokio::process::Command;
 use crate::relay::bench::{MINUTE, at, sequences, set, write, write_keys};
 
 fn program(url: &str, arguments: &[&str]) -> Command {
+    // `scripts/test --sqlite` builds the program without transports. A test's thread has its name.
+    let test = std::thread::current();
+    assert!(
+        !(arguments.contains(&"--to") && test.name().unwrap_or_default().ends_with("::sqlite")),
+        "a replay needs a transport: use the backend `sqlite_with_services` for this test"
+    );
     let mut program = Command::new(env!("CARGO_BIN_EXE_outbox-program"));
     program
         .args(arguments)
@@ -1043,7 +1049,7 @@ async fn a_database_password_that_needs_encoding_gets_a_hint() {
     }
 }
 
-#[on_backends(sqlite)]
+#[on_backends(sqlite_with_services)]
 async fn a_broker_password_that_needs_encoding_gets_a_hint(t: TestDb) {
     for scheme in ["amqp", "nats", "redis"] {
         for character in ['#', '/', '?'] {
