@@ -20,53 +20,21 @@
 //! A crash at any point therefore loses nothing. The leases expire, and the events are delivered
 //! again.
 
-mod activity;
-mod breaker;
-mod cleanup;
-mod context;
-mod dead_letters;
-mod demand;
-mod failure;
-mod handle;
-mod health;
-mod hold;
-mod horizon;
-mod lane;
-mod lease;
+mod background;
+mod batch;
+mod limits;
 pub(crate) mod listen;
-mod loops;
-mod marks;
-mod memory;
 mod mode;
-mod monitor;
-mod notices;
 mod observer;
+mod operations;
 mod options;
-mod outbox_handle;
-mod outcomes;
-mod pace;
-mod pauses;
 mod pipeline;
 mod planner;
-mod policy;
-mod poll;
-mod queue;
-mod rate_limit;
 mod replay;
-mod resend;
-mod retention;
-mod retry;
 mod run;
-mod scheduler;
-mod settle;
-mod state;
+mod shared;
 mod subscription_api;
 mod subscriptions;
-mod suspects;
-mod sweep;
-mod telemetry;
-mod topics;
-mod turns;
 
 use std::fmt;
 use std::sync::Arc;
@@ -83,27 +51,29 @@ use crate::outbox::{self, Backlog, OutboxEntity};
 use crate::wakeup::OutboxWakeup;
 
 pub use crate::event::subscription::Start;
-pub use cleanup::Cleanup;
-use context::RunContext;
-pub use dead_letters::{DeadLetterFilter, DeadLetters};
-use handle::LastRun;
-pub use handle::RelayHandle;
-use health::HealthSource;
-pub use health::{ReceiverHealth, ReceiverState, RelayHealth};
-pub(crate) use hold::require_outbox_name;
-use loops::Loops;
-pub use marks::{PREVIOUS_HEADER, REPLAY_HEADER};
+use background::monitor;
+pub use batch::marks::{PREVIOUS_HEADER, REPLAY_HEADER};
 use mode::Mode;
 pub use observer::{
     DeadLettered, Delivered, Failed, LeasesLost, PollFailed, RelayObserver, Released,
 };
-pub(crate) use outbox_handle::{OutboxHandle, Scope};
+pub use operations::cleanup::Cleanup;
+pub use operations::dead_letters::{DeadLetterFilter, DeadLetters};
+pub(crate) use operations::outbox_handle::{OutboxHandle, Scope};
+pub use options::policy::DeadLetterPolicy;
+pub use options::retention::Retention;
 pub(crate) use pipeline::is_inside_delivery;
-pub use policy::DeadLetterPolicy;
-use queue::Consumer;
+pub(crate) use replay::hold::require_outbox_name;
 pub use replay::{Progress, Replay};
-pub use retention::Retention;
-use state::RelayState;
+use run::handle::LastRun;
+pub use run::handle::RelayHandle;
+use run::loops::{self, Loops};
+use shared::context::RunContext;
+use shared::health::HealthSource;
+pub use shared::health::{ReceiverHealth, ReceiverState, RelayHealth};
+use shared::queue::Consumer;
+use shared::state::RelayState;
+use shared::telemetry;
 pub use subscriptions::Subscription;
 
 const NOT_FOR_SUBSCRIPTIONS: &str = "this relay has a delivery instead of subscriptions: create it \

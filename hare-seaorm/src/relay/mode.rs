@@ -5,8 +5,8 @@ use std::sync::Arc;
 use derive_where::derive_where;
 
 use super::options::RelayOptions;
-use super::queue::Consumer;
-use super::state::QueueStates;
+use super::shared::queue::Consumer;
+use super::shared::state::QueueStates;
 use super::subscriptions::Subscriptions;
 use crate::outbox::OutboxEvent;
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use sea_orm::DatabaseConnection;
 
-use super::loops::{self, Loops};
 use super::mode::Mode;
-use super::outbox_handle::{OutboxHandle, Scope};
+use super::operations::outbox_handle::{OutboxHandle, Scope};
+use super::run::loops::{self, Loops};
 use super::subscriptions::{Declarations, Subscription, Subscriptions, register};
 use super::{NOT_FOR_SUBSCRIPTIONS, OutboxRelay};
 use crate::error::{ConfigError, Error};

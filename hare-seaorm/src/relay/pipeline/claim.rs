@@ -13,10 +13,10 @@ use crate::capture::check_format;
 use crate::error::{Error, is_read_only, is_unknown_table};
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::TopicFilter;
-use crate::relay::breaker::Probe;
+use crate::relay::batch::suspects::{ISOLATED_AT_CLAIM, Isolation};
+use crate::relay::limits::breaker::Probe;
 use crate::relay::planner::{Capacity, ClaimStats, NextClaim};
-use crate::relay::suspects::{ISOLATED_AT_CLAIM, Isolation};
-use crate::relay::telemetry;
+use crate::relay::shared::telemetry;
 use crate::store::claim::{
     ClaimFilter, ClaimRequest, Claimed, Narrowing, NewLease, Ownership, Scan,
 };

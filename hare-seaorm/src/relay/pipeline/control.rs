@@ -7,10 +7,10 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::delivery::{DeliveryError, SendControl};
-use crate::relay::breaker::{Destination, Outage, Recovery};
-use crate::relay::lease::Leases;
-use crate::relay::outcomes::loggable_text;
-use crate::relay::state::PipelineState;
+use crate::relay::batch::lease::Leases;
+use crate::relay::batch::outcomes::loggable_text;
+use crate::relay::limits::breaker::{Destination, Outage, Recovery};
+use crate::relay::shared::state::PipelineState;
 use crate::store::clock::Clock;
 
 /// The [`SendControl`] of one batch.

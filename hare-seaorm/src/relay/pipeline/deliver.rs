@@ -19,10 +19,10 @@ use crate::delivery::{
 };
 use crate::error::Error;
 use crate::outbox::{OutboxEntity, OutboxEvent};
-use crate::relay::breaker::Destination;
-use crate::relay::lane::Lane;
-use crate::relay::outcomes::{Outcomes, storable_text};
-use crate::relay::rate_limit::take_tokens;
+use crate::relay::batch::lane::Lane;
+use crate::relay::batch::outcomes::{Outcomes, storable_text};
+use crate::relay::limits::breaker::Destination;
+use crate::relay::limits::rate_limit::take_tokens;
 use crate::store::conventions::last_error::{
     deferral_text, is_deferral, is_outage_without_deferral, outage_text,
 };

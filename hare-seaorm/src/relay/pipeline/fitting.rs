@@ -8,7 +8,7 @@ use super::in_flight::{BatchKind, InFlightBatches};
 use super::{Driver, Pipeline};
 use crate::error::Error;
 use crate::outbox::OutboxEntity;
-use crate::relay::memory::BatchMemory;
+use crate::relay::limits::memory::BatchMemory;
 use crate::relay::planner::Capacity;
 use crate::store::budget::fitting_prefix;
 use crate::store::claim::ClaimedRow;

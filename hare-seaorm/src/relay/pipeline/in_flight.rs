@@ -15,9 +15,9 @@ use tokio::time::Instant;
 
 use crate::delivery::BatchGate;
 use crate::error::Error;
+use crate::relay::pipeline::settle::Settled;
 use crate::relay::planner::Load;
-use crate::relay::settle::Settled;
-use crate::relay::state::PipelineState;
+use crate::relay::shared::state::PipelineState;
 
 /// How a batch was claimed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! The pipeline of one receiver, which claims, delivers and settles that receiver's events.
 //!
 //! Invariant: a slow receiver delays only its own events, the later events of their keys, and
-//! [oversized](super::memory) events of subscriptions. A batch holds no turn, and each pipeline has
+//! [oversized](super::limits::memory) events of subscriptions. A batch holds no turn, and each pipeline has
 //! a guaranteed share of the memory. Tested in `tests/it/relay/pipelines.rs`.
 //!
 //! A pipeline runs one claim at a time, while its earlier batches are delivered and settled. The
@@ -16,6 +16,8 @@ mod in_flight;
 mod keys;
 mod ownership;
 mod parking;
+pub(super) mod poll;
+pub(super) mod settle;
 mod wait;
 
 use std::panic::AssertUnwindSafe;
@@ -27,12 +29,12 @@ use parking_lot::MutexGuard;
 use tokio::time::Instant;
 use tracing::{Instrument, debug_span};
 
-use super::memory::MemoryAccount;
+use super::limits::memory::MemoryAccount;
+use super::limits::rate_limit;
 use super::observer::{PollFailed, Report};
 use super::planner::{Capacity, ClaimPlanner, Limits, NextClaim};
-use super::queue::Queue;
-use super::rate_limit;
-use super::state::PipelineState;
+use super::shared::queue::Queue;
+use super::shared::state::PipelineState;
 use crate::delivery::{BatchGate, StopSignal};
 use crate::error::Error;
 use crate::logs::Chain;

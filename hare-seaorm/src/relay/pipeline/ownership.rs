@@ -8,7 +8,7 @@ use sea_orm::DbBackend;
 use super::Pipeline;
 use crate::error::{ConfigError, Error};
 use crate::outbox::OutboxEntity;
-use crate::relay::state::SubscriptionCheck;
+use crate::relay::shared::state::SubscriptionCheck;
 use crate::store::claim::Ownership;
 
 impl<E: OutboxEntity> Pipeline<'_, E> {

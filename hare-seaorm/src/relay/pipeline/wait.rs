@@ -21,11 +21,11 @@ use super::Pipeline;
 use super::claim::ClaimStep;
 use super::in_flight::InFlightBatches;
 use crate::outbox::OutboxEntity;
-use crate::relay::pauses::PAUSE_CHECK_INTERVAL;
+use crate::relay::limits::pauses::PAUSE_CHECK_INTERVAL;
 use crate::relay::planner::NextClaim;
 
 /// How long a pipeline must be quiet before it checks its queue. A busy pipeline finds events
-/// without that query, even if it is [paced](crate::relay::pace).
+/// without that query, even if it is [paced](crate::relay::limits::pace).
 const QUIET_TIME: Duration = Duration::from_millis(25);
 
 /// The shortest wait for a due time, so that events that are due in quick succession share a claim.
@@ -180,7 +180,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         }
     }
 
-    /// Waits for a [turn](crate::relay::turns). Breaks if the relay is stopping.
+    /// Waits for a [turn](crate::relay::limits::turns). Breaks if the relay is stopping.
     pub(super) async fn wait_for_turn(
         &self,
         batches: &mut InFlightBatches<'_>,

@@ -17,10 +17,10 @@ use crate::event::topics::rules::Rules;
 use crate::event::topics::set::TopicSet;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicPattern, quote};
-use crate::relay::context::RunContext;
 use crate::relay::options::RelayOptions;
-use crate::relay::queue::Consumer;
-use crate::relay::topics::Topics;
+use crate::relay::options::topics::Topics;
+use crate::relay::shared::context::RunContext;
+use crate::relay::shared::queue::Consumer;
 
 /// Defines a stored subscription, given its name.
 pub(in crate::relay) type Factory<M> = Arc<dyn Fn(&str) -> Subscription<M> + Send + Sync>;

@@ -19,13 +19,13 @@ use crate::error::{Error, panic_message};
 use crate::event::subscription::StoredSubscription;
 use crate::logs::Chain;
 use crate::outbox::OutboxEntity;
-use crate::relay::context::RunContext;
-use crate::relay::demand::Reasons;
+use crate::relay::limits::turns::QueueClass;
 use crate::relay::observer::{PollFailed, Report};
 use crate::relay::pipeline::run_pipelines;
 use crate::relay::planner::NextClaim;
-use crate::relay::queue::Queue;
-use crate::relay::turns::QueueClass;
+use crate::relay::shared::context::RunContext;
+use crate::relay::shared::demand::Reasons;
+use crate::relay::shared::queue::Queue;
 use crate::wakeup::Signals;
 
 /// The most subscriptions that a relay starts at once.

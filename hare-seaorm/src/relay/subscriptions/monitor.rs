@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use crate::error::Error;
 use crate::outbox::topics::{TopicFilter, quote_list};
-use crate::relay::context::RunContext;
-use crate::relay::monitor::{HEALTH_INTERVAL, log_failure, measurement_interval};
-use crate::relay::state::SubscriptionStates;
-use crate::relay::telemetry;
+use crate::relay::background::monitor::{HEALTH_INTERVAL, log_failure, measurement_interval};
+use crate::relay::shared::context::RunContext;
+use crate::relay::shared::state::SubscriptionStates;
+use crate::relay::shared::telemetry;
 use crate::store::Store;
 use crate::store::subscriptions::{SERVED_INTERVAL, SubscriptionBacklog};
 

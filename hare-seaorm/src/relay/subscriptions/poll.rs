@@ -12,9 +12,9 @@ use crate::delivery::StopSignal;
 use crate::error::Error;
 use crate::outbox::OutboxEntity;
 use crate::relay::PollOutcome;
-use crate::relay::context::RunContext;
-use crate::relay::poll::poll as poll_queue;
-use crate::relay::settle::Settled;
+use crate::relay::pipeline::poll::poll as poll_queue;
+use crate::relay::pipeline::settle::Settled;
+use crate::relay::shared::context::RunContext;
 
 /// Starts new subscriptions, dispatches the outbox's events and delivers up to `limit` in total.
 ///

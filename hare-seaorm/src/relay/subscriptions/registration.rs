@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::event::subscription::{NewSubscription, StoredSubscription, SubscriptionSet};
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicPattern, parse_patterns};
-use crate::relay::state::Registration;
+use crate::relay::shared::state::Registration;
 use crate::store::Store;
 use crate::store::subscriptions::new_id;
 

@@ -18,13 +18,15 @@ use crate::event::topics::set::TopicSet;
 use crate::logs::Chain;
 use crate::outbox::topics::parse_patterns;
 use crate::outbox::{OutboxEntity, OutboxEvent};
-use crate::relay::context::RunContext;
-use crate::relay::notices::warn_of_rules;
+use crate::relay::background::notices::warn_of_rules;
+use crate::relay::limits::turns::QueueClass;
 use crate::relay::options::RelayOptions;
-use crate::relay::queue::{Consumer, Queue};
-use crate::relay::state::{QueueState, Registration, SubscriptionState, SubscriptionStates};
-use crate::relay::telemetry;
-use crate::relay::turns::QueueClass;
+use crate::relay::shared::context::RunContext;
+use crate::relay::shared::queue::{Consumer, Queue};
+use crate::relay::shared::state::{
+    QueueState, Registration, SubscriptionState, SubscriptionStates,
+};
+use crate::relay::shared::telemetry;
 use crate::store::Store;
 use crate::store::subscriptions::{DispatchOptions, Dispatched};
 

@@ -17,8 +17,8 @@ use crate::delivery::StopSignal;
 use crate::error::Error;
 use crate::event::subscription::{Start, StoredSubscription};
 use crate::outbox::OutboxEntity;
-use crate::relay::context::RunContext;
-use crate::relay::telemetry;
+use crate::relay::shared::context::RunContext;
+use crate::relay::shared::telemetry;
 
 /// Does the work of the subscription's start, unless another relay is doing it. Returns whether
 /// this call has completed it.

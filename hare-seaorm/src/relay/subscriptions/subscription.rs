@@ -9,7 +9,7 @@ use crate::delivery::{OutboxDelivery, Receiver};
 use crate::event::subscription::{NewSubscription, Start, about_subscription, definition_problems};
 use crate::outbox::{self, OutboxEvent};
 use crate::relay::options::RelayOptions;
-use crate::relay::policy::DeadLetterPolicy;
+use crate::relay::options::policy::DeadLetterPolicy;
 
 /// Replaces one of the relay's options for a subscription.
 type Override = Box<dyn Fn(&mut RelayOptions) + Send + Sync>;

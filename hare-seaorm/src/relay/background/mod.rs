@@ -1,0 +1,5 @@
+//! The tasks that run beside the pipelines.
+
+pub(super) mod monitor;
+pub(super) mod notices;
+pub(super) mod sweep;

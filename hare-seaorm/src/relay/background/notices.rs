@@ -1,0 +1,139 @@
+//! Log messages about the state of the outbox: leases of other relays, a misconfigured sequence,
+//! capture triggers that do not work, rules that can never match and unbounded growth.
+//!
+//! Invariant: only a relay's first poll waits for a notice. It must wait, or the relay would report
+//! its own leases as those of other relays. A notice whose query fails is skipped.
+
+use std::any::TypeId;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use crate::capture::triggers::status;
+use crate::connection::Conn;
+use crate::relay::options::DAY;
+use crate::relay::shared::context::RunContext;
+use crate::store::leases::RelayLeases;
+
+/// The number of published events at which a relay without retention warns about growth.
+const GROWTH_WARNING_THRESHOLD: u64 = 1_000_000;
+
+/// The maximum number of relay names in one log message.
+const MAX_LOGGED_RELAYS: usize = 5;
+
+/// Logs the notices of a starting relay. `outbox` is the type of its outbox entity.
+///
+/// # Cancel safety
+/// If cancelled, the remaining notices are not logged.
+pub(in crate::relay) async fn log_startup_notices(context: &RunContext, outbox: TypeId) {
+    // If the database is unavailable, the first poll reports that without further delay.
+    if let Ok(held) = context.store.leases_by_relay(&context.topics).await {
+        log_leases(context, &held);
+        log_sequence_findings(context).await;
+        log_trigger_findings(context, outbox).await;
+    }
+}
+
+/// Warns about rules that can never match. A relay logs each problem once.
+pub(in crate::relay) fn warn_of_rules(context: &RunContext, problems: Vec<String>) {
+    for problem in problems {
+        if context.state.reported_rules.lock().insert(problem.clone()) {
+            tracing::warn!(
+                name: "hare.rule_never_matches", target: "hare_seaorm::relay::notices",
+                outbox = context.store.outbox(), problem,
+                "a rule of the relay can never match, so it has no effect"
+            );
+        }
+    }
+}
+
+/// Warns about a sequence that reorders events. The relay delivers regardless: events are
+/// numbered when they are written, so holding them back would not restore their order.
+async fn log_sequence_findings(context: &RunContext) {
+    let Ok(findings) = context.store.inspect_sequence().await else {
+        return;
+    };
+    let outbox = context.store.outbox();
+    for problem in findings.problems.iter().chain(&findings.warnings) {
+        tracing::warn!(
+            name: "hare.sequence_misconfigured", target: "hare_seaorm::relay::notices",
+            outbox, problem,
+            "events can be delivered out of order"
+        );
+    }
+}
+
+/// Warns about missing, disabled or stale capture triggers.
+async fn log_trigger_findings(context: &RunContext, outbox: TypeId) {
+    let store = &context.store;
+    for entity in status::entities_of(outbox, store.conn().backend()) {
+        let db = store.db().clone();
+        let findings = async move { status::findings(Conn::new(&db), entity).await };
+        let Ok(findings) = store.run("reading capture triggers", findings).await else {
+            return;
+        };
+        for problem in findings {
+            tracing::warn!(
+                name: "hare.triggers_misconfigured", target: "hare_seaorm::relay::notices",
+                outbox = store.outbox(), problem,
+                "capture triggers need attention"
+            );
+        }
+    }
+}
+
+/// Logs the relays whose leases this relay must wait for. They are either delivering those events
+/// or have crashed.
+fn log_leases(context: &RunContext, held: &[RelayLeases]) {
+    if held.is_empty() {
+        return;
+    }
+    let outbox = context.store.outbox();
+    let events: u64 = held.iter().map(|held| held.events).sum();
+    let max_remaining = held
+        .iter()
+        .map(|held| held.ends_in)
+        .max()
+        .unwrap_or_default();
+    let names: Vec<&str> = held.iter().map(|held| held.relay.as_str()).collect();
+    let mut relays = names[..names.len().min(MAX_LOGGED_RELAYS)].join(", ");
+    if names.len() > MAX_LOGGED_RELAYS {
+        relays += &format!(" and {} more", names.len() - MAX_LOGGED_RELAYS);
+    }
+    let ends_in_ms = u64::try_from(max_remaining.as_millis()).unwrap_or(u64::MAX);
+    tracing::info!(
+        name: "hare.events_held", target: "hare_seaorm::relay::notices",
+        outbox, events, relays, ends_in_ms,
+        "other relays hold leases; if they have crashed, this relay takes over their events in \
+         {max_remaining:.0?}"
+    );
+}
+
+/// Checks daily whether published events are accumulating, and warns once if they are. It runs only
+/// in a relay that deletes no published events.
+pub(in crate::relay) async fn warn_of_growth(context: &RunContext) -> Infallible {
+    let clock = context.store.clock();
+    // Add jitter, so that relays that start together do not all count at the same time.
+    let mut next = clock.monotonic() + Duration::from_secs(60).mul_f64(rand::random());
+    loop {
+        clock.wait_until(next).await;
+        if matches!(
+            context
+                .store
+                .for_background()
+                .has_published_at_least(&context.topics, GROWTH_WARNING_THRESHOLD)
+                .await,
+            Ok(true)
+        ) {
+            let outbox = context.store.outbox();
+            tracing::warn!(
+                name: "hare.outbox_grows", target: "hare_seaorm::relay::notices",
+                outbox,
+                "the outbox contains at least a million delivered events and this relay deletes none; \
+                 set `.retention(Retention::new().published(Duration::from_secs(7 * 24 * 60 * 60)))`, \
+                 or run `hare-outbox cleanup --published 7d`"
+            );
+            return std::future::pending().await;
+        }
+        next = clock.monotonic() + DAY;
+    }
+}

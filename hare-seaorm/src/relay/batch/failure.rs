@@ -1,0 +1,158 @@
+//! Turns a failed delivery into a retry or a dead letter, and describes it for logs and observers.
+
+use std::time::Duration;
+
+use super::outcomes::{loggable_text, storable_text};
+use crate::delivery::DeliveryError;
+use crate::logs::Chain;
+use crate::outbox::OutboxEvent;
+use crate::relay::observer::{self, DeadLettered, Report};
+use crate::relay::options::RelayOptions;
+use crate::relay::options::policy::DeadLetterPolicy;
+use crate::store::Store;
+use crate::store::attempts::NewAttempt;
+use crate::store::claim::{EventSummary, UnreadableEvent};
+use crate::store::settle::Failure;
+
+/// The `last_error` of a subscription's row whose event is no longer in the outbox.
+const MISSING_EVENT: &str = "the event was deleted from the outbox before this subscription \
+    received it, by hand or by the cleanup of a version without subscriptions";
+
+/// A failed attempt, with the details for the log and the observer.
+pub(in crate::relay) struct FailedAttempt {
+    pub(in crate::relay) record: Failure,
+    /// The error with its causes, for the log.
+    error_chain: String,
+    /// The failed event. Its `attempts` count includes this attempt.
+    pub(in crate::relay) event: EventSummary,
+}
+
+impl FailedAttempt {
+    pub(in crate::relay) fn of_delivery<M: OutboxEvent>(
+        options: &RelayOptions,
+        event: &M,
+        error: &DeliveryError,
+    ) -> Self {
+        let event = EventSummary {
+            sequence: event.sequence(),
+            id: Some(event.id()),
+            topic: event.topic().to_owned(),
+            ordering_key: event.ordering_key().map(str::to_owned),
+            created_at: Some(event.created_at()),
+            attempts: event.attempts(),
+            max_attempts: event.max_attempts(),
+        };
+        Self::new(options, event, error, loggable_text(error))
+    }
+
+    pub(in crate::relay) fn of_unreadable(
+        options: &RelayOptions,
+        unreadable: UnreadableEvent,
+    ) -> Self {
+        let UnreadableEvent {
+            summary: event,
+            error: source,
+            is_missing,
+        } = unreadable;
+        if is_missing {
+            let error = DeliveryError::failed(MISSING_EVENT).permanent();
+            return Self::new(options, event, &error, MISSING_EVENT.to_owned());
+        }
+        let text = |source: &dyn std::fmt::Display| {
+            format!("the row cannot be read as an event: {source}")
+        };
+        let error = DeliveryError::failed(text(&source));
+        Self::new(
+            options,
+            event,
+            &error,
+            storable_text(&text(&Chain(&source))),
+        )
+    }
+
+    fn new(
+        options: &RelayOptions,
+        mut event: EventSummary,
+        error: &DeliveryError,
+        error_chain: String,
+    ) -> Self {
+        event.attempts = event.attempts.saturating_add(1);
+        let record = Failure {
+            sequence: event.sequence,
+            retry_after: options.retry_after(event.attempts, event.max_attempts, error),
+            releases_key: options.dead_letter_policies.of(&event.topic) == DeadLetterPolicy::Skip,
+            error: storable_text(&error.text_with_answer()),
+        };
+        Self {
+            record,
+            error_chain,
+            event,
+        }
+    }
+
+    pub(in crate::relay) fn log(&self, store: &Store) {
+        let outbox = store.outbox();
+        let subscription = store.subscription_name();
+        let sequence = self.record.sequence;
+        let releases_key = self.record.releases_key;
+        let event_id = self.event.id.map(tracing::field::display);
+        let topic = &self.event.topic;
+        let attempt = self.event.attempts;
+        let error = &self.error_chain;
+        match self.record.retry_after {
+            Some(wait) => {
+                let retry_after_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
+                tracing::warn!(
+                    name: "hare.delivery_failed", target: "hare_seaorm::relay::settle",
+                    outbox, subscription, sequence, event_id, topic, attempt, error, retry_after_ms,
+                    "delivery failed; retrying in {wait:?}"
+                );
+            }
+            None => tracing::error!(
+                name: "hare.dead_lettered", target: "hare_seaorm::relay::settle",
+                outbox, subscription, sequence, event_id, topic, attempt, error, releases_key,
+                "delivery failed and will not be retried; the event is now a dead letter"
+            ),
+        }
+    }
+
+    pub(in crate::relay) fn attempt(&self) -> Option<NewAttempt> {
+        Some(NewAttempt {
+            event_id: self.event.id?,
+            number: self.event.attempts,
+            error: self.record.error.clone(),
+        })
+    }
+
+    pub(in crate::relay) fn into_report(self, store: &Store, delay: Option<Duration>) -> Report {
+        let outbox = store.outbox();
+        let subscription = store.subscription_name().map(str::to_owned);
+        let Self { record, .. } = self;
+        match record.retry_after {
+            Some(retry_after) => Report::Failed(observer::Failed {
+                outbox,
+                subscription,
+                sequence: record.sequence,
+                event_id: self.event.id,
+                topic: self.event.topic,
+                ordering_key: self.event.ordering_key,
+                attempts: self.event.attempts,
+                delay,
+                error: record.error,
+                retry_after,
+            }),
+            None => Report::DeadLettered(DeadLettered {
+                outbox,
+                subscription,
+                sequence: record.sequence,
+                event_id: self.event.id,
+                topic: self.event.topic,
+                ordering_key: self.event.ordering_key,
+                attempts: self.event.attempts,
+                delay,
+                error: record.error,
+                releases_key: record.releases_key,
+            }),
+        }
+    }
+}

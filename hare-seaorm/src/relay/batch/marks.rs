@@ -1,0 +1,95 @@
+//! The headers that a relay adds to an event before delivering it.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::str::FromStr;
+
+use parking_lot::Mutex;
+use sea_orm::ModelTrait;
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+use crate::json::JsonText;
+use crate::logs::Chain;
+use crate::outbox::{OutboxEntity, OutboxEvent};
+use crate::relay::options::retention::Retentions;
+use crate::store::Store;
+
+/// The header that marks a [replayed](crate::relay::OutboxRelay::replay) event. Its value is `true`.
+pub const REPLAY_HEADER: &str = "hare-outbox-replay";
+
+/// The header that contains the id of the previous event with the same topic and ordering key.
+///
+/// Relays add it if [`previous_events`](crate::relay::OutboxRelay::previous_events) is enabled.
+pub const PREVIOUS_HEADER: &str = "hare-outbox-previous-event-id";
+
+/// Sets a header of the event in memory, or removes it if `value` is `None`.
+pub(in crate::relay) fn set_header<E: OutboxEntity>(
+    event: &mut E::Model,
+    header: &str,
+    value: Option<&impl Serialize>,
+) {
+    let headers: Result<BTreeMap<String, Box<RawValue>>, _> = event.headers().parse();
+    // Leave headers that are not a JSON object unchanged. The delivery rejects them.
+    let (Ok(mut headers), Ok(column)) = (headers, E::Column::from_str("headers")) else {
+        return;
+    };
+    match value.map(serde_json::value::to_raw_value) {
+        Some(Ok(value)) => drop(headers.insert(header.to_owned(), value)),
+        _ => drop(headers.remove(header)),
+    }
+    if let Ok(text) = JsonText::of(&headers) {
+        event.set(column, text.into());
+    }
+}
+
+/// Warns if one of `events` has an ordering key and is deleted on delivery, so that the next event
+/// of its key cannot name it. Logged once per process and outbox.
+pub(in crate::relay) fn warn_if_not_retained<'e, E: OutboxEntity>(
+    outbox: &'static str,
+    retentions: &Retentions,
+    events: impl Iterator<Item = &'e E::Model>,
+) {
+    static WARNED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let deleted = retentions.zero_retention_topics();
+    let topic = events
+        .filter(|event| event.ordering_key().is_some())
+        .map(|event| event.topic())
+        .find(|topic| deleted.iter().any(|topics| topics.includes(topic)));
+    if let Some(topic) = topic.filter(|_| WARNED.lock().insert(outbox)) {
+        tracing::warn!(
+            name: "hare.previous_not_retained", target: "hare_seaorm::relay::marks",
+            outbox, topic,
+            "consumers cannot detect gaps with `previous_events`, because this topic's retention \
+             is zero; keep events for longer than the longest interval between two events of a key"
+        );
+    }
+}
+
+/// Sets [`PREVIOUS_HEADER`] on each event that has a predecessor. If the lookup fails, the events
+/// are delivered without the header instead of being delayed.
+pub(in crate::relay) async fn set_previous_headers<'e, E: OutboxEntity>(
+    store: &Store,
+    events: impl Iterator<Item = &'e mut E::Model>,
+) {
+    let events: Vec<&mut E::Model> = events
+        .filter(|event| event.ordering_key().is_some())
+        .collect();
+    let sequences: Vec<i64> = events.iter().map(|event| event.sequence()).collect();
+    let previous = store.previous(&sequences).await.unwrap_or_else(|error| {
+        let outbox = store.outbox();
+        tracing::warn!(
+            name: "hare.previous_not_named", target: "hare_seaorm::relay::marks",
+            outbox, error = %Chain(&error),
+            "failed to look up previous events; delivering without the previous event header"
+        );
+        HashMap::new()
+    });
+    for event in events {
+        let id = previous.get(&event.id());
+        // Headers that were copied from a received event may contain that event's predecessor,
+        // which must be replaced or removed.
+        if id.is_some() || event.headers().as_str().contains(PREVIOUS_HEADER) {
+            set_header::<E>(event, PREVIOUS_HEADER, id);
+        }
+    }
+}

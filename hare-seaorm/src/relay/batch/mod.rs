@@ -1,0 +1,8 @@
+//! The events of a claim: their lanes, leases, headers and outcomes.
+
+pub(super) mod failure;
+pub(super) mod lane;
+pub(super) mod lease;
+pub(super) mod marks;
+pub(super) mod outcomes;
+pub(super) mod suspects;

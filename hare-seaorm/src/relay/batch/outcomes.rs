@@ -1,0 +1,80 @@
+//! The outcomes of a batch's events, before they are recorded.
+
+use derive_where::derive_where;
+
+use crate::delivery::DeliveryError;
+use crate::logs::Chain;
+use crate::outbox::OutboxEvent;
+use crate::store::claim::UnreadableEvent;
+use crate::store::publish::EventRef;
+use crate::store::settle::Deferral;
+
+/// The maximum length of an error in `last_error` and in logs, in characters.
+const MAX_ERROR_CHARS: usize = 4000;
+
+/// The outcome of each event of a batch. An event is in exactly one of the first five lists.
+#[derive_where(Default)]
+pub(in crate::relay) struct Outcomes<M> {
+    pub(in crate::relay) delivered: Vec<M>,
+    pub(in crate::relay) failed: Vec<(M, DeliveryError)>,
+    /// Heads that cannot be decoded. They count as failed.
+    pub(in crate::relay) unreadable: Vec<UnreadableEvent>,
+    /// Events that are postponed without counting an attempt.
+    pub(in crate::relay) deferred: Vec<Deferral>,
+    /// Events that can be claimed again at once, without counting an attempt.
+    pub(in crate::relay) released: Vec<i64>,
+    /// The sequence and new `last_error` of each event that found its receiver unavailable.
+    pub(in crate::relay) outages: Vec<(i64, String)>,
+    /// The values for the delivery's report column.
+    pub(in crate::relay) reports: Vec<(EventRef, serde_json::Value)>,
+}
+
+impl<M: OutboxEvent> Outcomes<M> {
+    pub(in crate::relay) fn release(&mut self, events: impl IntoIterator<Item = M>) {
+        self.released
+            .extend(events.into_iter().map(|event| event.sequence()));
+    }
+}
+
+/// Truncates an error's text, and escapes NUL, which PostgreSQL rejects in text.
+pub(in crate::relay) fn storable_text(text: &str) -> String {
+    text.replace('\0', "\\0")
+        .chars()
+        .take(MAX_ERROR_CHARS)
+        .collect()
+}
+
+/// Returns a delivery's error and its causes for the log, without the receiver's response.
+pub(in crate::relay) fn loggable_text(error: &DeliveryError) -> String {
+    let chain = Chain(error).to_string();
+    if chain.trim().is_empty() {
+        storable_text(&error.text())
+    } else {
+        storable_text(&chain)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_response_is_stored_but_not_logged() {
+        let error = DeliveryError::failed("answered 422").answer("no such customer: Zoë");
+        assert_eq!(
+            error.text_with_answer(),
+            "answered 422: no such customer: Zoë"
+        );
+        assert_eq!(loggable_text(&error), "answered 422");
+    }
+
+    #[test]
+    fn error_texts_are_truncated_by_characters_and_escape_nul() {
+        assert_eq!(storable_text("a\0b"), "a\\0b");
+        assert_eq!(storable_text(&"é".repeat(5000)), "é".repeat(4000));
+        #[derive(Debug, thiserror::Error)]
+        #[error("")]
+        struct Silent;
+        assert!(DeliveryError::failed(Silent).text().ends_with("::Silent"));
+    }
+}

@@ -1,0 +1,69 @@
+//! Waits for a receiver's rate limit. `store::rate_limit` has the token bucket.
+
+use std::time::Duration;
+
+use crate::error::Error;
+use crate::event::rate_limit::RateLimit;
+use crate::store::Store;
+use crate::store::rate_limit::Grant;
+
+/// How long a sender lets tokens accumulate, so that a high rate does not cost a statement for each
+/// event.
+const ACCUMULATION_TIME: Duration = Duration::from_millis(20);
+
+/// Returns the most events that a limited receiver claims at once: its burst, or the events of one
+/// second. It would otherwise hold leases on events that it cannot send for a long time.
+pub(in crate::relay) fn max_batch_size(limit: RateLimit) -> usize {
+    let per_second = Duration::from_secs(1).as_nanos() / limit.interval().as_nanos().max(1);
+    usize::try_from(per_second.max(limit.burst.into())).unwrap_or(usize::MAX)
+}
+
+/// Takes up to `wanted` tokens, or returns how long to wait before trying again.
+pub(in crate::relay) async fn take_tokens(
+    store: &Store,
+    receiver: &str,
+    limit: RateLimit,
+    wanted: usize,
+) -> Result<Grant, Error> {
+    Ok(match store.take_tokens(receiver, limit, wanted).await? {
+        Grant::Wait(delay) => Grant::Wait(delay.max(accumulation_time(limit))),
+        granted @ Grant::Granted(_) => granted,
+    })
+}
+
+/// Returns [`ACCUMULATION_TIME`], or less if a small bucket would overflow in that time.
+fn accumulation_time(limit: RateLimit) -> Duration {
+    ACCUMULATION_TIME.min(limit.interval().saturating_mul(limit.burst / 2))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn per_second(events: u32, burst: u32) -> RateLimit {
+        RateLimit {
+            events,
+            period: Duration::from_secs(1),
+            burst,
+        }
+    }
+
+    #[test]
+    fn a_batch_holds_the_burst_or_the_events_of_one_second() {
+        assert_eq!(max_batch_size(per_second(50, 1)), 50);
+        assert_eq!(max_batch_size(per_second(5, 20)), 20);
+    }
+
+    #[test]
+    fn tokens_accumulate_only_while_the_bucket_has_room() {
+        assert_eq!(
+            accumulation_time(per_second(1_000, 1_000)),
+            ACCUMULATION_TIME
+        );
+        assert_eq!(
+            accumulation_time(per_second(1_000, 10)),
+            Duration::from_millis(5)
+        );
+        assert_eq!(accumulation_time(per_second(1_000, 1)), Duration::ZERO);
+    }
+}

@@ -1,0 +1,5 @@
+//! The operator tasks that need no delivery.
+
+pub(super) mod cleanup;
+pub(super) mod dead_letters;
+pub(super) mod outbox_handle;

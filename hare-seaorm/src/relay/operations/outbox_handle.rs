@@ -1,0 +1,217 @@
+//! An outbox as operators see it: its table, topics and wakeups, without a delivery.
+//!
+//! Dead letters, cleanups, backlogs and the admin API work on this handle. A relay adds a
+//! [`Mode`](crate::relay::mode::Mode) to it.
+
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use derive_where::derive_where;
+use sea_orm::DatabaseConnection;
+use sea_orm::sea_query::TableRef;
+
+use crate::connection::check_driver;
+use crate::error::{ConfigError, Error};
+use crate::event::subscription::SubscriptionRef;
+use crate::outbox::topics::TopicFilter;
+use crate::outbox::{self, OutboxEntity};
+use crate::relay::listen;
+use crate::relay::options::RelayOptions;
+use crate::store::Store;
+use crate::store::clock::Clock;
+use crate::store::operations::{Action, FinishedOperation};
+use crate::wakeup::{InProcessWakeup, OutboxWakeup};
+
+/// The error message for an operation on one queue that is applied to all subscriptions.
+pub(in crate::relay) const NEEDS_ONE_QUEUE: &str = "each subscription has its own dead letters, retries and \
+    replays: select one with `relay.subscription(name)`";
+
+/// The queues that a handle applies to.
+#[derive(Debug, Clone)]
+pub(crate) enum Scope {
+    Outbox,
+    /// The outbox and all its subscriptions.
+    AllSubscriptions,
+    Subscription(SubscriptionRef),
+}
+
+/// The wakeup that a relay shares with writers and other relays.
+#[derive(Clone)]
+enum SharedWakeup {
+    /// The outbox's wakeup, which is looked up on demand.
+    OfOutbox,
+    Custom(Arc<dyn OutboxWakeup>),
+    Disabled,
+}
+
+/// Manages one outbox table.
+#[derive_where(Debug, Clone)]
+pub(crate) struct OutboxHandle<E: OutboxEntity = outbox::Entity> {
+    #[derive_where(skip)]
+    db: DatabaseConnection,
+    /// Overrides the entity's table. It must have the same columns.
+    table: Option<TableRef>,
+    scope: Scope,
+    pub(in crate::relay) options: RelayOptions,
+    #[derive_where(skip)]
+    pub(in crate::relay) clock: Clock,
+    #[derive_where(skip)]
+    wakeup: SharedWakeup,
+    /// Wakes this handle's relay after one of its own methods has made events pending.
+    #[derive_where(skip)]
+    own_wakeup: Arc<dyn OutboxWakeup>,
+    /// The operator name under which retries and deletions are recorded in `hare_operation`. With
+    /// `None`, they are not recorded.
+    operator: Option<String>,
+    #[derive_where(skip)]
+    entity: PhantomData<fn() -> E>,
+}
+
+impl<E: OutboxEntity> OutboxHandle<E> {
+    pub(crate) fn new(db: DatabaseConnection, scope: Scope) -> Self {
+        Self {
+            db,
+            table: None,
+            scope,
+            options: RelayOptions::default(),
+            clock: Clock::default(),
+            wakeup: SharedWakeup::OfOutbox,
+            own_wakeup: Arc::new(InProcessWakeup::new()),
+            operator: None,
+            entity: PhantomData,
+        }
+    }
+
+    /// Overrides the entity's table, for admin tools that know an outbox only by its name.
+    pub(crate) fn set_table(&mut self, table: TableRef) {
+        self.table = Some(table);
+    }
+
+    pub(crate) fn set_operator(&mut self, name: String) {
+        self.operator = Some(name);
+    }
+
+    pub(crate) fn set_topics(&mut self, patterns: Vec<String>) {
+        self.options.topics.included = Some(patterns);
+    }
+
+    pub(crate) fn set_wakeup(&mut self, wakeup: Arc<dyn OutboxWakeup>) {
+        self.wakeup = SharedWakeup::Custom(wakeup);
+    }
+
+    pub(in crate::relay) fn disable_wakeup(&mut self) {
+        self.wakeup = SharedWakeup::Disabled;
+    }
+
+    /// Returns the same handle for other queues.
+    pub(crate) fn with_scope(&self, scope: Scope) -> Self {
+        Self {
+            scope,
+            ..self.clone()
+        }
+    }
+
+    /// Returns a handle with the same table, scope and options, and the default for all else.
+    pub(in crate::relay) fn for_new_relay(&self) -> Self {
+        Self {
+            table: self.table.clone(),
+            options: self.options.clone(),
+            ..Self::new(self.db.clone(), self.scope.clone())
+        }
+    }
+
+    pub(crate) fn operator(&self) -> Option<&str> {
+        self.operator.as_deref()
+    }
+
+    /// Returns the name of the subscription that this handle is restricted to.
+    pub(crate) fn subscription_name(&self) -> Option<&str> {
+        match &self.scope {
+            Scope::Subscription(subscription) => Some(&subscription.name),
+            Scope::Outbox | Scope::AllSubscriptions => None,
+        }
+    }
+
+    /// Returns a message if the handle applies to more than one queue.
+    pub(in crate::relay) fn single_queue_problem(&self) -> Option<String> {
+        matches!(self.scope, Scope::AllSubscriptions).then(|| NEEDS_ONE_QUEUE.to_owned())
+    }
+
+    pub(in crate::relay) fn store(&self) -> Store {
+        let store = Store::new::<E>(self.db.clone(), self.table.clone(), self.clock.clone())
+            .with_reserve(self.options.reserve());
+        match &self.scope {
+            Scope::Subscription(subscription) => store.for_subscription(subscription.clone()),
+            Scope::Outbox | Scope::AllSubscriptions => store,
+        }
+    }
+
+    /// Validates the options, and returns the store and the topic filter.
+    pub(crate) fn checked_store(&self) -> Result<(Store, TopicFilter), ConfigError> {
+        self.options.check([])?;
+        Ok((self.store(), self.options.topics.filter()))
+    }
+
+    /// Returns the wakeups that a relay listens to and that this handle signals.
+    pub(in crate::relay) fn wakeups(&self) -> Vec<Arc<dyn OutboxWakeup>> {
+        let shared = match &self.wakeup {
+            SharedWakeup::OfOutbox => E::wakeup(),
+            SharedWakeup::Custom(wakeup) => Some(Arc::clone(wakeup)),
+            SharedWakeup::Disabled => None,
+        };
+        [Arc::clone(&self.own_wakeup)]
+            .into_iter()
+            .chain(shared)
+            .collect()
+    }
+
+    /// Returns a message if the database's driver is missing, and one for each unusable wakeup.
+    pub(in crate::relay) fn wakeup_problems(&self) -> Vec<String> {
+        let backend = self.db.get_database_backend();
+        let mut checks = vec![check_driver(backend)];
+        checks.extend(self.wakeups().iter().map(|wakeup| wakeup.check(backend)));
+        let errors = checks.into_iter().filter_map(Result::err);
+        errors.flat_map(|error| error.problems).collect()
+    }
+
+    /// Wakes this handle's relay and all relays that share its wakeup.
+    pub(crate) async fn wake_relays(&self) {
+        listen::wake(&self.db, &self.wakeups()).await;
+    }
+
+    /// Unparks the events that deleted dead letters were blocking, and wakes relays.
+    ///
+    /// It unparks even if `deleted` is 0, because an earlier call may have deleted dead letters and
+    /// been interrupted before this step.
+    pub(in crate::relay) async fn unblock_keys(
+        &self,
+        store: &Store,
+        deleted: u64,
+    ) -> Result<(), Error> {
+        let unparked = store.unpark_all_heads().await;
+        if deleted > 0 || matches!(unparked, Ok(true)) {
+            // Wake all relays, because the unblocked events can have any topic.
+            self.wake_relays().await;
+        }
+        unparked.map(drop)
+    }
+
+    /// Records an operator's action in `hare_operation`. Does nothing if the handle has no operator
+    /// or the action changed no events.
+    pub(crate) async fn record_operation(&self, action: Action, description: String, events: u64) {
+        let Some(operator) = self.operator.clone().filter(|_| events > 0) else {
+            return;
+        };
+        let store = self.store();
+        let operation = FinishedOperation {
+            action,
+            operator,
+            description,
+            events,
+        };
+        // The action has already taken effect, so a failure to record it must not fail the call.
+        if let Ok(Some(outbox)) = store.name_in_operations().await {
+            drop(store.record_operation(&outbox, &operation).await);
+        }
+    }
+}

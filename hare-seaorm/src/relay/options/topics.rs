@@ -1,0 +1,106 @@
+//! The topic filter options of a relay.
+
+use crate::event::topics::rules::Rules;
+use crate::event::topics::set::TopicSet;
+use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns};
+
+/// The unparsed [topic patterns](TopicPattern) of a relay.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(in crate::relay) struct Topics {
+    /// `None` includes every topic.
+    pub(in crate::relay) included: Option<Vec<String>>,
+    /// `None` excludes no topic.
+    pub(in crate::relay) excluded: Option<Vec<String>>,
+}
+
+impl Topics {
+    /// Parses the patterns, or returns every problem with them.
+    pub(in crate::relay) fn parse(&self) -> Result<TopicFilter, Vec<String>> {
+        let mut problems = Vec::new();
+        let mut parse = |option, patterns: &Option<Vec<String>>| {
+            let patterns = parse_patterns(option, patterns.as_ref()?);
+            patterns.map_err(|found| problems.extend(found)).ok()
+        };
+        let included = parse("topics", &self.included);
+        let excluded = parse("exclude_topics", &self.excluded).unwrap_or_default();
+        if excluded.iter().any(TopicPattern::is_every_topic) {
+            problems.push("`exclude_topics` contains `*`, which excludes every topic".to_owned());
+        }
+        if problems.is_empty() {
+            Ok(TopicFilter {
+                included,
+                excluded,
+                ..TopicFilter::default()
+            })
+        } else {
+            Err(problems)
+        }
+    }
+
+    /// Returns the selected topics.
+    pub(in crate::relay) fn to_set(&self) -> TopicSet {
+        let filter = self.filter();
+        TopicSet::new(filter.included.as_deref(), &filter.excluded)
+    }
+
+    /// Returns a message for each pattern that includes only excluded topics, or excludes only
+    /// topics that are not included. Overlaps within one list are harmless.
+    pub(in crate::relay) fn unreachable(&self) -> Vec<String> {
+        let filter = self.filter();
+        let included = TopicSet::new(filter.included.as_deref(), &[]);
+        let not_excluded = TopicSet::new(None, &filter.excluded);
+        let mut problems = Vec::new();
+        for pattern in filter.included.unwrap_or_default() {
+            problems.extend(Rules::new("topics", [pattern]).unreachable(&not_excluded));
+        }
+        for pattern in filter.excluded {
+            problems.extend(Rules::new("exclude_topics", [pattern]).unreachable(&included));
+        }
+        problems
+    }
+
+    /// Returns the parsed patterns. The options must have been validated.
+    pub(in crate::relay) fn filter(&self) -> TopicFilter {
+        // If validation was skipped and a pattern is invalid, match no topic instead of every
+        // topic.
+        self.parse().unwrap_or(TopicFilter {
+            included: Some(Vec::new()),
+            ..TopicFilter::default()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn topics(included: &[&str], excluded: &[&str]) -> Topics {
+        let owned = |texts: &[&str]| Some(texts.iter().map(|text| (*text).to_owned()).collect());
+        Topics {
+            included: owned(included),
+            excluded: owned(excluded),
+        }
+    }
+
+    #[test]
+    fn every_invalid_pattern_is_reported() {
+        let problems = topics(&["a*b", "", "ok"], &["x?"]).parse().unwrap_err();
+        assert_eq!(problems.len(), 3, "{problems:?}");
+        for part in [
+            "`topics` contains the invalid pattern `a*b`",
+            "`topics` contains an empty",
+            "`exclude_topics` contains the invalid pattern `x?`",
+        ] {
+            assert!(problems.join("; ").contains(part), "{part}: {problems:?}");
+        }
+        assert_eq!(topics(&["a"], &["b", "*"]).parse().unwrap_err().len(), 1);
+        let problems = topics(&[], &[]).parse().unwrap_err();
+        assert_eq!(
+            problems,
+            [
+                "`topics` is empty: pass at least one pattern, or omit the option",
+                "`exclude_topics` is empty: pass at least one pattern, or omit the option"
+            ]
+        );
+    }
+}

@@ -1,0 +1,84 @@
+//! One poll of a queue's pipelines, for `poll_once` and `flush`.
+
+use std::sync::atomic::Ordering;
+
+use futures_util::FutureExt;
+use futures_util::future::join_all;
+use tokio::sync::Mutex;
+
+use super::settle::Settled;
+use super::{Driver, InFlightBatches, Pipeline};
+use crate::delivery::StopSignal;
+use crate::error::Error;
+use crate::outbox::OutboxEntity;
+use crate::relay::PollOutcome;
+use crate::relay::shared::queue::Queue;
+
+/// Claims up to `limit` events in total, delivers them and records the outcomes.
+///
+/// If an ordering key continues with another receiver, that receiver is polled again. The poll then
+/// delivers the key's events as a relay with a single receiver would.
+pub(in crate::relay) async fn poll<E: OutboxEntity>(
+    queue: &Queue<'_, E>,
+    limit: usize,
+) -> Result<PollOutcome, Error> {
+    let stop = StopSignal::default();
+    let pipelines = Pipeline::all(queue, &stop, Driver::Poll { limit });
+    let first = queue.state.first_to_poll.load(Ordering::Relaxed);
+    let mut indexes: Vec<usize> = (first..pipelines.len()).chain(0..first).collect();
+    let mut settled = Settled::default();
+    while !indexes.is_empty() && settled.outcome.claimed < limit && settled.error.is_none() {
+        let remaining = limit - settled.outcome.claimed;
+        settled.add(poll_pipelines(queue, &pipelines, &indexes, remaining).await);
+        indexes = (0..pipelines.len())
+            .filter(|&index| queue.demand.take(index))
+            .collect();
+    }
+    queue.publish_reports(&settled.reports).await;
+    settled.error.map_or(Ok(settled.outcome), Err)
+}
+
+/// Polls the pipelines at `indexes`. They claim in this order, and deliver concurrently.
+async fn poll_pipelines<E: OutboxEntity>(
+    queue: &Queue<'_, E>,
+    pipelines: &[Pipeline<'_, E>],
+    indexes: &[usize],
+    limit: usize,
+) -> Settled {
+    // The lock is fair, so the pipelines get it in the order in which they are first polled.
+    let remaining = Mutex::new(limit);
+    let mut polls = Vec::new();
+    for &index in indexes {
+        polls.push(poll_pipeline(queue, pipelines, index, &remaining).boxed());
+    }
+    let mut total = Settled::default();
+    for settled in join_all(polls).await {
+        total.add(settled);
+    }
+    total
+}
+
+/// Polls one pipeline, and subtracts its events from `remaining`. After an error, nothing remains.
+async fn poll_pipeline<E: OutboxEntity>(
+    queue: &Queue<'_, E>,
+    pipelines: &[Pipeline<'_, E>],
+    index: usize,
+    remaining: &Mutex<usize>,
+) -> Settled {
+    let mut batches = InFlightBatches::default();
+    let mut remaining = remaining.lock().await;
+    if *remaining > 0 {
+        let claimed = pipelines[index].claim_once(&mut batches, *remaining).await;
+        *remaining = batches
+            .settled
+            .keep_error(claimed)
+            .map_or(0, |events| *remaining - events);
+        if *remaining == 0 {
+            let next = (index + 1) % pipelines.len();
+            queue.state.first_to_poll.store(next, Ordering::Relaxed);
+        }
+    }
+    drop(remaining);
+    batches.finish().await;
+    batches.settled
+}

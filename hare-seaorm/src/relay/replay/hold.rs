@@ -1,0 +1,140 @@
+//! Makes all relays hold the new events of some topics while a replay runs.
+
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use crate::error::{ConfigError, Error};
+use crate::outbox::OutboxEntity;
+use crate::relay::limits::pauses::MAX_CACHE_AGE;
+use crate::relay::operations::outbox_handle::OutboxHandle;
+use crate::store::Store;
+use crate::store::operations::{Action, NewHold, OutboxName};
+
+/// How long a hold lasts unless the replay renews it.
+const HOLD_DURATION: Duration = Duration::from_secs(60);
+
+/// The interval between renewals of a hold, and the timeout of each renewal.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(HOLD_DURATION.as_secs() / 6);
+
+/// Returns the name under which `hare_operation` refers to this outbox.
+///
+/// # Errors
+/// Returns [`Error::Config`] if that table is missing or cannot be read by this role.
+pub(crate) async fn require_outbox_name(store: &Store) -> Result<OutboxName, Error> {
+    let name = store.name_in_operations().await?;
+    name.ok_or_else(|| {
+        ConfigError::new(
+            "the table `hare_operation`, which stores pauses, was not found on this connection: run \
+             `hare_seaorm_migration::migrations()`, or `operation_migrations()` if you only use custom \
+             outboxes",
+        )
+        .into()
+    })
+}
+
+/// The holds in `hare_operation` that pause a relay's topics during a replay, one per pattern.
+pub(in crate::relay) struct ReplayHold<'r, E: OutboxEntity> {
+    handle: &'r OutboxHandle<E>,
+    store: Store,
+    ids: Vec<Uuid>,
+}
+
+impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
+    /// Adds a hold for each topic pattern that the relay includes. Exclusions are ignored.
+    pub(in crate::relay) async fn begin(handle: &'r OutboxHandle<E>) -> Result<Self, Error> {
+        let store = handle.store();
+        // The hold would not wait for the events that subscriptions have in flight.
+        if store.subscription().is_none()
+            && store.has_subscription_tables().await?
+            && store.has_subscriptions().await?
+        {
+            let problem = "`hold_new_events` cannot hold all subscriptions of an outbox at once: \
+                           replay one subscription, or pause it during this replay";
+            return Err(ConfigError::new(problem).into());
+        }
+        let outbox = require_outbox_name(&store).await?;
+        let topics = handle.options.topics.included.clone();
+        let mut ids = Vec::new();
+        for topic in topics.unwrap_or_else(|| vec!["*".to_owned()]) {
+            let hold = NewHold {
+                action: Action::Replay,
+                topic,
+                operator: Some(handle.options.name.clone()),
+                reason: None,
+                duration: Some(HOLD_DURATION),
+            };
+            ids.push(store.add_hold(&outbox, &hold).await?);
+        }
+        Ok(Self { handle, store, ids })
+    }
+
+    /// Waits until every relay has seen the holds and no event of these topics is leased.
+    pub(in crate::relay) async fn wait_until_drained(&self) -> Result<(), Error> {
+        const POLL_INTERVAL: Duration = Duration::from_millis(200);
+        tokio::time::sleep(MAX_CACHE_AGE).await;
+        while self
+            .store
+            .has_leases(&self.handle.options.topics.filter())
+            .await?
+        {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Renews the holds periodically. Returns only if one of them is no longer active.
+    pub(in crate::relay) async fn keep_alive(&self) -> Error {
+        loop {
+            tokio::time::sleep(RENEWAL_INTERVAL).await;
+            if self.renew().await == Some(false) {
+                return hold_lost();
+            }
+        }
+    }
+
+    /// Checks that the holds have been active without interruption.
+    ///
+    /// # Errors
+    /// Returns [`Error::Retryable`] if a hold has ended or the database did not confirm it.
+    pub(in crate::relay) async fn check(&self) -> Result<(), Error> {
+        match self.renew().await {
+            Some(true) => Ok(()),
+            _ => Err(hold_lost()),
+        }
+    }
+
+    /// Extends every hold by [`HOLD_DURATION`], and returns whether all were still active. Returns
+    /// `None` if a statement fails or times out.
+    async fn renew(&self) -> Option<bool> {
+        for id in &self.ids {
+            let renewed =
+                tokio::time::timeout(RENEWAL_INTERVAL, self.store.extend_hold(*id, HOLD_DURATION))
+                    .await;
+            if !renewed.ok()?.ok()? {
+                return Some(false);
+            }
+        }
+        Some(true)
+    }
+
+    /// Ends the holds and wakes relays. A hold that cannot be ended expires within
+    /// [`HOLD_DURATION`].
+    pub(in crate::relay) async fn end(self) {
+        for id in self.ids {
+            let _ = self.store.end_holds(&[id], None).await;
+        }
+        self.handle.wake_relays().await;
+    }
+}
+
+fn hold_lost() -> Error {
+    Error::Retryable {
+        what: "replaying events",
+        reason:
+            "the hold on new events could not be renewed in the database, so relays may have delivered new \
+             events during the replay"
+                .to_owned(),
+        source: None,
+    }
+}

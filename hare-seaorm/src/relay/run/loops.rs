@@ -1,0 +1,87 @@
+//! Pointers to the relay's two loops, which keep their code out of the user's crate.
+//!
+//! The relay is generic over its outbox entity, so a direct call would compile all of it in every
+//! crate that starts or polls one. For the built-in outbox, the library compiles it once instead.
+//! `benchmarks/build_time.py` measures this.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use derive_where::derive_where;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+
+use super::Run;
+use crate::delivery::StopSignal;
+use crate::error::Error;
+use crate::outbox::{self, OutboxEntity};
+use crate::relay::PollOutcome;
+use crate::relay::background::notices;
+use crate::relay::mode::Mode;
+use crate::relay::pipeline::poll;
+use crate::relay::shared::context::RunContext;
+use crate::relay::shared::queue::Queue;
+use crate::relay::subscriptions;
+use crate::wakeup::OutboxWakeup;
+
+/// The loops for the built-in outbox. Unlike a constant, a static is compiled in its own crate.
+pub(in crate::relay) static BUILT_IN: Loops<outbox::Entity> = Loops::new();
+
+type Wakeups = Vec<Arc<dyn OutboxWakeup>>;
+type Running = BoxFuture<'static, ()>;
+type Poll<'r> = BoxFuture<'r, Result<PollOutcome, Error>>;
+
+/// The loops of a relay for the outbox `E`.
+#[derive_where(Clone, Copy)]
+pub(in crate::relay) struct Loops<E: OutboxEntity> {
+    /// Runs the relay until the signal stops it.
+    pub(in crate::relay) run: fn(RunContext, Mode<E::Model>, Wakeups, StopSignal) -> Running,
+    /// Claims, delivers and settles up to this many events.
+    pub(in crate::relay) poll: for<'r> fn(&'r RunContext, &'r Mode<E::Model>, usize) -> Poll<'r>,
+}
+
+impl<E: OutboxEntity> Loops<E> {
+    /// Compiles the loops in the crate that names `E`.
+    pub(in crate::relay) const fn new() -> Self {
+        Self {
+            run: run::<E>,
+            poll: poll::<E>,
+        }
+    }
+}
+
+fn run<E: OutboxEntity>(
+    context: RunContext,
+    mode: Mode<E::Model>,
+    wakeups: Wakeups,
+    stop: StopSignal,
+) -> Running {
+    check_rules::<E>(&context, &mode);
+    Run::<E>::new(context, wakeups, mode).until(stop).boxed()
+}
+
+fn poll<'r, E: OutboxEntity>(
+    context: &'r RunContext,
+    mode: &'r Mode<E::Model>,
+    limit: usize,
+) -> Poll<'r> {
+    check_rules::<E>(context, mode);
+    match mode {
+        Mode::Direct(consumer) => {
+            let queue = Queue::<E>::of_outbox(context, consumer.clone());
+            async move { poll::poll(&queue, limit).await }.boxed()
+        }
+        Mode::Subscriptions(all) => subscriptions::poll::<E>(context, all, limit).boxed(),
+    }
+}
+
+/// Warns about rules that can never match, at the relay's first run or poll.
+fn check_rules<E: OutboxEntity>(context: &RunContext, mode: &Mode<E::Model>) {
+    if !context
+        .state
+        .has_checked_rules
+        .swap(true, Ordering::Relaxed)
+    {
+        notices::warn_of_rules(context, mode.unreachable_rules(&context.options));
+    }
+}

@@ -1,0 +1,171 @@
+//! One run of a relay: its scheduler and background tasks, from start to graceful shutdown.
+
+pub(super) mod handle;
+pub(super) mod loops;
+mod scheduler;
+
+use std::any::TypeId;
+use std::convert::Infallible;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, select_all};
+
+use super::background::monitor;
+use super::background::notices;
+use super::background::sweep;
+use super::listen::listen;
+use super::mode::Mode;
+use super::shared::context::RunContext;
+use super::shared::health::HealthSource;
+use super::shared::telemetry;
+use super::subscriptions;
+use crate::delivery::StopSignal;
+use crate::outbox::OutboxEntity;
+use crate::store::deadline::STOP_GRACE;
+use crate::wakeup::{OutboxWakeup, Signals};
+
+/// The delay before a background task that panicked is restarted.
+const RESTART_DELAY: Duration = Duration::from_secs(60);
+
+/// A relay that counts as running until this value is dropped.
+pub(super) struct Run<E: OutboxEntity> {
+    context: RunContext,
+    health: HealthSource,
+    wakeups: Vec<Arc<dyn OutboxWakeup>>,
+    mode: Mode<E::Model>,
+}
+
+impl<E: OutboxEntity> Run<E> {
+    pub(super) fn new(
+        context: RunContext,
+        wakeups: Vec<Arc<dyn OutboxWakeup>>,
+        mode: Mode<E::Model>,
+    ) -> Self {
+        telemetry::describe();
+        context.state.runs.fetch_add(1, Ordering::Relaxed);
+        Self {
+            health: context.health(),
+            context,
+            wakeups,
+            mode,
+        }
+    }
+
+    /// Delivers events until `stop` is requested. Then settles the batches in flight, stops
+    /// listening and closes the delivery, in this order.
+    pub(super) async fn until(self, stop: StopSignal) {
+        let signals = Signals::default();
+        // Enough for the last claim, the sends in flight, their outcomes and the observer.
+        let shutdown_timeout = 2 * (self.context.options.delivery_timeout + STOP_GRACE);
+        tokio::select! {
+            // The listeners start before the first claim, so that one of the two sees each event.
+            biased;
+            never = self.listen(&signals) => match never {},
+            never = self.run_background_tasks() => match never {},
+            never = self.signal_drained(&stop) => match never {},
+            ended = stop.with_grace(shutdown_timeout, self.deliver(&signals, &stop)) => {
+                if ended.is_none() {
+                    tracing::warn!(
+                        name: "hare.stop_timed_out",
+                        outbox = self.context.store.outbox(),
+                        "graceful shutdown timed out; events in flight will be redelivered when \
+                         their leases expire"
+                    );
+                }
+            }
+        }
+        match &self.mode {
+            Mode::Direct(consumer) => self.context.close(&*consumer.delivery).await,
+            Mode::Subscriptions(all) => all.declarations.close(&self.context).await,
+        }
+    }
+
+    async fn deliver(&self, signals: &Signals, stop: &StopSignal) {
+        let (context, outbox) = (&self.context, TypeId::of::<E>());
+        tokio::select! {
+            biased;
+            () = stop.requested() => {}
+            // A notice that panics is skipped, like one that fails.
+            _ = AssertUnwindSafe(notices::log_startup_notices(context, outbox)).catch_unwind() => {}
+        }
+        scheduler::run::<E>(context, &self.mode, signals, stop).await;
+    }
+
+    async fn listen(&self, signals: &Signals) -> Infallible {
+        let store = &self.context.store;
+        let mut listeners = Vec::new();
+        for wakeup in &self.wakeups {
+            listeners.push(listen(&**wakeup, store.outbox(), store.db(), signals).boxed());
+        }
+        select_all(listeners).await.0
+    }
+
+    async fn run_background_tasks(&self) -> Infallible {
+        let context = &self.context;
+        let mut tasks = vec![
+            self.restart_after_panics(|| {
+                sweep::apply_retentions::<E>(context, &self.wakeups).boxed()
+            })
+            .boxed(),
+            self.restart_after_panics(|| match &self.mode {
+                Mode::Direct(consumer) => monitor::measure_lag(context, &consumer.state).boxed(),
+                Mode::Subscriptions(all) => subscriptions::monitor(context, &all.states).boxed(),
+            })
+            .boxed(),
+        ];
+        if !context.options.retentions.deletes_published() {
+            tasks.push(
+                self.restart_after_panics(|| notices::warn_of_growth(context).boxed())
+                    .boxed(),
+            );
+        }
+        if telemetry::IS_ENABLED {
+            tasks.push(
+                self.restart_after_panics(|| monitor::export_health(context).boxed())
+                    .boxed(),
+            );
+            tasks.push(
+                self.restart_after_panics(|| monitor::export_backlog(context).boxed())
+                    .boxed(),
+            );
+        }
+        select_all(tasks).await.0
+    }
+
+    /// Runs a background task, and restarts it if it panics. sqlx panics on PostgreSQL's infinite
+    /// timestamps, for example.
+    async fn restart_after_panics<'a>(
+        &self,
+        task: impl Fn() -> BoxFuture<'a, Infallible>,
+    ) -> Infallible {
+        loop {
+            let Err(_) = AssertUnwindSafe(task()).catch_unwind().await;
+            tracing::error!(
+                name: "hare.poll_panicked",
+                outbox = self.context.store.outbox(),
+                "a background task of the relay panicked; restarting it in {RESTART_DELAY:?}"
+            );
+            tokio::time::sleep(RESTART_DELAY).await;
+        }
+    }
+
+    async fn signal_drained(&self, stop: &StopSignal) -> Infallible {
+        stop.requested().await;
+        self.context.sending.closed().await;
+        self.context.drained.request();
+        std::future::pending().await
+    }
+}
+
+impl<E: OutboxEntity> Drop for Run<E> {
+    fn drop(&mut self) {
+        self.context.state.runs.fetch_sub(1, Ordering::Relaxed);
+        if telemetry::IS_ENABLED {
+            telemetry::record_health(&self.health.snapshot());
+        }
+    }
+}

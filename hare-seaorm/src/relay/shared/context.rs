@@ -1,0 +1,117 @@
+//! The resources that the queues and background tasks of one run share.
+
+use std::sync::Arc;
+
+use tokio::sync::{Mutex, watch};
+
+use super::activity::Activity;
+use super::health::HealthSource;
+use super::state::{QueueStates, RelayState};
+use super::telemetry;
+use crate::delivery::{DeliveryError, OutboxDelivery, StopSignal};
+use crate::logs::Chain;
+use crate::outbox::OutboxEvent;
+use crate::outbox::topics::TopicFilter;
+use crate::relay::limits::memory::MemoryBudget;
+use crate::relay::limits::pace::Pace;
+use crate::relay::limits::turns::Turns;
+use crate::relay::observer::{self, RelayObserver, Report};
+use crate::relay::options::RelayOptions;
+use crate::store::Store;
+use crate::store::deadline::Deadline;
+
+/// A relay with validated options, for one call of `start`, `run_until`, `poll_once` or `flush`.
+pub(in crate::relay) struct RunContext {
+    /// The store of the outbox. It gives every statement a deadline.
+    pub(in crate::relay) store: Store,
+    pub(in crate::relay) options: RelayOptions,
+    /// The topics of the whole relay.
+    pub(in crate::relay) topics: TopicFilter,
+    pub(in crate::relay) state: Arc<RelayState>,
+    pub(in crate::relay) activity: Activity,
+    pub(in crate::relay) memory: MemoryBudget,
+    pub(in crate::relay) turns: Turns,
+    pub(in crate::relay) pace: Pace,
+    /// The lock makes pipelines call the observer one at a time.
+    observer: Option<Mutex<Arc<dyn RelayObserver>>>,
+    /// Has one subscriber for each batch that is being sent.
+    pub(in crate::relay) sending: watch::Sender<()>,
+    /// Requested once the relay is stopping and its sends have ended. The database then has
+    /// `STOP_GRACE` to answer. Before that, handlers may hold the connections that it waits for.
+    pub(in crate::relay) drained: StopSignal,
+}
+
+impl RunContext {
+    pub(in crate::relay) fn new(
+        store: Store,
+        options: RelayOptions,
+        state: Arc<RelayState>,
+        observer: Option<Arc<dyn RelayObserver>>,
+    ) -> Self {
+        let drained = StopSignal::default();
+        let deadline = Deadline {
+            timeout: options.statement_timeout,
+            stopping: drained.subscribe(),
+            timed_out: Arc::clone(&state.timed_out),
+            last_round_trip: Arc::clone(&state.last_round_trip),
+        };
+        let receivers = match &state.queues {
+            QueueStates::Direct(queue) => queue.pipelines.len(),
+            QueueStates::Subscriptions(_) => 0,
+        };
+        Self {
+            activity: Activity::new(store.clock().clone()),
+            memory: MemoryBudget::new(options.memory_budget, receivers),
+            turns: Turns::new(store.db().get_database_backend()),
+            pace: Pace::default(),
+            store: store.with_deadline(deadline),
+            topics: options.topics.filter(),
+            options,
+            state,
+            observer: observer.map(Mutex::new),
+            sending: watch::Sender::new(()),
+            drained,
+        }
+    }
+
+    /// Closes `delivery` within the delivery timeout, and logs a failure.
+    pub(in crate::relay) async fn close<M: OutboxEvent>(&self, delivery: &dyn OutboxDelivery<M>) {
+        let timeout = self.options.delivery_timeout;
+        let timed_out = |_| DeliveryError::failed(format!("closing timed out after {timeout:?}"));
+        let closed = tokio::time::timeout(timeout, delivery.close()).await;
+        if let Err(error) = closed.map_err(timed_out).flatten() {
+            tracing::warn!(
+                name: "hare.delivery_not_closed", target: "hare_seaorm::relay::run",
+                outbox = self.store.outbox(), error = %Chain(&error),
+                "failed to close the delivery"
+            );
+        }
+    }
+
+    pub(in crate::relay) fn health(&self) -> HealthSource {
+        HealthSource {
+            outbox: self.store.outbox(),
+            state: Arc::clone(&self.state),
+            clock: self.store.clock().clone(),
+        }
+    }
+
+    /// Returns whether an observer or the metrics need a report of each outcome.
+    pub(in crate::relay) fn needs_reports(&self) -> bool {
+        self.observer.is_some() || telemetry::IS_ENABLED
+    }
+
+    /// Passes the reports of the outbox or of one subscription to the metrics and the observer.
+    pub(in crate::relay) async fn publish_reports(
+        &self,
+        reports: &[Report],
+        subscription: Option<&str>,
+    ) {
+        telemetry::record_reports(reports, subscription);
+        if let Some(observer) = self.observer.as_ref().filter(|_| !reports.is_empty()) {
+            let observer = observer.lock().await;
+            let timeout = self.options.delivery_timeout;
+            observer::notify(&**observer, self.store.outbox(), reports, timeout).await;
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! The state that a relay's pipelines and background tasks share, and its health and metrics.
+
+mod activity;
+pub(super) mod context;
+pub(super) mod demand;
+pub(super) mod health;
+mod horizon;
+pub(super) mod queue;
+pub(super) mod state;
+pub(super) mod telemetry;

@@ -1,0 +1,92 @@
+//! A queue during one run: the outbox of a direct relay, or the rows of one subscription.
+
+use std::sync::Arc;
+
+use derive_where::derive_where;
+
+use super::context::RunContext;
+use super::demand::Demand;
+use super::state::QueueState;
+use crate::delivery::OutboxDelivery;
+use crate::outbox::topics::TopicFilter;
+use crate::outbox::{OutboxEntity, OutboxEvent};
+use crate::relay::limits::turns::QueueClass;
+use crate::relay::observer::Report;
+use crate::relay::options::RelayOptions;
+use crate::store::Store;
+
+/// The delivery of one queue, and the state of its pipelines.
+#[derive_where(Clone)]
+pub(in crate::relay) struct Consumer<M> {
+    pub(in crate::relay) delivery: Arc<dyn OutboxDelivery<M>>,
+    pub(in crate::relay) state: Arc<QueueState>,
+}
+
+impl<M: OutboxEvent> Consumer<M> {
+    pub(in crate::relay) fn new(delivery: Arc<dyn OutboxDelivery<M>>) -> Self {
+        Self {
+            state: Arc::new(QueueState::new(delivery.receivers())),
+            delivery,
+        }
+    }
+}
+
+/// The resources that the pipelines of one queue share.
+pub(in crate::relay) struct Queue<'r, E: OutboxEntity> {
+    pub(in crate::relay) context: &'r RunContext,
+    pub(in crate::relay) class: QueueClass,
+    pub(in crate::relay) store: Store,
+    pub(in crate::relay) delivery: Arc<dyn OutboxDelivery<E::Model>>,
+    /// The relay's options, with the overrides of the subscription.
+    pub(in crate::relay) options: RelayOptions,
+    /// The topics whose events are deleted on delivery.
+    pub(in crate::relay) zero_retention: Vec<TopicFilter>,
+    pub(in crate::relay) state: Arc<QueueState>,
+    pub(in crate::relay) demand: Demand,
+}
+
+impl<'r, E: OutboxEntity> Queue<'r, E> {
+    /// Creates the queue of a direct relay.
+    pub(in crate::relay) fn of_outbox(
+        context: &'r RunContext,
+        consumer: Consumer<E::Model>,
+    ) -> Self {
+        let store = context.store.clone();
+        let options = context.options.clone();
+        Self {
+            zero_retention: options.retentions.zero_retention_topics(),
+            ..Self::new(context, QueueClass::Outbox, store, consumer, options)
+        }
+    }
+
+    /// Creates a queue that deletes no row on delivery. A subscription's row is deleted together
+    /// with its event.
+    pub(in crate::relay) fn new(
+        context: &'r RunContext,
+        class: QueueClass,
+        store: Store,
+        consumer: Consumer<E::Model>,
+        options: RelayOptions,
+    ) -> Self {
+        let Consumer { delivery, state } = consumer;
+        let topics = options.topics.filter();
+        let pipelines = state.pipelines.iter();
+        let pipeline_topics = pipelines.map(|pipeline| pipeline.topics_within(&topics));
+        Self {
+            context,
+            class,
+            store,
+            delivery,
+            options,
+            zero_retention: Vec::new(),
+            demand: Demand::new(pipeline_topics.collect(), context.activity.clone()),
+            state,
+        }
+    }
+
+    /// Passes `reports` to the metrics and the observer.
+    pub(in crate::relay) async fn publish_reports(&self, reports: &[Report]) {
+        let subscription = self.store.subscription_name();
+        self.context.publish_reports(reports, subscription).await;
+    }
+}
