@@ -18,7 +18,9 @@ use crate::outbox::OutboxEvent;
 /// handles it according to its kind. Any other error counts as a failed attempt, even if it wraps a
 /// `DeliveryError`, and the event is retried.
 ///
-/// The function runs outside any transaction and may use the database.
+/// The function runs outside any transaction and may use the database. A relay treats
+/// [each call on its own](OutboxDelivery::sends_individually), so calls for different ordering keys
+/// can run in parallel.
 ///
 /// ```
 /// use hare_seaorm::{CallableDelivery, outbox};
@@ -67,5 +69,9 @@ where
         // `T` is generic, so only a downcast can determine whether it is a `Receipt`.
         let value: Box<dyn Any> = Box::new(result.map_err(DeliveryError::from_any)?);
         Ok(value.downcast().map(|receipt| *receipt).unwrap_or_default())
+    }
+
+    fn sends_individually(&self) -> bool {
+        true
     }
 }

@@ -78,8 +78,8 @@ impl DeliveryError {
     /// Creates an error for a receiver that reported a temporary outage, such as HTTP 502 or 503.
     ///
     /// The relay treats this like [`unavailable`](Self::unavailable), but allows for the
-    /// possibility that the event itself caused the error. If the receiver accepts a later event of
-    /// the same batch, this event counts as failed. If the receiver accepts no later event, the
+    /// possibility that the event itself caused the error. If the receiver accepts a later event in
+    /// the meantime, this event counts as failed. If the receiver accepts no later event, the
     /// relay probes the receiver with a different event.
     ///
     /// The remaining events of the batch are still sent, unless you also set

@@ -93,9 +93,9 @@ pub use webhook::WebhookDelivery;
 
 /// A transport that sends events to a receiver, such as a broker or an HTTP endpoint.
 ///
-/// Only [`deliver`](Self::deliver) is required. The defaults of the other methods suit a transport
-/// that sends events individually. A delivery that wraps another delivery must forward every
-/// method.
+/// Only [`deliver`](Self::deliver) is required. If a send can be slow or uses the CPU, also
+/// implement [`sends_individually`](Self::sends_individually). A delivery that wraps another
+/// delivery must forward every method.
 #[doc(alias = "transport", alias = "publisher", alias = "producer")]
 #[diagnostic::on_unimplemented(
     message = "`{Self}` does not implement `OutboxDelivery<{M}>`",
@@ -153,6 +153,20 @@ pub trait OutboxDelivery<M: OutboxEvent = outbox::Model>: Send + Sync + 'static 
         false
     }
 
+    /// Returns whether the delivery sends each event on its own, so that it gains nothing from a
+    /// batch. The default is `false`. Functions, typed handlers and webhooks return `true`.
+    ///
+    /// A relay then passes one event to each call of [`deliver_batch`](Self::deliver_batch), and
+    /// makes up to `concurrency` calls at once. It records outcomes as they arrive, and claims only
+    /// the events that it can start soon. After [`start`](crate::OutboxRelay::start), the calls run
+    /// in separate tasks.
+    ///
+    /// A wrapper that forwards [`receivers`](Self::receivers) inherits the value of each receiver.
+    #[doc(alias = "parallel", alias = "handler")]
+    fn sends_individually(&self) -> bool {
+        false
+    }
+
     /// Returns the name of the column that stores the report of each event's last attempt. The
     /// default is `None`.
     ///
@@ -206,7 +220,7 @@ pub trait OutboxDelivery<M: OutboxEvent = outbox::Model>: Send + Sync + 'static 
     /// }
     /// ```
     fn receivers(&self) -> Receivers {
-        Receivers::default()
+        Receivers::default().individually_if(self.sends_individually())
     }
 
     /// Returns an id for the *destination* of `topic`, if the delivery has several that can become
@@ -257,6 +271,9 @@ impl<M: OutboxEvent, D: OutboxDelivery<M> + ?Sized> OutboxDelivery<M> for Arc<D>
     fn keeps_key_order(&self) -> bool {
         (**self).keeps_key_order()
     }
+    fn sends_individually(&self) -> bool {
+        (**self).sends_individually()
+    }
     fn report_column(&self) -> Option<&str> {
         (**self).report_column()
     }
@@ -275,6 +292,13 @@ impl<M: OutboxEvent, D: OutboxDelivery<M> + ?Sized> OutboxDelivery<M> for Arc<D>
     async fn close(&self) -> Result<(), DeliveryError> {
         (**self).close().await
     }
+}
+
+/// Returns the receivers of `delivery`. A wrapper can send individually even if they do not.
+pub(crate) fn receivers_of<M: OutboxEvent>(delivery: &dyn OutboxDelivery<M>) -> Receivers {
+    delivery
+        .receivers()
+        .individually_if(delivery.sends_individually())
 }
 
 /// Sends `event` as a batch of one, with a timeout of 30 seconds.

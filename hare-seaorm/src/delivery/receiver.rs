@@ -81,7 +81,8 @@ const MAX_REFILL_TIME: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 /// # Wrapping a router
 ///
 /// A `Receiver` around a router is a single receiver, so all routes share one pipeline. The router
-/// must not contain another `Receiver`, because that receiver's limits would be ignored.
+/// must not contain another `Receiver`, because that receiver's limits would be ignored. If
+/// one route needs batches, as a broker does, the relay sends batches to all routes.
 #[doc(alias = "pipeline", alias = "bulkhead")]
 #[derive_where(Debug)]
 pub struct Receiver<M = outbox::Model> {
@@ -390,6 +391,10 @@ impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
         self.delivery.keeps_key_order()
     }
 
+    fn sends_individually(&self) -> bool {
+        super::receivers_of(&*self.delivery).all_send_individually()
+    }
+
     fn report_column(&self) -> Option<&str> {
         self.delivery.report_column()
     }
@@ -413,6 +418,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
             concurrency: self.concurrency,
             max_in_flight: self.max_in_flight,
             rate_limit: self.token_bucket(),
+            sends_individually: self.sends_individually(),
             ..ReceiverSpec::named(self.name.clone())
         };
         Receivers::explicit(spec, self.address(), self.delivery.receivers())

@@ -58,6 +58,7 @@ pub(crate) struct ReceiverSpec {
     pub(crate) concurrency: Option<usize>,
     pub(crate) max_in_flight: Option<usize>,
     pub(crate) rate_limit: Option<RateLimit>,
+    pub(crate) sends_individually: bool,
     /// The `receiver_of` method of the route's own delivery. If `None`, ask the root delivery.
     pub(crate) destination_of: Option<DestinationFn>,
 }
@@ -71,6 +72,7 @@ impl ReceiverSpec {
             concurrency: None,
             max_in_flight: None,
             rate_limit: None,
+            sends_individually: false,
             destination_of: None,
         }
     }
@@ -114,6 +116,20 @@ impl Receivers {
             entries: vec![Entry { spec, name_source }],
             rules: inner.rules,
         }
+    }
+
+    /// Makes all receivers send individually, if `condition` is true.
+    pub(super) fn individually_if(mut self, condition: bool) -> Self {
+        for entry in &mut self.entries {
+            entry.spec.sends_individually |= condition;
+        }
+        self
+    }
+
+    pub(super) fn all_send_individually(&self) -> bool {
+        self.entries
+            .iter()
+            .all(|entry| entry.spec.sends_individually)
     }
 
     /// Places these receivers behind a router's route, which is named `route_name` and selects

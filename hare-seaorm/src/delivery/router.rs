@@ -18,7 +18,7 @@ use itertools::Itertools;
 use super::batch::{in_order, split_failures};
 use super::guard::deliver_batch;
 use super::receivers::{DEFAULT_NAME, DestinationFn, Receivers};
-use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, panic_text};
+use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, panic_text, receivers_of};
 use crate::error::ConfigError;
 use crate::event::glob::Glob;
 use crate::event::routes::RouteFilter;
@@ -240,9 +240,13 @@ impl<M: OutboxEvent> TopicRouter<M> {
     fn receivers_at(&self, index: usize, filter: RouteFilter) -> Receivers {
         let Some(delivery) = self.deliveries.get(index).cloned() else {
             let destination_of: DestinationFn = Arc::new(|_: &str| None);
-            return Receivers::default().behind_route(UNROUTED_NAME, filter, &destination_of);
+            return Receivers::default().individually_if(true).behind_route(
+                UNROUTED_NAME,
+                filter,
+                &destination_of,
+            );
         };
-        let receivers = delivery.receivers();
+        let receivers = receivers_of(&*delivery);
         let destination_of: DestinationFn =
             Arc::new(move |topic: &str| delivery.receiver_of(topic));
         receivers.behind_route(&self.route_names[index], filter, &destination_of)
@@ -313,6 +317,11 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
         drop(limits);
         results.extend(calls.await.into_iter().flatten());
         in_order(results)
+    }
+
+    fn sends_individually(&self) -> bool {
+        let mut deliveries = self.deliveries.iter();
+        deliveries.all(|delivery| delivery.sends_individually())
     }
 
     /// Validates the routes, each delivery and the names of the receivers.

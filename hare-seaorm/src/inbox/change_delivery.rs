@@ -158,6 +158,10 @@ impl<M: OutboxEvent> OutboxDelivery<M> for ChangeDelivery<M> {
         }
     }
 
+    fn sends_individually(&self) -> bool {
+        true
+    }
+
     fn check(&self) -> Result<(), ConfigError> {
         let label = &self.entity.label;
         ConfigError::check(

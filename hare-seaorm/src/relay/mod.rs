@@ -15,6 +15,8 @@
 //! - It *claims* a batch of due events, which gives it a [lease](OutboxRelay::lease) on them.
 //! - It passes the events to its [delivery](crate::OutboxDelivery), in order per key.
 //! - It records the outcomes, with one statement each for delivered, failed and released events.
+//!   The outcomes of [individual calls](crate::OutboxDelivery::sends_individually) are recorded as
+//!   they arrive.
 //!
 //! Between claiming and recording, the relay holds only leases: no transaction, lock or connection.
 //! A crash at any point therefore loses nothing. The leases expire, and the events are delivered
@@ -201,7 +203,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
     /// Starts the relay in a task on the current tokio runtime.
     ///
-    /// The relay runs until you call [`RelayHandle::stop`] or drop its last handle.
+    /// The relay runs until you call [`RelayHandle::stop`] or drop its last handle. Functions and
+    /// other deliveries that [send individually](OutboxDelivery::sends_individually) are called in
+    /// separate tasks, so that they can use all threads of the runtime.
     ///
     /// If the relay is already running, this method returns another handle to the same task. If the
     /// relay is shutting down, the new task starts delivering after the old one has finished.
@@ -226,7 +230,11 @@ impl<E: OutboxEntity> OutboxRelay<E> {
                  `run_until`",
             )
         })?;
-        let run = |stop| (self.loops.run)(self.context(), self.mode.clone(), wakeups, stop);
+        let run = |stop| {
+            let mut context = self.context();
+            context.spawns_calls = true;
+            (self.loops.run)(context, self.mode.clone(), wakeups, stop)
+        };
         Ok(self
             .last_run
             .lock()
@@ -244,7 +252,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// [`RelayHandle::stop`].
     ///
     /// The relay runs in the calling task. It spawns tasks only for database statements and lease
-    /// renewals.
+    /// renewals. Deliveries therefore see the caller's task-local values, but share one thread.
     ///
     /// # Errors
     ///

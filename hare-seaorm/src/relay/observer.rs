@@ -1,8 +1,8 @@
 //! Reports delivery outcomes to the application.
 //!
-//! Invariant: an outcome is reported only after it is stored and its whole batch is settled. An
-//! observer that reads the row therefore sees the reported outcome. A slow or panicking observer
-//! can delay the next poll, but never leaves an event of the batch unsettled.
+//! Invariant: an outcome is reported only after it is stored. An observer that reads the row
+//! therefore sees the reported outcome. A slow or panicking observer can delay the next claim, but
+//! never leaves a claimed event unsettled.
 
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
@@ -18,9 +18,9 @@ use crate::delivery::panic_text;
 /// Register an observer with [`OutboxRelay::observer`](super::OutboxRelay::observer). Every method
 /// does nothing by default.
 ///
-/// The relay calls the observer after it has recorded all outcomes of a batch. It awaits the calls
-/// one at a time, before it starts the receiver's next claim. A slow observer therefore delays all
-/// receivers. Together, the calls for a batch may take as long as the relay's `delivery_timeout`.
+/// The relay calls the observer after it has recorded a group of outcomes. It awaits the calls one
+/// at a time, before it starts the receiver's next claim. A slow observer therefore delays all
+/// receivers. Together, the calls for a group may take as long as the relay's `delivery_timeout`.
 /// After that, the relay drops the remaining reports and logs a warning. If a method panics, the
 /// relay logs the panic and continues.
 ///
@@ -65,8 +65,8 @@ pub trait RelayObserver: Send + Sync + 'static {
     /// before sending it, or if its receiver is unavailable, throttles it or is rate limited.
     async fn released(&self, report: &Released) {}
 
-    /// Called after another relay took over events that this relay was delivering. The events may
-    /// be delivered twice.
+    /// Called after this relay lost the leases on events, to another relay or in a crash of the
+    /// database. The events may be delivered twice.
     async fn leases_lost(&self, report: &LeasesLost) {}
 
     /// Called after a running relay failed to claim events or to record outcomes. The relay keeps
@@ -163,7 +163,7 @@ pub struct Released {
     pub sequences: Vec<i64>,
 }
 
-/// A report of events that another relay took over, for [`RelayObserver::leases_lost`].
+/// A report of events whose leases were lost, for [`RelayObserver::leases_lost`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LeasesLost {

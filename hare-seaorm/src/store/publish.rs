@@ -5,28 +5,30 @@
 //! sent. A row must also carry the lease token of the claim that took the event, or the id of the
 //! event. Tested in `tests/it/relay/failover.rs`.
 //!
-//! The token is tried first, because it is one value for the whole batch. A delivery whose lease
-//! was lost is recorded by id, because the delivery happened even if another relay holds the event
-//! now.
+//! The token is tried first, because it is one value for the whole batch. That is safe only while
+//! no other claim can have taken a part of a lane. Later, and if a lease was lost, each event is
+//! checked and recorded by id.
 //!
-//! Invariant: a delivery is never recorded before an earlier one of the same ordering key, so that
-//! redeliveries stay in order. Callers pass the events in order, and the chunks are recorded in
-//! that order.
+//! Invariant: a delivery is never recorded before an earlier one of the same ordering key, or after
+//! the lease on either was lost. Another claim may have repeated an earlier event, and the last
+//! delivery of a key must be its latest event. Tested in `tests/it/relay/lost_leases.rs`.
 //!
 //! On PostgreSQL, the statements do not wait for the WAL flush. A server crash can then undo the
 //! last of them, whose events are delivered again in order.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
+use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, FromQueryResult, Statement};
 use uuid::Uuid;
 
+use super::clock::time_value;
 use super::conventions::dispatched;
 use super::run::{Store, model};
 use super::settle::{CLEAR_LEASE, delete_clause, unpublished};
 use super::sql::{
     Fragment, MAX_CHUNK_ROWS, and_without_scan, in_sequences, is_range, max_list_len, padded, sql,
-    statement, unindexed,
+    statement, table_sql, unindexed,
 };
 use super::table::TableNames;
 use super::waiting::head_of_key;
@@ -56,6 +58,36 @@ impl EventRef {
         }
     }
 }
+
+/// The claim whose deliveries are recorded.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Claimant {
+    pub(crate) token: Uuid,
+    /// No lease of the claim expires before this time, by the database's clock.
+    pub(crate) exclusive_until: DateTimeUtc,
+}
+
+/// An event that a claim has delivered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct SentEvent<'a> {
+    pub(crate) event: EventRef,
+    pub(crate) key: Option<&'a str>,
+    /// Whether the claim has recorded it before. It is recorded again with each later event of its
+    /// lane, because a crash or a failover may have undone the record and kept the claim.
+    pub(crate) was_recorded: bool,
+}
+
+/// The conflicts with other claims that recording has found.
+#[derive(Debug, Default)]
+pub(crate) struct Conflicts {
+    /// The sequences of the events whose leases were lost.
+    pub(crate) lost: Vec<i64>,
+    /// The keys for which the claim must record nothing more. Their events are delivered again.
+    pub(crate) keys: HashSet<String>,
+}
+
+/// Builds the update or delete for the rows that match a filter.
+type RecordStatement = fn(&TableNames, Claimant, RowFilter<'_>) -> Statement;
 
 /// Selects the rows of a non-empty list of events, by sequence and one more column.
 #[derive(Clone, Copy)]
@@ -101,26 +133,34 @@ impl RowFilter<'_> {
 #[derive(FromQueryResult)]
 struct CurrentRow {
     sequence: i64,
-    id: Uuid,
+    lease_token: Option<Uuid>,
     /// The sequence of the earliest event that still blocks the row's ordering key, which may be
     /// this row itself. `None` if there is no such event.
     first: Option<i64>,
 }
 
 impl Store {
-    /// Marks the delivered events of the claim `token` as published.
+    /// Marks delivered events, which must be in sequence order, as published.
     ///
-    /// An event that is already published keeps its publication time. An event that was
-    /// dead-lettered in the meantime stops being a dead letter.
-    pub(crate) async fn publish(&self, token: Uuid, events: &[EventRef]) -> Result<(), Error> {
-        self.record(token, events, publish_statement).await
+    /// An event that is already published keeps its publication time. An event without a key that
+    /// was dead-lettered in the meantime stops being a dead letter.
+    pub(crate) async fn publish(
+        &self,
+        claimant: Claimant,
+        events: &[SentEvent<'_>],
+    ) -> Result<Conflicts, Error> {
+        self.record(claimant, events, publish_statement).await
     }
 
-    /// Deletes the delivered events of the claim `token`. The caller must first raise the
+    /// Deletes the delivered events of a claim. The caller must first raise the
     /// [horizon](super::horizon), the time up to which events may have been deleted, to cover these
     /// events.
-    pub(crate) async fn remove(&self, token: Uuid, events: &[EventRef]) -> Result<(), Error> {
-        self.record(token, events, remove_statement).await
+    pub(crate) async fn remove(
+        &self,
+        claimant: Claimant,
+        events: &[SentEvent<'_>],
+    ) -> Result<Conflicts, Error> {
+        self.record(claimant, events, remove_statement).await
     }
 
     /// Deletes each of `events` that is marked as published. The caller must first raise the
@@ -134,91 +174,154 @@ impl Store {
     }
 
     /// Runs the update or delete that `statement` builds on `events`, one chunk at a time.
-    ///
-    /// Each chunk is matched by the lease `token` first. That misses any event whose lease was
-    /// lost. In that case, the chunk's [recordable](Self::recordable_events) events are matched
-    /// again by id.
     async fn record(
         &self,
-        token: Uuid,
-        events: &[EventRef],
-        statement: fn(&TableNames, RowFilter<'_>) -> Statement,
-    ) -> Result<(), Error> {
+        claimant: Claimant,
+        events: &[SentEvent<'_>],
+        statement: RecordStatement,
+    ) -> Result<Conflicts, Error> {
+        let run =
+            |rows: RowFilter<'_>| self.execute(DURING, statement(&self.names, claimant, rows));
+        let mut conflicts = Conflicts::default();
         for chunk in events.chunks(max_list_len(self.backend())) {
-            let leased = statement(&self.names, RowFilter::Leased(token, chunk));
-            if self.execute(DURING, leased).await? == chunk.len() as u64 {
+            let mut matched = 0;
+            if conflicts.keys.is_empty() {
+                matched = run(RowFilter::Leased(claimant.token, &references(chunk))).await?;
+            }
+            if matched >= count_new(chunk) {
                 continue;
             }
             for part in chunk.chunks(MAX_CHUNK_ROWS) {
-                let recordable = self.recordable_events(part).await?;
-                if !recordable.is_empty() {
-                    let by_id = statement(&self.names, RowFilter::ById(&recordable));
-                    self.execute(DURING, by_id).await?;
+                let query = current_statement(&self.names, &references(part));
+                let rows = self
+                    .all("identifying delivered events", query, model::<CurrentRow>)
+                    .await?;
+                for step in plan_steps(claimant.token, part, &rows, matched > 0, &mut conflicts) {
+                    if run(RowFilter::ById(&references(&step))).await? < count_new(&step) {
+                        // Another claim has taken one of the events since the query.
+                        let keys = part.iter().filter_map(|sent| sent.key);
+                        conflicts.keys.extend(keys.map(str::to_owned));
+                        break;
+                    }
                 }
             }
         }
-        Ok(())
+        Ok(conflicts)
     }
+}
 
-    /// Returns the `events` whose delivery may be recorded, in sequence order.
-    ///
-    /// An event is left out if it no longer exists. It is also left out if its ordering key is
-    /// blocked by an earlier event that is not in `events`.
-    ///
-    /// For example, a failover can make the published event 1 pending again while event 2 of the
-    /// same key is in flight. Event 1 will be redelivered, so event 2 must stay unpublished and be
-    /// redelivered after it. Otherwise the receiver would end up with the outdated state of event
-    /// 1.
-    async fn recordable_events(&self, events: &[EventRef]) -> Result<Vec<EventRef>, Error> {
-        let statement = current_statement(&self.names, events);
-        let mut rows = self
-            .all(
-                "identifying delivered events",
-                statement,
-                model::<CurrentRow>,
-            )
-            .await?;
-        rows.sort_unstable_by_key(|row| row.sequence);
-        let delivered: HashSet<i64> = rows.iter().map(|row| row.sequence).collect();
-        rows.retain(|row| {
-            row.first
-                .is_none_or(|first| first > row.sequence || delivered.contains(&first))
-        });
-        Ok(rows
-            .iter()
-            .map(|row| EventRef {
-                sequence: row.sequence,
-                id: row.id,
-            })
-            .collect())
+/// Divides the `events` that may be recorded by id into steps, with one new event of a key in each.
+/// With a whole lane in one step, a concurrent claim of its head would leave only the rest
+/// recorded.
+///
+/// A lane ends at an event whose lease was lost, or that an earlier event blocks. For
+/// example, a failover can make the published event 1 pending again while event 2 is in flight.
+/// Event 2 must then be redelivered after event 1, or the receiver would end on an outdated state.
+///
+/// `token_has_matched` means that this claim has just recorded the events that have no row.
+fn plan_steps<'e>(
+    token: Uuid,
+    events: &[SentEvent<'e>],
+    rows: &[CurrentRow],
+    token_has_matched: bool,
+    conflicts: &mut Conflicts,
+) -> Vec<Vec<SentEvent<'e>>> {
+    let rows: HashMap<i64, &CurrentRow> = rows.iter().map(|row| (row.sequence, row)).collect();
+    let mut steps = vec![Vec::new(); events.len()];
+    let mut positions: HashMap<&str, usize> = HashMap::new();
+    for &sent in events {
+        let sequence = sent.event.sequence;
+        let Some(row) = rows.get(&sequence) else {
+            if sent.was_recorded {
+                steps[0].push(sent);
+            } else if !token_has_matched {
+                conflicts.lost.push(sequence);
+                conflicts.keys.extend(sent.key.map(str::to_owned));
+            }
+            continue;
+        };
+        if row.lease_token != Some(token) {
+            conflicts.lost.push(sequence);
+        }
+        let pending = SentEvent {
+            was_recorded: false,
+            ..sent
+        };
+        let Some(key) = sent.key else {
+            steps[0].push(pending);
+            continue;
+        };
+        let position = positions.entry(key).or_default();
+        let is_blocked = *position == 0 && row.first.is_some_and(|first| first < sequence);
+        if is_blocked || row.lease_token != Some(token) {
+            conflicts.keys.insert(key.to_owned());
+        } else if !conflicts.keys.contains(key) {
+            steps[*position].push(pending);
+            *position += 1;
+        }
     }
+    steps.retain(|step| !step.is_empty());
+    steps
+}
+
+fn references(events: &[SentEvent<'_>]) -> Vec<EventRef> {
+    events.iter().map(|sent| sent.event).collect()
+}
+
+fn count_new(events: &[SentEvent<'_>]) -> u64 {
+    events.iter().filter(|sent| !sent.was_recorded).count() as u64
 }
 
 fn sequences(events: &[EventRef]) -> Vec<i64> {
     events.iter().map(|event| event.sequence).collect()
 }
 
-fn publish_statement(names: &TableNames, rows: RowFilter<'_>) -> Statement {
+/// Returns the condition under which `claimant` may record `rows`.
+fn recordable(
+    names: &TableNames,
+    claimant: Claimant,
+    rows: RowFilter<'_>,
+    qualifier: &str,
+) -> Fragment {
+    let is_exclusive = match rows {
+        RowFilter::Leased(..) => table_sql!(
+            names,
+            "{now} < {until}",
+            until = time_value(names.backend, Some(claimant.exclusive_until)),
+        ),
+        RowFilter::ById(_) => sql!(
+            "(ordering_key IS NULL OR lease_token = {token})",
+            token = claimant.token,
+        ),
+    };
+    sql!(
+        "{rows} AND {is_exclusive}",
+        rows = rows.condition(names.backend, qualifier),
+        is_exclusive
+    )
+}
+
+fn publish_statement(names: &TableNames, claimant: Claimant, rows: RowFilter<'_>) -> Statement {
     statement!(
         names,
         "UPDATE {table}{by_primary} SET published_at = {now}, claims = 0, dead_lettered_at = NULL, releases_key = {no}, {clear_lease}\
          \nWHERE {scope}{rows} AND {unpublished}{without_flush}",
         no = false,
         clear_lease = Fragment::text(CLEAR_LEASE),
-        rows = rows.condition(names.backend, ""),
+        rows = recordable(names, claimant, rows, ""),
         unpublished = unpublished(names.backend),
     )
 }
 
 /// Builds the `DELETE` of delivered events. It keeps an event that has been published meanwhile,
 /// because a subscription may need it.
-fn remove_statement(names: &TableNames, rows: RowFilter<'_>) -> Statement {
+fn remove_statement(names: &TableNames, claimant: Claimant, rows: RowFilter<'_>) -> Statement {
     let (delete, qualifier) = delete_clause(names);
     statement!(
         names,
         "{delete} WHERE {scope}{rows} AND {unpublished}{without_flush}",
         delete,
-        rows = rows.condition(names.backend, qualifier),
+        rows = recordable(names, claimant, rows, qualifier),
         unpublished = unpublished(names.backend),
     )
 }
@@ -235,12 +338,13 @@ fn remove_published_statement(names: &TableNames, events: &[EventRef]) -> Statem
     )
 }
 
-/// Builds a query for a [`CurrentRow`] for each of `events` that still exists.
+/// Builds a query for a [`CurrentRow`] for each of `events` that is still unpublished.
 fn current_statement(names: &TableNames, events: &[EventRef]) -> Statement {
     statement!(
         names,
-        "SELECT o.sequence, o.id, ({first}) AS first\
-         \nFROM {table} AS o{by_primary} WHERE {o_scope}{rows}",
+        "SELECT o.sequence, o.lease_token, ({first}) AS first\
+         \nFROM {table} AS o{by_primary} WHERE {o_scope}{rows} AND {unpublished}",
+        unpublished = unpublished(names.backend),
         first = head_of_key(names, "o.ordering_key"),
         rows = RowFilter::ById(events).condition(names.backend, "o."),
     )
@@ -257,11 +361,15 @@ mod tests {
         });
         let leased = RowFilter::Leased(Uuid::nil(), &events);
         let by_id = RowFilter::ById(&events);
+        let claimant = Claimant {
+            token: Uuid::nil(),
+            exclusive_until: DateTimeUtc::default(),
+        };
         vec![
-            publish_statement(names, leased),
-            publish_statement(names, by_id),
-            remove_statement(names, leased),
-            remove_statement(names, by_id),
+            publish_statement(names, claimant, leased),
+            publish_statement(names, claimant, by_id),
+            remove_statement(names, claimant, leased),
+            remove_statement(names, claimant, by_id),
             remove_published_statement(names, &events),
             current_statement(names, &events),
         ]

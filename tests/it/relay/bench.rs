@@ -169,10 +169,22 @@ pub(crate) struct Send {
     pub(crate) answer: oneshot::Sender<Result<(), DeliveryError>>,
 }
 
+impl Send {
+    pub(super) fn accept(self) -> Model {
+        self.answer.send(Ok(())).unwrap();
+        self.event
+    }
+
+    pub(super) fn fail(self, error: DeliveryError) {
+        self.answer.send(Err(error)).unwrap();
+    }
+}
+
 /// A delivery that passes each send to the test, which supplies the result.
 #[derive(Debug)]
 pub(crate) struct ManualDelivery {
     sends: mpsc::UnboundedSender<Send>,
+    sends_individually: bool,
     pub(crate) closed: Arc<tokio::sync::Semaphore>,
 }
 
@@ -190,13 +202,39 @@ pub(crate) fn manual_delivery() -> (ManualDelivery, Sends) {
     (
         ManualDelivery {
             sends: sender,
+            sends_individually: false,
             closed: Arc::clone(&closed),
         },
         Sends { sends, closed },
     )
 }
 
+/// Like [`manual_delivery`], but the relay calls the delivery as it calls a function.
+pub(super) fn manual_handler() -> (ManualDelivery, Sends) {
+    let (mut delivery, sends) = manual_delivery();
+    delivery.sends_individually = true;
+    (delivery, sends)
+}
+
 impl Sends {
+    /// Waits for `count` sends, and leaves them unanswered.
+    pub(super) async fn take(&mut self, count: usize) -> Vec<Send> {
+        let mut sends = Vec::new();
+        for _ in 0..count {
+            sends.push(self.next().await);
+        }
+        sends
+    }
+
+    /// Accepts each of the next `count` sends as it starts, and returns their events.
+    pub(super) async fn accept(&mut self, count: usize) -> Vec<Model> {
+        let mut events = Vec::new();
+        for _ in 0..count {
+            events.push(self.next().await.accept());
+        }
+        events
+    }
+
     pub(crate) async fn next(&mut self) -> Send {
         within(self.sends.recv())
             .await
@@ -223,6 +261,10 @@ impl OutboxDelivery for ManualDelivery {
             // The test dropped the send without answering it.
             Err(_) => std::future::pending().await,
         }
+    }
+
+    fn sends_individually(&self) -> bool {
+        self.sends_individually
     }
 
     async fn close(&self) -> Result<(), DeliveryError> {

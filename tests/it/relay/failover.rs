@@ -145,8 +145,8 @@ async fn deleting_after_publishing_spares_a_new_event_with_the_same_sequence(t: 
 }
 
 #[on_every_backend]
-async fn a_delivery_is_recorded_although_the_database_forgot_its_claim(t: TestDb) {
-    let events = write_keys(&t, ["a", "a"]).await;
+async fn only_a_delivery_without_a_key_is_recorded_if_the_database_forgot_its_claim(t: TestDb) {
+    let events = write_keys(&t, ["", "a", "a"]).await;
     let (delivery, mut sends) = manual_delivery();
     let first = relay(&t.db, delivery);
     let polling = tokio::spawn(async move { first.poll_once().await });
@@ -156,7 +156,10 @@ async fn a_delivery_is_recorded_although_the_database_forgot_its_claim(t: TestDb
         send.answer.send(Ok(())).unwrap();
     }
     within(polling).await.unwrap().unwrap();
-    assert_eq!(t.count("hare_outbox WHERE published_at IS NULL").await, 0);
+    // Another relay may have repeated an earlier event of the key in the meantime.
+    let receiver = MemoryDelivery::new();
+    relay(&t.db, receiver.clone()).flush(10).await.unwrap();
+    assert_eq!(sequences(&receiver.take()), events[1..]);
 }
 
 #[on_every_backend]

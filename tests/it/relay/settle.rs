@@ -68,8 +68,8 @@ async fn a_success_keeps_the_record_of_earlier_failures(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_success_is_recorded_although_the_lease_was_lost(t: TestDb) {
-    let [event] = write_keys(&t, ["a"]).await;
+async fn a_success_without_a_key_is_recorded_although_the_lease_was_lost(t: TestDb) {
+    let [event] = write_keys(&t, [""]).await;
     let (delivery, mut sends) = manual_delivery();
     let relay = relay(&t.db, delivery);
     let polling = tokio::spawn(async move { relay.poll_once().await });
@@ -98,7 +98,7 @@ async fn the_first_publication_time_stays(t: TestDb) {
 
 #[on_every_backend]
 async fn a_late_success_clears_the_dead_letter_state(t: TestDb) {
-    let [event] = write_keys(&t, ["a"]).await;
+    let [event] = write_keys(&t, [""]).await;
     let (delivery, mut sends) = manual_delivery();
     let relay = relay(&t.db, delivery);
     let polling = tokio::spawn(async move { relay.poll_once().await });

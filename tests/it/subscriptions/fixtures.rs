@@ -39,7 +39,7 @@ impl MigratorTrait for Migrated {
     }
 }
 
-pub(super) async fn migrate(t: &TestDb) {
+pub(crate) async fn migrate(t: &TestDb) {
     let migrations = [subscription_migrations(), rate_limit_migrations()];
     for migration in migrations.iter().flatten() {
         migration.up(&SchemaManager::new(&t.db)).await.unwrap();
@@ -48,7 +48,7 @@ pub(super) async fn migrate(t: &TestDb) {
 
 /// Returns a relay that has no subscription yet. It has no wakeup, polls once a day and retries
 /// after exactly a minute.
-pub(super) fn empty_relay(db: &DatabaseConnection) -> OutboxRelay {
+pub(crate) fn empty_relay(db: &DatabaseConnection) -> OutboxRelay {
     OutboxRelay::with_subscriptions(db.clone())
         .without_wakeup()
         .poll_interval(24 * HOUR)

@@ -11,7 +11,7 @@ mod deploys;
 mod direct_relays;
 mod erasure;
 mod fairness;
-mod fixtures;
+pub(crate) mod fixtures;
 mod helpers;
 mod independence;
 mod life_cycle;

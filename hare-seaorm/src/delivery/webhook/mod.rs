@@ -495,6 +495,10 @@ impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
         deliver_one_by_one(self.address(), &deliver, events, limits).await
     }
 
+    fn sends_individually(&self) -> bool {
+        true
+    }
+
     fn report_column(&self) -> Option<&str> {
         self.options.report_column.as_deref()
     }

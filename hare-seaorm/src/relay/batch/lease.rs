@@ -1,132 +1,149 @@
 //! Tracks which claimed events this relay still holds, and renews their leases during delivery.
 //!
-//! Invariant: no send starts for an event whose lease is known or presumed to be lost. A send that
-//! is already in flight may finish, and its success is recorded because the event was delivered.
-//! The lease is checked before each delivery round and before each individual send. Tested in
-//! `tests/it/relay/lease.rs`.
+//! Invariant: once a lease is known or presumed to be lost, its claim starts no further send. A
+//! send that is already in flight may finish. The leases are checked before each delivery round and
+//! before each individual send. Tested in `tests/it/relay/lease.rs`.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use itertools::Itertools;
 use parking_lot::Mutex;
 use tokio::sync::Mutex as AsyncMutex;
-use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::task::OwnedTask;
 use crate::connection::{run_to_completion, spare_pool};
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::store::Store;
-use crate::store::clock::Clock;
 
 /// The leases of one claim.
-#[derive(Debug)]
+#[derive_where::derive_where(Debug)]
 pub(in crate::relay) struct Leases {
+    #[derive_where(skip)]
+    store: Store,
+    token: Uuid,
     state: Mutex<LeaseState>,
-    clock: Clock,
+    /// Held during each renewal.
+    renewing: AsyncMutex<()>,
 }
 
 #[derive(Debug)]
 struct LeaseState {
-    sequences: HashSet<i64>,
+    /// The events to renew, by sequence.
+    events: BTreeMap<i64, Stage>,
     /// When the leases expire unless they are renewed, by this process's clock. It is measured from
     /// before the statement that set the expiry, so it is never later than `lease_until`.
     until: Instant,
-    /// The events that another relay has taken over.
-    lost: Vec<i64>,
+    has_lost_any: bool,
+    /// The lost leases that have not been reported to the observer.
+    unreported: Vec<i64>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Sending,
+    /// Settling may have to wait for a connection, so the lease is still renewed. It also clears
+    /// the lease, which a renewal must not report as a loss.
+    Settling,
 }
 
 impl Leases {
-    /// Returns whether the relay is sure to hold the lease on this event.
-    pub(in crate::relay) fn holds(&self, sequence: i64) -> bool {
-        let now = self.clock.monotonic();
-        let state = self.state.lock();
-        now < state.until && state.sequences.contains(&sequence)
-    }
-
-    /// Stops renewing the leases on events that are about to be released.
-    pub(in crate::relay) fn forget(&self, sequences: &[i64]) {
-        let mut state = self.state.lock();
-        for sequence in sequences {
-            state.sequences.remove(sequence);
-        }
-    }
-
-    /// Records a successful renewal, and returns the number of leases that were lost.
-    fn record_renewal(&self, still_held: &HashSet<i64>, until: Instant) -> usize {
-        let mut state = self.state.lock();
-        state.until = until;
-        let lost = state
-            .sequences
-            .extract_if(|sequence| !still_held.contains(sequence));
-        let lost: Vec<i64> = lost.sorted().collect();
-        state.lost.extend(&lost);
-        lost.len()
-    }
-
-    /// Removes and returns the events that renewals have found to be taken over by another relay.
-    pub(in crate::relay) fn take_lost(&self) -> Vec<i64> {
-        std::mem::take(&mut self.state.lock().lost)
-    }
-}
-
-/// Renews the leases of a claim three times per lease period.
-///
-/// Renewal runs in its own task, so that a delivery that blocks its thread does not stop it.
-/// Dropping this value aborts the task.
-#[derive(Debug)]
-pub(in crate::relay) struct Renewal {
-    /// Whether the claim is being settled. The task holds the lock during each renewal.
-    is_settling: Arc<AsyncMutex<bool>>,
-    task: JoinHandle<()>,
-}
-
-impl Renewal {
-    /// Starts renewing the leases of these events. `since` is when the leases began, by this
-    /// process's clock.
+    /// Starts renewing the leases of these events three times per lease period, until the returned
+    /// task is dropped. `since` is when the leases began, by this process's clock.
+    ///
+    /// Renewal has its own task, so that a delivery that blocks its thread does not stop it.
     pub(in crate::relay) fn start(
         store: Store,
         spare: SpareConnection,
         token: Uuid,
-        sequences: HashSet<i64>,
+        sequences: &[i64],
         since: Instant,
         lease: Duration,
-    ) -> (Arc<Leases>, Self) {
+    ) -> (Arc<Self>, OwnedTask) {
         let state = Mutex::new(LeaseState {
-            sequences,
+            events: sequences
+                .iter()
+                .map(|&sequence| (sequence, Stage::Sending))
+                .collect(),
             until: since + lease,
-            lost: Vec::new(),
+            has_lost_any: false,
+            unreported: Vec::new(),
         });
-        let clock = store.clock().clone();
-        let leases = Arc::new(Leases { state, clock });
-        let is_settling = Arc::default();
-        let renewer = Renewer {
+        let leases = Arc::new(Self {
             store,
-            spare,
             token,
+            state,
+            renewing: AsyncMutex::default(),
+        });
+        let renewer = Renewer {
+            leases: Arc::clone(&leases),
+            spare,
             lease,
         };
-        let task = tokio::spawn(renewer.run(Arc::clone(&leases), since, Arc::clone(&is_settling)));
-        (leases, Self { is_settling, task })
+        (leases, OwnedTask::spawn(Box::pin(renewer.run(since))))
     }
 
-    /// Runs `settle` after any renewal in flight, and keeps renewing until it completes. Settling
-    /// may have to wait for a connection. If the leases expired in the meantime, another relay
-    /// would repeat the deliveries.
-    pub(in crate::relay) async fn until_settled<T>(self, settle: impl Future<Output = T>) -> T {
-        *self.is_settling.lock().await = true;
-        let settled = settle.await;
-        drop(self);
-        settled
+    /// Returns whether the relay is sure to hold all leases of the claim.
+    pub(in crate::relay) fn are_held(&self) -> bool {
+        let now = self.store.clock().monotonic();
+        let state = self.state.lock();
+        now < state.until && !state.has_lost_any
     }
-}
 
-impl Drop for Renewal {
-    fn drop(&mut self) {
-        self.task.abort();
+    /// Waits for a renewal in flight, and marks these events as being settled.
+    pub(in crate::relay) async fn begin_settling(&self, sequences: &[i64]) {
+        let _renewing = self.renewing.lock().await;
+        let mut state = self.state.lock();
+        for sequence in sequences {
+            if let Some(stage) = state.events.get_mut(sequence) {
+                *stage = Stage::Settling;
+            }
+        }
+    }
+
+    /// Stops renewing the leases on these events.
+    pub(in crate::relay) fn forget(&self, sequences: &[i64]) {
+        let mut state = self.state.lock();
+        for sequence in sequences {
+            state.events.remove(sequence);
+        }
+    }
+
+    /// Records that the claim no longer holds these events, and logs each loss once.
+    pub(in crate::relay) fn record_loss(&self, mut sequences: Vec<i64>) {
+        let mut state = self.state.lock();
+        sequences.retain(|sequence| state.events.remove(sequence).is_some());
+        if sequences.is_empty() {
+            return;
+        }
+        state.has_lost_any = true;
+        state.unreported.extend(&sequences);
+        drop(state);
+        tracing::warn!(
+            name: "hare.leases_lost", target: "hare_seaorm::relay::lease",
+            outbox = self.store.outbox(), subscription = self.store.subscription_name(),
+            lost = sequences.len(), lease_token = %self.token,
+            "lost leases to another relay or in a database crash; the events may be delivered twice"
+        );
+    }
+
+    fn record_renewal(&self, still_held: &HashSet<i64>, until: Instant) {
+        let mut lost = Vec::new();
+        for (sequence, stage) in &self.state.lock().events {
+            if *stage == Stage::Sending && !still_held.contains(sequence) {
+                lost.push(*sequence);
+            }
+        }
+        self.record_loss(lost);
+        self.state.lock().until = until;
+    }
+
+    /// Returns the events whose leases were lost since the last call.
+    pub(in crate::relay) fn take_lost(&self) -> Vec<i64> {
+        std::mem::take(&mut self.state.lock().unreported)
     }
 }
 
@@ -139,46 +156,27 @@ const MAX_POOL_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 struct Renewer {
-    store: Store,
+    leases: Arc<Leases>,
     spare: SpareConnection,
-    token: Uuid,
     lease: Duration,
 }
 
 impl Renewer {
-    async fn run(self, leases: Arc<Leases>, since: Instant, is_settling: Arc<AsyncMutex<bool>>) {
-        let clock = self.store.clock();
-        let outbox = self.store.outbox();
+    async fn run(self, since: Instant) {
+        let leases = &self.leases;
+        let clock = leases.store.clock();
         let mut next = since + self.lease / 3;
         loop {
             clock.wait_until(next).await;
-            let is_settling = is_settling.lock().await;
+            let _renewing = leases.renewing.lock().await;
             // Every statement locks rows in sequence order, which prevents deadlocks.
-            let sequences: Vec<i64> = leases
-                .state
-                .lock()
-                .sequences
-                .iter()
-                .copied()
-                .sorted()
-                .collect();
+            let sequences = Vec::from_iter(leases.state.lock().events.keys().copied());
             if sequences.is_empty() {
                 return;
             }
             let started = clock.monotonic();
             match self.renew(&sequences).await {
-                // Settling clears leases, which must not be reported as lost.
-                Ok(_) if *is_settling => {}
-                Ok(still_held) => {
-                    let lost = leases.record_renewal(&still_held, started + self.lease);
-                    if lost > 0 {
-                        tracing::warn!(
-                            name: "hare.leases_lost", target: "hare_seaorm::relay::lease",
-                            outbox, lost, lease_token = %self.token,
-                            "lost leases to another relay; the events may be delivered twice"
-                        );
-                    }
-                }
+                Ok(still_held) => leases.record_renewal(&still_held, started + self.lease),
                 Err(error) => self.log_failure(&error),
             }
             next = started + self.lease / 3;
@@ -194,7 +192,7 @@ impl Renewer {
         };
         tokio::select! {
             biased;
-            renewed = self.store.renew(self.token, self.lease, sequences) => renewed,
+            renewed = self.leases.store.renew(self.leases.token, self.lease, sequences) => renewed,
             Some(still_held) = spare => Ok(still_held),
         }
     }
@@ -203,13 +201,15 @@ impl Renewer {
     /// credentials and reaches the current primary.
     async fn renew_on_spare(&self, sequences: &[i64]) -> Option<HashSet<i64>> {
         let permit = Arc::clone(&self.spare.0).lock_owned().await;
-        let db = spare_pool(self.store.db())?;
+        let db = spare_pool(self.leases.store.db())?;
         let renewer = self.clone();
         let sequences = sequences.to_vec();
         // Run in a task, so that the permit is held until the connection is closed.
         let renewed = run_to_completion(async move {
-            let store = renewer.store.on_pool(db.clone());
-            let renewed = store.renew(renewer.token, renewer.lease, &sequences).await;
+            let store = renewer.leases.store.on_pool(db.clone());
+            let renewed = store
+                .renew(renewer.leases.token, renewer.lease, &sequences)
+                .await;
             // Closing waits for a ping, which an unresponsive connection never answers.
             drop(tokio::time::timeout(MAX_POOL_WAIT, db.close()).await);
             drop(permit);
@@ -219,7 +219,7 @@ impl Renewer {
     }
 
     fn log_failure(&self, error: &Error) {
-        let outbox = self.store.outbox();
+        let outbox = self.leases.store.outbox();
         tracing::warn!(
             name: "hare.leases_not_renewed", target: "hare_seaorm::relay::lease",
             outbox, error = %Chain(error),

@@ -14,7 +14,8 @@ use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::options::retention::Retentions;
 use crate::store::Store;
 
-/// The header that marks a [replayed](crate::relay::OutboxRelay::replay) event. Its value is `true`.
+/// The header that marks a [replayed](crate::relay::OutboxRelay::replay) event. Its value is
+/// `true`.
 pub const REPLAY_HEADER: &str = "hare-outbox-replay";
 
 /// The header that contains the id of the previous event with the same topic and ordering key.

@@ -1,8 +1,10 @@
 //! The events of a claim: their lanes, leases, headers and outcomes.
 
 pub(super) mod failure;
+pub(super) mod key_locks;
 pub(super) mod lane;
 pub(super) mod lease;
 pub(super) mod marks;
 pub(super) mod outcomes;
 pub(super) mod suspects;
+pub(super) mod task;

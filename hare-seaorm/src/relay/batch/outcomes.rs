@@ -30,6 +30,31 @@ pub(in crate::relay) struct Outcomes<M> {
 }
 
 impl<M: OutboxEvent> Outcomes<M> {
+    /// Returns the sequences of all events.
+    pub(in crate::relay) fn sequences(&self) -> impl Iterator<Item = i64> {
+        itertools::chain!(
+            self.delivered.iter().map(M::sequence),
+            self.failed.iter().map(|(event, _)| event.sequence()),
+            self.unreadable.iter().map(|event| event.summary.sequence),
+            self.deferred.iter().map(|deferral| deferral.sequence),
+            self.released.iter().copied(),
+        )
+    }
+
+    pub(in crate::relay) fn is_empty(&self) -> bool {
+        self.sequences().next().is_none()
+    }
+
+    pub(in crate::relay) fn add(&mut self, other: Self) {
+        self.delivered.extend(other.delivered);
+        self.failed.extend(other.failed);
+        self.unreadable.extend(other.unreadable);
+        self.deferred.extend(other.deferred);
+        self.released.extend(other.released);
+        self.outages.extend(other.outages);
+        self.reports.extend(other.reports);
+    }
+
     pub(in crate::relay) fn release(&mut self, events: impl IntoIterator<Item = M>) {
         self.released
             .extend(events.into_iter().map(|event| event.sequence()));

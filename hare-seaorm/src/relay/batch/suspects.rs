@@ -4,11 +4,10 @@
 //! Such a *suspect* is released, and then claimed and delivered while its pipeline holds no other
 //! event. If the process keeps crashing, the suspect becomes a dead letter.
 //!
-//! Invariant: an event never becomes a dead letter because of another event in its batch, or
-//! because relays take over each other's leases. Claims count beyond [`ISOLATED_AT_CLAIM`] only
-//! while the event is isolated, and a process delivers one suspect at a time. During a suspect's
-//! last delivery, the relay's other pipelines send nothing either. Tested in
-//! `tests/it/relay/suspects.rs`.
+//! Invariant: an event never becomes a dead letter because of another event in its batch. Claims
+//! count beyond [`ISOLATED_AT_CLAIM`] only while the event is isolated, and a process delivers one
+//! suspect at a time. During a suspect's last delivery, the relay's other pipelines send nothing
+//! either. Tested in `tests/it/relay/suspects.rs`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -141,9 +141,19 @@ impl MemoryAccount<'_> {
 
 /// The part of the memory budget that a batch occupies until it is dropped.
 pub(in crate::relay) enum BatchMemory<'a> {
-    Held(#[expect(dead_code, reason = "a guard")] HeldMemory<'a>),
+    Held(HeldMemory<'a>),
     /// The batch is one oversized event, which has a slot once its payload may be read.
     Oversized(Option<SemaphorePermit<'a>>),
+}
+
+impl BatchMemory<'_> {
+    /// Frees the bytes of events that have been settled.
+    pub(in crate::relay) fn shrink(&mut self, bytes: usize) {
+        if let Self::Held(memory) = self {
+            memory.bytes -= bytes;
+            memory.account.update(|held| held - bytes);
+        }
+    }
 }
 
 /// Counts bytes in an account until it is dropped.

@@ -1,4 +1,5 @@
-//! Deletes old events on demand. For automatic deletion, see [`Retention`](crate::relay::Retention).
+//! Deletes old events on demand. For automatic deletion, see
+//! [`Retention`](crate::relay::Retention).
 
 use std::pin::Pin;
 use std::time::Duration;

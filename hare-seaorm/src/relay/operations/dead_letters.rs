@@ -263,12 +263,12 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
     ///
     /// # Ordering
     ///
-    /// Under [`DeadLetterPolicy::Block`](crate::relay::DeadLetterPolicy::Block), the order is preserved.
-    /// The retried event is delivered before the events that it blocked.
+    /// Under [`DeadLetterPolicy::Block`](crate::relay::DeadLetterPolicy::Block), the order is
+    /// preserved. The retried event is delivered before the events that it blocked.
     ///
-    /// Under [`DeadLetterPolicy::Skip`](crate::relay::DeadLetterPolicy::Skip), the retried event arrives
-    /// **out of order**. Later events of its key may already be delivered or in flight. Once it is
-    /// retried, the event blocks its key again.
+    /// Under [`DeadLetterPolicy::Skip`](crate::relay::DeadLetterPolicy::Skip), the retried event
+    /// arrives **out of order**. Later events of its key may already be delivered or in flight.
+    /// Once it is retried, the event blocks its key again.
     ///
     /// # Errors
     ///

@@ -23,8 +23,8 @@ use crate::store::operations::{Action, FinishedOperation};
 use crate::wakeup::{InProcessWakeup, OutboxWakeup};
 
 /// The error message for an operation on one queue that is applied to all subscriptions.
-pub(in crate::relay) const NEEDS_ONE_QUEUE: &str = "each subscription has its own dead letters, retries and \
-    replays: select one with `relay.subscription(name)`";
+pub(in crate::relay) const NEEDS_ONE_QUEUE: &str = "each subscription has its own dead letters, \
+    retries and replays: select one with `relay.subscription(name)`";
 
 /// The queues that a handle applies to.
 #[derive(Debug, Clone)]

@@ -195,7 +195,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
     /// Sets the maximum number of events to claim at once.
     ///
-    /// The default is 100. The range is 1 to 10,000.
+    /// The default is 100. The range is 1 to 10,000. For functions and webhooks, a running relay
+    /// claims fewer events if it could not start them soon.
     pub fn batch_size(self, events: usize) -> Self {
         self.with(|options| options.batch_size = events)
     }
@@ -316,6 +317,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// The same timeout applies to closing the delivery during shutdown, and to the
     /// [observer](Self::observer) calls for a batch. The default is 30 s. The timeout must be
     /// greater than zero and at most one day.
+    ///
+    /// A call that blocks its thread cannot be cancelled. It holds its ordering key until it
+    /// returns or reaches an `.await`.
     ///
     /// A delivery that implements [`deliver_batch`](crate::OutboxDelivery::deliver_batch) receives
     /// this timeout and must enforce it. If the call hangs anyway, the relay cancels it after the

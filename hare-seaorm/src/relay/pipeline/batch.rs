@@ -8,26 +8,28 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use futures_util::FutureExt;
+use futures_util::future::join;
 use parking_lot::Mutex;
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::calls::HeldWorkGuard;
 use super::control::BatchControl;
-use super::deliver::BatchSender;
-use super::in_flight::{BatchKind, EndedBatch, FollowUp, FreedKeys};
+use super::in_flight::{BatchKind, BatchSize, FollowUp, FreedKeys, Occupancy, SettledPart};
+use super::sender::{BatchSender, release_when_unlocked};
+use super::settle::Settler;
 use super::{Driver, Pipeline};
 use crate::delivery::{DeliveryError, panic_text};
 use crate::error::Error;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::batch::lane::{Lane, arrange};
-use crate::relay::batch::lease::{Leases, Renewal};
+use crate::relay::batch::lease::Leases;
 use crate::relay::batch::marks::{set_previous_headers, warn_if_not_retained};
 use crate::relay::batch::outcomes::Outcomes;
 use crate::relay::batch::suspects::Isolation;
 use crate::relay::limits::breaker::Destination;
 use crate::relay::limits::memory::BatchMemory;
-use crate::relay::observer::{LeasesLost, Report};
-use crate::relay::pipeline::settle::Settler;
 use crate::relay::shared::state::PipelineState;
 use crate::store::claim::{Claimed, ClaimedRow};
 use crate::store::deadline::STOP_GRACE;
@@ -74,24 +76,34 @@ impl Drop for ProbeGuard {
 
 impl<E: OutboxEntity> Pipeline<'_, E> {
     /// Delivers and settles a batch.
-    pub(super) async fn process_catching_panics<'a>(&'a self, batch: Batch<'a>) -> EndedBatch {
+    pub(super) async fn process_catching_panics<'a>(
+        &'a self,
+        batch: Batch<'a>,
+        held_work: Option<HeldWorkGuard<'a>>,
+        mut occupancy: Occupancy,
+    ) -> (BatchSize, SettledPart) {
         let token = batch.token;
         let kind = batch.kind;
         let sequences = batch.claimed.sequences();
-        let ended = match AssertUnwindSafe(self.process(batch)).catch_unwind().await {
-            Ok(result) => result.unwrap_or_else(EndedBatch::from),
+        let processing = self.process(batch, held_work, &mut occupancy);
+        let ended = match AssertUnwindSafe(processing).catch_unwind().await {
+            Ok(result) => result.unwrap_or_else(SettledPart::from),
             Err(panic) => {
                 self.abandon(token, kind, &sequences).await;
-                EndedBatch::from(Error::Retryable {
+                SettledPart::from(Error::Retryable {
                     what: "delivering events",
                     reason: panic_text(&*panic),
                     source: None,
                 })
             }
         };
-        let has_failed = ended.settled.error.is_some();
+        self.update_health(&ended);
+        occupancy.end(ended)
+    }
+
+    fn update_health(&self, part: &SettledPart) {
+        let has_failed = part.settled.error.is_some();
         self.state.status.lock().batch_failed_at = has_failed.then(|| self.now());
-        ended
     }
 
     /// Gives up a batch after a panic.
@@ -112,27 +124,32 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         }
     }
 
-    /// Delivers and settles a batch.
-    async fn process<'a>(&'a self, mut batch: Batch<'a>) -> Result<EndedBatch, Error> {
+    /// Delivers and settles a batch, and returns its last part.
+    async fn process<'a>(
+        &'a self,
+        mut batch: Batch<'a>,
+        held_work: Option<HeldWorkGuard<'a>>,
+        occupancy: &mut Occupancy,
+    ) -> Result<SettledPart, Error> {
         let queue = self.queue;
-        let store = &queue.store;
         let Batch {
-            token, leased_at, ..
+            token,
+            leased_at,
+            kind,
+            is_caught_up,
+            ..
         } = batch;
         let rows = &batch.claimed.rows;
-        let event_count = rows.len();
-        let first_sequence = rows.first().map_or(0, |row| row.sequence);
-        let has_keys = rows.iter().any(|row| row.ordering_key.is_some());
-
-        if !batch.is_caught_up {
+        let sizes = Vec::from_iter(rows.iter().map(|row| (row.sequence, row.payload_bytes)));
+        if !is_caught_up {
             // Let the task of the next claim send its statement before this thread starts decoding.
             tokio::task::yield_now().await;
         }
-        let (leases, renewal) = Renewal::start(
-            store.clone(),
+        let (leases, _renewal) = Leases::start(
+            queue.store.clone(),
             queue.context.state.spare_connection.clone(),
             token,
-            rows.iter().map(|row| row.sequence).collect(),
+            &batch.claimed.sequences(),
             leased_at,
             queue.options.lease,
         );
@@ -140,42 +157,102 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let (mut lanes, mut outcomes) = arrange(rows.into_iter().map(ClaimedRow::decode));
         self.remove_suspects(&batch, &leases, &mut lanes, &mut outcomes)
             .await;
-        let sent = self.send(&mut batch, &leases, lanes, &mut outcomes).await;
+        let is_whole = lanes.iter().map(Lane::len).sum::<usize>() == sizes.len();
+        let is_caught_up = is_caught_up && is_whole;
 
-        let is_complete = batch.is_caught_up && outcomes.delivered.len() == event_count;
-        let settler = Settler::new(queue, token, batch.claimed.claimed_at, leased_at);
-        let settling = async {
-            let (settled, freed_keys) = renewal.until_settled(settler.settle(outcomes)).await;
-            let is_complete = is_complete && settled.error.is_none();
-            let follow_up = self.follow_up(freed_keys, is_complete).await;
-            EndedBatch { settled, follow_up }
+        let mut settler = Settler::new(queue, &leases, token, batch.claimed.claimed_at, leased_at);
+        let (early_outcomes, mut early_parts) = mpsc::unbounded_channel::<Outcomes<E::Model>>();
+        let holds_send_lock = batch
+            .isolation
+            .as_ref()
+            .is_some_and(Isolation::is_exclusive);
+        let sender = BatchSender {
+            pipeline: self,
+            control: self.control(&leases, batch.probe.as_ref(), &mut lanes, &mut outcomes),
+            claimed_at: batch.claimed.claimed_at,
+            queued_at: &batch.claimed.queued_at,
+            send_lock: (self.shares_relay() && !holds_send_lock)
+                .then_some(&queue.context.state.send_lock),
+            early_outcomes,
+            outcomes: &mut outcomes,
         };
-        let ended = queue.context.drained.with_grace(STOP_GRACE, settling).await;
-        let mut ended = ended.unwrap_or_else(|| {
-            EndedBatch::from(Error::Retryable {
+        let sending = self.send(sender, lanes, kind, held_work, batch.probe.take());
+        let settling_early = async {
+            while let Some(mut outcomes) = early_parts.recv().await {
+                while let Ok(more) = early_parts.try_recv() {
+                    outcomes.add(more);
+                }
+                let sequences = Vec::from_iter(outcomes.sequences());
+                let part = self
+                    .settle(&mut settler, &leases, outcomes, is_caught_up)
+                    .await;
+                let bytes = total_bytes(&sizes, &sequences);
+                // An unrecorded event must stay leased while the rest of its lane is sent.
+                if part.settled.error.is_none() {
+                    leases.forget(&sequences);
+                }
+                batch.memory.shrink(bytes);
+                self.update_health(&part);
+                occupancy.end_part(sequences.len(), bytes, part);
+            }
+        };
+        let (sent, ()) = join(sending, settling_early).await;
+
+        let mut last = self
+            .settle(&mut settler, &leases, outcomes, is_caught_up)
+            .await;
+        last.settled.keep_error(sent);
+        last.settled.outcome.claimed = sizes.len();
+        if kind != BatchKind::Regular || !is_whole {
+            // Claims have skipped the events that were set aside, or that waited for this one.
+            self.planner().rewind(0);
+        }
+        Ok(last)
+    }
+
+    /// Settles a batch or a part of one, and lets claims find the events that this unblocks.
+    async fn settle(
+        &self,
+        settler: &mut Settler<'_, E>,
+        leases: &Leases,
+        outcomes: Outcomes<E::Model>,
+        is_caught_up: bool,
+    ) -> SettledPart {
+        let sequences = Vec::from_iter(outcomes.sequences());
+        let has_keys = outcomes
+            .delivered
+            .iter()
+            .any(|event| event.ordering_key().is_some());
+        let settling = async {
+            leases.begin_settling(&sequences).await;
+            let (settled, freed_keys) = settler.settle(outcomes).await;
+            let is_complete = is_caught_up
+                && settled.outcome.delivered == sequences.len()
+                && settled.error.is_none()
+                && !settler.has_repeats();
+            let follow_up = self.follow_up(freed_keys, is_complete).await;
+            SettledPart { settled, follow_up }
+        };
+        let part = self
+            .queue
+            .context
+            .drained
+            .with_grace(STOP_GRACE, settling)
+            .await;
+        let part = part.unwrap_or_else(|| {
+            settler.abandon();
+            SettledPart::from(Error::Retryable {
                 what: "recording outcomes",
                 reason: format!("it timed out after {STOP_GRACE:?} during shutdown"),
                 source: None,
             })
         });
-        let settled = &mut ended.settled;
-        settled.keep_error(sent);
-        settled.outcome.claimed = event_count;
-        if batch.kind != BatchKind::Regular {
-            // Claims have skipped the events that waited for this one.
-            self.planner().rewind(0);
-        } else if has_keys || settled.outcome.delivered < event_count {
-            self.planner().rewind(first_sequence);
+        if let Some(&first) = sequences.iter().min()
+            && (has_keys || part.settled.outcome.delivered < sequences.len())
+        {
+            self.planner().rewind(first);
         }
-        let lost = leases.take_lost();
-        if queue.context.needs_reports() && !lost.is_empty() {
-            settled.reports.push(Report::LeasesLost(LeasesLost {
-                outbox: store.outbox(),
-                subscription: store.subscription_name().map(str::to_owned),
-                sequences: lost,
-            }));
-        }
-        Ok(ended)
+        part
     }
 
     /// Decides what the pipeline does after a batch. `is_complete` means that the batch has
@@ -190,51 +267,69 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         FollowUp::Claim
     }
 
-    /// Sends the lanes of `batch`, and adds an outcome for each of their events.
-    async fn send(
+    fn control(
         &self,
-        batch: &mut Batch<'_>,
         leases: &Arc<Leases>,
-        mut lanes: Vec<Lane<E::Model>>,
+        probe: Option<&ProbeGuard>,
+        lanes: &mut [Lane<E::Model>],
         outcomes: &mut Outcomes<E::Model>,
-    ) -> Result<(), Error> {
+    ) -> Arc<BatchControl> {
         let store = &self.queue.store;
-        let probe = batch.probe.take();
-        let mut destinations = self.find_destinations(&mut lanes, outcomes);
-        if probe
-            .as_ref()
-            .is_some_and(|probe| probe.destination.is_none())
-        {
+        let mut destinations = self.find_destinations(lanes, outcomes);
+        if probe.is_some_and(|probe| probe.destination.is_none()) {
             // The result must apply to the circuit that is being probed.
             destinations.clear();
         }
+        Arc::new(BatchControl {
+            outbox: store.outbox(),
+            clock: store.clock().clone(),
+            pipeline: Arc::clone(&self.state),
+            leases: Arc::clone(leases),
+            destinations,
+            is_probe: probe.is_some(),
+            sends: Mutex::default(),
+        })
+    }
+
+    /// Sends the lanes, and gives each of their events an outcome.
+    async fn send(
+        &self,
+        mut sender: BatchSender<'_, E>,
+        lanes: Vec<Lane<E::Model>>,
+        kind: BatchKind,
+        held_work: Option<HeldWorkGuard<'_>>,
+        _probe: Option<ProbeGuard>,
+    ) -> Result<(), Error> {
+        let store = &self.queue.store;
+        let context = self.queue.context;
+        let subscription = store.subscription().map(|subscription| subscription.id);
+        let key_locks = &context.state.key_locks;
+        let (mut lanes, contended) = key_locks.lock(subscription, &sender.control.leases, lanes);
+        let is_contended = !contended.is_empty();
         if self.queue.options.previous_events {
-            let retentions = &self.queue.context.options.retentions;
-            warn_if_not_retained::<E>(store.outbox(), retentions, lanes.iter().flatten());
-            set_previous_headers::<E>(store, lanes.iter_mut().flatten()).await;
+            let events = lanes.iter().flat_map(|lane| &lane.events);
+            warn_if_not_retained::<E>(store.outbox(), &context.options.retentions, events);
+            let events = Vec::from_iter(lanes.iter_mut().flat_map(|lane| &mut lane.events));
+            set_previous_headers::<E>(store, events.into_iter()).await;
         }
-        let _sending = self.queue.context.sending.subscribe();
-        let sender = BatchSender {
-            pipeline: self,
-            control: Arc::new(BatchControl {
-                outbox: store.outbox(),
-                clock: store.clock().clone(),
-                pipeline: Arc::clone(&self.state),
-                leases: Arc::clone(leases),
-                destinations,
-                is_probe: probe.is_some(),
-                sends: Mutex::default(),
-            }),
-            claimed_at: batch.claimed.claimed_at,
-            queued_at: &batch.claimed.queued_at,
-            holds_send_lock: batch
-                .isolation
-                .as_ref()
-                .is_some_and(Isolation::is_exclusive),
-            lanes,
-            outcomes,
+        let timeout = self.queue.options.delivery_timeout;
+        let releasing = release_when_unlocked(contended, timeout, sender.early_outcomes.clone());
+        let sending = async {
+            let _sending = context.sending.subscribe();
+            let sent = if self.state.receiver.sends_individually {
+                let claims_continue = self.driver == Driver::Run && kind == BatchKind::Regular;
+                sender
+                    .send_as_calls(lanes, held_work, claims_continue)
+                    .await
+            } else {
+                sender.send_in_rounds(lanes).await
+            };
+            if is_contended {
+                sender.settle_early();
+            }
+            sent
         };
-        sender.send().await
+        join(sending, releasing).await.0
     }
 
     /// Takes the possible poison events out of the lanes, unless the batch may deliver them.
@@ -299,4 +394,14 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         }
         destinations
     }
+}
+
+/// Adds up the payload sizes of `sequences`. `sizes` is in sequence order.
+fn total_bytes(sizes: &[(i64, usize)], sequences: &[i64]) -> usize {
+    let index_of = |sequence| sizes.binary_search_by_key(sequence, |size| size.0).ok();
+    sequences
+        .iter()
+        .filter_map(index_of)
+        .map(|index| sizes[index].1)
+        .sum()
 }

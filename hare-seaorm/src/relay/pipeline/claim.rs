@@ -122,10 +122,10 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         topics: TopicFilter,
         capacity: Capacity,
     ) -> Result<ClaimStep, Error> {
-        let was_busy = batches.load(&self.gate).batches > 0;
+        let was_busy = batches.load().batches > 0;
         let scan = self
             .planner()
-            .plan(&self.limits, capacity.events, self.now());
+            .plan(&capacity.limits, capacity.events, self.now());
         let request = self.request(self.available_events(topics), scan, capacity);
         let claim = self.execute(batches, request).await?;
 
@@ -144,7 +144,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let shares_queue = self.driver == Driver::Run && *self.topics != TopicFilter::default();
         let next = self
             .planner()
-            .record_claim(&self.limits, &scan, &stats, shares_queue);
+            .record_claim(&capacity.limits, &scan, &stats, shares_queue);
 
         let mut batch = self
             .fit_batch(batches, claim, capacity, BatchKind::Regular)

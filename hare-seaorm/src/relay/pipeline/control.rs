@@ -149,7 +149,7 @@ impl SendControl for BatchControl {
                 .is_open(self.destination(sequence));
         let mut sends = self.sends.lock();
         // A refusal holds for the round, even if a late renewal succeeds or the circuit closes.
-        if !is_available || !self.leases.holds(sequence) {
+        if !is_available || !self.leases.are_held() {
             sends.refused.insert(sequence);
         }
         !sends.refused.contains(&sequence)
@@ -164,7 +164,8 @@ impl SendControl for BatchControl {
     }
 
     fn send_failed(&self, sequence: i64, topic: &str, error: &DeliveryError) {
-        if !error.stops_sends() {
+        // An individual call reports its final result, which a wrapper may have changed.
+        if !error.stops_sends() || self.pipeline.receiver.sends_individually {
             return;
         }
         self.sends.lock().early_outages.push(sequence);

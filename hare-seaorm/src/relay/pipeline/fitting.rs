@@ -37,7 +37,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let mut excess = Vec::new();
         if let Some(first) = claimed.rows.first() {
             // Other pipelines may have borrowed memory during the claim.
-            let load = batches.load(&self.gate);
+            let load = batches.load();
             let free_bytes = self.memory.limit().saturating_sub(load.bytes);
             let sizes = claimed.rows.iter().map(|row| row.payload_bytes);
             let keeps_first = load.events == 0 || first.payload_bytes <= free_bytes;

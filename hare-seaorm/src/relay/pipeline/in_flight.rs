@@ -11,9 +11,9 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::delivery::BatchGate;
 use crate::error::Error;
 use crate::relay::pipeline::settle::Settled;
 use crate::relay::planner::Load;
@@ -37,8 +37,8 @@ pub(super) struct BatchSize {
     pub(super) bytes: usize,
 }
 
-/// The result of a batch.
-pub(super) struct EndedBatch {
+/// The result of settling a batch, or a part of one.
+pub(super) struct SettledPart {
     pub(super) settled: Settled,
     pub(super) follow_up: FollowUp,
 }
@@ -51,7 +51,7 @@ pub(super) enum FollowUp {
     Check(FreedKeys),
 }
 
-impl From<Error> for EndedBatch {
+impl From<Error> for SettledPart {
     fn from(error: Error) -> Self {
         Self {
             settled: Settled::from(error),
@@ -90,7 +90,7 @@ impl FreedKeys {
 ///
 /// A `FuturesUnordered` wakes its task again whenever it has polled all its futures. With a single
 /// batch, that would double the wakeups of the relay.
-struct BatchFutures<'a>(FuturesUnordered<BoxFuture<'a, (BatchSize, EndedBatch)>>);
+struct BatchFutures<'a>(FuturesUnordered<BoxFuture<'a, (BatchSize, SettledPart)>>);
 
 impl Default for BatchFutures<'_> {
     fn default() -> Self {
@@ -98,18 +98,32 @@ impl Default for BatchFutures<'_> {
     }
 }
 
+/// Carries the parts that are settled before their batches end.
+struct EarlyParts {
+    sender: mpsc::UnboundedSender<(BatchSize, SettledPart)>,
+    receiver: mpsc::UnboundedReceiver<(BatchSize, SettledPart)>,
+}
+
+impl Default for EarlyParts {
+    fn default() -> Self {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        Self { sender, receiver }
+    }
+}
+
 #[derive(Default)]
-pub(in crate::relay) struct InFlightBatches<'a> {
+pub(super) struct InFlightBatches<'a> {
+    early_parts: EarlyParts,
     batches: BatchFutures<'a>,
     load: Load,
     has_isolated_event: bool,
-    /// Whether a batch has ended since the flag was last cleared.
+    /// Whether a batch, or a part of one, has ended since the flag was last cleared.
     pub(super) has_ended: bool,
-    /// Whether a batch has ended with [`FollowUp::Claim`] since the flag was last cleared.
+    /// Whether one has ended with [`FollowUp::Claim`] since the flag was last cleared.
     pub(super) needs_claim: bool,
     pub(super) freed_keys: FreedKeys,
     /// The results of the batches that have ended since the last report.
-    pub(in crate::relay) settled: Settled,
+    pub(super) settled: Settled,
 }
 
 impl<'a> InFlightBatches<'a> {
@@ -121,32 +135,31 @@ impl<'a> InFlightBatches<'a> {
         self.has_isolated_event
     }
 
-    pub(super) fn load(&self, gate: &BatchGate) -> Load {
-        Load {
-            draining_batches: gate.draining_calls(),
-            ..self.load
-        }
+    pub(super) fn load(&self) -> Load {
+        self.load
     }
 
-    pub(super) fn push(
+    /// Adds a batch. Its future must return the result of [`Occupancy::end`].
+    pub(super) fn push<F: Future<Output = (BatchSize, SettledPart)> + Send + 'a>(
         &mut self,
         state: &Arc<PipelineState>,
         size: BatchSize,
-        batch: impl Future<Output = EndedBatch> + Send + 'a,
+        batch: impl FnOnce(Occupancy) -> F,
     ) {
         self.load.batches += usize::from(size.kind != BatchKind::Probe);
         self.load.events += size.events;
         self.load.bytes += size.bytes;
         self.has_isolated_event |= size.kind == BatchKind::Isolated;
-        let count = InFlightCount::new(Arc::clone(state), size.events);
-        let batch = batch.map(move |ended| {
-            drop(count);
-            (size, ended)
-        });
-        self.batches.0.push(batch.boxed());
+        state.status.lock().in_flight += size.events;
+        let occupancy = Occupancy {
+            state: Arc::clone(state),
+            remaining: size,
+            early_parts: self.early_parts.sender.clone(),
+        };
+        self.batches.0.push(batch(occupancy).boxed());
     }
 
-    /// Waits for a batch to end. Returns `false` at once if there is none.
+    /// Waits for a batch, or a part of one, to end. Returns `false` at once if there is no batch.
     ///
     /// # Cancel safety
     /// This method is cancel safe. The batches pause until the next call.
@@ -154,24 +167,34 @@ impl<'a> InFlightBatches<'a> {
         if self.is_empty() {
             return false;
         }
-        let Some((size, ended)) = self.batches.0.next().await else {
-            return false;
-        };
-        self.load.batches -= usize::from(size.kind != BatchKind::Probe);
+        tokio::select! {
+            biased;
+            Some((size, part)) = self.early_parts.receiver.recv() => self.end_part(size, part),
+            Some((size, part)) = self.batches.0.next() => {
+                while let Ok((size, part)) = self.early_parts.receiver.try_recv() {
+                    self.end_part(size, part);
+                }
+                self.load.batches -= usize::from(size.kind != BatchKind::Probe);
+                self.has_isolated_event &= size.kind != BatchKind::Isolated;
+                self.end_part(size, part);
+            }
+        }
+        true
+    }
+
+    fn end_part(&mut self, size: BatchSize, ended: SettledPart) {
         self.load.events -= size.events;
         self.load.bytes -= size.bytes;
-        self.has_isolated_event &= size.kind != BatchKind::Isolated;
         self.has_ended = true;
         match ended.follow_up {
             FollowUp::Claim => self.needs_claim = true,
             FollowUp::Check(keys) => self.freed_keys.add(keys),
         }
         self.settled.add(ended.settled);
-        true
     }
 
     /// Waits for all batches to end.
-    pub(in crate::relay) async fn finish(&mut self) {
+    pub(super) async fn finish(&mut self) {
         while self.next().await {}
     }
 
@@ -188,21 +211,36 @@ impl<'a> InFlightBatches<'a> {
     }
 }
 
-/// Counts a batch's events in the pipeline's status until the batch ends or is cancelled.
-struct InFlightCount {
+/// The capacity that a batch still occupies. Its events count in the pipeline's status until this
+/// value is dropped.
+pub(super) struct Occupancy {
     state: Arc<PipelineState>,
-    events: usize,
+    remaining: BatchSize,
+    early_parts: mpsc::UnboundedSender<(BatchSize, SettledPart)>,
 }
 
-impl InFlightCount {
-    fn new(state: Arc<PipelineState>, events: usize) -> Self {
-        state.status.lock().in_flight += events;
-        Self { state, events }
+impl Occupancy {
+    /// Passes a part to the pipeline while the rest of the batch is in flight.
+    pub(super) fn end_part(&mut self, events: usize, bytes: usize, part: SettledPart) {
+        self.remaining.events -= events;
+        self.remaining.bytes -= bytes;
+        self.state.status.lock().in_flight -= events;
+        let size = BatchSize {
+            events,
+            bytes,
+            ..self.remaining
+        };
+        // The receiver outlives the batches.
+        drop(self.early_parts.send((size, part)));
+    }
+
+    pub(super) fn end(self, last: SettledPart) -> (BatchSize, SettledPart) {
+        (self.remaining, last)
     }
 }
 
-impl Drop for InFlightCount {
+impl Drop for Occupancy {
     fn drop(&mut self) {
-        self.state.status.lock().in_flight -= self.events;
+        self.state.status.lock().in_flight -= self.remaining.events;
     }
 }

@@ -1,23 +1,26 @@
 //! The pipeline of one receiver, which claims, delivers and settles that receiver's events.
 //!
 //! Invariant: a slow receiver delays only its own events, the later events of their keys, and
-//! [oversized](super::limits::memory) events of subscriptions. A batch holds no turn, and each pipeline has
-//! a guaranteed share of the memory. Tested in `tests/it/relay/pipelines.rs`.
+//! [oversized](super::limits::memory) events of subscriptions. A batch holds no turn, and each
+//! pipeline has a guaranteed share of the memory. Tested in `tests/it/relay/pipelines.rs`.
 //!
-//! A pipeline runs one claim at a time, while its earlier batches are delivered and settled. The
-//! events of one key are never in two batches, because the first batch holds the key's head.
+//! A pipeline runs one claim at a time, while its earlier batches are delivered and settled. A
+//! batch is sent in `rounds`, or as individual `calls` whose outcomes are settled as they arrive.
 
 mod batch;
+mod calls;
 mod claim;
 mod control;
-mod deliver;
 mod fitting;
 mod in_flight;
 mod keys;
 mod ownership;
 mod parking;
 pub(super) mod poll;
+mod rounds;
+mod sender;
 pub(super) mod settle;
+mod tokens;
 mod wait;
 
 use std::panic::AssertUnwindSafe;
@@ -41,10 +44,10 @@ use crate::logs::Chain;
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::TopicFilter;
 use batch::Batch;
+use calls::CallSlots;
 use claim::ClaimStep;
-pub(crate) use deliver::is_inside_delivery;
-use in_flight::BatchSize;
-pub(super) use in_flight::InFlightBatches;
+use in_flight::{BatchKind, BatchSize, InFlightBatches};
+pub(crate) use sender::is_inside_delivery;
 use wait::Schedule;
 
 /// How the pipelines are driven.
@@ -75,6 +78,7 @@ pub(super) struct Pipeline<'r, E: OutboxEntity> {
     topics: &'r TopicFilter,
     limits: Limits,
     gate: BatchGate,
+    slots: CallSlots,
     memory: MemoryAccount<'r>,
     stop: &'r StopSignal,
     driver: Driver,
@@ -91,6 +95,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
                 state: Arc::clone(state),
                 topics: queue.demand.topics_of(index),
                 gate: BatchGate::new(limits.concurrency),
+                slots: CallSlots::new(limits.concurrency),
                 memory: queue.context.memory.account(),
                 limits,
                 stop,
@@ -128,7 +133,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
     /// Claims up to `limit` events for `poll_once`, and returns their number.
     ///
     /// Nothing would run a later rescan, so this searches the whole queue before it returns 0.
-    pub(super) async fn claim_once<'a>(
+    async fn claim_once<'a>(
         &'a self,
         batches: &mut InFlightBatches<'a>,
         limit: usize,
@@ -204,11 +209,14 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
             let outbox = self.queue.store.outbox();
             let receiver = &self.state.receiver.name;
             let span = debug_span!(target: "hare_seaorm::relay::serve", "hare.batch", outbox, receiver, events);
-            batches.push(
-                &self.state,
-                size,
-                self.process_catching_panics(batch).instrument(span),
-            );
+            // The next claim is sized before the batch is first polled.
+            let held_work = (self.state.receiver.sends_individually
+                && batch.kind != BatchKind::Probe)
+                .then(|| self.slots.hold(events));
+            batches.push(&self.state, size, |occupancy| {
+                self.process_catching_panics(batch, held_work, occupancy)
+                    .instrument(span)
+            });
         }
         events
     }
@@ -245,11 +253,18 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
             return None;
         }
         // The limit depends on what the other pipelines hold.
-        let limits = Limits {
+        let mut limits = Limits {
             max_bytes: self.memory.limit(),
             ..self.limits
         };
-        self.planner().capacity(&limits, batches.load(&self.gate))
+        let mut load = batches.load();
+        if self.state.receiver.sends_individually && self.driver == Driver::Run {
+            limits = self.slots.narrow(limits)?;
+            load.draining_batches = self.slots.draining_calls();
+        } else {
+            load.draining_batches = self.gate.draining_calls();
+        }
+        self.planner().capacity(&limits, load)
     }
 
     /// Returns the time until which the rate limit or the circuit breaker forbids any claim.
@@ -300,6 +315,7 @@ fn limits_of<E: OutboxEntity>(queue: &Queue<'_, E>, state: &PipelineState) -> Li
         concurrency: receiver.concurrency.unwrap_or(options.concurrency),
         lane_length: options.lane_length(),
         lanes_may_grow: options.lanes_may_grow() && queue.delivery.keeps_key_order(),
+        is_trial: false,
         max_in_flight: receiver.max_in_flight.unwrap_or(usize::MAX),
         max_bytes: options.memory_budget,
     }

@@ -8,6 +8,7 @@
 //! `tests/it/relay/settle.rs` and `tests/it/relay/retention.rs`.
 
 use std::collections::BTreeSet;
+use std::mem::take;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -23,11 +24,12 @@ use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::PollOutcome;
 use crate::relay::batch::failure::FailedAttempt;
+use crate::relay::batch::lease::Leases;
 use crate::relay::batch::outcomes::Outcomes;
-use crate::relay::observer::{Delivered, Released, Report};
+use crate::relay::observer::{Delivered, LeasesLost, Released, Report};
 use crate::relay::shared::queue::Queue;
 use crate::store::attempts::NewAttempt;
-use crate::store::publish::EventRef;
+use crate::store::publish::{Claimant, Conflicts, EventRef, SentEvent};
 use crate::store::settle::{Deferral, Failure};
 
 /// The delays before a failed statement is retried.
@@ -65,9 +67,11 @@ impl Settled {
     }
 }
 
-/// Settles one batch. Every statement lists its rows in sequence order, which prevents deadlocks.
+/// Settles one batch, at once or in parts. Every statement lists its rows in sequence order, which
+/// prevents deadlocks.
 pub(in crate::relay) struct Settler<'a, E: OutboxEntity> {
     queue: &'a Queue<'a, E>,
+    leases: &'a Leases,
     token: Uuid,
     /// The time of the claim by the database's clock.
     claimed_at: DateTimeUtc,
@@ -78,32 +82,42 @@ pub(in crate::relay) struct Settler<'a, E: OutboxEntity> {
     freed_keys: BTreeSet<String>,
     /// The keys that have a delivery that could not be recorded.
     repeated_keys: BTreeSet<String>,
+    /// The deliveries of earlier parts, with their keys.
+    recorded: Vec<(EventRef, String)>,
+    is_abandoned: bool,
 }
 
 impl<'a, E: OutboxEntity> Settler<'a, E> {
     pub(in crate::relay) fn new(
         queue: &'a Queue<'a, E>,
+        leases: &'a Leases,
         token: Uuid,
         claimed_at: DateTimeUtc,
         leased_at: Instant,
     ) -> Self {
         Self {
             queue,
+            leases,
             token,
             claimed_at,
             leased_at,
             settled: Settled::default(),
             freed_keys: BTreeSet::new(),
             repeated_keys: BTreeSet::new(),
+            recorded: Vec::new(),
+            is_abandoned: false,
         }
     }
 
     /// Records every outcome that can be recorded. Also returns the keys that this has unblocked,
     /// whose next events the caller must unpark.
     pub(in crate::relay) async fn settle(
-        mut self,
-        outcomes: Outcomes<E::Model>,
+        &mut self,
+        mut outcomes: Outcomes<E::Model>,
     ) -> (Settled, BTreeSet<String>) {
+        if self.is_abandoned {
+            return Default::default();
+        }
         let options = &self.queue.options;
         let mut failures = Vec::new();
         for (event, error) in outcomes.failed {
@@ -113,7 +127,15 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             failures.push(FailedAttempt::of_unreadable(options, event));
         }
 
-        self.settle_delivered(&outcomes.delivered).await;
+        self.settle_delivered(outcomes.delivered, &failures).await;
+        // An event behind a delivery that will be repeated must be sent again after it. As a dead
+        // letter it would not be, although it may have reached the receiver.
+        let repeated = failures.extract_if(.., |failure| {
+            self.is_repeated(failure.event.ordering_key.as_deref())
+        });
+        outcomes
+            .released
+            .extend(repeated.map(|failure| failure.record.sequence));
         let attempts = self.settle_failed(failures).await;
         self.settle_deferred(outcomes.deferred).await;
         self.record_outages(outcomes.outages).await;
@@ -121,21 +143,50 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
 
         self.write_reports(&outcomes.reports).await;
         self.write_attempts(&attempts).await;
-        (self.settled, self.freed_keys)
+        self.report_lost_leases();
+        (take(&mut self.settled), take(&mut self.freed_keys))
     }
 
-    async fn settle_delivered(&mut self, events: &[E::Model]) {
-        let keys = BTreeSet::from_iter(
-            events
-                .iter()
-                .filter_map(OutboxEvent::ordering_key)
-                .map(str::to_owned),
-        );
-        let recorded = self.record_deliveries(events).await;
-        if self.settled.keep_error(recorded).is_none() {
-            self.repeated_keys = keys;
-            return;
+    /// Gives up after [`settle`](Self::settle) was cancelled. Later parts are not recorded, because
+    /// they could overtake the cancelled one.
+    pub(super) fn abandon(&mut self) {
+        self.is_abandoned = true;
+    }
+
+    fn report_lost_leases(&mut self) {
+        let store = &self.queue.store;
+        let sequences = self.leases.take_lost();
+        if self.queue.context.needs_reports() && !sequences.is_empty() {
+            self.settled.reports.push(Report::LeasesLost(LeasesLost {
+                outbox: store.outbox(),
+                subscription: store.subscription_name().map(str::to_owned),
+                sequences,
+            }));
         }
+    }
+
+    async fn settle_delivered(&mut self, mut events: Vec<E::Model>, failures: &[FailedAttempt]) {
+        self.release_repeated(&events).await;
+        events.retain(|event| !self.is_repeated(event.ordering_key()));
+        let keyed =
+            |event: &E::Model| Some((EventRef::of(event), event.ordering_key()?.to_owned()));
+        let keyed = Vec::from_iter(events.iter().filter_map(keyed));
+        let keys = BTreeSet::from_iter(keyed.iter().map(|(_, key)| key.clone()));
+        let has_outcome = |key: &String| {
+            keys.contains(key)
+                || failures
+                    .iter()
+                    .any(|failure| failure.event.ordering_key.as_ref() == Some(key))
+        };
+        let earlier = Vec::from_iter(self.recorded.iter().filter(|(_, key)| has_outcome(key)));
+        let recorded = self.record_deliveries(&events, &earlier).await;
+        let Some(conflicts) = self.settled.keep_error(recorded) else {
+            return self.repeated_keys.extend(keys);
+        };
+        self.leases.record_loss(conflicts.lost);
+        self.repeated_keys.extend(conflicts.keys);
+        self.release_repeated(&events).await;
+        self.recorded.extend(keyed);
         self.freed_keys = keys;
         self.settled.outcome.delivered = events.len();
         if self.queue.context.needs_reports() {
@@ -155,20 +206,62 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         }
     }
 
-    /// Marks events as published, or deletes them if their retention is zero.
+    fn is_repeated(&self, key: Option<&str>) -> bool {
+        key.is_some_and(|key| self.repeated_keys.contains(key))
+    }
+
+    /// Returns whether the batch has delivered events that must be claimed again.
+    pub(super) fn has_repeats(&self) -> bool {
+        !self.repeated_keys.is_empty()
+    }
+
+    /// Releases the delivered events that must be sent again after an earlier event of their key.
+    async fn release_repeated(&self, events: &[E::Model]) {
+        let repeated = events
+            .iter()
+            .filter(|event| self.is_repeated(event.ordering_key()));
+        let sequences: Vec<i64> = repeated.map(OutboxEvent::sequence).sorted().collect();
+        // If this fails, the leases expire.
+        drop(self.queue.store.release(self.token, &sequences).await);
+    }
+
+    /// Marks events as published, or deletes them if their retention is zero. The `earlier`
+    /// deliveries of their lanes are recorded again.
     ///
-    /// If the batch has both kinds, all are published first. One key can have both kinds, and with
+    /// If there may be both kinds, all are published first. One key can have both kinds, and with
     /// two independent statements a later event could be recorded without an earlier one.
-    async fn record_deliveries(&self, events: &[E::Model]) -> Result<(), Error> {
+    async fn record_deliveries(
+        &self,
+        events: &[E::Model],
+        earlier: &[&(EventRef, String)],
+    ) -> Result<Conflicts, Error> {
         let store = &self.queue.store;
-        let delivered: Vec<EventRef> = events.iter().map(EventRef::of).sorted().collect();
+        let claimant = Claimant {
+            token: self.token,
+            // A claim of several statements reads the time after it has written the leases.
+            exclusive_until: self.claimed_at + self.queue.options.lease / 2,
+        };
+        let mut sent = Vec::from_iter(events.iter().map(|event| SentEvent {
+            event: EventRef::of(event),
+            key: event.ordering_key(),
+            was_recorded: false,
+        }));
+        for (event, key) in earlier {
+            sent.push(SentEvent {
+                event: *event,
+                key: Some(key),
+                was_recorded: true,
+            });
+        }
+        sent.sort_unstable();
         let removed = self.prepare_removal(events).await;
-        if removed.len() == delivered.len() {
+        if removed.len() == sent.len() {
             return self
-                .with_retries(|| store.remove(self.token, &removed).boxed())
+                .with_retries(|| store.remove(claimant, &sent).boxed())
                 .await;
         }
-        self.with_retries(|| store.publish(self.token, &delivered).boxed())
+        let conflicts = self
+            .with_retries(|| store.publish(claimant, &sent).boxed())
             .await?;
         if let Err(error) = self
             .with_retries(|| store.remove_published(&removed).boxed())
@@ -176,7 +269,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         {
             self.log_not_removed(&error);
         }
-        Ok(())
+        Ok(conflicts)
     }
 
     /// Returns the delivered events to delete now, after raising the horizon to cover them.
@@ -209,12 +302,6 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     /// Records failures, and returns the rows for `hare_attempt`.
     async fn settle_failed(&mut self, mut failures: Vec<FailedAttempt>) -> Vec<NewAttempt> {
         let store = &self.queue.store;
-        // An event behind a delivery that will be repeated must be sent again after it. As a dead
-        // letter it would not be, although it may have reached the receiver.
-        failures.retain(|failure| {
-            let key = failure.event.ordering_key.as_ref();
-            key.is_none_or(|key| !self.repeated_keys.contains(key))
-        });
         failures.sort_unstable_by_key(|failure| failure.record.sequence);
         let records: Vec<Failure> = failures
             .iter()
@@ -224,10 +311,14 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         let recorded = self
             .with_retries(|| store.fail(token, &records).boxed())
             .await;
-        let recorded = self.settled.keep_error(recorded).unwrap_or_default();
+        let Some(recorded) = self.settled.keep_error(recorded) else {
+            return Vec::new();
+        };
         // A failure is not recorded if another relay has taken over the event. It is then not
         // logged, counted or reported either.
-        failures.retain(|failure| recorded.contains(&failure.record.sequence));
+        let lost = failures.extract_if(.., |failure| !recorded.contains(&failure.record.sequence));
+        self.leases
+            .record_loss(lost.map(|failure| failure.record.sequence).collect());
 
         let attempts = failures.iter().filter_map(FailedAttempt::attempt).collect();
         for failure in failures {

@@ -203,7 +203,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         // The pipeline claims after this wait in any case, so a wakeup only has to be consumed.
         demand.take(self.index);
         demand.set_idle(self.index, batches.is_empty());
-        // A batch can also free capacity by starting its last send. It does so while it is polled
+        // A batch can also free capacity when a send starts or ends. It does so while it is polled
         // here, so no other notification is needed.
         let batch_progress = poll_fn(|cx| {
             let has_ended = pin!(batches.next()).poll(cx) == Poll::Ready(true);

@@ -13,6 +13,8 @@ pub(in crate::relay) struct Limits {
     pub(in crate::relay) lane_length: usize,
     /// Whether lanes may exceed `lane_length` if a few keys have all the events.
     pub(in crate::relay) lanes_may_grow: bool,
+    /// Whether `batch_size` is small only because the duration of a call is still unknown.
+    pub(in crate::relay) is_trial: bool,
     pub(in crate::relay) max_in_flight: usize,
     /// The most that the pipeline may hold of the memory budget.
     pub(in crate::relay) max_bytes: usize,
@@ -31,8 +33,10 @@ pub(in crate::relay) struct Load {
 }
 
 /// The most that the next claim may take.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy)]
 pub(in crate::relay) struct Capacity {
+    /// The limits with which to plan the claim.
+    pub(in crate::relay) limits: Limits,
     pub(in crate::relay) events: usize,
     pub(in crate::relay) bytes: usize,
 }
@@ -60,6 +64,7 @@ pub(super) fn free_capacity(limits: &Limits, load: Load, event_bytes: usize) -> 
     let events = free_events.min(bytes / event_bytes.max(1)).max(1);
     let full_batch = limits.batch_size.min(limits.max_in_flight);
     Some(Capacity {
+        limits: *limits,
         // The number is part of the SQL text. Powers of two keep the prepared statements few.
         events: if events >= full_batch {
             full_batch
@@ -79,6 +84,7 @@ pub(super) mod tests {
         concurrency: 10,
         lane_length: 25,
         lanes_may_grow: false,
+        is_trial: false,
         max_in_flight: 250,
         max_bytes: 64_000,
     };

@@ -3,6 +3,7 @@
 //! | Module | Decides |
 //! |---|---|
 //! | `capacity` | Whether to claim, and how many events and bytes |
+//! | `lookahead` | How many events individual calls can start soon |
 //! | `window` | How many heads to look for, and whether to search only the front of the queue |
 //! | `cursor` | Whether to skip the front of the queue |
 //! | `parking` | When to move blocked events out of the way |
@@ -12,6 +13,7 @@
 
 mod capacity;
 mod cursor;
+mod lookahead;
 mod parking;
 mod stats;
 mod window;
@@ -21,6 +23,7 @@ use tokio::time::Instant;
 use crate::store::claim::Scan;
 pub(super) use capacity::{Capacity, Limits, Load};
 use cursor::Cursor;
+pub(super) use lookahead::{CallTimes, HeldWork};
 use parking::ParkingSchedule;
 pub(super) use parking::{ParkingPass, PassResult};
 pub(super) use stats::{ClaimStats, NextClaim};

@@ -86,6 +86,10 @@ impl Window {
     /// Records the result of a claim, and returns when the next one may find more.
     pub(super) fn record(&mut self, limits: &Limits, scan: &Scan, stats: &ClaimStats) -> NextClaim {
         let is_windowed = scan.window.is_some();
+        if limits.is_trial && is_windowed && stats.events >= scan.limit {
+            // Such a small claim does not show how many keys a full batch needs.
+            return NextClaim::Now;
+        }
         if stats.events == 0 && stats.was_busy && !self.has_many_keys {
             if !is_windowed {
                 self.search_not_before = Some(stats.ended_at + SEARCH_COST_FACTOR * stats.duration);

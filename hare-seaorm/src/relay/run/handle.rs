@@ -56,7 +56,8 @@ impl RelayHandle {
     /// After the sends have finished, the relay waits about 5 s for the database, and 10 s at most.
     /// Events whose outcomes are not recorded by then are delivered again when their leases expire.
     /// If the sends, the observer and closing the delivery all hang too, `stop` returns after 10 s
-    /// plus three times the [`delivery_timeout`](crate::relay::OutboxRelay::delivery_timeout).
+    /// plus three times the longest
+    /// [`delivery_timeout`](crate::relay::OutboxRelay::delivery_timeout).
     ///
     /// # Cancel safety
     ///

@@ -25,7 +25,6 @@ use super::shared::telemetry;
 use super::subscriptions;
 use crate::delivery::StopSignal;
 use crate::outbox::OutboxEntity;
-use crate::store::deadline::STOP_GRACE;
 use crate::wakeup::{OutboxWakeup, Signals};
 
 /// The delay before a background task that panicked is restarted.
@@ -59,24 +58,23 @@ impl<E: OutboxEntity> Run<E> {
     /// listening and closes the delivery, in this order.
     pub(super) async fn until(self, stop: StopSignal) {
         let signals = Signals::default();
-        // Enough for the last claim, the sends in flight, their outcomes and the observer.
-        let shutdown_timeout = 2 * (self.context.options.delivery_timeout + STOP_GRACE);
+        let shutdown_expired = async {
+            stop.requested().await;
+            tokio::time::sleep(self.context.shutdown_timeout()).await;
+        };
         tokio::select! {
             // The listeners start before the first claim, so that one of the two sees each event.
             biased;
             never = self.listen(&signals) => match never {},
             never = self.run_background_tasks() => match never {},
             never = self.signal_drained(&stop) => match never {},
-            ended = stop.with_grace(shutdown_timeout, self.deliver(&signals, &stop)) => {
-                if ended.is_none() {
-                    tracing::warn!(
-                        name: "hare.stop_timed_out",
-                        outbox = self.context.store.outbox(),
-                        "graceful shutdown timed out; events in flight will be redelivered when \
-                         their leases expire"
-                    );
-                }
-            }
+            () = self.deliver(&signals, &stop) => {}
+            () = shutdown_expired => tracing::warn!(
+                name: "hare.stop_timed_out",
+                outbox = self.context.store.outbox(),
+                "graceful shutdown timed out; events in flight will be redelivered when their \
+                 leases expire"
+            ),
         }
         match &self.mode {
             Mode::Direct(consumer) => self.context.close(&*consumer.delivery).await,

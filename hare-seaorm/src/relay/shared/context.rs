@@ -1,6 +1,7 @@
 //! The resources that the queues and background tasks of one run share.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::{Mutex, watch};
 
@@ -18,7 +19,7 @@ use crate::relay::limits::turns::Turns;
 use crate::relay::observer::{self, RelayObserver, Report};
 use crate::relay::options::RelayOptions;
 use crate::store::Store;
-use crate::store::deadline::Deadline;
+use crate::store::deadline::{Deadline, STOP_GRACE};
 
 /// A relay with validated options, for one call of `start`, `run_until`, `poll_once` or `flush`.
 pub(in crate::relay) struct RunContext {
@@ -32,6 +33,11 @@ pub(in crate::relay) struct RunContext {
     pub(in crate::relay) memory: MemoryBudget,
     pub(in crate::relay) turns: Turns,
     pub(in crate::relay) pace: Pace,
+    /// Whether individual calls run in separate tasks. Only `start` sets this, because the other
+    /// methods keep their caller's task-local values.
+    pub(in crate::relay) spawns_calls: bool,
+    /// The longest `delivery_timeout` of the relay and its queues.
+    longest_timeout: parking_lot::Mutex<Duration>,
     /// The lock makes pipelines call the observer one at a time.
     observer: Option<Mutex<Arc<dyn RelayObserver>>>,
     /// Has one subscriber for each batch that is being sent.
@@ -64,6 +70,8 @@ impl RunContext {
             memory: MemoryBudget::new(options.memory_budget, receivers),
             turns: Turns::new(store.db().get_database_backend()),
             pace: Pace::default(),
+            spawns_calls: false,
+            longest_timeout: options.delivery_timeout.into(),
             store: store.with_deadline(deadline),
             topics: options.topics.filter(),
             options,
@@ -72,6 +80,18 @@ impl RunContext {
             sending: watch::Sender::new(()),
             drained,
         }
+    }
+
+    /// Makes a graceful shutdown wait for sends with this timeout.
+    pub(super) fn allow_for_timeout(&self, timeout: Duration) {
+        let mut longest = self.longest_timeout.lock();
+        *longest = timeout.max(*longest);
+    }
+
+    /// Returns enough time for the last claim, the sends in flight, their outcomes and the
+    /// observer.
+    pub(in crate::relay) fn shutdown_timeout(&self) -> Duration {
+        *self.longest_timeout.lock() + self.options.delivery_timeout + 2 * STOP_GRACE
     }
 
     /// Closes `delivery` within the delivery timeout, and logs a failure.

@@ -7,7 +7,7 @@ use derive_where::derive_where;
 use super::context::RunContext;
 use super::demand::Demand;
 use super::state::QueueState;
-use crate::delivery::OutboxDelivery;
+use crate::delivery::{OutboxDelivery, receivers_of};
 use crate::outbox::topics::TopicFilter;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::limits::turns::QueueClass;
@@ -25,7 +25,7 @@ pub(in crate::relay) struct Consumer<M> {
 impl<M: OutboxEvent> Consumer<M> {
     pub(in crate::relay) fn new(delivery: Arc<dyn OutboxDelivery<M>>) -> Self {
         Self {
-            state: Arc::new(QueueState::new(delivery.receivers())),
+            state: Arc::new(QueueState::new(receivers_of(&*delivery))),
             delivery,
         }
     }
@@ -69,6 +69,7 @@ impl<'r, E: OutboxEntity> Queue<'r, E> {
         options: RelayOptions,
     ) -> Self {
         let Consumer { delivery, state } = consumer;
+        context.allow_for_timeout(options.delivery_timeout);
         let topics = options.topics.filter();
         let pipelines = state.pipelines.iter();
         let pipeline_topics = pipelines.map(|pipeline| pipeline.topics_within(&topics));

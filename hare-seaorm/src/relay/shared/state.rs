@@ -14,6 +14,7 @@ use crate::delivery::{ReceiverSpec, Receivers};
 use crate::error::ConfigError;
 use crate::event::subscription::{NewSubscription, SubscriptionSet};
 use crate::outbox::topics::TopicFilter;
+use crate::relay::batch::key_locks::KeyLocks;
 use crate::relay::batch::lease::SpareConnection;
 use crate::relay::batch::suspects::{SendLock, Suspects};
 use crate::relay::limits::breaker::{CircuitBreaker, OutageMasking};
@@ -41,6 +42,7 @@ pub(in crate::relay) struct RelayState {
     pub(in crate::relay) reported_rules: Mutex<BTreeSet<String>>,
     pub(in crate::relay) horizons: HorizonCache,
     pub(in crate::relay) send_lock: SendLock,
+    pub(in crate::relay) key_locks: Arc<KeyLocks>,
     pub(in crate::relay) spare_connection: SpareConnection,
     pub(in crate::relay) timed_out: TimedOut,
     pub(in crate::relay) last_round_trip: LastRoundTrip,
@@ -58,6 +60,7 @@ impl RelayState {
             reported_rules: Mutex::default(),
             horizons: HorizonCache::default(),
             send_lock: SendLock::default(),
+            key_locks: Arc::default(),
             spare_connection: SpareConnection::default(),
             timed_out: TimedOut::default(),
             last_round_trip: LastRoundTrip::default(),

@@ -130,6 +130,13 @@ impl<M: OutboxEvent> Subscription<M> {
         self
     }
 
+    /// Overrides the relay's [`delivery_timeout`](crate::OutboxRelay::delivery_timeout) for the
+    /// sends of this subscription. A graceful shutdown waits that long for them too.
+    #[doc(alias = "timeout")]
+    pub fn delivery_timeout(self, timeout: Duration) -> Self {
+        self.with(move |options| options.delivery_timeout = timeout)
+    }
+
     /// Overrides the relay's [`max_delivery_attempts`](crate::OutboxRelay::max_delivery_attempts).
     pub fn max_delivery_attempts(self, attempts: u32) -> Self {
         self.with(move |options| options.max_delivery_attempts = attempts)

@@ -56,6 +56,10 @@ impl OutboxDelivery for Consumer {
             .push((self.0.clone(), event.ordering_key.clone(), number));
         Ok(Receipt::default())
     }
+
+    fn sends_individually(&self) -> bool {
+        true
+    }
 }
 
 /// A process that declares one subscription.

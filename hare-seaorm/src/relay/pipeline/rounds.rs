@@ -1,0 +1,158 @@
+//! Sends the lanes of a batch in rounds. Each round is one call of the delivery.
+//!
+//! A round holds the first event of each lane, or whole lanes if the delivery keeps the order of
+//! keys. A lane ends at the first event that is not delivered, and the rest of it is released.
+
+use std::collections::{BTreeMap, HashSet};
+use std::iter::zip;
+
+use super::sender::{BatchSender, SendResult, call};
+use crate::delivery::{BatchPermit, DeliveryError, SendControl};
+use crate::error::Error;
+use crate::outbox::{OutboxEntity, OutboxEvent};
+use crate::relay::batch::key_locks::LockedLane;
+use crate::relay::limits::breaker::Destination;
+
+impl<E: OutboxEntity> BatchSender<'_, E> {
+    /// Sends the lanes, and gives every event an outcome.
+    ///
+    /// # Errors
+    /// Fails if the rate limit cannot be read. The remaining events are released.
+    ///
+    /// # Cancel safety
+    /// If cancelled, events may have been delivered without an outcome. They are delivered again.
+    pub(super) async fn send_in_rounds(
+        &mut self,
+        mut lanes: Vec<LockedLane<E::Model>>,
+    ) -> Result<(), Error> {
+        let result = self.send_rounds(&mut lanes).await;
+        for lane in lanes {
+            self.outcomes.release(lane.events);
+        }
+        result
+    }
+
+    async fn send_rounds(&mut self, lanes: &mut [LockedLane<E::Model>]) -> Result<(), Error> {
+        let keeps_key_order = self.pipeline.queue.delivery.keeps_key_order();
+        let lane_depth = if keeps_key_order { usize::MAX } else { 1 };
+        while lanes.iter().any(|lane| !lane.events.is_empty()) {
+            // Other batches do not wait for a probe, so it takes no permit.
+            let permit = if self.control.is_probe {
+                None
+            } else {
+                self.pipeline.gate.acquire().await
+            };
+            let _send_lock = match self.send_lock {
+                Some(lock) => Some(lock.read().await),
+                None => None,
+            };
+            let mut round = self.sendable_events(lanes, lane_depth);
+            if !round.is_empty() && self.pipeline.state.receiver.rate_limit.is_some() {
+                let wanted = match &permit {
+                    Some(permit) => round.len().min(permit.free_sends().await),
+                    None => round.len(),
+                };
+                let tokens = self.pipeline.wait_for_tokens(wanted).await?;
+                // A lease may have been lost, or a circuit opened, during the wait.
+                round = self.sendable_events(lanes, lane_depth);
+                round.truncate(tokens);
+            }
+            if round.is_empty() {
+                break;
+            }
+            self.send_round(lanes, round, permit).await;
+        }
+        Ok(())
+    }
+
+    /// Returns the lane index of each event that can be sent next, in the order of the events'
+    /// sequences. A lane ends before an event that may not be sent.
+    fn sendable_events(
+        &mut self,
+        lanes: &mut [LockedLane<E::Model>],
+        lane_depth: usize,
+    ) -> Vec<usize> {
+        if self.pipeline.stop.is_requested() {
+            return Vec::new();
+        }
+        let mut sendable = Vec::new();
+        for (index, lane) in lanes.iter_mut().enumerate() {
+            let refused = lane
+                .events
+                .iter()
+                .take(lane_depth)
+                .position(|event| !self.control.may_start(event.sequence()));
+            if let Some(position) = refused {
+                self.release_lane(lane.events.split_off(position));
+            }
+            let events = lane.events.iter().take(lane_depth);
+            sendable.extend(events.map(|event| (event.sequence(), index)));
+        }
+        sendable.sort_unstable();
+        sendable.into_iter().map(|(_, index)| index).collect()
+    }
+
+    /// Sends the next event of each listed lane in one call, and records the results.
+    async fn send_round(
+        &mut self,
+        lanes: &mut [LockedLane<E::Model>],
+        lane_indexes: Vec<usize>,
+        permit: Option<BatchPermit>,
+    ) {
+        let events: Vec<E::Model> = lane_indexes
+            .iter()
+            .filter_map(|&index| lanes[index].events.pop_front())
+            .collect();
+        let limits = self.limits().with_permit(permit);
+        let results = call(&*self.pipeline.queue.delivery, &events, limits).await;
+        let mut errors = results.iter().filter_map(|result| result.as_ref().err());
+        let has_outage = errors.any(DeliveryError::is_unavailable);
+        let has_retracted = self.control.retract_masked_outages(has_outage);
+        let results = self.blame_busy_events(&events, results);
+
+        let mut ended_lanes = HashSet::new();
+        let mut refused_in_error = Vec::new();
+        for ((index, event), result) in zip(lane_indexes, events).zip(results) {
+            let is_blocked = ended_lanes.contains(&index);
+            if has_retracted && result.as_ref().is_err_and(DeliveryError::is_not_started) {
+                refused_in_error.push((index, event));
+                continue;
+            }
+            if result.is_err() {
+                ended_lanes.insert(index);
+            }
+            self.record_result(event, result, is_blocked);
+        }
+        for (index, event) in refused_in_error.into_iter().rev() {
+            self.control.forget_refusal(event.sequence());
+            lanes[index].events.push_front(event);
+        }
+        for index in ended_lanes {
+            self.outcomes.release(lanes[index].events.drain(..));
+        }
+    }
+
+    /// Turns a `busy` error into a failure if its destination accepted a later event of the round.
+    /// The destination is then working, so the event itself caused the error.
+    fn blame_busy_events(&self, events: &[E::Model], results: Vec<SendResult>) -> Vec<SendResult> {
+        if !results
+            .iter()
+            .any(|result| result.as_ref().is_err_and(DeliveryError::is_busy))
+        {
+            return results;
+        }
+        let destination = |event: &E::Model| self.control.destination(event.sequence());
+        let last_accepted: BTreeMap<Destination, i64> = zip(events, &results)
+            .filter(|(_, result)| result.is_ok())
+            .map(|(event, _)| (destination(event), event.sequence()))
+            .collect();
+        let blame = |(event, result): (&E::Model, SendResult)| {
+            let last = last_accepted.get(&destination(event));
+            result.map_err(|error| match last {
+                Some(&last) if error.is_busy() && event.sequence() < last => error.into_failed(),
+                _ => error,
+            })
+        };
+        zip(events, results).map(blame).collect()
+    }
+}

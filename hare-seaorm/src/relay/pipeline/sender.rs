@@ -1,0 +1,222 @@
+//! Calls the delivery and turns its results into outcomes, for both `rounds` and `calls`.
+//!
+//! Invariant: no transaction is open and no connection is held while a receiver is awaited.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use sea_orm::prelude::DateTimeUtc;
+use tokio::sync::mpsc;
+
+use super::Pipeline;
+use super::control::BatchControl;
+use crate::delivery::{
+    BatchLimits, DeliveryError, OutboxDelivery, Receipt, SendControl, StopSignal,
+    deliver_traced_batch,
+};
+use crate::outbox::{OutboxEntity, OutboxEvent};
+use crate::relay::batch::key_locks::ContendedLane;
+use crate::relay::batch::lane::Lane;
+use crate::relay::batch::outcomes::{Outcomes, storable_text};
+use crate::relay::batch::suspects::SendLock;
+use crate::store::conventions::last_error::{
+    deferral_text, is_deferral, is_outage_without_deferral, outage_text,
+};
+use crate::store::publish::EventRef;
+use crate::store::settle::Deferral;
+
+pub(super) type SendResult = Result<Receipt, DeliveryError>;
+
+tokio::task_local! {
+    static DELIVERING: ();
+}
+
+/// Returns whether the caller runs inside a relay's call of a delivery. It must then not wait for
+/// events in flight, which may be waiting for the caller.
+pub(crate) fn is_inside_delivery() -> bool {
+    DELIVERING.try_with(|()| ()).is_ok()
+}
+
+/// Calls `delivery` once, and returns one result per event.
+pub(super) async fn call<M: OutboxEvent>(
+    delivery: &dyn OutboxDelivery<M>,
+    events: &[M],
+    limits: BatchLimits,
+) -> Vec<SendResult> {
+    DELIVERING
+        .scope((), deliver_traced_batch(delivery, events, limits))
+        .await
+}
+
+/// Keeps each lane until the earlier claim has stopped sending its key, and then releases it. The
+/// leases keep other relays from sending the key in the meantime.
+///
+/// The wait ends after `timeout`, because the earlier claim may be waiting for the [`SendLock`].
+pub(super) async fn release_when_unlocked<M: OutboxEvent>(
+    lanes: Vec<ContendedLane<M>>,
+    timeout: Duration,
+    early_outcomes: mpsc::UnboundedSender<Outcomes<M>>,
+) {
+    let early_outcomes = &early_outcomes;
+    let mut waits = Vec::new();
+    for lane in lanes {
+        waits.push(async move {
+            drop(tokio::time::timeout(timeout, lane.unlocked.requested()).await);
+            let mut outcomes = Outcomes::default();
+            outcomes.release(lane.events);
+            drop(early_outcomes.send(outcomes));
+        });
+    }
+    join_all(waits).await;
+}
+
+/// Delivers one batch.
+pub(super) struct BatchSender<'a, E: OutboxEntity> {
+    pub(super) pipeline: &'a Pipeline<'a, E>,
+    pub(super) control: Arc<BatchControl>,
+    /// By the database's clock.
+    pub(super) claimed_at: DateTimeUtc,
+    /// When the subscription got each event, by sequence.
+    pub(super) queued_at: &'a HashMap<i64, DateTimeUtc>,
+    /// The lock to hold for reading during a send. `None` if the relay has no other pipeline, or if
+    /// the batch holds it for writing.
+    pub(super) send_lock: Option<&'a SendLock>,
+    pub(super) early_outcomes: mpsc::UnboundedSender<Outcomes<E::Model>>,
+    pub(super) outcomes: &'a mut Outcomes<E::Model>,
+}
+
+impl<E: OutboxEntity> BatchSender<'_, E> {
+    /// Returns the limits for a call of the delivery.
+    pub(super) fn limits(&self) -> BatchLimits {
+        let Pipeline {
+            queue,
+            limits,
+            stop,
+            ..
+        } = self.pipeline;
+        BatchLimits::new(limits.concurrency, queue.options.delivery_timeout)
+            .with_stop_signal(StopSignal::clone(stop))
+            .with_send_control(Arc::clone(&self.control) as Arc<dyn SendControl>)
+    }
+
+    /// Has the outcomes so far settled, while the rest of the batch stays in flight.
+    pub(super) fn settle_early(&mut self) {
+        if !self.outcomes.is_empty() {
+            // The receiver outlives the sender.
+            drop(self.early_outcomes.send(std::mem::take(self.outcomes)));
+        }
+    }
+
+    /// Releases the unsent rest of a lane.
+    pub(super) fn release_lane(&mut self, mut lane: Lane<E::Model>) {
+        if let Some(event) = lane.pop_front() {
+            self.release_unsent(&event);
+        }
+        self.outcomes.release(lane);
+    }
+
+    /// Gives a sent event its outcome. `is_blocked` means that an earlier event of its lane was not
+    /// delivered in the same round.
+    pub(super) fn record_result(
+        &mut self,
+        event: E::Model,
+        mut result: SendResult,
+        is_blocked: bool,
+    ) {
+        let sequence = event.sequence();
+        let report = match &mut result {
+            Ok(receipt) => receipt.take_report(),
+            Err(error) => error.take_report(),
+        };
+        self.outcomes
+            .reports
+            .extend(report.map(|report| (EventRef::of(&event), report)));
+
+        let Err(mut error) = result else {
+            self.control.record_response(sequence);
+            return self.outcomes.delivered.push(event);
+        };
+        if error.is_not_started() {
+            if is_blocked || self.pipeline.stop.is_requested() || self.control.was_refused(sequence)
+            {
+                return self.release_unsent(&event);
+            }
+            // If the event were released, it would be claimed again at once, indefinitely.
+            error = DeliveryError::failed(
+                "the delivery returned `not_started` for this event, but the relay is not stopping \
+                 and still holds the lease",
+            );
+        }
+        if error.is_unavailable() {
+            self.control.record_outage(sequence, event.topic(), &error);
+        } else {
+            self.control.record_response(sequence);
+        }
+
+        if is_blocked || (error.is_unavailable() && !self.is_overdue(sequence, due_since(&event))) {
+            if !is_blocked {
+                let text = outage_text(event.last_error(), &error.text_with_answer());
+                self.outcomes.outages.push((sequence, storable_text(&text)));
+            }
+            self.release_unsent(&event);
+        } else if error.is_throttled() && !self.is_overdue(sequence, throttled_since(&event)) {
+            self.defer(sequence, &error.text_with_answer(), error.throttle_delay());
+        } else {
+            self.outcomes.failed.push((event, error));
+        }
+    }
+
+    /// Releases an event, or defers it if claims cannot leave it out while its circuit is open.
+    fn release_unsent(&mut self, event: &E::Model) {
+        let sequence = event.sequence();
+        match self.control.exclude(sequence, event.topic()) {
+            None => self.outcomes.released.push(sequence),
+            Some(delay) => self.defer(sequence, "the destination is unavailable", delay),
+        }
+    }
+
+    fn defer(&mut self, sequence: i64, reason: &str, delay: Duration) {
+        self.outcomes.deferred.push(Deferral {
+            sequence,
+            reason: storable_text(&deferral_text(reason)),
+            delay,
+        });
+    }
+
+    /// Returns whether an event that has waited since `time` has exceeded `max_unavailable`.
+    fn is_overdue(&self, sequence: i64, time: DateTimeUtc) -> bool {
+        let time = self
+            .queued_at
+            .get(&sequence)
+            .map_or(time, |&queued_at| time.max(queued_at));
+        let waited = (self.claimed_at - time).to_std().unwrap_or_default();
+        let max_unavailable = self.pipeline.queue.options.max_unavailable;
+        max_unavailable.is_some_and(|limit| waited > limit)
+    }
+}
+
+/// Returns when the event was written or, if that is later, when it last became due.
+///
+/// Ignores a due time that a deferral has set. Otherwise an event that is always deferred would
+/// never become overdue.
+fn due_since(event: &impl OutboxEvent) -> DateTimeUtc {
+    let created_at = event.created_at();
+    if is_deferral(event.last_error()) {
+        return created_at;
+    }
+    created_at.max(event.next_attempt_at().unwrap_or(created_at))
+}
+
+/// Like [`due_since`], but also ignores a due time that a failure has set. An event that is overdue
+/// then stays overdue.
+fn throttled_since(event: &impl OutboxEvent) -> DateTimeUtc {
+    // An outage alone leaves the due time unchanged.
+    let has_set_due_time = |error: &str| event.attempts() > 0 || !is_outage_without_deferral(error);
+    if event.last_error().is_some_and(has_set_due_time) {
+        event.created_at()
+    } else {
+        due_since(event)
+    }
+}

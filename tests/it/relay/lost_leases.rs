@@ -1,0 +1,115 @@
+//! A key ends on its latest event, although a crash of the database undoes a claim or a record, or
+//! another relay takes over a part of a lane. `tests/faults` has a real crash.
+
+use hare_seaorm::MemoryDelivery;
+use hare_seaorm::testing::TestClock;
+use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
+
+use super::bench::{
+    MINUTE, ManualDelivery, Sends, at, foreign_token, manual_delivery, manual_handler, sequences,
+};
+use super::consumers::{LEASED, Mode, PUBLISHED};
+use super::logs;
+
+const NO_LEASE: &str = "lease_token = NULL, lease_until = NULL, leased_by = NULL, claims = 0";
+
+/// Creates a delivery that is sent rounds, and one that is called individually.
+const DELIVERIES: [fn() -> (ManualDelivery, Sends); 2] = [manual_delivery, manual_handler];
+
+#[on_every_backend]
+async fn a_relay_that_claims_its_own_events_again_does_not_overlap_their_sends(t: TestDb) {
+    logs::listen();
+    for mode in Mode::ALL {
+        let queue = mode.queue(&t).await;
+        for (delivery, mut sends) in DELIVERIES.map(|create| create()) {
+            let mut events = queue.write([0; 5]).await;
+            let handle = queue.relay(delivery).start().unwrap();
+            let in_flight = sends.next().await;
+            for &event in events.iter().rev() {
+                queue.set(event, NO_LEASE).await;
+            }
+            events.extend(queue.write([0]).await);
+            logs::named("hare.leases_lost", &in_flight.event.lease_token.unwrap()).await;
+            let other_key = queue.write([1]).await;
+            assert_eq!(sequences(&sends.accept(1).await), other_key);
+
+            in_flight.accept();
+            assert_eq!(sequences(&sends.accept(6).await), events);
+            within(handle.stop()).await;
+            assert_eq!(queue.count("published_at IS NULL").await, 0);
+        }
+    }
+}
+
+#[on_every_backend]
+async fn a_key_is_not_freed_while_another_claim_holds_it(t: TestDb) {
+    logs::listen();
+    let taken_over = format!(
+        "lease_token = {}, lease_until = {}",
+        foreign_token(&t),
+        at(&t, 3600.0)
+    );
+    for mode in Mode::ALL {
+        let queue = mode.queue(&t).await;
+        let event = queue.write([0]).await[0];
+        let (handler, mut sends) = manual_handler();
+        let handle = queue.relay(handler).start().unwrap();
+        let send = sends.next().await;
+        queue.set(event, &taken_over).await;
+        logs::named("hare.leases_lost", &send.accept().lease_token.unwrap()).await;
+        within(handle.stop()).await;
+        assert_eq!(
+            [queue.count(PUBLISHED).await, queue.count(LEASED).await],
+            [0, 1]
+        );
+    }
+}
+
+#[on_every_backend]
+async fn a_lane_is_repeated_to_its_end_if_another_relay_has_repeated_its_head(t: TestDb) {
+    for mode in Mode::ALL {
+        let queue = mode.queue(&t).await;
+        let events = queue.write([0; 2]).await;
+        let clock = TestClock::new();
+        let (delivery, mut sends) = manual_delivery();
+        let first = queue.relay(delivery).clock(clock.clone());
+        let polling = tokio::spawn(async move { first.poll_once().await });
+        sends.accept(1).await;
+        let last = sends.next().await;
+
+        let receiver = MemoryDelivery::new();
+        let others_clock = TestClock::new();
+        others_clock.advance(61 * MINUTE);
+        let second = queue.relay(receiver.clone()).clock(others_clock);
+        assert_eq!(second.flush(1).await.unwrap().delivered, 1);
+        clock.advance(61 * MINUTE);
+        last.accept();
+        within(polling).await.unwrap().unwrap();
+        second.flush(10).await.unwrap();
+        assert_eq!(sequences(&receiver.take()), events);
+    }
+}
+
+#[on_every_backend]
+async fn a_record_that_a_crash_has_undone_is_repeated_with_the_next_of_its_lane(t: TestDb) {
+    for mode in Mode::ALL {
+        let queue = mode.queue(&t).await;
+        let events = queue.write([0; 2]).await;
+        let (handler, mut sends) = manual_handler();
+        let relay = queue.relay(handler);
+        let polling = tokio::spawn(async move { relay.poll_once().await });
+        let token = sends.next().await.accept().lease_token.unwrap().simple();
+        let second = sends.next().await;
+        queue.until_count(PUBLISHED, 1).await;
+        let prefix = if t.backend == Backend::Postgres {
+            ""
+        } else {
+            "x"
+        };
+        let undone = format!("published_at = NULL, lease_token = {prefix}'{token}'");
+        queue.set(events[0], &undone).await;
+        second.accept();
+        assert_eq!(within(polling).await.unwrap().unwrap().delivered, 2);
+        assert_eq!(queue.count(PUBLISHED).await, 2);
+    }
+}
