@@ -37,6 +37,13 @@ mod one_by_one;
     feature = "sqs"
 ))]
 pub(crate) mod ordering;
+#[cfg(any(
+    feature = "kafka",
+    feature = "nats",
+    feature = "rabbitmq",
+    feature = "redis"
+))]
+mod pending;
 #[cfg(feature = "rabbitmq")]
 pub(crate) mod rabbitmq;
 mod receipt;
