@@ -9,6 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt;
 use hare_seaorm::delivery::{BatchLimits, DeliveryError, HeaderNames, Receipt};
 use hare_seaorm::testing::deliveries::{Arrived, TestedDelivery};
 use hare_seaorm::testing::event;
@@ -19,18 +20,22 @@ use hare_seaorm::{
 };
 use hare_seaorm_tests::{Backend, TestDb, free_port, freeze, unique_name, within};
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, ResourceSpecifier, TopicReplication};
-use rdkafka::client::DefaultClientContext;
+use rdkafka::client::{ClientContext, DefaultClientContext};
 use rdkafka::consumer::{Consumer, StreamConsumer};
 use rdkafka::error::RDKafkaErrorCode;
 use rdkafka::message::{Headers, OwnedMessage};
 use rdkafka::mocking::MockCluster;
-use rdkafka::producer::{FutureProducer, FutureRecord};
+use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
 use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 use sea_orm::{DatabaseConnection, DbBackend};
+use tokio::sync::Notify;
 
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
-use crate::ordering::{assert_no_warning, assert_one_warning, events_of};
+use crate::logs;
+use crate::ordering::{
+    assert_abandoned_send_is_reported, assert_no_warning, assert_one_warning, events_of,
+};
 
 /// The timeout for operations that are expected to succeed.
 const MINUTE: Duration = Duration::from_secs(60);
@@ -342,6 +347,11 @@ fn invalid_options_are_reported_without_secrets() {
             KafkaDelivery::with_producer(config("127.0.0.1:1").create::<FutureProducer>().unwrap())
                 .option("acks", "all"),
             "no effect with `with_producer`",
+        ),
+        (
+            KafkaDelivery::with_producer(config("127.0.0.1:1").create::<FutureProducer>().unwrap())
+                .client_context(DefaultClientContext),
+            "`client_context`",
         ),
     ] {
         let report = check(&wrong);
@@ -698,6 +708,94 @@ async fn a_producer_is_replaced_after_a_fatal_error() {
     let result = delivery.deliver(&event).await;
     assert!(is_unavailable(&result), "{result:?}");
     delivery.deliver(&event).await.unwrap();
+}
+
+/// Delivers events 1 and 2 of a key, as a second relay does after the first has released event 1.
+async fn take_over(brokers: &str) {
+    let delivery = KafkaDelivery::new(brokers);
+    for number in [1, 2] {
+        delivery.deliver(&with_key("a", "k", number)).await.unwrap();
+    }
+}
+
+/// Returns the values in the mock cluster's topic `a`.
+async fn stored(brokers: &str) -> Vec<String> {
+    let reader = reader(brokers, "a");
+    let (begin, end) = reader.fetch_watermarks("a", 0, MINUTE).unwrap();
+    let mut values = Vec::new();
+    for _ in begin..end {
+        values.push(arrived(&within(next(&reader)).await).body);
+    }
+    values
+}
+
+#[tokio::test]
+async fn an_external_producer_sends_no_stale_copy_after_an_outage() {
+    logs::listen();
+    let cluster = cluster("a");
+    let brokers = cluster.bootstrap_servers();
+    cluster.partition_leader("a", 0, None).unwrap();
+    // The timeout exceeds the outage after which a batch purges the delivery's own producer.
+    let producer: FutureProducer = config(&brokers)
+        .set("enable.idempotence", "true")
+        .set("message.timeout.ms", "9000")
+        .create()
+        .unwrap();
+    let delivery = KafkaDelivery::with_producer(producer.clone());
+    let results = send(&delivery, &[with_key("a", "k", 1)]).await;
+    assert!(is_unavailable(&results[0]), "{results:?}");
+
+    cluster.partition_leader("a", 0, Some(1)).unwrap();
+    take_over(&brokers).await;
+    // Make the producer find the new leader, and send any message that it still has.
+    producer.client().fetch_metadata(Some("a"), MINUTE).unwrap();
+    producer.flush(MINUTE).unwrap();
+    assert_eq!(stored(&brokers).await, ["1", "2"]);
+    assert_eq!(logs::containing("hare.sends_abandoned"), [""; 0]);
+}
+
+#[tokio::test]
+async fn a_message_that_stays_in_an_external_producer_is_reported() {
+    let cluster = cluster("a");
+    let producer: FutureProducer = config(&cluster.bootstrap_servers()).create().unwrap();
+    let delivery = KafkaDelivery::with_producer(producer);
+    let stall = async || cluster.broker_down(1).unwrap();
+    assert_abandoned_send_is_reported(&delivery, "a", stall).await;
+
+    logs::listen();
+    let cancelled = delivery.deliver(&with_key("a", "k", 1)).now_or_never();
+    assert!(cancelled.is_none());
+    assert_eq!(logs::containing("`message.timeout.ms`").len(), 1);
+}
+
+#[tokio::test]
+async fn a_producer_with_a_client_context_is_purged_and_replaced() {
+    #[derive(Clone, Default)]
+    struct Context(Arc<Notify>);
+
+    impl ClientContext for Context {
+        fn stats_raw(&self, _: &[u8]) {
+            self.0.notify_waiters();
+        }
+    }
+
+    logs::listen();
+    let cluster = cluster("a");
+    let (brokers, context) = (cluster.bootstrap_servers(), Context::default());
+    cluster.partition_leader("a", 0, None).unwrap();
+    let delivery = KafkaDelivery::new(&brokers)
+        .option("statistics.interval.ms", "100")
+        .client_context(context.clone());
+    OutboxDelivery::<outbox::Model>::check(&delivery).unwrap();
+    let results = send_within(&delivery, &[with_key("a", "k", 1)], Duration::from_secs(1)).await;
+    assert!(results[0].is_err(), "{results:?}");
+
+    cluster.partition_leader("a", 0, Some(1)).unwrap();
+    take_over(&brokers).await;
+    delivery.deliver(&with_key("a", "k", 3)).await.unwrap();
+    assert_eq!(stored(&brokers).await, ["1", "2", "3"]);
+    assert_eq!(logs::containing("hare.sends_abandoned"), [""; 0]);
+    within(context.0.notified()).await;
 }
 
 async fn retention_of(topic: &str) -> Option<String> {

@@ -9,7 +9,10 @@
 //! producer from the cache, so that later batches get a new producer. A batch that still loses
 //! messages to another batch's purge resends them.
 //!
-//! An *external* producer, which the application provides, is never purged.
+//! An *external* producer, which the application provides, is never purged, because that would
+//! discard the application's messages too. A batch instead waits until the producer's
+//! `message.timeout.ms` has discarded its messages, and warns if it has to end before that. See
+//! <https://github.com/confluentinc/librdkafka/blob/master/CONFIGURATION.md>.
 //!
 //! Invariant: when a batch ends, none of its messages remains in the queue of a producer that the
 //! library created. Otherwise a stale copy could arrive after a later event of its key, which any
@@ -30,6 +33,7 @@ use super::client::{Producer, ProducerCache, is_valid_topic, wait_for_ack};
 use super::error::{ErrorClass, affects_whole_record_batch};
 use super::record::RecordEncoder;
 use crate::delivery::limits::response_timeout;
+use crate::delivery::pending::PendingSends;
 use crate::delivery::{BatchLimits, DeliveryError, Receipt};
 use crate::outbox::OutboxEvent;
 
@@ -44,6 +48,10 @@ const MAX_OUTAGE: Duration = Duration::from_secs(5);
 
 /// The delay before enqueuing a message again if the producer's queue was full.
 const QUEUE_FULL_RETRY_DELAY: Duration = Duration::from_millis(20);
+
+/// The advice for messages that remain in an external producer.
+const EXTERNAL_ADVICE: &str = "replace `KafkaDelivery::with_producer` with `new` and \
+    `client_context`, or set the producer's `message.timeout.ms` to half of `delivery_timeout`";
 
 /// The producer options that apply unless the user overrides them.
 pub(super) const PRODUCER_DEFAULTS: [(&str, &str); 5] = [
@@ -110,6 +118,8 @@ pub(super) struct Batch<'a, M> {
     outages: HashMap<String, Outage>,
     /// Whether messages were abandoned and may still be in the producer's queue.
     needs_purge: bool,
+    /// The messages in an external producer, which cannot be purged.
+    external_sends: PendingSends,
     /// The events whose messages were lost because another batch or the application purged the
     /// producer.
     purged_indexes: Vec<usize>,
@@ -139,6 +149,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
                 .collect(),
             outages: HashMap::new(),
             needs_purge: false,
+            external_sends: PendingSends::new(EXTERNAL_ADVICE),
             purged_indexes: Vec::new(),
             is_resending: false,
         }
@@ -226,7 +237,8 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
     /// Sends the events at `indexes` once and records a result for each.
     ///
     /// Probes the topics while it waits. Abandons the pending messages at the deadline, or earlier
-    /// if all of their topics have been unavailable for [`max_outage`](Self::max_outage).
+    /// if all of their topics have been unavailable for [`max_outage`](Self::max_outage). Messages
+    /// in an external producer are never abandoned early.
     ///
     /// Returns the indexes of the events that the broker rejected as part of a whole record batch.
     /// These events may be valid themselves, so the caller can resend them in smaller groups.
@@ -263,7 +275,11 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
                 outages = &mut probe => {
                     self.update_outages(&topics, outages);
                     if self.should_abandon(&indexes) {
-                        break;
+                        if !self.producers.is_external() {
+                            break;
+                        }
+                        // A message that is enqueued this late could outlive the batch.
+                        self.abandon_pending(unsent.drain(..));
                     }
                     if self.may_purge_soon() {
                         self.producers.evict(&self.producer);
@@ -288,6 +304,9 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
         record.key = encoded.key.as_deref();
         record.payload = encoded.value.as_deref();
         let enqueued = self.producer.client.send(record);
+        if enqueued.is_ok() && self.producers.is_external() {
+            self.external_sends.insert(&self.events[index]);
+        }
         enqueued.map_err(|error| match error.rdkafka_error_code() {
             Some(Code::QueueFull) => EnqueueError::QueueFull,
             _ => EnqueueError::Failed(self.delivery_error(index, error)),
@@ -297,6 +316,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
     /// Records the producer's result for the event at `index`. An acknowledgement also ends the
     /// outage of the event's topic. A purge error makes the event a candidate for resending.
     fn record_result(&mut self, index: usize, result: Result<(), KafkaError>) {
+        self.external_sends.remove(&self.events[index]);
         let Err(error) = result else {
             self.outages.remove(self.topic(index));
             self.results[index] = Some(Ok(Receipt::default()));
@@ -310,7 +330,7 @@ impl<'a, M: OutboxEvent> Batch<'a, M> {
 
     /// Records an error for each event at `indexes` that has no result, and marks the producer for
     /// a purge.
-    fn abandon_pending(&mut self, indexes: Vec<usize>) {
+    fn abandon_pending(&mut self, indexes: impl IntoIterator<Item = usize>) {
         self.needs_purge = true;
         for index in indexes {
             if self.results[index].is_none() {

@@ -103,10 +103,10 @@ impl Options {
 
     /// Creates a client with these options, which override `defaults`. Unlike librdkafka's errors,
     /// the error quotes no secret.
-    pub(crate) fn create_client<C: FromClientConfigAndContext<LastError>>(
+    pub(crate) fn create_client<X: ClientContext, C: FromClientConfigAndContext<X>>(
         &self,
         defaults: &[(&str, &str)],
-        context: LastError,
+        context: X,
     ) -> KafkaResult<C> {
         // librdkafka would treat `user:password@` as part of the host name, and quote it in errors.
         if self.brokers().contains('@') {
@@ -300,6 +300,9 @@ impl Producer {
     }
 }
 
+/// Creates a producer from the user's options and the defaults.
+type ProducerFactory = dyn Fn(&Options, &[(&str, &str)]) -> KafkaResult<Producer> + Send + Sync;
+
 /// Provides the current producer: either the application's (*external*) producer, or one that is
 /// created on first use and replaced after a purge.
 #[derive(Default)]
@@ -307,6 +310,8 @@ pub(crate) struct ProducerCache {
     pub(crate) options: Options,
     /// The application's producer. It is never purged, replaced or closed.
     external: Option<Producer>,
+    /// Creates the producers if the application has set a client context.
+    factory: Option<Box<ProducerFactory>>,
     /// The producer that was created from `options`.
     cached: Mutex<Option<Producer>>,
 }
@@ -331,12 +336,27 @@ impl ProducerCache {
         self.external.is_some()
     }
 
+    /// Makes each new producer use a clone of `context`.
+    pub(crate) fn set_context<C: ClientContext + Clone + 'static>(&mut self, context: C) {
+        self.factory = Some(Box::new(move |options, defaults| {
+            let producer: FutureProducer<C> = options.create_client(defaults, context.clone())?;
+            Ok(Producer::new(producer, LastError::default()))
+        }));
+    }
+
+    pub(crate) fn has_context(&self) -> bool {
+        self.factory.is_some()
+    }
+
     /// Returns the current producer. If there is none, creates one from the options and `defaults`.
     /// A new producer connects in the background.
     pub(crate) fn get(&self, defaults: &[(&str, &str)]) -> KafkaResult<Producer> {
         let mut cached = self.cached.lock();
         if let Some(producer) = self.external.as_ref().or(cached.as_ref()) {
             return Ok(producer.clone());
+        }
+        if let Some(factory) = &self.factory {
+            return Ok(cached.insert(factory(&self.options, defaults)?).clone());
         }
         let last_error = LastError::default();
         let producer: FutureProducer<LastError> =

@@ -89,7 +89,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 ///
 /// | Feature of `rdkafka` | Enables |
 /// |---|---|
-/// | `ssl` | TLS and SCRAM |
+/// | `ssl` | TLS, SCRAM and `OAUTHBEARER` |
 /// | `gssapi` | Kerberos |
 /// | `zstd` | Zstandard compression |
 /// | `cmake-build` | Building librdkafka with CMake |
@@ -126,17 +126,23 @@ impl KafkaDelivery {
 
     /// Creates a delivery that uses an existing producer, which it never closes.
     ///
-    /// Use this if you need a custom client context, for example for `OAUTHBEARER` authentication.
+    /// Prefer [`new`](Self::new), with [`client_context`](Self::client_context) if you need one.
+    /// The delivery cannot discard its messages from a producer that it shares.
+    ///
     /// Configure the producer as follows:
     ///
     /// - Set `partitioner=murmur2_random`, which [`new`](Self::new) and most other clients use.
     ///   Otherwise a key maps to a different partition, and switching between `new` and
     ///   `with_producer` can reorder the key's events.
     /// - Set `enable.idempotence=true`.
-    /// - Set `message.timeout.ms` below the relay's
-    ///   [`delivery_timeout`](crate::OutboxRelay::delivery_timeout). Otherwise a message that timed
-    ///   out can remain in the producer's queue, and arrive after later events of its key that
-    ///   another relay has delivered.
+    /// - Set `message.timeout.ms` to at most half of the relay's
+    ///   [`delivery_timeout`](crate::OutboxRelay::delivery_timeout), and at least two seconds below
+    ///   it. librdkafka's default of five minutes is too long.
+    ///
+    /// During an outage, a batch waits until the producer has timed its messages out. If
+    /// `delivery_timeout` elapses first or the batch is cancelled, the messages stay in the
+    /// producer's queue. **They can then arrive after later events of their keys**, and the
+    /// delivery logs `hare.sends_abandoned`.
     ///
     /// After a fatal producer error, no events are delivered until you restart the application with
     /// a new producer.
@@ -279,6 +285,45 @@ impl KafkaDelivery {
         self.producers.options.set(name.into(), value.into());
         self
     }
+
+    /// Sets the client context of the delivery's producers, for example to supply `OAUTHBEARER`
+    /// tokens or to collect statistics.
+    ///
+    /// The delivery replaces its producer after an outage or a fatal error, and gives each one a
+    /// clone of `context`. The causes of connection errors go to [`ClientContext::error`].
+    ///
+    /// ```
+    /// use std::error::Error;
+    ///
+    /// use hare_seaorm::KafkaDelivery;
+    /// use rdkafka::client::{ClientContext, OAuthToken};
+    ///
+    /// # fn fetch_token() -> Result<OAuthToken, Box<dyn Error>> { Err("no token".into()) }
+    /// #[derive(Clone)]
+    /// struct Tokens;
+    ///
+    /// impl ClientContext for Tokens {
+    ///     const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+    ///
+    ///     fn generate_oauth_token(&self, _: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+    ///         fetch_token()
+    ///     }
+    /// }
+    ///
+    /// let delivery = KafkaDelivery::new("kafka-1:9092")
+    ///     .option("security.protocol", "SASL_SSL")
+    ///     .option("sasl.mechanism", "OAUTHBEARER")
+    ///     .client_context(Tokens);
+    /// # drop(delivery);
+    /// ```
+    ///
+    /// This method cannot be combined with [`with_producer`](Self::with_producer).
+    #[doc(alias = "OAuth", alias = "OAUTHBEARER")]
+    #[must_use]
+    pub fn client_context<C: ClientContext + Clone + 'static>(mut self, context: C) -> Self {
+        self.producers.set_context(context);
+        self
+    }
 }
 
 #[async_trait::async_trait]
@@ -327,6 +372,13 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
                 "the options {options:?} of `KafkaDelivery` have no effect with `with_producer`: set them \
                  when you create the producer"
             ));
+        }
+        if self.producers.is_external() && self.producers.has_context() {
+            problems.push(
+                "the `client_context` of `KafkaDelivery` has no effect with `with_producer`: \
+                 use `KafkaDelivery::new`"
+                    .to_owned(),
+            );
         }
         problems.extend(self.encoder.names.filter.problems());
         ConfigError::check(problems)
