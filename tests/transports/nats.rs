@@ -23,7 +23,9 @@ use tokio::sync::Mutex;
 
 use crate::deduplication::replays_arrive_and_retries_do_not;
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
-use crate::ordering::{assert_no_warning, assert_one_warning, events_of};
+use crate::ordering::{
+    assert_abandoned_send_is_reported, assert_no_warning, assert_one_warning, events_of,
+};
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -600,4 +602,12 @@ async fn a_key_in_two_streams_is_reported_once() {
     let delivery = NatsDelivery::new(server.url());
     assert_no_warning(&delivery, &events_of(["a.inserted", "a.deleted"])).await;
     assert_one_warning(&delivery, &events_of(["a.inserted", "b.deleted"]), &names).await;
+}
+
+#[tokio::test]
+async fn an_unacknowledged_message_is_reported_as_abandoned() {
+    let server = NatsServer::start().await;
+    server.stream(with_subjects("a")).await;
+    let delivery = NatsDelivery::with_context(server.context().await);
+    assert_abandoned_send_is_reported(&delivery, "a", async || freeze(&server.process)).await;
 }

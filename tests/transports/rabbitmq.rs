@@ -37,7 +37,9 @@ use tokio::sync::Mutex;
 
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
 use crate::node::{Forwarder, Node};
-use crate::ordering::{assert_no_warning, assert_one_warning, events_of};
+use crate::ordering::{
+    assert_abandoned_send_is_reported, assert_no_warning, assert_one_warning, events_of,
+};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 
@@ -992,4 +994,14 @@ async fn a_key_in_two_queues_is_reported_once() {
     assert_no_warning(&delivery().exchange(exchange), &events).await;
     assert_no_warning(&delivery().routing_key(&first.name), &events).await;
     assert_one_warning(&delivery(), &events, &[&first.name, &second.name]).await;
+}
+
+#[tokio::test]
+async fn an_unconfirmed_message_is_reported_as_abandoned() {
+    let queue = Queue::new().await;
+    let mut forwarder = Forwarder::closed(address());
+    forwarder.open().await;
+    let delivery = RabbitMqDelivery::with_connection(connect(&url_through(forwarder.port)).await);
+    let stall = async || forwarder.silence(true);
+    assert_abandoned_send_is_reported(&delivery, &queue.name, stall).await;
 }

@@ -29,7 +29,9 @@ use serde_json::value::RawValue;
 use uuid::Uuid;
 
 use crate::headers::{FORWARDED, assert_filtered, assert_rejects_pattern, with_mixed_headers};
-use crate::ordering::{assert_no_warning, assert_one_warning, events_of};
+use crate::ordering::{
+    assert_abandoned_send_is_reported, assert_no_warning, assert_one_warning, events_of,
+};
 use crate::redis_server::{RedisServer, connect};
 
 /// The timeout for operations that are expected to succeed.
@@ -995,4 +997,22 @@ async fn a_key_in_two_streams_is_reported_once() {
     assert_one_warning(&delivery(), &events, &[&first, &second, "`stream`"]).await;
     let mut connection = connect(&url()).await.unwrap();
     let _: () = connection.del(&[first, second]).await.unwrap();
+}
+
+#[tokio::test]
+async fn an_unanswered_command_is_reported_as_abandoned() {
+    let server = RedisServer::start(&[]).await;
+    let delivery = RedisStreamsDelivery::with_connection(server.connection().await);
+    assert_abandoned_send_is_reported(&delivery, "a", async || server.freeze()).await;
+}
+
+#[tokio::test]
+async fn a_command_that_timed_out_is_discarded_with_its_connection() {
+    let server = RedisServer::start(&[]).await;
+    let delivery = RedisStreamsDelivery::new(server.url());
+    let pause = async || server.query::<()>("CLIENT PAUSE 600000 WRITE").await;
+    assert_abandoned_send_is_reported(&delivery, "a", pause).await;
+    until_connections(&server, 1).await;
+    server.query::<()>("CLIENT UNPAUSE").await;
+    assert_eq!(server.query::<usize>("XLEN a").await, 1);
 }

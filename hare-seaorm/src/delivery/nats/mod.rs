@@ -13,6 +13,7 @@ use std::time::Duration;
 use async_nats::connection::State;
 use async_nats::jetstream::context::{PublishAckFuture, PublishError, PublishErrorKind};
 use async_nats::jetstream::message::PublishMessage;
+use async_nats::jetstream::publish::PublishAck;
 use async_nats::jetstream::{self, Context, ErrorCode};
 use async_nats::{Client, HeaderMap, HeaderName, HeaderValue};
 use futures_util::stream::FuturesUnordered;
@@ -27,6 +28,7 @@ use super::header_filter::HeaderFilter;
 use super::headers::{encoded_name, encoded_value};
 use super::limits::response_timeout;
 use super::ordering::OrderMonitor;
+use super::pending::PendingSends;
 use super::{
     BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, Receipt, deduplication_id, deliver_one,
 };
@@ -40,6 +42,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How long the server may take to look up the stream for a subject.
 const STREAM_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The advice for messages that the client may still send.
+const ABANDONED_ADVICE: &str = "JetStream drops them only within the stream's duplicate window";
 
 /// Publishes each event to NATS JetStream, with the payload as the message body and the topic as
 /// the subject.
@@ -69,7 +74,9 @@ const STREAM_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// # Delivery guarantees
 ///
 /// An event is delivered when the stream acknowledges that it is stored. The events of an ordering
-/// key are stored in order, but a duplicate can appear after later events.
+/// key are stored in order, but a duplicate can appear after later events if it is delayed for
+/// longer than the duplicate window. The delivery logs `hare.sends_abandoned` when it stops waiting
+/// for a message that can still arrive.
 ///
 /// There is no order between streams or between consumers, so let one of each cover all subjects of
 /// an entity. The delivery logs `hare.order_not_preserved` once if a second stream stores a key.
@@ -137,6 +144,9 @@ impl NatsDelivery {
     /// Creates a delivery that uses an existing JetStream context, whose client it never closes.
     ///
     /// Use this to configure credentials, certificates or a JetStream domain.
+    ///
+    /// The client sends its queued messages when it reconnects, even if another relay has delivered
+    /// their events since. Make the stream's duplicate window longer than any disconnection.
     pub fn with_context(context: Context) -> Self {
         Self::from_server(Server::External(context))
     }
@@ -379,11 +389,11 @@ async fn wait_for_interruption(
 async fn wait_for_ack(
     context: &Context,
     subject: String,
-    ack: PublishAckFuture,
+    ack: impl Future<Output = Result<PublishAck, PublishError>>,
     diagnose_at: Instant,
     interruption: impl Future<Output = Interruption>,
 ) -> Result<String, DeliveryError> {
-    let mut ack = pin!(ack.into_future());
+    let mut ack = pin!(ack);
     let mut interruption = pin!(interruption);
     let diagnosis = async {
         sleep_until(diagnose_at).await;
@@ -561,6 +571,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
         let interruption =
             wait_for_interruption(&client, connect_count(&client), deadline).shared();
         let mut results = Vec::with_capacity(events.len());
+        let pending = PendingSends::new(ABANDONED_ADVICE);
         let mut pending_acks = FuturesUnordered::new();
         for (index, event) in events.iter().enumerate() {
             let mut publishing = pin!(self.publish(&context, event, &limits, interruption.clone()));
@@ -576,6 +587,13 @@ impl<M: OutboxEvent> OutboxDelivery<M> for NatsDelivery {
             };
             match published {
                 Ok((subject, ack)) => {
+                    pending.insert(event);
+                    let ack = ack.into_future().inspect(|result| {
+                        let error_kind = result.as_ref().err().map(PublishError::kind);
+                        if error_kind != Some(PublishErrorKind::TimedOut) {
+                            pending.remove(event);
+                        }
+                    });
                     let waiting =
                         wait_for_ack(&context, subject, ack, diagnose_at, interruption.clone());
                     let limits = &limits;

@@ -68,6 +68,9 @@ const MAX_HEADER_PREFIX_LEN: usize = 200;
 /// them in order. To process them in order, use a
 /// [single active consumer](https://www.rabbitmq.com/docs/consumers#single-active-consumer).
 ///
+/// A message on a blocked or unresponsive connection cannot be recalled, so a duplicate can appear
+/// after later events. The delivery logs `hare.sends_abandoned` when it stops waiting for one.
+///
 /// There is no order between queues, so bind one queue to all topics of an entity, for example with
 /// `shop.order.*`. On the default exchange, each topic has its own queue, and the delivery logs
 /// `hare.order_not_preserved` once if it sends a key to a second one.

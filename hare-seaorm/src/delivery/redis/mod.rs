@@ -60,6 +60,9 @@ use crate::outbox::OutboxEvent;
 /// order between them, so set [`stream`](Self::stream). The delivery logs
 /// `hare.order_not_preserved` once if it sends a key to a second stream.
 ///
+/// A command that has timed out can still be executed. The delivery logs `hare.sends_abandoned`,
+/// and closes the connection unless it belongs to the application.
+///
 /// # Error classification
 ///
 /// | Condition | Classified as |

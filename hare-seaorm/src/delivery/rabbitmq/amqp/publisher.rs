@@ -26,6 +26,7 @@ use super::message::{Message, short_string};
 use super::outcome::{Outcome, PublishError, Response, classify};
 use crate::delivery::batch::{DeliveryResult, Indexed, fail_all, in_order};
 use crate::delivery::gate::BatchPermit;
+use crate::delivery::pending::PendingSends;
 use crate::delivery::{BatchLimits, DeliveryError, Receipt};
 use crate::logs::Chain;
 use crate::outbox::{self, OutboxEvent};
@@ -38,6 +39,9 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The upper bound for a batch's timeout, so that computing the deadline cannot overflow.
 const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// The advice for messages that have been written to a blocked or unresponsive connection.
+const ABANDONED_ADVICE: &str = "RabbitMQ consumers must deduplicate by event id";
 
 /// Publishes messages and waits until they are confirmed.
 pub(crate) struct Publisher {
@@ -260,6 +264,7 @@ impl Publisher {
             usize::try_from(connection.configuration().frame_max()).unwrap_or(usize::MAX);
         // An element is `None` while its message is in flight.
         let mut responses: Vec<Option<Response>> = Vec::with_capacity(messages.len());
+        let pending = &PendingSends::new(ABANDONED_ADVICE);
         let mut in_flight = FuturesUnordered::new();
         for (index, outgoing) in messages.iter().enumerate() {
             let message = &outgoing.message;
@@ -276,7 +281,16 @@ impl Publisher {
             }
             responses.push(None);
             let publishing = publish_one(&channel, &settings.exchange, message, permit.clone());
-            in_flight.push(async move { (index, publishing.await) });
+            in_flight.push(async move {
+                if let Some(event) = outgoing.event {
+                    pending.insert(event);
+                }
+                let response = publishing.await;
+                if let Some(event) = outgoing.event {
+                    pending.remove(event);
+                }
+                (index, response)
+            });
         }
         drop(permit);
 

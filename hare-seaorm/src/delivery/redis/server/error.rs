@@ -27,6 +27,8 @@ const UNAVAILABLE_CODES: [&str; 12] = [
 pub(crate) enum CommandError {
     /// Becomes [`DeliveryError::failed`], which counts as an attempt.
     Failed(String),
+    /// The command was sent and can still be executed. Becomes [`DeliveryError::failed`].
+    Unanswered(String),
     /// Becomes [`DeliveryError::unavailable`], which does not count as an attempt.
     Unavailable(String),
 }
@@ -77,7 +79,7 @@ impl From<CommandError> for DeliveryError {
     fn from(error: CommandError) -> Self {
         match error {
             CommandError::Unavailable(_) => Self::unavailable(error),
-            CommandError::Failed(_) => Self::failed(error),
+            CommandError::Failed(_) | CommandError::Unanswered(_) => Self::failed(error),
         }
     }
 }

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::error::CommandError;
 use super::pipeline::{IndexedReplies, PipelineSender, Reply, one_reply_per_command};
 use crate::delivery::batch::Indexed;
+use crate::delivery::pending::PendingSends;
 use crate::delivery::{BatchLimits, DeliveryError};
 use crate::outbox::OutboxEvent;
 
@@ -54,7 +55,7 @@ impl NodeConnection {
             Ok(replies) => replies,
             Err(TimedOut) => {
                 self.has_timed_out.store(true, Ordering::Relaxed);
-                Err(CommandError::Failed(format!(
+                Err(CommandError::Unanswered(format!(
                     "Redis did not respond within {timeout:?} or the connection's response timeout"
                 )))
             }
@@ -99,6 +100,7 @@ impl ClusterConnection {
         commands: Indexed<Cmd>,
         events: &[M],
         limits: &BatchLimits,
+        pending: &PendingSends,
     ) -> IndexedReplies {
         let mut by_key: BTreeMap<Vec<u8>, Indexed<Cmd>> = BTreeMap::new();
         for (index, command) in commands {
@@ -111,7 +113,7 @@ impl ClusterConnection {
         }
         let sends_per_key = by_key
             .into_values()
-            .map(|commands| self.send_in_order(commands, events, limits));
+            .map(|commands| self.send_in_order(commands, events, limits, pending));
         join_all(sends_per_key)
             .await
             .into_iter()
@@ -127,6 +129,7 @@ impl ClusterConnection {
         commands: Indexed<Cmd>,
         events: &[M],
         limits: &BatchLimits,
+        pending: &PendingSends,
     ) -> IndexedReplies {
         let mut replies = Vec::with_capacity(commands.len());
         let mut outage: Option<CommandError> = None;
@@ -137,7 +140,9 @@ impl ClusterConnection {
                 // Give each command the full timeout. `send_one` reports a timeout as an outage, so
                 // with a shared deadline a long batch would make a healthy cluster look
                 // unavailable.
-                let reply = self.send_one(command, limits.timeout).await;
+                let reply = self
+                    .send_one(command, &events[index], limits.timeout, pending)
+                    .await;
                 if let Err(error @ CommandError::Unavailable(_)) = &reply {
                     outage = Some(error.clone());
                 }
@@ -152,11 +157,21 @@ impl ClusterConnection {
 
     /// Sends one command. A timeout counts as an outage, because the cluster client keeps retrying
     /// during an outage instead of returning an error.
-    async fn send_one(&self, command: Cmd, timeout: Duration) -> Reply {
+    async fn send_one(
+        &self,
+        command: Cmd,
+        event: &impl OutboxEvent,
+        timeout: Duration,
+        pending: &PendingSends,
+    ) -> Reply {
         let mut pipeline = Pipeline::new();
         pipeline.add_command(command);
+        pending.insert(event);
         let replies = match send_with_timeout(&*self.0, pipeline, timeout).await {
-            Ok(replies) => replies,
+            Ok(replies) => {
+                pending.remove(event);
+                replies
+            }
             Err(TimedOut) => Err(CommandError::Unavailable(
                 "Redis did not respond in time: if it is a cluster, check `CLUSTER INFO`"
                     .to_owned(),

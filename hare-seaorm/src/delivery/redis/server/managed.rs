@@ -4,7 +4,8 @@
 //! sent later. Redis preserves order only within *one* connection. A connection without a recent
 //! reply is therefore checked with `PING`. If the server responds, all earlier commands have been
 //! executed and the connection is reused. If the server does not respond, the connection is
-//! replaced. The old connection is closed in a way that discards its unsent data.
+//! replaced, as it is after a pipeline times out. The old connection is closed in a way that
+//! discards its unsent data.
 //!
 //! A command that is delayed in the network or in a stalled server can still be executed late, even
 //! if its event has since been redelivered or abandoned.
@@ -97,7 +98,7 @@ impl RedisServer {
         };
         let result = match tokio::time::timeout(timeout, sending).await {
             Ok(result) => result,
-            Err(_) if is_sent => Err(CommandError::Failed(format!(
+            Err(_) if is_sent => Err(CommandError::Unanswered(format!(
                 "Redis did not respond within {timeout:?}"
             ))),
             Err(_) => Err(CommandError::Unavailable(format!(
@@ -105,14 +106,20 @@ impl RedisServer {
             ))),
         };
         let replies = one_reply_per_command(result, count);
-        let is_unavailable = |reply: &Reply| matches!(reply, Err(CommandError::Unavailable(_)));
-        if replies.iter().any(is_unavailable)
+        let needs_reconnect = |reply: &Reply| {
+            matches!(
+                reply,
+                Err(CommandError::Unanswered(_) | CommandError::Unavailable(_))
+            )
+        };
+        if replies.iter().any(needs_reconnect)
             && let Ok(mut current) = self.current.try_lock()
         {
             // Drop the connection, so that the next pipeline reconnects. The server may have become
             // a read-only replica in a failover. It would then keep rejecting writes on this
             // connection, whereas a new connection reaches the new primary through the same host
-            // name.
+            // name. After a timeout, closing discards the commands that are unsent or paused.
+            // Another relay may take over their events, so this cannot wait for the next pipeline.
             *current = None;
         }
         replies

@@ -15,10 +15,12 @@ use std::iter::zip;
 use redis::aio::{ConnectionLike, ConnectionManager, MultiplexedConnection};
 use redis::{Cmd, Pipeline, Value};
 
+use self::error::CommandError;
 use self::external::{ClusterConnection, NodeConnection};
 pub(crate) use self::managed::RedisServer;
 use self::pipeline::{IndexedReplies, Reply};
 use crate::delivery::batch::{DeliveryResult, Indexed, in_order, split_failures};
+use crate::delivery::pending::PendingSends;
 use crate::delivery::{BatchLimits, DeliveryError};
 use crate::outbox::OutboxEvent;
 
@@ -82,17 +84,22 @@ impl Redis {
                 .check_may_start(event)
                 .and_then(|()| build_command(event))
         }));
+        let pending = PendingSends::new("Redis consumers must deduplicate by event id");
         let replies = match self {
             _ if commands.is_empty() => Vec::new(),
             Self::Server(server) => {
-                let (indexes, pipeline) = into_pipeline(commands);
-                with_indexes(indexes, server.run(pipeline, limits.timeout).await)
+                let send = |pipeline| server.run(pipeline, limits.timeout);
+                send_as_pipeline(commands, events, &pending, send).await
             }
             Self::Node(node) => {
-                let (indexes, pipeline) = into_pipeline(commands);
-                with_indexes(indexes, node.send_pipeline(pipeline, limits.timeout).await)
+                let send = |pipeline| node.send_pipeline(pipeline, limits.timeout);
+                send_as_pipeline(commands, events, &pending, send).await
             }
-            Self::Cluster(cluster) => cluster.send_commands(commands, events, limits).await,
+            Self::Cluster(cluster) => {
+                cluster
+                    .send_commands(commands, events, limits, &pending)
+                    .await
+            }
         };
         for (index, reply) in replies {
             results.push((index, reply.and_then(parse_reply)));
@@ -108,22 +115,29 @@ impl Redis {
     }
 }
 
-/// Splits `commands` into the indexes of their events and a pipeline, both in the same order.
-fn into_pipeline(commands: Indexed<Cmd>) -> (Vec<usize>, Pipeline) {
+/// Passes `commands` to `send` as one pipeline, and pairs each reply with the index of its event.
+/// The events of unanswered commands remain in `pending`.
+async fn send_as_pipeline<Sending: Future<Output = Vec<Reply>>>(
+    commands: Indexed<Cmd>,
+    events: &[impl OutboxEvent],
+    pending: &PendingSends,
+    send: impl FnOnce(Pipeline) -> Sending,
+) -> IndexedReplies {
     let mut indexes = Vec::new();
     let mut pipeline = Pipeline::new();
     for (index, command) in commands {
         indexes.push(index);
         pipeline.add_command(command);
+        pending.insert(&events[index]);
     }
-    (indexes, pipeline)
-}
-
-/// Pairs each reply of a pipeline with the index of its event.
-fn with_indexes(indexes: Vec<usize>, replies: Vec<Reply>) -> IndexedReplies {
-    zip(indexes, replies)
-        .map(|(index, reply)| (index, reply.map_err(Into::into)))
-        .collect()
+    let mut replies = Vec::with_capacity(indexes.len());
+    for (index, reply) in zip(indexes, send(pipeline).await) {
+        if !matches!(reply, Err(CommandError::Unanswered(_))) {
+            pending.remove(&events[index]);
+        }
+        replies.push((index, reply.map_err(Into::into)));
+    }
+    replies
 }
 
 /// Starts an `XADD` command for `stream`, to which the caller appends the entry's fields. With
