@@ -1,7 +1,7 @@
 //! Pure functions that compare the committed events with the deliveries.
 
 use std::collections::{HashMap, HashSet};
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
 use uuid::Uuid;
 
@@ -67,6 +67,36 @@ pub(crate) fn compare(
     violations
 }
 
+/// Finds the keys whose last delivery is not their last event, and returns the ids of both.
+///
+/// A late duplicate is exempt only if its call had started when the loss of its lease was logged.
+/// `events` must be in sequence order. Deliveries of other events are ignored.
+pub(crate) fn stale_keys(
+    events: &[Event],
+    deliveries: &[Delivery],
+    lost_leases: &HashMap<Uuid, SystemTime>,
+) -> Vec<(Uuid, Uuid)> {
+    let keyed = events
+        .iter()
+        .filter_map(|event| Some((event.id, event.key.as_deref()?)));
+    let key_of: HashMap<Uuid, &str> = keyed.clone().collect();
+    let last_event: HashMap<&str, Uuid> = keyed.map(|(id, key)| (key, id)).collect();
+    let mut last_delivery = HashMap::new();
+    for Delivery { sent, .. } in deliveries.iter().filter(|one| one.is_accepted()) {
+        let logged_at = lost_leases.get(&sent.lease_token);
+        let is_exempt = logged_at.is_some_and(|logged_at| sent.at <= *logged_at);
+        if let Some(key) = key_of.get(&sent.id)
+            && (!is_exempt || sent.id == last_event[key])
+        {
+            last_delivery.insert(*key, sent.id);
+        }
+    }
+    let pairs = last_delivery.iter().map(|(key, id)| (*id, last_event[key]));
+    pairs
+        .filter(|(delivered, last)| delivered != last)
+        .collect()
+}
+
 /// Returns the wanted ones among `events` and among `discarded`. The `previous` of each is the last
 /// wanted event before it in its key.
 pub(crate) fn select(
@@ -127,7 +157,7 @@ pub(crate) fn duplicates(deliveries: &[Delivery], killed: &HashMap<u32, Instant>
 
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, SystemTime};
+    use std::time::Duration;
 
     use super::*;
     use crate::receiver::Sent;
@@ -161,6 +191,7 @@ mod tests {
                 sequence: event.sequence,
                 id: event.id,
                 key: event.key.clone(),
+                lease_token: Uuid::from_u128(relay.into()),
             },
             at: Instant::now(),
             answer,
@@ -244,6 +275,27 @@ mod tests {
             violations(&[&old, &last, &first]).out_of_order,
             [(old.id, first.id), (last.id, first.id)]
         );
+    }
+
+    #[test]
+    fn a_key_may_end_on_an_old_event_only_in_flight_under_a_logged_lost_lease() {
+        let a = event(1, Some("k"));
+        let b = after(&a, 2);
+        let events = [a.clone(), b.clone()];
+        let logged = HashMap::from([(Uuid::from_u128(2), SystemTime::UNIX_EPOCH)]);
+        let accepted = |relay, event| sent(relay, event, Answer::Accepted);
+        let ending_with = |last: &[Delivery]| {
+            let deliveries = [&[accepted(1, &a), accepted(2, &b)], last].concat();
+            stale_keys(&events, &deliveries, &logged)
+        };
+        assert_eq!(ending_with(&[]), []);
+        assert_eq!(ending_with(&[accepted(1, &a), accepted(1, &b)]), []);
+        assert_eq!(ending_with(&[sent(1, &a, Answer::Refused)]), []);
+        assert_eq!(ending_with(&[accepted(2, &a)]), []);
+        assert_eq!(ending_with(&[accepted(1, &a)]), [(a.id, b.id)]);
+        let mut after_the_warning = accepted(2, &a);
+        after_the_warning.sent.at += Duration::from_secs(1);
+        assert_eq!(ending_with(&[after_the_warning]), [(a.id, b.id)]);
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use crate::campaign::Campaign;
 use crate::consumers::Consumers;
+use crate::handlers::{self, Mode, SLOW};
 use crate::receiver::Delivery;
 use crate::routes::{Answer, HANGING_TOPIC, Route, THROTTLING_TOPIC};
 use crate::topology::Topology;
@@ -107,12 +108,20 @@ fn required_calls(deliveries: &[Delivery]) -> Vec<Requirement> {
     let throttled = count(Route::Throttling, Answer::Throttled);
     let unavailable = count(Route::Throttling, Answer::Unavailable);
     let skewed = deliveries.iter().filter(|call| is_an_hour_off(call));
-    vec![
+    let mut requirements = vec![
         Requirement::new("calls hung", hung, 1),
         Requirement::new("calls were throttled", throttled, 1),
         Requirement::new("calls were answered as unavailable", unavailable, 1),
         Requirement::new("calls had a wrong clock", skewed.count(), 1),
-    ]
+    ];
+    for mode in Mode::ALL {
+        let slow = deliveries.iter().filter(|Delivery { sent, .. }| {
+            Mode::of(sent.relay) == mode && handlers::duration(sent.id, sent.key.as_deref()) == SLOW
+        });
+        let what = format!("slow calls in {mode:?} relays");
+        requirements.push(Requirement::new(what, slow.count(), 1));
+    }
+    requirements
 }
 
 fn is_an_hour_off(delivery: &Delivery) -> bool {

@@ -7,7 +7,7 @@
 //! throughout.
 //!
 //! The relays route events to two more receivers. One often hangs until `delivery_timeout`, and the
-//! other throttles. Some ordering keys span all three.
+//! other throttles. Some ordering keys span all three. The [`handlers`] have mixed durations.
 //!
 //! The relays' connections also go silent, a lagging replica is promoted, and the primary turns
 //! read-only in a switchover. A failover discards events: those may arrive, but need not.
@@ -33,7 +33,9 @@ mod campaign;
 mod compare;
 mod consumers;
 mod coverage;
+mod handlers;
 mod listening;
+mod lost_leases;
 mod receiver;
 mod reckoning;
 mod relays;

@@ -31,11 +31,12 @@ pub(crate) struct Sent {
     /// The route whose delivery made the call. For a subscription, it only selects the answers.
     pub(crate) route: Route,
     pub(crate) topic: String,
-    /// The time of sending, by the relay's clock.
+    /// The start of the call, by the relay's clock.
     pub(crate) at: SystemTime,
     pub(crate) sequence: i64,
     pub(crate) id: Uuid,
     pub(crate) key: Option<String>,
+    pub(crate) lease_token: Uuid,
 }
 
 /// One attempt to deliver an event.

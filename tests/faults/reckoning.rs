@@ -15,18 +15,20 @@ use sea_orm::{
 use uuid::Uuid;
 
 use crate::campaign::{Campaign, Tally};
-use crate::compare::{Event, Violations, compare, duplicates};
+use crate::compare::{Event, Violations, compare, duplicates, stale_keys};
 use crate::consumers::Consumers;
 use crate::receiver::Delivery;
 use crate::replaying::replay_all;
 use crate::routes::Route;
 use crate::subscribers::Subscriber;
 use crate::topology::Topology;
-use crate::writers::{Outcome, Transaction, account};
+use crate::writers::{JOB_PREFIX, Outcome, Transaction, account};
 
 impl<T: Topology> Campaign<T> {
     /// Compares the committed events with the deliveries.
     pub(crate) async fn verify(mut self, transactions: &[Transaction]) {
+        // A relay with a lost lease can still be sending, although no event is pending.
+        self.relays.stop().await;
         let events = read_events(&self.t.db, self.consumers).await;
         self.check_commits(&events, transactions).await;
         let deliveries = self.receiver.deliveries();
@@ -41,7 +43,6 @@ impl<T: Topology> Campaign<T> {
         self.check_routes(&deliveries);
         self.check_replay().await;
         self.check_coverage().await;
-        self.relays.stop().await;
     }
 
     async fn print_summary(&self, events: &[Event], transactions: &[Transaction]) {
@@ -73,15 +74,16 @@ impl<T: Topology> Campaign<T> {
         println!(
             "{silenced} connections silenced, {switchovers} switchovers, \
              {failovers} failovers that discarded {} events; \
-             peak backlog {} events, longest delay {} s",
+             peak backlog {} events, longest delay {} s; {} claims lost leases",
             self.discarded.len(),
             self.backlog.peak(),
             self.longest_delay_seconds().await,
+            self.relays.lost_leases().len(),
         );
     }
 
     /// Checks that `consumer` has received all `events`, in order per key, and no others except for
-    /// `discarded` ones.
+    /// `discarded` ones. Each key must end on its last event.
     pub(crate) async fn check_deliveries(
         &self,
         consumer: &str,
@@ -90,10 +92,11 @@ impl<T: Topology> Campaign<T> {
         deliveries: &[Delivery],
     ) {
         let violations = compare(events, discarded, deliveries);
+        let stale = stale_keys(events, deliveries, &self.relays.lost_leases());
         let duplicates = duplicates(deliveries, &self.relays.killed);
         println!(
             "{consumer}: {} delivered; {} duplicates by kills ({:.1} per kill), {} by missing \
-             responses, {} by other causes; lost {}, invented {}, out of order {}",
+             responses, {} by other causes; lost {}, invented {}, out of order {}, stale keys {}",
             events.len() - violations.lost.len(),
             duplicates.by_kills,
             duplicates.by_kills as f64 / self.tally.kills.max(1) as f64,
@@ -102,11 +105,13 @@ impl<T: Topology> Campaign<T> {
             violations.lost.len(),
             violations.invented.len(),
             violations.out_of_order.len(),
+            stale.len(),
         );
-        if violations != Violations::default() {
+        if violations != Violations::default() || !stale.is_empty() {
             let pairs = violations
                 .out_of_order
                 .iter()
+                .chain(&stale)
                 .take(3)
                 .flat_map(|(event, before)| [event, before]);
             let others = [&violations.lost, &violations.invented]
@@ -118,7 +123,7 @@ impl<T: Topology> Campaign<T> {
             }
             panic!(
                 "HARE_TEST_SEED={}: events of `{consumer}` are lost, invented or \
-                 out of order\n{histories}",
+                 out of order, or a key ends on an old event\n{histories}",
                 self.seed
             );
         }
@@ -198,7 +203,7 @@ impl<T: Topology> Campaign<T> {
         let mut count_by_key = BTreeMap::new();
         let keyed = format!(
             "SELECT ordering_key, topic, payload FROM {} \
-             WHERE ordering_key IS NOT NULL ORDER BY sequence",
+             WHERE ordering_key NOT LIKE '{JOB_PREFIX}%' ORDER BY sequence",
             self.consumers.committed()
         );
         for event in self.t.rows(&keyed).await {
@@ -275,7 +280,8 @@ impl<T: Topology> Campaign<T> {
                 writeln!(
                     text,
                     "  {seconds:.3}s: {answer:?} by {consumer} on route {route:?} \
-                     from relay {relay}{killed} (sequence {sequence}, key `{key}`)"
+                     from relay {relay}{killed} (sequence {sequence}, key `{key}`, lease {})",
+                    sent.lease_token
                 )
                 .unwrap();
             }

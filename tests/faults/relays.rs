@@ -1,7 +1,7 @@
 //! Starts, kills and freezes the relay processes.
 
 use std::collections::HashMap;
-use std::io::Read;
+use std::io::{Read, Write};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
@@ -15,14 +15,20 @@ use sea_orm::{ConnectOptions, Database};
 use tempfile::NamedTempFile;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
+use uuid::Uuid;
 
 use crate::consumers::Consumers;
+use crate::handlers::{self, Mode};
+use crate::lost_leases::OnLostLease;
 use crate::receiver::{ACCEPTED, Sent, THROTTLED, UNAVAILABLE};
 use crate::routes::{HANGING_TOPIC, QUOTA_PERIOD, Route, THROTTLING_TOPIC};
 use crate::subscribers::Subscriber;
 
 const PROCESSES: usize = 4;
 pub(crate) const LEASE: Duration = Duration::from_millis(1500);
+const DELIVERY_TIMEOUT: Duration = Duration::from_millis(500);
 const MAX_FREEZE: Duration = Duration::from_secs(3_600);
 
 const URL: &str = "HARE_TEST_RELAY_URL";
@@ -30,6 +36,9 @@ const RECEIVER: &str = "HARE_TEST_RELAY_RECEIVER";
 const NUMBER: &str = "HARE_TEST_RELAY_NUMBER";
 /// A JSON array of the subscriptions to declare. If it is empty, the relay has a router.
 const SUBSCRIBERS: &str = "HARE_TEST_RELAY_SUBSCRIBERS";
+
+/// Starts a line of the log that has the token of a lost lease and the relay's time, as JSON.
+const LOST_LEASE: &str = "lost lease: ";
 
 /// The entry point of a relay process. It runs until its stdin is closed.
 #[test]
@@ -49,6 +58,8 @@ fn relay_process() {
         .with_max_level(tracing::Level::WARN)
         .with_ansi(false)
         .with_writer(std::io::stderr)
+        .finish()
+        .with(OnLostLease(log_lost_lease))
         .init();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
@@ -73,7 +84,7 @@ fn relay_process() {
         let relay = relay
             .name(format!("relay {number}"))
             .lease(LEASE)
-            .delivery_timeout(Duration::from_millis(500))
+            .delivery_timeout(DELIVERY_TIMEOUT)
             .statement_timeout(Duration::from_secs(1))
             .poll_interval(Duration::from_millis(200))
             .retry_base(Duration::from_millis(100))
@@ -85,15 +96,29 @@ fn relay_process() {
                 tokio::task::spawn_blocking(|| std::io::stdin().read_to_end(&mut Vec::new())).await,
             );
         };
-        relay.run_until(input_ends).await.unwrap();
+        if Mode::of(number) == Mode::Inline {
+            relay.run_until(input_ends).await.unwrap();
+        } else {
+            let handle = relay.start().unwrap();
+            input_ends.await;
+            handle.stop().await;
+        }
     });
     std::process::exit(0);
+}
+
+fn log_lost_lease(token: Uuid) {
+    let loss = serde_json::to_string(&(token, SystemTime::now())).unwrap();
+    // All relays share the log, so the line must be a single write.
+    let line = format!("{LOST_LEASE}{loss}\n");
+    std::io::stderr().write_all(line.as_bytes()).unwrap();
 }
 
 /// Returns the delivery of the relay with the number `relay`.
 fn router(relay: u32, port: u16) -> TopicRouter {
     let delivery = |route: Route| {
-        CallableDelivery::new(move |event: Model| deliver(event, None, route, relay, port))
+        let function = move |event: Model| deliver(event, None, route, relay, port);
+        Mode::of(relay).wrap(CallableDelivery::new(function))
     };
     // Hanging events are held for long, so kills often hit them. The limit keeps the number of
     // possible poison events small, because each of those is delivered alone.
@@ -115,6 +140,7 @@ fn subscription(subscriber: Subscriber, relay: u32, port: u16) -> Subscription {
         let route = subscriber.route(&event.topic);
         deliver(event, Some(subscriber), route, relay, port)
     });
+    let delivery = Mode::of(relay).wrap(delivery);
     let subscription = Subscription::new(subscriber.name(), delivery).topics(subscriber.topics());
     match subscriber {
         Subscriber::Search => subscription,
@@ -133,6 +159,7 @@ async fn deliver(
     relay: u32,
     port: u16,
 ) -> Result<(), DeliveryError> {
+    let started_at = Instant::now();
     let sent = Sent {
         relay,
         subscriber,
@@ -142,10 +169,20 @@ async fn deliver(
         sequence: event.sequence,
         id: event.id,
         key: event.ordering_key,
+        lease_token: event.lease_token.expect("a claimed event has a lease"),
     };
+    let duration = handlers::duration(sent.id, sent.key.as_deref());
+    if !duration.is_zero() {
+        tokio::time::sleep(duration).await;
+    }
     let line = serde_json::to_string(&sent).unwrap() + "\n";
     let connection = TcpStream::connect(("127.0.0.1", port)).await;
     let mut connection = BufReader::new(connection.map_err(DeliveryError::unavailable)?);
+    // After a freeze, the relay polls this call once more before it times out. It may then be
+    // killed before it can log its lost lease, so the late duplicate would have no explanation.
+    if started_at.elapsed() > DELIVERY_TIMEOUT {
+        return std::future::pending().await;
+    }
     let mut answer = String::new();
     connection
         .write_all(line.as_bytes())
@@ -293,6 +330,15 @@ impl Relays {
                 relay.number
             );
         }
+    }
+
+    /// Returns when each claim was last logged to have lost leases, by its relay's clock.
+    pub(crate) fn lost_leases(&self) -> HashMap<Uuid, SystemTime> {
+        let log = std::fs::read_to_string(self.log.path()).unwrap();
+        let losses = log.lines().filter_map(|line| line.strip_prefix(LOST_LEASE));
+        losses
+            .map(|loss| serde_json::from_str(loss).unwrap())
+            .collect()
     }
 
     /// Shuts down all relays gracefully.

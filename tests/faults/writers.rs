@@ -2,6 +2,9 @@
 //!
 //! A writer first makes a captured update of the key's `account` row, and then enqueues events of
 //! that key. The row's counter therefore shows the order of the commits.
+//!
+//! A *job* is a key that one writer uses for a few transactions. Jobs end throughout a campaign, so
+//! their last deliveries happen during the faults, and no later event hides a stale one.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -48,6 +51,10 @@ const HOT_KEYS: u32 = 3;
 const SPANNING_KEYS: u32 = 8;
 /// How often a writer exceeds the throttling receiver's quota, starting with its first commit.
 const COMMITS_PER_BURST: u32 = 50;
+
+/// Starts the ordering key of a job.
+pub(crate) const JOB_PREFIX: &str = "job-";
+const COMMITS_PER_JOB: u32 = 5;
 
 /// A writer's record of a transaction.
 #[derive(Debug)]
@@ -150,12 +157,17 @@ async fn write(
 ) -> Vec<Transaction> {
     let mut transactions = Vec::new();
     let mut commits = 0_u32;
+    let mut job = Uuid::now_v7();
     while !should_stop.load(Ordering::Relaxed) {
         tokio::time::sleep(Duration::from_millis(rng.random_range(0..20))).await;
         if backlog.has_room() {
             let has_burst = commits.is_multiple_of(COMMITS_PER_BURST);
-            let transaction = transact(&db, &mut rng, has_burst).await;
+            let transaction = transact(&db, &mut rng, has_burst, job).await;
             commits += u32::from(transaction.outcome == Outcome::Committed);
+            // A commit with an unknown outcome could still overlap the next transaction.
+            if commits.is_multiple_of(COMMITS_PER_JOB) || transaction.outcome == Outcome::Unknown {
+                job = Uuid::now_v7();
+            }
             transactions.push(transaction);
         }
     }
@@ -188,9 +200,14 @@ async fn backfill_repeatedly(
     }
 }
 
-async fn transact(db: &DatabaseConnection, rng: &mut StdRng, has_burst: bool) -> Transaction {
+async fn transact(
+    db: &DatabaseConnection,
+    rng: &mut StdRng,
+    has_burst: bool,
+    job: Uuid,
+) -> Transaction {
     let mut ids = Vec::new();
-    let outcome = match begin_and_write(db, rng, has_burst, &mut ids).await {
+    let outcome = match begin_and_write(db, rng, has_burst, job, &mut ids).await {
         Err(error) => {
             let ours = Error::find(&error);
             let is_expected = matches!(
@@ -222,6 +239,7 @@ async fn begin_and_write(
     db: &DatabaseConnection,
     rng: &mut StdRng,
     has_burst: bool,
+    job: Uuid,
     ids: &mut Vec<Uuid>,
 ) -> Result<hare_seaorm::Transaction, DbErr> {
     let transaction = hare_seaorm::begin(db).await?;
@@ -257,6 +275,13 @@ async fn begin_and_write(
             ids.push(outbox::enqueue(&transaction, message).await?.event.id);
         }
     }
+    let topic = if job.as_u128().is_multiple_of(2) {
+        "shop.order"
+    } else {
+        "shop.mail"
+    };
+    let step = OutboxMessage::new(topic, &"")?.ordering_key(format!("{JOB_PREFIX}{job}"));
+    ids.push(outbox::enqueue(&transaction, step).await?.event.id);
     let keyless = OutboxMessage::new(any_topic(rng, "shop.mail"), &"")?;
     ids.push(outbox::enqueue(&transaction, keyless).await?.event.id);
     if has_burst {
