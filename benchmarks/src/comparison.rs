@@ -89,13 +89,12 @@ impl Comparison {
         let width = name_lengths.fold(14, usize::max);
         for variant in &self.variants {
             let median = variant.median();
-            println!(
-                "  {:<width$} {median:>10.0} {}   {} takes {:.2} of it",
-                variant.name,
-                self.unit,
-                subject.name,
-                subject.median() / median
-            );
+            print!("  {:<width$} {median:>10.0} {}", variant.name, self.unit);
+            let ratio = subject.median() / median;
+            if ratio.is_finite() {
+                print!("   {} takes {ratio:.2} of it", subject.name);
+            }
+            println!();
         }
     }
 

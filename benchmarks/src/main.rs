@@ -15,12 +15,15 @@ mod by_hand;
 mod capture;
 mod comparison;
 mod deliveries;
+mod delivery_kind;
 mod entities;
 mod error;
 mod fairness;
+mod handlers;
 mod idle;
 mod import;
 mod latency;
+mod load;
 mod memory;
 mod pool;
 #[cfg(feature = "relay-readers")]
@@ -39,6 +42,7 @@ use sea_orm::{ConnectionTrait, Database, DatabaseConnection, DbBackend, DbErr};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
 use crate::comparison::Comparison;
+use crate::delivery_kind::DeliveryKind;
 use crate::selection::Selection;
 
 /// What is measured.
@@ -97,6 +101,9 @@ enum Scenario {
     /// The CPU time per row and the latency at 200 and 1,000 captured inserts a second. Needs an
     /// otherwise idle Linux machine that also runs the database.
     Steady,
+    /// Handlers that wait, compute or block, and a relay behind an old snapshot. A round takes
+    /// about three minutes. Has the same requirements as `steady`.
+    Handlers,
 }
 
 /// Benchmarks the overhead of change capture and the performance of relays.
@@ -119,7 +126,7 @@ struct Arguments {
     batch_size: usize,
     /// Runs only the variants whose name contains one of these comma-separated strings. Applies to
     /// `relay`, `relay-long`, `relay-receivers`, `relay-memory`, `relay-scaling`,
-    /// `subscriptions` and `steady`. The hand-written loop of `relay` always runs. In
+    /// `subscriptions`, `steady` and `handlers`. The hand-written loop of `relay` always runs. In
     /// `subscriptions-fairness`, selects among `fan-out`, `idle`, `backfill` and `memory`.
     #[arg(long)]
     only: Option<String>,
@@ -142,9 +149,16 @@ struct Arguments {
     /// hides their differences. MariaDB and MySQL use their server settings.
     #[arg(long)]
     synchronous_commit: bool,
-    /// Makes `subscriptions` use `ListenNotifyWakeup` instead of the default, in-process wakeup.
-    #[arg(long)]
-    listen_notify: bool,
+    /// The kind of delivery in `relay`, `subscriptions` and `steady`.
+    #[arg(long, value_enum, default_value_t = DeliveryKind::Custom)]
+    delivery: DeliveryKind,
+    /// Makes `steady` measure only this number of rows a second.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    rate: Option<u32>,
+    #[command(flatten)]
+    handlers: handlers::Options,
+    #[command(flatten)]
+    subscriptions: subscriptions::Options,
     /// Set by `relay-memory` for its child processes. Runs this workload on the `--events` events
     /// or rows in the database at `--url`, and prints the peak memory.
     #[arg(long, hide = true)]
@@ -186,7 +200,9 @@ fn check_supported(scenario: Scenario, backend: DbBackend) -> Result<(), DbErr> 
         Scenario::Latency | Scenario::Scaling | Scenario::Triggers => {
             backend == DbBackend::Postgres
         }
-        Scenario::LongTable | Scenario::Idle | Scenario::Receivers => backend != DbBackend::Sqlite,
+        Scenario::LongTable | Scenario::Idle | Scenario::Receivers | Scenario::Handlers => {
+            backend != DbBackend::Sqlite
+        }
         Scenario::Bulk => backend != DbBackend::MySql,
         Scenario::Readers => backend == DbBackend::Sqlite,
         _ => true,
@@ -260,7 +276,11 @@ fn pool_size(scenario: Scenario, backend: DbBackend) -> u32 {
         // The extra connection is for the writer.
         Scenario::Receivers => pool::TYPICAL_SIZE + 1,
         // This pool only fills the tables. The measured code opens other pools.
-        Scenario::Memory | Scenario::Scaling | Scenario::Fairness | Scenario::Steady => 1,
+        Scenario::Memory
+        | Scenario::Scaling
+        | Scenario::Fairness
+        | Scenario::Steady
+        | Scenario::Handlers => 1,
         Scenario::Import => import::TASKS,
         // Sequential writes share one connection, so that its statement cache stays warm.
         Scenario::Single
@@ -320,6 +340,7 @@ async fn run_scenario(
         rounds,
         events,
         batch_size,
+        delivery,
         ..
     } = arguments;
     let selection = Selection::new(arguments.only.as_deref());
@@ -336,7 +357,7 @@ async fn run_scenario(
             "this scenario needs the feature `capture-triggers`",
         )),
         Scenario::Import => import::run(db, rounds).await,
-        Scenario::Relay => relay::drain(db, rounds, events, batch_size, selection).await,
+        Scenario::Relay => relay::drain(db, rounds, events, batch_size, selection, delivery).await,
         Scenario::LongTable => relay::long_table(db, rounds, events, batch_size, selection).await,
         Scenario::Latency => latency::run(db, rounds).await,
         #[cfg(feature = "relay-readers")]
@@ -350,9 +371,13 @@ async fn run_scenario(
         Scenario::Memory => memory::run(db, &url, rounds, selection).await,
         Scenario::Scaling => scaling::run(db, &url, rounds, events, selection).await,
         Scenario::Fairness => fairness::run(&url, rounds, selection).await,
-        Scenario::Steady => steady::run(&url, rounds, selection).await,
+        Scenario::Steady => steady::run(&url, rounds, selection, delivery, arguments.rate).await,
+        Scenario::Handlers => handlers::run(&url, rounds, &arguments.handlers, selection, &[])
+            .await
+            .map_err(error::to_db_err),
         Scenario::Subscriptions => {
-            subscriptions::run(db, rounds, events, selection, arguments.listen_notify).await
+            let options = &arguments.subscriptions;
+            subscriptions::run(db, rounds, events, selection, delivery, options).await
         }
     }
 }

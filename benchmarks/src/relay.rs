@@ -18,6 +18,7 @@ use crate::backlog::{self, OUTBOX};
 use crate::by_hand;
 use crate::comparison::Comparison;
 use crate::deliveries::CountingDelivery;
+use crate::delivery_kind::DeliveryKind;
 use crate::error::to_db_err;
 use crate::selection::Selection;
 
@@ -30,6 +31,7 @@ struct RelaySetup {
     configure: fn(OutboxRelay) -> OutboxRelay,
     /// Whether the delivery accepts several events of one ordering key in a batch.
     keeps_key_order: bool,
+    kind: DeliveryKind,
 }
 
 impl RelaySetup {
@@ -40,6 +42,7 @@ impl RelaySetup {
             batch_size,
             configure: |relay| relay,
             keeps_key_order: true,
+            kind: DeliveryKind::Custom,
         }
     }
 }
@@ -59,7 +62,8 @@ async fn time_per_event(
             delivered: Arc::clone(&delivered),
             keeps_key_order: setup.keeps_key_order,
         };
-        let relay = OutboxRelay::new(db.clone(), delivery).batch_size(setup.batch_size);
+        let relay =
+            OutboxRelay::new(db.clone(), setup.kind.wrap(delivery)).batch_size(setup.batch_size);
         handles.push((setup.configure)(relay).start().map_err(to_db_err)?);
     }
     delivered
@@ -190,12 +194,16 @@ pub async fn drain(
     events: u32,
     batch_size: usize,
     selection: Selection<'_>,
+    kind: DeliveryKind,
 ) -> Result<Vec<Comparison>, DbErr> {
     by_hand::create_table(db).await?;
     let mut benchmark = DrainBenchmark {
         db,
         events,
-        base_setup: RelaySetup::new(batch_size),
+        base_setup: RelaySetup {
+            kind,
+            ..RelaySetup::new(batch_size)
+        },
         selection,
         times: Comparison::new("draining a queue, an event", "no keys"),
         wal_bytes: Comparison::of_bytes(

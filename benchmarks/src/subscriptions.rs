@@ -17,6 +17,7 @@ use tokio::sync::Semaphore;
 use crate::backlog::{self, OUTBOX};
 use crate::comparison::Comparison;
 use crate::deliveries::{CountingDelivery, TimestampingDelivery};
+use crate::delivery_kind::DeliveryKind;
 use crate::error::to_db_err;
 use crate::latency::{self, percentile};
 use crate::selection::Selection;
@@ -25,6 +26,18 @@ const DELIVERIES: &str = "hare_delivery";
 
 /// How long the writers run in each measurement of the latency.
 const WRITE_SECONDS: u32 = 5;
+
+/// The options of the `subscriptions` benchmark.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+pub struct Options {
+    /// Makes `subscriptions` use `ListenNotifyWakeup` instead of the default, in-process wakeup.
+    #[arg(long)]
+    listen_notify: bool,
+    /// Makes `subscriptions` measure only throughput.
+    #[arg(long)]
+    skip_latency: bool,
+}
 
 /// A relay to measure.
 #[derive(Clone, Copy)]
@@ -124,12 +137,13 @@ pub async fn run(
     rounds: usize,
     deliveries: u32,
     selection: Selection<'_>,
-    listen_notify: bool,
+    kind: DeliveryKind,
+    options: &Options,
 ) -> Result<Vec<Comparison>, DbErr> {
     OutboxTable::new(OUTBOX)
         .create_subscription_tables(&SchemaManager::new(db))
         .await?;
-    if listen_notify {
+    if options.listen_notify {
         outbox::set_wakeup(ListenNotifyWakeup::new(db)).map_err(to_db_err)?;
     }
     let mut throughputs = [
@@ -164,16 +178,20 @@ pub async fn run(
         for throughput in &mut throughputs {
             for variant in [DIRECT, THREE, TEN, THIRTY].into_iter().filter(is_selected) {
                 let time =
-                    time_per_delivery(db, variant, deliveries, throughput.batch_size).await?;
+                    time_per_delivery(db, variant, kind, deliveries, throughput.batch_size).await?;
                 throughput.against_direct.add(variant.name, time);
                 if variant.subscriptions.is_some() {
                     throughput.by_subscriptions.add(variant.name, time);
                 }
             }
         }
+        if options.skip_latency {
+            continue;
+        }
         for load in &mut loads {
             for variant in [DIRECT, THREE].into_iter().filter(is_selected) {
-                let latencies = measure_latencies(db, variant, load.commits_per_second).await?;
+                let latencies =
+                    measure_latencies(db, variant, kind, load.commits_per_second).await?;
                 load.median
                     .add(variant.name, percentile(latencies.clone(), 50));
                 load.p99.add(variant.name, percentile(latencies, 99));
@@ -192,15 +210,18 @@ pub async fn run(
 async fn time_per_delivery(
     db: &DatabaseConnection,
     variant: Variant,
+    kind: DeliveryKind,
     deliveries: u32,
     batch_size: usize,
 ) -> Result<Duration, DbErr> {
     let events = deliveries.div_ceil(variant.deliveries_per_event());
     let deliveries = events * variant.deliveries_per_event();
     let delivered = Arc::new(Semaphore::new(0));
-    let new_delivery = || CountingDelivery {
-        delivered: Arc::clone(&delivered),
-        keeps_key_order: true,
+    let new_delivery = || {
+        kind.wrap(CountingDelivery {
+            delivered: Arc::clone(&delivered),
+            keeps_key_order: true,
+        })
     };
     let relay = variant.prepare(db, new_delivery).await?;
     let relay = relay.batch_size(batch_size);
@@ -221,13 +242,14 @@ async fn time_per_delivery(
 async fn measure_latencies(
     db: &DatabaseConnection,
     variant: Variant,
+    kind: DeliveryKind,
     commits_per_second: u32,
 ) -> Result<Vec<Duration>, DbErr> {
     let mut receivers = Vec::new();
     let new_delivery = || {
         let receiver = TimestampingDelivery::default();
         receivers.push(receiver.clone());
-        receiver
+        kind.wrap(receiver)
     };
     let relay = variant.prepare(db, new_delivery).await?;
     let handle = relay.start().map_err(to_db_err)?;

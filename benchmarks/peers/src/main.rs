@@ -1,5 +1,5 @@
-//! Compares hare-seaorm with other libraries on PostgreSQL, with a receiver that accepts every
-//! event immediately. There are three scenarios:
+//! Compares hare-seaorm with other libraries on PostgreSQL. There are four scenarios. In the first
+//! three, the receiver accepts every event immediately.
 //!
 //! - `drain` measures how long each library takes to drain the same backlog. A library that keeps
 //!   delivered events is compared with a relay that keeps them, and a library that deletes them
@@ -8,6 +8,8 @@
 //!   delivered and deleted.
 //! - `steady` measures the CPU time per row and the latency at 200 and 1,000 inserts a second,
 //!   compared with River. It needs an otherwise idle Linux machine that also runs the database.
+//! - `handlers` measures handlers that wait, compute or block, compared with River. It has the same
+//!   requirements as `steady`, and takes about three minutes per round.
 //!
 //! Each round measures every library once, in a dedicated database. The program prints each
 //! library's median over the rounds.
@@ -23,6 +25,9 @@
 //! To include hare-orm, run `pip install hare-orm` in a virtual environment with Python 3.12 or
 //! later, and pass that environment's interpreter as `--python`.
 
+#[allow(dead_code, reason = "some items are used only by the main benchmarks")]
+#[path = "../../src/backlog.rs"]
+mod backlog;
 #[path = "../../src/by_hand.rs"]
 mod by_hand;
 #[allow(
@@ -31,18 +36,28 @@ mod by_hand;
 )]
 #[path = "../../src/comparison.rs"]
 mod comparison;
+#[path = "../../src/delivery_kind.rs"]
+mod delivery_kind;
 mod end_to_end;
 mod gears;
 mod graphile;
+#[path = "../../src/handlers/mod.rs"]
+mod handlers;
 mod hare;
 mod hare_orm;
-#[path = "../../src/steady/load.rs"]
+#[path = "../../src/load.rs"]
 mod load;
 #[path = "../../src/steady/note.rs"]
 mod note;
 mod outbox_postgres;
+#[allow(dead_code, reason = "some items are used only by the main benchmarks")]
+#[path = "../../src/pool.rs"]
+mod pool;
 mod queue;
 mod river;
+mod river_handlers;
+#[path = "../../src/selection.rs"]
+mod selection;
 mod steady;
 
 use std::path::PathBuf;
@@ -50,9 +65,12 @@ use std::time::{Duration, Instant};
 
 use clap::{Parser, ValueEnum};
 use comparison::Comparison;
+use delivery_kind::DeliveryKind;
 use queue::Queue;
+use river_handlers::River;
 use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection, Statement};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use selection::Selection;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -78,6 +96,8 @@ enum Scenario {
     EndToEnd,
     /// Following 200 and 1,000 inserts a second.
     Steady,
+    /// Running handlers that wait, compute or block.
+    Handlers,
 }
 
 /// Compares hare-seaorm with other libraries on PostgreSQL.
@@ -98,6 +118,14 @@ struct Arguments {
     /// How many events are claimed at once.
     #[arg(long, default_value_t = 1_000)]
     batch_size: u32,
+    /// The kind of delivery in `steady`.
+    #[arg(long, value_enum, default_value_t = DeliveryKind::Custom)]
+    delivery: DeliveryKind,
+    /// Makes `steady` measure only this number of rows a second.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    rate: Option<u32>,
+    #[command(flatten)]
+    handlers: handlers::Options,
     /// Prints one JSON object per line.
     #[arg(long)]
     json: bool,
@@ -244,6 +272,12 @@ async fn compare_end_to_end(
 async fn compare(arguments: &Arguments, url: &str) -> Result<Vec<Comparison>, BoxError> {
     let pools = prepare(arguments, url).await?;
     let is_selected = |scenario: Scenario| arguments.only.is_none_or(|only| only == scenario);
+    let &Arguments {
+        rounds,
+        delivery,
+        rate,
+        ..
+    } = arguments;
     let mut comparisons = Vec::new();
     if is_selected(Scenario::Drain) {
         comparisons.extend(compare_drain(arguments, url, &pools).await?);
@@ -252,7 +286,12 @@ async fn compare(arguments: &Arguments, url: &str) -> Result<Vec<Comparison>, Bo
         comparisons.push(compare_end_to_end(arguments, url, &pools).await?);
     }
     if is_selected(Scenario::Steady) {
-        comparisons.extend(steady::compare(url, arguments.rounds).await?);
+        comparisons.extend(steady::compare(url, rounds, delivery, rate).await?);
+    }
+    // This runs last, because it leaves a subscription, which would stop a direct relay.
+    if is_selected(Scenario::Handlers) {
+        let all = Selection::new(None);
+        comparisons.extend(handlers::run(url, rounds, &arguments.handlers, all, &[&River]).await?);
     }
     Ok(comparisons)
 }

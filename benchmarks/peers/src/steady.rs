@@ -9,13 +9,19 @@ use hare_seaorm::OutboxRelay;
 use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection};
 
 use crate::comparison::Comparison;
-use crate::load::{Consumer, Load, Sample};
+use crate::delivery_kind::DeliveryKind;
+use crate::load::{self, Consumer, Load, Sample};
 use crate::{BoxError, note, river};
 
 const HARE: &str = "hare-seaorm";
 
 /// Runs all rounds in the database at `url`.
-pub async fn compare(url: &str, rounds: usize) -> Result<Vec<Comparison>, BoxError> {
+pub async fn compare(
+    url: &str,
+    rounds: usize,
+    kind: DeliveryKind,
+    only_rate: Option<u32>,
+) -> Result<Vec<Comparison>, BoxError> {
     let mut options = ConnectOptions::new(url);
     options.sqlx_logging(false);
     let db = Database::connect(options).await?;
@@ -23,7 +29,7 @@ pub async fn compare(url: &str, rounds: usize) -> Result<Vec<Comparison>, BoxErr
     let river_pool = river::connect(url).await?;
 
     let mut comparisons = Vec::new();
-    for rows_per_second in [200, 1_000] {
+    for rows_per_second in load::rates(only_rate) {
         let load = Load {
             rows_per_second,
             duration: Duration::from_secs(3),
@@ -34,7 +40,7 @@ pub async fn compare(url: &str, rounds: usize) -> Result<Vec<Comparison>, BoxErr
         let mut p99 = Comparison::new(title("p99 latency"), HARE);
         let mut rate = Comparison::with_unit(title("achieved rate"), HARE, "rows/s");
         for _ in 0..rounds {
-            let hare = measure_hare(&db, load).await?;
+            let hare = measure_hare(&db, load, kind).await?;
             truncate(&db).await?;
             let river = river::measure(&river_pool, load).await?;
             truncate(&db).await?;
@@ -50,9 +56,13 @@ pub async fn compare(url: &str, rounds: usize) -> Result<Vec<Comparison>, BoxErr
     Ok(comparisons)
 }
 
-async fn measure_hare(db: &DatabaseConnection, load: Load) -> Result<Sample, BoxError> {
+async fn measure_hare(
+    db: &DatabaseConnection,
+    load: Load,
+    kind: DeliveryKind,
+) -> Result<Sample, BoxError> {
     let consumer = Consumer::default();
-    let handle = OutboxRelay::new(db.clone(), consumer.clone()).start()?;
+    let handle = OutboxRelay::new(db.clone(), kind.wrap(consumer.clone())).start()?;
     let db = db.clone();
     let insert = move |id| note::insert(db.clone(), id);
     let sample = load.measure(insert, &[consumer]).await;

@@ -4,7 +4,6 @@
 //! the consumers are instant. The CPU time is that of the whole machine, so the database server
 //! must be local, and nothing else may run.
 
-mod load;
 mod note;
 
 use std::time::Duration;
@@ -13,10 +12,11 @@ use hare_seaorm_migration::OutboxTable;
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr};
 use sea_orm_migration::SchemaManager;
 
-use self::load::{Consumer, Load, Sample};
 use crate::backlog::{self, OUTBOX};
 use crate::comparison::Comparison;
+use crate::delivery_kind::DeliveryKind;
 use crate::error::to_db_err;
+use crate::load::{self, Consumer, Load, Sample};
 use crate::pool;
 use crate::selection::Selection;
 use crate::subscriptions::{self, DIRECT, THREE, Variant};
@@ -56,12 +56,17 @@ impl Results {
     }
 
     /// Measures capture alone, and then each of `relays`.
-    async fn measure(&mut self, db: &DatabaseConnection, relays: &[Variant]) -> Result<(), DbErr> {
+    async fn measure(
+        &mut self,
+        db: &DatabaseConnection,
+        relays: &[Variant],
+        kind: DeliveryKind,
+    ) -> Result<(), DbErr> {
         subscriptions::clear(db).await?;
         let baseline = write(db, self.load, &[]).await?;
         self.add(CAPTURE_ONLY, &baseline);
         for &relay in relays {
-            let sample = write_with_relay(db, self.load, relay).await?;
+            let sample = write_with_relay(db, self.load, relay, kind).await?;
             self.add(relay.name, &sample);
             let relay_cpu = sample.cpu_per_row.saturating_sub(baseline.cpu_per_row);
             self.relay_cpu.add(relay.name, relay_cpu);
@@ -80,10 +85,14 @@ impl Results {
 }
 
 /// Measures in the database at `url`. Capture alone is measured regardless of `selection`.
+///
+/// With `only_rate`, skips the default rates and the latency of a lone event.
 pub async fn run(
     url: &str,
     rounds: usize,
     selection: Selection<'_>,
+    kind: DeliveryKind,
+    only_rate: Option<u32>,
 ) -> Result<Vec<Comparison>, DbErr> {
     let db = pool::connect_with_defaults(url).await?;
     db.execute_unprepared(note::CREATE_TABLE).await?;
@@ -92,14 +101,17 @@ pub async fn run(
         .await?;
     let mut relays = vec![DIRECT, THREE];
     relays.retain(|relay| selection.includes(relay.name));
-    let mut rates = [Results::new(200), Results::new(1_000)];
+    let mut rates = Vec::from_iter(load::rates(only_rate).into_iter().map(Results::new));
     let mut lone = Comparison::new("median latency of a lone event", DIRECT.name);
     for _ in 0..rounds {
         for results in &mut rates {
-            results.measure(&db, &relays).await?;
+            results.measure(&db, &relays, kind).await?;
+        }
+        if only_rate.is_some() {
+            continue;
         }
         for &relay in &relays {
-            let sample = write_with_relay(&db, LONE_EVENTS, relay).await?;
+            let sample = write_with_relay(&db, LONE_EVENTS, relay, kind).await?;
             lone.add(relay.name, sample.latency(50).unwrap());
         }
     }
@@ -120,12 +132,13 @@ async fn write_with_relay(
     db: &DatabaseConnection,
     load: Load,
     variant: Variant,
+    kind: DeliveryKind,
 ) -> Result<Sample, DbErr> {
     let mut consumers = Vec::new();
     let new_consumer = || {
         let consumer = Consumer::default();
         consumers.push(consumer.clone());
-        consumer
+        kind.wrap(consumer)
     };
     let relay = variant.prepare(db, new_consumer).await?;
     let handle = relay.start().map_err(to_db_err)?;

@@ -5,7 +5,7 @@ use hare_seaorm::{ChangeCapture, outbox};
 use sea_orm::Set;
 use sea_orm::entity::prelude::*;
 
-use super::load::{BoxError, Consumer};
+use crate::load::{BoxError, Consumer};
 
 pub const CREATE_TABLE: &str = "CREATE TABLE note (id integer PRIMARY KEY, body text NOT NULL)";
 

@@ -17,6 +17,11 @@ const WARM_UP: Duration = Duration::from_millis(500);
 /// How long the deliveries may take after the last commit.
 const MAX_DELIVERY_TIME: Duration = Duration::from_secs(60);
 
+/// Returns the rates that `steady` measures, given the value of `--rate`.
+pub fn rates(only: Option<u32>) -> Vec<u32> {
+    only.map_or(vec![200, 1_000], |rate| vec![rate])
+}
+
 /// A consumer that records when the event of each row arrives. Clones share the same records.
 #[derive(Clone, Default)]
 pub struct Consumer(Arc<Mutex<HashMap<i32, Instant>>>);
@@ -43,6 +48,8 @@ impl Consumer {
 pub struct Sample {
     /// The CPU time of the whole machine, including the database server.
     pub cpu_per_row: Duration,
+    /// The mean number of busy cores.
+    pub cores: f64,
     /// The achieved rate. It is below the target if the writers could not keep up.
     pub rows_per_second: f64,
     /// The time from each commit to its arrival at each consumer, in ascending order.
@@ -75,30 +82,49 @@ impl Load {
     where
         F: Future<Output = Result<(), BoxError>> + Send + 'static,
     {
-        let warm_up = Self {
-            duration: WARM_UP,
-            ..self
-        };
+        let warm_up = self.warm_up();
         let commits = warm_up.write(0, insert.clone()).await?;
         wait_for_latencies(&commits, consumers).await?;
+        self.measure_from(warm_up.rows().end, insert, consumers)
+            .await
+    }
 
+    /// Measures without a warm-up, with ids from `first_id` on.
+    pub async fn measure_from<F>(
+        self,
+        first_id: u32,
+        insert: impl Fn(i32) -> F + Clone + Send + 'static,
+        consumers: &[Consumer],
+    ) -> Result<Sample, BoxError>
+    where
+        F: Future<Output = Result<(), BoxError>> + Send + 'static,
+    {
         let clock = CpuClock::start()?;
-        let commits = self.write(warm_up.rows().end, insert).await?;
+        let commits = self.write(first_id, insert).await?;
         let write_time = clock.started_at.elapsed();
         let latencies = wait_for_latencies(&commits, consumers).await?;
         let rows = u32::try_from(commits.len())?.max(1);
         Ok(Sample {
             cpu_per_row: clock.busy_time()? / rows,
+            cores: clock.busy_cores()?,
             rows_per_second: f64::from(rows) / write_time.as_secs_f64(),
             latencies,
         })
+    }
+
+    /// Returns a short load with the same rate.
+    pub fn warm_up(self) -> Self {
+        Self {
+            duration: WARM_UP,
+            ..self
+        }
     }
 
     fn period(self) -> Duration {
         Duration::from_secs(1) / self.rows_per_second
     }
 
-    fn rows(self) -> Range<u32> {
+    pub fn rows(self) -> Range<u32> {
         0..self.duration.div_duration_f64(self.period()).round() as u32
     }
 
@@ -166,17 +192,24 @@ async fn wait_for_latencies(
 ///
 /// It subtracts the idle time from the elapsed time. A tickless kernel measures idle time exactly,
 /// but only samples user and system time, which is inaccurate for short bursts that a timer starts.
-struct CpuClock {
+pub struct CpuClock {
     started_at: Instant,
     idle_at_start: Duration,
 }
 
 impl CpuClock {
-    fn start() -> Result<Self, BoxError> {
+    pub fn start() -> Result<Self, BoxError> {
         Ok(Self {
             idle_at_start: read_proc_stat()?.1,
             started_at: Instant::now(),
         })
+    }
+
+    /// Returns the mean number of busy cores since the start.
+    pub fn busy_cores(&self) -> Result<f64, BoxError> {
+        Ok(self
+            .busy_time()?
+            .div_duration_f64(self.started_at.elapsed()))
     }
 
     fn busy_time(&self) -> Result<Duration, BoxError> {
@@ -189,7 +222,7 @@ impl CpuClock {
 /// Returns the number of CPUs, and the time that they have together been idle since boot.
 fn read_proc_stat() -> Result<(u32, Duration), BoxError> {
     let stat = std::fs::read_to_string("/proc/stat")
-        .map_err(|error| format!("cannot read /proc/stat ({error}): run `steady` on Linux"))?;
+        .map_err(|error| format!("cannot read /proc/stat ({error}): run this on Linux"))?;
     let mut lines = stat.lines().filter(|line| line.starts_with("cpu"));
     let total = lines.next().ok_or("/proc/stat has no `cpu` line")?;
     // Add up `idle` and `iowait`, which are in ticks of 10 ms.
