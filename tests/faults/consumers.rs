@@ -16,11 +16,18 @@ pub(crate) enum Consumers {
 }
 
 impl Consumers {
+    /// Creates the tables that the default migrations omit.
+    pub(crate) async fn migrate(self, t: &TestDb) {
+        match self {
+            Self::Router => WithRateLimits::up(&t.db, None).await.unwrap(),
+            Self::Subscriptions => WithSubscriptions::up(&t.db, None).await.unwrap(),
+        }
+    }
+
     /// Creates the tables, and stores the initial subscriptions.
     pub(crate) async fn prepare(self, t: &TestDb) {
-        WithRateLimits::up(&t.db, None).await.unwrap();
+        self.migrate(t).await;
         if self == Self::Subscriptions {
-            WithSubscriptions::up(&t.db, None).await.unwrap();
             record_deletions(t).await;
             // Otherwise a relay that does not declare one of them could dispatch the first events.
             for subscriber in Subscriber::INITIAL {

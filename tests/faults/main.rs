@@ -46,6 +46,7 @@ mod routes;
 mod subscribers;
 mod subscriptions;
 mod topology;
+mod undone_claim;
 mod writers;
 
 use campaign::Campaign;

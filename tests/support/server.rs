@@ -83,6 +83,13 @@ impl Server {
         self.process.wait().unwrap();
     }
 
+    /// Crashes PostgreSQL, as `pg_ctl stop -m immediate` does. WAL that is only in memory is lost.
+    pub fn stop_immediately(&mut self) {
+        assert_eq!(self.backend, Backend::Postgres);
+        send("QUIT", &self.process);
+        self.process.wait().unwrap();
+    }
+
     /// Shuts the server down cleanly, without waiting for its clients.
     pub fn stop(&mut self) {
         let signal = match self.backend {
