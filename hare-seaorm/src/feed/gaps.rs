@@ -16,10 +16,11 @@ use tokio::time::Instant;
 
 use super::expired::ExpiredGaps;
 use super::sequences::Sequences;
-use super::writers::{GracePeriod, LockHolders, empty_ranges};
+use super::writers::{GracePeriod, empty_ranges};
 use crate::error::Error;
 use crate::store::Store;
 use crate::store::feed::Visibility;
+use crate::store::lock_holders::LockHolders;
 
 /// The number of open gaps above which some become [`Unwatched`].
 const MAX_GAPS: usize = 1000;

@@ -13,7 +13,7 @@
 //!   [checked less often](super::expired).
 //! - SQLite has one writer at a time, so its events commit in sequence order.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -21,62 +21,10 @@ use tokio::time::Instant;
 use super::sequences::Sequences;
 use crate::error::Error;
 use crate::store::Store;
-use crate::store::feed::{Columns, OpenWriter, Scan, Visibility};
+use crate::store::feed::{Columns, Scan, Visibility};
 
 /// The maximum number of uncommitted rows that one query reads.
 const SCAN_BATCH_SIZE: usize = 1024;
-
-/// The open transactions that write to an outbox on PostgreSQL.
-#[derive(Debug, Clone)]
-pub(super) struct LockHolders {
-    /// For each holder, a sequence that is lower than all of its sequences.
-    floors: HashMap<String, i64>,
-    /// The `head` of the previous sample.
-    sampled_head: i64,
-    /// The result of the previous sample.
-    watermark: i64,
-}
-
-impl LockHolders {
-    /// Creates a tracker that considers the sequences up to `watermark` final.
-    pub(super) fn new(watermark: i64) -> Self {
-        Self {
-            floors: HashMap::new(),
-            sampled_head: watermark,
-            watermark,
-        }
-    }
-
-    /// Returns the *watermark*: no open transaction has a sequence up to it. Returns `None` on a
-    /// standby. `head` must be a sequence that was allocated before this call.
-    pub(super) async fn sample(&mut self, store: &Store, head: i64) -> Result<Option<i64>, Error> {
-        let writers = store.open_writers().await?;
-        Ok(writers.map(|writers| self.update(writers, head)))
-    }
-
-    /// Returns the holders of the last sample that may have a sequence up to `sequence`.
-    pub(super) fn up_to(&self, sequence: i64) -> Vec<&str> {
-        let holders = self.floors.iter().filter(|(_, floor)| **floor < sequence);
-        holders.map(|(id, _)| id.as_str()).collect()
-    }
-
-    fn update(&mut self, writers: Vec<OpenWriter>, head: i64) -> i64 {
-        let mut floors = HashMap::new();
-        for writer in writers {
-            let floor = match self.floors.get(&writer.id) {
-                Some(floor) => *floor,
-                // It may be any holder of the previous sample, under a new id.
-                None if writer.is_prepared => self.watermark,
-                None => self.sampled_head,
-            };
-            floors.insert(writer.id, floor);
-        }
-        self.watermark = floors.values().copied().fold(head, i64::min);
-        self.sampled_head = head;
-        self.floors = floors;
-        self.watermark
-    }
-}
 
 /// Tracks which sequences were allocated more than a grace period ago.
 #[derive(Debug, Clone)]
@@ -134,25 +82,6 @@ pub(super) async fn empty_ranges(store: &Store, mut gaps: Sequences) -> Result<S
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn writers(ids: &[&str]) -> Vec<OpenWriter> {
-        let writer = |id: &&str| OpenWriter {
-            id: (*id).to_owned(),
-            is_prepared: id.starts_with('-'),
-        };
-        ids.iter().map(writer).collect()
-    }
-
-    #[test]
-    fn a_writer_holds_back_the_sequences_since_the_sample_before_it() {
-        let mut holders = LockHolders::new(0);
-        assert_eq!(holders.update(writers(&[]), 10), 10);
-        assert_eq!(holders.update(writers(&["3/1"]), 20), 10);
-        assert_eq!(holders.update(writers(&["3/1", "4/1"]), 30), 10);
-        assert_eq!(holders.update(writers(&["4/1"]), 40), 20);
-        assert_eq!(holders.update(writers(&["-1/700"]), 50), 20);
-        assert_eq!(holders.update(writers(&[]), 60), 60);
-    }
 
     #[test]
     fn a_sequence_expires_one_period_after_it_was_recorded() {

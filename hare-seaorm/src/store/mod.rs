@@ -66,6 +66,7 @@ pub(crate) mod inbox;
 pub(crate) mod insert;
 pub(crate) mod layout;
 pub(crate) mod leases;
+pub(crate) mod lock_holders;
 pub(crate) mod operations;
 mod pool;
 mod previous;
