@@ -18,7 +18,7 @@ impl Store {
     /// Returns whether any event of any topic is due, parked, or becomes due within `horizon`. It
     /// reads at most three index entries that are visible, however long the queue is.
     pub(crate) async fn has_work_within(&self, horizon: Duration) -> Result<bool, Error> {
-        let statement = has_work_statement(&self.names, horizon);
+        let statement = has_work_statement(&self.names_with_floor(), horizon);
         let read = |row: &QueryResult| row.try_get::<Option<i32>>("", "found");
         let found = self
             .one("checking for pending events", statement, read)
@@ -40,7 +40,8 @@ impl Store {
         last_checked_at: Option<DateTimeUtc>,
         limit: Duration,
     ) -> Result<NextDue, Error> {
-        let statement = next_due_statement(&self.names, topics, last_checked_at, limit);
+        let statement =
+            next_due_statement(&self.names_with_floor(), topics, last_checked_at, limit);
         self.one("looking for the next due time", statement, |row| {
             let checked_at: DateTimeUtc = row.try_get("", "hare_now")?;
             let due: Option<DateTimeUtc> = row.try_get("", "next_attempt_at")?;
@@ -63,7 +64,11 @@ fn has_work_statement(names: &TableNames, horizon: Duration) -> Statement {
 }
 
 /// Returns an expression that is null unless an event is due, parked or due within `horizon`.
+/// Stragglers count as due until the floor is next raised.
 fn any_work(names: &TableNames, horizon: Duration) -> Fragment {
+    if !names.stragglers().is_empty() {
+        return Fragment::text("1");
+    }
     let any_pending = |condition: &Fragment, range: DueRange| {
         table_sql!(
             names,

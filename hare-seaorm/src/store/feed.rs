@@ -266,7 +266,7 @@ impl Store {
 
     /// Runs `statement`. On MySQL it sets the isolation level for both visibilities, because the
     /// session's default could be READ UNCOMMITTED.
-    async fn visible_rows(
+    pub(super) async fn visible_rows(
         &self,
         during: &'static str,
         statement: Statement,

@@ -58,6 +58,8 @@ pub(crate) mod deadline;
 pub(crate) mod due;
 pub(crate) mod events;
 pub(crate) mod feed;
+pub(crate) mod floor;
+pub(crate) mod floor_scan;
 pub(crate) mod format;
 pub(crate) mod history;
 pub(crate) mod horizon;

@@ -14,12 +14,13 @@
 //! Invariant: dropping a relay does not cancel a running statement. Only a [`Deadline`] cancels
 //! one, and the statement's connection is then closed. Tested in `tests/it/relay/cancel.rs`.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use sea_orm::sea_query::TableRef;
 use sea_orm::{
     ConnAcquireErr, ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbBackend, DbErr,
@@ -29,6 +30,7 @@ use sea_orm::{
 use super::charset::Charset;
 use super::clock::Clock;
 use super::deadline::{Deadline, Expiry, RoundTrip};
+use super::floor::{Floors, QueueId};
 use super::pool::StorePool;
 use super::sql::max_list_len;
 use super::table::TableNames;
@@ -56,6 +58,8 @@ pub(crate) struct Store {
     deadline: Option<Deadline>,
     /// The character set for which the last claim escaped the relay's name in `leased_by`.
     pub(super) name_charset: Arc<Mutex<Charset>>,
+    /// Empty unless the store belongs to a running relay.
+    floors: Arc<Mutex<Floors>>,
 }
 
 impl Store {
@@ -78,6 +82,7 @@ impl Store {
             outbox,
             deadline: None,
             name_charset: Arc::default(),
+            floors: Arc::default(),
         }
     }
 
@@ -129,6 +134,25 @@ impl Store {
     /// Returns the subscription's name, for logs and reports.
     pub(crate) fn subscription_name(&self) -> Option<&str> {
         self.subscription().map(|subscription| &*subscription.name)
+    }
+
+    /// Returns the floors of all queues, which the copies of this store share.
+    pub(crate) fn floors(&self) -> MutexGuard<'_, Floors> {
+        self.floors.lock()
+    }
+
+    pub(crate) fn queue_id(&self) -> QueueId {
+        self.subscription().map_or(QueueId::Outbox, |subscription| {
+            QueueId::Subscription(subscription.id)
+        })
+    }
+
+    /// Returns the names for a search that starts at the queue's floor, if it has one.
+    pub(super) fn names_with_floor(&self) -> Cow<'_, TableNames> {
+        match self.floors().get(self.queue_id()) {
+            Some(floor) => Cow::Owned(self.names.with_floor(floor)),
+            None => Cow::Borrowed(&self.names),
+        }
     }
 
     pub(crate) fn db(&self) -> &DatabaseConnection {

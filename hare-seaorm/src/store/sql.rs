@@ -299,6 +299,17 @@ pub(crate) fn in_sequences(backend: DbBackend, column: &str, sequences: &[i64]) 
     }
 }
 
+/// Returns a further condition that the row `o` has at least the sequence `from`, if that is set.
+/// On PostgreSQL, a subquery hides the value from the planner, so that the statement is planned
+/// only once.
+pub(super) fn and_from_sequence(backend: DbBackend, from: Option<i64>) -> Fragment {
+    match (from, backend) {
+        (None, _) => Fragment::default(),
+        (Some(from), DbBackend::Postgres) => sql!(" AND o.sequence >= (SELECT {from})", from),
+        (Some(from), _) => sql!(" AND o.sequence >= {from}", from),
+    }
+}
+
 /// Returns whether there are several `sequences`, each of which follows the one before it.
 pub(super) fn is_range(sequences: &[i64]) -> bool {
     let follows = |pair: &[i64]| pair[0].checked_add(1) == Some(pair[1]);

@@ -22,6 +22,7 @@ use sea_orm::{ColumnTrait, DbBackend, IdenStatic, Iterable};
 use super::clock::{Clock, interval_value};
 use super::conventions::parked;
 use super::conventions::subscription::{CHANGES_SUFFIX, NAMES_SUFFIX};
+use super::floor::Floor;
 use super::sql::{COMMON_PARTS, Fragment, and_without_scan, number, sql};
 use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
@@ -58,6 +59,8 @@ pub(crate) struct TableNames {
     table: String,
     /// The subscription whose queue the statements use instead of the outbox table.
     pub(super) subscription: Option<SubscriptionRef>,
+    /// Where searches among the events without a due time start. `None` is the front.
+    pub(super) floor: Option<Floor>,
     /// The unquoted schema, or `None` if the table name is unqualified.
     pub(super) schema: Option<String>,
     /// The unquoted table name, without the schema.
@@ -89,6 +92,7 @@ impl TableNames {
             clock: Clock::default(),
             table: quoted(backend, table),
             subscription: None,
+            floor: None,
             columns: select_list::<E>,
         }
     }
@@ -104,6 +108,18 @@ impl TableNames {
         }
     }
 
+    pub(super) fn with_floor(&self, floor: Floor) -> Self {
+        Self {
+            floor: Some(floor),
+            ..self.clone()
+        }
+    }
+
+    /// Returns the pending events below the floor, which a search from the floor does not find.
+    pub(super) fn stragglers(&self) -> &[i64] {
+        self.floor.as_ref().map_or(&[], |floor| &floor.stragglers)
+    }
+
     /// Returns the SQL that replaces the placeholder `{name}` in a template, or `None` if this
     /// backend has no *common part* of that name.
     ///
@@ -111,6 +127,7 @@ impl TableNames {
     /// arguments. Some parts expect the table to have the alias `o` or `e`. A new part must also be
     /// listed in [`COMMON_PARTS`].
     pub(super) fn common(&self, name: &str) -> Option<Fragment> {
+        let pending_index = self.floor.as_ref().and_then(|floor| floor.index.as_deref());
         Some(match (name, self.backend) {
             ("table", _) if self.subscription.is_some() => self.sibling(DELIVERY_TABLE),
             ("table" | "outbox_table", _) => Fragment::text(&self.table),
@@ -182,6 +199,13 @@ impl TableNames {
             // in `tests/it/subscriptions/cost.rs`.
             ("in_lane", DbBackend::MySql) if self.subscription.is_some() => {
                 Fragment::text(format!(" FORCE INDEX (`{DELIVERY_TABLE}_lane`)"))
+            }
+            // Unless the index is forced, MariaDB reads it from the front in spite of the floor.
+            ("in_queue_order", DbBackend::MySql) if pending_index.is_some() => {
+                sql!(
+                    " FORCE INDEX ({index})",
+                    index = self.column(pending_index?)
+                )
             }
             // For reading undelivered events. Without the hint, MySQL might scan the primary key,
             // and read all delivered events before it reaches the first pending one.

@@ -27,8 +27,8 @@ use sea_orm::{DbBackend, FromQueryResult, QueryResult, Statement};
 use super::conventions::last_error::postponed_condition;
 use super::run::{Store, model};
 use super::sql::{
-    Fragment, MAX_CHUNK_ROWS, in_sequences, inline_number, number, pad, selective, sql, statement,
-    table_sql, unindexed,
+    Fragment, MAX_CHUNK_ROWS, and_from_sequence, in_sequences, inline_number, number, pad,
+    selective, sql, statement, table_sql, unindexed,
 };
 use super::table::TableNames;
 use super::topics::and_topics;
@@ -82,12 +82,17 @@ pub(crate) enum DueRange {
 }
 
 impl DueRange {
-    /// Returns the condition that the row `o` is in this range.
+    /// Returns the condition that the row `o` is in this range. `Immediate` starts at the floor of
+    /// `names`, if it has one.
     pub(super) fn condition(self, names: &TableNames) -> Fragment {
         match self {
-            Self::Immediate => {
-                selective(names.backend, &Fragment::text("o.next_attempt_at IS NULL"))
-            }
+            Self::Immediate => sql!(
+                "{is_immediate}{from}",
+                is_immediate =
+                    selective(names.backend, &Fragment::text("o.next_attempt_at IS NULL")),
+                from =
+                    and_from_sequence(names.backend, names.floor.as_ref().map(|floor| floor.from)),
+            ),
             Self::Scheduled => table_sql!(names, "o.next_attempt_at <= {now}"),
         }
     }
@@ -166,7 +171,7 @@ impl Store {
         range: DueRange,
         window: ParkingWindow,
     ) -> Result<Vec<(i64, String)>, Error> {
-        let statement = window_statement(&self.names, topics, range, window.length);
+        let statement = window_statement(&self.names_with_floor(), topics, range, window.length);
         let events = self
             .all(DURING_PARKING, statement, model::<QueuedEvent>)
             .await?;
@@ -226,13 +231,13 @@ impl Store {
     pub(crate) async fn unpark_heads(&self, keys: &[String]) -> Result<bool, Error> {
         // With many keys, check first whether any event is parked. Usually none is, and a statement
         // with many keys is slow to prepare.
-        let probe = || any_parked(&self.names).into_statement(self.backend());
+        let probe = || any_parked(&self.names_with_floor()).into_statement(self.backend());
         if keys.len() > MAX_KEYS_WITHOUT_PROBE && !self.exists(DURING_UNPARKING, probe()).await? {
             return Ok(false);
         }
         let mut has_unparked = false;
         for chunk in keys.chunks(MAX_CHUNK_ROWS) {
-            let statement = parked_heads_statement(&self.names, chunk);
+            let statement = parked_heads_statement(&self.names_with_floor(), chunk);
             let read = |row: &QueryResult| row.try_get::<Option<i64>>("", "sequence");
             let heads = self.all(DURING_UNPARKING, statement, read).await?;
             let heads = Vec::from_iter(heads.into_iter().flatten());
@@ -258,7 +263,7 @@ impl Store {
     /// Scans the next [`PAGE_SIZE`] parked events with a sequence above `after`, and unparks those
     /// that are no longer blocked.
     pub(crate) async fn unpark_page(&self, after: i64) -> Result<ParkedPage, Error> {
-        let statement = parked_page_statement(&self.names, after, PAGE_SIZE);
+        let statement = parked_page_statement(&self.names_with_floor(), after, PAGE_SIZE);
         let events = self
             .all(DURING_UNPARKING, statement, model::<QueuedEvent>)
             .await?;

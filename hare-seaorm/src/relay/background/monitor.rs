@@ -101,11 +101,13 @@ pub(in crate::relay) async fn export_health(context: &RunContext) -> Infallible 
 pub(in crate::relay) async fn export_backlog(context: &RunContext) -> Infallible {
     let store = context.store.for_background();
     loop {
+        let started_at = std::time::Instant::now();
         match backlog(&store, &context.topics, &context.state).await {
             Ok(backlog) => telemetry::record_backlog(store.outbox(), &backlog),
             Err(error) => log_failure(store.outbox(), &error),
         }
-        tokio::time::sleep(BACKLOG_INTERVAL).await;
+        let interval = BACKLOG_INTERVAL.max(measurement_interval(started_at.elapsed()));
+        tokio::time::sleep(interval).await;
     }
 }
 

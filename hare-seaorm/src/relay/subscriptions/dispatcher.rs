@@ -137,7 +137,7 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
         // Events that were dispatched earlier are delivered even if dispatching keeps failing.
         if self.needs_search && !set.list.is_empty() {
             let horizon = context.options.poll_interval;
-            for id in context.store.subscriptions_with_work(horizon).await? {
+            for id in context.store.subscriptions_with_work(&set, horizon).await? {
                 if !woken.contains(&id) {
                     self.wake(id);
                 }

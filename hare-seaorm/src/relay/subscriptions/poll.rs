@@ -38,7 +38,7 @@ pub(in crate::relay) async fn poll<E: OutboxEntity>(
 
     let mut ids = context
         .store
-        .subscriptions_with_work(Duration::ZERO)
+        .subscriptions_with_work(&served.set(), Duration::ZERO)
         .await?;
     ids.sort_unstable();
     let mut queues = Vec::from_iter(ids.into_iter().filter_map(|id| served.queue(id)));

@@ -85,6 +85,7 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
             set.require_no_switch_back()?;
             let options = DispatchOptions {
                 without_subscriptions: self.declarations.dispatches_to_nobody(&set),
+                starts_at_floor: true,
                 idle_timeout: idle_timeout(&self.context.options),
             };
             match store.dispatch(&set, options).await? {

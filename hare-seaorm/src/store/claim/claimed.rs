@@ -1,6 +1,6 @@
 //! The result of a claim, and the decoding of its rows.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use sea_orm::prelude::DateTimeUtc;
@@ -83,6 +83,15 @@ impl Claimed {
 
     pub(crate) fn sequences(&self) -> Vec<i64> {
         self.rows.iter().map(|row| row.sequence).collect()
+    }
+
+    /// Returns the sequences of the events that follow another event of their key, in order.
+    pub(super) fn followers(&self) -> impl Iterator<Item = i64> {
+        let mut keys = HashSet::new();
+        self.rows.iter().filter_map(move |row| {
+            let is_head = keys.insert(row.ordering_key.as_deref()?);
+            (!is_head).then_some(row.sequence)
+        })
     }
 
     /// Groups the events into lanes. An event without a key is a lane of its own.

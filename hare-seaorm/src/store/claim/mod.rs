@@ -39,6 +39,7 @@
 //! The cost of a claim depends on the number of events that it takes, not on the size of the table.
 //! Heads come from two ranges of one index: events without a due time, and events whose due time
 //! has passed. Events that are due later or are [parked](super::waiting) lie outside both ranges.
+//! Behind an old snapshot, the first range starts at the queue's [floor](super::floor).
 //!
 //! The statements avoid forms that a query planner could turn into a scan of the whole backlog:
 //!
@@ -68,6 +69,7 @@ pub(crate) use claimed::{
 };
 use parts::Parts;
 pub(crate) use request::{ClaimFilter, ClaimRequest, Narrowing, NewLease, Scan};
+pub(super) use steps::pending_index;
 
 const DURING: &str = "claiming events";
 
@@ -80,9 +82,20 @@ impl Store {
     /// # Cancel safety
     /// If cancelled, events may be leased. Their leases expire.
     pub(crate) async fn claim(&self, request: &ClaimRequest) -> Result<Claimed, Error> {
+        let claimed = self.lease_events(request).await?;
+        if let Some(last) = claimed.rows.last() {
+            let mut floors = self.floors();
+            floors.record_events(self.queue_id(), last.sequence);
+            // A follower that was parked has no due time now, and may be released later.
+            floors.include(self.queue_id(), claimed.followers());
+        }
+        Ok(claimed)
+    }
+
+    async fn lease_events(&self, request: &ClaimRequest) -> Result<Claimed, Error> {
         match self.backend() {
             DbBackend::Postgres => {
-                let statement = postgres::statement(&Parts::new(&self.names, request));
+                let statement = postgres::statement(&Parts::new(&self.names_with_floor(), request));
                 let rows = self.rows(DURING, statement).await?;
                 postgres::read(rows).map_err(|error| Error::database(DURING, error))
             }
@@ -109,7 +122,7 @@ impl Store {
     ) -> Result<Claimed, Error> {
         *self.name_charset.lock() = charset;
         request.lease.holder = charset.name(&request.lease.holder);
-        let names = self.names.clone();
+        let names = self.names_with_floor().into_owned();
         self.in_transaction(DURING, move |transaction| {
             Box::pin(async move { steps::claim(transaction, &names, &request).await })
         })

@@ -3,7 +3,9 @@
 use sea_orm::DbBackend;
 
 use super::request::{ClaimRequest, Narrowing};
-use crate::store::sql::{Fragment, inline_number, padded, sql, table_sql, unindexed};
+use crate::store::sql::{
+    Fragment, and_from_sequence, in_sequences, inline_number, padded, sql, table_sql, unindexed,
+};
 use crate::store::subscriptions::{claim_columns, may_have_subscriptions, subscription_marker};
 use crate::store::table::TableNames;
 use crate::store::topics::{and_topics, unindexed_topic};
@@ -40,16 +42,9 @@ impl<'a> Parts<'a> {
     }
 
     /// Returns the lower bound on the sequence, if the scan does not start at the front of the
-    /// queue. On PostgreSQL, a subquery hides the value from the planner, so that the statement is
-    /// planned only once.
+    /// queue.
     fn and_lower_bound(&self) -> Fragment {
-        match self.from {
-            None => Fragment::default(),
-            Some(from) if self.names.backend == DbBackend::Postgres => {
-                sql!(" AND o.sequence >= (SELECT {from})", from)
-            }
-            Some(from) => sql!(" AND o.sequence >= {from}", from),
-        }
+        and_from_sequence(self.names.backend, self.from)
     }
 
     /// Returns the `FROM` and `GROUP BY` clauses that group the next `window` events `b` without a
@@ -197,6 +192,21 @@ impl<'a> Parts<'a> {
             is_listed,
             is_eligible = unindexed(self.names.backend, &is_eligible),
         )
+    }
+
+    /// Like [`heads`](Self::heads), but for the stragglers below the floor, if there are any.
+    pub(super) fn straggling_heads(&self) -> Option<Fragment> {
+        let names = self.names;
+        if names.stragglers().is_empty() {
+            return None;
+        }
+        let is_listed = table_sql!(
+            names,
+            "{is_straggler} AND {is_head}{without_scan}",
+            is_straggler = in_sequences(names.backend, "o.sequence", names.stragglers()),
+            is_head = unindexed(names.backend, &self.is_head()),
+        );
+        Some(self.listed_heads(&is_listed))
     }
 
     /// Returns the select list from which [`Claimed`](super::Claimed) is decoded.

@@ -40,6 +40,14 @@ pub(super) fn statement(parts: &Parts<'_>) -> Statement {
         }
         None => parts.heads(DueRange::Immediate, &parts.is_head()),
     };
+    let stragglers = parts.straggling_heads().map(|heads| {
+        sql!(
+            " UNION ALL SELECT * FROM (\
+             \n  SELECT o.sequence, o.ordering_key, o.next_attempt_at {heads}\
+             \n  FOR NO KEY UPDATE OF o SKIP LOCKED) AS stragglers",
+            heads,
+        )
+    });
     statement!(
         names,
         "WITH ready AS MATERIALIZED (\
@@ -49,9 +57,10 @@ pub(super) fn statement(parts: &Parts<'_>) -> Statement {
          \n  SELECT o.sequence, o.ordering_key, o.next_attempt_at {due}\
          \n  FOR NO KEY UPDATE OF o SKIP LOCKED\
          \n), heads AS MATERIALIZED (\
-         \n  SELECT * FROM ready UNION ALL SELECT * FROM due ORDER BY sequence LIMIT {heads}\
+         \n  SELECT * FROM ready UNION ALL SELECT * FROM due{stragglers} ORDER BY sequence LIMIT {heads}\
          \n){leasing}",
         ready,
+        stragglers = stragglers.unwrap_or_default(),
         due = parts.heads(DueRange::Scheduled, &parts.is_head()),
         heads = inline_number(request.scan.heads),
         leasing = leasing(parts),
@@ -93,8 +102,9 @@ fn is_head_when_obstructed(parts: &Parts<'_>) -> Fragment {
     let front = table_sql!(
         parts.names,
         "(SELECT o.sequence, o.ordering_key FROM {table} AS o{in_queue_order}\
-         \n      WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.next_attempt_at IS NULL\
+         \n      WHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {is_immediate}\
          \n      ORDER BY o.next_attempt_at, o.sequence LIMIT 1000) AS f",
+        is_immediate = DueRange::Immediate.condition(parts.names),
     );
     sql!(
         "CASE WHEN o.sequence > (SELECT MAX(f.sequence) FROM {front})\
@@ -169,6 +179,7 @@ mod tests {
     use super::*;
     use crate::outbox;
     use crate::store::claim::parts::tests::request;
+    use crate::store::floor::Floor;
     use crate::store::table::TableNames;
 
     #[test]
@@ -190,8 +201,9 @@ mod tests {
         requests[3].scan.from = 7;
         requests[3].scan.lane_length = 1;
         requests[3].reads_subscriptions = true;
-        requests
-            .map(|request| statement(&Parts::new(names, &request)))
-            .into()
+        let with_floor = names.with_floor(Floor::example(names.backend));
+        let forms = requests.iter().map(|request| Parts::new(names, request));
+        let forms = forms.chain([Parts::new(&with_floor, &requests[3])]);
+        forms.map(|parts| statement(&parts)).collect()
     }
 }

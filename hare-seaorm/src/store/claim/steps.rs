@@ -42,6 +42,7 @@ pub(super) async fn claim(
 ) -> Result<Claimed, DbErr> {
     let mut parts = Parts::new(names, request);
     if names.backend == DbBackend::MySql
+        && names.floor.is_none()
         && (request.scan.from > 0 || searches_in_pages(&parts))
         && let Some(index) = pending_index(db, names).await?
     {
@@ -159,7 +160,7 @@ async fn find_heads_in_pages(
 
 /// Returns the name of the index of pending events. Unless that index is forced, MariaDB scans it
 /// from the first pending event, even if the claim starts at a later sequence.
-async fn pending_index(
+pub(in crate::store) async fn pending_index(
     db: &impl ConnectionTrait,
     names: &TableNames,
 ) -> Result<Option<String>, DbErr> {
@@ -400,7 +401,9 @@ fn lock_heads(parts: &Parts<'_>, listed: Option<&[i64]>) -> Statement {
             ),
         ),
     };
-    let heads = ready.into_iter().chain([parts.heads(DueRange::Scheduled, &is_head)]).map(|heads| {
+    let scheduled = parts.heads(DueRange::Scheduled, &is_head);
+    let ranges = [ready, Some(scheduled), parts.straggling_heads()];
+    let heads = ranges.into_iter().flatten().map(|heads| {
         sql!(
             "SELECT o.sequence, o.next_attempt_at IS NOT NULL AS has_due_time,\n  {lane} AS lane\n  {heads}{lock}",
             lane,
@@ -509,6 +512,7 @@ mod tests {
     use crate::outbox;
     use crate::outbox::topics::{TopicFilter, TopicPattern};
     use crate::store::claim::parts::tests::request;
+    use crate::store::floor::Floor;
     use crate::store::table::tests::assert_indexes_are_used;
 
     fn searches(parts: &Parts<'_>) -> Vec<Statement> {
@@ -526,9 +530,11 @@ mod tests {
         let parts = Parts::new(&names, &request);
         let mut steps = searches(&parts);
         if backend == DbBackend::MySql {
+            let with_floor = names.with_floor(Floor::example(backend));
             steps.extend([
                 read_page(&parts.starting_at(7), 64),
                 lock_followers(&parts, &[2, 3]),
+                lock_heads(&Parts::new(&with_floor, &request), None),
             ]);
         }
         steps.extend([lease(&parts, &[1, 3], true), read_leased(&parts, &[1, 3])]);

@@ -11,7 +11,9 @@
 //!
 //! Invariant: an event's rows never become visible before those of an earlier event of its key. A
 //! dispatch takes the first unpublished events, whatever their state, and skips none. It waits for
-//! another dispatch that has locked some of them.
+//! another dispatch that has locked some of them. A dispatch that starts at the
+//! [floor](crate::store::floor) checks each key for an event below it, and starts again from the
+//! front if there is one.
 //!
 //! On SQLite the steps run without a transaction, which would block all writers while a delivery
 //! blocks the relay's thread. That is safe, because rows are added before their events are
@@ -24,7 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::registry::revision_query;
 use super::rows::{
@@ -34,11 +36,12 @@ use super::rows::{
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
 use crate::store::conventions::dispatched;
+use crate::store::floor::{Floor, QueueId};
 use crate::store::run::{Store, all, with_label};
 use crate::store::settle::unpublished;
 use crate::store::sql::{Fragment, in_sequences, inline_number, sql, statement, table_sql};
 use crate::store::table::TableNames;
-use crate::store::waiting::DueRange;
+use crate::store::waiting::{DueRange, head_of_key};
 
 const DURING: &str = Purpose::Dispatch.during();
 
@@ -50,6 +53,8 @@ const MAX_ROWS: usize = 10_000;
 pub(crate) struct DispatchOptions {
     /// Whether to publish events, without any recipient, while the outbox has no subscription.
     pub(crate) without_subscriptions: bool,
+    /// Whether to start at the floor of the outbox. A wrong floor hides events for a while.
+    pub(crate) starts_at_floor: bool,
     /// How long the transaction may be idle before the server ends it. A frozen relay would
     /// otherwise keep all others from dispatching.
     pub(crate) idle_timeout: Duration,
@@ -65,6 +70,8 @@ pub(crate) struct Dispatched {
     pub(crate) recipients: BTreeSet<i64>,
     /// The sequence of the last event, if more events may follow it.
     pub(crate) continues_after: Option<i64>,
+    /// The sequences of the first and the last event.
+    range: Option<(i64, i64)>,
 }
 
 impl Store {
@@ -77,17 +84,34 @@ impl Store {
         set: &Arc<SubscriptionSet>,
         options: DispatchOptions,
     ) -> Result<Option<Dispatched>, Error> {
-        let names = self.names.clone();
+        let mut names = self.names.clone();
+        if options.starts_at_floor {
+            names.floor = self
+                .floors()
+                .get(QueueId::Outbox)
+                .map(Floor::without_stragglers);
+        }
         let set = Arc::clone(set);
         if self.backend() == DbBackend::Sqlite {
             let db = self.pool();
             let steps = async move { dispatch(&db, &names, &set, options).await };
             return self.run(DURING, steps).await;
         }
-        self.in_transaction(DURING, move |transaction| {
+        let dispatching = self.in_transaction(DURING, move |transaction| {
             Box::pin(async move { dispatch(transaction, &names, &set, options).await })
-        })
-        .await
+        });
+        let dispatched = dispatching.await?;
+        if let Some(dispatched) = &dispatched
+            && let Some((first, last)) = dispatched.range
+        {
+            let mut floors = self.floors();
+            floors.record_events(QueueId::Outbox, last);
+            floors.include(QueueId::Outbox, [first]);
+            for &id in &dispatched.recipients {
+                floors.include(QueueId::Subscription(id), [first]);
+            }
+        }
+        Ok(dispatched)
     }
 
     /// Dispatches the events that are in the outbox now, unless it has no subscription. It also
@@ -116,6 +140,7 @@ impl Store {
     ) -> Result<bool, Error> {
         let options = DispatchOptions {
             without_subscriptions: false,
+            starts_at_floor: false,
             idle_timeout,
         };
         while let Some(dispatched) = self.dispatch(set, options).await? {
@@ -136,9 +161,7 @@ async fn dispatch(
 ) -> Result<Option<Dispatched>, DbErr> {
     let revision = set.revision();
     let mut events = Vec::new();
-    let front = db
-        .query_all_raw(with_label(DURING, front_statement(names)))
-        .await?;
+    let front = read_front(db, names).await?;
     let confirmed_at = front.first().map(|row| row.try_get("", "hare_now"));
     let confirmed_at = confirmed_at.transpose()?.unwrap_or_default();
     for row in front {
@@ -172,7 +195,55 @@ async fn dispatch(
         confirmed_at,
         recipients,
         continues_after: sequences.last().copied().filter(|_| has_more),
+        range: sequences.first().copied().zip(sequences.last().copied()),
     }))
+}
+
+/// Runs [`front_statement`] from the floor, or from the front if the floor hides an earlier event
+/// of one of the keys.
+///
+/// The check can use a later snapshot. If an earlier event has been published in between, its rows
+/// are already visible.
+async fn read_front(
+    db: &impl ConnectionTrait,
+    names: &TableNames,
+) -> Result<Vec<QueryResult>, DbErr> {
+    let query = |statement| db.query_all_raw(with_label(DURING, statement));
+    let front = query(front_statement(names)).await?;
+    let Some(floor) = &names.floor else {
+        return Ok(front);
+    };
+    let mut sequences = Vec::new();
+    for row in &front {
+        sequences.extend(row.try_get::<Option<i64>>("", "sequence")?);
+    }
+    if sequences.is_empty() {
+        return Ok(front);
+    }
+    let hidden = query(hidden_head_statement(names, &sequences, floor.from)).await?;
+    if hidden.is_empty() {
+        return Ok(front);
+    }
+    let mut names = names.clone();
+    names.floor = None;
+    query(front_statement(&names)).await
+}
+
+/// Builds a query that returns a row if the key of one of these events has its head below `floor`.
+fn hidden_head_statement(names: &TableNames, sequences: &[i64], floor: i64) -> Statement {
+    // The inner limit cannot remove a row. It keeps the planner from moving the lookup into the
+    // subquery, where it would run for each event of a key.
+    statement!(
+        names,
+        "SELECT 1 AS one FROM (\
+         \n  SELECT DISTINCT o.ordering_key FROM {outbox_table} AS o{by_primary}\
+         \n  WHERE {is_listed}{without_scan} LIMIT {limit}\
+         \n) AS k WHERE CASE WHEN k.ordering_key IS NOT NULL THEN ({head}) END < {floor}",
+        is_listed = in_sequences(names.backend, "o.sequence", sequences),
+        limit = inline_number(batch_size(names)),
+        head = head_of_key(names, "k.ordering_key"),
+        floor,
+    )
 }
 
 /// Returns the sequences of the first events whose rows fit into one dispatch, and those rows.
@@ -305,19 +376,20 @@ fn front_statement(names: &TableNames) -> Statement {
              \n      ORDER BY o.next_attempt_at, o.sequence OFFSET 0) AS o"
         }
         _ => {
-            "{outbox_table} AS o{no_primary}\
+            "{outbox_table} AS o{in_queue_order}\
              \n    WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.next_attempt_at IS NOT NULL"
         }
     };
     let dead = match names.backend {
         DbBackend::MySql => {
-            "{outbox_table} AS o{no_primary} WHERE o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL"
+            "{outbox_table} AS o{in_queue_order} WHERE o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL"
         }
-        // The `CASE` leaves only the index of dead letters. Without the inner order, PostgreSQL
-        // would scan an outbox that has no statistics yet.
+        // `num_nulls` leaves only the index of dead letters. For an outbox without statistics,
+        // PostgreSQL assumes that `IS NOT NULL` matches most rows, and would scan the table and
+        // JIT-compile every dispatch. It assumes that a range matches few.
         DbBackend::Postgres => {
             "(SELECT o.* FROM {outbox_table} AS o{in_queue_order}\
-             \n      WHERE o.dead_lettered_at IS NOT NULL AND CASE WHEN o.published_at IS NULL THEN true END\
+             \n      WHERE o.dead_lettered_at BETWEEN '-infinity' AND 'infinity' AND num_nulls(o.published_at) = 1\
              \n      ORDER BY o.dead_lettered_at OFFSET 0) AS o"
         }
         _ => {
@@ -361,7 +433,10 @@ mod tests {
     use super::*;
 
     reviewed_sql!(|names| [
-        vec![front_statement(names)],
+        vec![
+            front_statement(names),
+            hidden_head_statement(names, &[8, 10], 7)
+        ],
         write_statements(names, &[1, 3], &[(7, 1)], 5)
     ]
     .concat());

@@ -10,11 +10,11 @@ use uuid::Uuid;
 
 use crate::error::Error;
 use crate::event::Status;
-use crate::event::subscription::{EventInSubscription, SubscriptionRef};
+use crate::event::subscription::{EventInSubscription, SubscriptionRef, SubscriptionSet};
 use crate::store::backlog::oldest_pending_age;
 use crate::store::conventions::dispatched;
 use crate::store::run::{Store, count};
-use crate::store::sql::{Fragment, in_sequences, statement, table_sql};
+use crate::store::sql::{Fragment, in_sequences, padded, sql, statement, table_sql};
 use crate::store::table::TableNames;
 use crate::store::waiting::{due_since, has_been_due};
 
@@ -46,16 +46,25 @@ pub(crate) struct BypassedEvents {
 
 impl Store {
     /// Returns the ids of the subscriptions that have an event that is due, parked, or becomes due
-    /// within `horizon`.
+    /// within `horizon`. Each subscription that has a floor takes one more statement.
     pub(crate) async fn subscriptions_with_work(
         &self,
+        set: &SubscriptionSet,
         horizon: Duration,
     ) -> Result<Vec<i64>, Error> {
-        let statement = work_statement(&self.names, horizon);
-        self.all("checking for pending events", statement, |row| {
-            row.try_get("", "id")
-        })
-        .await
+        let with_floor = self.floors().subscriptions();
+        let statement = work_statement(&self.names, horizon, &with_floor);
+        let read = |row: &QueryResult| row.try_get("", "id");
+        let mut ids = self
+            .all("checking for pending events", statement, read)
+            .await?;
+        for stored in with_floor.iter().filter_map(|&id| set.get(id)) {
+            let queue = self.for_subscription(stored.reference());
+            if queue.has_work_within(horizon).await? {
+                ids.push(stored.id);
+            }
+        }
+        Ok(ids)
     }
 
     /// Returns the subscriptions that have a dead letter that is older than `age`.
@@ -150,7 +159,11 @@ fn decode_state(row: &QueryResult) -> Result<EventInSubscription, DbErr> {
     })
 }
 
-fn work_statement(names: &TableNames, horizon: Duration) -> Statement {
+fn work_statement(names: &TableNames, horizon: Duration, except: &[i64]) -> Statement {
+    let except = match except {
+        [] => Fragment::default(),
+        ids => sql!(" AND s.id NOT IN ({ids})", ids = padded(ids)),
+    };
     // The order makes PostgreSQL use the index of pending rows. MySQL would sort the rows for it.
     let order = match names.backend {
         DbBackend::Postgres => "ORDER BY o.next_attempt_at, o.sequence ",
@@ -158,12 +171,13 @@ fn work_statement(names: &TableNames, horizon: Duration) -> Statement {
     };
     statement!(
         names,
-        "SELECT s.id FROM {subscription_table} AS s WHERE s.outbox = {outbox_key} AND (\
+        "SELECT s.id FROM {subscription_table} AS s WHERE s.outbox = {outbox_key}{except} AND (\
          \n  SELECT 1 FROM {delivery_table} AS o{in_queue_order}\
          \n  WHERE o.subscription_id = s.id AND o.published_at IS NULL AND o.dead_lettered_at IS NULL\
          \n    AND (o.next_attempt_at IS NULL OR o.next_attempt_at <= {until} OR o.next_attempt_at = {parked})\
          \n  {order}LIMIT 1\
          \n) IS NOT NULL",
+        except,
         until = names.after(Some(horizon)),
         order = Fragment::text(order),
     )
@@ -242,7 +256,7 @@ mod tests {
     reviewed_sql!(|names| {
         let minute = Duration::from_secs(60);
         vec![
-            work_statement(names, minute),
+            work_statement(names, minute, &[]),
             dead_letters_statement(names, minute),
             of_event_statement(names, Uuid::nil()),
             backlogs_statement(names),
