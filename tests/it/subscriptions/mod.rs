@@ -18,6 +18,7 @@ mod life_cycle;
 mod limits;
 mod locks;
 mod monitoring;
+mod old_snapshots;
 mod privileges;
 mod removal;
 mod renames;

@@ -1,5 +1,6 @@
-//! The tasks that run beside the pipelines.
+//! The background tasks of a running relay.
 
+pub(super) mod floors;
 pub(super) mod monitor;
 pub(super) mod notices;
 pub(super) mod sweep;

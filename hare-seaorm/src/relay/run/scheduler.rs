@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use crate::delivery::StopSignal;
 use crate::outbox::OutboxEntity;
+use crate::relay::background::floors::maintain_floors;
 use crate::relay::mode::Mode;
 use crate::relay::pipeline::run_pipelines;
 use crate::relay::planner::NextClaim;
@@ -55,6 +56,7 @@ pub(in crate::relay) async fn run<E: OutboxEntity>(
             biased;
             () = stop.requested() => {}
             never = scheduler.run() => match never {},
+            never = maintain_floors(context, signals).boxed() => match never {},
         }
     };
     join(scheduling, delivering).await;
