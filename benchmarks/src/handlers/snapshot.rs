@@ -59,7 +59,8 @@ pub async fn run(
     };
     fast_forward(&db, mode, events - relayed).await?;
     relay_events(&*client, &probe.handler, relayed.try_into()?).await?;
-    probe.measure(&client, LOAD.warm_up()).await?;
+    // The relay needs a few seconds to notice the rows of a fast-forward.
+    probe.measure(&client, LOAD).await?;
     let after = probe.measure(&client, LOAD).await?;
     backup.rollback().await?;
 

@@ -3,15 +3,16 @@
 //! A *probe* reads a queue from the front. If that is slow, the queue gets a floor, which is raised
 //! every second. Further probes remove the floor once the front is cheap again.
 //!
-//! A floor does not pass an event that can still appear:
+//! A floor normally does not pass an event that can still appear:
 //!
 //! - On PostgreSQL, it stays below the sequences of open writers.
 //! - On MariaDB and MySQL, it trails by a second, and uncommitted events become stragglers.
 //! - A subscription's floor stays below the events that are not dispatched yet.
 //!
-//! A restore or a switch back can still put events below a floor. All floors are therefore dropped
-//! if a recently published event changes, the subscriptions change, a query fails, or a probe finds
-//! a hidden event. Tested in `tests/it/subscriptions/old_snapshots.rs`.
+//! A restore, a switch back, an InnoDB insert that waits for a lock, or another relay that releases
+//! formerly parked events can still put events below a floor. All floors are therefore dropped if a
+//! recently published event changes, the subscriptions change, a query fails, or a probe finds a
+//! hidden event. Tested in `tests/it/subscriptions/old_snapshots.rs`.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -41,6 +42,9 @@ const PROBE_COST_FACTOR: u32 = 50;
 const MIN_PROBE_INTERVAL: Duration = Duration::from_secs(5);
 const MAX_PROBE_INTERVAL: Duration = Duration::from_secs(60);
 
+/// The wait after outdated floors were dropped, as a multiple of the time that the last probe took.
+const RESET_COST_FACTOR: u32 = 5;
+
 /// A probe is slow if it exceeds a round trip by this much, plus [`TIME_PER_EVENT`] for each event
 /// that it finds. The events of a backlog share the cost of a search.
 const SLOW_PROBE: Duration = Duration::from_millis(1);
@@ -59,19 +63,27 @@ pub(in crate::relay) async fn maintain_floors(
     let mut tracker = FloorTracker::new(context);
     loop {
         clock.wait_until(clock.monotonic() + RAISE_INTERVAL).await;
-        match tracker.update().await {
+        // After a reset, the queues are probed again. A lasting cause must not make that
+        // continuous.
+        let backoff = match tracker.update().await {
             Ok(()) => continue,
-            Err(Reset::Outdated) => {}
-            Err(Reset::Failed(error)) => tracing::debug!(
-                name: "hare.queue_front_not_found",
-                outbox = store.outbox(), error = %Chain(&error),
-                "failed to find the first pending event; searching the whole queue"
-            ),
-        }
+            Err(Reset::Outdated) => RESET_COST_FACTOR * tracker.probe_time,
+            Err(Reset::Failed(error)) => {
+                tracing::debug!(
+                    name: "hare.queue_front_not_found",
+                    outbox = store.outbox(), error = %Chain(&error),
+                    "failed to find the first pending event; searching the whole queue"
+                );
+                MIN_PROBE_INTERVAL.max(PROBE_COST_FACTOR * tracker.probe_time)
+            }
+        };
         tracker = FloorTracker::new(context);
         if !std::mem::take(&mut *store.floors()).is_empty() {
             signals.merge(&[]);
         }
+        clock
+            .wait_until(clock.monotonic() + backoff.min(MAX_PROBE_INTERVAL))
+            .await;
     }
 }
 
@@ -92,6 +104,8 @@ struct FloorTracker<'r> {
     /// The subscriptions for which the floors were set.
     set: Arc<SubscriptionSet>,
     next_probe_at: Instant,
+    /// How long the last slow probe took.
+    probe_time: Duration,
     /// The highest sequence that the relay had seen at the last probe.
     probed_sequence: i64,
     /// The highest sequence that was known to be allocated at the last raise.
@@ -107,6 +121,7 @@ impl<'r> FloorTracker<'r> {
             context,
             set: Arc::default(),
             next_probe_at: context.store.clock().monotonic(),
+            probe_time: Duration::ZERO,
             probed_sequence: 0,
             newest: 0,
             writers: LockHolders::new(0),
@@ -155,6 +170,10 @@ impl<'r> FloorTracker<'r> {
     async fn probe_queues(&mut self) -> Result<(), Reset> {
         let store = &self.context.store;
         self.probed_sequence = store.floors().newest;
+        if !self.has_floors() {
+            // Nothing has watched for a restore, so the known sequence may be too high for a floor.
+            store.floors().newest = 0;
+        }
         let used = std::mem::take(&mut store.floors().used);
         let started_at = std::time::Instant::now();
         let round_trip = fastest_round_trip(store).await?;
@@ -176,8 +195,8 @@ impl<'r> FloorTracker<'r> {
         // The floor of the outbox limits those of the subscriptions.
         if is_outbox_slow || !store.floors().subscriptions().is_empty() {
             store.add_floor().await?;
-            interval =
-                (PROBE_COST_FACTOR * started_at.elapsed()).clamp(MIN_PROBE_INTERVAL, interval);
+            self.probe_time = started_at.elapsed();
+            interval = (PROBE_COST_FACTOR * self.probe_time).clamp(MIN_PROBE_INTERVAL, interval);
         } else {
             // Nothing detects a restore from here on, so the known sequences can become too high.
             *store.floors() = Floors::default();

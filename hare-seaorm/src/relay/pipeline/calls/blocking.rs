@@ -22,6 +22,7 @@ const MIN_BLOCKING_TIME: Duration = Duration::from_millis(20);
 /// How long a delivery counts as blocking, as a multiple of the time for which it has blocked. A
 /// thread that was merely preempted therefore has a brief effect.
 const MEMORY_FACTOR: u32 = 50;
+const MAX_MEMORY: Duration = Duration::from_secs(600);
 
 /// The threads of the blocking pool that all relays may use. The application needs the rest, and so
 /// do the calls themselves, for files and DNS.
@@ -59,7 +60,7 @@ impl Blocking {
     fn record_poll(&self, duration: Duration) {
         if duration >= MIN_BLOCKING_TIME {
             let mut until = self.0.lock();
-            *until = Some(Instant::now() + MEMORY_FACTOR * duration).max(*until);
+            *until = Some(Instant::now() + MAX_MEMORY.min(MEMORY_FACTOR * duration)).max(*until);
         }
     }
 }
