@@ -182,6 +182,9 @@ async fn the_delivery_keeps_the_handlers_error_and_fails_other_events(t: Noteboo
     let delivery = ChangeDelivery::new(|_: EntityChange<note::Entity>| async {
         Err::<(), _>(DeliveryError::unavailable("the index is down"))
     });
+    assert!(OutboxDelivery::<outbox::Model>::sends_individually(
+        &delivery
+    ));
     let own = update_event(&t, "notebook.Note", json!(1), json!({"id": 1, "text": "a"})).await;
     assert!(delivery.deliver(&own).await.unwrap_err().is_unavailable());
 

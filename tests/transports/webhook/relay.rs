@@ -287,3 +287,10 @@ async fn an_open_circuit_does_not_dead_letter_an_unsent_event() {
     within(delivered).await;
     running.stop().await;
 }
+
+#[test]
+fn a_relay_treats_each_request_on_its_own() {
+    let delivery: &dyn hare_seaorm::OutboxDelivery =
+        &WebhookDelivery::new("http://127.0.0.1:1/events");
+    assert!(delivery.sends_individually());
+}
