@@ -38,7 +38,7 @@ const COUNTERS: &[(&str, &str)] = &[
     ),
     (
         "hare_outbox_leases_lost_total",
-        "Events that another relay took over while they were in flight",
+        "Events whose leases were lost while they were in flight",
     ),
     (
         "hare_outbox_polls_failed_total",
