@@ -7,7 +7,7 @@
 //!
 //! The token is tried first, because it is one value for the whole batch. That is safe only while
 //! no other claim can have taken a part of a lane. Later, and if a lease was lost, each event is
-//! checked and recorded by id.
+//! checked first.
 //!
 //! Invariant: a delivery is never recorded before an earlier one of the same ordering key, or after
 //! the lease on either was lost. Another claim may have repeated an earlier event, and the last
@@ -17,7 +17,9 @@
 //! last of them, whose events are delivered again in order.
 
 use std::collections::{HashMap, HashSet};
+use std::time::Duration;
 
+use itertools::Itertools;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, FromQueryResult, Statement};
 use uuid::Uuid;
@@ -63,6 +65,7 @@ impl EventRef {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Claimant {
     pub(crate) token: Uuid,
+    pub(crate) lease: Duration,
     /// No lease of the claim expires before this time, by the database's clock.
     pub(crate) exclusive_until: DateTimeUtc,
 }
@@ -84,6 +87,13 @@ pub(crate) struct Conflicts {
     pub(crate) lost: Vec<i64>,
     /// The keys for which the claim must record nothing more. Their events are delivered again.
     pub(crate) keys: HashSet<String>,
+}
+
+impl Conflicts {
+    fn add_keys(&mut self, events: &[SentEvent<'_>]) {
+        let keys = events.iter().filter_map(|sent| sent.key);
+        self.keys.extend(keys.map(str::to_owned));
+    }
 }
 
 /// Builds the update or delete for the rows that match a filter.
@@ -134,6 +144,7 @@ impl RowFilter<'_> {
 struct CurrentRow {
     sequence: i64,
     lease_token: Option<Uuid>,
+    lease_until: Option<DateTimeUtc>,
     /// The sequence of the earliest event that still blocks the row's ordering key, which may be
     /// this row itself. `None` if there is no such event.
     first: Option<i64>,
@@ -180,96 +191,140 @@ impl Store {
         events: &[SentEvent<'_>],
         statement: RecordStatement,
     ) -> Result<Conflicts, Error> {
-        let run =
-            |rows: RowFilter<'_>| self.execute(DURING, statement(&self.names, claimant, rows));
         let mut conflicts = Conflicts::default();
         for chunk in events.chunks(max_list_len(self.backend())) {
             let mut matched = 0;
             if conflicts.keys.is_empty() {
-                matched = run(RowFilter::Leased(claimant.token, &references(chunk))).await?;
+                let leased = RowFilter::Leased(claimant.token, &references(chunk));
+                matched = self
+                    .execute(DURING, statement(&self.names, claimant, leased))
+                    .await?;
             }
-            if matched >= count_new(chunk) {
+            if matched >= chunk.iter().filter(|sent| !sent.was_recorded).count() as u64 {
                 continue;
             }
             for part in chunk.chunks(MAX_CHUNK_ROWS) {
-                let query = current_statement(&self.names, &references(part));
-                let rows = self
-                    .all("identifying delivered events", query, model::<CurrentRow>)
+                self.check_and_record(claimant, part, matched > 0, statement, &mut conflicts)
                     .await?;
-                for step in plan_steps(claimant.token, part, &rows, matched > 0, &mut conflicts) {
-                    if run(RowFilter::ById(&references(&step))).await? < count_new(&step) {
-                        // Another claim has taken one of the events since the query.
-                        let keys = part.iter().filter_map(|sent| sent.key);
-                        conflicts.keys.extend(keys.map(str::to_owned));
-                        break;
-                    }
-                }
             }
         }
         Ok(conflicts)
     }
+
+    /// Records those of `events` that [may be recorded](recordable_events).
+    ///
+    /// A lane of several events is recorded in one statement, under a renewed lease. Otherwise a
+    /// failover, or a claim of its head, could leave only the rest of it recorded.
+    async fn check_and_record(
+        &self,
+        claimant: Claimant,
+        events: &[SentEvent<'_>],
+        token_has_matched: bool,
+        statement: RecordStatement,
+        conflicts: &mut Conflicts,
+    ) -> Result<(), Error> {
+        let token = claimant.token;
+        let long_lanes: HashSet<&str> = events
+            .iter()
+            .filter_map(|sent| sent.key)
+            .duplicates()
+            .collect();
+        let all = references(events);
+        if !long_lanes.is_empty() {
+            self.renew(token, claimant.lease, &sequences(&all)).await?;
+        }
+        let query = current_statement(&self.names, &all);
+        let rows = self
+            .all("identifying delivered events", query, model::<CurrentRow>)
+            .await?;
+        let (lanes, mut singles): (Vec<_>, Vec<_>) =
+            recordable_events(token, events, &rows, token_has_matched, conflicts)
+                .into_iter()
+                .partition(|sent| sent.key.is_some_and(|key| long_lanes.contains(key)));
+        if !lanes.is_empty() {
+            let renewed = Claimant {
+                exclusive_until: first_expiry(token, &rows),
+                ..claimant
+            };
+            let update = statement(
+                &self.names,
+                renewed,
+                RowFilter::Leased(token, &references(&lanes)),
+            );
+            if self.execute(DURING, update).await? < lanes.len() as u64 {
+                // The heads need no lease, so the keys advance even if statements always take
+                // longer.
+                conflicts.add_keys(&lanes);
+                let heads = events.iter().unique_by(|sent| sent.key);
+                singles.extend(heads.filter(|head| lanes.contains(head)));
+                singles.sort_unstable();
+            }
+        }
+        if !singles.is_empty() {
+            let update = statement(
+                &self.names,
+                claimant,
+                RowFilter::ById(&references(&singles)),
+            );
+            if self.execute(DURING, update).await? < singles.len() as u64 {
+                // Another claim has taken one of the events since the query.
+                conflicts.add_keys(&singles);
+            }
+        }
+        Ok(())
+    }
 }
 
-/// Divides the `events` that may be recorded by id into steps, with one new event of a key in each.
-/// With a whole lane in one step, a concurrent claim of its head would leave only the rest
-/// recorded.
+/// Returns the unpublished `events` that may be recorded, and adds the others to `conflicts`.
 ///
-/// A lane ends at an event whose lease was lost, or that an earlier event blocks. For
-/// example, a failover can make the published event 1 pending again while event 2 is in flight.
-/// Event 2 must then be redelivered after event 1, or the receiver would end on an outdated state.
+/// A lane ends at an event whose lease was lost, or that an earlier event blocks. For example, a
+/// failover can make the published event 1 pending again while event 2 is in flight. Event 2 must
+/// then be redelivered after event 1, or the receiver would end on an outdated state.
 ///
 /// `token_has_matched` means that this claim has just recorded the events that have no row.
-fn plan_steps<'e>(
+fn recordable_events<'e>(
     token: Uuid,
     events: &[SentEvent<'e>],
     rows: &[CurrentRow],
     token_has_matched: bool,
     conflicts: &mut Conflicts,
-) -> Vec<Vec<SentEvent<'e>>> {
+) -> Vec<SentEvent<'e>> {
     let rows: HashMap<i64, &CurrentRow> = rows.iter().map(|row| (row.sequence, row)).collect();
-    let mut steps = vec![Vec::new(); events.len()];
-    let mut positions: HashMap<&str, usize> = HashMap::new();
+    let mut seen_keys = HashSet::new();
+    let mut recordable = Vec::new();
     for &sent in events {
         let sequence = sent.event.sequence;
-        let Some(row) = rows.get(&sequence) else {
-            if sent.was_recorded {
-                steps[0].push(sent);
-            } else if !token_has_matched {
-                conflicts.lost.push(sequence);
-                conflicts.keys.extend(sent.key.map(str::to_owned));
-            }
+        let row = rows.get(&sequence);
+        if row.is_none() && (sent.was_recorded || token_has_matched) {
             continue;
-        };
-        if row.lease_token != Some(token) {
-            conflicts.lost.push(sequence);
         }
-        let pending = SentEvent {
-            was_recorded: false,
-            ..sent
-        };
-        let Some(key) = sent.key else {
-            steps[0].push(pending);
-            continue;
-        };
-        let position = positions.entry(key).or_default();
-        let is_blocked = *position == 0 && row.first.is_some_and(|first| first < sequence);
-        if is_blocked || row.lease_token != Some(token) {
-            conflicts.keys.insert(key.to_owned());
-        } else if !conflicts.keys.contains(key) {
-            steps[*position].push(pending);
-            *position += 1;
+        let is_lost = row.is_none_or(|row| row.lease_token != Some(token));
+        let is_blocked = seen_keys.insert(sent.key)
+            && row
+                .and_then(|row| row.first)
+                .is_some_and(|first| first < sequence);
+        conflicts.lost.extend(is_lost.then_some(sequence));
+        if is_lost || is_blocked {
+            conflicts.add_keys(&[sent]);
+        }
+        if row.is_some() && sent.key.is_none_or(|key| !conflicts.keys.contains(key)) {
+            recordable.push(sent);
         }
     }
-    steps.retain(|step| !step.is_empty());
-    steps
+    recordable
+}
+
+/// Returns when the first lease of the claim `token` expires.
+fn first_expiry(token: Uuid, rows: &[CurrentRow]) -> DateTimeUtc {
+    let held = rows.iter().filter(|row| row.lease_token == Some(token));
+    held.map(|row| row.lease_until)
+        .min()
+        .flatten()
+        .unwrap_or_default()
 }
 
 fn references(events: &[SentEvent<'_>]) -> Vec<EventRef> {
     events.iter().map(|sent| sent.event).collect()
-}
-
-fn count_new(events: &[SentEvent<'_>]) -> u64 {
-    events.iter().filter(|sent| !sent.was_recorded).count() as u64
 }
 
 fn sequences(events: &[EventRef]) -> Vec<i64> {
@@ -284,9 +339,10 @@ fn recordable(
     qualifier: &str,
 ) -> Fragment {
     let is_exclusive = match rows {
+        // A failover may have undone the renewal.
         RowFilter::Leased(..) => table_sql!(
             names,
-            "{now} < {until}",
+            "{now} < {until} AND lease_until >= {until}",
             until = time_value(names.backend, Some(claimant.exclusive_until)),
         ),
         RowFilter::ById(_) => sql!(
@@ -342,7 +398,7 @@ fn remove_published_statement(names: &TableNames, events: &[EventRef]) -> Statem
 fn current_statement(names: &TableNames, events: &[EventRef]) -> Statement {
     statement!(
         names,
-        "SELECT o.sequence, o.lease_token, ({first}) AS first\
+        "SELECT o.sequence, o.lease_token, o.lease_until, ({first}) AS first\
          \nFROM {table} AS o{by_primary} WHERE {o_scope}{rows} AND {unpublished}",
         unpublished = unpublished(names.backend),
         first = head_of_key(names, "o.ordering_key"),
@@ -363,6 +419,7 @@ mod tests {
         let by_id = RowFilter::ById(&events);
         let claimant = Claimant {
             token: Uuid::nil(),
+            lease: Duration::ZERO,
             exclusive_until: DateTimeUtc::default(),
         };
         vec![

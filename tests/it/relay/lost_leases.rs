@@ -1,17 +1,33 @@
 //! A key ends on its latest event, although a crash of the database undoes a claim or a record, or
 //! another relay takes over a part of a lane. `tests/faults` has a real crash.
 
+use std::sync::Arc;
+
 use hare_seaorm::MemoryDelivery;
+use hare_seaorm::outbox::Model;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 
 use super::bench::{
-    MINUTE, ManualDelivery, Sends, at, foreign_token, manual_delivery, manual_handler, sequences,
+    MINUTE, ManualDelivery, Sends, at, execute_after, foreign_token, manual_delivery,
+    manual_handler, relay, sequences,
 };
 use super::consumers::{LEASED, Mode, PUBLISHED};
 use super::logs;
 
 const NO_LEASE: &str = "lease_token = NULL, lease_until = NULL, leased_by = NULL, claims = 0";
+
+/// Returns the assignments that undo the record of `event`, and keep its claim.
+fn still_leased(t: &TestDb, event: &Model) -> String {
+    let prefix = if t.backend == Backend::Postgres {
+        ""
+    } else {
+        "x"
+    };
+    let token = event.lease_token.unwrap().simple();
+    let until = at(t, 3_600.0);
+    format!("published_at = NULL, lease_token = {prefix}'{token}', lease_until = {until}")
+}
 
 /// Creates a delivery that is sent rounds, and one that is called individually.
 const DELIVERIES: [fn() -> (ManualDelivery, Sends); 2] = [manual_delivery, manual_handler];
@@ -98,18 +114,37 @@ async fn a_record_that_a_crash_has_undone_is_repeated_with_the_next_of_its_lane(
         let (handler, mut sends) = manual_handler();
         let relay = queue.relay(handler);
         let polling = tokio::spawn(async move { relay.poll_once().await });
-        let token = sends.next().await.accept().lease_token.unwrap().simple();
+        let first = sends.next().await.accept();
         let second = sends.next().await;
         queue.until_count(PUBLISHED, 1).await;
-        let prefix = if t.backend == Backend::Postgres {
-            ""
-        } else {
-            "x"
-        };
-        let undone = format!("published_at = NULL, lease_token = {prefix}'{token}'");
-        queue.set(events[0], &undone).await;
+        queue.set(events[0], &still_leased(&t, &first)).await;
         second.accept();
         assert_eq!(within(polling).await.unwrap().unwrap().delivered, 2);
         assert_eq!(queue.count(PUBLISHED).await, 2);
+    }
+}
+
+#[on_every_backend]
+async fn a_late_record_covers_a_whole_lane_or_only_its_head(t: TestDb) {
+    let t = Arc::new(t);
+    let undo_renewal = format!("UPDATE hare_outbox SET lease_until = {}", at(&t, 0.0));
+    for (failover, published) in [("SELECT 1".to_owned(), 3), (undo_renewal, 1)] {
+        let queue = Mode::Direct.queue(&t).await;
+        let events = queue.write([0; 3]).await;
+        let mut db = t.another_pool(2).await;
+        execute_after(&mut db, &t, "identifying delivered events", failover);
+        let (delivery, mut sends) = manual_delivery();
+        let relay = relay(&db, delivery);
+        let polling = tokio::spawn(async move { relay.lease(60 * MINUTE).poll_once().await });
+        sends.accept(2).await;
+        let last = sends.next().await;
+        t.execute("UPDATE hare_outbox SET lease_until = created_at")
+            .await;
+        last.accept();
+        within(polling).await.unwrap().unwrap();
+        let mut rows = t.outbox().await;
+        rows.retain(|row| row.published_at.is_some());
+        assert_eq!(sequences(&rows), events[..published]);
+        assert_eq!(queue.count(LEASED).await, 0);
     }
 }

@@ -238,6 +238,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         let store = &self.queue.store;
         let claimant = Claimant {
             token: self.token,
+            lease: self.queue.options.lease,
             // A claim of several statements reads the time after it has written the leases.
             exclusive_until: self.claimed_at + self.queue.options.lease / 2,
         };
