@@ -10,7 +10,8 @@ use hare_seaorm::{CallableDelivery, ConfigError, Error, MemoryDelivery, TopicRou
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend, within};
 
 use super::bench::{
-    Batches, Layout, MINUTE, manual_delivery, relay, relay_with_clock, row, sequences, write,
+    Batches, Layout, MINUTE, manual_delivery, manual_handler, relay, relay_with_clock, row,
+    sequences, write,
 };
 
 /// Returns the topics that each receiver gets, in the order of `routes`. The last entry is for the
@@ -226,27 +227,29 @@ impl OutboxDelivery for Hanging {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn groups_are_delivered_at_the_same_time() {
     let t = TestDb::new(Backend::Sqlite).await;
-    let together = Arc::new(tokio::sync::Barrier::new(2));
-    let rendezvous = || {
-        let together = Arc::clone(&together);
-        CallableDelivery::new(move |_: Model| {
-            let together = Arc::clone(&together);
-            async move {
-                together.wait().await;
-                Ok::<_, DeliveryError>(())
-            }
-        })
-    };
     for layout in Layout::ALL {
-        layout.reset(&t).await;
-        for topic in ["a", "b"] {
-            write(&t, topic, None).await;
+        // Each route that gets batches has its own limit. Functions share that of their pipeline.
+        let shared = if matches!(layout, Layout::SharedPipeline) {
+            2
+        } else {
+            1
+        };
+        for ([(a, mut a_sends), (b, mut b_sends)], concurrency) in [
+            ([manual_delivery(), manual_delivery()], 1),
+            ([manual_handler(), manual_handler()], shared),
+        ] {
+            layout.reset(&t).await;
+            for topic in ["a", "b"] {
+                write(&t, topic, None).await;
+            }
+            let router = TopicRouter::new().route("a", a).route("b", b);
+            let relay = relay(&t.db, layout.apply(router)).concurrency(concurrency);
+            let polling = tokio::spawn(async move { relay.poll_once().await });
+            for send in [a_sends.next().await, b_sends.next().await] {
+                send.accept();
+            }
+            assert_eq!(within(polling).await.unwrap().unwrap().delivered, 2);
         }
-        let router = TopicRouter::new()
-            .route("a", rendezvous())
-            .route("b", rendezvous());
-        let relay = relay(&t.db, layout.apply(router)).concurrency(1);
-        assert_eq!(within(relay.poll_once()).await.unwrap().delivered, 2);
     }
 }
 
