@@ -284,7 +284,7 @@ async fn each_send_has_messaging_attributes_and_links_to_its_writer() {
         write_in_trace(&t, "shop.refused", 2).await,
     ];
     let spans = delivery_spans(&t, refusing_delivery()).await;
-    let [batch, delivered, refused] = spans.as_slice() else {
+    let [first_call, delivered, second_call, refused] = spans.as_slice() else {
         panic!("{spans:#?}");
     };
 
@@ -312,10 +312,10 @@ async fn each_send_has_messaging_attributes_and_links_to_its_writer() {
     assert!(refused.is_error);
     assert_eq!(refused.links, &links[1..]);
 
-    assert_eq!(batch.name, "hare.deliver_batch");
-    assert_eq!(batch.attribute("messaging.destination.name"), None);
-    assert!(batch.is_error);
-    assert_eq!(batch.links, links);
+    for (call, send) in [(first_call, delivered), (second_call, refused)] {
+        assert_eq!(call.name, "hare.deliver_batch");
+        assert_eq!((call.is_error, &call.links), (send.is_error, &send.links));
+    }
 
     // Both the payloads and the error message contain this word.
     assert!(!format!("{spans:?}").contains("secret"), "{spans:#?}");
