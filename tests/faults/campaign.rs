@@ -32,6 +32,9 @@ const DRAIN: Duration = Duration::from_secs(90);
 /// [coverage](crate::coverage).
 const MAX_OVERTIME: Duration = Duration::from_secs(180);
 
+/// The longest time between two faults during overtime.
+const MAX_FAULT_INTERVAL: Duration = Duration::from_secs(5);
+
 #[derive(Debug, Clone, Copy)]
 enum Fault<S> {
     KillRelay,
@@ -165,6 +168,10 @@ impl<T: Topology> Campaign<T> {
             self.pause(500).await;
             self.relays.check();
             self.relays.thaw(Instant::now());
+            if let Some(started_at) = overtime_started_at {
+                // On a slow machine, the relays need more time between faults to make progress.
+                self.until_covered(started_at.elapsed()).await;
+            }
         }
         // No relay is killed from here on, so the last events arrive only if the relays replace
         // their silent connections.
@@ -184,6 +191,15 @@ impl<T: Topology> Campaign<T> {
             cleaner.stop().await;
         }
         self.verify(&transactions).await;
+    }
+
+    /// Waits until the coverage is complete, for `limit` at most.
+    async fn until_covered(&mut self, limit: Duration) {
+        let started_at = Instant::now();
+        while started_at.elapsed() < limit.min(MAX_FAULT_INTERVAL) && !self.is_covered().await {
+            self.pause(2_000).await;
+            self.relays.thaw(Instant::now());
+        }
     }
 
     /// Returns a pool for each endpoint.

@@ -114,11 +114,14 @@ fn required_calls(deliveries: &[Delivery]) -> Vec<Requirement> {
         Requirement::new("calls were answered as unavailable", unavailable, 1),
         Requirement::new("calls had a wrong clock", skewed.count(), 1),
     ];
-    for mode in Mode::ALL {
+    for (is_batched, what) in [
+        (true, "slow calls in batches"),
+        (false, "slow individual calls"),
+    ] {
         let slow = deliveries.iter().filter(|Delivery { sent, .. }| {
-            Mode::of(sent.relay) == mode && handlers::duration(sent.id, sent.key.as_deref()) == SLOW
+            (Mode::of(sent.relay) == Mode::Batched) == is_batched
+                && handlers::duration(sent.id, sent.key.as_deref()) == SLOW
         });
-        let what = format!("slow calls in {mode:?} relays");
         requirements.push(Requirement::new(what, slow.count(), 1));
     }
     requirements
