@@ -15,6 +15,7 @@ mod error;
 mod feed;
 mod migration;
 mod migration_rerun;
+mod missing_tables;
 mod outbox;
 mod relay;
 mod rolled_back;

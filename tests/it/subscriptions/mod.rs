@@ -30,3 +30,4 @@ mod run_time;
 mod start;
 mod switching;
 mod switching_back;
+mod topic_lists;

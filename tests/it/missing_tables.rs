@@ -1,0 +1,81 @@
+//! An error about a missing table names the migrations that create it.
+
+use std::time::Duration;
+
+use hare_seaorm::admin::OutboxAdmin;
+use hare_seaorm::inbox::Inbox;
+use hare_seaorm::{Error, MemoryDelivery, Subscription, history};
+use hare_seaorm_migration::{rate_limit_migrations, subscription_migrations};
+use hare_seaorm_tests::{Empty, TestDb, on_backends, on_every_backend};
+use sea_orm::DbErr;
+use sea_orm_migration::SchemaManager;
+
+use crate::relay::bench::{SECOND, relay};
+use crate::subscriptions::fixtures::empty_relay;
+
+const EVENT: &str = "0190163d-8694-739b-aea5-966c26f8ad91";
+
+#[track_caller]
+fn assert_names_the_fix(error: &Error, detail: &str) {
+    let text = error.to_string();
+    assert!(text.contains("all_migrations()`"), "{text}");
+    assert!(text.contains(detail), "{text}");
+}
+
+#[on_every_backend]
+async fn the_inbox_names_its_migration(t: Empty) {
+    let inbox = Inbox::new("billing");
+    let processed = inbox.process_once(&t.db, EVENT, async |_| Ok::<_, DbErr>(()));
+    let wrapped = processed.await.unwrap_err();
+    for error in [
+        Error::find(&wrapped).unwrap().clone(),
+        inbox.has_missed(&t.db, EVENT).await.unwrap_err(),
+        inbox.cleanup(&t.db, Duration::ZERO).await.unwrap_err(),
+    ] {
+        assert!(matches!(error, Error::Database { .. }), "{error:?}");
+        assert_names_the_fix(&error, "inbox_migrations()");
+    }
+}
+
+#[on_backends(sqlite)]
+async fn history_and_operator_calls_name_the_migration(t: Empty) {
+    let error = history::cleanup(Duration::ZERO, &t.db).await.unwrap_err();
+    assert_names_the_fix(&error, "`hare_history`");
+
+    let direct = relay(&t.db, MemoryDelivery::new());
+    let admin = OutboxAdmin::new(t.db.clone());
+    for error in [
+        direct.flush(1).await.unwrap_err(),
+        direct.backlog().await.unwrap_err(),
+        direct.retry_waiting().await.unwrap_err(),
+        admin.cleanup_published(Duration::ZERO).await.unwrap_err(),
+    ] {
+        assert_names_the_fix(&error, "`hare_outbox`");
+    }
+}
+
+#[on_every_backend]
+async fn registering_needs_the_rate_limit_table_only_for_a_rate_limit(t: TestDb) {
+    let manager = SchemaManager::new(&t.db);
+    for migration in subscription_migrations() {
+        migration.up(&manager).await.unwrap();
+    }
+    let named = |name: &str| Subscription::new(name, MemoryDelivery::new());
+    let unlimited = || empty_relay(&t.db).subscribe(named("search"));
+    let limited = unlimited().subscribe(named("mail").rate_limit(5, SECOND));
+
+    let error = limited.register_subscriptions().await.unwrap_err();
+    assert!(matches!(error, Error::Config(_)), "{error:?}");
+    assert_names_the_fix(&error, "`hare_rate_limit`");
+    assert!(error.to_string().contains("`mail`"), "{error}");
+    // A stored subscription would stop the direct relays of the previous version.
+    assert_eq!(t.count("hare_subscription").await, 0);
+    unlimited().register_subscriptions().await.unwrap();
+
+    for migration in rate_limit_migrations() {
+        migration.up(&manager).await.unwrap();
+    }
+    limited.register_subscriptions().await.unwrap();
+    assert_eq!(t.count("hare_subscription").await, 2);
+    assert_eq!(t.count("hare_rate_limit").await, 0);
+}
