@@ -18,7 +18,8 @@ impl OutboxAdmin {
     /// [serve](crate::OutboxRelay::serve_subscriptions) its name.
     ///
     /// Await the returned builder. The result is `false` if the subscription already exists with
-    /// the same topics. The subscription receives every matching event that commits afterwards.
+    /// the same topics, in any order. The subscription receives every matching event that commits
+    /// afterwards.
     ///
     /// If the outbox has other subscriptions, its backlog is first dispatched to those, so that the
     /// new one does not receive it.
@@ -154,7 +155,7 @@ fn missing_from(
     for new in wanted {
         match set.named(&new.name) {
             None => missing.push(new.clone()),
-            Some(stored) if stored.patterns() == new.topics => {}
+            Some(stored) if stored.has_patterns(&new.topics) => {}
             Some(stored) => {
                 let problem = format!(
                     "it already exists with the topics {}: change them with \

@@ -1,6 +1,6 @@
 //! Subscriptions as plain data: their identity, their topics and where they start.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use sea_orm::prelude::DateTimeUtc;
@@ -143,6 +143,12 @@ impl StoredSubscription {
     /// Returns the topic patterns as text.
     pub(crate) fn patterns(&self) -> Vec<String> {
         self.topics.iter().map(ToString::to_string).collect()
+    }
+
+    /// Returns whether it has exactly these patterns, regardless of order and repetition.
+    pub(crate) fn has_patterns(&self, patterns: &[String]) -> bool {
+        let own = self.patterns();
+        BTreeSet::from_iter(&own) == BTreeSet::from_iter(patterns)
     }
 
     /// Returns whether relays may claim its events. They must not while older events of the same

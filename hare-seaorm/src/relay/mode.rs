@@ -10,6 +10,9 @@ use super::shared::state::QueueStates;
 use super::subscriptions::Subscriptions;
 use crate::outbox::OutboxEvent;
 
+const ABANDON_TOPICS_IGNORED: &str = "`abandon_topics` has no effect on a relay without \
+    subscriptions: remove it, or use `exclude_topics` to leave these topics undelivered";
+
 /// The consumers of a relay. Clones share their state.
 #[derive_where(Clone)]
 pub(super) enum Mode<M> {
@@ -29,6 +32,9 @@ impl<M: OutboxEvent> Mode<M> {
             Self::Direct(consumer) => {
                 problems.extend(options.dead_letter_policies.rules().unreachable(&topics));
                 problems.extend(consumer.delivery.receivers().rules.unreachable(&topics));
+                if options.abandons_topics {
+                    problems.push(ABANDON_TOPICS_IGNORED.to_owned());
+                }
             }
             Self::Subscriptions(all) => {
                 problems.extend(all.declarations.unreachable_rules(options))

@@ -93,15 +93,18 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// An outbox's first subscription stops all direct relays. A relay therefore refuses to store
     /// it, or to dispatch without one, if the outbox shows that direct relays deliver other topics
     /// too. The patterns have the same syntax as for [`topics`](Self::topics). They have no effect
-    /// once the outbox has a subscription.
+    /// once the outbox has a subscription. A direct relay ignores them, and logs
+    /// `hare.rule_never_matches`.
     ///
     /// Each call replaces the previous one.
     pub fn abandon_topics<T: Into<String>>(
         mut self,
         patterns: impl IntoIterator<Item = T>,
     ) -> Self {
+        let patterns: Vec<String> = patterns.into_iter().map(Into::into).collect();
+        self.outbox.options.abandons_topics = !patterns.is_empty();
         if let Mode::Subscriptions(subscriptions) = &mut self.mode {
-            subscriptions.declarations.abandoned = patterns.into_iter().map(Into::into).collect();
+            subscriptions.declarations.abandoned = patterns;
         }
         self
     }

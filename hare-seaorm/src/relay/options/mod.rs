@@ -46,6 +46,8 @@ pub(super) struct RelayOptions {
     /// Whether to add the id of the previous event to each delivered event.
     pub(super) previous_events: bool,
     pub(super) reserves_pool: bool,
+    /// Whether `abandon_topics` was given a pattern, which a direct relay warns about.
+    pub(super) abandons_topics: bool,
 }
 
 /// Returns a relay name made of the host name, the process id and a random suffix.
@@ -179,6 +181,7 @@ impl Default for RelayOptions {
             name: default_name(),
             previous_events: false,
             reserves_pool: true,
+            abandons_topics: false,
         }
     }
 }

@@ -128,7 +128,7 @@ impl<M: OutboxEvent> Registrar<'_, M> {
                     continue;
                 };
                 let mut topics = stored.patterns();
-                if topics != new.topics {
+                if !stored.has_patterns(&new.topics) {
                     topics.extend(
                         new.topics
                             .iter()
