@@ -9,14 +9,19 @@
 //!
 //! impl MigratorTrait for Migrator {
 //!     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-//!         let mut migrations = hare_seaorm_migration::migrations();
+//!         let mut migrations = hare_seaorm_migration::all_migrations();
 //!         // migrations.push(Box::new(m20270101_000001_create_loan::Migration));
 //!         migrations
 //!     }
 //! }
 //! ```
 //!
-//! # Choosing migrations
+//! To create the table of a custom outbox, use [`OutboxTable`] in one of your own migrations.
+//!
+//! # Partial lists
+//!
+//! [`all_migrations`] includes all of these lists. To create fewer tables, concatenate some of them
+//! instead.
 //!
 //! | Function | Creates | Needed for |
 //! |---|---|---|
@@ -27,9 +32,6 @@
 //! | [`inbox_migrations`] | `hare_inbox` | Deduplication in consumers |
 //! | [`rate_limit_migrations`] | `hare_rate_limit` | Receivers and subscriptions with a rate limit |
 //! | [`subscription_migrations`] | `hare_subscription`, `hare_delivery` | Subscriptions |
-//!
-//! Concatenate the lists that your application needs. To create the table of a custom outbox, use
-//! [`OutboxTable`] in one of your own migrations.
 //!
 //! # Compatibility
 //!
@@ -60,10 +62,39 @@ use sea_orm_migration::MigrationTrait;
 
 pub use outbox_table::OutboxTable;
 
+/// Returns every migration of this crate. Put the list before your application's migrations.
+///
+/// It replaces any combination of the other lists: SeaORM runs only the migrations that are
+/// missing. Do not concatenate it with them, because SeaORM cannot record a migration twice.
+///
+/// Before you move an existing database to this list, consider two effects:
+///
+/// - It adds the index `hare_outbox_previous`. On PostgreSQL and SQLite, writes to the outbox wait
+///   while the index is built.
+/// - Once the tables of subscriptions exist, every relay needs `SELECT` on `hare_subscription`.
+///   Cleanups and erasures need that too, and privileges on `hare_delivery`.
+///
+/// `docs/reference/migrations.md` has the steps.
+#[doc(alias = "schema", alias = "setup", alias = "install")]
+#[must_use]
+pub fn all_migrations() -> Vec<Box<dyn MigrationTrait>> {
+    // Do not sort by name. Both migrations of `hare_horizon` would then be reverted while
+    // `hare_operation` and `hare_history` still exist, and neither would drop the table.
+    let lists = [
+        migrations(),
+        inbox_migrations(),
+        previous_event_migrations(),
+        history_migrations(),
+        rate_limit_migrations(),
+        subscription_migrations(),
+    ];
+    lists.into_iter().flatten().collect()
+}
+
 /// Returns the migrations for the built-in outbox table, `hare_outbox`, oldest first.
 ///
-/// The list includes [`operation_migrations`]. Put it before your application's migrations.
-#[doc(alias = "schema", alias = "setup", alias = "install")]
+/// The list includes [`operation_migrations`]. Put it before your application's migrations. Most
+/// applications should use [`all_migrations`] instead.
 #[must_use]
 pub fn migrations() -> Vec<Box<dyn MigrationTrait>> {
     let mut migrations: Vec<Box<dyn MigrationTrait>> = vec![
@@ -133,13 +164,11 @@ pub fn history_migrations() -> Vec<Box<dyn MigrationTrait>> {
 ///
 /// impl MigratorTrait for Migrator {
 ///     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-///         // This application both publishes and consumes events.
-///         let mut migrations = hare_seaorm_migration::migrations();
-///         migrations.extend(hare_seaorm_migration::inbox_migrations());
-///         migrations
+///         // This application only consumes events, so it needs no outbox.
+///         hare_seaorm_migration::inbox_migrations()
 ///     }
 /// }
-/// # assert_eq!(Migrator::migrations().len(), 7);
+/// # assert_eq!(Migrator::migrations().len(), 1);
 /// ```
 #[doc(alias = "dedupe", alias = "deduplication")]
 #[must_use]

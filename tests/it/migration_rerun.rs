@@ -10,7 +10,7 @@ use sea_orm_migration::MigratorTrait;
 use sea_orm_migration::prelude::{ColumnDef, SchemaManager};
 
 /// Returns one line per column and index of the database.
-async fn schema(t: &TestDb) -> Vec<String> {
+pub(crate) async fn schema(t: &TestDb) -> Vec<String> {
     let sql = match t.backend {
         Backend::Postgres => {
             "SELECT concat_ws(' ', c.oid::regclass, c.reloptions, attname, \

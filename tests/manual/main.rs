@@ -30,11 +30,11 @@ struct Migrator;
 
 impl MigratorTrait for Migrator {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        hare_seaorm_migration::migrations()
+        hare_seaorm_migration::all_migrations()
     }
 }
 
-/// Returns an in-memory database with the outbox table.
+/// Returns an in-memory database with the library's tables.
 async fn database() -> DatabaseConnection {
     let options = ConnectOptions::new("sqlite::memory:")
         .max_connections(1)

@@ -46,11 +46,6 @@ async fn flush_delivers_the_due_events() -> Result<(), Box<dyn std::error::Error
 #[tokio::test]
 async fn a_route_has_a_name_and_limits() -> Result<(), Box<dyn std::error::Error>> {
     let db = super::database().await;
-    for migration in hare_seaorm_migration::rate_limit_migrations() {
-        migration
-            .up(&sea_orm_migration::SchemaManager::new(&db))
-            .await?;
-    }
     for topic in ["mail.sent", "shop.order"] {
         outbox::enqueue(&db, OutboxMessage::new(topic, &json!({}))?).await?;
     }

@@ -18,7 +18,6 @@ use std::time::Duration;
 use hare_seaorm::testing::{self, TestClock};
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription};
 use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr, Schema, Set};
-use sea_orm_migration::SchemaManager;
 use serde_json::json;
 
 async fn test_database() -> DatabaseConnection {
@@ -69,9 +68,6 @@ async fn a_receiver_that_fails_once_gets_the_event_later() {
 #[tokio::test]
 async fn a_subscription_awaits_an_event_and_then_receives_it() {
     let db = test_database().await;
-    for migration in hare_seaorm_migration::subscription_migrations() {
-        migration.up(&SchemaManager::new(&db)).await.unwrap();
-    }
     let mailer = MemoryDelivery::new();
 
     let relay = OutboxRelay::with_subscriptions(db.clone())

@@ -21,10 +21,7 @@ struct Migrator;
 
 impl MigratorTrait for Migrator {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::previous_event_migrations()); // for the producer
-        migrations.extend(hare_seaorm_migration::inbox_migrations()); // for the consumer
-        migrations
+        hare_seaorm_migration::all_migrations()
     }
 }
 

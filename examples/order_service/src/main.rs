@@ -26,9 +26,7 @@ struct Migrator;
 
 impl MigratorTrait for Migrator {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::inbox_migrations()); // for the consumer
-        migrations // append your own migrations
+        hare_seaorm_migration::all_migrations() // append your own migrations
     }
 }
 

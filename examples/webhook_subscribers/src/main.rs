@@ -199,9 +199,7 @@ struct Migrator;
 
 impl MigratorTrait for Migrator {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::subscription_migrations());
-        migrations
+        hare_seaorm_migration::all_migrations()
     }
 }
 

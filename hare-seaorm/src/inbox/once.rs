@@ -16,7 +16,7 @@ use crate::store::inbox::{self, CleanupFilter};
 
 /// Deduplicates events by storing the ids that a consumer has processed.
 ///
-/// The ids are stored in the table `hare_inbox`, which `hare_seaorm_migration::inbox_migrations()`
+/// The ids are stored in the table `hare_inbox`, which `hare_seaorm_migration::all_migrations()`
 /// creates. Several consumers can share the table. Each has its own name and processes each event
 /// once.
 ///
@@ -37,7 +37,9 @@ use crate::store::inbox::{self, CleanupFilter};
 /// # use sea_orm_migration::{MigrationTrait, MigratorTrait};
 /// # struct Migrator;
 /// # impl MigratorTrait for Migrator {
-/// #     fn migrations() -> Vec<Box<dyn MigrationTrait>> { hare_seaorm_migration::inbox_migrations() }
+/// #     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
+/// #         hare_seaorm_migration::all_migrations()
+/// #     }
 /// # }
 /// use hare_seaorm::inbox::{Inbox, Processed};
 /// # use sea_orm::{ActiveModelTrait, ConnectOptions, ConnectionTrait, Database, DbErr, EntityTrait, PaginatorTrait, Schema, Set};

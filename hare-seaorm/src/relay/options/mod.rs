@@ -403,7 +403,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     ///
     /// This option is off by default because it needs an extra index. Without the index, each event
     /// requires a slow scan. Before you enable the option, run
-    /// `hare_seaorm_migration::previous_event_migrations()`, or `OutboxTable::index_previous` for a
+    /// `hare_seaorm_migration::all_migrations()`, or `OutboxTable::index_previous` for a
     /// custom outbox.
     ///
     /// The header is absent from the first event of a key and topic, and from an event whose
