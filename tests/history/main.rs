@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may panic")]
 
 mod both;
+mod column_erasure;
 mod constraints;
 mod entities;
 mod erasure;
