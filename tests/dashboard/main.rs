@@ -8,6 +8,7 @@ mod failures;
 mod mounting;
 mod page_size;
 mod pages;
+mod retrying;
 mod round_trips;
 mod site;
 mod subscriptions;

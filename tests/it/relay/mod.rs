@@ -39,6 +39,7 @@ mod rate_limits;
 mod replay;
 mod restored_pauses;
 mod retention;
+mod retrying;
 mod route_sql;
 mod router;
 mod routes;

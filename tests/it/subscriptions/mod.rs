@@ -1,5 +1,6 @@
 //! Subscriptions: several consumers of one outbox, each with its own delivery state.
 
+mod all_subscriptions;
 mod backfill;
 mod backup;
 mod changes;
