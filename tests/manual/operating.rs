@@ -30,15 +30,14 @@ async fn a_dead_letter_is_inspected_and_retried() -> Result<(), Box<dyn std::err
         .observer(Alarm);
     assert_eq!(relay.poll_once().await?.dead_lettered, 1);
 
-    let admin = OutboxAdmin::new(db);
+    let admin = OutboxAdmin::new(db).all_subscriptions();
     let status = admin.status().await?;
     println!(
         "{} pending, {} blocked",
         status.total.pending, status.total.held_back
     );
     let retried = admin
-        .dead_letters()
-        .retry(&DeadLetterFilter::all().topics(["mail.*"]))
+        .retry_dead_letters(&DeadLetterFilter::all().topics(["mail.*"]))
         .await?;
     assert_eq!((status.total.dead_lettered, retried), (1, 1));
     assert_eq!(relay.poll_once().await?.delivered, 1);

@@ -13,18 +13,22 @@
 //!
 //! let outbox = OutboxAdmin::new(db).table("billing_outbox").topics(["billing.*"]);
 //! outbox.check().await?.into_result()?;
-//! let status = outbox.status().await?;
+//! let all = outbox.all_subscriptions();
+//! let status = all.status().await?;
 //! println!("{} pending, {} dead letters", status.total.pending, status.total.dead_lettered);
-//! outbox.dead_letters().retry(&DeadLetterFilter::all()).await?;
+//! all.retry_dead_letters(&DeadLetterFilter::all()).await?;
 //! # Ok(())
 //! # }
 //! ```
 
+mod all_subscriptions;
 mod audit_log;
 #[cfg(feature = "dashboard")]
 pub(crate) mod logins;
 mod pauses;
+mod queues;
 mod receiver;
+mod retrying;
 #[cfg(feature = "dashboard")]
 pub(crate) mod search;
 mod shown;
@@ -51,13 +55,16 @@ use crate::store::table::table_ref;
 use crate::wakeup::OutboxWakeup;
 
 pub use crate::event::RecordedChanges;
+pub use crate::event::retrying::RetryingEvent;
 pub use crate::event::subscription::EventInSubscription;
 pub use crate::outbox::backlog::Counts;
 pub use crate::outbox::listed::ListedEvent;
 pub use crate::store::attempts::FailedAttempt;
+pub use all_subscriptions::{AllSubscriptions, CombinedStatus};
 pub use audit_log::AuditLogStatus;
 pub use pauses::{Pause, TopicPause};
 pub use receiver::receiver;
+pub use retrying::RetryingEvents;
 pub use shown::{ShownEvent, WaitsFor};
 pub use subscription_creation::CreateSubscription;
 pub use subscriptions::SubscriptionStatus;
@@ -67,7 +74,7 @@ pub use tail::Tail;
 ///
 /// See the [module documentation](crate::admin) for an example.
 #[doc(alias = "management", alias = "monitoring")]
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 #[must_use]
 pub struct OutboxAdmin {
     db: DatabaseConnection,
@@ -97,8 +104,8 @@ impl OutboxAdmin {
         }
     }
 
-    /// Sets the operator name that is recorded with [pauses](Self::pause), retries and deletions of
-    /// dead letters.
+    /// Sets the operator name that is recorded with [pauses](Self::pause) and with actions on
+    /// failed events.
     ///
     /// The [dashboard](../dashboard/index.html) shows these records. Without an operator name,
     /// retries and deletions are not recorded.
@@ -146,11 +153,12 @@ impl OutboxAdmin {
 
     /// Counts the pending events and dead letters, in total and per topic.
     ///
-    /// This runs one statement that reads every undelivered event, so its cost grows with the
-    /// backlog. For `hare_history`, use [`audit_log_status`](Self::audit_log_status).
+    /// This reads every undelivered event, so its cost grows with the backlog. For `hare_history`,
+    /// use [`audit_log_status`](Self::audit_log_status).
     ///
-    /// If the outbox has [subscriptions](Self::subscriptions), this counts only the events that
-    /// have not been dispatched to them, unless you [select one](Self::subscription).
+    /// If the outbox has subscriptions, use [`all_subscriptions`](Self::all_subscriptions) or
+    /// [select one](Self::subscription). Otherwise only the undispatched events are covered, and
+    /// the handle logs the warning `hare.subscriptions_not_covered` once.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if a topic pattern is invalid, and [`Error::Database`] if the
@@ -162,6 +170,7 @@ impl OutboxAdmin {
     pub async fn status(&self) -> Result<OutboxStatus, Error> {
         let (store, topics) = self.outbox.checked_store()?;
         let backlogs = store.backlog_by_topic(&topics).await?;
+        self.outbox.warn_about_subscriptions().await;
         // Take the total's `oldest_pending_age` from the topic whose first due event has the lowest
         // sequence. A topic whose events are all delayed has no `first_due_sequence`, and
         // `i64::MAX` sorts it last. Its age, which is 0, is used only if no topic has a due event.
@@ -181,8 +190,9 @@ impl OutboxAdmin {
 
     /// Returns a handle for listing, retrying and deleting dead letters.
     ///
-    /// If the outbox has subscriptions, first select one with [`subscription`](Self::subscription).
-    /// Otherwise this method covers only the undispatched events.
+    /// If the outbox has subscriptions, use [`all_subscriptions`](Self::all_subscriptions) or
+    /// [select one](Self::subscription). Otherwise only the undispatched events are covered, and
+    /// the handle logs the warning `hare.subscriptions_not_covered` once.
     #[doc(alias = "DLQ", alias = "dead letter queue")]
     pub fn dead_letters(&self) -> DeadLetters<'_, outbox::Entity> {
         self.outbox.dead_letters()
@@ -190,8 +200,9 @@ impl OutboxAdmin {
 
     /// Skips the backoff of all events that are waiting for a retry, and returns their number.
     ///
-    /// If the outbox has subscriptions, first select one with [`subscription`](Self::subscription).
-    /// Otherwise this method covers only the undispatched events.
+    /// If the outbox has subscriptions, use [`all_subscriptions`](Self::all_subscriptions) or
+    /// [select one](Self::subscription). Otherwise only the undispatched events are covered, and
+    /// the handle logs the warning `hare.subscriptions_not_covered` once.
     ///
     /// # Errors
     /// See [`OutboxRelay::retry_waiting`].
@@ -245,6 +256,15 @@ impl OutboxAdmin {
             self.check_subscriptions(&mut report).await?;
         }
         Ok(report)
+    }
+
+    /// Returns the same handle for another queue.
+    fn with_scope(&self, scope: Scope) -> Self {
+        Self {
+            db: self.db.clone(),
+            table: self.table.clone(),
+            outbox: self.outbox.with_scope(scope),
+        }
     }
 
     /// Fails with [`Error::Config`] unless the table exists and has the columns of an outbox.

@@ -136,6 +136,8 @@ impl OutboxAdmin {
     ///
     /// The [`topics`](Self::topics) filter does not apply. For a
     /// [subscription](Self::subscription), the list also has the pauses of the whole outbox.
+    /// Otherwise it has only those, and the handle warns once if the outbox has subscriptions. To
+    /// include their pauses, use [`all_subscriptions`](Self::all_subscriptions).
     ///
     /// # Errors
     /// Returns [`Error::Config`] if the outbox table is missing, and [`Error::Database`] if a query
@@ -145,7 +147,9 @@ impl OutboxAdmin {
     /// This method is cancel safe. It only reads.
     pub async fn pauses(&self) -> Result<Vec<TopicPause>, Error> {
         self.require_table().await?;
-        self.stored_pauses().await
+        let pauses = self.stored_pauses().await?;
+        self.outbox.warn_about_subscriptions().await;
+        Ok(pauses)
     }
 
     /// Like [`pauses`](Self::pauses), but does not check that the outbox table exists. Use this

@@ -91,6 +91,7 @@ pub(crate) struct RecentActivity {
 pub(crate) enum BulkAction {
     Retry,
     Delete,
+    DeadLetter,
 }
 
 impl OutboxAdmin {
@@ -155,11 +156,11 @@ impl OutboxAdmin {
             .await
     }
 
-    /// Retries or deletes the events with these `ids`, and returns the number of affected events.
+    /// Applies `action` to the events with these `ids`, and returns the number of affected events.
     ///
     /// A deletion affects only dead letters. A retry affects dead letters if `state` is
     /// [`State::Dead`]. With any other `state`, a retry affects events that are waiting for their
-    /// backoff to elapse.
+    /// backoff to elapse. Only retrying events that are not leased become dead letters.
     ///
     /// If an operator name is set and any event was affected, the action is recorded in the table
     /// `hare_operation`. `description` identifies the events in that record.
@@ -170,10 +171,12 @@ impl OutboxAdmin {
         ids: Vec<Uuid>,
         description: String,
     ) -> Result<u64, Error> {
-        let failure_state = if action == BulkAction::Delete || state == State::Dead {
-            FailureState::DeadLettered
-        } else {
-            FailureState::AwaitingRetry
+        let failure_state = match (action, state) {
+            (BulkAction::DeadLetter, _) => FailureState::Retrying,
+            (BulkAction::Delete, _) | (BulkAction::Retry, State::Dead) => {
+                FailureState::DeadLettered
+            }
+            (BulkAction::Retry, _) => FailureState::AwaitingRetry,
         };
         let filter = FailedEventFilter {
             state: failure_state,
@@ -183,6 +186,9 @@ impl OutboxAdmin {
         let (recorded_action, affected) = match action {
             BulkAction::Retry => (Action::Retry, self.outbox.retry_failed(filter).await?),
             BulkAction::Delete => (Action::Delete, self.outbox.remove_failed(filter).await?),
+            BulkAction::DeadLetter => {
+                return self.outbox.dead_letter_failed(filter, description).await;
+            }
         };
         self.outbox
             .record_operation(recorded_action, description, affected)

@@ -83,8 +83,8 @@ impl OutboxAdmin {
     /// Returns a handle for one subscription. `name` can be a former name.
     ///
     /// Its [`status`](Self::status), [`show`](Self::show), [`dead_letters`](Self::dead_letters),
-    /// [`retry_waiting`](Self::retry_waiting), [pauses](Self::pause) and
-    /// [replays](Self::relay_to) apply to that subscription only. A pause of the whole outbox
+    /// [`retrying`](Self::retrying), [`retry_waiting`](Self::retry_waiting), [pauses](Self::pause)
+    /// and [replays](Self::relay_to) apply to that subscription only. A pause of the whole outbox
     /// applies to every subscription.
     ///
     /// ```no_run
@@ -107,17 +107,10 @@ impl OutboxAdmin {
     /// This method is cancel safe. It only reads.
     pub async fn subscription(&self, name: &str) -> Result<Self, Error> {
         let stored = self.store()?.require_subscription(name).await?;
-        Ok(Self {
-            db: self.db.clone(),
-            table: self.table.clone(),
-            outbox: self
-                .outbox
-                .with_scope(Scope::Subscription(stored.reference())),
-        })
+        Ok(self.with_scope(Scope::Subscription(stored.reference())))
     }
 
     /// Returns a handle for each subscription, ordered by name. It reads no backlog.
-    #[cfg(feature = "dashboard")]
     pub(crate) async fn each_subscription(&self) -> Result<Vec<Self>, Error> {
         let store = self.store()?;
         if !store.has_subscription_tables().await? {
@@ -125,13 +118,8 @@ impl OutboxAdmin {
         }
         let mut stored = store.subscriptions().await?.list;
         stored.sort_unstable_by(|one, other| one.name.cmp(&other.name));
-        let handle = |stored: &StoredSubscription| Self {
-            db: self.db.clone(),
-            table: self.table.clone(),
-            outbox: self
-                .outbox
-                .with_scope(Scope::Subscription(stored.reference())),
-        };
+        let handle =
+            |stored: &StoredSubscription| self.with_scope(Scope::Subscription(stored.reference()));
         Ok(stored.iter().map(handle).collect())
     }
 

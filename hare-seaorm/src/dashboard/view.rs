@@ -278,6 +278,10 @@ impl View<'_> {
         let text = match action {
             "retry" if count == 0 => "No events were retried: no failed events matched".to_owned(),
             "retry" => format!("Queued {} for retry", pluralize(count, "event", "events")),
+            "dead_letter" if count == 0 => {
+                "No events were dead-lettered: they are in flight or no longer retrying".to_owned()
+            }
+            "dead_letter" => format!("Dead-lettered {}", pluralize(count, "event", "events")),
             "delete" => format!(
                 "Deleted {}",
                 pluralize(count, "dead letter", "dead letters")

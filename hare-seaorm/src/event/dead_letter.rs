@@ -9,6 +9,8 @@ use uuid::Uuid;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DeadLetter {
+    /// The subscription in which the event is a dead letter, or `None` for the outbox table.
+    pub subscription: Option<String>,
     /// The event's sequence number, which is also the cursor for the next page.
     pub sequence: i64,
     /// The event's id.

@@ -11,6 +11,7 @@ pub(crate) mod listed;
 mod model;
 pub(crate) mod rate_limit;
 mod recorded;
+pub(crate) mod retrying;
 pub(crate) mod routes;
 mod status;
 pub(crate) mod subscription;

@@ -348,11 +348,11 @@ impl<E: OutboxEntity> OutboxRelay<E> {
 
     /// Counts the undelivered events of this relay's topics, for a gauge or a health check.
     ///
-    /// The method runs one statement, which reads the whole backlog. Call it periodically, not on
-    /// every request.
+    /// The method reads the whole backlog. Call it periodically, not on every request.
     ///
     /// With [subscriptions](Subscription), an event counts once for each subscription that still
-    /// needs it. The age is then the highest among the subscriptions.
+    /// needs it. The age is then the highest among the subscriptions. A direct relay does not count
+    /// their events, and logs `hare.subscriptions_not_covered` if its outbox has subscriptions.
     ///
     /// # Errors
     ///
@@ -366,7 +366,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     pub async fn backlog(&self) -> Result<Backlog, Error> {
         self.check_options([])?;
         let (store, topics) = self.outbox.checked_store()?;
-        monitor::backlog(&store, &topics, &self.state).await
+        let backlog = monitor::backlog(&store, &topics, &self.state).await?;
+        self.outbox.warn_about_subscriptions().await;
+        Ok(backlog)
     }
 
     /// Validates the options and the consumers. The error also lists `other_problems`.

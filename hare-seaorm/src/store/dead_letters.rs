@@ -26,6 +26,8 @@ pub(crate) enum FailureState {
     DeadLettered,
     /// The event is pending, and its backoff has not yet elapsed.
     AwaitingRetry,
+    /// The event is pending after a failure or a deferral. Its retry may be due or in flight.
+    Retrying,
 }
 
 /// Selects the failed events that match all of these fields.
@@ -40,7 +42,7 @@ pub(crate) struct FailedEventFilter {
 
 impl FailedEventFilter {
     /// Returns whether the list of ids is empty, in which case no query is needed.
-    fn matches_nothing(&self) -> bool {
+    pub(super) fn matches_nothing(&self) -> bool {
         self.ids.as_ref().is_some_and(Vec::is_empty)
     }
 }
@@ -65,9 +67,15 @@ impl Store {
         if filter.matches_nothing() {
             return Ok(Vec::new());
         }
-        let statement = page_statement(&self.names, DEAD_LETTER_COLUMNS, filter, after, limit);
-        self.all("listing dead letters", statement, read_dead_letter)
-            .await
+        let columns = Fragment::text(DEAD_LETTER_COLUMNS);
+        let statement = page_statement(&self.names, &columns, filter, after, limit);
+        let mut page = self
+            .all("listing dead letters", statement, read_dead_letter)
+            .await?;
+        for event in &mut page {
+            event.subscription = self.subscription_name().map(str::to_owned);
+        }
+        Ok(page)
     }
 
     /// Returns the full row of the dead letter that matches `filter`, which must contain a single
@@ -92,7 +100,8 @@ impl Store {
         if filter.matches_nothing() {
             return Ok(Vec::new());
         }
-        let statement = page_statement(&self.names, FAILED_EVENT_COLUMNS, filter, after, limit);
+        let columns = Fragment::text(FAILED_EVENT_COLUMNS);
+        let statement = page_statement(&self.names, &columns, filter, after, limit);
         self.all("listing failed events", statement, model).await
     }
 
@@ -115,7 +124,7 @@ impl Store {
     ) -> Result<u64, Error> {
         let during = match state {
             FailureState::DeadLettered => "retrying dead letters",
-            FailureState::AwaitingRetry => "retrying events",
+            FailureState::AwaitingRetry | FailureState::Retrying => "retrying events",
         };
         let statement = retry_statement(&self.names, state, events);
         self.execute(during, statement).await
@@ -141,6 +150,7 @@ const DEAD_LETTER_COLUMNS: &str = "o.sequence, o.id, o.topic, o.ordering_key, o.
 
 fn read_dead_letter(row: &QueryResult) -> Result<DeadLetter, DbErr> {
     Ok(DeadLetter {
+        subscription: None,
         sequence: row.try_get("", "sequence")?,
         id: row.try_get("", "id")?,
         topic: row.try_get("", "topic")?,
@@ -166,7 +176,7 @@ fn retry_statement(names: &TableNames, state: FailureState, events: &[FailedEven
         FailureState::DeadLettered => {
             "attempts = 0, claims = 0, next_attempt_at = {now}, dead_lettered_at = NULL, releases_key = {no}"
         }
-        FailureState::AwaitingRetry => "next_attempt_at = {now}",
+        FailureState::AwaitingRetry | FailureState::Retrying => "next_attempt_at = {now}",
     };
     statement!(
         names,
@@ -192,6 +202,11 @@ fn is_in_state(names: &TableNames, prefix: &str, state: FailureState) -> Fragmen
             "{of}published_at IS NULL AND {of}dead_lettered_at IS NOT NULL",
             of
         ),
+        FailureState::Retrying => sql!(
+            "{of}published_at IS NULL AND {of}dead_lettered_at IS NULL AND {postponed}",
+            of,
+            postponed = postponed_condition(prefix),
+        ),
         FailureState::AwaitingRetry => table_sql!(
             names,
             "{of}published_at IS NULL AND {of}dead_lettered_at IS NULL AND {postponed} \
@@ -204,7 +219,7 @@ fn is_in_state(names: &TableNames, prefix: &str, state: FailureState) -> Fragmen
 
 /// Returns the condition that a row is one of `events` and is still in `state`. For `prefix`, see
 /// [`is_in_state`].
-fn is_one_of(
+pub(super) fn is_one_of(
     names: &TableNames,
     prefix: &str,
     state: FailureState,
@@ -227,9 +242,9 @@ fn is_one_of(
 }
 
 /// Builds a query for `columns` of the first `limit` matching events with a sequence above `after`.
-fn page_statement(
+pub(super) fn page_statement(
     names: &TableNames,
-    columns: &str,
+    columns: &Fragment,
     filter: &FailedEventFilter,
     after: i64,
     limit: u64,
@@ -241,7 +256,7 @@ fn page_statement(
         "SELECT {columns} FROM {table} AS o\
          \nWHERE {o_scope}{selected} AND o.sequence + 0 > {after}\
          \nORDER BY o.sequence + 0 LIMIT {limit}",
-        columns = Fragment::text(columns),
+        columns,
         selected = matches_filter(names, filter),
         after,
         limit = number(limit),
@@ -286,19 +301,20 @@ mod tests {
             id: Uuid::nil(),
             topic: "shop.order".to_owned(),
         });
+        let columns = Fragment::text(FAILED_EVENT_COLUMNS);
         vec![
             page_statement(
                 names,
-                DEAD_LETTER_COLUMNS,
+                &Fragment::text(DEAD_LETTER_COLUMNS),
                 &FailedEventFilter::default(),
                 0,
                 100,
             ),
             find_statement(names, &filter),
-            page_statement(names, FAILED_EVENT_COLUMNS, &filter, 7, 100),
+            page_statement(names, &columns, &filter, 7, 100),
             retry_statement(names, FailureState::DeadLettered, &events),
             remove_statement(names, &events),
-            page_statement(names, FAILED_EVENT_COLUMNS, &waiting, 7, 100),
+            page_statement(names, &columns, &waiting, 7, 100),
             retry_statement(names, FailureState::AwaitingRetry, &events),
         ]
     }

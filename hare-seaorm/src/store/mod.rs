@@ -75,6 +75,7 @@ mod previous;
 pub(crate) mod publish;
 pub(crate) mod rate_limit;
 pub(crate) mod report;
+mod retrying;
 mod routes;
 mod run;
 #[cfg(feature = "dashboard")]

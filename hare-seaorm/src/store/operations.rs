@@ -52,6 +52,8 @@ pub(crate) enum Action {
     Retry,
     /// Dead letters are deleted.
     Delete,
+    /// Retrying events become dead letters. The dashboard of version 0.1.1 shows the stored name.
+    DeadLetter,
 }
 
 impl Action {
@@ -62,6 +64,7 @@ impl Action {
             Self::Replay => "replay",
             Self::Retry => "retry",
             Self::Delete => "delete",
+            Self::DeadLetter => "dead_letter",
         }
     }
 }
@@ -104,11 +107,11 @@ pub(crate) struct NewHold {
     pub(crate) duration: Option<Duration>,
 }
 
-/// A completed retry or deletion of events.
+/// A completed action on failed events.
 #[derive(Debug, Clone)]
 pub(crate) struct FinishedOperation {
     pub(crate) action: Action,
-    pub(crate) operator: String,
+    pub(crate) operator: Option<String>,
     /// A human-readable description of the selected events, stored in the `reason` column.
     pub(crate) description: String,
     /// The number of events that were affected.
@@ -435,7 +438,7 @@ fn record_operation_statement(
         id,
         outbox,
         action = operation.action.name(),
-        operator = charset.name(&operation.operator),
+        operator = operation.operator.as_deref().map(|name| charset.name(name)),
         what = charset.text(&operation.description),
         events = number(operation.events),
     )
@@ -484,7 +487,7 @@ mod tests {
         };
         let operation = FinishedOperation {
             action: Action::Retry,
-            operator: "ada".to_owned(),
+            operator: Some("ada".to_owned()),
             description: "every one".to_owned(),
             events: 7,
         };

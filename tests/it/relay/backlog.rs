@@ -6,7 +6,7 @@ use hare_seaorm::{Error, MemoryDelivery};
 use hare_seaorm_tests::{TestDb, on_every_backend};
 
 use super::bench::{
-    MINUTE, Seen, at, foreign_token, relay, relay_with_clock, set, write, write_keys,
+    MINUTE, Seen, at, foreign_token, is_for, relay, relay_with_clock, set, write, write_keys,
 };
 
 #[on_every_backend]
@@ -59,7 +59,7 @@ async fn the_backlog_counts_each_state_in_one_statement(t: TestDb) {
     assert_eq!(
         seen.drain()
             .iter()
-            .filter(|sql| sql.contains("hare_outbox"))
+            .filter(|sql| sql.contains("hare_outbox") && !is_for(sql, "looking for subscriptions"))
             .count(),
         1
     );

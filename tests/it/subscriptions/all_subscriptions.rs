@@ -6,7 +6,7 @@ use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxRelay};
 use hare_seaorm_tests::{TestDb, on_every_backend};
 
-use super::fixtures::{Migrated, admin, flush, permanent, relay_for};
+use super::fixtures::{Migrated, admin, assert_error, flush, permanent, relay_for};
 use crate::relay::bench::write;
 use crate::relay::logs;
 
@@ -52,7 +52,8 @@ async fn a_call_that_leaves_out_the_subscriptions_warns_once_per_handle(t: Migra
     assert_eq!(admin(&t).dead_letters().retry(&all).await.unwrap(), 0);
     assert_eq!(admin(&t).dead_letters().remove(&all).await.unwrap(), 0);
     assert_eq!(admin(&t).retry_waiting().await.unwrap(), 0);
-    assert_eq!(take_warnings(), 5);
+    admin(&t).pauses().await.unwrap();
+    assert_eq!(take_warnings(), 6);
 
     let direct = || OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
     assert_eq!(direct().dead_letters().remove(&all).await.unwrap(), 0);
@@ -63,4 +64,80 @@ async fn a_call_that_leaves_out_the_subscriptions_warns_once_per_handle(t: Migra
     let mail = admin(&t).subscription("mail").await.unwrap();
     assert_eq!(mail.status().await.unwrap().total.dead_lettered, 1);
     assert_eq!(take_warnings(), 0);
+}
+
+#[on_every_backend]
+async fn one_handle_covers_all_subscriptions_including_later_ones(t: Migrated) {
+    logs::listen();
+    let handle = admin(&t).all_subscriptions();
+    assert!(handle.status().await.unwrap().subscriptions.is_empty());
+    let [dead, _, retrying] = fail_in_two_subscriptions(&t).await;
+    write(&t, "undispatched", None).await;
+
+    let status = handle.status().await.unwrap();
+    let total = status.total;
+    assert_eq!(
+        (total.pending, total.held_back, total.dead_lettered),
+        (5, 2, 2)
+    );
+    assert_eq!(
+        (status.undispatched.pending, status.subscriptions.len()),
+        (1, 2)
+    );
+    assert_eq!(status.topics["retrying"].retrying, 2);
+
+    // A page does not split an event.
+    let all = DeadLetterFilter::all();
+    let page = handle.retrying().list(&all, 1, None).await.unwrap();
+    let rows = page
+        .iter()
+        .map(|row| (row.sequence, row.subscription.as_deref()));
+    assert_eq!(
+        Vec::from_iter(rows),
+        [(retrying, Some("mail")), (retrying, Some("sms"))]
+    );
+    assert_eq!(handle.retry_waiting().await.unwrap(), 2);
+    assert_eq!(handle.retrying().dead_letter(&all).await.unwrap(), 2);
+    for (after, event) in [(None, dead), (Some(dead), retrying)] {
+        let page = handle.list_dead_letters(&all, 1, after).await.unwrap();
+        let rows = page
+            .iter()
+            .map(|row| (row.sequence, row.subscription.as_deref()));
+        assert_eq!(
+            Vec::from_iter(rows),
+            [(event, Some("mail")), (event, Some("sms"))]
+        );
+    }
+
+    let one_topic = DeadLetterFilter::all().topics(["dead"]);
+    assert_eq!(handle.remove_dead_letters(&one_topic).await.unwrap(), 2);
+    assert_eq!(handle.retry_dead_letters(&all).await.unwrap(), 2);
+    assert_eq!(take_warnings(), 0);
+    // Spawning requires the future to be `Send`, as a request handler does.
+    let status = tokio::spawn(async move { handle.status().await });
+    assert_eq!(status.await.unwrap().unwrap().total.dead_lettered, 0);
+}
+
+#[on_every_backend]
+async fn the_handle_keeps_its_topics_and_its_subscription(t: Migrated) {
+    fail_in_two_subscriptions(&t).await;
+    let all = DeadLetterFilter::all();
+    let other = admin(&t).topics(["other"]).all_subscriptions();
+    assert_eq!(other.retrying().dead_letter(&all).await.unwrap(), 0);
+    assert_eq!(other.remove_dead_letters(&all).await.unwrap(), 0);
+
+    let mail = admin(&t).subscription("mail").await.unwrap();
+    let none = DeadLetterFilter::all().ids([]);
+    assert_eq!(mail.retrying().dead_letter(&none).await.unwrap(), 0);
+    assert_error(mail.retrying().list(&all, 0, None).await, &["`limit`"]);
+    assert_eq!(mail.retrying().dead_letter(&all).await.unwrap(), 1);
+    assert_eq!(
+        mail.all_subscriptions()
+            .remove_dead_letters(&all)
+            .await
+            .unwrap(),
+        2
+    );
+    let total = admin(&t).all_subscriptions().status().await.unwrap().total;
+    assert_eq!((total.retrying, total.dead_lettered), (1, 1));
 }

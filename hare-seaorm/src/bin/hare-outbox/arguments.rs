@@ -7,12 +7,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use hare_seaorm::relay::DeadLetterFilter;
 use uuid::Uuid;
 
 const EXIT_STATUS: &str = "\
 Exit status:
   0  Success
-  1  A check failed, an event or pause was not found, or you declined a prompt
+  1  A check failed, an event or pause was not found, an event was in flight,
+     or you declined a prompt
   2  Invalid arguments or any other error";
 
 const REPLAY_EXAMPLES: &str = "\
@@ -65,14 +67,14 @@ pub(crate) struct Arguments {
     pub(crate) table: String,
     /// Restrict the command to one subscription
     ///
-    /// It applies to status, show, retry, replay, pause, resume, paused, dead and
+    /// It applies to status, show, retry, replay, pause, resume, paused, retrying, dead and
     /// cleanup --dead-lettered.
     #[arg(long, global = true, help_heading = GLOBAL_HEADING, value_name = "NAME")]
     pub(crate) subscription: Option<String>,
     /// Print one JSON object per line, with stable field names
     #[arg(long, global = true, help_heading = GLOBAL_HEADING)]
     pub(crate) json: bool,
-    /// Name to record with pauses, retries and deletions of dead letters
+    /// Name to record with pauses and with actions on failed events
     #[arg(
         long,
         global = true,
@@ -159,6 +161,9 @@ pub(crate) enum Command {
     },
     /// List paused topics
     Paused,
+    /// List retrying events, or turn them into dead letters
+    #[command(subcommand)]
+    Retrying(RetryingCommand),
     /// Manage dead letters (events that failed their last attempt)
     #[command(subcommand)]
     Dead(DeadLetterCommand),
@@ -307,6 +312,35 @@ pub(crate) enum StartAt {
 }
 
 #[derive(Subcommand)]
+pub(crate) enum RetryingCommand {
+    /// List pending events that have failed or were deferred, oldest first
+    List {
+        /// Maximum number of events to list, at most 10000
+        #[arg(
+            short = 'n',
+            long,
+            value_name = "COUNT",
+            default_value_t = 100,
+            value_parser = clap::value_parser!(u64).range(1..=10_000)
+        )]
+        limit: u64,
+        /// Start after this sequence number
+        #[arg(long, value_name = "SEQUENCE")]
+        after: Option<i64>,
+        #[command(flatten)]
+        filter: TopicOptions,
+    },
+    /// Stop retrying events, and turn them into dead letters
+    ///
+    /// They block their ordering keys until you run `hare-outbox dead delete` or
+    /// `hare-outbox dead retry`. Events that are in flight are skipped.
+    DeadLetter {
+        #[command(flatten)]
+        selection: EventSelection,
+    },
+}
+
+#[derive(Subcommand)]
 pub(crate) enum DeadLetterCommand {
     /// List dead letters, oldest first
     List {
@@ -334,12 +368,12 @@ pub(crate) enum DeadLetterCommand {
     /// Retry dead letters, resetting their attempt count
     Retry {
         #[command(flatten)]
-        selection: DeadLetterSelection,
+        selection: EventSelection,
     },
     /// Permanently delete dead letters, unblocking their ordering keys
     Delete {
         #[command(flatten)]
-        selection: DeadLetterSelection,
+        selection: EventSelection,
         /// Skip the confirmation prompt for --topic and --all
         #[arg(short, long)]
         yes: bool,
@@ -390,16 +424,27 @@ pub(crate) struct TopicOptions {
 // passed.
 #[derive(Args)]
 #[group(required = true, multiple = false)]
-pub(crate) struct DeadLetterSelection {
-    /// Event IDs of the dead letters
+pub(crate) struct EventSelection {
+    /// Event IDs
     #[arg(value_name = "ID", value_parser = parse_id)]
     pub(crate) ids: Vec<Uuid>,
     /// Select by topic, or by a prefix pattern such as 'library.*' (repeatable)
     #[arg(short, long = "topic", value_name = "TOPIC")]
     pub(crate) topics: Vec<String>,
-    /// Select all dead letters
+    /// Select all topics
     #[arg(long)]
     pub(crate) all: bool,
+}
+
+impl EventSelection {
+    /// Returns a filter for the ids, or for all events if there are none. It ignores the topics.
+    pub(crate) fn id_filter(&self) -> DeadLetterFilter {
+        if self.ids.is_empty() {
+            DeadLetterFilter::all()
+        } else {
+            DeadLetterFilter::all().ids(self.ids.iter().copied())
+        }
+    }
 }
 
 #[derive(Args)]

@@ -7,27 +7,26 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hare_seaorm::__private::require_table;
-use hare_seaorm::admin::{OutboxAdmin, TopicPause};
+use hare_seaorm::__private::{each_subscription, require_table};
+use hare_seaorm::admin::{AllSubscriptions, OutboxAdmin, TopicPause};
 use hare_seaorm::outbox;
-use hare_seaorm::relay::Cleanup;
+use hare_seaorm::relay::{Cleanup, DeadLetterFilter};
 use hare_seaorm::{Error, ListenNotifyWakeup, OutboxWakeup};
 use indicatif::{ProgressBar, ProgressStyle};
 use sea_orm::{ConnectOptions, Database, DatabaseConnection, DbBackend};
 use uuid::Uuid;
 
 use crate::arguments::{
-    Arguments, CleanupAges, Command, DeadLetterCommand, DeadLetterSelection, ReplayOptions,
-    SubscriptionCommand,
+    Arguments, CleanupAges, Command, DeadLetterCommand, EventSelection, ReplayOptions,
+    RetryingCommand, SubscriptionCommand,
 };
-use crate::backlog::Backlog;
 use crate::errors::{BoxError, error_chain};
 use crate::event_report::EventReport;
 use crate::outcome::Outcome;
 use crate::output::{CleanupCounts, Output};
 use crate::progress::{spinner, with_progress};
-use crate::queues::{Queues, dead_letter_filter, has_subscriptions};
 use crate::replay::replay;
+use crate::retrying::{check_all_dead_lettered, suggest_dead_lettering};
 use crate::serve::serve;
 use crate::subscriptions;
 use crate::terminal::{confirm_deletion, write_stderr};
@@ -168,8 +167,8 @@ impl Session {
     }
 
     /// Returns the selected subscription, or else the outbox table and all its subscriptions.
-    async fn queues(&self, topics: &[String]) -> Result<Queues, Error> {
-        Queues::of(self.selected(topics).await?).await
+    async fn queues(&self, topics: &[String]) -> Result<AllSubscriptions, Error> {
+        Ok(self.selected(topics).await?.all_subscriptions())
     }
 
     /// Returns true if the outbox has subscriptions and the user has selected none.
@@ -235,6 +234,14 @@ impl Session {
             } => self.pause(topic, reason, duration).await,
             Command::Resume { topic } => self.resume(&topic).await,
             Command::Paused => self.list_pauses().await,
+            Command::Retrying(RetryingCommand::List {
+                limit,
+                after,
+                filter,
+            }) => self.list_retrying(&filter.topics, limit, after).await,
+            Command::Retrying(RetryingCommand::DeadLetter { selection }) => {
+                self.dead_letter_retrying(&selection).await
+            }
             Command::Dead(DeadLetterCommand::List {
                 limit,
                 after,
@@ -269,16 +276,15 @@ impl Session {
 
     /// Prints the backlog. The text output also lists the active pauses.
     async fn status(&self, topics: &[String], by_topic: bool) -> Result<Outcome, BoxError> {
-        let admin = self.admin_for_topics(topics);
-        let backlog = Backlog::load(&admin, self.subscription.as_deref()).await?;
-        self.output.print_status(&backlog, by_topic)?;
+        let status = self.queues(topics).await?.status().await?;
+        self.output.print_status(&status, by_topic)?;
         if !self.output.json {
             for pause in self.pauses().await? {
                 self.output
                     .print_line(&format!("Paused: {}", describe_pause(&pause)))?;
             }
         }
-        if backlog.status.topics.is_empty() {
+        if status.topics.is_empty() {
             self.warn_about_unknown_topics(topics).await;
         }
         Ok(Outcome::Success)
@@ -355,10 +361,7 @@ impl Session {
 
     /// Skips the backoff of the events that are waiting for a retry.
     async fn retry(&self, topics: &[String]) -> Result<Outcome, BoxError> {
-        let retry = async |admin: OutboxAdmin| {
-            let queues = Queues::of(admin).await?;
-            queues.retry_waiting().await
-        };
+        let retry = async |admin: OutboxAdmin| admin.all_subscriptions().retry_waiting().await;
         let bar = spinner("Queueing failed events for retry");
         let retried = with_progress(&bar, self.with_wakeup(topics, retry)).await?;
         let events = pluralize(retried, "failed event", "failed events");
@@ -489,6 +492,56 @@ impl Session {
         Ok(Outcome::Success)
     }
 
+    /// Prints a page of the retrying events with a sequence above `after`.
+    async fn list_retrying(
+        &self,
+        topics: &[String],
+        limit: u64,
+        after: Option<i64>,
+    ) -> Result<Outcome, BoxError> {
+        let admin = self.selected(topics).await?;
+        let all = DeadLetterFilter::all();
+        let events = admin.retrying().list(&all, limit, after).await?;
+        if events.is_empty() && !self.output.json {
+            write_stderr("No retrying events found\n");
+        } else {
+            self.output.print_retrying(&events)?;
+        }
+        if let Some(last) = events.last()
+            && events.len() as u64 >= limit
+        {
+            write_stderr(&format!(
+                "note: there may be more retrying events; to list them, add `--after {}`\n",
+                last.sequence
+            ));
+        }
+        if events.is_empty() && after.is_none() {
+            self.warn_about_unknown_topics(topics).await;
+        }
+        Ok(Outcome::Success)
+    }
+
+    /// Turns the selected retrying events into dead letters.
+    async fn dead_letter_retrying(&self, selection: &EventSelection) -> Result<Outcome, BoxError> {
+        // An event that can never succeed in one subscription may still succeed in another.
+        self.require_selection("retrying dead-letter").await?;
+        let admin = self.selected(&selection.topics).await?;
+        let filter = selection.id_filter();
+        let bar = spinner("Turning retrying events into dead letters");
+        let count = with_progress(&bar, admin.retrying().dead_letter(&filter)).await?;
+        let message = format!("Dead-lettered {}", pluralize(count, "event", "events"));
+        self.output.print_result("dead_lettered", count, &message)?;
+        if count == 0 {
+            self.warn_about_unknown_topics(&selection.topics).await;
+        } else {
+            write_stderr(
+                "note: a dead letter blocks its ordering key until you run \
+                 `hare-outbox dead delete` or `hare-outbox dead retry`\n",
+            );
+        }
+        Ok(check_all_dead_lettered(&admin, selection, count).await?)
+    }
+
     /// Prints up to `limit` dead letters with a sequence above `after`. If the page is full, a note
     /// explains how to get the next one.
     async fn list_dead_letters(
@@ -498,13 +551,15 @@ impl Session {
         after: Option<i64>,
     ) -> Result<Outcome, BoxError> {
         let queues = self.queues(topics).await?;
-        let dead_letters = queues.list_dead_letters(limit, after).await?;
+        let dead_letters = queues
+            .list_dead_letters(&DeadLetterFilter::all(), limit, after)
+            .await?;
         if dead_letters.is_empty() && !self.output.json {
             write_stderr("No dead letters found\n");
         } else {
             self.output.print_dead_letters(&dead_letters)?;
         }
-        if let Some((_, last)) = dead_letters.last()
+        if let Some(last) = dead_letters.last()
             && dead_letters.len() as u64 >= limit
         {
             write_stderr(&format!(
@@ -535,17 +590,18 @@ impl Session {
     }
 
     /// Makes the selected dead letters pending again.
-    async fn retry_dead_letters(
-        &self,
-        selection: &DeadLetterSelection,
-    ) -> Result<Outcome, BoxError> {
+    async fn retry_dead_letters(&self, selection: &EventSelection) -> Result<Outcome, BoxError> {
         let retry = async |admin: OutboxAdmin| {
-            let queues = Queues::of(admin).await?;
-            queues.retry_dead_letters(&selection.ids).await
+            let queues = admin.all_subscriptions();
+            // An event can be a dead letter in several subscriptions, so the total does not show
+            // whether each id was found.
+            let found = count_dead_ids(&queues, selection).await?;
+            let retried = queues.retry_dead_letters(&selection.id_filter()).await?;
+            Ok::<_, Error>((retried, found))
         };
         let bar = spinner("Queueing dead letters for retry");
-        let result = with_progress(&bar, self.with_wakeup(&selection.topics, retry)).await?;
-        let retried = result.dead_letters;
+        let (retried, found) =
+            with_progress(&bar, self.with_wakeup(&selection.topics, retry)).await?;
         let dead_letters = pluralize(retried, "dead letter", "dead letters");
         self.output.print_result(
             "retried",
@@ -555,14 +611,14 @@ impl Session {
         if retried == 0 {
             self.warn_about_unknown_topics(&selection.topics).await;
         }
-        Ok(check_all_ids_affected(&selection.ids, result.ids))
+        Ok(check_all_ids_affected(&selection.ids, found.min(retried)))
     }
 
     /// Deletes the selected dead letters. Prompts for confirmation first. The prompt is skipped if
     /// `skip_prompt` is set or the dead letters are selected by id.
     async fn delete_dead_letters(
         &self,
-        selection: &DeadLetterSelection,
+        selection: &EventSelection,
         skip_prompt: bool,
     ) -> Result<Outcome, BoxError> {
         // The subscriptions fail for different reasons, so one deletion must not affect them all.
@@ -579,7 +635,7 @@ impl Session {
             // remove a dead letter that has appeared since, without confirmation.
             Confirmation::NothingToDelete => 0,
             Confirmation::Confirmed => {
-                let filter = dead_letter_filter(&selection.ids);
+                let filter = selection.id_filter();
                 let bar = spinner("Deleting dead letters");
                 with_progress(&bar, admin.dead_letters().remove(&filter)).await?
             }
@@ -590,7 +646,11 @@ impl Session {
         if deleted == 0 {
             self.warn_about_unknown_topics(&selection.topics).await;
         }
-        Ok(check_all_ids_affected(&selection.ids, deleted))
+        let outcome = check_all_ids_affected(&selection.ids, deleted);
+        if deleted == 0 || matches!(outcome, Outcome::Unsuccessful) {
+            suggest_dead_lettering(&admin, selection).await?;
+        }
+        Ok(outcome)
     }
 
     /// Deletes the delivered events and dead letters that are older than `ages`, and prints how
@@ -706,6 +766,29 @@ fn warn_if_still_paused<'a>(pattern: &str, pauses: impl Iterator<Item = &'a Topi
             describe_pause(pause)
         ));
     }
+}
+
+/// Returns whether the outbox of `admin` has a subscription.
+async fn has_subscriptions(admin: &OutboxAdmin) -> Result<bool, Error> {
+    Ok(!each_subscription(admin).await?.is_empty())
+}
+
+/// Counts the ids of `selection` that are a dead letter in at least one of `queues`.
+async fn count_dead_ids(
+    queues: &AllSubscriptions,
+    selection: &EventSelection,
+) -> Result<u64, Error> {
+    const PAGE_SIZE: u64 = 10_000;
+    let filter = selection.id_filter();
+    let mut found: BTreeSet<Uuid> = BTreeSet::new();
+    let mut after = None;
+    while found.len() < selection.ids.len() {
+        let page = queues.list_dead_letters(&filter, PAGE_SIZE, after).await?;
+        let Some(last) = page.last() else { break };
+        after = Some(last.sequence);
+        found.extend(page.iter().map(|letter| letter.id));
+    }
+    Ok(found.len() as u64)
 }
 
 /// Checks that an action affected as many dead letters as there are distinct `ids`, and prints an

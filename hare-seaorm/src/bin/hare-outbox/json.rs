@@ -4,15 +4,14 @@
 
 use hare_seaorm::__private::without_logins;
 use hare_seaorm::admin::{
-    Counts, EventInSubscription, FailedAttempt, ListedEvent, RecordedChanges, SubscriptionStatus,
-    TopicPause, WaitsFor,
+    CombinedStatus, Counts, EventInSubscription, FailedAttempt, ListedEvent, RecordedChanges,
+    RetryingEvent, SubscriptionStatus, TopicPause, WaitsFor,
 };
 use hare_seaorm::json::JsonText;
 use hare_seaorm::outbox::{self, DeadLetter};
 use serde::Serialize;
 use uuid::Uuid;
 
-use crate::backlog::Breakdown;
 use crate::event_report::{EventReport, Stage};
 use crate::text::{format_time, subscription_state};
 
@@ -36,7 +35,7 @@ impl<'a> StatusLine<'a> {
         table: &'a str,
         topic: Option<&'a str>,
         counts: &Counts,
-        breakdown: Option<&'a Breakdown>,
+        breakdown: Option<&'a CombinedStatus>,
     ) -> Self {
         Self {
             outbox: table,
@@ -80,7 +79,7 @@ struct BreakdownFields<'a> {
 }
 
 impl<'a> BreakdownFields<'a> {
-    fn new(breakdown: &'a Breakdown) -> Self {
+    fn new(breakdown: &'a CombinedStatus) -> Self {
         let subscriptions = breakdown.subscriptions.iter();
         Self {
             undispatched: CountFields::new(&breakdown.undispatched),
@@ -198,6 +197,39 @@ impl<'a> EventLine<'a> {
     }
 }
 
+/// A line of `retrying list`.
+#[derive(Serialize)]
+pub(crate) struct RetryingLine<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subscription: Option<&'a str>,
+    sequence: i64,
+    id: Uuid,
+    topic: &'a str,
+    ordering_key: Option<&'a str>,
+    created_at: String,
+    attempts: i32,
+    last_error: Option<String>,
+    next_attempt_at: Option<String>,
+    leased: bool,
+}
+
+impl<'a> RetryingLine<'a> {
+    pub(crate) fn new(event: &'a RetryingEvent) -> Self {
+        Self {
+            subscription: event.subscription.as_deref(),
+            sequence: event.sequence,
+            id: event.id,
+            topic: &event.topic,
+            ordering_key: event.ordering_key.as_deref(),
+            created_at: format_time(event.created_at),
+            attempts: event.attempts,
+            last_error: event.last_error.as_deref().map(without_logins),
+            next_attempt_at: event.next_attempt_at.map(format_time),
+            leased: event.is_leased,
+        }
+    }
+}
+
 /// A line of `dead list` or `dead show`.
 #[derive(Serialize)]
 pub(crate) struct DeadLetterLine<'a> {
@@ -217,9 +249,9 @@ pub(crate) struct DeadLetterLine<'a> {
 }
 
 impl<'a> DeadLetterLine<'a> {
-    pub(crate) fn without_body(dead_letter: &'a DeadLetter, subscription: Option<&'a str>) -> Self {
+    pub(crate) fn without_body(dead_letter: &'a DeadLetter) -> Self {
         Self {
-            subscription,
+            subscription: dead_letter.subscription.as_deref(),
             sequence: dead_letter.sequence,
             id: dead_letter.id,
             topic: &dead_letter.topic,

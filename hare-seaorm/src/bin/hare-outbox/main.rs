@@ -1,7 +1,6 @@
 //! `hare-outbox`, the command-line interface to [`hare_seaorm::admin`].
 
 mod arguments;
-mod backlog;
 mod commands;
 mod errors;
 mod event_report;
@@ -9,8 +8,8 @@ mod json;
 mod outcome;
 mod output;
 mod progress;
-mod queues;
 mod replay;
+mod retrying;
 mod serve;
 mod subscriptions;
 mod terminal;

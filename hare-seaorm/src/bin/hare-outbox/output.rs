@@ -5,21 +5,19 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use hare_seaorm::admin::{
-    AuditLogStatus, Counts, EventInSubscription, ListedEvent, RecordedChanges, SubscriptionStatus,
-    TopicPause, WaitsFor,
+    AuditLogStatus, CombinedStatus, Counts, EventInSubscription, ListedEvent, RecordedChanges,
+    RetryingEvent, SubscriptionStatus, TopicPause, WaitsFor,
 };
 use hare_seaorm::capture::Report;
 use hare_seaorm::outbox::{self, DeadLetter, Status};
 use serde::Serialize;
 use uuid::Uuid;
 
-use crate::backlog::{Backlog, Breakdown};
 use crate::event_report::{EventReport, Stage};
 use crate::json::{
-    AuditLogLine, DeadLetterLine, EventLine, PauseLine, ShownEventLine, StatusLine,
+    AuditLogLine, DeadLetterLine, EventLine, PauseLine, RetryingLine, ShownEventLine, StatusLine,
     SubscriptionLine,
 };
-use crate::queues::InQueue;
 use crate::terminal::write_stderr;
 use crate::text::{
     format_duration, format_time, pluralize, sanitize, sanitize_error, sanitize_or_dash,
@@ -106,9 +104,9 @@ pub(crate) struct Output {
 impl Output {
     /// Prints an outbox's backlog: a row for each topic if `by_topic` is set, and then the total.
     /// If the outbox has subscriptions, a second table breaks the total down.
-    pub(crate) fn print_status(&self, backlog: &Backlog, by_topic: bool) -> io::Result<()> {
-        let rows = status_rows(&backlog.status.topics, &backlog.status.total, by_topic);
-        let breakdown = backlog.breakdown.as_ref();
+    pub(crate) fn print_status(&self, status: &CombinedStatus, by_topic: bool) -> io::Result<()> {
+        let rows = status_rows(&status.topics, &status.total, by_topic);
+        let breakdown = (!status.subscriptions.is_empty()).then_some(status);
         if self.json {
             for (topic, counts) in rows {
                 let breakdown = breakdown.filter(|_| topic.is_none());
@@ -131,7 +129,7 @@ impl Output {
         Ok(())
     }
 
-    fn print_breakdown(&self, breakdown: &Breakdown) -> io::Result<()> {
+    fn print_breakdown(&self, breakdown: &CombinedStatus) -> io::Result<()> {
         let mut table = vec![
             join_cells(["SUBSCRIPTION", "STATE"], COUNT_COLUMNS),
             join_cells([UNDISPATCHED, "-"], count_cells(&breakdown.undispatched)),
@@ -270,16 +268,10 @@ impl Output {
     }
 
     /// Prints a list of dead letters, without their payloads.
-    pub(crate) fn print_dead_letters(
-        &self,
-        dead_letters: &[InQueue<DeadLetter>],
-    ) -> io::Result<()> {
+    pub(crate) fn print_dead_letters(&self, dead_letters: &[DeadLetter]) -> io::Result<()> {
         if self.json {
-            for (subscription, dead_letter) in dead_letters {
-                self.print_json(&DeadLetterLine::without_body(
-                    dead_letter,
-                    subscription.as_deref(),
-                ))?;
+            for dead_letter in dead_letters {
+                self.print_json(&DeadLetterLine::without_body(dead_letter))?;
             }
             return Ok(());
         }
@@ -304,7 +296,45 @@ impl Output {
         };
         let rows = dead_letters
             .iter()
-            .map(|(subscription, dead_letter)| (subscription.as_deref(), to_cells(dead_letter)));
+            .map(|dead_letter| (dead_letter.subscription.as_deref(), to_cells(dead_letter)));
+        self.print_table_with_subscriptions(header, rows.collect(), UNDISPATCHED)
+    }
+
+    /// Prints a row for each retrying event.
+    pub(crate) fn print_retrying(&self, events: &[RetryingEvent]) -> io::Result<()> {
+        if self.json {
+            for event in events {
+                self.print_json(&RetryingLine::new(event))?;
+            }
+            return Ok(());
+        }
+        let header = [
+            "ID",
+            "NEXT-ATTEMPT",
+            "ATTEMPTS",
+            "TOPIC",
+            "ORDERING-KEY",
+            "LAST-ERROR",
+        ];
+        let to_cells = |event: &RetryingEvent| {
+            let next_attempt = match event.next_attempt_at {
+                _ if event.is_leased => "in flight".to_owned(),
+                Some(time) => format_time(time),
+                None => "-".to_owned(),
+            };
+            let last_error = event.last_error.as_deref().unwrap_or_default();
+            [
+                event.id.to_string(),
+                next_attempt,
+                event.attempts.to_string(),
+                sanitize(&event.topic),
+                sanitize_or_dash(event.ordering_key.as_deref()),
+                truncate(&sanitize_error(last_error)),
+            ]
+        };
+        let rows = events
+            .iter()
+            .map(|event| (event.subscription.as_deref(), to_cells(event)));
         self.print_table_with_subscriptions(header, rows.collect(), UNDISPATCHED)
     }
 

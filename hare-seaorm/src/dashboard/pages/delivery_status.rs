@@ -37,7 +37,19 @@ pub(super) fn explain_status(
     let render_error = |error: &str| html!("<p>Last error: <q>{}</q></p>", error_preview(error));
     let error = event.last_error.map(render_error);
     let delete_params = [("act", "delete"), ("state", "dead"), ("event", &id)];
-    match event.waits_for {
+    let dead_letter_params = [
+        ("act", "dead_letter"),
+        ("state", "retrying"),
+        ("event", &id),
+    ];
+    let dead_letter_button = || view.action_button("Dead-letter\u{2026}", &dead_letter_params);
+    // A retry that is already due has no backoff to skip, but can still become a dead letter.
+    let is_due_retry = (attempts > 0 || event.is_deferred)
+        && matches!(event.waits_for, WaitsFor::Relay | WaitsFor::Paused(_));
+    let due_actions = dead_letter_button()
+        .filter(|_| is_due_retry)
+        .map(|button| html!("<div class=\"acts\">{}</div>", button));
+    let explanation = match event.waits_for {
         WaitsFor::Decision => html!(
             "{}<p>This event became a dead letter after {}. Fix the cause and retry it, or delete it to \
              skip it.</p><div class=\"acts\">{}{}</div>",
@@ -48,17 +60,19 @@ pub(super) fn explain_status(
         ),
         WaitsFor::Time { due_at } if event.is_deferred => html!(
             "{}<p>The receiver cannot take this event yet. The next retry is {}.</p>\
-             <div class=\"acts\">{}</div>",
+             <div class=\"acts\">{}{}</div>",
             error,
             relative_time(*due_at, now),
-            view.retry_button("Retry now", "retrying", &id)
+            view.retry_button("Retry now", "retrying", &id),
+            dead_letter_button()
         ),
         WaitsFor::Time { due_at } if attempts > 0 => html!(
-            "{}<p>{} failed. The next retry is {}.</p><div class=\"acts\">{}</div>",
+            "{}<p>{} failed. The next retry is {}.</p><div class=\"acts\">{}{}</div>",
             error,
             pluralize(attempts, "attempt", "attempts"),
             relative_time(*due_at, now),
-            view.retry_button("Retry now", "retrying", &id)
+            view.retry_button("Retry now", "retrying", &id),
+            dead_letter_button()
         ),
         WaitsFor::Time { due_at } => {
             html!(
@@ -122,7 +136,8 @@ pub(super) fn explain_status(
                 view.link([])
             ),
         },
-    }
+    };
+    html!("{}{}", explanation, due_actions)
 }
 
 /// Renders a note that the outbox's own lists end at the dispatch. Returns `None` for a

@@ -1,11 +1,11 @@
-//! Retrying and deleting failed events: the confirmation page and the actions.
+//! Retrying, dead-lettering and deleting failed events: the confirmation page and the actions.
 //!
 //! An action applies to the event in the `event` parameter, if there is one. Without that
 //! parameter, the action applies to all events that match the request's filters.
 //!
 //! The matching events can change while the confirmation page is open. The page's form therefore
 //! records their count and a checksum. The POST checks the count before a retry, and the checksum
-//! before a deletion.
+//! before the other actions.
 
 use axum::http::StatusCode;
 use uuid::Uuid;
@@ -49,15 +49,16 @@ impl EventSelection {
     async fn load(view: &View<'_>) -> Result<Self, Error> {
         let action = match view.params.get("act") {
             Some("delete") => BulkAction::Delete,
+            Some("dead_letter") => BulkAction::DeadLetter,
             _ => BulkAction::Retry,
         };
         let filter = parse_filter(view)?;
         let state = match filter.state {
-            Some(State::Dead) => State::Dead,
-            Some(State::Retrying) if action == BulkAction::Retry => State::Retrying,
+            Some(State::Dead) if action != BulkAction::DeadLetter => State::Dead,
+            Some(State::Retrying) if action != BulkAction::Delete => State::Retrying,
             _ => {
-                let problem =
-                    "only failed events can be retried, and only dead letters can be deleted";
+                let problem = "only failed events can be retried, only retrying events can be \
+                               dead-lettered, and only dead letters can be deleted";
                 return Err(ConfigError::new(problem).into());
             }
         };
@@ -101,8 +102,8 @@ impl EventSelection {
     /// matching events may have changed since the confirmation page was rendered.
     ///
     /// A form that names one event is always valid. A bulk retry may select at most as many events
-    /// as the operator confirmed (the `number` field). A bulk deletion must select exactly the same
-    /// events (the checksum in the `mark` field).
+    /// as the operator confirmed (the `number` field). Any other bulk action must select exactly
+    /// the same events (the checksum in the `mark` field).
     fn is_confirmed(&self, view: &View<'_>) -> bool {
         if view.params.get("event").is_some() {
             return true;
@@ -112,7 +113,9 @@ impl EventSelection {
                 .params
                 .get_parsed::<usize>("number")
                 .is_some_and(|confirmed| self.ids.len() <= confirmed),
-            BulkAction::Delete => view.params.get("mark") == Some(self.checksum().as_str()),
+            BulkAction::Delete | BulkAction::DeadLetter => {
+                view.params.get("mark") == Some(self.checksum().as_str())
+            }
         }
     }
 }
@@ -133,18 +136,18 @@ async fn blocked_events(view: &View<'_>, dead_letter: &outbox::Model) -> Result<
         .await
 }
 
-/// Returns the page that asks the operator to confirm the requested retry or deletion.
-pub(super) async fn confirm_retry_or_delete(view: &View<'_>) -> Result<Reply, Error> {
+/// Returns the page that asks the operator to confirm the requested action.
+pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
     let selection = EventSelection::load(view).await?;
     Ok(confirmation_page(view, &selection, None))
 }
 
-/// Retries or deletes the selected events, and redirects to a page that reports how many were
+/// Applies the action to the selected events, and redirects to a page that reports how many were
 /// affected. If the selection fails [`EventSelection::is_confirmed`], changes nothing and shows the
 /// confirmation page again.
 ///
-/// `action_name` is the form's `act` parameter: `retry` or `delete`.
-pub(super) async fn retry_or_delete(view: &View<'_>, action_name: &str) -> Result<Reply, Error> {
+/// `action_name` is the form's `act` parameter: `retry`, `dead_letter` or `delete`.
+pub(super) async fn perform(view: &View<'_>, action_name: &str) -> Result<Reply, Error> {
     let selection = EventSelection::load(view).await?;
     if !selection.is_confirmed(view) {
         let note = "The matching events have changed, so no changes were made. Confirm again.";
@@ -185,12 +188,18 @@ fn confirmation_page(view: &View<'_>, selection: &EventSelection, note: Option<&
     let (action_name, button_class) = match selection.action {
         BulkAction::Delete => ("delete", "danger"),
         BulkAction::Retry => ("retry", ""),
+        BulkAction::DeadLetter => ("dead_letter", "danger"),
     };
     let (title, consequences) = match (selection.action, selection.state) {
         (BulkAction::Delete, _) => (
             format!("Delete {events}"),
             "This cannot be undone. Deleted events are never delivered and no longer block their \
              ordering keys.",
+        ),
+        (BulkAction::DeadLetter, _) => (
+            format!("Dead-letter {events}"),
+            "Relays stop retrying these events. They become dead letters, and block their ordering \
+             keys until you delete or retry them. Events that are in flight are skipped.",
         ),
         (BulkAction::Retry, State::Dead) => (
             format!("Retry {events}"),

@@ -149,7 +149,7 @@ fn search_form(view: &View<'_>) -> Html {
     )
 }
 
-/// Renders the buttons that retry or delete all matching events. The buttons appear only if the
+/// Renders the buttons that act on all matching events. The buttons appear only if the
 /// filter selects retrying events or dead letters. Returns `None` for any other filter, and for a
 /// read-only user.
 fn bulk_action_buttons(view: &View<'_>, filter: &SearchFilter) -> Option<Html> {
@@ -157,8 +157,11 @@ fn bulk_action_buttons(view: &View<'_>, filter: &SearchFilter) -> Option<Html> {
         let pairs: Vec<_> = filter_params(view).chain([("act", action)]).collect();
         view.action_button(label, &pairs)
     };
-    let (retry_label, delete_button) = match filter.state? {
-        State::Retrying => ("Retry all now\u{2026}", None),
+    let (retry_label, second_button) = match filter.state? {
+        State::Retrying => (
+            "Retry all now\u{2026}",
+            button("Dead-letter all\u{2026}", "dead_letter"),
+        ),
         State::Dead => ("Retry all\u{2026}", button("Delete all\u{2026}", "delete")),
         _ => return None,
     };
@@ -166,7 +169,7 @@ fn bulk_action_buttons(view: &View<'_>, filter: &SearchFilter) -> Option<Html> {
     Some(html!(
         "<div class=\"acts\">{}{}</div>",
         retry_button,
-        delete_button
+        second_button
     ))
 }
 

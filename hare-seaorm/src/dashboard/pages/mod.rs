@@ -1,7 +1,7 @@
 //! Routes a request to its page or action.
 //!
-//! An *action* is a change that an operator makes: retry, delete, pause or resume. The `act`
-//! parameter names it. A GET shows the action's confirmation page, and only a POST performs it.
+//! An *action* is a change that an operator makes: retry, dead-letter, delete, pause or resume. The
+//! `act` parameter names it. A GET shows its confirmation page, and only a POST performs it.
 
 mod audit_log;
 mod delivery_status;
@@ -67,7 +67,7 @@ async fn confirm_action(view: &View<'_>, action: &str) -> Result<Reply, Error> {
     match action {
         "pause" => Ok(topic_actions::confirm_pause(view)),
         "resume" => topic_actions::confirm_resume(view).await,
-        _ => event_actions::confirm_retry_or_delete(view).await,
+        _ => event_actions::confirm(view).await,
     }
 }
 
@@ -94,7 +94,9 @@ async fn perform_action(view: &View<'_>) -> Result<Reply, Error> {
     match view.params.get("act") {
         Some("pause") => topic_actions::pause_topic(view).await,
         Some("resume") => topic_actions::resume_topic(view).await,
-        Some(action @ ("retry" | "delete")) => event_actions::retry_or_delete(view, action).await,
+        Some(action @ ("retry" | "delete" | "dead_letter")) => {
+            event_actions::perform(view, action).await
+        }
         _ => Ok(view.error_page(
             StatusCode::BAD_REQUEST,
             "Invalid request",

@@ -81,6 +81,7 @@ fn describe_action(operation: &Operation) -> Html {
         "pause" => html!("Paused <code>{}</code>", topic),
         "replay" => html!("Replayed <code>{}</code>", topic),
         "retry" => html!("Retried {}", events),
+        "dead_letter" => html!("Dead-lettered {}", events),
         "delete" => html!("Deleted {}", events),
         other => html!("{} <code>{}</code>", other, topic),
     }
@@ -88,8 +89,8 @@ fn describe_action(operation: &Operation) -> Html {
 
 /// Renders how a pause or a replay ended or will end, as a suffix for [`describe_action`].
 fn describe_end(operation: &Operation, now: DateTimeUtc) -> Html {
-    // Render nothing for a retry or a deletion, which has no duration. `events` identifies those
-    // two actions, because it is `None` for a pause or a replay.
+    // Render nothing for an action on events, which has no duration. `events` identifies those
+    // actions, because it is `None` for a pause or a replay.
     if operation.events.is_some() {
         return Html::default();
     }
@@ -107,12 +108,12 @@ fn describe_end(operation: &Operation, now: DateTimeUtc) -> Html {
     }
 }
 
-/// Renders the reason for a pause, or the description of the events that were retried or deleted.
+/// Renders the reason for a pause, or the description of the affected events.
 ///
-/// A single retried event is shown as a link to its page. A deleted event has no page to link to.
+/// A single event is shown as a link to its page. A deleted event has no page to link to.
 fn details(view: &View<'_>, operation: &Operation) -> Html {
     let reason = truncated(operation.reason.as_deref().unwrap_or_default());
-    if operation.action == "retry"
+    if matches!(operation.action.as_str(), "retry" | "dead_letter")
         && let Some(description) = reason.strip_prefix(SINGLE_EVENT_PREFIX)
     {
         let (id, rest) = description.split_once(' ').unwrap_or((description, ""));

@@ -83,7 +83,8 @@ pub(super) fn confirm_pause(view: &View<'_>) -> Reply {
 /// Returns the confirmation page for resuming the requested topic, or a `404 Not Found` page if no
 /// operator has paused it. A pause of the whole outbox cannot be resumed for one subscription.
 pub(super) async fn confirm_resume(view: &View<'_>) -> Result<Reply, Error> {
-    let pauses = view.admin.pauses().await?;
+    view.admin.require_table().await?;
+    let pauses = view.admin.stored_pauses().await?;
     let topic = view.params.get("topic").unwrap_or_default();
     let is_requested = |pause: &&TopicPause| {
         pause.topic == topic && !pause.is_replay && !is_inherited(view, pause)

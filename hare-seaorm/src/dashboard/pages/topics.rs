@@ -36,7 +36,8 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
 
 /// Renders a page of the active pauses, oldest first.
 pub(super) async fn pauses_page(view: &View<'_>) -> Result<Reply, Error> {
-    let pauses = view.admin.pauses().await?;
+    view.admin.require_table().await?;
+    let pauses = view.admin.stored_pauses().await?;
     let (pauses, navigation) = paginate(view, &[("show", "pauses")], "pauses", &pauses);
     let list = if pauses.is_empty() {
         html!(

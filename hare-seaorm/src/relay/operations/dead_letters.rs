@@ -1,10 +1,10 @@
-//! Operator actions on failed events: managing dead letters and retrying events that are in
-//! backoff.
+//! Operator actions on the failed events of one queue: its dead letters and its retrying events.
 
 use uuid::Uuid;
 
 use super::outbox_handle::OutboxHandle;
 use crate::error::{ConfigError, Error};
+use crate::event::retrying::RetryingEvent;
 use crate::outbox::topics::{TopicFilter, parse_patterns};
 use crate::outbox::{DeadLetter, OutboxEntity};
 use crate::relay::OutboxRelay;
@@ -23,7 +23,8 @@ const MAX_FILTER_IDS: usize = 10_000;
 /// The maximum `limit` of [`DeadLetters::list`].
 const MAX_PAGE_SIZE: u64 = 10_000;
 
-/// Selects dead letters by topic or id. A dead letter must match every condition that is set.
+/// Selects dead letters, or [retrying events](crate::admin::RetryingEvents), by topic or id. An
+/// event must match every condition that is set.
 ///
 /// ```
 /// use hare_seaorm::relay::DeadLetterFilter;
@@ -116,7 +117,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// The relay does not need to be running.
     ///
     /// On a relay with subscriptions, first select one with [`subscription`](Self::subscription).
-    /// Otherwise the operation fails with [`Error::Config`].
+    /// Otherwise the operation fails with [`Error::Config`]. To cover them all, use
+    /// [`OutboxAdmin::all_subscriptions`](crate::admin::OutboxAdmin::all_subscriptions).
     pub fn dead_letters(&self) -> DeadLetters<'_, E> {
         self.outbox.dead_letters()
     }
@@ -129,7 +131,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// running.
     ///
     /// On a relay with subscriptions, first select one with [`subscription`](Self::subscription).
-    /// Otherwise the operation fails with [`Error::Config`].
+    /// Otherwise the operation fails with [`Error::Config`]. To cover them all, use
+    /// [`OutboxAdmin::all_subscriptions`](crate::admin::OutboxAdmin::all_subscriptions).
     ///
     /// ```no_run
     /// # use hare_seaorm::{MemoryDelivery, OutboxRelay};
@@ -177,6 +180,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         };
         self.record_operation(Action::Retry, filter.description(), retried)
             .await;
+        self.warn_about_subscriptions().await;
         Ok(retried)
     }
 
@@ -212,6 +216,83 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         let unblocked = self.unblock_keys(store, removed).await;
         result.and(unblocked).map(|()| removed)
     }
+
+    /// See [`RetryingEvents::list`](crate::admin::RetryingEvents::list).
+    pub(crate) async fn list_retrying(
+        &self,
+        filter: &DeadLetterFilter,
+        limit: u64,
+        after: Option<i64>,
+    ) -> Result<Vec<RetryingEvent>, Error> {
+        let problem = check("`limit`", limit, 1..=MAX_PAGE_SIZE);
+        let selection = self.selection(FailureState::Retrying, filter, problem)?;
+        let after = after.unwrap_or(i64::MIN);
+        self.store().list_retrying(&selection, after, limit).await
+    }
+
+    /// See [`RetryingEvents::dead_letter`](crate::admin::RetryingEvents::dead_letter).
+    pub(crate) async fn dead_letter_retrying(
+        &self,
+        filter: &DeadLetterFilter,
+    ) -> Result<u64, Error> {
+        let selection = self.selection(FailureState::Retrying, filter, None)?;
+        let mut described = filter.clone();
+        if described.topics.is_none() {
+            described.topics.clone_from(&self.options.topics.included);
+        }
+        self.dead_letter_failed(selection, described.description())
+            .await
+    }
+
+    /// Turns the selected events into dead letters in batches, unless they are leased. Records the
+    /// action with `description`, also if a later batch fails, and returns the number of events.
+    pub(crate) async fn dead_letter_failed(
+        &self,
+        selection: FailedEventFilter,
+        description: String,
+    ) -> Result<u64, Error> {
+        let store = &self.store();
+        let mut total = 0;
+        let change = |events: Vec<FailedEvent>| async move { store.dead_letter(&events).await };
+        let result = in_batches(store, &selection, change, |changed, _| total += changed).await;
+        self.record_operation(Action::DeadLetter, description, total)
+            .await;
+        result.map(|()| total)
+    }
+
+    /// Validates the options and `filter`, and restricts the filter to the relay's topics. The
+    /// error also lists `other_problem`, which is the caller's problem with another argument.
+    fn selection(
+        &self,
+        state: FailureState,
+        filter: &DeadLetterFilter,
+        other_problem: Option<String>,
+    ) -> Result<FailedEventFilter, ConfigError> {
+        let mut topics = TopicFilter::default();
+        let mut problems = Vec::new();
+        let patterns = filter
+            .topics
+            .as_ref()
+            .map(|given| parse_patterns("topics", given));
+        match patterns.transpose() {
+            Ok(patterns) => topics.included = patterns,
+            Err(found) => problems = found,
+        }
+        problems.extend(self.single_queue_problem());
+        let ids = filter.ids.as_ref().map_or(0, Vec::len);
+        if ids > MAX_FILTER_IDS {
+            problems.push(format!(
+                "the filter has {ids} ids: at most {MAX_FILTER_IDS} are allowed"
+            ));
+        }
+        self.options
+            .check(problems.into_iter().chain(other_problem))?;
+        Ok(FailedEventFilter {
+            state,
+            topics: vec![self.options.topics.filter(), topics],
+            ids: filter.ids.clone(),
+        })
+    }
 }
 
 impl<E: OutboxEntity> DeadLetters<'_, E> {
@@ -234,10 +315,15 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
         limit: u64,
         after: Option<i64>,
     ) -> Result<Vec<DeadLetter>, Error> {
-        let selection = self.selection(filter, check("`limit`", limit, 1..=MAX_PAGE_SIZE))?;
+        let problem = check("`limit`", limit, 1..=MAX_PAGE_SIZE);
+        let selection = self
+            .outbox
+            .selection(FailureState::DeadLettered, filter, problem)?;
         let after = after.unwrap_or(i64::MIN);
         let store = self.outbox.store();
-        store.list_dead_letters(&selection, after, limit).await
+        let page = store.list_dead_letters(&selection, after, limit).await?;
+        self.outbox.warn_about_subscriptions().await;
+        Ok(page)
     }
 
     /// Returns the complete dead letter with this id, or `None` if the relay's topics have no such
@@ -252,8 +338,14 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
     ///
     /// This method is cancel safe. It only reads.
     pub async fn show(&self, id: Uuid) -> Result<Option<E::Model>, Error> {
-        let selection = self.selection(&DeadLetterFilter::all().ids([id]), None)?;
-        self.outbox.store().find_dead_letter(&selection).await
+        let selection = self.outbox.selection(
+            FailureState::DeadLettered,
+            &DeadLetterFilter::all().ids([id]),
+            None,
+        )?;
+        let letter: Option<E::Model> = self.outbox.store().find_dead_letter(&selection).await?;
+        self.outbox.warn_about_subscriptions().await;
+        Ok(letter)
     }
 
     /// Makes the matching dead letters pending again, and returns their number.
@@ -282,11 +374,14 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
     /// If cancelled, some dead letters may already be pending. Relays find them at their next poll.
     #[doc(alias = "redrive", alias = "requeue")]
     pub async fn retry(&self, filter: &DeadLetterFilter) -> Result<u64, Error> {
-        let selection = self.selection(filter, None)?;
+        let selection = self
+            .outbox
+            .selection(FailureState::DeadLettered, filter, None)?;
         let retried = self.outbox.retry_failed(selection).await?;
         self.outbox
             .record_operation(Action::Retry, filter.description(), retried)
             .await;
+        self.outbox.warn_about_subscriptions().await;
         Ok(retried)
     }
 
@@ -308,46 +403,15 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
     /// that they blocked.
     #[doc(alias = "delete", alias = "discard")]
     pub async fn remove(&self, filter: &DeadLetterFilter) -> Result<u64, Error> {
-        let selection = self.selection(filter, None)?;
+        let selection = self
+            .outbox
+            .selection(FailureState::DeadLettered, filter, None)?;
         let removed = self.outbox.remove_failed(selection).await?;
         self.outbox
             .record_operation(Action::Delete, filter.description(), removed)
             .await;
+        self.outbox.warn_about_subscriptions().await;
         Ok(removed)
-    }
-
-    /// Validates the options and `filter`, and restricts the filter to the relay's topics. The
-    /// error also lists `other_problem`, which is the caller's problem with another argument.
-    fn selection(
-        &self,
-        filter: &DeadLetterFilter,
-        other_problem: Option<String>,
-    ) -> Result<FailedEventFilter, ConfigError> {
-        let mut topics = TopicFilter::default();
-        let mut problems = Vec::new();
-        let patterns = filter
-            .topics
-            .as_ref()
-            .map(|given| parse_patterns("topics", given));
-        match patterns.transpose() {
-            Ok(patterns) => topics.included = patterns,
-            Err(found) => problems = found,
-        }
-        problems.extend(self.outbox.single_queue_problem());
-        let ids = filter.ids.as_ref().map_or(0, Vec::len);
-        if ids > MAX_FILTER_IDS {
-            problems.push(format!(
-                "the filter has {ids} ids: at most {MAX_FILTER_IDS} are allowed"
-            ));
-        }
-        self.outbox
-            .options
-            .check(problems.into_iter().chain(other_problem))?;
-        Ok(FailedEventFilter {
-            state: FailureState::DeadLettered,
-            topics: vec![self.outbox.options.topics.filter(), topics],
-            ids: filter.ids.clone(),
-        })
     }
 }
 

@@ -5,14 +5,16 @@
 
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use derive_where::derive_where;
 use sea_orm::DatabaseConnection;
-use sea_orm::sea_query::TableRef;
+use sea_orm::sea_query::{TableName, TableRef};
 
 use crate::connection::check_driver;
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionRef;
+use crate::logs::Chain;
 use crate::outbox::topics::TopicFilter;
 use crate::outbox::{self, OutboxEntity};
 use crate::relay::listen;
@@ -24,12 +26,16 @@ use crate::wakeup::{InProcessWakeup, OutboxWakeup};
 
 /// The error message for an operation on one queue that is applied to all subscriptions.
 pub(in crate::relay) const NEEDS_ONE_QUEUE: &str = "each subscription has its own dead letters, \
-    retries and replays: select one with `relay.subscription(name)`";
+    retries and replays: select one with `relay.subscription(name)`, or manage the dead letters \
+    and retries of all with `OutboxAdmin::all_subscriptions`";
 
 /// The queues that a handle applies to.
 #[derive(Debug, Clone)]
 pub(crate) enum Scope {
+    /// The outbox table, for a caller that may be unaware of its subscriptions.
     Outbox,
+    /// The outbox table, for a caller that covers its subscriptions separately.
+    Undispatched,
     /// The outbox and all its subscriptions.
     AllSubscriptions,
     Subscription(SubscriptionRef),
@@ -63,6 +69,9 @@ pub(crate) struct OutboxHandle<E: OutboxEntity = outbox::Entity> {
     /// The operator name under which retries and deletions are recorded in `hare_operation`. With
     /// `None`, they are not recorded.
     operator: Option<String>,
+    /// Whether this handle or a clone has warned that it leaves out subscriptions.
+    #[derive_where(skip)]
+    has_warned: Arc<AtomicBool>,
     #[derive_where(skip)]
     entity: PhantomData<fn() -> E>,
 }
@@ -78,6 +87,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             wakeup: SharedWakeup::OfOutbox,
             own_wakeup: Arc::new(InProcessWakeup::new()),
             operator: None,
+            has_warned: Arc::default(),
             entity: PhantomData,
         }
     }
@@ -85,6 +95,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     /// Overrides the entity's table, for admin tools that know an outbox only by its name.
     pub(crate) fn set_table(&mut self, table: TableRef) {
         self.table = Some(table);
+        self.has_warned = Arc::default();
     }
 
     pub(crate) fn set_operator(&mut self, name: String) {
@@ -128,7 +139,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     pub(crate) fn subscription_name(&self) -> Option<&str> {
         match &self.scope {
             Scope::Subscription(subscription) => Some(&subscription.name),
-            Scope::Outbox | Scope::AllSubscriptions => None,
+            Scope::Outbox | Scope::Undispatched | Scope::AllSubscriptions => None,
         }
     }
 
@@ -137,12 +148,52 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         matches!(self.scope, Scope::AllSubscriptions).then(|| NEEDS_ONE_QUEUE.to_owned())
     }
 
+    /// Warns, once per handle, if a call has covered only the table of an outbox that has
+    /// subscriptions. That call has succeeded, so a failed check is only logged.
+    pub(crate) async fn warn_about_subscriptions(&self) {
+        if !matches!(self.scope, Scope::Outbox) || self.has_warned.load(Ordering::Relaxed) {
+            return;
+        }
+        let store = self.store();
+        let has_subscriptions = match store.has_subscription_tables().await {
+            Ok(true) => store.has_subscriptions().await,
+            other => other,
+        };
+        if matches!(has_subscriptions, Ok(false)) || self.has_warned.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let outbox = self.table_name();
+        match has_subscriptions {
+            Ok(_) => tracing::warn!(
+                name: "hare.subscriptions_not_covered",
+                outbox,
+                "the outbox has subscriptions, but this call does not cover them; use \
+                 `OutboxAdmin::all_subscriptions` or `OutboxAdmin::subscription`"
+            ),
+            Err(error) => tracing::warn!(
+                name: "hare.subscriptions_not_checked",
+                outbox,
+                error = %Chain(&error),
+                "cannot determine whether the outbox has subscriptions; if it does, this call \
+                 does not cover them, so use `OutboxAdmin::all_subscriptions`"
+            ),
+        }
+    }
+
+    /// Returns the table's name without its schema, for log events.
+    fn table_name(&self) -> String {
+        match &self.table {
+            Some(TableRef::Table(TableName(_, name), _)) => name.to_string(),
+            _ => E::default().table_name().to_owned(),
+        }
+    }
+
     pub(in crate::relay) fn store(&self) -> Store {
         let store = Store::new::<E>(self.db.clone(), self.table.clone(), self.clock.clone())
             .with_reserve(self.options.reserve());
         match &self.scope {
             Scope::Subscription(subscription) => store.for_subscription(subscription.clone()),
-            Scope::Outbox | Scope::AllSubscriptions => store,
+            Scope::Outbox | Scope::Undispatched | Scope::AllSubscriptions => store,
         }
     }
 
@@ -196,12 +247,13 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         unparked.map(drop)
     }
 
-    /// Records an operator's action in `hare_operation`. Does nothing if the handle has no operator
-    /// or the action changed no events.
+    /// Records an operator's action in `hare_operation`. Does nothing if the action changed no
+    /// events. Retries and deletions are recorded only if the handle has an operator.
     pub(crate) async fn record_operation(&self, action: Action, description: String, events: u64) {
-        let Some(operator) = self.operator.clone().filter(|_| events > 0) else {
+        let operator = self.operator.clone();
+        if events == 0 || (operator.is_none() && action != Action::DeadLetter) {
             return;
-        };
+        }
         let store = self.store();
         let operation = FinishedOperation {
             action,
@@ -210,8 +262,17 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             events,
         };
         // The action has already taken effect, so a failure to record it must not fail the call.
-        if let Ok(Some(outbox)) = store.name_in_operations().await {
-            drop(store.record_operation(&outbox, &operation).await);
+        let recorded = match store.name_in_operations().await {
+            Ok(Some(outbox)) => store.record_operation(&outbox, &operation).await,
+            other => other.map(drop),
+        };
+        if let Err(error) = recorded {
+            tracing::warn!(
+                name: "hare.operation_not_recorded",
+                outbox = self.table_name(),
+                error = %Chain(&error),
+                "the action has taken effect, but could not be recorded in `hare_operation`"
+            );
         }
     }
 }

@@ -1,0 +1,238 @@
+//! Applies an operation to an outbox table and all its subscriptions.
+//!
+//! Tested in `tests/it/subscriptions/all_subscriptions.rs`.
+
+use std::collections::BTreeMap;
+
+use uuid::Uuid;
+
+use super::queues::limit_page;
+use super::{Counts, OutboxAdmin, RetryingEvents, SubscriptionStatus, TopicPause};
+use crate::error::Error;
+use crate::outbox::{self, DeadLetter};
+use crate::relay::{DeadLetterFilter, Scope};
+
+/// Manages an outbox together with all its subscriptions, as `hare-outbox` does. Get it from
+/// [`OutboxAdmin::all_subscriptions`].
+///
+/// Each call looks up the current subscriptions and visits them in turn, so it is not atomic. An
+/// event counts once for each subscription. See the [module documentation](crate::admin) for an
+/// example.
+#[derive(Debug, Clone)]
+#[must_use]
+pub struct AllSubscriptions {
+    admin: OutboxAdmin,
+}
+
+/// The undelivered events of an outbox and its subscriptions, returned by
+/// [`AllSubscriptions::status`].
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CombinedStatus {
+    /// The sum of `undispatched` and `subscriptions`, with the highest age among them.
+    pub total: Counts,
+    /// The same sum for each topic that has pending events or dead letters.
+    pub topics: BTreeMap<String, Counts>,
+    /// The events in the outbox table. Without subscriptions, this equals `total`.
+    pub undispatched: Counts,
+    /// Each subscription with its counts for the handle's topics, ordered by name.
+    pub subscriptions: Vec<(SubscriptionStatus, Counts)>,
+}
+
+impl CombinedStatus {
+    fn add_topics(&mut self, topics: BTreeMap<String, Counts>) {
+        for (topic, counts) in topics {
+            for sum in [self.topics.entry(topic).or_default(), &mut self.total] {
+                sum.add(&counts);
+                sum.oldest_pending_age = sum.oldest_pending_age.max(counts.oldest_pending_age);
+            }
+        }
+    }
+}
+
+impl OutboxAdmin {
+    /// Returns a handle whose status, dead letters and retries cover the outbox table and all its
+    /// subscriptions. It also works for an outbox that has none.
+    ///
+    /// The handle keeps the restrictions of this one: its [`topics`](Self::topics), and its
+    /// [`subscription`](Self::subscription) if you have selected one.
+    pub fn all_subscriptions(&self) -> AllSubscriptions {
+        AllSubscriptions {
+            admin: self.clone(),
+        }
+    }
+}
+
+impl AllSubscriptions {
+    /// Counts the pending events and dead letters: in total, per topic and per subscription.
+    ///
+    /// The method reads every undelivered event, so its cost grows with the backlog. For a selected
+    /// subscription, it also counts the undispatched events of that subscription's topics.
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if a topic pattern is invalid.
+    /// Returns [`Error::Database`] if a query fails.
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe. It only reads.
+    pub async fn status(&self) -> Result<CombinedStatus, Error> {
+        // Read the table first. An event that is dispatched meanwhile is then counted twice,
+        // instead of not at all.
+        let table = self.admin.with_scope(Scope::Undispatched);
+        let mut undispatched = table.status().await?;
+        let mut subscriptions = table.subscriptions().await?;
+        let mut status = CombinedStatus::default();
+        if let Some(name) = self.admin.subscription_name() {
+            let selected = table.store()?.require_subscription(name).await?;
+            subscriptions.retain(|subscription| *subscription.name == *selected.name);
+            undispatched
+                .topics
+                .retain(|topic, _| selected.matches(topic));
+            status.add_topics(undispatched.topics);
+        } else {
+            status.total = undispatched.total;
+            status.topics = undispatched.topics;
+        }
+        status.undispatched = status.total;
+        for subscription in subscriptions {
+            let mut counts = Counts::default();
+            if subscription.pending + subscription.dead_lettered > 0 {
+                let queue = table.subscription(&subscription.name).await?;
+                let part = queue.status().await?;
+                counts = part.total;
+                status.add_topics(part.topics);
+            }
+            status.subscriptions.push((subscription, counts));
+        }
+        Ok(status)
+    }
+
+    /// Returns the first `limit` matching dead letters in sequence order.
+    ///
+    /// A page includes all dead letters of its last event, so it can exceed `limit`, whose range is
+    /// 1 to 10,000. To get the next page, pass the last sequence as `after`.
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if a topic pattern or an argument is invalid.
+    /// Returns [`Error::Database`] if a query fails.
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe. It only reads.
+    pub async fn list_dead_letters(
+        &self,
+        filter: &DeadLetterFilter,
+        limit: u64,
+        after: Option<i64>,
+    ) -> Result<Vec<DeadLetter>, Error> {
+        let mut page: Vec<DeadLetter> = Vec::new();
+        for queue in self.admin.queues().await? {
+            page.extend(queue.dead_letters().list(filter, limit, after).await?);
+            limit_page(&mut page, limit, |letter| letter.sequence);
+        }
+        Ok(page)
+    }
+
+    /// Returns the name of each subscription in which the event `id` is a dead letter, with the
+    /// complete event. The name is `None` for the outbox table.
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if a topic pattern is invalid.
+    /// Returns [`Error::Database`] if a query fails.
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe. It only reads.
+    pub async fn show_dead_letter(
+        &self,
+        id: Uuid,
+    ) -> Result<Vec<(Option<String>, outbox::Model)>, Error> {
+        let mut found = Vec::new();
+        for queue in self.admin.queues().await? {
+            if let Some(letter) = queue.dead_letters().show(id).await? {
+                found.push((queue.subscription_name().map(str::to_owned), letter));
+            }
+        }
+        Ok(found)
+    }
+
+    /// [Retries](crate::relay::DeadLetters::retry) the matching dead letters, and returns their
+    /// number.
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if a topic pattern or an argument is invalid.
+    /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. Call the method
+    /// again to process the remaining events.
+    ///
+    /// # Cancel safety
+    /// If cancelled, some events may already have been processed, without an audit log entry.
+    pub async fn retry_dead_letters(&self, filter: &DeadLetterFilter) -> Result<u64, Error> {
+        let mut retried = 0;
+        for queue in self.admin.queues().await? {
+            retried += queue.dead_letters().retry(filter).await?;
+        }
+        Ok(retried)
+    }
+
+    /// Permanently [deletes](crate::relay::DeadLetters::remove) the matching dead letters, and
+    /// returns their number.
+    ///
+    /// Subscriptions can fail on the same event for different reasons. To delete it from only one,
+    /// [select that subscription](OutboxAdmin::subscription).
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if a topic pattern or an argument is invalid.
+    /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. Call the method
+    /// again to process the remaining events.
+    ///
+    /// # Cancel safety
+    /// If cancelled, some events may already have been processed, without an audit log entry.
+    #[doc(alias = "delete", alias = "discard")]
+    pub async fn remove_dead_letters(&self, filter: &DeadLetterFilter) -> Result<u64, Error> {
+        let mut removed = 0;
+        for queue in self.admin.queues().await? {
+            removed += queue.dead_letters().remove(filter).await?;
+        }
+        Ok(removed)
+    }
+
+    /// Returns the same handle as [`OutboxAdmin::retrying`], which covers all subscriptions too.
+    pub fn retrying(&self) -> RetryingEvents<'_> {
+        self.admin.retrying()
+    }
+
+    /// Skips the backoff of all events that are waiting for a retry, and returns their number.
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if a topic pattern is invalid.
+    /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. Call the method
+    /// again to process the remaining events.
+    ///
+    /// # Cancel safety
+    /// If cancelled, some events may already have been processed, without an audit log entry.
+    pub async fn retry_waiting(&self) -> Result<u64, Error> {
+        let mut retried = 0;
+        for queue in self.admin.queues().await? {
+            retried += queue.retry_waiting().await?;
+        }
+        Ok(retried)
+    }
+
+    /// Returns the active pauses of the whole outbox and of each subscription, oldest first.
+    ///
+    /// # Errors
+    /// See [`OutboxAdmin::pauses`].
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe. It only reads.
+    pub async fn pauses(&self) -> Result<Vec<TopicPause>, Error> {
+        self.admin.require_table().await?;
+        let mut pauses: Vec<TopicPause> = Vec::new();
+        for (index, queue) in self.admin.queues().await?.into_iter().enumerate() {
+            let mut listed = queue.stored_pauses().await?;
+            // Every handle also lists the pauses of the whole outbox.
+            listed.retain(|pause| index == 0 || pause.subscription.is_some());
+            pauses.extend(listed);
+        }
+        pauses.sort_by_key(|pause| pause.since);
+        Ok(pauses)
+    }
+}

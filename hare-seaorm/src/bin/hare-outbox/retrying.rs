@@ -1,0 +1,56 @@
+//! Explains to the user why a command has left events unchanged that are, or are not, retrying.
+
+use std::collections::BTreeSet;
+
+use hare_seaorm::Error;
+use hare_seaorm::admin::OutboxAdmin;
+
+use crate::arguments::EventSelection;
+use crate::outcome::Outcome;
+use crate::terminal::write_stderr;
+use crate::text::subscription_flag;
+
+/// The maximum number of events that get a hint each.
+const MAX_HINTS: u64 = 10;
+
+/// Checks that all selected events have become dead letters, and prints an error if not.
+pub(crate) async fn check_all_dead_lettered(
+    admin: &OutboxAdmin,
+    selection: &EventSelection,
+    dead_lettered: u64,
+) -> Result<Outcome, Error> {
+    let filter = selection.id_filter();
+    let remaining = admin.retrying().list(&filter, 1, None).await?;
+    if !remaining.is_empty() {
+        write_stderr(
+            "error: at least one event is still retrying, because it was in flight\n\
+             hint: repeat the command; `hare-outbox pause` prevents further attempts\n",
+        );
+        return Ok(Outcome::Unsuccessful);
+    }
+    let distinct_ids: BTreeSet<_> = selection.ids.iter().collect();
+    if dead_lettered < distinct_ids.len() as u64 {
+        write_stderr(
+            "error: at least one of the events is not retrying\n\
+             hint: `hare-outbox show <ID>` shows an event's status\n",
+        );
+        return Ok(Outcome::Unsuccessful);
+    }
+    Ok(Outcome::Success)
+}
+
+/// Prints how to delete the selected events that are still retrying.
+pub(crate) async fn suggest_dead_lettering(
+    admin: &OutboxAdmin,
+    selection: &EventSelection,
+) -> Result<(), Error> {
+    let filter = selection.id_filter();
+    for event in admin.retrying().list(&filter, MAX_HINTS, None).await? {
+        write_stderr(&format!(
+            "hint: to delete a retrying event, first run `hare-outbox retrying dead-letter {}{}`\n",
+            event.id,
+            subscription_flag(event.subscription.as_deref())
+        ));
+    }
+    Ok(())
+}
