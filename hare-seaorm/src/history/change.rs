@@ -21,7 +21,7 @@ use crate::error::Error;
 use crate::inbox::ReceivedChange;
 use crate::json::JsonText;
 use crate::outbox::OutboxEvent;
-use crate::store::history::StoredEvent;
+use crate::store::history::{ERASED_FIELDS, StoredEvent};
 
 /// One change to a row: who made it, when, and the values before and after.
 #[doc(alias = "audit entry", alias = "revision", alias = "version")]
@@ -57,6 +57,8 @@ pub struct Change {
     pub occurred_at: DateTimeUtc,
     /// The id of the event that records the change.
     pub event_id: Uuid,
+    /// The fields that [`erase_column`](super::erase_column) has removed from `before` and `after`.
+    pub erased_fields: Vec<String>,
     /// The values that `before` cannot represent exactly, such as times with nanoseconds. They come
     /// from the payload's `hare_exact` key. See [`RecordedRow::exact`].
     exact_before: Option<JsonText>,
@@ -115,6 +117,11 @@ impl Change {
             event.created_at
         };
         let mut change = Self {
+            erased_fields: envelope
+                .extension(ERASED_FIELDS)
+                .ok()
+                .flatten()
+                .unwrap_or_default(),
             exact_before: exact.get("before").map(|entries| to_json_text(entries)),
             exact_after: exact.get("after").map(|entries| to_json_text(entries)),
             pk: to_json_text(&envelope.pk::<Box<RawValue>>().ok()?),
@@ -218,13 +225,19 @@ impl Change {
     /// Returns the row before the change, or `None` if the event has no before image.
     pub(super) fn recorded_before(&self) -> Option<RecordedRow> {
         let image = self.before.as_ref()?;
-        Some(RecordedRow::new(image, self.exact_before.as_ref()))
+        Some(RecordedRow {
+            erased: self.erased_fields.clone(),
+            ..RecordedRow::new(image, self.exact_before.as_ref())
+        })
     }
 
     /// Returns the row after the change, or `None` if the event has no after image.
     pub(super) fn recorded_after(&self) -> Option<RecordedRow> {
         let image = self.after.as_ref()?;
-        Some(RecordedRow::new(image, self.exact_after.as_ref()))
+        Some(RecordedRow {
+            erased: self.erased_fields.clone(),
+            ..RecordedRow::new(image, self.exact_after.as_ref())
+        })
     }
 
     /// Replaces the entity's former label and former field names in this change with the current
@@ -250,7 +263,8 @@ impl Change {
         if entity.key().len() > 1 {
             rename_members(&mut self.pk, &renames);
         }
-        for name in self.changed.iter_mut().flatten() {
+        let changed = self.changed.iter_mut().flatten();
+        for name in changed.chain(&mut self.erased_fields) {
             *name = current_name(name, &renames);
         }
     }

@@ -131,7 +131,7 @@ async fn erase_on(
     Ok(report(&erasures, changes, options))
 }
 
-fn erase_error(source: DbErr) -> Error {
+pub(super) fn erase_error(source: DbErr) -> Error {
     Error::database("erasing a history", source)
 }
 
@@ -290,7 +290,7 @@ async fn store_erased(
     store::erase(conn, names, &erased, options.erases_keys).await
 }
 
-fn reference(event: &StoredPayload) -> EventRef {
+pub(super) fn reference(event: &StoredPayload) -> EventRef {
     EventRef {
         sequence: event.sequence,
         id: event.id,
@@ -341,7 +341,7 @@ fn report(
 }
 
 /// Returns the entity's part of [`ErasureReport::remaining_columns`].
-fn remaining_columns(entity: &AnyEntity, options: &EraseOptions) -> Vec<&'static str> {
+pub(super) fn remaining_columns(entity: &AnyEntity, options: &EraseOptions) -> Vec<&'static str> {
     let overwritten = options.columns.get(&entity.outbox.table).cloned();
     let overwritten = overwritten.unwrap_or_default().into_values();
     let mut columns = entity.outbox.columns.clone();

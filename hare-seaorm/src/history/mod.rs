@@ -73,7 +73,7 @@
 //! A complete history requires `payload = "before_and_after"`. With `"after"`, the history has new
 //! values but not previous ones. With `"keys"`, it only shows who changed which columns, and when.
 //! If an update sets a column that events omit (`sensitive`, `exclude`, `fields`), the history has
-//! the column's name but not its values.
+//! the column's name but not its values. [`erase_column`] removes such a column from older events.
 //!
 //! A row's events are looked up by their ordering key, which has these consequences:
 //!
@@ -105,11 +105,13 @@ mod apply;
 mod cascade_order;
 mod change;
 mod change_order;
+mod column_erasure;
 mod conflicts;
 mod decoded_change;
 mod difference;
 mod entity;
 mod erase_options;
+mod erased_column;
 mod erasure;
 mod image;
 mod key_search;
@@ -130,6 +132,7 @@ mod undo_errors;
 mod warnings;
 
 pub use change::Change;
+pub use column_erasure::{ColumnErasureReport, erase_column};
 pub use difference::Difference;
 pub use entity::{ActiveModel, Column, Entity, Model, PrimaryKey, Relation};
 pub use erase_options::{EraseOptions, ErasureReport};

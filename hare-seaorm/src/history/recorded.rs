@@ -18,6 +18,8 @@ pub(super) struct RecordedRow {
     /// image cannot represent: times with nanoseconds, and the JSON document `null` as opposed to
     /// SQL `NULL`. Events written by release `31edf3e` have none.
     pub(super) exact: Image,
+    /// The fields that the image had until they were erased.
+    pub(super) erased: Vec<String>,
 }
 
 impl RecordedRow {
@@ -25,6 +27,7 @@ impl RecordedRow {
         Self {
             image: parse_object(Some(image)),
             exact: parse_object(exact),
+            erased: Vec::new(),
         }
     }
 
@@ -41,6 +44,12 @@ impl RecordedRow {
     pub(super) fn json(&self, column: &Column) -> Option<&RawValue> {
         let in_image = self.image.get(column.field)?;
         Some(self.exact.get(column.field).unwrap_or(in_image))
+    }
+
+    /// Returns true if the event was written without the column, as opposed to losing it later.
+    pub(super) fn never_had(&self, column: &Column) -> bool {
+        !self.image.contains_key(column.field)
+            && !self.erased.iter().any(|name| name == column.field)
     }
 
     /// Returns true if a `null` in this column means SQL `NULL`, and not the JSON document `null`.
@@ -111,7 +120,7 @@ impl RecordedRow {
 
     /// Returns the first recorded field that the entity neither has nor declares as removed.
     pub(super) fn unknown_field(&self, entity: &AnyEntity) -> Option<&str> {
-        let mut fields = self.image.keys().map(String::as_str);
+        let mut fields = self.image.keys().chain(&self.erased).map(String::as_str);
         fields.find(|field| !is_known_field(entity, field))
     }
 }

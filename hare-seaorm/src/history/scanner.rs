@@ -12,7 +12,9 @@ use super::change::Change;
 use super::source::table_names;
 use crate::capture::TableName;
 use crate::connection::Conn;
-use crate::store::history::{self as store, Direction, EventFilter, EventSearch, EventSize};
+use crate::store::history::{
+    self as store, Direction, EventFilter, EventSearch, EventSize, StoredEvent,
+};
 use crate::store::table::TableNames;
 
 /// The maximum total size of the payloads that one query fetches. A larger event is fetched alone.
@@ -70,6 +72,19 @@ impl<'c> Scanner<'c> {
     /// Custom events and events that were deleted after they were listed are skipped, so the result
     /// can be empty before the end.
     pub(super) async fn next_changes(&mut self) -> Result<Option<Vec<Change>>, DbErr> {
+        let Some(events) = self.next_events().await? else {
+            return Ok(None);
+        };
+        let changes = events
+            .into_iter()
+            .filter_map(|event| Change::from_stored(self.table, event))
+            .collect();
+        Ok(Some(changes))
+    }
+
+    /// Like [`next_changes`](Self::next_changes), but returns all events as they are stored. It
+    /// returns at most `expected` events, or [`MIN_LIST_LEN`] if that is more.
+    pub(super) async fn next_events(&mut self) -> Result<Option<Vec<StoredEvent>>, DbErr> {
         if self.listed.is_empty() {
             self.list().await?;
         }
@@ -82,11 +97,7 @@ impl<'c> Scanner<'c> {
         if self.direction == Direction::NewestFirst {
             events.reverse();
         }
-        let changes = events
-            .into_iter()
-            .filter_map(|event| Change::from_stored(self.table, event))
-            .collect();
-        Ok(Some(changes))
+        Ok(Some(events))
     }
 
     /// Lists the next events, if there are any.

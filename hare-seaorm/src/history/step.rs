@@ -382,12 +382,12 @@ fn inserted_columns(
     if let Some(name) = row.unknown_field(entity) {
         return Err(change.unknown_field_error(name));
     }
-    // If the entity's events now record a nullable column but `row` lacks it, the column was added
-    // after the delete. Leave it out of the insert. It then gets its default, as it did in the rows
-    // that existed when it was added.
+    // If the entity's events now record a nullable column that `row` never had, it was added after
+    // the delete. Leave it out of the insert. It then gets its default, as it did in the rows that
+    // existed when it was added.
     let was_added_later = |column: &Column| {
         column.may_be_null
-            && row.json(column).is_none()
+            && row.never_had(column)
             && entity
                 .image_columns()
                 .any(|recorded| recorded.field == column.field)

@@ -113,6 +113,8 @@ impl<E: CapturedEntity> History<E> {
 
     /// Returns the columns whose values differ between `from` and `to`, sorted by name.
     ///
+    /// A column is omitted if its value at either time was [erased](super::erase_column).
+    ///
     /// # Errors
     ///
     /// Returns [`Error::Unsupported`] if the events do not show the row's state at one of the two
@@ -124,7 +126,11 @@ impl<E: CapturedEntity> History<E> {
     ) -> Result<Vec<Difference>, Error> {
         let from = self.values_at(from)?.unwrap_or_default();
         let to = self.values_at(to)?.unwrap_or_default();
-        Ok(differences(&from.image, &to.image))
+        let mut all = differences(&from.image, &to.image);
+        all.retain(|Difference { column, .. }| {
+            !from.erased.contains(column) && !to.erased.contains(column)
+        });
+        Ok(all)
     }
 
     /// Returns the row's values at `time`, or `None` if it did not exist then. Fails if the
@@ -157,7 +163,7 @@ impl<E: CapturedEntity> History<E> {
         // entity's fields. That suggests a field that was renamed without `renamed_from`.
         let missing = entity
             .image_columns()
-            .find(|column| !recorded.image.contains_key(column.field));
+            .find(|column| recorded.never_had(column));
         if let Some((unknown, missing)) = recorded.unknown_field(entity).zip(missing) {
             return Err(cannot_reconstruct(format!(
                 "its event has the unknown field `{unknown}` and lacks `{}`; if the field was \

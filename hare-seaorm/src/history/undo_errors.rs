@@ -49,6 +49,11 @@ impl Change {
 
     /// Returns the error for an event that lacks a value which the undo needs.
     pub(super) fn missing_value_error(&self, column: &str) -> Error {
+        if self.erased_fields.iter().any(|name| name == column) {
+            return self.cannot_undo(format!(
+                "the column `{column}` was erased from the event; {REVERT_MANUALLY}"
+            ));
+        }
         self.cannot_undo(format!(
             "the event has no usable value for the column `{column}`, which is omitted \
              (`sensitive`, `exclude`, `fields`), uses `json_with`, or was added or changed later; \

@@ -13,16 +13,20 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, QueryResult, S
 use uuid::Uuid;
 
 use super::insert::ExtraValue;
-use super::publish::EventRef;
+use super::publish::{EventRef, RowFilter};
 use super::run::{all, model};
 use super::settle;
 use super::sql::{
     Fragment, MAX_CHUNK_ROWS, in_sequences, max_list_len, number, pad, padded, sql, statement,
-    table_sql,
+    table_sql, unindexed,
 };
 use super::table::TableNames;
 use crate::connection::{CatalogScope, Conn};
 use crate::json::{JsonText, write_string};
+
+/// The optional envelope key that lists the fields that `history::erase_column` has removed, under
+/// the names that they had in the event.
+pub(crate) const ERASED_FIELDS: &str = "hare_erased";
 
 /// The columns of an event that are needed to reconstruct a captured change.
 #[derive(Debug, FromQueryResult)]
@@ -326,7 +330,7 @@ fn header_condition(backend: DbBackend, name: &str, value: &JsonText) -> Fragmen
 }
 
 /// Returns the condition of [`EventFilter::Text`] for the event `o`.
-fn text_condition(backend: DbBackend, labels: &[String], words: &[String]) -> Fragment {
+pub(super) fn text_condition(backend: DbBackend, labels: &[String], words: &[String]) -> Fragment {
     let (has_label, and_has_word) = match backend {
         // Under a Turkish collation, the lower case of `I` would not be `i`.
         DbBackend::Postgres => (
@@ -565,6 +569,32 @@ fn payloads_statement(names: &TableNames, ids: &[Uuid]) -> Statement {
     )
 }
 
+/// An event that is pending or a dead letter, in an outbox or in a subscription.
+#[derive(Debug, FromQueryResult)]
+pub(crate) struct Unpublished {
+    pub(crate) id: Uuid,
+    pub(crate) is_dead: bool,
+}
+
+/// Returns those of `events` that are not published. Accepts 1 to [`MAX_LOCKED_EVENTS`] events.
+pub(crate) async fn unpublished(
+    conn: Conn<'_>,
+    names: &TableNames,
+    events: &[EventRef],
+) -> Result<Vec<Unpublished>, DbErr> {
+    all(&conn, unpublished_statement(names, events), model).await
+}
+
+fn unpublished_statement(names: &TableNames, events: &[EventRef]) -> Statement {
+    statement!(
+        names,
+        "SELECT o.id, o.dead_lettered_at IS NOT NULL AS is_dead FROM {table} AS o{by_primary}\
+         \nWHERE {is_listed} AND {is_unpublished}",
+        is_listed = RowFilter::ById(events).condition(names.backend, "o."),
+        is_unpublished = unindexed(names.backend, &Fragment::text("o.published_at IS NULL")),
+    )
+}
+
 /// The new contents of an event. `None` leaves a column unchanged.
 #[derive(Debug)]
 pub(crate) struct ErasedEvent {
@@ -796,6 +826,7 @@ mod tests {
             existing_ids_statement(names, &[Uuid::nil(); 2]),
             payloads_statement(names, &[Uuid::nil(); 2]),
             lock_payloads_statement(names, &[erased[0].event]),
+            unpublished_statement(names, &[erased[0].event]),
             oldest_keys_statement(names, 1000),
             deferrable_statement(&["loan".to_owned()]),
             erase_statement(names, &erased, true),

@@ -78,6 +78,7 @@ pub(crate) mod report;
 mod retrying;
 mod routes;
 mod run;
+pub(crate) mod sample;
 #[cfg(feature = "dashboard")]
 pub(crate) mod search;
 pub(crate) mod sequence;

@@ -3,7 +3,8 @@
 //! The startup check verifies that the database has everything that the captured entities and their
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
 //! in [`entities`], [`outbox_table`], [`server_writes`], [`mysql_keys`], [`plain_connection`],
-//! [`triggers`], [`nested_writes`] and [`settings`], and their queries are in [`catalog`].
+//! [`triggers`], [`nested_writes`], [`stored_values`] and [`settings`], and their catalog queries
+//! are in [`catalog`].
 
 pub(super) mod bypass;
 mod catalog;
@@ -16,6 +17,7 @@ mod plain_connection;
 mod report;
 mod server_writes;
 mod settings;
+mod stored_values;
 mod triggers;
 
 use futures_util::FutureExt;
@@ -50,7 +52,9 @@ use crate::store::Store;
 /// - no trigger, rule or `ON CONFLICT REPLACE` constraint changes captured rows;
 /// - [capture triggers](super::triggers) are installed, enabled and current;
 /// - no captured view hides a cascade;
-/// - `fields(...)` lists no `sensitive` field.
+/// - `fields(...)` lists no `sensitive` field;
+/// - the oldest and newest 1,000 events of each table contain no field that their entity now omits
+///   (see [`erase_column`](crate::history::erase_column)).
 ///
 /// Pass the connection that the application writes through, because some findings apply only to a
 /// plain SeaORM connection.
@@ -183,7 +187,8 @@ async fn run_all_checks(
     checker.note_catalog_snapshot().await?;
     checker.check_rollback_on_timeout().await?;
     checker.check_binlog_format().await?;
-    checker.check_foreign_key_enforcement().await
+    checker.check_foreign_key_enforcement().await?;
+    checker.check_stored_values(entities).boxed().await
 }
 
 fn catalog_error(source: DbErr) -> Error {

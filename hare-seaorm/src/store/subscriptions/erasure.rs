@@ -11,7 +11,7 @@ use crate::connection::{CatalogScope, Conn};
 use crate::error::Error;
 use crate::store::conventions::backfill::BACKFILL_HEADER;
 use crate::store::conventions::dispatched;
-use crate::store::history::{STORED_EVENT_COLUMNS, StoredEvent};
+use crate::store::history::{STORED_EVENT_COLUMNS, StoredEvent, Unpublished};
 use crate::store::publish::{EventRef, RowFilter};
 use crate::store::run::{all, model};
 use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, number, padded, sql, statement, table_sql};
@@ -125,6 +125,27 @@ fn undelivered_statement(names: &TableNames, events: &[EventRef]) -> Statement {
     )
 }
 
+/// Like [`find_undelivered`], but returns all such events, once or twice each. Accepts 1 to
+/// [`MAX_CHUNK_ROWS`] events.
+pub(crate) async fn unpublished(
+    conn: Conn<'_>,
+    names: &TableNames,
+    events: &[EventRef],
+) -> Result<Vec<Unpublished>, DbErr> {
+    all(&conn, unpublished_statement(names, events), model).await
+}
+
+fn unpublished_statement(names: &TableNames, events: &[EventRef]) -> Statement {
+    statement!(
+        names,
+        "SELECT DISTINCT d.id, d.dead_lettered_at IS NOT NULL AS is_dead\
+         \nFROM {delivery_table} AS d{by_primary}\
+         \nJOIN {subscription_table} AS s ON s.id = d.subscription_id\
+         \nWHERE {is_listed} AND d.published_at IS NULL AND s.outbox = {outbox_key}",
+        is_listed = RowFilter::ById(events).condition(names.backend, "d."),
+    )
+}
+
 /// Sets a nullable `column` of `events` to `NULL` in every subscription.
 pub(crate) async fn clear(
     conn: Conn<'_>,
@@ -203,6 +224,7 @@ mod tests {
             marker_statement(names),
             copying_statement(names),
             undelivered_statement(names, &events),
+            unpublished_statement(names, &events),
             clear_statement(names, "last_error", &events),
             backfill_events_statement(names, Some(&keys), 0),
             backfill_events_statement(names, None, 0),
