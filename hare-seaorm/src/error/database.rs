@@ -171,6 +171,11 @@ pub(crate) fn is_unknown_table(error: &DbErr) -> bool {
         || details.mysql_number == Some(1146)
 }
 
+/// Returns the database's message if a table does not exist.
+pub(super) fn unknown_table_message(error: &DbErr) -> Option<&str> {
+    is_unknown_table(error).then(|| driver_details(error).message)
+}
+
 /// Returns true if SQLite rejected `_rowid_`, which a view or a `WITHOUT ROWID` table lacks.
 pub(crate) fn lacks_rowid(error: &DbErr) -> bool {
     driver_details(error).message == "no such column: _rowid_"

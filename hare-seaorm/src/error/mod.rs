@@ -8,6 +8,7 @@
 //! in the outbox is never mistaken for one in the user's table. Tested in `tests/it/error.rs`.
 
 mod database;
+mod missing_table;
 
 use std::any::Any;
 use std::fmt;
@@ -24,7 +25,8 @@ pub(crate) use self::database::{
     is_unlockable_relation, is_unmatched_sqlite_conflict_target, is_unsupported_in_cte,
     lacks_rowid, violated_key_ends_with,
 };
-use self::database::{is_lock_timeout, retry_reason};
+use self::database::{is_lock_timeout, retry_reason, unknown_table_message};
+pub(crate) use self::missing_table::{SEARCH_PATH_HINT, migration_hint};
 use crate::logs::Chain;
 
 /// Returns true if the transaction that failed with `error` may succeed when it is run again.
@@ -132,8 +134,8 @@ pub enum Error {
         source: Cause,
     },
     /// One of the library's statements failed. Use [`Error::is_retryable`] to check whether a retry
-    /// may succeed.
-    #[error("the database failed while {during}")]
+    /// may succeed. If a table is missing, the message names the migrations to run.
+    #[error("the database failed while {during}{}", missing_table_suffix(.source))]
     Database {
         /// The operation that failed, such as "claiming events".
         during: &'static str,
@@ -167,6 +169,13 @@ fn headline(what: &str) -> String {
     } else {
         format!("{what} is not supported")
     }
+}
+
+/// Returns the end of the message of an [`Error::Database`]. It is empty unless a table is missing.
+fn missing_table_suffix(source: &DbErr) -> String {
+    unknown_table_message(source)
+        .map(|message| format!(": {}", missing_table::explain(message)))
+        .unwrap_or_default()
 }
 
 /// The underlying cause of an [`Error`]. It is reference-counted, so it is cheap to clone.
@@ -329,14 +338,9 @@ impl Error {
         if !is_unknown_table(&source) {
             return Self::database(during, source);
         }
-        let migrations = match table {
-            "hare_history" => "history_migrations",
-            _ => "migrations",
-        };
         ConfigError::new(format!(
-            "cannot find the outbox table `{table}`: add `hare_seaorm_migration::{migrations}()` to the \
-             application's `Migrator` and run it (for a custom outbox, run its own migration); on \
-             PostgreSQL, the table's schema must also be on the role's `search_path`"
+            "cannot find the outbox table `{table}`: {}; {SEARCH_PATH_HINT}",
+            migration_hint(table)
         ))
         .into()
     }

@@ -115,6 +115,10 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// if a migration is missing, or to know that a new subscription gets every later event even if
     /// the relay of another process dispatches it.
     ///
+    /// The table `hare_rate_limit` is required if a subscription passed to
+    /// [`subscribe`](Self::subscribe) has a rate limit. This method does not call the functions of
+    /// [`serve_subscriptions`](Self::serve_subscriptions), so it does not know their limits.
+    ///
     /// # Errors
     /// Returns [`Error::Config`] if the options are invalid, if the tables are missing, or if the
     /// subscriptions leave out [topics of direct relays](Self::abandon_topics). Returns
@@ -124,7 +128,12 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// If cancelled, the subscriptions may or may not be stored. Calling it again is harmless.
     pub async fn register_subscriptions(&self) -> Result<(), Error> {
         let declarations = self.checked_declarations()?;
-        register(declarations, &self.outbox.store(), &self.outbox.options).await
+        let store = self.outbox.store();
+        // Check first, because a stored subscription stops the previous version's direct relays.
+        if let Some((receiver, limit)) = declarations.first_rate_limit() {
+            store.require_rate_limit_table(&receiver, limit).await?;
+        }
+        register(declarations, &store, &self.outbox.options).await
     }
 
     /// Returns a handle for one of the stored subscriptions that this relay serves.

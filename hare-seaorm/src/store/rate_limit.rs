@@ -20,7 +20,7 @@ use sea_orm::{DbBackend, FromQueryResult, Statement};
 use super::run::{Store, model};
 use super::sql::{Fragment, statement, table_sql};
 use super::table::TableNames;
-use crate::error::{ConfigError, Error, is_unknown_table};
+use crate::error::{ConfigError, Error, SEARCH_PATH_HINT, is_unknown_table, migration_hint};
 use crate::event::rate_limit::RateLimit;
 use crate::logs::Chain;
 
@@ -52,6 +52,24 @@ pub(crate) enum Grant {
 }
 
 impl Store {
+    /// Checks that the bucket of `receiver` can be read, without creating it or taking a token.
+    ///
+    /// # Errors
+    /// Fails like [`take_tokens`](Self::take_tokens).
+    pub(crate) async fn require_rate_limit_table(
+        &self,
+        receiver: &str,
+        limit: RateLimit,
+    ) -> Result<(), Error> {
+        let read = read_statement(&self.names, Bucket::new(receiver, limit));
+        match self.rows("checking the rate limit table", read).await {
+            Err(Error::Database { source, .. }) if is_unknown_table(&source) => {
+                Err(missing_table(receiver))
+            }
+            result => result.map(drop),
+        }
+    }
+
     /// Takes up to `wanted` tokens from the bucket of `receiver`. `wanted` must be at least 1.
     ///
     /// A new bucket starts full. A call that finds the bucket empty writes nothing, unless the
@@ -190,9 +208,8 @@ struct BucketState {
 fn missing_table(receiver: &str) -> Error {
     ConfigError::new(format!(
         "cannot find the table `hare_rate_limit`, which the rate limit of receiver `{receiver}` \
-         needs: add `hare_seaorm_migration::rate_limit_migrations()` to the application's \
-         `Migrator` and run it; on PostgreSQL, the table's schema must also be on the role's \
-         `search_path`"
+         needs: {}; {SEARCH_PATH_HINT}",
+        migration_hint("hare_rate_limit")
     ))
     .into()
 }
@@ -384,13 +401,11 @@ mod tests {
 
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         let bucket = Bucket::new("mail", limit(5, SECOND, 10));
-        let mut statements = match names.backend {
-            DbBackend::Postgres => vec![read_and_take_statement(names, bucket, 3)],
-            _ => vec![
-                read_statement(names, bucket),
-                take_statement(names, bucket, 3),
-            ],
-        };
+        let mut statements = vec![read_statement(names, bucket)];
+        statements.push(match names.backend {
+            DbBackend::Postgres => read_and_take_statement(names, bucket, 3),
+            _ => take_statement(names, bucket, 3),
+        });
         statements.push(create_statement(names, bucket));
         statements.push(reset_statement(names, bucket, 0));
         statements

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use super::declarations::Declarations;
 use crate::error::Error;
+use crate::event::rate_limit::RateLimit;
 use crate::event::subscription::{NewSubscription, StoredSubscription, SubscriptionSet};
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicPattern, parse_patterns};
@@ -19,6 +20,16 @@ use crate::store::subscriptions::new_id;
 
 /// How often a relay reads the stored subscriptions while others keep changing them.
 const MAX_ROUNDS: usize = 10;
+
+impl<M: OutboxEvent> Declarations<M> {
+    /// Returns the name and limit of the first declared receiver that needs `hare_rate_limit`.
+    pub(in crate::relay) fn first_rate_limit(&self) -> Option<(String, RateLimit)> {
+        self.fixed
+            .iter()
+            .flat_map(|definition| definition.delivery.receivers().resolve())
+            .find_map(|receiver| Some((receiver.name, receiver.rate_limit?)))
+    }
+}
 
 /// Brings the stored subscriptions in line with a relay's declarations.
 pub(super) struct Registrar<'a, M> {

@@ -8,7 +8,7 @@
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
-use crate::error::{ConfigError, Error, is_denied, is_unknown_table};
+use crate::error::{ConfigError, Error, is_denied, is_unknown_table, migration_hint};
 use crate::store::conventions::dispatched;
 use crate::store::run::{Store, with_label};
 use crate::store::sql::{Fragment, sql, statement, table_sql};
@@ -56,12 +56,14 @@ impl Store {
             return Ok(());
         }
         let fix = match self.names.schema {
-            None => "add `hare_seaorm_migration::subscription_migrations()` to your `Migrator`",
-            Some(_) => "call `OutboxTable::create_subscription_tables` in a migration",
+            None => migration_hint(SUBSCRIPTION_TABLE),
+            Some(_) => {
+                "run a migration that calls `OutboxTable::create_subscription_tables`".into()
+            }
         };
         let table = self.names.sibling_name(SUBSCRIPTION_TABLE);
         Err(ConfigError::new(format!(
-            "the table {table} was not found in the outbox's schema: {fix}, and run it"
+            "the table {table} was not found in the outbox's schema: {fix}"
         ))
         .into())
     }

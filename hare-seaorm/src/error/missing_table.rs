@@ -1,0 +1,79 @@
+//! The fix that an error names for a missing table.
+//!
+//! Invariant: every `Error::Database` for a missing table names the fix, whichever statement
+//! failed. Tested in `tests/it/missing_tables.rs`.
+
+/// The library's tables, each with the smallest list of migrations that creates it.
+const TABLES: [(&str, &str); 9] = [
+    ("hare_attempt", "operation_migrations"),
+    ("hare_delivery", "subscription_migrations"),
+    ("hare_history", "history_migrations"),
+    ("hare_horizon", "operation_migrations"),
+    ("hare_inbox", "inbox_migrations"),
+    ("hare_operation", "operation_migrations"),
+    ("hare_outbox", "migrations"),
+    ("hare_rate_limit", "rate_limit_migrations"),
+    ("hare_subscription", "subscription_migrations"),
+];
+
+/// The other reason why PostgreSQL may not find a table.
+pub(crate) const SEARCH_PATH_HINT: &str =
+    "on PostgreSQL, the table's schema must also be on the role's `search_path`";
+
+const CUSTOM_TABLE_HINT: &str =
+    "run the migration that creates it (for a custom outbox, with `OutboxTable::create`)";
+
+/// Returns the instruction to create `table`, which is an unqualified name.
+pub(crate) fn migration_hint(table: &str) -> String {
+    match TABLES.iter().find(|(name, _)| *name == table) {
+        Some((_, list)) => format!(
+            "run `hare_seaorm_migration::all_migrations()` in the application's `Migrator` (it \
+             includes and replaces `{list}()` and the other lists)"
+        ),
+        None => CUSTOM_TABLE_HINT.to_owned(),
+    }
+}
+
+/// Returns the problem and its fix, given the database's `message` about an unknown table.
+pub(super) fn explain(message: &str) -> String {
+    match library_table_in(message) {
+        Some(table) => format!(
+            "cannot find the table `{table}`: {}; {SEARCH_PATH_HINT}",
+            migration_hint(table)
+        ),
+        None => format!("cannot find a table: {CUSTOM_TABLE_HINT}; {SEARCH_PATH_HINT}"),
+    }
+}
+
+/// Returns the library's table that `message` names. No driver reports it in a field, and the words
+/// around it depend on the server's language.
+fn library_table_in(message: &str) -> Option<&str> {
+    message
+        .split(|letter: char| !letter.is_alphanumeric() && !"_.-".contains(letter))
+        .filter_map(|qualified| qualified.rsplit('.').next())
+        .find(|word| TABLES.iter().any(|(name, _)| name == word))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_table_is_found_in_the_message_of_each_database() {
+        for message in [
+            "relation \"hare_inbox\" does not exist",
+            "Relation »shop.hare_inbox« existiert nicht",
+            "Table 'hare_outbox.hare_inbox' doesn't exist",
+            "no such table: hare_inbox",
+        ] {
+            assert_eq!(library_table_in(message), Some("hare_inbox"), "{message}");
+        }
+    }
+
+    #[test]
+    fn a_custom_table_needs_its_own_migration() {
+        let text = explain("no such table: hare_outbox_billing");
+        assert!(text.contains("`OutboxTable::create`"), "{text}");
+        assert!(!text.contains("all_migrations"), "{text}");
+    }
+}
