@@ -30,9 +30,7 @@ struct Migrator;
 
 impl MigratorTrait for Migrator {
     fn migrations() -> Vec<Box<dyn MigrationTrait>> {
-        let mut migrations = hare_seaorm_migration::migrations();
-        migrations.extend(hare_seaorm_migration::history_migrations());
-        migrations
+        hare_seaorm_migration::all_migrations()
     }
 }
 

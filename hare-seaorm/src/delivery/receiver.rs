@@ -164,8 +164,8 @@ impl<M: OutboxEvent> Receiver<M> {
     ///
     /// # Requirements
     ///
-    /// - The bucket is stored in the table `hare_rate_limit`. Add
-    ///   `hare_seaorm_migration::rate_limit_migrations()` to your migrator to create it.
+    /// - The bucket is stored in the table `hare_rate_limit`, which
+    ///   `hare_seaorm_migration::all_migrations()` creates.
     /// - The bucket is shared by name between all relays on that database. Give the receiver the
     ///   same name and limit in each of them.
     /// - Relays of version 0.1.0 may ignore the limit. It holds once they have stopped.

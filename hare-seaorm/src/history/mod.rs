@@ -8,7 +8,7 @@
 //! To keep events for longer, add `history` to the entity's capture options, which also writes each
 //! event to `hare_history`. For changes that have no consumer, use `outbox =
 //! hare_seaorm::history::Entity`, which writes events only to `hare_history`. Create the table with
-//! `hare_seaorm_migration::history_migrations()`.
+//! `hare_seaorm_migration::all_migrations()`.
 //!
 //! If events are missing, [`History::at`] returns an error, and [`History::known_since`] reports
 //! how far back the history is complete.
@@ -34,7 +34,7 @@
 //! # use sea_orm_migration::{MigrationTrait, MigratorTrait};
 //! # struct Migrator;
 //! # impl MigratorTrait for Migrator {
-//! #     fn migrations() -> Vec<Box<dyn MigrationTrait>> { hare_seaorm_migration::history_migrations() }
+//! #     fn migrations() -> Vec<Box<dyn MigrationTrait>> { hare_seaorm_migration::all_migrations() }
 //! # }
 //! use hare_seaorm::capture::{ContextHeaders, with_context};
 //! use hare_seaorm::history;
@@ -91,7 +91,7 @@
 //! time. See [`PageOptions`] for an example.
 //!
 //! `hare_history` has an index for looking up a row's events. To add that index to `hare_outbox`,
-//! run `hare_seaorm_migration::previous_event_migrations()`. Without the index, PostgreSQL and
+//! run `hare_seaorm_migration::all_migrations()`. Without the index, PostgreSQL and
 //! SQLite scan the whole table. Loading a history also queries the row itself.
 //!
 //! [`with_header`] scans the whole table. On PostgreSQL, you can avoid the scan with an index on

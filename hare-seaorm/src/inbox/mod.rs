@@ -76,9 +76,9 @@
 //!
 //! # The inbox table
 //!
-//! Create the table with `hare_seaorm_migration::inbox_migrations()`. These migrations are separate
-//! from the outbox's, because a consumer needs no outbox and a producer needs no inbox. The table
-//! grows by one row per event. Use [`Inbox::cleanup`] to delete old rows.
+//! `hare_seaorm_migration::all_migrations()` creates the table. A service without an outbox can use
+//! `inbox_migrations()` instead. The table grows by one row per event. Use [`Inbox::cleanup`]
+//! to delete old rows.
 
 mod change;
 mod change_delivery;

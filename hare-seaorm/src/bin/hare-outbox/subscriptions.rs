@@ -1,6 +1,6 @@
 //! The `subscriptions` command, which lists, creates, changes and removes subscriptions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hare_seaorm::__private::require_table;
 use hare_seaorm::admin::{OutboxAdmin, OutboxStatus};
@@ -89,7 +89,7 @@ async fn create(
     let shown_name = sanitize(name);
     let existing = admin.subscriptions().await?;
     if let Some(other) = existing.iter().find(|other| other.name == name)
-        && other.topics != topics
+        && BTreeSet::from_iter(&other.topics) != BTreeSet::from_iter(topics)
     {
         return Err(format!(
             "the subscription `{shown_name}` already exists with the topics `{}`\n\

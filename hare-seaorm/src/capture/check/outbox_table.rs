@@ -12,18 +12,15 @@ use super::checker::{Checker, format_names};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_outbox::{AnyOutbox, column_names};
 use crate::capture::data::table_name::TableName;
+use crate::error::migration_hint;
 use crate::outbox;
 use crate::store::layout::{NeededIndex, needed_indexes};
 use crate::store::table::{TableNames, table_ref};
 use crate::store::{format, sequence};
 
-/// The suggested fix for an outbox table that is missing or incomplete.
-const MIGRATE_HINT: &str = "run the migrations of `hare-seaorm-migration` (for a custom outbox, \
+/// The suggested fix for an outbox table that is incomplete.
+const MIGRATE_HINT: &str = "run `hare_seaorm_migration::all_migrations()` (for a custom outbox, \
                             its `OutboxTable` migration)";
-
-/// The suggested fix for a missing `hare_history` table.
-const MIGRATE_HISTORY_HINT: &str =
-    "add `hare_seaorm_migration::history_migrations()` to the application's `Migrator` and run it";
 
 /// Whether a checked table exists. The remaining checks are skipped for a missing table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -135,10 +132,7 @@ impl Checker<'_> {
 
     fn report_missing_table(&mut self, table: &TableName, used_by: Option<&str>) {
         let used_by = used_by.map_or_else(String::new, |labels| format!(", used by {labels},"));
-        let hint = match table.table.as_str() {
-            "hare_history" => MIGRATE_HISTORY_HINT,
-            _ => MIGRATE_HINT,
-        };
+        let hint = migration_hint(&table.table);
         self.report.add_problem(format!(
             "the outbox table `{table}`{used_by} is missing: {hint}"
         ));

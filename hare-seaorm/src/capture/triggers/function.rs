@@ -172,7 +172,8 @@ fn target(entity: &AnyEntity, table: &Table) -> Result<Target, String> {
     if table.outboxes.len() < entity.outboxes().count() {
         let mut names = entity.outboxes().map(|outbox| &outbox.table);
         return Err(format!(
-            "`{}` is missing: run the migrations first",
+            "`{}` is missing: first run `hare_seaorm_migration::all_migrations()`, or the migration \
+             of a custom outbox",
             names.join("` or `")
         ));
     }
