@@ -618,3 +618,39 @@ async fn a_long_topic_list_is_shortened_and_counted(t: TestDb) {
         assert_contains(&page, &["&lt;topic&gt;0, ", "\u{2026} (10,000 in total)"]);
     }
 }
+
+#[on_every_backend]
+async fn topics_without_a_subscription_are_listed_without_an_alert(t: TestDb) {
+    create_subscription_tables(&t).await;
+    for topic in ["order.paid", "<user>", "<user>"] {
+        write(&t, topic, "", "fine").await;
+    }
+    let partner = Subscription::new("partner", MemoryDelivery::new()).topics(["order.*"]);
+    let relay = OutboxRelay::with_subscriptions(t.db.clone()).subscribe(partner);
+    relay.flush(10).await.unwrap();
+    let site = site(&t).await;
+    let list = "no subscription: <code>&lt;user&gt; (2)</code>";
+    assert_contains(&site.page("").await, &[list, "No alerts"]);
+    assert_contains(&site.page("?show=subscriptions").await, &[list]);
+}
+
+#[on_every_backend]
+async fn the_audit_log_names_the_topics_of_the_handle(t: TestDb) {
+    fill(&t).await;
+    let admin = OutboxAdmin::new(t.db.clone())
+        .operator("ada")
+        .topics(["order.*"]);
+    let all = hare_seaorm::relay::DeadLetterFilter::all();
+    admin
+        .all_subscriptions()
+        .remove_dead_letters(&all)
+        .await
+        .unwrap();
+    assert_contains(
+        &site(&t)
+            .await
+            .page("?subscription=mail&show=operations")
+            .await,
+        &["Topic: order.*"],
+    );
+}

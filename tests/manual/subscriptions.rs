@@ -109,6 +109,14 @@ async fn a_handler_gets_typed_changes() -> Result<(), Box<dyn std::error::Error>
             Ok::<_, std::io::Error>(())
         },
     );
+    let search = search
+        .strict()
+        .default_value(ticket::Column::Title, "untitled")
+        .upcast(|row| {
+            if row["status"] == "void" {
+                row["status"] = "closed".into();
+            }
+        });
     open_ticket(&db).await;
     let relay = OutboxRelay::with_subscriptions(db).subscribe(search);
     assert_eq!(relay.flush(10).await?.delivered, 1);

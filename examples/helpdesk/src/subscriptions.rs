@@ -15,10 +15,12 @@ pub async fn start(db: &DatabaseConnection, partner_url: String) -> Result<Relay
     let index =
         move |change: EntityChange<ticket::Entity>| search::update(index_db.clone(), change);
     let search = Subscription::for_changes::<ticket::Entity>("search", index)
+        .strict()
         .start_at(Start::Backfill)
         .retry_base(Duration::from_millis(200));
 
     let mail = Subscription::for_changes::<ticket::Entity>("mail", send_mail)
+        .strict()
         .rate_limit(5, Duration::from_secs(1))
         .burst(1);
 

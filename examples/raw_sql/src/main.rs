@@ -64,7 +64,7 @@ async fn print_change(change: EntityChange<loan::Entity>) -> serde_json::Result<
 
 /// Inserts a loan, and runs the subscriber until Ctrl-C.
 async fn serve(db: DatabaseConnection) -> Result<(), Box<dyn Error>> {
-    let subscription = Subscription::for_changes::<loan::Entity>("console", print_change);
+    let subscription = Subscription::for_changes::<loan::Entity>("console", print_change).strict();
     let relay = OutboxRelay::with_subscriptions(db.clone())
         .subscribe(subscription)
         // This shows that delivery does not wait for a poll. Keep the default in production.

@@ -11,6 +11,7 @@ use super::{Counts, OutboxAdmin, RetryingEvents, SubscriptionStatus, TopicPause}
 use crate::error::Error;
 use crate::outbox::{self, DeadLetter};
 use crate::relay::{DeadLetterFilter, Scope};
+use crate::store::survey::Survey;
 
 /// Manages an outbox together with all its subscriptions, as `hare-outbox` does. Get it from
 /// [`OutboxAdmin::all_subscriptions`].
@@ -37,6 +38,10 @@ pub struct CombinedStatus {
     pub undispatched: Counts,
     /// Each subscription with its counts for the handle's topics, ordered by name.
     pub subscriptions: Vec<(SubscriptionStatus, Counts)>,
+    /// The topics that no subscription has, each with its count among the newest 10,000 events.
+    /// Such events are delivered to nobody, which may be intended. The map is empty for an outbox
+    /// without subscriptions, and for a selected subscription.
+    pub unsubscribed_topics: BTreeMap<String, u64>,
 }
 
 impl CombinedStatus {
@@ -92,6 +97,15 @@ impl AllSubscriptions {
         } else {
             status.total = undispatched.total;
             status.topics = undispatched.topics;
+            if !subscriptions.is_empty() {
+                let (store, topics) = table.outbox.checked_store()?;
+                let set = store.subscriptions().await?;
+                status.unsubscribed_topics =
+                    Survey::Store(&store).unsubscribed_topics(&set).await?;
+                status
+                    .unsubscribed_topics
+                    .retain(|topic, _| topics.includes(topic));
+            }
         }
         status.undispatched = status.total;
         for subscription in subscriptions {

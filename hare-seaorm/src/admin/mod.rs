@@ -23,6 +23,7 @@
 
 mod all_subscriptions;
 mod audit_log;
+mod catch_up;
 #[cfg(feature = "dashboard")]
 pub(crate) mod logins;
 mod pauses;
@@ -62,6 +63,7 @@ pub use crate::outbox::listed::ListedEvent;
 pub use crate::store::attempts::FailedAttempt;
 pub use all_subscriptions::{AllSubscriptions, CombinedStatus};
 pub use audit_log::AuditLogStatus;
+pub use catch_up::{CatchUp, CaughtUp};
 pub use pauses::{Pause, TopicPause};
 pub use receiver::receiver;
 pub use retrying::RetryingEvents;
@@ -242,7 +244,8 @@ impl OutboxAdmin {
     /// [`capture::check`](crate::capture::check()) from the application that defines them.
     ///
     /// If the outbox has subscriptions, the check also reports retained events that a direct
-    /// relay took from them. That reads all events since the oldest subscription.
+    /// relay took from them. That reads all events since the oldest subscription. It warns of a
+    /// subscription's topic that looks like a misspelling of a recent one.
     ///
     /// # Errors
     /// Returns [`Error::Database`] if the database's catalog cannot be read. Problems with the

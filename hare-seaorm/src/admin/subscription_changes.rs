@@ -22,7 +22,8 @@ impl OutboxAdmin {
     /// Replaces the topics of a subscription, and discards its pending events and dead letters of
     /// all other topics. Returns the number of discarded events.
     ///
-    /// A new pattern applies to the events that are dispatched afterwards. A starting relay adds
+    /// A new pattern applies to the events that are dispatched afterwards, unless you
+    /// [catch up](Self::catch_up_subscription). A starting relay adds
     /// the patterns that it [declares](crate::Subscription::topics) again, so change its code
     /// first. The call waits for the events in flight, like
     /// [`remove_subscription`](Self::remove_subscription).
@@ -188,7 +189,7 @@ impl OutboxAdmin {
     }
 }
 
-fn refusal(name: &str, problem: &str) -> Error {
+pub(super) fn refusal(name: &str, problem: &str) -> Error {
     ConfigError::new(about_subscription(name, problem)).into()
 }
 

@@ -5,11 +5,12 @@ use std::time::Duration;
 use sea_orm::prelude::DateTimeUtc;
 
 use super::OutboxAdmin;
-use crate::capture::Report;
+use crate::capture::{Report, Writers};
 use crate::error::Error;
 use crate::event::subscription::{Start, StoredSubscription};
 use crate::event::topics::quote_list;
 use crate::relay::Scope;
+use crate::store::survey::Survey;
 
 /// A stored subscription and its backlog, returned by [`OutboxAdmin::subscriptions`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -129,7 +130,7 @@ impl OutboxAdmin {
         self.outbox.subscription_name()
     }
 
-    /// Reports an unfinished switch back, and the events that a relay has delivered without
+    /// Reports misspelled topics, an unfinished switch back, and the events that a relay has delivered without
     /// dispatching them. Those are a problem for a day, and then a warning, because they stay in
     /// the outbox after the fault has been fixed.
     pub(super) async fn check_subscriptions(&self, report: &mut Report) -> Result<(), Error> {
@@ -141,6 +142,12 @@ impl OutboxAdmin {
         let set = store.subscriptions().await?;
         if let Err(error) = set.require_no_switch_back() {
             report.add_problem(error.problems.concat());
+        }
+        for warning in Writers::of(&self.table)
+            .topic_warnings(Survey::Store(&store))
+            .await?
+        {
+            report.add_warning(warning);
         }
         let topics = store.bypassed_topics(&set).await?;
         if !topics.is_empty() {

@@ -4,6 +4,7 @@
 //! backlogs, which are counted in full.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::stats::OVERDUE_AFTER;
@@ -14,6 +15,7 @@ use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicFilter;
 use crate::store::subscriptions::SubscriptionBacklog;
 use crate::store::subscriptions::failures::SubscriptionFailures;
+use crate::store::survey::Survey;
 
 /// How far back the search for bypassed events reaches.
 pub(super) const BYPASS_WINDOW: Duration = Duration::from_secs(10 * 60);
@@ -96,6 +98,8 @@ pub(super) struct SubscriptionStats {
     /// The number of events that a relay delivered within [`BYPASS_WINDOW`] without dispatching
     /// them.
     pub(super) bypassed: u64,
+    /// The topics of recent events that no subscription has, with their numbers of events.
+    pub(super) unsubscribed_topics: BTreeMap<String, u64>,
 }
 
 impl SubscriptionStats {
@@ -108,6 +112,7 @@ impl SubscriptionStats {
         let paused = store.paused_subscriptions(&set).await?;
         let undispatched = store.backlog(&TopicFilter::default()).await?;
         let bypassed = store.bypassed_events(Some(BYPASS_WINDOW)).await?;
+        let unsubscribed_topics = Survey::Store(&store).unsubscribed_topics(&set).await?;
         let mut subscriptions = Vec::from_iter(set.list.into_iter().filter_map(|stored| {
             // A subscription that was removed between the queries has no backlog.
             let mut backlog = *backlogs.get(&stored.id)?;
@@ -125,6 +130,7 @@ impl SubscriptionStats {
             subscriptions,
             undispatched,
             bypassed: bypassed.map_or(0, |bypassed| bypassed.events),
+            unsubscribed_topics,
         })
     }
 

@@ -65,13 +65,21 @@ where
     E: Into<Box<dyn StdError + Send + Sync>> + 'static,
 {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        let result = (self.function)(event.clone()).await;
-        // `T` is generic, so only a downcast can determine whether it is a `Receipt`.
-        let value: Box<dyn Any> = Box::new(result.map_err(DeliveryError::from_any)?);
-        Ok(value.downcast().map(|receipt| *receipt).unwrap_or_default())
+        call_result((self.function)(event.clone()).await)
     }
 
     fn sends_individually(&self) -> bool {
         true
     }
+}
+
+/// Converts the result of an application's function to that of a delivery.
+pub(crate) fn call_result<T, E>(result: Result<T, E>) -> Result<Receipt, DeliveryError>
+where
+    T: Any,
+    E: Into<Box<dyn StdError + Send + Sync>> + 'static,
+{
+    // `T` is generic, so only a downcast can determine whether it is a `Receipt`.
+    let value: Box<dyn Any> = Box::new(result.map_err(DeliveryError::from_any)?);
+    Ok(value.downcast().map(|receipt| *receipt).unwrap_or_default())
 }

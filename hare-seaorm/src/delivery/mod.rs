@@ -72,6 +72,7 @@ pub use amazon::SnsDelivery;
 #[cfg(feature = "sqs")]
 pub use amazon::SqsDelivery;
 pub use callable::CallableDelivery;
+pub(crate) use callable::call_result;
 pub(crate) use deduplication::REPLAY_ID_HEADER;
 pub use deduplication::deduplication_id;
 pub use error::DeliveryError;

@@ -224,6 +224,10 @@ impl<M: OutboxEvent> Receiver<M> {
         self
     }
 
+    pub(crate) fn set_delivery(&mut self, delivery: impl OutboxDelivery<M>) {
+        self.delivery = Box::new(delivery);
+    }
+
     /// Applies the allow-list to each event of a batch.
     ///
     /// If that fails for an event, the later events of its ordering key are not started. The

@@ -1,19 +1,35 @@
 //! A delivery that calls an async function with the decoded changes of one entity.
 
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::error::Error as StdError;
+use std::sync::Arc;
 
 use derive_where::derive_where;
-use sea_orm::{EntityTrait, TryIntoModel};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use sea_orm::{ColumnTrait, EntityTrait, TryIntoModel, Value};
+use serde::de::IgnoredAny;
 
-use super::entity_change::{EntityChange, declaration_problem, has_label};
+use super::change::ReceivedChange;
+use super::entity_change::{DEPLOY_WRITER, EntityChange, can_hold, declaration_problem, has_label};
 use super::label::label_of;
-use crate::capture::{AnyEntity, CapturedEntity};
-use crate::delivery::{CallableDelivery, DeliveryError, OutboxDelivery, Receipt};
+use super::upcast::Upcasts;
+use crate::capture::{AnyEntity, CapturedEntity, all_captured};
+use crate::delivery::{DeliveryError, OutboxDelivery, Receipt, call_result};
 use crate::error::ConfigError;
+use crate::outbox::topics::quote;
 use crate::outbox::{self, OutboxEvent};
 
 type BoxError = Box<dyn StdError + Send + Sync>;
+
+/// Decodes an event and calls the handler.
+type Call<M> =
+    dyn Fn(M, Arc<Upcasts>) -> BoxFuture<'static, Result<Receipt, DeliveryError>> + Send + Sync;
+
+/// The most unknown labels that one delivery warns about.
+const MAX_REPORTED_LABELS: usize = 1_000;
 
 /// An async function that takes an [`EntityChange<E>`] and returns a `Result`.
 ///
@@ -65,9 +81,9 @@ mod sealed {
 /// Use it with a direct relay or as a route of a [`TopicRouter`](crate::TopicRouter). For a
 /// subscription, use [`Subscription::for_changes`](crate::Subscription::for_changes).
 ///
-/// The function's result is treated as that of a [`CallableDelivery`]. An event that cannot be
-/// decoded counts as a failed attempt, without a call. It is retried, because another version of
-/// the application may be able to decode it.
+/// The function's result is treated as that of a [`CallableDelivery`](crate::CallableDelivery). An
+/// event that cannot be decoded counts as a failed attempt, without a call. It is retried, because
+/// another version of the application may be able to decode it.
 ///
 /// ```
 /// # mod loan {
@@ -96,13 +112,21 @@ mod sealed {
 /// # let _: &dyn hare_seaorm::OutboxDelivery = &delivery;
 /// ```
 #[doc(alias = "typed handler")]
-#[derive_where(Debug)]
-pub struct ChangeDelivery<M: OutboxEvent = outbox::Model> {
+#[derive_where(Debug, Clone)]
+pub struct ChangeDelivery<M = outbox::Model> {
     entity: &'static AnyEntity,
     skips_other_events: bool,
-    /// Decodes an event and calls the handler.
-    #[derive_where(skip)]
-    callable: Box<dyn OutboxDelivery<M>>,
+    is_strict: bool,
+    /// The name of the subscription that `for_changes` has created it for.
+    subscription: Option<String>,
+    #[derive_where(skip(Debug))]
+    upcasts: Arc<Upcasts>,
+    #[derive_where(skip(Debug))]
+    can_hold: fn(&str, &Value) -> bool,
+    #[derive_where(skip(Debug))]
+    call: Arc<Call<M>>,
+    #[derive_where(skip(Debug))]
+    reported_labels: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl<M: OutboxEvent> ChangeDelivery<M> {
@@ -113,48 +137,140 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
         E::Outbox: EntityTrait<Model = M>,
         E::ActiveModel: TryIntoModel<E::Model>,
     {
-        let function = move |event: M| {
-            let change = EntityChange::<E>::from_event(event);
-            let called = change.map(|change| handler.handle(change));
-            async move {
-                match called {
-                    Ok(called) => called.await.map_err(Into::<BoxError>::into),
-                    Err(error) => Err(BoxError::from(error)),
-                }
-            }
+        let handler = Arc::new(handler);
+        let call = move |event: M, upcasts: Arc<Upcasts>| {
+            let handler = Arc::clone(&handler);
+            let called = async move {
+                let change = EntityChange::<E>::with_upcasts(event, &upcasts);
+                let called = change.map(|change| handler.handle(change))?;
+                called.await.map_err(Into::<BoxError>::into)
+            };
+            called.map(call_result).boxed()
         };
         Self {
             entity: E::captured(),
             skips_other_events: false,
-            callable: Box::new(CallableDelivery::<_, M>::new(function)),
+            is_strict: false,
+            subscription: None,
+            upcasts: Arc::default(),
+            can_hold: can_hold::<E>,
+            call: Arc::new(call),
+            reported_labels: Arc::default(),
         }
     }
 
     /// Counts custom events and the changes of other entities as delivered, without a call.
     ///
     /// By default such an event fails, because a direct relay is its only consumer and skipping it
-    /// would lose it.
+    /// would lose it. A label that no entity of this process declares causes the warning
+    /// `hare.unknown_label_skipped`, unless the delivery is [`strict`](Self::strict).
     #[must_use]
     pub fn skip_other_events(mut self) -> Self {
         self.skips_other_events = true;
         self
+    }
+
+    /// Fails the changes with an unknown label in spite of
+    /// [`skip_other_events`](Self::skip_other_events), like
+    /// [`Subscription::strict`](crate::Subscription::strict).
+    #[must_use]
+    pub fn strict(mut self) -> Self {
+        self.is_strict = true;
+        self
+    }
+
+    /// Sets the value of a field that older events lack, like
+    /// [`Subscription::default_value`](crate::Subscription::default_value).
+    #[must_use]
+    pub fn default_value(mut self, column: impl ColumnTrait, value: impl Into<Value>) -> Self {
+        let defaults = &mut Arc::make_mut(&mut self.upcasts).defaults;
+        defaults.insert(column.as_str(), value.into());
+        self
+    }
+
+    /// Rewrites the JSON of each row before it is decoded, like
+    /// [`Subscription::upcast`](crate::Subscription::upcast).
+    #[must_use]
+    pub fn upcast(
+        mut self,
+        rewrite: impl Fn(&mut serde_json::Value) + Send + Sync + 'static,
+    ) -> Self {
+        let functions = &mut Arc::make_mut(&mut self.upcasts).functions;
+        functions.push(Arc::new(rewrite));
+        self
+    }
+
+    pub(crate) fn for_subscription(mut self, name: &str) -> Self {
+        self.subscription = Some(name.to_owned());
+        self.skip_other_events()
+    }
+
+    /// Skips or fails an event that is not a change of the entity.
+    fn skip(&self, event: &M, label: Option<String>) -> Result<(), String> {
+        let own = &self.entity.label;
+        // A custom event can have the members that `label_of` looks for.
+        let unknown = label.filter(|label| {
+            !all_captured().any(|entity| has_label(entity, label))
+                && event
+                    .payload()
+                    .parse::<ReceivedChange<IgnoredAny>>()
+                    .is_ok()
+        });
+        match unknown {
+            Some(label) if self.is_strict || !self.skips_other_events => Err(format!(
+                "the event is a change of {}, which no entity of this process declares: if it \
+                 belongs to `{own}`, add the label to `renamed_from`; {DEPLOY_WRITER}; if another \
+                 service wrote it, {}",
+                quote(&label),
+                if self.is_strict {
+                    "remove `strict`"
+                } else {
+                    "call `skip_other_events`"
+                },
+            )),
+            None if !self.skips_other_events => Err(format!(
+                "the event is not a change of `{own}`: route its topic to another delivery, or \
+                 call `skip_other_events`"
+            )),
+            Some(label) => {
+                self.warn_of_label(event, &label);
+                Ok(())
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn warn_of_label(&self, event: &M, label: &str) {
+        let label = quote(label);
+        let mut reported = self.reported_labels.lock();
+        if reported.len() >= MAX_REPORTED_LABELS || !reported.insert(label.clone()) {
+            return;
+        }
+        drop(reported);
+        let subscription = self.subscription.as_deref();
+        let selection = subscription.map(|name| format!(".subscription({name:?}).await?"));
+        tracing::warn!(
+            name: "hare.unknown_label_skipped",
+            subscription, entity = self.entity.label, label, sequence = event.sequence(),
+            "skipping the changes with a label that no entity of this process declares; unless \
+             they belong to another service, deploy a version that has the label or lists it in \
+             `renamed_from`, and recover them with `relay{}.replay().hold_new_events().await`",
+            selection.unwrap_or_default()
+        );
     }
 }
 
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for ChangeDelivery<M> {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        let label = label_of(event.payload().as_str());
-        if label.is_some_and(|label| has_label(self.entity, &label)) {
-            self.callable.deliver(event).await
-        } else if self.skips_other_events {
-            Ok(Receipt::default())
-        } else {
-            Err(DeliveryError::failed(format!(
-                "the event is not a change of `{}`: route its topic to another delivery, or call \
-                 `skip_other_events`",
-                self.entity.label
-            )))
+        match label_of(event.payload().as_str()) {
+            Some(label) if has_label(self.entity, &label) => {
+                (self.call)(event.clone(), Arc::clone(&self.upcasts)).await
+            }
+            label => {
+                self.skip(event, label).map_err(DeliveryError::failed)?;
+                Ok(Receipt::default())
+            }
         }
     }
 
@@ -164,8 +280,17 @@ impl<M: OutboxEvent> OutboxDelivery<M> for ChangeDelivery<M> {
 
     fn check(&self) -> Result<(), ConfigError> {
         let label = &self.entity.label;
+        let defaults = self.upcasts.defaults.iter();
+        let invalid = defaults.filter(|(column, value)| !(self.can_hold)(column, value));
+        let problems = invalid.map(|(column, _)| {
+            format!(
+                "the `default_value` for `{column}` fits no field of that name: pass a column of \
+                 this entity and a value of exactly its type, such as `0_i64`"
+            )
+        });
         ConfigError::check(
-            declaration_problem(self.entity)
+            problems
+                .chain(declaration_problem(self.entity))
                 .map(|problem| format!("cannot decode the changes of `{label}`: {problem}")),
         )
     }

@@ -12,12 +12,14 @@ use sea_orm::{
 use serde_json::value::RawValue;
 
 use super::change::{Members, ReceivedChange};
+use super::upcast::Upcasts;
 use crate::capture::{
     AnyEntity, CapturedEntity, Code, Column, EXACT, Operation, Payload, value_from_json,
     value_tuple,
 };
 use crate::error::Error;
 use crate::outbox::OutboxEvent;
+use crate::store::history::ERASED_FIELDS;
 
 /// The model of the outbox that stores the events of the entity `E`.
 type EventOf<E> = <<E as CapturedEntity>::Outbox as EntityTrait>::Model;
@@ -47,7 +49,9 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 /// - A field that the model does not have is ignored.
 /// - An `Option` field that the event lacks is `None`, and is listed in
 ///   [`missing_fields`](Self::missing_fields).
-/// - Any other missing field, or a value that does not fit its field, is an error.
+/// - Any other missing field, an [erased](crate::history::erase_column) one, or a value that does not fit its field, is an error. To read such an
+///   event, set a [`default_value`](crate::Subscription::default_value) or
+///   [`upcast`](crate::Subscription::upcast) it.
 #[doc(alias = "typed change", alias = "typed event")]
 pub struct EntityChange<E: CapturedEntity> {
     change: ReceivedChange<E::Model>,
@@ -68,11 +72,19 @@ impl<E: CapturedEntity> EntityChange<E> {
         EventOf<E>: OutboxEvent,
         E::ActiveModel: TryIntoModel<E::Model>,
     {
+        Self::with_upcasts(event, &Upcasts::default())
+    }
+
+    pub(super) fn with_upcasts(event: EventOf<E>, upcasts: &Upcasts) -> Result<Self, Error>
+    where
+        EventOf<E>: OutboxEvent,
+        E::ActiveModel: TryIntoModel<E::Model>,
+    {
         let id = event.id();
         let payload = event.payload().parse::<ReceivedChange<Members>>();
         payload
             .map_err(|error| format!("it is not a captured change ({error})"))
-            .and_then(|change| Self::decode(change, event))
+            .and_then(|change| Self::decode(change, event, upcasts))
             .map_err(|reason| {
                 let label = &E::captured().label;
                 Error::cannot(
@@ -82,7 +94,11 @@ impl<E: CapturedEntity> EntityChange<E> {
             })
     }
 
-    fn decode(mut change: ReceivedChange<Members>, event: EventOf<E>) -> Result<Self, String>
+    fn decode(
+        mut change: ReceivedChange<Members>,
+        event: EventOf<E>,
+        upcasts: &Upcasts,
+    ) -> Result<Self, String>
     where
         E::ActiveModel: TryIntoModel<E::Model>,
     {
@@ -93,20 +109,34 @@ impl<E: CapturedEntity> EntityChange<E> {
         if let Some(problem) = declaration_problem(entity) {
             return Err(problem);
         }
-        let key = decode_key::<E>(&change)?;
         let exact = change.extension::<BTreeMap<String, Members>>(EXACT);
-        let exact = exact
+        let mut exact = exact
             .map_err(|error| error.to_string())?
             .unwrap_or_default();
+        let erased = change
+            .extension::<Vec<String>>(ERASED_FIELDS)
+            .ok()
+            .flatten()
+            .unwrap_or_default();
         let mut missing_fields = Vec::new();
-        let mut decode = |image: Option<&Members>, side: &str| {
-            image
-                .filter(|_| entity.payload != Payload::Keys)
-                .map(|image| decode_row::<E>(image, exact.get(side), &mut missing_fields))
-                .transpose()
+        let mut decode = |image: Option<&mut Members>, side: &str| {
+            let Some(image) = image.filter(|_| entity.payload != Payload::Keys) else {
+                return Ok(None);
+            };
+            let mut exact = exact.remove(side).unwrap_or_default();
+            use_current_names(entity, image);
+            use_current_names(entity, &mut exact);
+            upcasts.rewrite(image, &mut exact)?;
+            check_not_erased(entity, image, &erased)?;
+            decode_row::<E>(image, &exact, upcasts, &mut missing_fields).map(Some)
         };
-        let before = decode(change.before.as_ref(), "before")?;
-        let after = decode(change.after.as_ref(), "after")?;
+        let before = decode(change.before.as_mut(), "before")?;
+        let after = decode(change.after.as_mut(), "after")?;
+        let key = match change.row().filter(|_| !upcasts.functions.is_empty()) {
+            // The functions may have converted the key, and they do not get the envelope's `pk`.
+            Some(row) if entity.payload != Payload::Keys => decode_key::<E>(row)?,
+            _ => decode_key::<E>(&key_members(entity, &change)?)?,
+        };
         // A handler may take an absent `after` for a delete.
         let has_row = match change.operation {
             Operation::Delete => before.is_some(),
@@ -156,7 +186,8 @@ impl<E: CapturedEntity> EntityChange<E> {
         &self.event
     }
 
-    /// Returns the `Option` fields that are `None` only because the event lacks them.
+    /// Returns the fields that the event lacks. Each is `None`, or has its
+    /// [`default_value`](crate::Subscription::default_value).
     ///
     /// This happens if the event was written by a version of the application without the field. The
     /// stored row may have a value.
@@ -184,6 +215,9 @@ impl<E: CapturedEntity> fmt::Debug for EntityChange<E> {
 }
 
 const USE_OWN_STRUCT: &str = "parse the payload as a `ReceivedChange` of your own struct instead";
+
+/// The fix for an event of a later version, which looks like one of an earlier version.
+pub(super) const DEPLOY_WRITER: &str = "if a newer version wrote the event, deploy that version";
 
 /// Returns true if `label` is the entity's current label or a former one.
 pub(super) fn has_label(entity: &AnyEntity, label: &str) -> bool {
@@ -223,47 +257,56 @@ fn column_of_field<'e>(entity: &'e AnyEntity, name: &str) -> Option<&'e Column> 
     current.or_else(|| entity.model_columns().find(was_named))
 }
 
-/// Returns the JSON of `column` in an object, under the field's current name or a former one.
-fn member<'m>(entity: &AnyEntity, members: &'m Members, column: &Column) -> Option<&'m str> {
-    let under_former_name = |name: &&str| {
-        let is_own = column_of_field(entity, name)?.name == column.name;
-        members.get(*name).filter(|_| is_own)
-    };
-    let json = members
-        .get(column.field)
-        .or_else(|| column.former_fields.iter().find_map(under_former_name));
-    json.map(|json| json.get())
+/// Renames the members that have a former name of a field, unless the current name is present too.
+fn use_current_names(entity: &AnyEntity, members: &mut Members) {
+    for column in entity.model_columns() {
+        for &former in column.former_fields {
+            if !members.contains_key(column.field)
+                && column_of_field(entity, former).is_some_and(|own| own.name == column.name)
+                && let Some(json) = members.remove(former)
+            {
+                members.insert(column.field.to_owned(), json);
+            }
+        }
+    }
 }
 
-/// Decodes the envelope's `pk`, which is an object if the key is composite.
-fn decode_key<E: CapturedEntity>(
-    change: &ReceivedChange<Members>,
-) -> Result<PrimaryKeyOf<E>, String> {
-    let entity = E::captured();
+/// Returns the fields of the envelope's `pk`, which is an object if the key is composite.
+fn key_members(entity: &AnyEntity, change: &ReceivedChange<Members>) -> Result<Members, String> {
     let members = match entity.key().exactly_one().ok() {
         Some(column) => change
             .pk::<Box<RawValue>>()
             .map(|json| Members::from([(column.field.to_owned(), json)])),
         None => change.pk::<Members>(),
     };
-    let members = members.map_err(|error| error.to_string())?;
+    let mut members = members
+        .map_err(|error| format!("its primary key has other fields ({error}); {USE_OWN_STRUCT}"))?;
+    use_current_names(entity, &mut members);
+    Ok(members)
+}
+
+fn decode_key<E: CapturedEntity>(members: &Members) -> Result<PrimaryKeyOf<E>, String> {
     // `from_value_tuple` panics on a value that does not fit, so each is first set on a row.
     let mut row = <E::ActiveModel as ActiveModelTrait>::default();
     let mut values = Vec::new();
-    for column in entity.key() {
-        let json = member(entity, &members, column).ok_or_else(|| missing_field(column))?;
-        let value = value_from_json(column, json, false);
+    for column in E::captured().key() {
+        let field = column.field;
+        let json = members.get(field).ok_or_else(|| {
+            format!("it lacks the key field `{field}`; add it in `upcast`, or {USE_OWN_STRUCT}")
+        })?;
+        let value = value_from_json(column, json.get(), false);
         set::<E>(&mut row, column, value.clone())?;
         values.extend(value);
     }
     Ok(FromValueTuple::from_value_tuple(value_tuple(values)))
 }
 
-/// Decodes the envelope's `before` or `after`, and adds the optional fields that it lacks to
+/// Decodes the envelope's `before` or `after`, and adds the fields that it lacks to
 /// `missing_fields`. `exact` has the values that `image` cannot represent.
 fn decode_row<E: CapturedEntity>(
     image: &Members,
-    exact: Option<&Members>,
+    exact: &Members,
+    upcasts: &Upcasts,
     missing_fields: &mut Vec<&'static str>,
 ) -> Result<E::Model, String>
 where
@@ -273,32 +316,45 @@ where
     let mut row = <E::ActiveModel as ActiveModelTrait>::default();
     for column in entity.model_columns() {
         let is_optional = column.kind.as_ref().is_some_and(|kind| kind.may_be_null);
-        let exact_json = exact.and_then(|exact| member(entity, exact, column));
-        let json = match exact_json.or(member(entity, image, column)) {
-            Some(json) => json,
-            None => {
-                check_may_be_missing(entity, image, column, is_optional)?;
+        let value = match (exact.get(column.field), image.get(column.field)) {
+            // An exact `null` is the JSON document `null`.
+            (Some(json), _) => value_from_json(column, json.get(), false),
+            (None, Some(json)) => value_from_json(column, json.get(), is_optional),
+            (None, None) => {
+                check_not_renamed(entity, image, column)?;
                 if !missing_fields.contains(&column.field) {
                     missing_fields.push(column.field);
                 }
-                "null"
+                match upcasts.defaults.get(column.name) {
+                    Some(default) => Some(default.clone()),
+                    None if is_optional => value_from_json(column, "null", true),
+                    None => return Err(missing_field::<E>(column)),
+                }
             }
         };
-        // An exact `null` is the JSON document `null`.
-        let null_is_sql_null = is_optional && exact_json.is_none();
-        let value = value_from_json(column, json, null_is_sql_null);
         set::<E>(&mut row, column, value)?;
     }
     row.try_into_model().map_err(|error| error.to_string())
 }
 
-/// Fails unless `None` can stand in for a column that `image` lacks.
-fn check_may_be_missing(
-    entity: &AnyEntity,
-    image: &Members,
-    column: &Column,
-    is_optional: bool,
-) -> Result<(), String> {
+/// Fails if `image` lacks an `erased` field of the model. Neither `None` nor a default may replace
+/// it, because the row had a value of its own.
+fn check_not_erased(entity: &AnyEntity, image: &Members, erased: &[String]) -> Result<(), String> {
+    let mut columns = erased
+        .iter()
+        .filter_map(|name| column_of_field(entity, name));
+    match columns.find(|column| !image.contains_key(column.field)) {
+        Some(column) => Err(format!(
+            "the field `{}` has been erased from it; set a placeholder in `upcast`, or \
+             {USE_OWN_STRUCT}",
+            column.field
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Fails if `image` may have the value of the missing `column` under another name.
+fn check_not_renamed(entity: &AnyEntity, image: &Members, column: &Column) -> Result<(), String> {
     let is_unknown = |name: &&str| {
         column_of_field(entity, name).is_none() && !entity.removed_fields.contains(name)
     };
@@ -306,20 +362,31 @@ fn check_may_be_missing(
         Some(unknown) => Err(format!(
             "it has the unknown field `{unknown}` and lacks `{}`; if the field was renamed, add \
              `#[hare(renamed_from(\"{unknown}\"))]` to it, and otherwise list it in \
-             `removed_fields`",
+             `removed_fields`; {DEPLOY_WRITER}",
             column.field
         )),
-        None if is_optional => Ok(()),
-        None => Err(missing_field(column)),
+        None => Ok(()),
     }
 }
 
-fn missing_field(column: &Column) -> String {
+fn missing_field<E: EntityTrait>(column: &Column) -> String {
+    let variant = typed_column::<E>(column.name).map(|typed| format!("{typed:?}"));
     format!(
-        "it lacks the field `{}`; make a new field an `Option` until the older events are \
-         delivered, or {USE_OWN_STRUCT}",
-        column.field
+        "it lacks the field `{}`; add `.default_value(Column::{}, ...)` to the subscription or \
+         `ChangeDelivery`; {DEPLOY_WRITER}",
+        column.field,
+        variant.unwrap_or_default()
     )
+}
+
+fn typed_column<E: EntityTrait>(name: &str) -> Option<E::Column> {
+    E::Column::iter().find(|typed| typed.as_str() == name)
+}
+
+/// Returns whether `E` has the column `name`, and its field can hold `value`.
+pub(super) fn can_hold<E: EntityTrait>(name: &str, value: &Value) -> bool {
+    let mut row = <E::ActiveModel as ActiveModelTrait>::default();
+    typed_column::<E>(name).is_some_and(|typed| row.try_set(typed, value.clone()).is_ok())
 }
 
 /// Sets the field of `column`. Fails if there is no value, or if the field cannot hold it.
@@ -328,15 +395,15 @@ fn set<E: EntityTrait>(
     column: &Column,
     value: Option<Value>,
 ) -> Result<(), String> {
-    let typed = E::Column::iter().find(|typed| typed.as_str() == column.name);
     // SeaORM's error is dropped, because it may quote the value.
-    if let Some((typed, value)) = typed.zip(value)
+    if let Some((typed, value)) = typed_column::<E>(column.name).zip(value)
         && row.try_set(typed, value).is_ok()
     {
         return Ok(());
     }
     Err(format!(
-        "the field `{}` cannot hold the event's value; change its type, or {USE_OWN_STRUCT}",
+        "the field `{}` cannot hold the event's value; convert it with `.upcast(...)` on the \
+         subscription or `ChangeDelivery`; {DEPLOY_WRITER}",
         column.field
     ))
 }

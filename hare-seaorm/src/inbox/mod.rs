@@ -86,6 +86,7 @@ mod connection;
 mod entity_change;
 mod label;
 mod once;
+mod upcast;
 mod webhook;
 
 pub use change::ReceivedChange;

@@ -65,7 +65,7 @@ pub(crate) use operations::outbox_handle::{OutboxHandle, Scope};
 pub use options::policy::DeadLetterPolicy;
 pub use options::retention::Retention;
 pub(crate) use pipeline::is_inside_delivery;
-pub(crate) use replay::hold::require_outbox_name;
+pub(crate) use replay::hold::{require_outbox_name, while_held};
 pub use replay::{Progress, Replay};
 use run::handle::LastRun;
 pub use run::handle::RelayHandle;

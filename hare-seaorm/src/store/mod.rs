@@ -86,6 +86,7 @@ pub(crate) mod settle;
 mod sql;
 pub(crate) mod status;
 pub(crate) mod subscriptions;
+pub(crate) mod survey;
 pub(crate) mod table;
 pub(crate) mod tail;
 pub(crate) mod topics;

@@ -14,19 +14,25 @@ const MAX_INSPECTED_EVENTS: usize = 1_000;
 /// The maximum total size of a sample's payloads.
 const MAX_SAMPLE_BYTES: i64 = 4 * 1024 * 1024;
 
-/// Returns true if PostgreSQL would deny a read of the table, which aborts a transaction.
-pub(crate) async fn would_be_denied(conn: Conn<'_>, names: &TableNames) -> Result<bool, DbErr> {
-    match denied_statement(names) {
+/// Returns true if PostgreSQL would deny a read of `table` in the outbox's schema, which aborts a
+/// transaction.
+pub(crate) async fn would_be_denied(
+    conn: Conn<'_>,
+    names: &TableNames,
+    table: &str,
+) -> Result<bool, DbErr> {
+    match denied_statement(names, table) {
         Some(statement) => Ok(conn.query_one_raw(statement).await?.is_some()),
         None => Ok(false),
     }
 }
 
-fn denied_statement(names: &TableNames) -> Option<Statement> {
+fn denied_statement(names: &TableNames, table: &str) -> Option<Statement> {
     (names.backend == DbBackend::Postgres).then(|| {
         statement!(
             names,
-            "SELECT 1 AS denied WHERE NOT has_table_privilege(to_regclass({quoted_name}), 'SELECT')",
+            "SELECT 1 AS denied WHERE NOT has_table_privilege(to_regclass({name}), 'SELECT')",
+            name = names.sibling_name(table),
         )
     })
 }
@@ -83,7 +89,7 @@ mod tests {
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         let labels = ["library.Loan".to_owned()];
         let mut statements = vec![sizes_statement(names, &labels, Direction::NewestFirst)];
-        statements.extend(denied_statement(names));
+        statements.extend(denied_statement(names, &names.name));
         statements
     }
 

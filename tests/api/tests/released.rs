@@ -15,10 +15,16 @@ const CRATES: [&str; 3] = ["hare-seaorm", "hare-seaorm-derive", "hare-seaorm-mig
 const BASELINES: &str = include_str!("../../released/baselines");
 
 /// Released signatures that are different today, each with the reason why no caller breaks.
-const CHANGED: [(&str, &str); 1] = [(
-    "pub struct hare_seaorm::delivery::Receivers(_)",
-    "its fields now have names, and were always private",
-)];
+const CHANGED: [(&str, &str); 2] = [
+    (
+        "pub struct hare_seaorm::delivery::Receivers(_)",
+        "its fields now have names, and were always private",
+    ),
+    (
+        "pub struct hare_seaorm::inbox::ChangeDelivery<M: hare_seaorm::outbox::OutboxEvent>",
+        "the bound has moved to its methods",
+    ),
+];
 
 fn rustdoc_json(target: &Path, name: &str) -> PathBuf {
     target.join("doc").join(name.replace('-', "_") + ".json")

@@ -5,7 +5,10 @@ use std::io;
 use hare_seaorm::capture::Operation;
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::inbox::{ChangeDelivery, EntityChange};
-use hare_seaorm::{OutboxDelivery, OutboxMessage, OutboxRelay, Start, Subscription, outbox};
+use hare_seaorm::{
+    MemoryDelivery, OutboxDelivery, OutboxMessage, OutboxRelay, Start, Subscription, history,
+    outbox,
+};
 use hare_seaorm_tests::shop::outbox::billing;
 use hare_seaorm_tests::shop::{customer, line, widget};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
@@ -14,6 +17,8 @@ use serde_json::{Value as Json, json};
 use tokio::sync::mpsc;
 
 use super::backfill::{Notebook, insert_uncaptured, new_note, note};
+use super::fixtures::{assert_error, empty_relay, flush};
+use crate::relay::logs;
 
 /// Writes an event whose payload is an update of `model`.
 async fn update_event(t: &TestDb, model: &str, pk: Json, after: Json) -> outbox::Model {
@@ -217,4 +222,124 @@ async fn a_handler_receives_the_events_of_a_custom_outbox(t: Notebook) {
         .subscribe(subscription);
     relay.flush(100).await.unwrap();
     assert_eq!(received.try_recv().unwrap(), (row.id, "till".to_owned()));
+}
+
+/// Returns a delivery of notes, and the changes that its handler receives.
+fn notes() -> (
+    ChangeDelivery,
+    mpsc::UnboundedReceiver<EntityChange<note::Entity>>,
+) {
+    let (sender, received) = mpsc::unbounded_channel();
+    let delivery = ChangeDelivery::new(move |change: EntityChange<note::Entity>| {
+        std::future::ready(Ok::<_, io::Error>(sender.send(change).is_ok()))
+    });
+    (delivery, received)
+}
+
+#[on_backends(sqlite)]
+async fn only_an_unknown_label_is_reported_or_fails(t: Notebook) {
+    logs::listen();
+    let unknown = update_event(&t, "other.Note", json!(1), json!({})).await;
+    let known = update_event(&t, "shop.Widget", json!(1), json!({})).await;
+    let message = OutboxMessage::new("cars", &json!({"model": "secret", "operation": "update"}));
+    let custom = outbox::enqueue(&t.db, message.unwrap())
+        .await
+        .unwrap()
+        .event;
+
+    let lenient = notes().0.skip_other_events();
+    for event in [&unknown, &known, &custom, &unknown] {
+        lenient.deliver(event).await.unwrap();
+    }
+    let lines = logs::take_own("hare.unknown_label_skipped");
+    assert!(
+        lines.len() == 1 && lines[0].text.contains("other.Note"),
+        "{lines:?}"
+    );
+
+    let strict = lenient.strict();
+    strict.deliver(&known).await.unwrap();
+    strict.deliver(&custom).await.unwrap();
+    assert!(!strict.deliver(&unknown).await.unwrap_err().is_permanent());
+}
+
+#[on_backends(sqlite)]
+async fn a_default_replaces_no_value_and_an_upcast_converts_the_key(t: Notebook) {
+    let (delivery, mut received) = notes();
+    let delivery = delivery
+        .default_value(note::Column::Text, "untitled")
+        .default_value(note::Column::Meta, json!(1))
+        .upcast(|row| row["id"] = row["id"].as_str().map(str::len).into());
+    let event = update_event(
+        &t,
+        "notebook.Note",
+        json!("abc"),
+        json!({"id": "abc", "meta": null}),
+    )
+    .await;
+    delivery.deliver(&event).await.unwrap();
+    let change = received.try_recv().unwrap();
+    let expected = note::Model {
+        id: 3,
+        text: "untitled".to_owned(),
+        meta: None,
+    };
+    assert_eq!((change.key(), change.after()), (&3, Some(&expected)));
+    assert_eq!(change.missing_fields(), ["text"]);
+
+    let renamed = json!({"id": "a", "title": "kept", "meta": null});
+    let event = update_event(&t, "notebook.Note", json!("a"), renamed).await;
+    let error = delivery.deliver(&event).await.unwrap_err();
+    assert!(
+        format!("{error:?}").contains("unknown field `title`"),
+        "{error:?}"
+    );
+}
+
+#[on_backends(sqlite)]
+async fn an_erased_field_gets_neither_null_nor_a_default(t: Notebook) {
+    let row = note::ActiveModel {
+        meta: Set(Some(json!("secret"))),
+        ..new_note(1, "a")
+    };
+    row.insert(&t.db).await.unwrap();
+    flush(&OutboxRelay::new(t.db.clone(), MemoryDelivery::new())).await;
+    drop(
+        history::erase_column::<note::Entity>("meta", &t.db)
+            .await
+            .unwrap(),
+    );
+    let replay = async |delivery: ChangeDelivery| {
+        let relay = OutboxRelay::new(t.db.clone(), delivery).max_delivery_attempts(1);
+        relay.replay().await
+    };
+    for delivery in [
+        notes().0,
+        notes().0.default_value(note::Column::Meta, json!(1)),
+    ] {
+        let error = format!("{:?}", replay(delivery).await.unwrap_err());
+        assert!(error.contains("`meta` has been erased"), "{error}");
+    }
+    assert_eq!(
+        replay(notes().0.upcast(|row| row["meta"] = "erased".into()))
+            .await
+            .unwrap(),
+        1
+    );
+}
+
+#[on_backends(sqlite)]
+async fn invalid_decoding_options_are_rejected_at_the_start(t: Notebook) {
+    let handler = |_: EntityChange<note::Entity>| async { Ok::<_, io::Error>(()) };
+    let typed = Subscription::for_changes::<note::Entity>("search", handler)
+        .default_value(note::Column::Text, 7)
+        .default_value(line::Column::Product, "nut");
+    let untyped = Subscription::new("mail", MemoryDelivery::new()).upcast(|_| {});
+    let relay = empty_relay(&t.db).subscribe(typed).subscribe(untyped);
+    let parts = [
+        "for `text` fits no",
+        "for `product` fits no",
+        "`upcast` applies only to",
+    ];
+    assert_error(relay.register_subscriptions().await, &parts);
 }

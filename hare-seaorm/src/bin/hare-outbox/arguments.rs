@@ -271,6 +271,11 @@ pub(crate) enum SubscriptionCommand {
         #[arg(short, long)]
         yes: bool,
     },
+    /// Queue the retained events that a subscription has missed, after a topic was added to it
+    ///
+    /// The subscription is paused meanwhile. An event is outdated, and left out, if it would arrive
+    /// after a later event of its ordering key.
+    CatchUp(CatchUpOptions),
     /// Permanently remove a subscription, discarding its undelivered events
     ///
     /// A relay that still declares the subscription creates it again when it restarts.
@@ -281,6 +286,21 @@ pub(crate) enum SubscriptionCommand {
         #[arg(short, long)]
         yes: bool,
     },
+}
+
+#[derive(clap::Args)]
+pub(crate) struct CatchUpOptions {
+    /// Subscription name
+    pub(crate) name: String,
+    /// Missed topic, or a prefix pattern such as 'library.*' (repeatable)
+    #[arg(short, long = "topic", value_name = "TOPIC", required = true)]
+    pub(crate) topics: Vec<String>,
+    /// Queue only events newer than this duration, such as 12h, 7d or 4w
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub(crate) since: Option<Duration>,
+    /// Also queue outdated events, and repeat the later events of their keys
+    #[arg(long)]
+    pub(crate) include_outdated: bool,
 }
 
 // The options for an outbox that switches from direct relays.

@@ -2,6 +2,8 @@
 //!
 //! Scripts depend on the field and variant names, so they must not change.
 
+use std::collections::BTreeMap;
+
 use hare_seaorm::__private::without_logins;
 use hare_seaorm::admin::{
     CombinedStatus, Counts, EventInSubscription, FailedAttempt, ListedEvent, RecordedChanges,
@@ -76,6 +78,7 @@ impl CountFields {
 struct BreakdownFields<'a> {
     undispatched: CountFields,
     subscriptions: Vec<SubscriptionCounts<'a>>,
+    unsubscribed_topics: &'a BTreeMap<String, u64>,
 }
 
 impl<'a> BreakdownFields<'a> {
@@ -90,6 +93,7 @@ impl<'a> BreakdownFields<'a> {
                     counts: CountFields::new(counts),
                 })
                 .collect(),
+            unsubscribed_topics: &breakdown.unsubscribed_topics,
         }
     }
 }

@@ -140,7 +140,23 @@ impl Output {
             table.push(join_cells(labels, count_cells(counts)));
         }
         self.print_line("")?;
-        self.print_rows(&table)
+        self.print_rows(&table)?;
+        self.print_unsubscribed(&breakdown.unsubscribed_topics)
+    }
+
+    fn print_unsubscribed(&self, topics: &BTreeMap<String, u64>) -> io::Result<()> {
+        const MAX_TOPICS: usize = 20;
+        if topics.is_empty() {
+            return Ok(());
+        }
+        let shown = topics.iter().take(MAX_TOPICS);
+        let items = shown.map(|(topic, events)| format!("{} ({events})", sanitize(topic)));
+        let mut list = Vec::from_iter(items).join(", ");
+        if topics.len() > MAX_TOPICS {
+            list += ", and more (see --json)";
+        }
+        self.print_line("")?;
+        self.print_line(&format!("Recent topics with no subscription: {list}"))
     }
 
     pub(crate) fn print_subscriptions(

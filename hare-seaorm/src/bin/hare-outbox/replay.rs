@@ -96,7 +96,7 @@ pub(crate) async fn replay(
 }
 
 /// Returns the time `age` before now, by the local clock. Fails if that time is out of range.
-fn time_ago(age: Duration) -> Result<DateTime<Utc>, &'static str> {
+pub(crate) fn time_ago(age: Duration) -> Result<DateTime<Utc>, &'static str> {
     TimeDelta::from_std(age)
         .ok()
         .and_then(|age| Utc::now().checked_sub_signed(age))

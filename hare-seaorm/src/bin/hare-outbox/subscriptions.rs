@@ -3,15 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hare_seaorm::__private::require_table;
-use hare_seaorm::admin::{OutboxAdmin, OutboxStatus};
+use hare_seaorm::admin::{CaughtUp, OutboxAdmin, OutboxStatus};
 use hare_seaorm::{Error, Start};
 use serde::Serialize;
 
-use crate::arguments::{StartAt, SubscriptionCommand, SwitchOptions};
+use crate::arguments::{CatchUpOptions, StartAt, SubscriptionCommand, SwitchOptions};
 use crate::errors::BoxError;
 use crate::outcome::Outcome;
 use crate::output::Output;
 use crate::progress::{spinner, with_progress};
+use crate::replay::time_ago;
 use crate::terminal::{confirm_deletion, write_stderr};
 use crate::text::{pluralize, sanitize, truncate};
 use crate::topics::matches_any;
@@ -22,10 +23,28 @@ use crate::topics::matches_any;
 #[derive(Serialize)]
 #[serde(untagged)]
 enum ChangeLine<'a> {
-    Created { name: &'a str, created: bool },
-    Discarded { name: &'a str, discarded: u64 },
-    Renamed { name: &'a str, renamed: bool },
-    SwitchedBack { returned: u64 },
+    Created {
+        name: &'a str,
+        created: bool,
+    },
+    Discarded {
+        name: &'a str,
+        discarded: u64,
+    },
+    Renamed {
+        name: &'a str,
+        renamed: bool,
+    },
+    CaughtUp {
+        name: &'a str,
+        queued: u64,
+        outdated: u64,
+        repeated: u64,
+        erased: u64,
+    },
+    SwitchedBack {
+        returned: u64,
+    },
 }
 
 pub(crate) async fn run(
@@ -48,6 +67,7 @@ pub(crate) async fn run(
         SubscriptionCommand::SetTopics { name, topics, yes } => {
             set_topics(admin, output, name, topics, *yes).await
         }
+        SubscriptionCommand::CatchUp(options) => catch_up(admin, output, options).await,
         SubscriptionCommand::Remove { name, yes } => remove(admin, output, name, *yes).await,
     }
 }
@@ -189,6 +209,64 @@ async fn set_topics(
     let discarded = with_progress(&spinner("Changing the subscription"), change).await?;
     let action = format!("Set the topics of the subscription `{shown_name}`");
     print_discarded(output, name, &action, discarded)
+}
+
+async fn catch_up(
+    admin: &OutboxAdmin,
+    output: &Output,
+    options: &CatchUpOptions,
+) -> Result<Outcome, BoxError> {
+    let name = &options.name;
+    let mut catch_up = admin.catch_up_subscription(name, &options.topics);
+    if let Some(age) = options.since {
+        catch_up = catch_up.written_since(time_ago(age)?);
+    }
+    if options.include_outdated {
+        catch_up = catch_up.include_outdated();
+    }
+    let CaughtUp {
+        queued,
+        outdated,
+        repeated,
+        erased,
+        ..
+    } = with_progress(&spinner("Catching up"), catch_up).await?;
+    let events = pluralize(queued, "missed event", "missed events");
+    let mut message = format!("Queued {events} in the subscription `{}`", sanitize(name));
+    if repeated > 0 {
+        message += &format!(
+            ", followed by {}",
+            pluralize(repeated, "later event", "later events")
+        );
+    }
+    if erased > 0 {
+        message += &format!(
+            ", and skipped {}",
+            pluralize(erased, "erased event", "erased events")
+        );
+    }
+    let line = ChangeLine::CaughtUp {
+        name,
+        queued,
+        outdated,
+        repeated,
+        erased,
+    };
+    output.print_either(&line, &message)?;
+    let events = pluralize(outdated, "outdated event", "outdated events");
+    match (outdated, options.include_outdated) {
+        (0, _) => {}
+        (_, false) => write_stderr(&format!(
+            "warning: left out {events}, which could overwrite a later state in the consumer\n\
+             hint: if the consumer needs every event, add --include-outdated\n"
+        )),
+        (_, true) => write_stderr(&format!(
+            "warning: included {events}, so the consumer keeps an older state if it skips \
+             duplicates, or if a later event is erased or deleted\n\
+             hint: a backfill sends the current state of each row\n"
+        )),
+    }
+    Ok(Outcome::Success)
 }
 
 async fn remove(

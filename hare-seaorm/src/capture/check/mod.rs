@@ -2,13 +2,14 @@
 //!
 //! The startup check verifies that the database has everything that the captured entities and their
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
-//! in [`entities`], [`outbox_table`], [`server_writes`], [`mysql_keys`], [`plain_connection`],
+//! in [`entities`], [`deploys`], [`outbox_table`], [`server_writes`], [`mysql_keys`], [`plain_connection`],
 //! [`triggers`], [`nested_writes`], [`stored_values`] and [`settings`], and their catalog queries
 //! are in [`catalog`].
 
 pub(super) mod bypass;
 mod catalog;
 mod checker;
+pub(super) mod deploys;
 mod entities;
 mod mysql_keys;
 mod nested_writes;
@@ -52,6 +53,8 @@ use crate::store::Store;
 /// - no trigger, rule or `ON CONFLICT REPLACE` constraint changes captured rows;
 /// - [capture triggers](super::triggers) are installed, enabled and current;
 /// - no captured view hides a cascade;
+/// - no event is undelivered under the former label of a renamed entity;
+/// - no stored subscription has a misspelled topic;
 /// - `fields(...)` lists no `sensitive` field;
 /// - the oldest and newest 1,000 events of each table contain no field that their entity now omits
 ///   (see [`erase_column`](crate::history::erase_column)).

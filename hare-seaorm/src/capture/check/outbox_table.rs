@@ -61,14 +61,21 @@ impl Checker<'_> {
             .iter()
             .filter(|entity| entity.outboxes().any(|used| used.id == outbox.id));
         let labels = format_names(writers.map(|entity| &entity.label).dedup());
+        let problems = self.report.problems().len();
         let presence = self
             .check_outbox_columns(table, &outbox.columns, Some(labels.as_str()))
             .await?;
         if presence == TablePresence::Missing {
             return Ok(());
         }
+        let is_complete = self.report.problems().len() == problems;
         self.check_indexes(table, &outbox.conflict_columns).await?;
-        self.check_sequence(table).await
+        self.check_sequence(table).await?;
+        // On PostgreSQL, a query on a missing column would abort the caller's transaction.
+        if is_complete {
+            self.check_deploys(table, entities).await;
+        }
+        Ok(())
     }
 
     /// Checks an outbox table whose declaration is not available.

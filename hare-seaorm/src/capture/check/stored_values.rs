@@ -63,7 +63,7 @@ impl Checker<'_> {
     ) -> Result<(), DbErr> {
         let names =
             TableNames::of::<outbox::Entity>(self.conn.backend()).in_table(table_ref(table));
-        if sample::would_be_denied(self.conn, &names).await? {
+        if sample::would_be_denied(self.conn, &names, &table.table).await? {
             self.note_not_sampled(table, "the role lacks SELECT on it");
             return Ok(());
         }

@@ -106,8 +106,8 @@ impl<O: OutboxEntity> Extension<O> {
     /// # Errors
     ///
     /// Returns [`Error::Validation`] if `value` cannot be serialised as JSON, or if `name` is
-    /// reserved. The names `model`, `operation`, `pk`, `changed`, `before`, `after`, `occurred_at`
-    /// and `hare_exact` are reserved in every payload mode.
+    /// reserved. The names `model`, `operation`, `pk`, `changed`, `before`, `after`, `occurred_at`,
+    /// `hare_exact` and `hare_erased` are reserved in every payload mode.
     pub fn envelope<T: Serialize + ?Sized>(
         mut self,
         name: impl Into<String>,

@@ -13,9 +13,10 @@ use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
 use crate::error::Error;
 use crate::json::{EncodeError, write_document, write_string, write_value};
+use crate::store::history::ERASED_FIELDS;
 
 /// The built-in keys of an envelope. An extension cannot use these names in any payload mode.
-pub(crate) const ENVELOPE_KEYS: [&str; 8] = [
+pub(crate) const ENVELOPE_KEYS: [&str; 9] = [
     "model",
     "operation",
     "pk",
@@ -24,6 +25,7 @@ pub(crate) const ENVELOPE_KEYS: [&str; 8] = [
     "after",
     "occurred_at",
     EXACT,
+    ERASED_FIELDS,
 ];
 
 /// The operation name in the envelope and the topic of an event that a backfill emits.

@@ -16,6 +16,8 @@ use crate::error::Error;
 
 const MAX_SUBSCRIPTIONS_ON_OVERVIEW: usize = 10;
 
+const MAX_UNSUBSCRIBED_TOPICS: usize = 20;
+
 /// Renders a page of the subscriptions, most urgent first.
 ///
 /// The `q` parameter filters them by a part of their name, and `state` by a [`Condition`].
@@ -32,11 +34,12 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         alerts.push(pause_alerts(view, &pauses, Utc::now()));
         let alerts = (!alerts.is_empty()).then(|| html!("<ul class=\"needs\">{}</ul>", alerts));
         html!(
-            "{}<div id=\"subscriptions\" data-live>{}{}{}</div>",
+            "{}<div id=\"subscriptions\" data-live>{}{}{}{}</div>",
             search_form(view),
             condition_links(view, &stats),
             alerts,
-            matching_subscriptions(view, &stats)
+            matching_subscriptions(view, &stats),
+            unsubscribed_topics(&stats)
         )
     } else {
         html!("<p class=\"none\">This outbox has no subscriptions.</p>")
@@ -61,10 +64,29 @@ pub(super) fn overview_section(view: &View<'_>, stats: &SubscriptionStats) -> Ht
         )
     });
     html!(
-        "<section><h2>Subscriptions</h2>{}{}</section>",
+        "<section><h2>Subscriptions</h2>{}{}{}</section>",
         table(view, &shown),
-        more
+        more,
+        unsubscribed_topics(stats)
     )
+}
+
+/// Lists the topics that are delivered to nobody. That can be intended, so it is not an alert.
+fn unsubscribed_topics(stats: &SubscriptionStats) -> Option<Html> {
+    let topics = &stats.unsubscribed_topics;
+    let shown = topics.iter().take(MAX_UNSUBSCRIBED_TOPICS);
+    let mut items = Vec::from_iter(
+        shown.map(|(topic, &events)| format!("{} ({})", preview(topic), format_number(events))),
+    );
+    if topics.len() > items.len() {
+        items.push(format!("and {} more", topics.len() - items.len()));
+    }
+    (!items.is_empty()).then(|| {
+        html!(
+            "<p class=\"soft\">Recent topics with no subscription: <code>{}</code></p>",
+            items.join(", ")
+        )
+    })
 }
 
 /// Returns the section of a subscription's overview with its definition.

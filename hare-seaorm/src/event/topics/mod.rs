@@ -9,6 +9,7 @@
 
 pub(crate) mod rules;
 pub(crate) mod set;
+pub(crate) mod spelling;
 
 use std::fmt;
 use std::sync::Arc;

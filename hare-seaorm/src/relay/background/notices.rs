@@ -1,5 +1,6 @@
 //! Log messages about the state of the outbox: leases of other relays, a misconfigured sequence,
-//! capture triggers that do not work, rules that can never match and unbounded growth.
+//! capture triggers that do not work, unfinished renames, misspelled topics, rules that can never
+//! match and unbounded growth.
 //!
 //! Invariant: only a relay's first poll waits for a notice. It must wait, or the relay would report
 //! its own leases as those of other relays. A notice whose query fails is skipped.
@@ -9,10 +10,13 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use crate::capture::triggers::status;
+use crate::capture::{TableName, Writers};
 use crate::connection::Conn;
+use crate::event::topics::spelling::KnownTopics;
 use crate::relay::options::DAY;
 use crate::relay::shared::context::RunContext;
 use crate::store::leases::RelayLeases;
+use crate::store::survey::Survey;
 
 /// The number of published events at which a relay without retention warns about growth.
 const GROWTH_WARNING_THRESHOLD: u64 = 1_000_000;
@@ -20,16 +24,57 @@ const GROWTH_WARNING_THRESHOLD: u64 = 1_000_000;
 /// The maximum number of relay names in one log message.
 const MAX_LOGGED_RELAYS: usize = 5;
 
-/// Logs the notices of a starting relay. `outbox` is the type of its outbox entity.
+/// Logs the notices of a starting relay. `outbox` is the type of its outbox entity, and `table`
+/// its table.
 ///
 /// # Cancel safety
 /// If cancelled, the remaining notices are not logged.
-pub(in crate::relay) async fn log_startup_notices(context: &RunContext, outbox: TypeId) {
+pub(in crate::relay) async fn log_startup_notices(
+    context: &RunContext,
+    outbox: TypeId,
+    table: TableName,
+) {
     // If the database is unavailable, the first poll reports that without further delay.
     if let Ok(held) = context.store.leases_by_relay(&context.topics).await {
         log_leases(context, &held);
         log_sequence_findings(context).await;
         log_trigger_findings(context, outbox).await;
+        let writers = Writers::of(&table);
+        warn_of_renames(context, &writers).await;
+        if let Some(patterns) = &context.topics.included {
+            warn_of_topics(context, &writers, |known| known.misspellings(patterns)).await;
+        }
+    }
+}
+
+async fn warn_of_renames(context: &RunContext, writers: &Writers) {
+    let warnings = writers.rename_warnings(Survey::Store(&context.store)).await;
+    for problem in warnings.unwrap_or_default() {
+        tracing::warn!(
+            name: "hare.former_label_pending",
+            outbox = context.store.outbox(), problem,
+            "the events of a renamed entity can be delivered out of order"
+        );
+    }
+}
+
+/// Logs the `mistakes` in some topic patterns. It reads the topics of recent events only to confirm
+/// a suspicion, because those of custom events are unknown otherwise.
+pub(in crate::relay) async fn warn_of_topics(
+    context: &RunContext,
+    writers: &Writers,
+    mistakes: impl Fn(&KnownTopics) -> Vec<String>,
+) {
+    if mistakes(&writers.topics_with([])).is_empty() {
+        return;
+    }
+    let recent = Survey::Store(&context.store).recent_topics().await;
+    for problem in mistakes(&writers.topics_with(recent.unwrap_or_default().into_keys())) {
+        tracing::warn!(
+            name: "hare.topic_mismatch",
+            outbox = context.store.outbox(), problem,
+            "a consumer probably misses events because of a misspelled or outdated topic"
+        );
     }
 }
 

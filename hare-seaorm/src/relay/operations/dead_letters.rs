@@ -8,6 +8,7 @@ use crate::event::retrying::RetryingEvent;
 use crate::outbox::topics::{TopicFilter, parse_patterns};
 use crate::outbox::{DeadLetter, OutboxEntity};
 use crate::relay::OutboxRelay;
+use crate::relay::options::RelayOptions;
 use crate::relay::options::check;
 use crate::store::Store;
 use crate::store::dead_letters::{FailedEvent, FailedEventFilter, FailureState};
@@ -68,8 +69,9 @@ impl DeadLetterFilter {
     }
 
     /// Returns a description of the filter for `hare_operation`.
-    fn description(&self) -> String {
-        match (&self.topics, self.ids.as_deref()) {
+    fn description(&self, options: &RelayOptions) -> String {
+        let topics = self.topics.as_ref().or(options.topics.included.as_ref());
+        match (topics, self.ids.as_deref()) {
             (_, Some([id])) => format!("the event {id}"),
             (_, Some(_)) => "Selected by id".to_owned(),
             (Some(topics), None) => format!("Topic: {}", topics.join(", ")),
@@ -178,7 +180,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
             topics: self.options.topics.included.clone(),
             ids: None,
         };
-        self.record_operation(Action::Retry, filter.description(), retried)
+        self.record_operation(Action::Retry, filter.description(&self.options), retried)
             .await;
         self.warn_about_subscriptions().await;
         Ok(retried)
@@ -236,11 +238,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         filter: &DeadLetterFilter,
     ) -> Result<u64, Error> {
         let selection = self.selection(FailureState::Retrying, filter, None)?;
-        let mut described = filter.clone();
-        if described.topics.is_none() {
-            described.topics.clone_from(&self.options.topics.included);
-        }
-        self.dead_letter_failed(selection, described.description())
+        self.dead_letter_failed(selection, filter.description(&self.options))
             .await
     }
 
@@ -379,7 +377,11 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
             .selection(FailureState::DeadLettered, filter, None)?;
         let retried = self.outbox.retry_failed(selection).await?;
         self.outbox
-            .record_operation(Action::Retry, filter.description(), retried)
+            .record_operation(
+                Action::Retry,
+                filter.description(&self.outbox.options),
+                retried,
+            )
             .await;
         self.outbox.warn_about_subscriptions().await;
         Ok(retried)
@@ -408,7 +410,11 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
             .selection(FailureState::DeadLettered, filter, None)?;
         let removed = self.outbox.remove_failed(selection).await?;
         self.outbox
-            .record_operation(Action::Delete, filter.description(), removed)
+            .record_operation(
+                Action::Delete,
+                filter.description(&self.outbox.options),
+                removed,
+            )
             .await;
         self.outbox.warn_about_subscriptions().await;
         Ok(removed)

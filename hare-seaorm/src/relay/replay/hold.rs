@@ -1,4 +1,4 @@
-//! Makes all relays hold the new events of some topics while a replay runs.
+//! Makes all relays hold the new events of some topics while a replay or a catch-up runs.
 
 use std::time::Duration;
 
@@ -33,8 +33,29 @@ pub(crate) async fn require_outbox_name(store: &Store) -> Result<OutboxName, Err
     })
 }
 
+/// Awaits `work` while no relay delivers the topics of `handle`, and then wakes the relays.
+///
+/// # Errors
+/// Also fails with [`Error::Retryable`] if the hold may have ended before `work` did.
+pub(crate) async fn while_held<E: OutboxEntity, T>(
+    handle: &OutboxHandle<E>,
+    work: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Error> {
+    let hold = ReplayHold::begin(handle).await?;
+    let result = tokio::select! {
+        result = async {
+            hold.wait_until_drained().await?;
+            let value = work.await?;
+            hold.check().await.map(|()| value)
+        } => result,
+        error = hold.keep_alive() => Err(error),
+    };
+    hold.end().await;
+    result
+}
+
 /// The holds in `hare_operation` that pause a relay's topics during a replay, one per pattern.
-pub(in crate::relay) struct ReplayHold<'r, E: OutboxEntity> {
+struct ReplayHold<'r, E: OutboxEntity> {
     handle: &'r OutboxHandle<E>,
     store: Store,
     ids: Vec<Uuid>,
@@ -42,7 +63,7 @@ pub(in crate::relay) struct ReplayHold<'r, E: OutboxEntity> {
 
 impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
     /// Adds a hold for each topic pattern that the relay includes. Exclusions are ignored.
-    pub(in crate::relay) async fn begin(handle: &'r OutboxHandle<E>) -> Result<Self, Error> {
+    async fn begin(handle: &'r OutboxHandle<E>) -> Result<Self, Error> {
         let store = handle.store();
         // The hold would not wait for the events that subscriptions have in flight.
         if store.subscription().is_none()
@@ -70,7 +91,7 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
     }
 
     /// Waits until every relay has seen the holds and no event of these topics is leased.
-    pub(in crate::relay) async fn wait_until_drained(&self) -> Result<(), Error> {
+    async fn wait_until_drained(&self) -> Result<(), Error> {
         const POLL_INTERVAL: Duration = Duration::from_millis(200);
         tokio::time::sleep(MAX_CACHE_AGE).await;
         while self
@@ -84,7 +105,7 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
     }
 
     /// Renews the holds periodically. Returns only if one of them is no longer active.
-    pub(in crate::relay) async fn keep_alive(&self) -> Error {
+    async fn keep_alive(&self) -> Error {
         loop {
             tokio::time::sleep(RENEWAL_INTERVAL).await;
             if self.renew().await == Some(false) {
@@ -97,7 +118,7 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
     ///
     /// # Errors
     /// Returns [`Error::Retryable`] if a hold has ended or the database did not confirm it.
-    pub(in crate::relay) async fn check(&self) -> Result<(), Error> {
+    async fn check(&self) -> Result<(), Error> {
         match self.renew().await {
             Some(true) => Ok(()),
             _ => Err(hold_lost()),
@@ -120,7 +141,7 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
 
     /// Ends the holds and wakes relays. A hold that cannot be ended expires within
     /// [`HOLD_DURATION`].
-    pub(in crate::relay) async fn end(self) {
+    async fn end(self) {
         for id in self.ids {
             let _ = self.store.end_holds(&[id], None).await;
         }

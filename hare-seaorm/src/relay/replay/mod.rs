@@ -34,7 +34,7 @@ use crate::store::conventions::erased::is_erased;
 use crate::store::conventions::last_error::has_been_postponed;
 use crate::store::conventions::parked::is_parked_until;
 use crate::store::events::{DeliveredFilter, ListOptions};
-use hold::ReplayHold;
+use hold::while_held;
 use resend::Resender;
 
 impl<E: OutboxEntity> OutboxRelay<E> {
@@ -217,17 +217,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
         if !self.holds_new_events {
             return self.deliver(consumer).await;
         }
-        let hold = ReplayHold::begin(&self.relay.outbox).await?;
-        let delivered = tokio::select! {
-            delivered = async {
-                hold.wait_until_drained().await?;
-                let events = self.deliver(consumer).await?;
-                hold.check().await.map(|()| events)
-            } => delivered,
-            error = hold.keep_alive() => Err(error),
-        };
-        hold.end().await;
-        delivered
+        while_held(&self.relay.outbox, self.deliver(consumer)).await
     }
 
     async fn deliver(mut self, consumer: &Consumer<E::Model>) -> Result<u64, Error> {

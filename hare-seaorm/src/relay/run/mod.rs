@@ -23,6 +23,7 @@ use super::shared::context::RunContext;
 use super::shared::health::HealthSource;
 use super::shared::telemetry;
 use super::subscriptions;
+use crate::capture::TableName;
 use crate::delivery::StopSignal;
 use crate::outbox::OutboxEntity;
 use crate::wakeup::{OutboxWakeup, Signals};
@@ -83,12 +84,14 @@ impl<E: OutboxEntity> Run<E> {
     }
 
     async fn deliver(&self, signals: &Signals, stop: &StopSignal) {
-        let (context, outbox) = (&self.context, TypeId::of::<E>());
+        let context = &self.context;
+        let notices =
+            notices::log_startup_notices(context, TypeId::of::<E>(), TableName::of::<E>());
         tokio::select! {
             biased;
             () = stop.requested() => {}
             // A notice that panics is skipped, like one that fails.
-            _ = AssertUnwindSafe(notices::log_startup_notices(context, outbox)).catch_unwind() => {}
+            _ = AssertUnwindSafe(notices).catch_unwind() => {}
         }
         scheduler::run::<E>(context, &self.mode, signals, stop).await;
     }

@@ -116,6 +116,8 @@ pub(in crate::relay) struct SubscriptionStates {
     pub(in crate::relay) registration: tokio::sync::Mutex<Registration>,
     /// Whether the relay has logged that it dispatches events although there is no subscription.
     pub(in crate::relay) has_warned_of_none: AtomicBool,
+    /// The topics without a subscription that it has logged.
+    pub(in crate::relay) unsubscribed_topics: Mutex<BTreeSet<String>>,
     pub(in crate::relay) dispatching: Mutex<PollStatus>,
     /// The position of the subscription with which `poll_once` starts, so that they take turns.
     pub(in crate::relay) first_to_poll: AtomicUsize,

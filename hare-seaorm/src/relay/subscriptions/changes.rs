@@ -1,7 +1,7 @@
 //! A subscription to the decoded changes of one entity.
 
 use itertools::Itertools;
-use sea_orm::{EntityTrait, TryIntoModel};
+use sea_orm::{ColumnTrait, EntityTrait, TryIntoModel, Value};
 
 use super::subscription::Subscription;
 use crate::capture::{AnyEntity, CapturedEntity, topics_for_label};
@@ -42,7 +42,7 @@ impl<M: OutboxEvent> Subscription<M> {
     ///     },
     /// );
     /// let relay = OutboxRelay::with_subscriptions(db)
-    ///     .subscribe(search.start_at(Start::Backfill))
+    ///     .subscribe(search.strict().start_at(Start::Backfill))
     ///     .start()?;
     /// # relay.stop().await;
     /// # Ok(())
@@ -52,7 +52,8 @@ impl<M: OutboxEvent> Subscription<M> {
     /// The subscription has the entity's topics, including those of snapshots and of former labels.
     /// If the entity computes its topics with `topic_with`, the subscription has all topics, which
     /// you can restrict with [`topics`](Self::topics). Custom events and the changes of other
-    /// entities on these topics are skipped.
+    /// entities on these topics are skipped. Call [`strict`](Self::strict), unless another service
+    /// writes changes to the same topics.
     ///
     /// See [`ChangeDelivery`] for how errors are treated. A function of
     /// [`serve_subscriptions`](crate::OutboxRelay::serve_subscriptions) must not set topics, so it
@@ -64,8 +65,59 @@ impl<M: OutboxEvent> Subscription<M> {
         E::Outbox: EntityTrait<Model = M>,
         E::ActiveModel: TryIntoModel<E::Model>,
     {
-        let delivery = ChangeDelivery::<M>::new::<E>(handler).skip_other_events();
-        Self::new(name, delivery).topics(topic_patterns(E::captured()))
+        let name = name.into();
+        let delivery = ChangeDelivery::<M>::new::<E>(handler).for_subscription(&name);
+        let mut subscription = Self::new(name, delivery.clone());
+        subscription.changes = Some(delivery);
+        subscription.topics(topic_patterns(E::captured()))
+    }
+
+    /// Makes [`for_changes`](Self::for_changes) fail each change whose label, such as `shop.Order`,
+    /// no entity of this process declares.
+    ///
+    /// Another version of the application may have written the change under an earlier or later
+    /// name of the entity. The event is retried, so that a process that can read it gets it.
+    ///
+    /// By default such a change counts as delivered, because it may belong to another service. The
+    /// relay then logs the warning `hare.unknown_label_skipped` once per label.
+    pub fn strict(self) -> Self {
+        self.with_changes("strict", ChangeDelivery::strict)
+    }
+
+    /// Sets the value that [`for_changes`](Self::for_changes) gives a field if an event lacks it,
+    /// as in `default_value(order::Column::Currency, "EUR")`.
+    ///
+    /// Pass the value that your migration gave the existing rows. The library never assumes the
+    /// column's default, which may differ. The relay does not start if the value has another type
+    /// than the field.
+    pub fn default_value(self, column: impl ColumnTrait, value: impl Into<Value>) -> Self {
+        self.with_changes("default_value", |changes| {
+            changes.default_value(column, value)
+        })
+    }
+
+    /// Rewrites the JSON of each row before [`for_changes`](Self::for_changes) decodes it.
+    ///
+    /// ```
+    /// # use hare_seaorm::Subscription;
+    /// # fn example(orders: Subscription) -> Subscription {
+    /// orders.upcast(|row| {
+    ///     if row["status"] == "void" {
+    ///         row["status"] = "cancelled".into();
+    ///     }
+    /// })
+    /// # }
+    /// ```
+    ///
+    /// The function gets the `before` and `after` objects of every event, including replayed ones,
+    /// so it must leave a current row as it is. Fields that are declared in `renamed_from` already
+    /// have their current names. The stored event does not change.
+    ///
+    /// Several functions run in the order in which they were added, and before any
+    /// [`default_value`](Self::default_value) applies.
+    #[doc(alias = "schema evolution", alias = "migrate", alias = "transform")]
+    pub fn upcast(self, rewrite: impl Fn(&mut serde_json::Value) + Send + Sync + 'static) -> Self {
+        self.with_changes("upcast", |changes| changes.upcast(rewrite))
     }
 }
 

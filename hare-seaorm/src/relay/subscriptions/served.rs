@@ -11,14 +11,14 @@ use itertools::Itertools;
 
 use super::declarations::Declarations;
 use super::registration::Registrar;
-use crate::capture::check_format;
+use crate::capture::{TableName, Writers, check_format};
 use crate::error::Error;
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
 use crate::event::topics::set::TopicSet;
 use crate::logs::Chain;
 use crate::outbox::topics::parse_patterns;
 use crate::outbox::{OutboxEntity, OutboxEvent};
-use crate::relay::background::notices::warn_of_rules;
+use crate::relay::background::notices::{warn_of_rules, warn_of_topics};
 use crate::relay::limits::turns::QueueClass;
 use crate::relay::options::RelayOptions;
 use crate::relay::shared::context::RunContext;
@@ -34,6 +34,9 @@ use crate::store::subscriptions::{DispatchOptions, Dispatched};
 const MIN_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 const MAX_LOGGED_TOPICS: usize = 20;
+
+/// The most topics without a subscription that one relay logs.
+const MAX_UNSUBSCRIBED_TOPICS: usize = 1_000;
 
 /// The subscriptions that a relay declares, and those that it has found in the database.
 #[derive_where(Clone, Default)]
@@ -105,7 +108,22 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
                  delivered; a relay without subscriptions does not get them either"
             );
         }
+        self.log_unsubscribed(&dispatched.unsubscribed_topics);
         Ok(dispatched)
+    }
+
+    fn log_unsubscribed(&self, topics: &[String]) {
+        let mut logged = self.states.unsubscribed_topics.lock();
+        for topic in topics {
+            if logged.len() < MAX_UNSUBSCRIBED_TOPICS && logged.insert(topic.clone()) {
+                tracing::info!(
+                    name: "hare.topic_unsubscribed",
+                    outbox = self.context.store.outbox(), topic,
+                    "no subscription has this topic, so its events are delivered to nobody; if you \
+                     add it later, `hare-outbox subscriptions catch-up` queues the retained ones"
+                );
+            }
+        }
     }
 
     async fn reload(&self) -> Result<(), Error> {
@@ -123,7 +141,30 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
         drop(state);
         // If this fails, the monitor records them later.
         drop(store.mark_served(&added).await);
+        self.warn_of_new_topics(&known).boxed().await;
         Ok(())
+    }
+
+    /// Checks the spelling of the topics that this relay has begun to serve since `known`.
+    async fn warn_of_new_topics(&self, known: &SubscriptionSet) {
+        let set = self.set();
+        let is_new = |stored: &&StoredSubscription| {
+            self.is_local(stored.id)
+                && known
+                    .get(stored.id)
+                    .is_none_or(|old| old.topics != stored.topics)
+        };
+        let new = Vec::from_iter(set.list.iter().filter(is_new));
+        if new.is_empty() {
+            return;
+        }
+        let writers = Writers::of(&TableName::of::<E>());
+        warn_of_topics(self.context, &writers, |topics| {
+            new.iter()
+                .flat_map(|stored| writers.topic_mistakes(stored, topics))
+                .collect()
+        })
+        .await;
     }
 
     /// Replaces the known subscriptions, and returns the ids of the new ones that this relay

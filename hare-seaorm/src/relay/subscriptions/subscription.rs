@@ -7,6 +7,7 @@ use derive_where::derive_where;
 
 use crate::delivery::{OutboxDelivery, Receiver};
 use crate::event::subscription::{NewSubscription, Start, about_subscription, definition_problems};
+use crate::inbox::ChangeDelivery;
 use crate::outbox::{self, OutboxEvent};
 use crate::relay::options::RelayOptions;
 use crate::relay::options::policy::DeadLetterPolicy;
@@ -54,6 +55,10 @@ pub struct Subscription<M = outbox::Model> {
     start: Option<Start>,
     #[derive_where(skip)]
     overrides: Vec<Override>,
+    /// A copy of the receiver's delivery, if `for_changes` has created it.
+    pub(super) changes: Option<ChangeDelivery<M>>,
+    /// An option for changes that was set on another kind of subscription.
+    misplaced_option: Option<&'static str>,
 }
 
 impl<M: OutboxEvent> Subscription<M> {
@@ -69,6 +74,8 @@ impl<M: OutboxEvent> Subscription<M> {
             topics: None,
             start: None,
             overrides: Vec::new(),
+            changes: None,
+            misplaced_option: None,
         }
     }
 
@@ -90,7 +97,8 @@ impl<M: OutboxEvent> Subscription<M> {
 
     /// Selects the first events of the subscription. The default is [`Start::Now`].
     ///
-    /// It has no effect if the subscription is already stored.
+    /// It has no effect if the subscription is already stored. To get the retained events of a
+    /// topic that you add later, [catch up](crate::admin::OutboxAdmin::catch_up_subscription).
     pub fn start_at(mut self, start: Start) -> Self {
         self.start = Some(start);
         self
@@ -167,6 +175,20 @@ impl<M: OutboxEvent> Subscription<M> {
         })
     }
 
+    /// Applies `option` to the delivery of `for_changes`.
+    pub(super) fn with_changes(
+        mut self,
+        option: &'static str,
+        apply: impl FnOnce(ChangeDelivery<M>) -> ChangeDelivery<M>,
+    ) -> Self {
+        self.changes = self.changes.map(apply);
+        match &self.changes {
+            Some(delivery) => self.receiver.set_delivery(delivery.clone()),
+            None => self.misplaced_option = Some(option),
+        }
+        self
+    }
+
     fn with(mut self, change: impl Fn(&mut RelayOptions) + Send + Sync + 'static) -> Self {
         self.overrides.push(Box::new(change));
         self
@@ -180,6 +202,7 @@ pub(super) struct Definition<M> {
     pub(super) topics: Option<Vec<String>>,
     pub(super) start: Option<Start>,
     overrides: Vec<Override>,
+    misplaced_option: Option<&'static str>,
 }
 
 impl<M: OutboxEvent> From<Subscription<M>> for Definition<M> {
@@ -190,6 +213,7 @@ impl<M: OutboxEvent> From<Subscription<M>> for Definition<M> {
             topics: subscription.topics,
             start: subscription.start,
             overrides: subscription.overrides,
+            misplaced_option: subscription.misplaced_option,
         }
     }
 }
@@ -232,6 +256,12 @@ impl<M: OutboxEvent> Definition<M> {
             format!(
                 "its delivery reports to the column `{column}`, which all subscriptions would \
                  overwrite: remove `store_reports_in`"
+            )
+        }));
+        own.extend(self.misplaced_option.map(|option| {
+            format!(
+                "`{option}` applies only to `Subscription::for_changes`: remove it, or call it on \
+                 the `ChangeDelivery`"
             )
         }));
         let mut problems = definition_problems(&self.name, &self.to_new().topics);

@@ -68,6 +68,8 @@ pub(crate) struct Dispatched {
     pub(crate) confirmed_at: DateTimeUtc,
     /// The subscriptions that have new rows, from this dispatch or from a concurrent one.
     pub(crate) recipients: BTreeSet<i64>,
+    /// The topics of the events that no subscription matches.
+    pub(crate) unsubscribed_topics: Vec<String>,
     /// The sequence of the last event, if more events may follow it.
     pub(crate) continues_after: Option<i64>,
     /// The sequences of the first and the last event.
@@ -178,7 +180,7 @@ async fn dispatch(
             ..Dispatched::default()
         }));
     }
-    let (mut sequences, rows) = fan_out(&events, set);
+    let (mut sequences, rows, unsubscribed_topics) = fan_out(&events, set);
     let recipients = rows.iter().map(|&(id, _)| id).collect();
     let write = write(
         db,
@@ -194,6 +196,7 @@ async fn dispatch(
         events: sequences.len(),
         confirmed_at,
         recipients,
+        unsubscribed_topics,
         continues_after: sequences.last().copied().filter(|_| has_more),
         range: sequences.first().copied().zip(sequences.last().copied()),
     }))
@@ -246,8 +249,12 @@ fn hidden_head_statement(names: &TableNames, sequences: &[i64], floor: i64) -> S
     )
 }
 
-/// Returns the sequences of the first events whose rows fit into one dispatch, and those rows.
-fn fan_out(events: &[Candidate], set: &SubscriptionSet) -> (Vec<i64>, Vec<DeliveryKey>) {
+/// Returns the sequences of the first events whose rows fit into one dispatch, those rows, and the
+/// topics without a subscription.
+fn fan_out(
+    events: &[Candidate],
+    set: &SubscriptionSet,
+) -> (Vec<i64>, Vec<DeliveryKey>, Vec<String>) {
     let mut by_topic: HashMap<&str, Vec<i64>> = HashMap::new();
     let mut sequences = Vec::new();
     let mut rows = Vec::new();
@@ -264,7 +271,12 @@ fn fan_out(events: &[Candidate], set: &SubscriptionSet) -> (Vec<i64>, Vec<Delive
     }
     // On PostgreSQL, this keeps the rows of one claim on a few pages.
     rows.sort_unstable();
-    (sequences, rows)
+    by_topic.retain(|_, matching| matching.is_empty());
+    (
+        sequences,
+        rows,
+        by_topic.into_keys().map(str::to_owned).collect(),
+    )
 }
 
 /// Inserts `rows` and publishes the events, except for those that another relay has dispatched.

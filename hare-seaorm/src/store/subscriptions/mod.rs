@@ -15,13 +15,15 @@
 //! | `switch_back` | Return undelivered events to the outbox |
 //! | `dispatch` | Copy events from the outbox to `hare_delivery` |
 //! | `retained` | Copy retained events to a new or restored subscription |
-//! | `rows` | Insert rows into `hare_delivery`, for those two |
+//! | `catch_up` | Find and add the retained events that a subscription has missed |
+//! | `rows` | Insert rows into `hare_delivery`, for those three |
 //! | `start` | Track a new subscription's retained events or backfill |
 //! | `overview` | Read the state of all subscriptions at once |
 //! | `failures` | Find outages, retries and failed starts, for the dashboard |
 //! | `erasure` | Check and clear the rows of events that are being erased |
 //! | `retention` | Keep the events that subscriptions need, and delete the rows of the others |
 
+pub(crate) mod catch_up;
 mod direct_topics;
 mod discard;
 mod dispatch;
@@ -42,6 +44,6 @@ pub(crate) use discard::InFlight;
 pub(crate) use dispatch::{DispatchOptions, Dispatched};
 pub(crate) use overview::{SERVED_INTERVAL, SubscriptionBacklog};
 pub(crate) use registry::new_id;
-pub(super) use registry::{claim_columns, subscription_marker};
+pub(super) use registry::{claim_columns, decode_set, list_statement, subscription_marker};
 pub(super) use retention::{is_unneeded, nobody_is_copying};
-pub(super) use tables::may_have_subscriptions;
+pub(super) use tables::{may_have_subscriptions, subscription_table_marker};

@@ -133,7 +133,7 @@ pub(in crate::store) fn claim_columns(
     )
 }
 
-fn decode_set(rows: &[QueryResult]) -> Result<SubscriptionSet, DbErr> {
+pub(in crate::store) fn decode_set(rows: &[QueryResult]) -> Result<SubscriptionSet, DbErr> {
     let mut set = SubscriptionSet::default();
     let mut former_names = Vec::new();
     for row in rows {
@@ -193,7 +193,7 @@ fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
     })
 }
 
-fn list_statement(names: &TableNames) -> Statement {
+pub(in crate::store) fn list_statement(names: &TableNames) -> Statement {
     statement!(
         names,
         "SELECT s.id, s.name, s.topics, s.start_mode, s.is_started, s.start_position, s.revision, s.created_at, {now} AS hare_now\

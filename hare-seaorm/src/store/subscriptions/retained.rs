@@ -201,7 +201,7 @@ async fn write(
 }
 
 /// Decodes an event, and whether it has been erased.
-fn decode(row: &QueryResult) -> Result<(Candidate, bool), DbErr> {
+pub(super) fn decode(row: &QueryResult) -> Result<(Candidate, bool), DbErr> {
     // An undecodable payload is reported when the event is delivered.
     let json = |column| {
         row.try_get::<Option<JsonText>>("", column)
@@ -231,7 +231,19 @@ fn first_statement(names: &TableNames, condition: &Fragment) -> Statement {
     )
 }
 
-/// Builds the query for a page of events. The payload is null unless it may have been erased.
+/// Returns the columns of the event `o` that [`decode`] reads. The payload is null unless it may
+/// have been erased.
+pub(super) fn columns(backend: DbBackend) -> Fragment {
+    sql!(
+        "{candidate},\
+         \n  CASE WHEN {may_be_erased} THEN o.headers END AS all_headers,\
+         \n  CASE WHEN {may_be_erased} THEN o.payload END AS payload",
+        candidate = candidate_columns(backend),
+        may_be_erased = may_be_erased(backend),
+    )
+}
+
+/// Builds the query for a page of events.
 fn retained_statement(
     names: &TableNames,
     after: i64,
@@ -240,13 +252,10 @@ fn retained_statement(
 ) -> Statement {
     statement!(
         names,
-        "SELECT {columns},\
-         \n  CASE WHEN {may_be_erased} THEN o.headers END AS all_headers,\
-         \n  CASE WHEN {may_be_erased} THEN o.payload END AS payload\
+        "SELECT {columns}\
          \nFROM {outbox_table} AS o{by_primary} WHERE o.sequence > {after} AND o.sequence <= {last} AND {condition}\
          \nORDER BY o.sequence LIMIT {limit}",
-        columns = candidate_columns(names.backend),
-        may_be_erased = may_be_erased(names.backend),
+        columns = columns(names.backend),
         after,
         last,
         condition = unindexed(names.backend, condition),

@@ -71,7 +71,7 @@ impl Store {
 
 /// Returns an expression that is 1 if the outbox's schema has `hare_subscription`, and otherwise 0.
 /// The migration creates that table last, so `hare_delivery` then exists too.
-pub(super) fn subscription_table_marker(names: &TableNames) -> Fragment {
+pub(in crate::store) fn subscription_table_marker(names: &TableNames) -> Fragment {
     let template = match names.backend {
         DbBackend::Postgres => {
             // The search path may find the table of another schema, whose outbox has the same name.

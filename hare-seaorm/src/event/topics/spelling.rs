@@ -1,0 +1,162 @@
+//! Finds the topic patterns that are probably misspelled.
+//!
+//! Custom events and other services can have any topic, so an unknown topic alone is no mistake. A
+//! pattern is reported only if it also resembles a known topic that its consumer does not get.
+
+use std::collections::BTreeSet;
+use std::iter::zip;
+
+use super::{MAX_NAMED, TopicPattern, quote};
+
+/// The operations in the topics of captured events, and the words that users expect instead.
+const SYNONYMS: [(&str, &[&str]); 3] = [
+    ("inserted", &["insert", "create", "created", "added"]),
+    ("updated", &["update", "changed", "modified", "edited"]),
+    ("deleted", &["delete", "removed", "destroyed"]),
+];
+
+/// In a shorter topic, one different character is as likely to make another word.
+const MIN_LENGTH_FOR_TYPO: usize = 8;
+
+/// The topics that an outbox is known to have.
+#[derive(Debug, Default)]
+pub(crate) struct KnownTopics {
+    topics: BTreeSet<String>,
+    /// Each topic and each of its prefixes up to a dot, with its [`normalize`]d form.
+    suggestions: Vec<(TopicPattern, Vec<char>)>,
+}
+
+impl FromIterator<String> for KnownTopics {
+    fn from_iter<I: IntoIterator<Item = String>>(topics: I) -> Self {
+        let topics = BTreeSet::from_iter(topics);
+        let prefixes: BTreeSet<&str> = topics
+            .iter()
+            .flat_map(|topic| topic.match_indices('.').map(|(end, _)| &topic[..=end]))
+            .collect();
+        let names = topics
+            .iter()
+            .map(|name| (TopicPattern::Name(name.clone()), normalize(name)));
+        let prefixes = prefixes
+            .into_iter()
+            .map(|prefix| (TopicPattern::Prefix(prefix.to_owned()), normalize(prefix)));
+        let suggestions = names.chain(prefixes).collect();
+        Self {
+            topics,
+            suggestions,
+        }
+    }
+}
+
+impl KnownTopics {
+    /// Returns a message for each of the first misspelled patterns of one consumer.
+    pub(crate) fn misspellings(&self, patterns: &[TopicPattern]) -> Vec<String> {
+        let message = |pattern: &TopicPattern| {
+            let meant = self.suggestion(pattern, patterns)?;
+            Some(format!(
+                "no known topic matches {}; did you mean {}?",
+                quote(&pattern.to_string()),
+                quote(&meant.to_string())
+            ))
+        };
+        patterns
+            .iter()
+            .filter_map(message)
+            .take(MAX_NAMED)
+            .collect()
+    }
+
+    fn suggestion(&self, pattern: &TopicPattern, all: &[TopicPattern]) -> Option<&TopicPattern> {
+        let (TopicPattern::Name(text) | TopicPattern::Prefix(text)) = pattern;
+        let next = self.topics.range::<String, _>(text..).next();
+        if next.is_some_and(|topic| pattern.matches(topic)) {
+            return None;
+        }
+        let text = normalize(text);
+        let similar = self
+            .suggestions
+            .iter()
+            .filter(|(_, other)| resembles(&text, other));
+        let (closest, _) = similar.min_by_key(|(_, other)| *other != text)?;
+        (!all.iter().any(|own| own.covers(closest))).then_some(closest)
+    }
+}
+
+/// Removes the differences in case, in separators and between [`SYNONYMS`].
+fn normalize(topic: &str) -> Vec<char> {
+    let topic = topic.to_lowercase();
+    let words = topic.split(|character: char| !character.is_alphanumeric());
+    let words = words.map(|word| {
+        let synonyms = SYNONYMS.iter().find(|(_, words)| words.contains(&word));
+        synonyms.map_or(word, |(operation, _)| operation)
+    });
+    words.flat_map(str::chars).collect()
+}
+
+/// Returns whether two texts are equal, or differ by one letter or by a swap of two. A different
+/// digit means another tenant or version.
+fn resembles(a: &[char], b: &[char]) -> bool {
+    if a.len() < MIN_LENGTH_FOR_TYPO {
+        return a == b;
+    }
+    let start = zip(a, b).take_while(|(a, b)| a == b).count();
+    let (a, b) = (&a[start..], &b[start..]);
+    let end = zip(a.iter().rev(), b.iter().rev())
+        .take_while(|(a, b)| a == b)
+        .count();
+    let (a, b) = (&a[..a.len() - end], &b[..b.len() - end]);
+    let is_swap = a.len() == 2 && a.iter().eq(b.iter().rev());
+    (is_swap || a.len().max(b.len()) <= 1) && !a.iter().chain(b).any(char::is_ascii_digit)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn suggestion(patterns: &[&str]) -> Option<String> {
+        let topics = [
+            "shop.order.inserted",
+            "shop.orderline.deleted",
+            "tenant-7.paid",
+            "mail",
+        ];
+        let known = KnownTopics::from_iter(topics.map(str::to_owned));
+        let patterns = Vec::from_iter(patterns.iter().flat_map(|text| TopicPattern::parse(text)));
+        known
+            .suggestion(&patterns[0], &patterns)
+            .map(ToString::to_string)
+    }
+
+    #[test]
+    fn common_mistakes_get_a_suggestion() {
+        for (pattern, meant) in [
+            ("shop.order.created", "shop.order.inserted"),
+            ("shop.Order.insert", "shop.order.inserted"),
+            ("shop.orders.created", "shop.order.inserted"),
+            ("shop.ordre.inserted", "shop.order.inserted"),
+            ("shop.order_line.removed", "shop.orderline.deleted"),
+            ("shop.orders.*", "shop.order.*"),
+            ("shop.order", "shop.order.*"),
+            ("Mail", "mail"),
+        ] {
+            assert_eq!(suggestion(&[pattern]).as_deref(), Some(meant), "{pattern}");
+        }
+    }
+
+    #[test]
+    fn known_and_unrelated_topics_get_none() {
+        for pattern in [
+            "*",
+            "shop.or*",
+            "mail",
+            "main",
+            "shop.order.paid",
+            "tenant-8.paid",
+        ] {
+            assert_eq!(suggestion(&[pattern]), None, "{pattern}");
+        }
+        assert_eq!(
+            suggestion(&["shop.order.created", "shop.order.inserted"]),
+            None
+        );
+    }
+}

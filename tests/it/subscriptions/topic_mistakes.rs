@@ -1,0 +1,158 @@
+//! Misspelled topics, and topics that reach no subscription.
+
+use hare_seaorm::{MemoryDelivery, capture};
+use hare_seaorm_tests::role::Role;
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+use sea_orm::{ConnectionTrait, TransactionTrait};
+use serde_json::json;
+use tracing::Level;
+
+use super::backfill::Notebook;
+use super::fixtures::{Migrated, admin, flush, relay_of, taken};
+use crate::cli::{objects, run};
+use crate::relay::bench::{relay, write};
+use crate::relay::logs;
+
+const SUGGESTION: &str = "`notebook.note.created`; did you mean `notebook.note.inserted`?";
+
+async fn check(db: &impl ConnectionTrait) -> capture::Report {
+    capture::check_only(db, |label| label == "notebook.Note")
+        .await
+        .unwrap()
+}
+
+/// Returns how often a new relay and the startup check each make a suggestion.
+async fn suggestions(t: &TestDb) -> (usize, usize) {
+    let (relay, _) = relay_of(
+        t,
+        "mail",
+        &["notebook.note.created", "notebook.note.shared"],
+    );
+    flush(&relay).await;
+    flush(&relay).await;
+    let lines = logs::take_own("hare.topic_mismatch");
+    assert!(
+        lines.iter().all(|line| line.text.contains(SUGGESTION)),
+        "{lines:?}"
+    );
+    (
+        lines.len(),
+        check(&t.db)
+            .await
+            .warnings()
+            .concat()
+            .matches(SUGGESTION)
+            .count(),
+    )
+}
+
+#[on_every_backend]
+async fn a_misspelled_topic_gets_a_suggestion_unless_events_have_it(t: Notebook) {
+    logs::listen();
+    assert_eq!(suggestions(&t).await, (1, 1));
+    write(&t, "notebook.note.created", None).await;
+    assert_eq!(suggestions(&t).await, (0, 0));
+}
+
+#[on_backends(sqlite)]
+async fn a_direct_relay_gets_the_suggestion_too(t: Notebook) {
+    logs::listen();
+    let relay = relay(&t.db, MemoryDelivery::new()).topics(["notebook.notes.*"]);
+    let running = relay.start().unwrap();
+    logs::named("hare.topic_mismatch", &"did you mean `notebook.note.*`?").await;
+    running.stop().await;
+}
+
+#[on_every_backend]
+async fn topics_without_a_subscription_are_information(t: Migrated) {
+    logs::listen();
+    let (relay, _) = relay_of(&t, "mail", &["mail.welcom", "mail.bill"]);
+    for topic in ["mail.welcome", "mail.bill", "mail.welcome"] {
+        write(&t, topic, None).await;
+        flush(&relay).await;
+    }
+    let lines = logs::take_own("hare.topic_unsubscribed");
+    let logged = Vec::from_iter(
+        lines
+            .iter()
+            .map(|line| (line.level, &*line.fields["topic"])),
+    );
+    assert_eq!(logged, [(Level::INFO, "mail.welcome")]);
+
+    let (code, output, _) = run(&t.url, &["status"]).await;
+    assert!(
+        code == 0 && output.contains("no subscription: mail.welcome (2)"),
+        "{output}"
+    );
+    let status = objects(&t.url, &["status"]).await;
+    assert_eq!(status[0]["unsubscribed_topics"], json!({"mail.welcome": 2}));
+    let report = admin(&t).check().await.unwrap();
+    assert!(
+        report
+            .warnings()
+            .concat()
+            .contains("did you mean `mail.welcome`?"),
+        "{report}"
+    );
+    report.into_result().unwrap();
+}
+
+#[on_every_backend]
+async fn the_command_catches_up_on_a_corrected_topic(t: Migrated) {
+    let missed = write(&t, "order.inserted", Some("1")).await;
+    let outdated = write(&t, "order.inserted", Some("2")).await;
+    let later = write(&t, "order.updated", Some("2")).await;
+    flush(&relay_of(&t, "mail", &["order.created", "order.updated"]).0).await;
+    let (relay, mail) = relay_of(&t, "mail", &["order.inserted", "order.updated"]);
+    flush(&relay).await;
+
+    let command = [
+        "subscriptions",
+        "catch-up",
+        "mail",
+        "--topic",
+        "order.inserted",
+    ];
+    let (code, output, errors) = run(&t.url, &command).await;
+    assert!(
+        code == 0 && output.contains("Queued 1 missed event"),
+        "{output}{errors}"
+    );
+    assert!(
+        errors.contains("1 outdated event") && errors.contains("--include-outdated"),
+        "{errors}"
+    );
+    flush(&relay).await;
+    assert_eq!(taken(&mail), [missed]);
+
+    let command = [&command[..], &["--include-outdated", "--since", "1h"]].concat();
+    let counts = json!({"name": "mail", "queued": 1, "outdated": 1, "repeated": 1, "erased": 0});
+    assert_eq!(objects(&t.url, &command).await, [counts]);
+    flush(&relay).await;
+    assert_eq!(taken(&mail), [outdated, later]);
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn the_check_needs_no_access_to_subscriptions(t: Notebook) {
+    admin(&t).create_subscription("mail").await.unwrap();
+    let role = Role::new(&t).await;
+    role.grant_only(&[
+        "INSERT ON hare_outbox",
+        "INSERT ON hare_history",
+        "INSERT ON hare_subscription",
+        "SELECT ON notebook_note",
+    ])
+    .await;
+    let transaction = role.db.begin().await.unwrap();
+    let report = check(&transaction).await;
+    assert!(
+        report
+            .notes()
+            .concat()
+            .contains("not checked for misspelled topics"),
+        "{report}"
+    );
+    transaction.execute_unprepared("SELECT 1").await.unwrap();
+    transaction.commit().await.unwrap();
+    role.drop().await;
+}

@@ -1,0 +1,95 @@
+//! An application after each common change to an entity.
+
+mod program;
+
+use sea_orm::entity::prelude::*;
+
+#[derive(Clone, Debug, PartialEq, Eq, EnumIter, DeriveActiveEnum)]
+#[sea_orm(rs_type = "String", db_type = "Text", rename_all = "lowercase")]
+pub(crate) enum Status {
+    Open,
+    Cancelled,
+}
+
+program::cases! {
+    add_option::order in "orders" (app = "add_option") {
+        note: [Option<String>] = None
+    }.strict();
+    add_column::order in "orders" (app = "add_column") {
+        #[sea_orm(default_value = "plain")] note: [String] = "gift".into()
+    }.strict();
+    add_with_default::order in "orders" (app = "add_with_default") {
+        #[sea_orm(default_value = "plain")] note: [String] = "gift".into()
+    }.strict().default_value(Column::Note, "none");
+    remove_column::order in "orders" (app = "remove_column") {}.strict();
+    rename_column::order in "orders" (app = "rename_column") {
+        #[sea_orm(column_name = "note")] remark: [Option<String>] = None
+    }.strict();
+    rename_declared::order in "orders" (app = "rename_declared") {
+        #[sea_orm(column_name = "note")] #[hare(renamed_from("note"))]
+        remark: [String] = "new".into()
+    }.strict().default_value(Column::Remark, "unused");
+    retype_column::order in "orders" (app = "retype_column") {
+        #[sea_orm(column_name = "note")] amount: [String] = "a few".into()
+    }.strict();
+    retype_with_upcast::order in "orders" (app = "retype_with_upcast") {
+        #[sea_orm(column_name = "note")] amount: [String] = "a few".into()
+    }.strict().upcast(crate::amount_as_text);
+    add_variant::order in "orders" (app = "add_variant") {
+        status: [crate::Status] = crate::Status::Cancelled
+    }.strict();
+    remove_variant::order in "orders" (app = "remove_variant") {
+        status: [crate::Status] = crate::Status::Open
+    }.strict();
+    variant_with_upcast::order in "orders" (app = "variant_with_upcast") {
+        status: [crate::Status] = crate::Status::Open
+    }.strict().upcast(crate::void_as_cancelled);
+    module_with_name::purchase in "orders" (app = "module_with_name", name = "Order") {}.strict();
+    module_and_topics::purchase in "orders" (app = "module_and_topics") {}.strict();
+    module_declared::purchase in "orders" (
+        app = "module_declared",
+        renamed_from("Order")
+    ) {}.strict();
+    module_lenient::purchase in "orders" (
+        app = "module_lenient",
+        topic = "module_lenient.order.{operation}"
+    ) {};
+    module_strict::purchase in "orders" (
+        app = "module_strict",
+        topic = "module_strict.order.{operation}"
+    ) {}.strict();
+    label_lenient::purchase in "orders" (
+        app = "label_lenient",
+        topic = "label_lenient.order.{operation}",
+        renamed_from("Order")
+    ) {};
+    rename_table::order in "purchases" (app = "rename_table") {}.strict();
+    table_in_topic::order in "purchases" (
+        app = "table_in_topic",
+        topic = "table_in_topic.{table}"
+    ) {}.strict();
+    rename_app::order in "orders" (app = "store") {}.strict();
+    app_declared::order in "orders" (
+        app = "market",
+        topic = "app_declared.order.{operation}",
+        ordering_key = "{pk}/{label}",
+        renamed_from("app_declared.Order")
+    ) {}.strict();
+}
+
+fn amount_as_text(row: &mut Json) {
+    if let Some(amount) = row["amount"].as_i64() {
+        row["amount"] = format!("{amount} pieces").into();
+    }
+}
+
+fn void_as_cancelled(row: &mut Json) {
+    if row["status"] == "void" {
+        row["status"] = "cancelled".into();
+    }
+}
+
+#[tokio::main]
+async fn main() {
+    program::run(CASES).await;
+}

@@ -1,0 +1,73 @@
+//! An application before each common change to an entity.
+
+mod program;
+
+use sea_orm::entity::prelude::*;
+
+#[derive(Clone, Debug, PartialEq, Eq, EnumIter, DeriveActiveEnum)]
+#[sea_orm(rs_type = "String", db_type = "Text", rename_all = "lowercase")]
+pub(crate) enum Status {
+    Open,
+    Void,
+}
+
+program::cases! {
+    add_option::order in "orders" (app = "add_option") {}.strict();
+    add_column::order in "orders" (app = "add_column") {}.strict();
+    add_with_default::order in "orders" (app = "add_with_default") {}.strict();
+    remove_column::order in "orders" (app = "remove_column") {
+        note: [String] = "gift".into()
+    }.strict();
+    rename_column::order in "orders" (app = "rename_column") {
+        note: [String] = "gift".into()
+    }.strict();
+    rename_declared::order in "orders" (app = "rename_declared") {
+        note: [String] = "gift".into()
+    }.strict();
+    retype_column::order in "orders" (app = "retype_column") {
+        amount: [i32] = 7
+    }.strict();
+    retype_with_upcast::order in "orders" (app = "retype_with_upcast") {
+        amount: [i32] = 7
+    }.strict();
+    add_variant::order in "orders" (app = "add_variant") {
+        status: [crate::Status] = crate::Status::Open
+    }.strict();
+    remove_variant::order in "orders" (app = "remove_variant") {
+        status: [crate::Status] = crate::Status::Void
+    }.strict();
+    variant_with_upcast::order in "orders" (app = "variant_with_upcast") {
+        status: [crate::Status] = crate::Status::Void
+    }.strict();
+    module_with_name::order in "orders" (app = "module_with_name") {}.strict();
+    module_and_topics::order in "orders" (app = "module_and_topics") {}.strict();
+    module_declared::order in "orders" (app = "module_declared") {}.strict();
+    module_lenient::order in "orders" (
+        app = "module_lenient",
+        topic = "module_lenient.order.{operation}"
+    ) {};
+    module_strict::order in "orders" (
+        app = "module_strict",
+        topic = "module_strict.order.{operation}"
+    ) {}.strict();
+    label_lenient::order in "orders" (
+        app = "label_lenient",
+        topic = "label_lenient.order.{operation}"
+    ) {};
+    rename_table::order in "orders" (app = "rename_table") {}.strict();
+    table_in_topic::order in "orders" (
+        app = "table_in_topic",
+        topic = "table_in_topic.{table}"
+    ) {}.strict();
+    rename_app::order in "orders" (app = "rename_app") {}.strict();
+    app_declared::order in "orders" (
+        app = "app_declared",
+        topic = "app_declared.order.{operation}",
+        ordering_key = "{pk}/{label}"
+    ) {}.strict();
+}
+
+#[tokio::main]
+async fn main() {
+    program::run(CASES).await;
+}
