@@ -9,6 +9,7 @@ use std::fmt::{Debug, Write};
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::{OutboxRelay, Subscription, capture};
 use sea_orm::{Database, DatabaseConnection, DbErr};
 use tokio::sync::Notify;
@@ -132,6 +133,17 @@ pub(crate) async fn run(cases: &[Case]) {
                 queue.retry_waiting().await.unwrap();
             }
             relay.flush(10_000).await.unwrap();
+        }
+        "catch-up" => {
+            relay.register_subscriptions().await.unwrap();
+            let admin = OutboxAdmin::new(db.clone());
+            println!(
+                "{:?}",
+                admin
+                    .catch_up_subscription(&arguments[2], ["*"])
+                    .await
+                    .unwrap()
+            );
         }
         "replay" => {
             let relay = relay.max_delivery_attempts(1);

@@ -6,8 +6,8 @@ use crate::error::Error;
 use crate::event::retrying::RetryingEvent;
 use crate::relay::DeadLetterFilter;
 
-/// Manages the pending events that have failed or were deferred. Get it from
-/// [`OutboxAdmin::retrying`].
+/// Manages the pending events that have failed, were deferred or found their receiver unavailable.
+/// Get it from [`OutboxAdmin::retrying`].
 ///
 /// ```no_run
 /// # async fn example(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {

@@ -130,9 +130,9 @@ impl OutboxAdmin {
         self.outbox.subscription_name()
     }
 
-    /// Reports misspelled topics, an unfinished switch back, and the events that a relay has delivered without
-    /// dispatching them. Those are a problem for a day, and then a warning, because they stay in
-    /// the outbox after the fault has been fixed.
+    /// Reports misspelled topics, an unfinished switch back, and the events that a relay has
+    /// delivered without dispatching them. Those are a problem for a day, and then a warning,
+    /// because they stay in the outbox after the fault has been fixed.
     pub(super) async fn check_subscriptions(&self, report: &mut Report) -> Result<(), Error> {
         const DAY: Duration = Duration::from_secs(24 * 60 * 60);
         let store = self.store()?;

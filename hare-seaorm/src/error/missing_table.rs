@@ -27,8 +27,8 @@ const CUSTOM_TABLE_HINT: &str =
 pub(crate) fn migration_hint(table: &str) -> String {
     match TABLES.iter().find(|(name, _)| *name == table) {
         Some((_, list)) => format!(
-            "run `hare_seaorm_migration::all_migrations()` in the application's `Migrator` (it \
-             includes and replaces `{list}()` and the other lists)"
+            "run `hare_seaorm_migration::all_migrations()` in the application's `Migrator` (for \
+             an existing database, read its documentation first), or add only `{list}()`"
         ),
         None => CUSTOM_TABLE_HINT.to_owned(),
     }

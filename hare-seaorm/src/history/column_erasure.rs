@@ -80,13 +80,15 @@ impl ColumnErasureReport {
 /// name. A replay sends the events in that form. [`History::at`](super::History::at) returns the
 /// field as `NotSet`, and an [undo](super::undo()) that needs its value fails.
 ///
-/// The call scans both tables. On a pool, each transaction changes at most 256 events. Undelivered
-/// events and dead letters keep the column, so call it again once they are delivered.
+/// The call scans the outbox and `hare_history`. On a pool, each transaction changes at most 256
+/// events. Undelivered events and dead letters keep the column, so call it again once they are
+/// delivered.
 ///
 /// ```
 /// # use hare_seaorm::{Error, capture::CapturedEntity, history};
 /// # async fn erase<Reader: CapturedEntity>(db: sea_orm::DatabaseConnection) -> Result<(), Error> {
 /// let report = history::erase_column::<Reader>("email", &db).await?;
+/// assert!(!report.is_still_captured, "mark the field `sensitive`");
 /// if !report.is_complete() {
 ///     println!("{} undelivered, {} dead letters", report.undelivered, report.dead_letters);
 /// }
@@ -236,7 +238,7 @@ async fn erase_in_table(
     };
     let mut scanner = Scanner::new(conn, table, search, store::MAX_LOCKED_EVENTS);
     while let Some(found) = scanner.next_events().await.map_err(erase_error)? {
-        let mut events = with_column(found, column, report);
+        let (mut events, mut erased) = with_column(found, column, report);
         if !is_history && !events.is_empty() {
             keep_delivered(conn, &names, has_deliveries, &mut events, report)
                 .await
@@ -245,10 +247,14 @@ async fn erase_in_table(
                 deliveries::require_no_hidden_tables(conn, &names, &events).await?;
             }
             // The errors go first, because a repeated call skips the events that lack the column.
-            clear_errors(conn, &names, has_deliveries, &events)
-                .await
-                .map_err(erase_error)?;
+            if has_deliveries {
+                deliveries::clear(conn, &names, "last_error", &events)
+                    .await
+                    .map_err(erase_error)?;
+            }
         }
+        erased.extend(events.iter().map(|event| event.id));
+        attempts::remove(conn, &erased).await.map_err(erase_error)?;
         let count = write(conn, &names, events, column)
             .await
             .map_err(erase_error)?;
@@ -261,13 +267,14 @@ async fn erase_in_table(
     Ok(())
 }
 
-/// Returns the events that have the column. Reports the headers and extensions of those that have
-/// or had it.
+/// Returns the events that have the column, and the ids of those that had it. Reports the headers
+/// and extensions of those that have or had it.
 fn with_column(
     events: Vec<StoredEvent>,
     column: &ErasedColumn,
     report: &mut ColumnErasureReport,
-) -> Vec<EventRef> {
+) -> (Vec<EventRef>, Vec<Uuid>) {
+    let mut erased = Vec::new();
     let mut found = Vec::new();
     for event in events {
         let Some(removal) = column.remove_from(event.payload.as_str()) else {
@@ -283,9 +290,11 @@ fn with_column(
                 sequence: event.sequence,
                 id: event.id,
             });
+        } else {
+            erased.push(event.id);
         }
     }
-    found
+    (found, erased)
 }
 
 /// Removes the events that a consumer may still receive from `events`, and counts them in `report`.
@@ -316,19 +325,6 @@ async fn keep_delivered(
     report.undelivered += is_dead_by_id.len() - dead_letters;
     events.retain(|event| !is_dead_by_id.contains_key(&event.id));
     Ok(())
-}
-
-async fn clear_errors(
-    conn: Conn<'_>,
-    names: &TableNames,
-    has_deliveries: bool,
-    events: &[EventRef],
-) -> Result<(), DbErr> {
-    if has_deliveries {
-        deliveries::clear(conn, names, "last_error", events).await?;
-    }
-    let ids = events.iter().map(|event| event.id).collect_vec();
-    attempts::remove(conn, &ids).await
 }
 
 /// Runs [`rewrite`] in the caller's transaction, or in a new one on a pool.

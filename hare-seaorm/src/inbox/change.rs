@@ -9,6 +9,7 @@ use serde::{Deserialize, de};
 use serde_json::value::RawValue;
 
 use crate::capture::{Operation, OperationFormat, SNAPSHOT};
+use crate::store::history::ERASED_FIELDS;
 
 /// A captured change, deserialised from an event's payload by a consumer.
 ///
@@ -18,7 +19,8 @@ use crate::capture::{Operation, OperationFormat, SNAPSHOT};
 /// `T` is the consumer's own type, so the consumer does not need the producer's entity. Declare a
 /// struct with the columns that you use, named after the producer's fields. Use `Option` or
 /// `#[serde(default)]` for a column that may be absent: one that was added recently, or one that
-/// the producer omits with `sensitive`, `fields` or `exclude`. Use
+/// the producer omits with `sensitive`, `fields` or `exclude`. A replayed event can also lack
+/// [erased fields](Self::erased_fields). Use
 /// [`json::from_column`](crate::json::from_column) for columns whose JSON form differs from
 /// serde's: bytes, decimals, floats that may be NaN or infinite, and active enums.
 ///
@@ -117,6 +119,15 @@ impl<T> ReceivedChange<T> {
     pub fn extension<X: DeserializeOwned>(&self, key: &str) -> serde_json::Result<Option<X>> {
         let raw = self.remaining.get(key).filter(|_| key != PK);
         raw.map(|raw| parse_member(key, raw)).transpose()
+    }
+
+    /// Returns the fields that [`erase_column`](crate::history::erase_column) has removed from the
+    /// event. The row had its own value for each, so do not store one as `NULL`.
+    pub fn erased_fields(&self) -> Vec<String> {
+        self.extension(ERASED_FIELDS)
+            .ok()
+            .flatten()
+            .unwrap_or_default()
     }
 
     /// Replaces the rows with values of another type.

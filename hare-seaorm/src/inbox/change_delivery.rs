@@ -28,7 +28,7 @@ type BoxError = Box<dyn StdError + Send + Sync>;
 type Call<M> =
     dyn Fn(M, Arc<Upcasts>) -> BoxFuture<'static, Result<Receipt, DeliveryError>> + Send + Sync;
 
-/// The most unknown labels that one delivery warns about.
+/// The maximum number of unknown labels that one delivery warns about.
 const MAX_REPORTED_LABELS: usize = 1_000;
 
 /// An async function that takes an [`EntityChange<E>`] and returns a `Result`.
@@ -170,7 +170,7 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
         self
     }
 
-    /// Fails the changes with an unknown label in spite of
+    /// Fails the changes with an unknown label even with
     /// [`skip_other_events`](Self::skip_other_events), like
     /// [`Subscription::strict`](crate::Subscription::strict).
     #[must_use]

@@ -19,7 +19,6 @@ use crate::capture::{
 };
 use crate::error::Error;
 use crate::outbox::OutboxEvent;
-use crate::store::history::ERASED_FIELDS;
 
 /// The model of the outbox that stores the events of the entity `E`.
 type EventOf<E> = <<E as CapturedEntity>::Outbox as EntityTrait>::Model;
@@ -49,8 +48,9 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 /// - A field that the model does not have is ignored.
 /// - An `Option` field that the event lacks is `None`, and is listed in
 ///   [`missing_fields`](Self::missing_fields).
-/// - Any other missing field, an [erased](crate::history::erase_column) one, or a value that does not fit its field, is an error. To read such an
-///   event, set a [`default_value`](crate::Subscription::default_value) or
+/// - Any other missing field, an [erased](crate::history::erase_column) one, or a value that does
+///   not fit its field, is an error. To read such an event, set a
+///   [`default_value`](crate::Subscription::default_value) or
 ///   [`upcast`](crate::Subscription::upcast) it.
 #[doc(alias = "typed change", alias = "typed event")]
 pub struct EntityChange<E: CapturedEntity> {
@@ -113,11 +113,7 @@ impl<E: CapturedEntity> EntityChange<E> {
         let mut exact = exact
             .map_err(|error| error.to_string())?
             .unwrap_or_default();
-        let erased = change
-            .extension::<Vec<String>>(ERASED_FIELDS)
-            .ok()
-            .flatten()
-            .unwrap_or_default();
+        let erased = change.erased_fields();
         let mut missing_fields = Vec::new();
         let mut decode = |image: Option<&mut Members>, side: &str| {
             let Some(image) = image.filter(|_| entity.payload != Payload::Keys) else {
@@ -135,6 +131,8 @@ impl<E: CapturedEntity> EntityChange<E> {
         let key = match change.row().filter(|_| !upcasts.functions.is_empty()) {
             // The functions may have converted the key, and they do not get the envelope's `pk`.
             Some(row) if entity.payload != Payload::Keys => decode_key::<E>(row)?,
+            _ if entity.payload == Payload::Keys => decode_key::<E>(&key_members(entity, &change)?)
+                .map_err(|_| format!("its primary key does not fit the model; {USE_OWN_STRUCT}"))?,
             _ => decode_key::<E>(&key_members(entity, &change)?)?,
         };
         // A handler may take an absent `after` for a delete.
@@ -345,7 +343,7 @@ fn check_not_erased(entity: &AnyEntity, image: &Members, erased: &[String]) -> R
         .filter_map(|name| column_of_field(entity, name));
     match columns.find(|column| !image.contains_key(column.field)) {
         Some(column) => Err(format!(
-            "the field `{}` has been erased from it; set a placeholder in `upcast`, or \
+            "the field `{}` has been erased from it; set a non-null placeholder in `upcast`, or \
              {USE_OWN_STRUCT}",
             column.field
         )),

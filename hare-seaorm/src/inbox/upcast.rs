@@ -27,22 +27,24 @@ impl Upcasts {
         if self.functions.is_empty() {
             return Ok(());
         }
-        let mut original = serde_json::Map::new();
-        for (field, json) in &*image {
-            let value = serde_json::from_str(json.get()).map_err(|_| {
-                format!(
-                    "the field `{field}` exceeds the limits of `serde_json::Value`; remove `upcast`"
-                )
-            })?;
-            original.insert(field.clone(), value);
-        }
+        // A value that exceeds the limits of `serde_json::Value` is hidden from the functions.
+        let original: serde_json::Map<String, Json> = image
+            .iter()
+            .filter_map(|(field, json)| {
+                Some((field.clone(), serde_json::from_str(json.get()).ok()?))
+            })
+            .collect();
         let mut row = Json::Object(original.clone());
         for function in &self.functions {
             function(&mut row);
         }
-        let Json::Object(row) = row else {
+        let Json::Object(mut row) = row else {
             return Err("`upcast` must leave the row as a JSON object".to_owned());
         };
+        // Indexing a `&mut Value` inserts `null`, which must not pass for the row's value.
+        row.retain(|field, value| {
+            original.contains_key(field) || !value.is_null() && !image.contains_key(field)
+        });
         let is_unchanged = |field: &String| row.get(field) == original.get(field);
         image.retain(|field, _| is_unchanged(field));
         exact.retain(|field, _| is_unchanged(field));

@@ -168,7 +168,7 @@ fn prune_statement(names: &TableNames) -> Statement {
 
 /// Deletes the failed attempts of these events, on the caller's connection.
 ///
-/// Does nothing if the table is missing or, on PostgreSQL, the role may not delete from it.
+/// Does nothing if the table is missing. On PostgreSQL, only warns if the role may not delete.
 pub(crate) async fn remove(conn: Conn<'_>, event_ids: &[Uuid]) -> Result<(), DbErr> {
     if event_ids.is_empty() {
         return Ok(());
@@ -179,6 +179,15 @@ pub(crate) async fn remove(conn: Conn<'_>, event_ids: &[Uuid]) -> Result<(), DbE
         .await?
         .is_empty();
     if !is_usable {
+        if conn.backend() == DbBackend::Postgres
+            && conn.query_one_raw(denied_statement()).await?.is_some()
+        {
+            tracing::warn!(
+                name: "hare.attempts_not_erased",
+                "the erased events' delivery errors remain, because this role lacks `DELETE` on \
+                 `hare_attempt`; grant it, and repeat the erasure"
+            );
+        }
         return Ok(());
     }
     for chunk in event_ids.chunks(MAX_CHUNK_ROWS) {
@@ -186,6 +195,11 @@ pub(crate) async fn remove(conn: Conn<'_>, event_ids: &[Uuid]) -> Result<(), DbE
             .await?;
     }
     Ok(())
+}
+
+fn denied_statement() -> Statement {
+    Fragment::text("SELECT 1 WHERE NOT has_table_privilege(to_regclass('hare_attempt'), 'DELETE')")
+        .into_statement(DbBackend::Postgres)
 }
 
 fn remove_statement(backend: DbBackend, event_ids: &[Uuid]) -> Statement {

@@ -9,7 +9,7 @@
 use sea_orm::{DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
-use super::conventions::last_error::postponed_condition;
+use super::conventions::last_error::{postponed_condition, unsuccessful_condition};
 use super::run::{Store, model};
 use super::settle::delete_clause;
 use super::sql::{Fragment, number, padded, sql, statement, table_sql, unindexed};
@@ -203,9 +203,9 @@ fn is_in_state(names: &TableNames, prefix: &str, state: FailureState) -> Fragmen
             of
         ),
         FailureState::Retrying => sql!(
-            "{of}published_at IS NULL AND {of}dead_lettered_at IS NULL AND {postponed}",
+            "{of}published_at IS NULL AND {of}dead_lettered_at IS NULL AND {unsuccessful}",
             of,
-            postponed = postponed_condition(prefix),
+            unsuccessful = unsuccessful_condition(prefix),
         ),
         FailureState::AwaitingRetry => table_sql!(
             names,

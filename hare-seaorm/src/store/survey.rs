@@ -38,6 +38,18 @@ pub(crate) struct FormerKeys {
     pub(crate) current: String,
 }
 
+impl FormerKeys {
+    /// Returns the current form of `key`, if it is one of these keys.
+    pub(crate) fn rename(&self, key: &str) -> Option<String> {
+        let has = |text: &str| {
+            key.find(text)
+                .is_some_and(|start| start == 0 || !self.is_prefix)
+        };
+        let is_current = self.current.contains(&self.text) && has(&self.current);
+        (has(&self.text) && !is_current).then(|| key.replacen(&self.text, &self.current, 1))
+    }
+}
+
 impl<'a> Survey<'a> {
     /// Returns the outbox's subscriptions. The set is empty if their tables do not exist.
     pub(crate) async fn subscriptions(self) -> Result<SubscriptionSet, Error> {
@@ -51,9 +63,20 @@ impl<'a> Survey<'a> {
 
     /// Counts the newest events by topic.
     pub(crate) async fn recent_topics(self) -> Result<BTreeMap<String, u64>, Error> {
+        self.count_recent("events").await
+    }
+
+    /// Returns the topics of the published ones among the newest events.
+    pub(crate) async fn published_topics(self) -> Result<Vec<String>, Error> {
+        let mut topics = self.count_recent("published").await?;
+        topics.retain(|_, published| *published > 0);
+        Ok(topics.into_keys().collect())
+    }
+
+    async fn count_recent(self, column: &str) -> Result<BTreeMap<String, u64>, Error> {
         let names = self.names();
         let rows = self.read(&names.name, recent_statement(names)).await?;
-        let decode = |row: &QueryResult| Ok((row.try_get("", "topic")?, count(row, "events")?));
+        let decode = |row: &QueryResult| Ok((row.try_get("", "topic")?, count(row, column)?));
         rows.iter()
             .map(|row| decode(row).map_err(database_error))
             .collect()
@@ -136,8 +159,8 @@ fn tables_statement(names: &TableNames) -> Statement {
 fn recent_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT r.topic, COUNT(*) AS events\
-         \nFROM (SELECT o.topic FROM {outbox_table} AS o ORDER BY o.sequence DESC LIMIT {limit}) AS r GROUP BY r.topic",
+        "SELECT r.topic, COUNT(*) AS events, COUNT(r.published_at) AS published\
+         \nFROM (SELECT o.topic, o.published_at FROM {outbox_table} AS o ORDER BY o.sequence DESC LIMIT {limit}) AS r GROUP BY r.topic",
         limit = inline_number(RECENT_EVENTS),
     )
 }

@@ -252,3 +252,16 @@ async fn a_late_outcome_changes_the_dead_letter_only_if_it_was_delivered_without
         }
     }
 }
+
+#[on_every_backend]
+async fn an_event_of_an_unavailable_receiver_can_be_cleared(t: TestDb) {
+    for mode in Mode::ALL {
+        let queue = mode.queue(&t).await;
+        queue.write([0]).await;
+        let delivery = MemoryDelivery::new();
+        delivery.fail_when(|_: &Model| Some(DeliveryError::unavailable("it was shut down")));
+        Box::pin(queue.relay(delivery).poll_once()).await.unwrap();
+        assert_eq!(list(&t).await[0].attempts, 0);
+        assert_eq!(dead_letter_all(&t).await, 1);
+    }
+}

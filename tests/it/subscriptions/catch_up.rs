@@ -165,7 +165,7 @@ fn last_by_key(events: Vec<Model>) -> HashMap<Option<String>, i64> {
 
 #[on_every_backend]
 async fn an_interrupted_catch_up_leaves_each_key_on_its_latest_event(t: Migrated) {
-    write_bulk(&t, 1_100, 50).await;
+    write_bulk(&t, 1_100, 7).await;
     let (relay, mail) = add_topics(&t).await;
     let all = t.outbox().await;
     // The first page is stored, and the second fails.
@@ -239,5 +239,46 @@ async fn a_topic_that_the_subscription_lacks_is_refused(t: Migrated) {
     assert_error(
         admin.catch_up_subscription("sms", ["had"]).await,
         &["does not exist"],
+    );
+}
+
+#[on_every_backend]
+async fn only_a_dead_letter_that_holds_its_key_follows_a_missed_event(t: Migrated) {
+    for (topic, key) in [("missed", "a"), ("missed", "b"), ("had", "a"), ("had", "b")] {
+        write(&t, topic, Some(key)).await;
+    }
+    drop(add_topics(&t).await);
+    t.execute(
+        "UPDATE hare_delivery SET published_at = NULL, dead_lettered_at = created_at, \
+         releases_key = (ordering_key = 'a')",
+    )
+    .await;
+    let admin = admin(&t);
+    assert_eq!(
+        counts(
+            admin
+                .catch_up_subscription("mail", ["*"])
+                .include_outdated()
+        )
+        .await,
+        [2, 1, 0, 0]
+    );
+    assert_eq!(status_of(&t, "mail").await.dead_lettered, 2);
+}
+
+#[on_every_backend]
+async fn an_event_that_is_erased_meanwhile_is_not_queued(t: Notebook) {
+    new_note(1, "secret").insert(&t.db).await.unwrap();
+    drop(add_topics(&t).await);
+    let mut db = t.another_pool(2).await;
+    let url = t.url.clone();
+    run_after(&mut db, "accessing the horizon", async move || {
+        let other = Database::connect(url).await.unwrap();
+        let history = history::of_id::<note::Entity>(1, &other).await.unwrap();
+        history::erase(&history.changes, &other).await.unwrap();
+    });
+    assert_eq!(
+        counts(OutboxAdmin::new(db).catch_up_subscription("mail", ["*"])).await,
+        [0, 0, 0, 1]
     );
 }

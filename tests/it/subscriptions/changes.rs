@@ -4,7 +4,7 @@ use std::io;
 
 use hare_seaorm::capture::Operation;
 use hare_seaorm::delivery::DeliveryError;
-use hare_seaorm::inbox::{ChangeDelivery, EntityChange};
+use hare_seaorm::inbox::{ChangeDelivery, EntityChange, ReceivedChange};
 use hare_seaorm::{
     MemoryDelivery, OutboxDelivery, OutboxMessage, OutboxRelay, Start, Subscription, history,
     outbox,
@@ -313,7 +313,17 @@ async fn an_erased_field_gets_neither_null_nor_a_default(t: Notebook) {
         let relay = OutboxRelay::new(t.db.clone(), delivery).max_delivery_attempts(1);
         relay.replay().await
     };
+    logs::listen();
+    let untyped = MemoryDelivery::new();
+    OutboxRelay::new(t.db.clone(), untyped.clone())
+        .replay()
+        .await
+        .unwrap();
+    let change: ReceivedChange<Json> = untyped.take()[0].payload.parse().unwrap();
+    assert_eq!(change.erased_fields(), ["meta"]);
+    assert_eq!(logs::take_own("hare.replay_lacks_fields").len(), 1);
     for delivery in [
+        notes().0.upcast(|row| row["meta"] = row["meta"].take()),
         notes().0,
         notes().0.default_value(note::Column::Meta, json!(1)),
     ] {

@@ -3,7 +3,7 @@
 
 use futures_util::future::join_all;
 use hare_seaorm::outbox::Model;
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use serde_json::Value as Json;
 use tokio::process::Command;
 
@@ -65,6 +65,7 @@ struct Event {
     writer: &'static str,
     /// Whether a relay has handled or reported it.
     is_finished: bool,
+    is_handled: bool,
 }
 
 impl Event {
@@ -158,6 +159,7 @@ impl Shop {
                 stored,
                 writer,
                 is_finished: false,
+                is_handled: false,
             });
         }
         assert_eq!(self.events.len(), known + 2 * CASES.len());
@@ -166,7 +168,11 @@ impl Shop {
     /// Runs a relay, and checks what it has done with each unfinished event.
     async fn flush(&mut self, relay: &str) {
         let output = self.run(relay, &["flush"]).await;
-        for event in self.events.iter_mut().filter(|event| !event.is_finished) {
+        for event in &mut self.events {
+            event.is_handled |= output.contains(&format!("handled {}", event.stored.id));
+            if event.is_finished {
+                continue;
+            }
             let expected = event.outcome_in(relay);
             event.assert_outcome(expected, &output);
             let Waits(fix) = expected else {
@@ -199,8 +205,16 @@ impl Shop {
             let failure = format!("replay of `{}` failed", event.case);
             match event.outcome_in(NEW) {
                 Waits(fix) => assert_eq!(count(&output, &[&failure, fix]), 1, "{output}"),
-                // A replay has only the declared topics, and ends at the first failure.
-                Unmatched => {}
+                // The old version has handled the event, or the subscription keeps it pending.
+                Unmatched => {
+                    let state = if event.is_handled { "NOT NULL" } else { "NULL" };
+                    let sequence = event.stored.sequence;
+                    let row = format!(
+                        "hare_delivery WHERE sequence = {sequence} AND published_at IS {state}"
+                    );
+                    assert_eq!(self.t.count(&row).await, 1, "{}", event.case);
+                }
+                // A replay ends at its first failure.
                 _ if event.writer == NEW && output.contains(&failure) => {}
                 expected => event.assert_outcome(expected, &output),
             }
@@ -274,4 +288,14 @@ async fn undelivered_events_under_a_former_label_cause_a_warning(shop: Shop) {
         2,
         "{logs}"
     );
+}
+
+#[on_backends(sqlite)]
+async fn a_catch_up_recognises_a_row_under_its_former_label(shop: Shop) {
+    shop.run(NEW, &["write", "7"]).await;
+    shop.run(NEW, &["write", "8"]).await;
+    shop.run(OLD, &["write", "7"]).await;
+    shop.run(OLD, &["flush"]).await;
+    let output = shop.run(NEW, &["catch-up", "module_declared"]).await;
+    assert!(output.contains("queued: 2, outdated: 2"), "{output}");
 }

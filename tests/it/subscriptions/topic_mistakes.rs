@@ -104,7 +104,12 @@ async fn the_command_catches_up_on_a_corrected_topic(t: Migrated) {
     let later = write(&t, "order.updated", Some("2")).await;
     flush(&relay_of(&t, "mail", &["order.created", "order.updated"]).0).await;
     let (relay, mail) = relay_of(&t, "mail", &["order.inserted", "order.updated"]);
+    logs::listen();
     flush(&relay).await;
+    assert_eq!(
+        logs::take_own("hare.topics_added_late")[0].fields["topics"],
+        "`order.inserted`"
+    );
 
     let command = [
         "subscriptions",

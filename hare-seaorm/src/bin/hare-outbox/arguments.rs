@@ -273,8 +273,8 @@ pub(crate) enum SubscriptionCommand {
     },
     /// Queue the retained events that a subscription has missed, after a topic was added to it
     ///
-    /// The subscription is paused meanwhile. An event is outdated, and left out, if it would arrive
-    /// after a later event of its ordering key.
+    /// The subscription is paused meanwhile. An event is outdated, and left out, if a later event
+    /// of its ordering key has been delivered, or might not follow it.
     CatchUp(CatchUpOptions),
     /// Permanently remove a subscription, discarding its undelivered events
     ///
@@ -451,7 +451,7 @@ pub(crate) struct EventSelection {
     /// Select by topic, or by a prefix pattern such as 'library.*' (repeatable)
     #[arg(short, long = "topic", value_name = "TOPIC")]
     pub(crate) topics: Vec<String>,
-    /// Select all topics
+    /// Select all events
     #[arg(long)]
     pub(crate) all: bool,
 }

@@ -1,4 +1,4 @@
-//! Explains to the user why a command has left events unchanged that are, or are not, retrying.
+//! Errors and hints for `retrying dead-letter` and `dead delete`.
 
 use std::collections::BTreeSet;
 

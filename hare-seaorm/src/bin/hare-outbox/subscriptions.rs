@@ -217,6 +217,10 @@ async fn catch_up(
     options: &CatchUpOptions,
 ) -> Result<Outcome, BoxError> {
     let name = &options.name;
+    write_stderr(
+        "note: this command compares ordering keys as text; if a rename has changed them, call \
+         `catch_up_subscription` from the application instead\n",
+    );
     let mut catch_up = admin.catch_up_subscription(name, &options.topics);
     if let Some(age) = options.since {
         catch_up = catch_up.written_since(time_ago(age)?);
@@ -257,7 +261,8 @@ async fn catch_up(
     match (outdated, options.include_outdated) {
         (0, _) => {}
         (_, false) => write_stderr(&format!(
-            "warning: left out {events}, which could overwrite a later state in the consumer\n\
+            "warning: left out {events}, whose keys may have a later event that is delivered, not \
+             selected, erased or deleted by retention\n\
              hint: if the consumer needs every event, add --include-outdated\n"
         )),
         (_, true) => write_stderr(&format!(

@@ -1,7 +1,7 @@
 //! Compares the entities with stored events and subscriptions, to find unfinished renames and
 //! misspelled topics. Relays and `hare-outbox check` share these findings with the startup check.
 
-use std::iter::{once, zip};
+use std::iter::zip;
 
 use itertools::Itertools;
 
@@ -38,7 +38,7 @@ impl Writers {
     /// Returns their topics, including those of former labels, together with `others`.
     pub(crate) fn topics_with(&self, others: impl IntoIterator<Item = String>) -> KnownTopics {
         let own = self.0.iter().flat_map(|entity| {
-            let labels = once(&entity.label).chain(&entity.former_labels);
+            let labels = entity.labels();
             labels.filter_map(|label| topics_for_label(entity, label))
         });
         own.flatten().chain(others).collect()
@@ -49,7 +49,7 @@ impl Writers {
     pub(crate) async fn rename_warnings(&self, survey: Survey<'_>) -> Result<Vec<String>, Error> {
         let (renames, keys): (Vec<_>, Vec<_>) = self
             .renames()
-            .filter_map(|(entity, label)| Some(((entity, label), former_keys(entity, label)?)))
+            .filter_map(|(entity, label)| Some(((entity, label), keys_under(entity, label)?)))
             .unzip();
         if keys.is_empty() {
             return Ok(Vec::new());
@@ -74,7 +74,17 @@ impl Writers {
         if set.list.is_empty() {
             return Ok(Vec::new());
         }
-        let known = self.topics_with(survey.recent_topics().await?.into_keys());
+        // A topic that a subscription names is no suggestion, because it may be another tenant's.
+        let patterns = set.list.iter().flat_map(|stored| &stored.topics);
+        let named = patterns
+            .filter(|pattern| !pattern.is_every_topic())
+            .collect_vec();
+        let (taken, free): (Vec<_>, Vec<_>) = survey
+            .recent_topics()
+            .await?
+            .into_keys()
+            .partition(|topic| named.iter().any(|pattern| pattern.matches(topic)));
+        let known = self.topics_with(free).accepting(taken);
         let warnings = set
             .list
             .iter()
@@ -111,6 +121,13 @@ impl Writers {
         mistakes.into_iter().map(with_fix).collect()
     }
 
+    /// Returns the ordering keys that renames have changed.
+    pub(crate) fn former_keys(&self) -> Vec<FormerKeys> {
+        self.renames()
+            .filter_map(|(entity, label)| keys_under(entity, label))
+            .collect()
+    }
+
     /// Returns each former label with its entity.
     fn renames(&self) -> impl Iterator<Item = (&'static AnyEntity, &'static str)> {
         self.0.iter().flat_map(|&entity| {
@@ -123,7 +140,7 @@ impl Writers {
 }
 
 /// Describes the entity's ordering keys under `label`, if they differ from its current ones.
-fn former_keys(entity: &AnyEntity, label: &str) -> Option<FormerKeys> {
+fn keys_under(entity: &AnyEntity, label: &str) -> Option<FormerKeys> {
     let template = entity
         .ordering_key
         .as_deref()

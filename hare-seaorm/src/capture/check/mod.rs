@@ -2,9 +2,9 @@
 //!
 //! The startup check verifies that the database has everything that the captured entities and their
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
-//! in [`entities`], [`deploys`], [`outbox_table`], [`server_writes`], [`mysql_keys`], [`plain_connection`],
-//! [`triggers`], [`nested_writes`], [`stored_values`] and [`settings`], and their catalog queries
-//! are in [`catalog`].
+//! in [`entities`], [`deploys`], [`outbox_table`], [`server_writes`], [`mysql_keys`],
+//! [`plain_connection`], [`triggers`], [`nested_writes`], [`stored_values`] and [`settings`], and
+//! their catalog queries are in [`catalog`].
 
 pub(super) mod bypass;
 mod catalog;

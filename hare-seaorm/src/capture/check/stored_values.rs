@@ -70,7 +70,7 @@ impl Checker<'_> {
         let labels = entities
             .iter()
             .copied()
-            .flat_map(labels_of)
+            .flat_map(AnyEntity::labels)
             .cloned()
             .collect_vec();
         for direction in [Direction::OldestFirst, Direction::NewestFirst] {
@@ -79,7 +79,7 @@ impl Checker<'_> {
                     continue;
                 };
                 for entity in entities {
-                    if labels_of(entity).any(|known| *known == label) {
+                    if entity.labels().any(|known| *known == label) {
                         self.warn_if_omitted(table, entity, &fields);
                     }
                 }
@@ -111,16 +111,12 @@ impl Checker<'_> {
     }
 }
 
-fn labels_of(entity: &AnyEntity) -> impl Iterator<Item = &String> {
-    entity.former_labels.iter().chain([&entity.label])
-}
-
-/// Returns the non-key columns that `sensitive`, `exclude` or `fields` keeps out of new events.
+/// Returns the non-key columns that `sensitive`, `exclude`, `fields` or `payload` omits.
 fn omitted_columns(entity: &AnyEntity) -> impl Iterator<Item = &Column> {
     entity
         .model_indexes
         .iter()
-        .filter(move |index| !entity.image_indexes.contains(index))
+        .filter(move |index| !entity.has_images() || !entity.image_indexes.contains(index))
         .map(move |index| &entity.columns[*index])
         .filter(|column| !column.is_key)
 }

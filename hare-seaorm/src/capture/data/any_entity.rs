@@ -93,6 +93,11 @@ impl AnyEntity {
         std::iter::once(&self.outbox).chain(&self.history)
     }
 
+    /// Returns the current label, and then the former ones.
+    pub(crate) fn labels(&self) -> impl Iterator<Item = &String> {
+        std::iter::once(&self.label).chain(&self.former_labels)
+    }
+
     /// Returns the primary key columns, in key order.
     pub(crate) fn key(&self) -> impl ExactSizeIterator<Item = &Column> + Clone {
         self.key_indexes.iter().map(|index| &self.columns[*index])

@@ -44,7 +44,7 @@ pub(super) fn explain_status(
     ];
     let dead_letter_button = || view.action_button("Dead-letter\u{2026}", &dead_letter_params);
     // A retry that is already due has no backoff to skip, but can still become a dead letter.
-    let is_due_retry = (attempts > 0 || event.is_deferred)
+    let is_due_retry = (attempts > 0 || event.is_deferred || event.has_outage)
         && matches!(event.waits_for, WaitsFor::Relay | WaitsFor::Paused(_));
     let due_actions = dead_letter_button()
         .filter(|_| is_due_retry)

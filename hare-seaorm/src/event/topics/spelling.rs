@@ -48,6 +48,12 @@ impl FromIterator<String> for KnownTopics {
 }
 
 impl KnownTopics {
+    /// Adds topics that exist, but are never suggested.
+    pub(crate) fn accepting(mut self, topics: impl IntoIterator<Item = String>) -> Self {
+        self.topics.extend(topics);
+        self
+    }
+
     /// Returns a message for each of the first misspelled patterns of one consumer.
     pub(crate) fn misspellings(&self, patterns: &[TopicPattern]) -> Vec<String> {
         let message = |pattern: &TopicPattern| {

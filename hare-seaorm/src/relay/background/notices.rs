@@ -9,6 +9,7 @@ use std::any::TypeId;
 use std::convert::Infallible;
 use std::time::Duration;
 
+use super::monitor::log_failure;
 use crate::capture::triggers::status;
 use crate::capture::{TableName, Writers};
 use crate::connection::Conn;
@@ -49,6 +50,7 @@ pub(in crate::relay) async fn log_startup_notices(
 
 async fn warn_of_renames(context: &RunContext, writers: &Writers) {
     let warnings = writers.rename_warnings(Survey::Store(&context.store)).await;
+    let warnings = warnings.inspect_err(|error| log_failure(context.store.outbox(), error));
     for problem in warnings.unwrap_or_default() {
         tracing::warn!(
             name: "hare.former_label_pending",
@@ -65,11 +67,12 @@ pub(in crate::relay) async fn warn_of_topics(
     writers: &Writers,
     mistakes: impl Fn(&KnownTopics) -> Vec<String>,
 ) {
-    if mistakes(&writers.topics_with([])).is_empty() {
+    let known = writers.topics_with([]);
+    if mistakes(&known).is_empty() {
         return;
     }
     let recent = Survey::Store(&context.store).recent_topics().await;
-    for problem in mistakes(&writers.topics_with(recent.unwrap_or_default().into_keys())) {
+    for problem in mistakes(&known.accepting(recent.unwrap_or_default().into_keys())) {
         tracing::warn!(
             name: "hare.topic_mismatch",
             outbox = context.store.outbox(), problem,

@@ -264,6 +264,9 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         // The action has already taken effect, so a failure to record it must not fail the call.
         let recorded = match store.name_in_operations().await {
             Ok(Some(outbox)) => store.record_operation(&outbox, &operation).await,
+            Ok(None) if action == Action::DeadLetter => {
+                Err(ConfigError::new("the table is missing, or this role may not read it").into())
+            }
             other => other.map(drop),
         };
         if let Err(error) = recorded {

@@ -154,7 +154,7 @@ fn hold_lost() -> Error {
         what: "replaying events",
         reason:
             "the hold on new events could not be renewed in the database, so relays may have delivered new \
-             events during the replay"
+             events meanwhile"
                 .to_owned(),
         source: None,
     }

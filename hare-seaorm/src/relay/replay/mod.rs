@@ -34,6 +34,7 @@ use crate::store::conventions::erased::is_erased;
 use crate::store::conventions::last_error::has_been_postponed;
 use crate::store::conventions::parked::is_parked_until;
 use crate::store::events::{DeliveredFilter, ListOptions};
+use crate::store::history::ERASED_FIELDS;
 use hold::while_held;
 use resend::Resender;
 
@@ -268,6 +269,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
         if is_whole_outbox {
             waiting_keys.extend(store.keys_waiting_before(&self.filter).await?);
         }
+        let mut has_warned_of_fields = false;
         let masking = OutageMasking::default();
         loop {
             let mut batch: Vec<E::Model> = store
@@ -302,6 +304,8 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
                     }
                     continue;
                 }
+                has_warned_of_fields =
+                    has_warned_of_fields || warn_of_erased_fields(&store, &event);
                 set_header::<E>(&mut event, REPLAY_HEADER, Some(&true));
                 set_header::<E>(&mut event, REPLAY_ID_HEADER, Some(&replay_id));
                 events.push(event);
@@ -399,6 +403,27 @@ impl SkippedPredecessors {
             set_header::<E>(event, PREVIOUS_HEADER, earlier.as_ref());
         }
     }
+}
+
+/// Logs a warning and returns true if a column has been erased from the event.
+fn warn_of_erased_fields(store: &Store, event: &impl OutboxEvent) -> bool {
+    if !event.payload().as_str().contains(ERASED_FIELDS) {
+        return false;
+    }
+    let change = event.payload().parse::<ReceivedChange<Box<RawValue>>>();
+    let fields = change
+        .map(|change| change.erased_fields())
+        .unwrap_or_default();
+    if !fields.is_empty() {
+        tracing::warn!(
+            name: "hare.replay_lacks_fields",
+            outbox = store.outbox(), subscription = store.subscription_name(),
+            sequence = event.sequence(), fields = fields.join(", "),
+            "the replay sends events without the fields that their `hare_erased` lists; a consumer \
+             must not take those for NULL"
+        );
+    }
+    !fields.is_empty()
 }
 
 fn is_update_or_delete(event: &impl OutboxEvent) -> bool {

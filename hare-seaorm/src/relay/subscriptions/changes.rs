@@ -76,7 +76,9 @@ impl<M: OutboxEvent> Subscription<M> {
     /// no entity of this process declares.
     ///
     /// Another version of the application may have written the change under an earlier or later
-    /// name of the entity. The event is retried, so that a process that can read it gets it.
+    /// name of the entity. The event is retried, so that a process that can read it gets it. This
+    /// applies only to events of the subscription's topics, and default topics change with the
+    /// label.
     ///
     /// By default such a change counts as delivered, because it may belong to another service. The
     /// relay then logs the warning `hare.unknown_label_skipped` once per label.
@@ -111,7 +113,8 @@ impl<M: OutboxEvent> Subscription<M> {
     ///
     /// The function gets the `before` and `after` objects of every event, including replayed ones,
     /// so it must leave a current row as it is. Fields that are declared in `renamed_from` already
-    /// have their current names. The stored event does not change.
+    /// have their current names. The stored event does not change. A field that the event lacks
+    /// stays missing if it is `null` afterwards, because `&mut row["name"]` alone inserts a `null`.
     ///
     /// Several functions run in the order in which they were added, and before any
     /// [`default_value`](Self::default_value) applies.
@@ -123,8 +126,8 @@ impl<M: OutboxEvent> Subscription<M> {
 
 /// Returns patterns that match every topic of the entity's events.
 fn topic_patterns(entity: &AnyEntity) -> Vec<String> {
-    std::iter::once(&entity.label)
-        .chain(&entity.former_labels)
+    entity
+        .labels()
         .flat_map(|label| topics_for_label(entity, label).unwrap_or_else(|| vec!["*".to_owned()]))
         // A pattern cannot contain these characters literally, so match the text before them.
         .map(|topic| match topic.split_once(['*', '?']) {

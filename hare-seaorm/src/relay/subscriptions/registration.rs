@@ -13,10 +13,11 @@ use crate::error::Error;
 use crate::event::rate_limit::RateLimit;
 use crate::event::subscription::{NewSubscription, StoredSubscription, SubscriptionSet};
 use crate::outbox::OutboxEvent;
-use crate::outbox::topics::{TopicPattern, parse_patterns};
+use crate::outbox::topics::{TopicPattern, parse_patterns, quote_list};
 use crate::relay::shared::state::Registration;
 use crate::store::Store;
 use crate::store::subscriptions::new_id;
+use crate::store::survey::Survey;
 
 /// How often a relay reads the stored subscriptions while others keep changing them.
 const MAX_ROUNDS: usize = 10;
@@ -149,6 +150,10 @@ impl<M: OutboxEvent> Registrar<'_, M> {
                 }
                 if topics.len() > stored.topics.len() {
                     store.replace_topics(stored, &topics).await?;
+                    // After a restore, the relay copies the missed events itself.
+                    if self.state.confirmed_at.is_none() {
+                        warn_of_missed_events(store, stored, &topics[stored.topics.len()..]).await;
+                    }
                     is_complete = false;
                 }
             }
@@ -206,6 +211,24 @@ fn lost_part(
 
 fn covers(stored: &StoredSubscription, pattern: &str) -> bool {
     TopicPattern::parse(pattern).is_ok_and(|pattern| stored.covers(&pattern))
+}
+
+/// Warns if recent events of the `added` topics were published before `stored` had them.
+async fn warn_of_missed_events(store: &Store, stored: &StoredSubscription, added: &[String]) {
+    let added = parse_patterns("topics", added).unwrap_or_default();
+    let mut topics = Survey::Store(store)
+        .published_topics()
+        .await
+        .unwrap_or_default();
+    topics.retain(|topic| !stored.matches(topic) && added.iter().any(|new| new.matches(topic)));
+    if !topics.is_empty() {
+        tracing::warn!(
+            name: "hare.topics_added_late",
+            outbox = store.outbox(), subscription = &*stored.name, topics = quote_list(&topics),
+            "the subscription has new topics whose earlier events it has not received; if it needs \
+             them, call `catch_up_subscription` or run `hare-outbox subscriptions catch-up`"
+        );
+    }
 }
 
 fn log_restored(store: &Store, subscription: &str) {

@@ -35,7 +35,7 @@ const MIN_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 const MAX_LOGGED_TOPICS: usize = 20;
 
-/// The most topics without a subscription that one relay logs.
+/// The maximum number of topics without a subscription that one relay logs.
 const MAX_UNSUBSCRIBED_TOPICS: usize = 1_000;
 
 /// The subscriptions that a relay declares, and those that it has found in the database.

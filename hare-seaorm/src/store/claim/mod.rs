@@ -20,8 +20,8 @@
 //! The invariant holds while other relays claim, settle and renew, for these reasons:
 //!
 //! * A claim reads from committed data that all events before a head are published. Publication is
-//!   final, so this cannot become false later. The one exception is intended by the dead letter
-//!   policy: a dead letter that has released its key can be retried manually.
+//!   final, so this cannot become false later. There are two exceptions, both requested by an
+//!   operator: the retry of a dead letter that has released its key, and a subscription's catch-up.
 //! * The claim's snapshot may predate another relay's lease. The claim therefore locks each row and
 //!   rechecks its latest version before leasing it. PostgreSQL rechecks for `FOR NO KEY UPDATE` in
 //!   READ COMMITTED, InnoDB's locking reads always read the latest version, and on SQLite the

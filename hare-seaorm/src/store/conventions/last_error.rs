@@ -71,6 +71,16 @@ pub(crate) fn postponed_condition(prefix: &str) -> Fragment {
     )
 }
 
+/// Like [`postponed_condition`], but also true if a send has found the receiver unavailable.
+pub(crate) fn unsuccessful_condition(prefix: &str) -> Fragment {
+    sql!(
+        "({postponed} OR {of}last_error LIKE '{outage}%')",
+        postponed = postponed_condition(prefix),
+        of = Fragment::text(prefix),
+        outage = Fragment::text(OUTAGE_PREFIX),
+    )
+}
+
 /// Returns the condition that the last send of the row `o` found its receiver unavailable and
 /// counted no attempt. The condition can be null, so it must not be negated.
 #[cfg(feature = "dashboard")]

@@ -1,31 +1,49 @@
 //! Finds the published events that a subscription has missed, and adds them to its queue.
 
+use std::time::Duration;
+
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DbErr, QueryResult, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::records::conflict;
 use super::retained;
-use super::rows::{Purpose, batch_size, insert_statement};
+use super::rows::{Purpose, batch_size, insert_statement, lock_events, with_idle_timeout};
 use crate::error::Error;
 use crate::event::subscription::StoredSubscription;
 use crate::store::conventions::expired;
-use crate::store::run::{Store, sequence};
+use crate::store::run::{Store, all, sequence, with_label};
 use crate::store::settle::delete_clause;
 use crate::store::sql::{Fragment, in_sequences, inline_number, statement, unindexed};
 use crate::store::table::TableNames;
 
 const DURING: &str = "catching up a subscription";
 
-/// A published event of a subscription's topics that is not waiting in its queue.
+/// The values of `state` in [`page_statement`] for an undelivered row.
+const HOLDS_KEY: i32 = 1;
+const RELEASED_KEY: i32 = 2;
+
+/// A published event of a subscription's topics.
 #[derive(Debug)]
 pub(crate) struct PastEvent {
     pub(crate) sequence: i64,
     pub(crate) topic: String,
     pub(crate) ordering_key: Option<String>,
     pub(crate) created_at: DateTimeUtc,
-    /// Whether it is within its retention, and the subscription has not received it.
-    pub(crate) is_missed: bool,
+    pub(crate) state: PastState,
     pub(crate) is_erased: bool,
+}
+
+/// The state of a [`PastEvent`] in the subscription.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PastState {
+    /// It is not in the queue, and is within its retention.
+    Missed,
+    /// It is delivered, or it is not in the queue and has expired.
+    Finished,
+    /// It is pending, or a dead letter that blocks its key.
+    HoldsKey,
+    /// It is a dead letter that does not block its key.
+    ReleasedKey,
 }
 
 impl Store {
@@ -50,7 +68,8 @@ impl Store {
         Ok(Some(rows.into_iter().filter_map(|row| row.1).collect()))
     }
 
-    /// Makes the events of one page pending in the subscription, in one transaction.
+    /// Makes the events of one page pending in the subscription, in one transaction. Returns false
+    /// and adds none if one of them is locked, or has been erased or deleted since it was read.
     ///
     /// # Errors
     /// Returns [`Error::Retryable`] if the subscription has changed since `stored` was read.
@@ -58,32 +77,60 @@ impl Store {
         &self,
         stored: &StoredSubscription,
         mut sequences: Vec<i64>,
-    ) -> Result<(), Error> {
+        idle_timeout: Duration,
+    ) -> Result<bool, Error> {
         if sequences.is_empty() {
-            return Ok(());
+            return Ok(true);
         }
         sequences.sort_unstable();
-        let rows = Vec::from_iter(sequences.iter().map(|&sequence| (stored.id, sequence)));
-        let queue = self.for_subscription(stored.reference());
-        let guard = guard_statement(&self.names, stored.id, stored.revision);
-        let delete = delivered_statement(&queue.names, &sequences);
-        let insert = insert_statement(&self.names, &rows, Purpose::Retained);
-        // The guard also comes last, because a cleanup can leave nothing to insert.
-        let statements = vec![guard.clone(), delete, insert, guard];
-        match self.execute_guarded(DURING, statements).await? {
-            0 => Err(conflict(DURING)),
-            _ => Ok(()),
-        }
+        let names = self.for_subscription(stored.reference()).names;
+        let stored = stored.clone();
+        let is_queued = self.in_transaction(DURING, move |transaction| {
+            let steps = write(transaction, names, stored, sequences, idle_timeout);
+            Box::pin(with_idle_timeout(transaction, idle_timeout, steps))
+        });
+        is_queued.await?.ok_or_else(|| conflict(DURING))
     }
+}
+
+/// Runs the steps of [`Store::queue_past_events`]. Returns `None` if the subscription has changed.
+async fn write(
+    db: &impl ConnectionTrait,
+    names: TableNames,
+    stored: StoredSubscription,
+    mut sequences: Vec<i64>,
+    idle_timeout: Duration,
+) -> Result<Option<bool>, DbErr> {
+    let execute = |statement| db.execute_raw(with_label(DURING, statement));
+    let wanted = sequences.len();
+    // The locks exclude cleanups and erasures. On SQLite, the guard's write lock does.
+    if names.backend != DbBackend::Sqlite {
+        lock_events(db, &names, &mut sequences, Purpose::Retained, idle_timeout).await?;
+    }
+    if execute(guard_statement(&names, stored.id, stored.revision))
+        .await?
+        .rows_affected()
+        == 0
+    {
+        return Ok(None);
+    }
+    let query = with_label(DURING, events_statement(&names, &sequences));
+    let events = all(db, query, retained::decode).await?;
+    if events.len() < wanted || events.iter().any(|&(_, is_erased)| is_erased) {
+        return Ok(Some(false));
+    }
+    let rows = Vec::from_iter(sequences.iter().map(|&sequence| (stored.id, sequence)));
+    execute(delivered_statement(&names, &sequences)).await?;
+    execute(insert_statement(&names, &rows, Purpose::Retained)).await?;
+    Ok(Some(true))
 }
 
 fn decode(row: &QueryResult, stored: &StoredSubscription) -> Result<Option<PastEvent>, DbErr> {
     let (event, is_erased) = retained::decode(row)?;
-    let is_delivered: Option<bool> = row.try_get("", "is_delivered")?;
+    let state: Option<i32> = row.try_get("", "state")?;
     if !row.try_get::<bool>("", "is_published")?
-        || is_delivered == Some(false)
         || !event.is_addressed_to(stored.id)
-        || (is_delivered.is_none() && !stored.matches(&event.topic))
+        || (state.is_none() && !stored.matches(&event.topic))
     {
         return Ok(None);
     }
@@ -92,25 +139,43 @@ fn decode(row: &QueryResult, stored: &StoredSubscription) -> Result<Option<PastE
         topic: event.topic,
         ordering_key: row.try_get("", "ordering_key")?,
         created_at: row.try_get("", "created_at")?,
-        is_missed: is_delivered.is_none() && row.try_get("", "is_unexpired")?,
+        state: match state {
+            None if row.try_get("", "is_unexpired")? => PastState::Missed,
+            Some(HOLDS_KEY) => PastState::HoldsKey,
+            Some(RELEASED_KEY) => PastState::ReleasedKey,
+            _ => PastState::Finished,
+        },
         is_erased,
     }))
 }
 
-/// Builds the query for a page. `is_delivered` is null if the subscription has no row for an event.
+/// Builds the query for a page. `state` is null if the subscription has no row for an event.
 fn page_statement(names: &TableNames, id: i64, before: i64) -> Statement {
     statement!(
         names,
         "SELECT {columns},\
          \n  o.ordering_key, o.created_at, o.published_at IS NOT NULL AS is_published, {is_unexpired} AS is_unexpired,\
-         \n  (SELECT d.published_at IS NOT NULL FROM {delivery_table} AS d{by_primary}\
-         \n    WHERE d.sequence = o.sequence AND d.subscription_id = {id} AND d.id = o.id) AS is_delivered\
+         \n  (SELECT CASE WHEN d.published_at IS NOT NULL THEN 0\
+         \n      WHEN d.dead_lettered_at IS NOT NULL AND d.releases_key THEN {released} ELSE {holds} END\
+         \n    FROM {delivery_table} AS d{by_primary}\
+         \n    WHERE d.sequence = o.sequence AND d.subscription_id = {id} AND d.id = o.id) AS state\
          \nFROM {outbox_table} AS o{by_primary} WHERE o.sequence < {before} ORDER BY o.sequence DESC LIMIT {limit}",
         columns = retained::columns(names.backend),
         is_unexpired = expired::unexpired_condition(),
+        released = Fragment::text(RELEASED_KEY.to_string()),
+        holds = Fragment::text(HOLDS_KEY.to_string()),
         id,
         before,
         limit = inline_number(batch_size(names)),
+    )
+}
+
+fn events_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+    statement!(
+        names,
+        "SELECT {columns}\nFROM {outbox_table} AS o{by_primary} WHERE {is_listed}",
+        columns = retained::columns(names.backend),
+        is_listed = in_sequences(names.backend, "o.sequence", sequences),
     )
 }
 
@@ -149,6 +214,7 @@ mod tests {
         });
         vec![
             page_statement(names, 1, 9),
+            events_statement(names, &[1, 3]),
             guard_statement(names, 1, 2),
             delivered_statement(&queue, &[1, 3]),
         ]

@@ -5,21 +5,19 @@
 //! events are queued first. Relays deliver nothing of the subscription meanwhile. Tested in
 //! `tests/it/subscriptions/catch_up.rs`.
 
-use std::collections::HashMap;
+mod scan;
 
 use futures_util::future::BoxFuture;
 use sea_orm::prelude::DateTimeUtc;
 
+use self::scan::Scan;
 use super::OutboxAdmin;
 use super::subscription_changes::{IDLE_TIMEOUT, refusal};
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::{StoredSubscription, definition_problems};
 use crate::event::topics::{TopicPattern, parse_patterns, quote};
 use crate::relay::{Scope, is_inside_delivery, while_held};
-use crate::store::Store;
-use crate::store::horizon::Horizon;
 use crate::store::operations::Action;
-use crate::store::subscriptions::catch_up::PastEvent;
 
 impl OutboxAdmin {
     /// Adds the retained events of `topics` that a subscription has not received to its queue.
@@ -40,6 +38,9 @@ impl OutboxAdmin {
     /// deleted. An outdated event could overwrite a newer state in the consumer, so the call leaves
     /// it out, counts it and logs `hare.catch_up_outdated`. See [`CatchUp::include_outdated`].
     ///
+    /// A row has another key under a former label. The call recognises that only if this process
+    /// has the entity, and then counts the earlier key's events as outdated.
+    ///
     /// Events from before the subscription was created, and its deleted dead letters, also count as
     /// not received. [`CatchUp::written_since`] restricts the period.
     ///
@@ -48,8 +49,9 @@ impl OutboxAdmin {
     ///
     /// # Errors
     /// Returns [`Error::Config`] if a pattern is invalid or matches none of the subscription's
-    /// topics, if the subscription does not exist or is still starting, or if a delivery makes the
-    /// call. Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails.
+    /// topics, if the subscription does not exist or is still starting, if the role may not read
+    /// `hare_horizon`, or if a delivery makes the call. Returns [`Error::Database`] or
+    /// [`Error::Retryable`] if a statement fails.
     ///
     /// # Cancel safety
     /// If cancelled, only the newer events may have been queued, and the pause ends within a
@@ -96,13 +98,6 @@ pub struct CaughtUp {
     pub erased: u64,
 }
 
-/// An ordering key that has missed events.
-struct MissedKey {
-    first_missed: i64,
-    /// Whether the events of this key that remain to be read are outdated.
-    is_outdated: bool,
-}
-
 impl CatchUp<'_> {
     /// Restricts the catch-up to events written at or after this time, by the database's clock.
     pub fn written_since(mut self, time: DateTimeUtc) -> Self {
@@ -112,9 +107,10 @@ impl CatchUp<'_> {
 
     /// Also queues the outdated events, each followed by the retained later events of its key.
     ///
-    /// The consumer gets those later events again, with the same ids. It ends on an older state of
-    /// the key if it skips them as duplicates, as an [`Inbox`](crate::inbox::Inbox) does, or if
-    /// the last one is erased or deleted. The call therefore still logs the warning.
+    /// Those later events can have any topic of the subscription, and keep their ids. The consumer
+    /// ends on an older state of the key if it skips them as duplicates, as an
+    /// [`Inbox`](crate::inbox::Inbox) does, or if the last one is erased or deleted. The call
+    /// therefore still logs the warning.
     pub fn include_outdated(mut self) -> Self {
         self.includes_outdated = true;
         self
@@ -135,9 +131,14 @@ impl CatchUp<'_> {
             .outbox
             .with_scope(Scope::Subscription(stored.reference()));
         queue.set_topics(vec!["*".to_owned()]);
-        let mut counts = CaughtUp::default();
-        let work = self.queue_events(&store, stored, &patterns, &mut counts);
+        let mut scan = Scan::new(&self, &store, stored, patterns);
+        let work = async {
+            let scanned = scan.run().await;
+            // A new revision makes relays drop their floors, which would delay the events.
+            scanned.and(store.replace_topics(stored, &stored.patterns()).await)
+        };
         let result = while_held(&queue, work).await;
+        let counts = scan.counts;
         if counts.outdated > 0 {
             tracing::warn!(
                 name: "hare.catch_up_outdated",
@@ -147,63 +148,11 @@ impl CatchUp<'_> {
                  included, the consumer can end on an older state, which a backfill repairs"
             );
         }
-        result?;
         let description = "Missed events (catch-up)".to_owned();
         queue
             .record_operation(Action::Retry, description, counts.queued + counts.repeated)
             .await;
-        Ok(counts)
-    }
-
-    async fn queue_events(
-        &self,
-        store: &Store,
-        stored: &StoredSubscription,
-        patterns: &[TopicPattern],
-        counts: &mut CaughtUp,
-    ) -> Result<(), Error> {
-        let is_wanted = |event: &PastEvent| {
-            event.is_missed
-                && self.since.is_none_or(|since| event.created_at >= since)
-                && patterns.iter().any(|pattern| pattern.matches(&event.topic))
-        };
-        let (mut keys, first_missed) = find_missed(store, stored, is_wanted).await?;
-        let mut before = i64::MAX;
-        while before > first_missed
-            && let Some(page) = store.past_events(stored, &mut before).await?
-        {
-            // It must be read after the page, or it may not cover all events that the page lacks.
-            let horizon = store.horizon_of_topics(&stored.topic_filter()).await?;
-            let mut sequences = Vec::new();
-            for event in page {
-                let key = match event.ordering_key.as_ref().map(|key| keys.get_mut(key)) {
-                    Some(Some(key)) if event.sequence >= key.first_missed => Some(key),
-                    None if is_wanted(&event) => None,
-                    _ => continue,
-                };
-                let is_outdated = key.is_some_and(|key| {
-                    key.is_outdated |= !is_wanted(&event)
-                        || event.is_erased
-                        || may_precede_deleted(&event, horizon);
-                    key.is_outdated
-                });
-                let is_queued = !event.is_erased
-                    && stored.matches(&event.topic)
-                    && (self.includes_outdated || !is_outdated);
-                if !is_wanted(&event) {
-                    counts.repeated += u64::from(is_queued);
-                } else if event.is_erased {
-                    counts.erased += 1;
-                } else {
-                    counts.queued += u64::from(is_queued);
-                    counts.outdated += u64::from(is_outdated);
-                }
-                sequences.extend(is_queued.then_some(event.sequence));
-            }
-            store.queue_past_events(stored, sequences).await?;
-        }
-        // A new revision makes relays drop their floors, which would hide the events for a while.
-        store.replace_topics(stored, &stored.patterns()).await
+        result.map(|()| counts)
     }
 }
 
@@ -225,37 +174,6 @@ fn problem(stored: &StoredSubscription, patterns: &[TopicPattern]) -> Option<Str
         "it does not have the topic {topic}: first deploy the code with that topic, or run \
          `hare-outbox subscriptions set-topics`"
     ))
-}
-
-/// Returns the keys of the wanted events, and the sequence of the first such event or `i64::MAX`.
-async fn find_missed(
-    store: &Store,
-    stored: &StoredSubscription,
-    is_wanted: impl Fn(&PastEvent) -> bool,
-) -> Result<(HashMap<String, MissedKey>, i64), Error> {
-    let mut keys = HashMap::new();
-    let mut first_missed = i64::MAX;
-    let mut before = i64::MAX;
-    while let Some(page) = store.past_events(stored, &mut before).await? {
-        for event in page.into_iter().filter(&is_wanted) {
-            first_missed = event.sequence;
-            let missed = MissedKey {
-                first_missed,
-                is_outdated: false,
-            };
-            keys.extend(event.ordering_key.zip(Some(missed)));
-        }
-    }
-    Ok((keys, first_missed))
-}
-
-/// Returns whether a later event may have been deleted, because its topic has a shorter retention.
-fn may_precede_deleted(event: &PastEvent, horizon: Horizon) -> bool {
-    match horizon {
-        Horizon::None => false,
-        Horizon::At(time) => event.created_at <= time,
-        Horizon::Unreadable => true,
-    }
 }
 
 impl<'a> IntoFuture for CatchUp<'a> {

@@ -1,0 +1,197 @@
+//! Decides which events a catch-up queues, and stores them a page at a time.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use sea_orm::prelude::DateTimeUtc;
+
+use super::{CatchUp, CaughtUp};
+use crate::admin::subscription_changes::{IDLE_TIMEOUT, refusal};
+use crate::capture::Writers;
+use crate::error::Error;
+use crate::event::subscription::StoredSubscription;
+use crate::event::topics::TopicPattern;
+use crate::store::Store;
+use crate::store::horizon::Horizon;
+use crate::store::subscriptions::catch_up::{PastEvent, PastState};
+use crate::store::survey::FormerKeys;
+
+/// How often a page is read while other sessions lock, erase or delete its events.
+const MAX_PAGE_ATTEMPTS: u32 = 20;
+
+const PAGE_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// The later events of a row or key, as far as a [`Scan`] has read them.
+#[derive(Clone, PartialEq, Eq)]
+enum Later {
+    /// All are in the queue under this ordering key, so they would follow an event that has it.
+    Queued(String),
+    /// At least one would not follow.
+    Overtaking,
+}
+
+/// Reads the outbox twice, newest first: to find the keys with missed events, and to queue those.
+pub(super) struct Scan<'a> {
+    request: &'a CatchUp<'a>,
+    store: &'a Store,
+    stored: &'a StoredSubscription,
+    patterns: Vec<TopicPattern>,
+    renames: Vec<FormerKeys>,
+    /// The sequence of the first wanted event of each [current key](Self::current_key).
+    first_missed: HashMap<String, i64>,
+    later: HashMap<String, Later>,
+    pub(super) counts: CaughtUp,
+}
+
+/// The events to queue from one page, and the changes to the [`Scan`] once they are stored.
+struct Plan {
+    sequences: Vec<i64>,
+    later: HashMap<String, Later>,
+    counts: CaughtUp,
+}
+
+impl<'a> Scan<'a> {
+    pub(super) fn new(
+        request: &'a CatchUp<'a>,
+        store: &'a Store,
+        stored: &'a StoredSubscription,
+        patterns: Vec<TopicPattern>,
+    ) -> Self {
+        Self {
+            request,
+            store,
+            stored,
+            patterns,
+            renames: Writers::of(&request.admin.table).former_keys(),
+            first_missed: HashMap::new(),
+            later: HashMap::new(),
+            counts: CaughtUp::default(),
+        }
+    }
+
+    pub(super) async fn run(&mut self) -> Result<(), Error> {
+        let mut oldest = i64::MAX;
+        let mut before = i64::MAX;
+        while let Some(mut page) = self.store.past_events(self.stored, &mut before).await? {
+            page.retain(|event| self.is_wanted(event));
+            for event in page {
+                oldest = event.sequence;
+                if let Some(key) = &event.ordering_key {
+                    self.first_missed.insert(self.current_key(key), oldest);
+                }
+            }
+        }
+        before = i64::MAX;
+        while before > oldest {
+            before = self.queue_page(before).await?;
+        }
+        Ok(())
+    }
+
+    /// Queues the events of the page below `before`, and returns its lowest sequence.
+    async fn queue_page(&mut self, before: i64) -> Result<i64, Error> {
+        let (store, stored) = (self.store, self.stored);
+        for _ in 0..MAX_PAGE_ATTEMPTS {
+            let mut end = before;
+            let Some(page) = store.past_events(stored, &mut end).await? else {
+                return Ok(i64::MIN);
+            };
+            // The horizon is read after the page, so that it covers all events that the page lacks.
+            let deleted_until = match store.horizon_of_topics(&stored.topic_filter()).await? {
+                Horizon::None => None,
+                Horizon::At(time) => Some(time),
+                Horizon::Unreadable => {
+                    let problem = "a catch-up needs `SELECT` on `hare_horizon`: grant it";
+                    return Err(refusal(&stored.name, problem));
+                }
+            };
+            let plan = self.plan(page, deleted_until);
+            if store
+                .queue_past_events(stored, plan.sequences, IDLE_TIMEOUT)
+                .await?
+            {
+                self.later.extend(plan.later);
+                self.counts = plan.counts;
+                return Ok(end);
+            }
+            tokio::time::sleep(PAGE_RETRY_DELAY).await;
+        }
+        Err(Error::Retryable {
+            what: "catching up a subscription",
+            reason: "other sessions keep locking or deleting its events".to_owned(),
+            source: None,
+        })
+    }
+
+    fn plan(&self, page: Vec<PastEvent>, deleted_until: Option<DateTimeUtc>) -> Plan {
+        let mut plan = Plan {
+            sequences: Vec::new(),
+            later: HashMap::new(),
+            counts: self.counts,
+        };
+        for event in page {
+            let is_wanted = self.is_wanted(&event);
+            let mut is_outdated = false;
+            if let Some(key) = &event.ordering_key {
+                let current = self.current_key(key);
+                if self
+                    .first_missed
+                    .get(&current)
+                    .is_none_or(|&first| event.sequence < first)
+                {
+                    continue;
+                }
+                let queued = Later::Queued(key.clone());
+                let later = plan
+                    .later
+                    .get(&current)
+                    .or_else(|| self.later.get(&current));
+                is_outdated = later.is_some_and(|later| *later != queued)
+                    || Some(event.created_at) <= deleted_until;
+                let follows = event.state == PastState::HoldsKey || is_wanted && !event.is_erased;
+                plan.later.insert(
+                    current,
+                    if follows && !is_outdated {
+                        queued
+                    } else {
+                        Later::Overtaking
+                    },
+                );
+            } else if !is_wanted {
+                continue;
+            }
+            let is_queued = !event.is_erased
+                && matches!(event.state, PastState::Missed | PastState::Finished)
+                && self.stored.matches(&event.topic)
+                && (self.request.includes_outdated || is_wanted && !is_outdated);
+            if !is_wanted {
+                plan.counts.repeated += u64::from(is_queued);
+            } else if event.is_erased {
+                plan.counts.erased += 1;
+            } else {
+                plan.counts.queued += u64::from(is_queued);
+                plan.counts.outdated += u64::from(is_outdated);
+            }
+            plan.sequences.extend(is_queued.then_some(event.sequence));
+        }
+        plan
+    }
+
+    fn is_wanted(&self, event: &PastEvent) -> bool {
+        event.state == PastState::Missed
+            && self
+                .request
+                .since
+                .is_none_or(|since| event.created_at >= since)
+            && self
+                .patterns
+                .iter()
+                .any(|pattern| pattern.matches(&event.topic))
+    }
+
+    /// Returns the ordering key that the row of `key` has under its entity's current label.
+    fn current_key(&self, key: &str) -> String {
+        let renamed = self.renames.iter().find_map(|former| former.rename(key));
+        renamed.unwrap_or_else(|| key.to_owned())
+    }
+}
