@@ -17,6 +17,7 @@ mod paging;
 mod random;
 mod read;
 mod renames;
+mod table_triggers;
 mod tenants;
 mod unchanged;
 mod undo;

@@ -29,3 +29,4 @@ mod released;
 mod rollout;
 mod session;
 mod setup;
+mod updated_at;

@@ -1,0 +1,146 @@
+//! Undo on tables that have the application's own triggers, or more columns than their entity.
+
+use hare_seaorm::history::{self, Change};
+use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use sea_orm::TransactionTrait;
+use sea_orm::sea_query::Expr;
+
+use crate::entities::{
+    Items, add_item, count_events, item, item_history, move_item, refused_undo, warnings,
+};
+use crate::logs;
+
+/// Returns the timings at which a trigger can change its own row.
+fn timings(t: &TestDb) -> &'static [&'static str] {
+    match t.backend {
+        Backend::Postgres => &["BEFORE", "AFTER"],
+        Backend::MariaDb | Backend::MySql => &["BEFORE"],
+        Backend::Sqlite => &["AFTER"],
+    }
+}
+
+/// Replaces the table's trigger with one that sets `column` to the expression `value`.
+async fn set_trigger(t: &TestDb, timing: &str, operation: &str, column: &str, value: &str) {
+    let create = format!("CREATE TRIGGER stamp {timing} {operation} ON cases_item FOR EACH ROW");
+    let body = match timing {
+        "BEFORE" => format!("NEW.{column} = {value}"),
+        _ => format!("UPDATE cases_item SET {column} = {value} WHERE id = NEW.id"),
+    };
+    let sql = match t.backend {
+        Backend::Postgres => format!(
+            "DROP FUNCTION IF EXISTS stamp CASCADE;
+            CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql
+                AS $$ BEGIN {body}; RETURN NEW; END $$;
+            {create} WHEN (pg_trigger_depth() = 0) EXECUTE FUNCTION stamp()"
+        ),
+        Backend::Sqlite => format!("DROP TRIGGER IF EXISTS stamp; {create} BEGIN {body}; END"),
+        _ => format!("DROP TRIGGER IF EXISTS stamp; {create} SET {body}"),
+    };
+    t.execute(&sql).await;
+}
+
+/// Makes `note` an `updated_at` column, and inserts a row in which it is `NULL`.
+async fn add_stamped_item(t: &TestDb, timing: &str, id: i32) {
+    let now = match t.backend {
+        Backend::MariaDb | Backend::MySql => "NOW(6)",
+        _ => "CURRENT_TIMESTAMP",
+    };
+    set_trigger(t, timing, "UPDATE", "note", now).await;
+    let new = item::ActiveModel {
+        id: sea_orm::Set(id),
+        pos: sea_orm::Set(0),
+        note: sea_orm::Set(None),
+    };
+    new.insert(&t.db).await.unwrap();
+}
+
+async fn set_note(t: &TestDb, note: &str) {
+    let update = item::Entity::update_many().col_expr(item::Column::Note, Expr::val(note));
+    update.exec(&t.db).await.unwrap();
+}
+
+async fn changes(t: &TestDb, id: i32) -> Vec<Change> {
+    item_history(&t.db, id).await.changes
+}
+
+#[on_every_backend]
+async fn columns_that_the_entity_lacks_are_reported(t: Items) {
+    logs::listen();
+    let storage = match t.backend {
+        Backend::Postgres => "STORED",
+        _ => "VIRTUAL",
+    };
+    t.execute(&format!(
+        "ALTER TABLE cases_item ADD total int;
+        ALTER TABLE cases_item ADD twice int GENERATED ALWAYS AS (pos * 2) {storage}"
+    ))
+    .await;
+    add_item(&t.db, 1, 0).await;
+    move_item(&t.db, 1, 1).await;
+    item::Entity::delete_many().exec(&t.db).await.unwrap();
+    for (change, expected) in changes(&t, 1).await.chunks(1).rev().zip([1, 0, 1]) {
+        history::undo(change, &t.db).await.unwrap();
+        assert_eq!(warnings(change[0].event_id, "`total`"), expected);
+        assert_eq!(warnings(change[0].event_id, "undo"), expected);
+    }
+}
+
+#[on_every_backend]
+async fn a_value_that_a_trigger_overwrites_is_reported(t: Items) {
+    logs::listen();
+    let mut id = 0;
+    for operation in ["UPDATE", "INSERT"] {
+        for timing in timings(&t) {
+            id += 1;
+            add_item(&t.db, id, 0).await;
+            if operation == "UPDATE" {
+                move_item(&t.db, id, 1).await;
+            } else {
+                item::Entity::delete_by_id(id).exec(&t.db).await.unwrap();
+            }
+            set_trigger(&t, timing, operation, "note", &format!("'secret {id}'")).await;
+            let changes = changes(&t, id).await;
+            history::undo(&changes[1..], &t.db).await.unwrap();
+            let found = ["`note`", "`pos`", "secret"].map(|s| warnings(changes[1].event_id, s));
+            assert_eq!(found, [1, 0, 0], "{timing} {operation}");
+        }
+    }
+}
+
+#[on_every_backend]
+async fn an_updated_at_trigger_is_not_a_conflict(t: Items) {
+    for (id, timing) in (1..).zip(timings(&t)) {
+        add_stamped_item(&t, timing, id).await;
+        for pos in 1..=4 {
+            move_item(&t.db, id, pos).await;
+        }
+        let changes = changes(&t, id).await;
+        let events = count_events(&t).await;
+        let error = refused_undo(&t, &changes[3..4]).await;
+        assert!(error.contains(&changes[4].event_id.to_string()), "{error}");
+
+        // PostgreSQL's `now()` does not advance within a transaction.
+        let transaction = t.db.begin().await.unwrap();
+        history::undo(&changes[4..], &transaction).await.unwrap();
+        history::undo(&changes[3..4], &transaction).await.unwrap();
+        transaction.commit().await.unwrap();
+        history::undo(&changes[1..3], &t.db).await.unwrap();
+        assert_eq!(t.count("cases_item WHERE pos = 0").await, 1);
+        history::undo(&changes[..1], &t.db).await.unwrap();
+        assert_eq!(t.count("cases_item").await, 0);
+        assert_eq!(count_events(&t).await, events + 5);
+    }
+}
+
+#[on_every_backend]
+async fn a_version_trigger_is_not_a_conflict(t: Items) {
+    set_trigger(&t, timings(&t)[0], "UPDATE", "pos", "OLD.pos + 1").await;
+    add_item(&t.db, 1, 0).await;
+    set_note(&t, "first").await;
+    set_note(&t, "second").await;
+    for change in changes(&t, 1).await[1..].chunks(1).rev() {
+        history::undo(change, &t.db).await.unwrap();
+    }
+    let restored = "cases_item WHERE note = 'private' AND pos = 4";
+    assert_eq!(t.count(restored).await, 1);
+}
