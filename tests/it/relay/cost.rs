@@ -64,14 +64,24 @@ async fn write(t: &TestDb, count: usize, columns: &str, values: &str) {
 /// Returns how many index entries and rows of the outbox and of `hare_delivery` the server has read
 /// for this connection.
 pub(crate) async fn read_so_far(db: &DatabaseConnection, backend: Backend) -> i64 {
+    read_from_tables(db, backend, "'hare_outbox', 'hare_delivery'").await
+}
+
+/// Like [`read_so_far`], for an SQL list of table names. MariaDB and MySQL count all tables.
+pub(crate) async fn read_from_tables(
+    db: &DatabaseConnection,
+    backend: Backend,
+    tables: &str,
+) -> i64 {
     let sql = match backend {
         Backend::Postgres => {
             flush_statistics(db).await;
-            "SELECT CAST(SUM(seq_tup_read + (SELECT SUM(idx_tup_read) \
+            format!(
+                "SELECT CAST(SUM(seq_tup_read + (SELECT SUM(idx_tup_read) \
              FROM pg_stat_user_indexes AS i WHERE i.relid = t.relid)) AS bigint)
              FROM pg_stat_user_tables AS t \
-             WHERE relname IN ('hare_outbox', 'hare_delivery')"
-                .to_owned()
+             WHERE relname IN ({tables})"
+            )
         }
         _ => format!(
             "SELECT CAST(SUM(variable_value) AS SIGNED) FROM {}.session_status \

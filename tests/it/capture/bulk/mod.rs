@@ -7,6 +7,7 @@ mod concurrency;
 mod delete;
 mod each;
 mod insert;
+mod key_order;
 mod many;
 mod memory;
 mod paging;
