@@ -12,6 +12,7 @@ mod comparison;
 mod delivery;
 mod drift;
 mod fixture;
+mod generated_enums;
 mod generic_writes;
 mod history;
 mod identifiers;

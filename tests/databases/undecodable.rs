@@ -1,0 +1,127 @@
+//! `check` names the generated fields that SeaORM cannot decode, and its fixes work.
+
+use hare_seaorm::capture::check_only;
+use hare_seaorm_tests::{TestDb, on_backends};
+use sea_orm::prelude::*;
+use sea_orm::{IntoActiveModel, QuerySelect};
+
+use crate::entities::entity;
+
+/// Declares a test of one table. Each column has its generated type, its SQL type and a value. An
+/// undecodable column also has a part of the expected advice, and the field that follows it.
+macro_rules! table {
+    ($module:ident, $table:literal, $name:literal, $fixed_name:literal, [$($backend:tt)*],
+        decodable { $($good:ident: [$($good_type:tt)*] $good_sql:literal $good_value:literal,)* }
+        undecodable { $($bad:ident: [$($bad_type:tt)*] $sql:literal $value:literal
+            => $advice:literal $(#[$($cast:tt)*])? [$($fixed_type:tt)*],)* }
+    ) => {
+        mod $module {
+            use super::*;
+
+            entity!(generated, $table, [name = $name], {
+                #[sea_orm(primary_key, auto_increment = false)]
+                pub id: i32,
+                $(pub $good: Option<$($good_type)*>,)*
+                $(pub $bad: Option<$($bad_type)*>,)*
+            });
+            entity!(fixed, $table, [name = $fixed_name, payload = "before_and_after"], {
+                #[sea_orm(primary_key, auto_increment = false)]
+                pub id: i32,
+                $(pub $good: Option<$($good_type)*>,)*
+                $($(#[$($cast)*])? pub $bad: Option<$($fixed_type)*>,)*
+            });
+
+            #[on_backends($($backend)*)]
+            async fn check_names_each_column_and_a_fix_that_works(t: TestDb) {
+                t.execute(concat!(
+                    "CREATE TABLE ", $table, " (id int PRIMARY KEY",
+                    $(", ", stringify!($good), " ", $good_sql,)*
+                    $(", ", stringify!($bad), " ", $sql,)* ")"
+                )).await;
+                assert_warnings(&t, $name, &[$((stringify!($bad), $advice)),*]).await;
+                assert_warnings(&t, $fixed_name, &[]).await;
+
+                t.execute(concat!(
+                    "INSERT INTO ", $table, " VALUES (1",
+                    $(", ", $good_value,)* $(", ", $value,)* ")"
+                )).await;
+                $(
+                    let select = generated::Entity::find().select_only();
+                    let select = select.expr(Expr::col(stringify!($bad)));
+                    select.into_tuple::<$($bad_type)*>().one(&t.db).await.unwrap_err();
+                )*
+                let row = fixed::Entity::find().one(&t.db).await.unwrap().unwrap();
+                let change = row.clone().into_active_model().reset_all();
+                assert_eq!(change.update(&t.db).await.unwrap(), row);
+                let event = t.event().await;
+                assert_eq!(event.payload["before"], event.payload["after"]);
+            }
+        }
+    };
+}
+
+async fn assert_warnings(t: &TestDb, name: &str, expected: &[(&str, &str)]) {
+    let report = check_only(&t.db, |label| label == format!("shop.{name}"));
+    let report = report.await.unwrap();
+    let mut warnings = report.warnings().to_vec();
+    warnings.retain(|warning| warning.contains("cannot decode"));
+    assert_eq!(warnings.len(), expected.len(), "{report}");
+    for (warning, &(column, advice)) in warnings.iter().zip(expected) {
+        assert!(warning.contains(&format!("column `{column}`")), "{warning}");
+        assert!(warning.contains(advice), "{warning}");
+    }
+}
+
+table! {
+    postgres_types, "post_odd", "PgOdd", "PgFixed", [postgres],
+    decodable {
+        host: [IpNetwork] "inet" "'10.0.0.1'",
+        network: [IpNetwork] "cidr" "'10.0.0.0/8'",
+        names: [Vec<String>] "varchar(9)[]" "'{a}'",
+        bytes: [Vec<u8>] "bytea" "'a'",
+        in_domain: [i32] "information_schema.cardinal_number" "1",
+    }
+    undecodable {
+        price: [Decimal] "money" "1.5" => r#"select_as = "numeric", save_as = "money""#
+            #[sea_orm(select_as = "numeric", save_as = "money")] [Decimal],
+        prices: [Vec<Decimal>] "money[]" "'{1}'" => r#""numeric[]", save_as = "money[]""#
+            #[sea_orm(select_as = "numeric[]", save_as = "money[]")] [Vec<Decimal>],
+        span: [String] "interval" "'1 day'" => r#"select_as = "text", save_as = "interval""#
+            #[sea_orm(select_as = "text", save_as = "interval")] [String],
+        opens: [Time] "timetz" "'01:02+03'" => r#"save_as = "timetz""#
+            #[sea_orm(select_as = "text", save_as = "timetz")] [String],
+        flag: [bool] "bit" "'1'" => r#"save_as = "varbit""#
+            #[sea_orm(select_as = "text", save_as = "varbit")] [String],
+        flags: [Vec<u8>] "bit(3)" "'101'" => r#"save_as = "varbit""#
+            #[sea_orm(select_as = "text", save_as = "varbit")] [String],
+    }
+}
+
+table! {
+    mysql_types, "my_odd", "MyOdd", "MyFixed", [mariadb, mysql],
+    decodable {
+        flag: [bool] "bit(1)" "1",
+        price: [Decimal] "decimal(5, 2)" "1.5",
+        title: [String] "varchar(9) COLLATE utf8mb4_bin" "'a'",
+        seen: [DateTimeUtc] "timestamp NULL" "'2020-01-02'",
+    }
+    undecodable {
+        built: [i32] "year" "2020" => "`u16`" [u16],
+        flags: [Vec<u8>] "bit(9)" "257" => "`u64`" [u64],
+        sold: [TimeDateTime] "timestamp NULL" "'2020-01-02'" => r#"select_as = "datetime""#
+            #[sea_orm(select_as = "datetime")] [TimeDateTime],
+    }
+}
+
+table! {
+    sqlite_types, "lite_odd", "LiteOdd", "LiteFixed", [sqlite],
+    decodable {
+        rate: [Decimal] "real(5, 2)" "1.5",
+    }
+    undecodable {
+        price: [Decimal] "money" "2.0" => r#"select_as = "real""#
+            #[sea_orm(select_as = "real")] [Decimal],
+        total: [Decimal] "DECIMAL(5, 2)" "2.0" => r#"select_as = "real""#
+            #[sea_orm(select_as = "real")] [Decimal],
+    }
+}
