@@ -8,6 +8,7 @@
 )]
 
 mod binary_log;
+mod captured_columns;
 mod collations;
 mod column_types;
 mod contract;

@@ -18,6 +18,7 @@ mod history;
 mod identifiers;
 mod installation;
 mod lending;
+mod library_tables;
 mod library_writes;
 mod nested;
 mod options;
