@@ -144,3 +144,22 @@ async fn a_version_trigger_is_not_a_conflict(t: Items) {
     let restored = "cases_item WHERE note = 'private' AND pos = 4";
     assert_eq!(t.count(restored).await, 1);
 }
+
+#[on_every_backend]
+async fn other_changes_of_a_time_are_conflicts(t: Items) {
+    let timing = timings(&t)[0];
+    add_stamped_item(&t, timing, 1).await;
+    // The stamp is the only sign of this write, which could have set a column that events omit.
+    t.execute("UPDATE cases_item SET pos = pos").await;
+    let error = refused_undo(&t, &changes(&t, 1).await).await;
+    assert!(error.contains("unknown write"), "{error}");
+
+    // One trigger normalises the time, and the other lets it be set only once.
+    for (id, value) in [(2, "TRIM(NEW.note)"), (3, "COALESCE(OLD.note, NEW.note)")] {
+        add_stamped_item(&t, timing, id).await;
+        set_trigger(&t, timing, "UPDATE", "note", value).await;
+        set_note(&t, "2020-01-01 00:00:00").await;
+        let error = refused_undo(&t, &changes(&t, id).await[..1]).await;
+        assert!(error.contains("changed again by event"), "{error}");
+    }
+}

@@ -36,6 +36,7 @@ mod entry;
 
 mod check;
 
+pub(crate) use check::catalog::columns as table_columns;
 pub(crate) use check::deploys::Writers;
 pub(crate) use check::{check_format, check_outbox, require_outbox};
 pub(crate) use data::column::Column;

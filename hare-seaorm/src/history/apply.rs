@@ -13,15 +13,16 @@ use std::{mem, slice};
 
 use itertools::Itertools;
 use sea_orm::sea_query::{Expr, ExprTrait, Query};
-use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
+use sea_orm::{Condition, DbBackend, DbErr};
 
+use super::rows::execute;
 use super::source::table_names;
 use super::step::{SplitStep, Step, batch_statement};
 use super::step_order::sort_steps;
 use super::undo_errors::{REVERT_MANUALLY, undo_error};
 use crate::capture::{
-    Action, AnyEntity, ForeignKey, Handled, Key, Operation, ParentChange, Write, count,
-    lock_and_count, matches_keys, resolve_stored_keys, table_ref,
+    Action, AnyEntity, ForeignKey, Key, Operation, ParentChange, lock_and_count, matches_keys,
+    resolve_stored_keys, table_ref,
 };
 use crate::connection::Conn;
 use crate::error::{Error, ErrorClass};
@@ -425,22 +426,6 @@ async fn write_batch(
 /// that wraps one of this library's errors does not count.
 fn is_constraint_violation(error: &DbErr) -> bool {
     Error::find(error).is_none() && ErrorClass::of(error) == Some(ErrorClass::Integrity)
-}
-
-/// Runs a write and returns the number of rows that it affected. The write emits events if the
-/// entity captures its operation.
-async fn execute(conn: Conn<'_>, entity: &'static AnyEntity, write: Write) -> Result<u64, DbErr> {
-    if let Handled::Captured(rows) = count(conn, entity, write.clone()).await? {
-        return Ok(rows);
-    }
-    // The entity does not capture this operation, and `count` has not run the write. Run the plain
-    // statement.
-    let result = match &write {
-        Write::Insert(insert) => conn.execute(insert).await?,
-        Write::Update(update) => conn.execute(update).await?,
-        Write::Delete(delete) => conn.execute(delete).await?,
-    };
-    Ok(result.rows_affected())
 }
 
 /// Returns true if this step would trigger an action of the foreign key `key` that deletes child

@@ -16,12 +16,16 @@ use super::change::Change;
 use super::keys::{key_from_image, key_from_pk, key_text, key_text_from_pk};
 use super::recorded::RecordedRow;
 use super::renames::labels_of;
+use super::rows::lock_rows;
 use super::source::table_names;
+use super::stamps::{Candidate, are_stamps};
 use super::step::column_named;
 use super::undo_errors::{REVERT_MANUALLY, skipped_update_hint, undo_error};
+use super::unwritable::UnwritableColumns;
+use super::warnings::{OVERWRITTEN, UndoWarnings};
 use crate::capture::{
-    AnyEntity, Column, ForeignKey, Key, LockFor, Operation, TableName, history_key, keys_per_chunk,
-    read_by_keys, resolve_stored_keys,
+    AnyEntity, Column, ForeignKey, Key, Operation, TableName, history_key, keys_per_chunk,
+    same_name,
 };
 use crate::connection::Conn;
 use crate::store::history::{self as store, ReadMode};
@@ -42,6 +46,18 @@ pub(super) struct ExpectedRow {
     /// The sequence of an undone change that later gave the row another primary key. If it is set,
     /// the row is not expected under this key, and only the key's events are checked.
     pub(super) moved_at_sequence: Option<i64>,
+    /// The gaps between the row's undone changes, newest first.
+    pub(super) gaps: Vec<Gap>,
+}
+
+/// A difference between the row after one undone change and the row before the next. It is a
+/// conflict unless all of its columns are [stamps](super::stamps).
+pub(super) struct Gap {
+    /// The older of the two changes.
+    pub(super) change: Arc<Change>,
+    /// The row after `change`.
+    pub(super) row: RecordedRow,
+    pub(super) columns: Vec<&'static Column>,
 }
 
 /// The state that a row must have after the undo.
@@ -130,12 +146,14 @@ async fn load_copies(
 /// again. There are two exceptions. A later write is rejected if it may have set a column whose
 /// value cannot be compared, such as one that events omit. It is also rejected if the event of the
 /// row's oldest undone change no longer exists, for example after a failover.
+///
+/// A row may differ from its expected values in its [stamps](super::stamps).
 pub(super) async fn lock_and_check(
     conn: Conn<'_>,
     rows: &[ExpectedRow],
     undone_ids: &HashSet<Uuid>,
 ) -> Result<(), DbErr> {
-    let mut current = CurrentRows::default();
+    let mut locked_rows = HashMap::new();
     let unmoved = rows
         .iter()
         .filter(|row| row.moved_at_sequence.is_none())
@@ -148,16 +166,31 @@ pub(super) async fn lock_and_check(
                 .await
                 .map_err(|error| chunk[0].newest_change.redact_decode_error(error))?;
             for &row in chunk {
-                current.rows.insert(row.id(), locked.remove(&row.key_text));
+                locked_rows.insert(row.id(), locked.remove(&row.key_text));
             }
+        }
+    }
+    let later_changes = load_later_changes(conn, rows, undone_ids).await?;
+    let mut current = CurrentRows {
+        rows: locked_rows,
+        later: later_changes
+            .iter()
+            .map(|later| (later.row.id(), &later.change))
+            .into_group_map(),
+    };
+    for row in rows {
+        if let Some(gap) = row.gaps.first()
+            && !current.accept_stamps(conn, row).await?
+        {
+            return Err(undo_error(gap.change.gap_error(row.entity)));
         }
     }
     // Check the rows that have later events first, so that the error can name the conflicting
     // event.
-    for later in load_later_changes(conn, rows, undone_ids).await? {
+    for later in &later_changes {
         let row = later.row;
         if later.is_oldest_event_lost
-            || current.differs_from(row)
+            || (current.differs_from(row) && !current.accept_stamps(conn, row).await?)
             || current.exact_values_differ_from(row)
             || may_have_written_hidden_column(row, &later.change)
         {
@@ -168,26 +201,28 @@ pub(super) async fn lock_and_check(
             return Err(undo_error(row.oldest_change.cannot_undo(reason)));
         }
     }
-    match rows.iter().find(|row| current.differs_from(row)) {
-        Some(row) => {
+    for row in rows {
+        if current.differs_from(row) && !current.accept_stamps(conn, row).await? {
             let hint = skipped_update_hint(row.entity).unwrap_or_default();
             let reason =
                 format!("the row was changed again by an unknown write{hint}; {REVERT_MANUALLY}");
-            Err(undo_error(row.newest_change.cannot_undo(reason)))
+            return Err(undo_error(row.newest_change.cannot_undo(reason)));
         }
-        None => Ok(()),
     }
+    Ok(())
 }
 
 /// Reads the restored rows back after the undo, and fails if the entity cannot decode one.
 ///
 /// Each row must also have its restored values in the columns that reference a parent through
-/// `foreign_keys`. Other columns are not compared, because a trigger may legitimately overwrite a
-/// restored value, such as `updated_at`.
+/// `foreign_keys`. A difference in another column only adds to `warnings`, because a trigger may
+/// legitimately overwrite a restored value, such as `updated_at`.
 pub(super) async fn check_restored(
     conn: Conn<'_>,
     rows: &[RestoredRow],
     foreign_keys: &[ForeignKey],
+    unwritable: &UnwritableColumns,
+    warnings: &mut UndoWarnings,
 ) -> Result<(), DbErr> {
     let existing = rows.iter().filter(|row| row.row.is_some()).collect_vec();
     for group in group_by_entity(existing, |row| row.entity) {
@@ -199,16 +234,23 @@ pub(super) async fn check_restored(
             let locked = lock_rows(conn, entity, keys)
                 .await
                 .map_err(|error| chunk[0].change.redact_decode_error(error))?;
-            if columns.is_empty() {
-                continue;
-            }
             for restored in chunk {
                 let text = key_text(entity, restored.key.clone()).map_err(undo_error)?;
-                let is_restored = match (locked.get(&text), &restored.row) {
-                    (Some(current), Some(row)) => current.agrees_with(row, columns.iter().copied()),
-                    _ => false,
+                let both = locked.get(&text).zip(restored.row.as_ref());
+                let overwritten = match both {
+                    Some((current, row)) => current.differing_columns(row, entity),
+                    None => entity.key().collect(),
                 };
-                if !is_restored {
+                for column in overwritten {
+                    let mut generated = unwritable.generated(entity).iter();
+                    if !generated.any(|name| same_name(name, column.name, conn.backend())) {
+                        warnings.add(entity, &restored.change, column.field, OVERWRITTEN);
+                    }
+                }
+                let has_references = both.is_some_and(|(current, row)| {
+                    current.agrees_with(row, columns.iter().copied())
+                });
+                if !columns.is_empty() && !has_references {
                     let reason =
                         format!("a foreign key changed the row during the undo; {REVERT_MANUALLY}");
                     return Err(undo_error(restored.change.cannot_undo(reason)));
@@ -237,6 +279,25 @@ impl ExpectedRow {
     /// Returns the entity and key text, which identify the row.
     fn id(&self) -> (TypeId, &str) {
         (self.entity.id, self.key_text.as_str())
+    }
+
+    /// Returns the columns of the gaps and those `differing` from the expected `row`, each with its
+    /// oldest value.
+    fn stamp_candidates<'a>(
+        &'a self,
+        row: &'a RecordedRow,
+        differing: &[&'static Column],
+    ) -> Vec<Candidate<'a>> {
+        let gaps = self.gaps.iter().rev();
+        gaps.map(|gap| (&gap.row, gap.columns.as_slice()))
+            .chain([(row, differing)])
+            .flat_map(|(recorded, columns)| {
+                columns
+                    .iter()
+                    .map(move |&column| Candidate { column, recorded })
+            })
+            .unique_by(|candidate| candidate.column.name)
+            .collect()
     }
 
     /// Returns the ordering keys under which the row can have later events.
@@ -277,14 +338,42 @@ impl ExpectedRow {
 }
 
 /// The expected rows as they were read from their tables.
-#[derive(Default)]
 struct CurrentRows<'r> {
     /// The rows by [`ExpectedRow::id`]. The value is `None` if the table has no such row. A key
     /// from which the row has moved is not read, and has no entry.
     rows: HashMap<(TypeId, &'r str), Option<RecordedRow>>,
+    /// The [later changes](LaterChange) of each row that has any.
+    later: HashMap<(TypeId, &'r str), Vec<&'r Change>>,
 }
 
-impl CurrentRows<'_> {
+impl<'r> CurrentRows<'r> {
+    /// Returns true if [stamps](super::stamps) explain all of the row's gaps and unexpected values.
+    /// The row then no longer [differs](Self::differs_from). Otherwise the undo must be refused.
+    async fn accept_stamps(
+        &mut self,
+        conn: Conn<'_>,
+        expected: &'r ExpectedRow,
+    ) -> Result<bool, DbErr> {
+        let (id, entity) = (expected.id(), expected.entity);
+        let (Some(Some(current)), Some(row)) = (self.rows.get_mut(&id), &expected.row) else {
+            return Ok(false);
+        };
+        let later = self.later.get(&id).map_or(&[][..], Vec::as_slice);
+        if has_uncaptured_write(expected, current, later) {
+            return Ok(false);
+        }
+        let differing = current.differing_columns(row, entity);
+        let candidates = expected.stamp_candidates(row, &differing);
+        let test = are_stamps(conn, entity, &expected.key, current, &candidates, later);
+        if !Box::pin(test).await? {
+            return Ok(false);
+        }
+        for column in differing {
+            current.copy_column(row, column);
+        }
+        Ok(true)
+    }
+
     /// Returns true if the row was read, and its existence or its image is not as expected.
     fn differs_from(&self, expected: &ExpectedRow) -> bool {
         self.rows.get(&expected.id()).is_some_and(|current| {
@@ -304,6 +393,25 @@ impl CurrentRows<'_> {
             _ => false,
         }
     }
+}
+
+/// Returns true if a value that the row's last event wrote has changed since. That is a conflict
+/// even in a stamp, because the write that advanced it may also have set a column that events omit.
+fn has_uncaptured_write(expected: &ExpectedRow, current: &RecordedRow, later: &[&Change]) -> bool {
+    let newest = &*expected.newest_change;
+    let changes = later.iter().copied().chain([newest]);
+    let last = changes
+        .max_by_key(|change| change.location.sequence)
+        .unwrap_or(newest);
+    let Some(after) = last.recorded_after() else {
+        return true;
+    };
+    let written = match last.recorded_before() {
+        Some(before) => before.differing_columns(&after, expected.entity),
+        None => expected.entity.model_columns().collect(),
+    };
+    // Without an ordering key, the row's later events are unknown.
+    last.location.ordering_key.is_some() && !current.agrees_with(&after, written.into_iter())
 }
 
 /// A change that is not undone, but wrote a row after one of the row's undone changes.
@@ -418,30 +526,6 @@ fn may_have_written_hidden_column(expected: &ExpectedRow, change: &Change) -> bo
         // An insert, a delete or a move to this key replaces the whole row.
         _ => hidden.next().is_some(),
     }
-}
-
-/// Locks and reads the rows with these primary keys, and returns the rows that exist. The map's
-/// keys are the primary keys as [JSON text](key_text).
-async fn lock_rows(
-    conn: Conn<'_>,
-    entity: &'static AnyEntity,
-    keys: Vec<Key>,
-) -> Result<HashMap<String, RecordedRow>, DbErr> {
-    let keys = resolve_stored_keys(conn, entity, keys).await?;
-    let found = read_by_keys(conn, entity, &keys, true, Some(LockFor::Delete)).await?;
-    let mut rows = HashMap::with_capacity(found.len());
-    for (key, row_or_key) in found {
-        let row = row_or_key
-            .row()
-            .map(RecordedRow::from_row)
-            .transpose()
-            .map_err(undo_error)?;
-        rows.insert(
-            key_text(entity, key).map_err(undo_error)?,
-            row.unwrap_or_default(),
-        );
-    }
-    Ok(rows)
 }
 
 /// Returns the entity's columns that reference a parent through one of `foreign_keys`.

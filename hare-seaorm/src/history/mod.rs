@@ -121,14 +121,17 @@ mod read;
 mod recorded;
 mod renames;
 mod retention;
+mod rows;
 mod scanner;
 mod source;
+mod stamps;
 mod step;
 mod step_order;
 mod subscriptions;
 mod timeline;
 mod undo;
 mod undo_errors;
+mod unwritable;
 mod warnings;
 
 pub use change::Change;

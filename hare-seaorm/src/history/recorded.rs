@@ -112,6 +112,31 @@ impl RecordedRow {
         )
     }
 
+    /// Returns the columns in which the two images do not [agree](Self::agrees_with).
+    pub(super) fn differing_columns<'e>(
+        &self,
+        other: &Self,
+        entity: &'e AnyEntity,
+    ) -> Vec<&'e Column> {
+        entity
+            .model_columns()
+            .filter(|column| !self.agrees_with(other, std::iter::once(*column)))
+            .collect()
+    }
+
+    /// Replaces a column's value with the one in `other`.
+    pub(super) fn copy_column(&mut self, other: &Self, column: &Column) {
+        for (to, from) in [
+            (&mut self.image, &other.image),
+            (&mut self.exact, &other.exact),
+        ] {
+            match from.get(column.field) {
+                Some(json) => to.insert(column.field.to_owned(), json.clone()),
+                None => to.remove(column.field),
+            };
+        }
+    }
+
     /// Returns true if both rows have the same exact entries.
     pub(super) fn has_same_exact_values(&self, other: &Self) -> bool {
         let mut values = self.exact.values().zip(other.exact.values());

@@ -2,8 +2,9 @@
 //! change.
 //!
 //! Invariant: a row is written only if it is still in the state in which the newest undone change
-//! left it. All rows are locked and checked before the first is written, and the whole undo is one
-//! transaction. Tested in `tests/history/undo.rs` and `tests/history/random/`.
+//! left it, apart from its [stamps](super::stamps). All rows are locked and checked before the
+//! first is restored, and the whole undo is one transaction.
+//! Tested in `tests/history/undo.rs` and `tests/history/random/`.
 
 use std::any::TypeId;
 use std::collections::{HashMap, HashSet};
@@ -18,19 +19,20 @@ use super::cascade_order::undo_causes_first;
 use super::change::Change;
 use super::change_order::sort_changes;
 use super::conflicts::{
-    ExpectedRow, RestoredRow, check_restored, lock_and_check, rows_agree, use_history_copies,
+    ExpectedRow, Gap, RestoredRow, check_restored, lock_and_check, rows_agree, use_history_copies,
 };
 use super::decoded_change::DecodedChange;
 use super::keys::key_text;
 use super::recorded::RecordedRow;
-use super::source::{check_tenants_of, table_names};
+use super::source::check_tenants_of;
+use super::stamps::may_be_stamp;
 use super::step::Step;
-use super::undo_errors::{REVERT_MANUALLY, skipped_update_hint, undo_error};
-use super::warnings::warn_if_inexact;
-use crate::capture::{Key, TableName, all_foreign_keys, check_capture, route};
+use super::undo_errors::undo_error;
+use super::unwritable::UnwritableColumns;
+use super::warnings::UndoWarnings;
+use crate::capture::{Key, all_foreign_keys, check_capture, route};
 use crate::connection::{Conn, Kind, begin, log_rollback_failure};
 use crate::error::Error;
-use crate::store::history as store;
 use crate::transaction::{Written, atomic};
 
 /// Reverts changes atomically, such as those of one request or the latest ones of a row.
@@ -45,7 +47,8 @@ use crate::transaction::{Written, atomic};
 /// transaction, it runs in a savepoint.
 ///
 /// If the events cannot show that a value is restored exactly, the undo proceeds and logs the
-/// warning `hare.undo_inexact`.
+/// warning `hare.undo_inexact`. It does the same if a trigger overwrites a restored value, or if it
+/// may lose the value of a column that the entity does not have.
 ///
 /// ```
 /// # use hare_seaorm::capture::{ContextHeaders, with_context};
@@ -69,6 +72,7 @@ use crate::transaction::{Written, atomic};
 ///
 /// - A row was changed again by a write that is not in `changes`. The message names that write's
 ///   event, if it is known. Later changes that cancel out, such as a change and its undo, are fine.
+///   So is a newer value in a column that a trigger advances on every update, such as `updated_at`.
 /// - The events lack values that the undo needs. Undoing an update requires
 ///   `payload = "before_and_after"` and every column that the update set. Undoing a delete requires
 ///   every column, except generated columns and nullable columns that were added later.
@@ -100,8 +104,8 @@ async fn undo_on(conn: Conn<'_>, changes: &[Change]) -> Result<(), DbErr> {
     let changes = Box::pin(use_history_copies(conn, changes)).await?;
     check_tenants_of(conn, &changes).await.map_err(undo_error)?;
     let changes = sort_changes(conn, changes).await?;
-    let generated = load_generated_columns(conn, &changes).await?;
-    let plan = UndoPlan::new(changes, &generated, conn.backend()).map_err(undo_error)?;
+    let unwritable = UnwritableColumns::load(conn, &changes).await?;
+    let plan = UndoPlan::new(changes, unwritable, conn.backend()).map_err(undo_error)?;
     // Check permissions and capture settings before anything is locked or written.
     for step in &plan.steps {
         route(conn, step.entity, step.operation)?;
@@ -127,27 +131,6 @@ async fn undo_on(conn: Conn<'_>, changes: &[Change]) -> Result<(), DbErr> {
     }
 }
 
-/// The names of each table's generated columns, which only the database can write.
-type GeneratedColumns = HashMap<&'static TableName, Vec<String>>;
-
-/// Reads the generated columns of the changed tables from the catalog.
-async fn load_generated_columns(
-    conn: Conn<'_>,
-    changes: &[Change],
-) -> Result<GeneratedColumns, DbErr> {
-    let mut generated = GeneratedColumns::new();
-    for change in changes {
-        if let Some(entity) = change
-            .entity()
-            .filter(|entity| !generated.contains_key(&entity.table))
-        {
-            let columns = store::generated_columns(conn, &table_names(conn, &entity.table)).await?;
-            generated.insert(&entity.table, columns);
-        }
-    }
-    Ok(generated)
-}
-
 /// The steps of an undo, and the states that the rows must have before and after them.
 struct UndoPlan {
     /// The steps, newest change first.
@@ -156,6 +139,8 @@ struct UndoPlan {
     restored: Vec<RestoredRow>,
     /// The ids of the events that are undone.
     event_ids: HashSet<Uuid>,
+    unwritable: UnwritableColumns,
+    warnings: UndoWarnings,
 }
 
 impl UndoPlan {
@@ -163,11 +148,12 @@ impl UndoPlan {
     /// because they changed nothing.
     fn new(
         changes: Vec<Change>,
-        generated: &GeneratedColumns,
+        unwritable: UnwritableColumns,
         backend: DbBackend,
     ) -> Result<Self, Error> {
         let event_ids = changes.iter().map(|change| change.event_id).collect();
         let mut steps = Vec::new();
+        let mut warnings = UndoWarnings::default();
         let mut rows = RowTracker::default();
         for change in changes.into_iter().rev() {
             if change.is_snapshot {
@@ -175,9 +161,8 @@ impl UndoPlan {
             }
             let decoded = DecodedChange::new(change)?;
             rows.track(&decoded)?;
-            let generated = generated
-                .get(&decoded.entity.table)
-                .map_or(&[][..], Vec::as_slice);
+            warnings.add_unmapped(&decoded, unwritable.unmapped(decoded.entity));
+            let generated = unwritable.generated(decoded.entity);
             steps.extend(Step::reversing(decoded, generated, backend)?);
         }
         Ok(Self {
@@ -185,6 +170,8 @@ impl UndoPlan {
             expected: rows.expected,
             restored: rows.restored.into_values().collect(),
             event_ids,
+            unwritable,
+            warnings,
         })
     }
 
@@ -195,7 +182,8 @@ impl UndoPlan {
         // compiler's recursion limit.
         Box::pin(lock_and_check(conn, &self.expected, &self.event_ids)).await?;
         let foreign_keys = Box::pin(all_foreign_keys(conn)).await?;
-        warn_if_inexact(&self.steps, &foreign_keys, conn.backend());
+        self.warnings
+            .add_steps(&self.steps, &foreign_keys, conn.backend());
         let has_trigger_events = self.steps.iter().any(|step| step.change.is_from_trigger());
         if has_trigger_events {
             self.steps = undo_causes_first(self.steps, &foreign_keys);
@@ -210,7 +198,16 @@ impl UndoPlan {
         } else {
             &[]
         };
-        Box::pin(check_restored(conn, &self.restored, foreign_keys_to_verify)).await
+        Box::pin(check_restored(
+            conn,
+            &self.restored,
+            foreign_keys_to_verify,
+            &self.unwritable,
+            &mut self.warnings,
+        ))
+        .await?;
+        self.warnings.log();
+        Ok(())
     }
 }
 
@@ -244,7 +241,7 @@ impl RowTracker {
     /// A row's newest undone change has no next change. For that change, checks instead that the
     /// undo has a way to detect a later write: an ordering key, or a recorded value for every
     /// column.
-    fn check_no_gap(&self, row_id: &RowIdByText, decoded: &DecodedChange) -> Result<(), Error> {
+    fn check_no_gap(&mut self, row_id: &RowIdByText, decoded: &DecodedChange) -> Result<(), Error> {
         let DecodedChange {
             entity,
             change,
@@ -255,17 +252,21 @@ impl RowTracker {
             if rows_agree(entity, before_next.row.as_ref(), after.as_ref()) {
                 return Ok(());
             }
-            return Err(change.cannot_undo(match skipped_update_hint(entity) {
-                Some(hint) => format!(
-                    "the row was changed between this event and the next one in the list by \
-                     another write{hint}; include the write in the undo if it has an event, or \
-                     {REVERT_MANUALLY}"
-                ),
-                None => format!(
-                    "another write changed the row between this event and the next one in the \
-                     list; include that write in the undo, or {REVERT_MANUALLY}"
-                ),
-            }));
+            // Events miss the stamps of an `AFTER` trigger. `lock_and_check` tests for those.
+            if let (Some(after), Some(next)) = (after, &before_next.row)
+                && let Some(&index) = self.expected_indexes.get(row_id)
+            {
+                let columns = after.differing_columns(next, decoded.entity);
+                if columns.iter().all(|column| may_be_stamp(after, column)) {
+                    self.expected[index].gaps.push(Gap {
+                        change: Arc::clone(change),
+                        row: after.clone(),
+                        columns,
+                    });
+                    return Ok(());
+                }
+            }
+            return Err(change.gap_error(entity));
         }
         // A row's later events are looked up by ordering key. If this event has none, a later write
         // can be detected only by comparing `after` with the row in the table. So require `after`
@@ -308,6 +309,7 @@ impl RowTracker {
             key_text: key_text.clone(),
             row: decoded.after.clone(),
             moved_at_sequence,
+            gaps: Vec::new(),
         });
     }
 

@@ -39,6 +39,21 @@ impl Change {
         Error::cannot(action, reason)
     }
 
+    /// Returns the error for a write between this change and the row's next undone change.
+    pub(super) fn gap_error(&self, entity: &AnyEntity) -> Error {
+        self.cannot_undo(match skipped_update_hint(entity) {
+            Some(hint) => format!(
+                "the row was changed between this event and the next one in the list by \
+                 another write{hint}; include the write in the undo if it has an event, or \
+                 {REVERT_MANUALLY}"
+            ),
+            None => format!(
+                "another write changed the row between this event and the next one in the \
+                 list; include that write in the undo, or {REVERT_MANUALLY}"
+            ),
+        })
+    }
+
     /// Returns the error for an event that has a field which the entity does not know.
     pub(super) fn unknown_field_error(&self, field: &str) -> Error {
         self.cannot_undo(format!(

@@ -1,12 +1,15 @@
 //! Warns about results that may be incomplete, but that are too often correct to refuse.
 
 use std::any::TypeId;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use itertools::Itertools;
 use parking_lot::Mutex;
 use sea_orm::DbBackend;
+use uuid::Uuid;
 
+use super::change::Change;
+use super::decoded_change::DecodedChange;
 use super::keys::is_respelling;
 use super::step::Step;
 use crate::capture::{Action, AnyEntity, Column, ForeignKey, Operation, same_name};
@@ -55,23 +58,67 @@ fn is_first(entity: &AnyEntity, warning: &'static str) -> bool {
     WARNED.lock().insert((entity.id, warning))
 }
 
-/// Logs the columns that the steps of one undo may not restore exactly, once per column and cause.
-pub(super) fn warn_if_inexact(steps: &[Step], foreign_keys: &[ForeignKey], backend: DbBackend) {
-    let mut warned = BTreeSet::new();
-    for step in steps {
-        for column in step.entity.model_columns() {
-            if let Some(reason) = inexact_reason(step, column, foreign_keys, backend)
-                && warned.insert((step.entity.id, column.field, reason))
-            {
-                tracing::warn!(
-                    name: "hare.undo_inexact",
-                    model = %step.entity.label,
-                    event_id = %step.change.event_id,
-                    reason,
-                    "an undo may lose a value of the field `{}`",
-                    column.field
-                );
+pub(super) const OVERWRITTEN: &str = "the database stored another value than the recorded one, for \
+    example because a trigger sets the column";
+
+const UNMAPPED: &str = "the table has a column that the entity lacks or ignores, so events do not \
+    record it; add a field for it";
+
+/// The values that one undo may not restore exactly.
+#[derive(Default)]
+pub(super) struct UndoWarnings {
+    /// The id of one affected event for each entity label, field or column, and reason.
+    events: BTreeMap<(&'static str, String, &'static str), Uuid>,
+}
+
+impl UndoWarnings {
+    pub(super) fn add(
+        &mut self,
+        entity: &'static AnyEntity,
+        change: &Change,
+        field: &str,
+        reason: &'static str,
+    ) {
+        self.events
+            .entry((entity.label.as_str(), field.to_owned(), reason))
+            .or_insert(change.event_id);
+    }
+
+    /// Adds the `columns` that the entity lacks, unless the change is an update through the entity.
+    pub(super) fn add_unmapped(&mut self, decoded: &DecodedChange, columns: &[String]) {
+        let change = &decoded.change;
+        if change.operation != Operation::Update || change.is_from_trigger() {
+            for column in columns {
+                self.add(decoded.entity, change, column, UNMAPPED);
             }
+        }
+    }
+
+    /// Adds the fields for which the events cannot show that `steps` restore them.
+    pub(super) fn add_steps(
+        &mut self,
+        steps: &[Step],
+        foreign_keys: &[ForeignKey],
+        backend: DbBackend,
+    ) {
+        for step in steps {
+            for column in step.entity.model_columns() {
+                if let Some(reason) = inexact_reason(step, column, foreign_keys, backend) {
+                    self.add(step.entity, &step.change, column.field, reason);
+                }
+            }
+        }
+    }
+
+    pub(super) fn log(self) {
+        for ((model, name, reason), event_id) in self.events {
+            tracing::warn!(
+                name: "hare.undo_inexact",
+                model = %model,
+                event_id = %event_id,
+                reason,
+                "an undo may lose a value of `{name}`"
+            );
         }
     }
 }

@@ -7,7 +7,7 @@
 //! their catalog queries are in [`catalog`].
 
 pub(super) mod bypass;
-mod catalog;
+pub(super) mod catalog;
 mod checker;
 pub(super) mod deploys;
 mod entities;

@@ -1,0 +1,54 @@
+//! The columns that an undo cannot write, according to the catalog.
+
+use std::any::TypeId;
+use std::collections::HashMap;
+
+use itertools::Itertools;
+use sea_orm::DbErr;
+
+use super::change::Change;
+use super::source::table_names;
+use super::step::column_named;
+use crate::capture::{AnyEntity, table_columns};
+use crate::connection::Conn;
+use crate::store::history as store;
+
+/// The names of the columns that an undo cannot write, by entity.
+#[derive(Default)]
+pub(super) struct UnwritableColumns {
+    generated: HashMap<TypeId, Vec<String>>,
+    unmapped: HashMap<TypeId, Vec<String>>,
+}
+
+impl UnwritableColumns {
+    /// Reads the columns of the changed tables from the catalog.
+    pub(super) async fn load(conn: Conn<'_>, changes: &[Change]) -> Result<Self, DbErr> {
+        let entities = changes
+            .iter()
+            .filter_map(Change::entity)
+            .unique_by(|entity| entity.id)
+            .collect_vec();
+        let mut columns = Self::default();
+        for entity in entities {
+            let names = table_names(conn, &entity.table);
+            let generated = store::generated_columns(conn, &names).await?;
+            let mut unmapped = table_columns(conn, &entity.table).await?;
+            unmapped.retain(|name| {
+                !generated.contains(name) && column_named(entity, name, conn.backend()).is_none()
+            });
+            columns.generated.insert(entity.id, generated);
+            columns.unmapped.insert(entity.id, unmapped);
+        }
+        Ok(columns)
+    }
+
+    /// Returns the generated columns, which only the database can write.
+    pub(super) fn generated(&self, entity: &AnyEntity) -> &[String] {
+        self.generated.get(&entity.id).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the columns that are not generated, and that the entity has no field for.
+    pub(super) fn unmapped(&self, entity: &AnyEntity) -> &[String] {
+        self.unmapped.get(&entity.id).map_or(&[], Vec::as_slice)
+    }
+}
