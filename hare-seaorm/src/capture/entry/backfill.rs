@@ -14,6 +14,7 @@ use sea_orm::sea_query::{FromValueTuple, IntoCondition, IntoValueTuple};
 use sea_orm::{Condition, ConnectionTrait, DbErr, EntityTrait, PrimaryKeyTrait};
 use tokio::time::{Instant, sleep_until};
 
+use super::backfill_position::{Emitted, Position};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::{Key, value_tuple};
 use crate::capture::data::row_change::Snapshot;
@@ -62,8 +63,8 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 /// [`topic`](Backfill::topic).
 ///
 /// The backfill reads the table in primary key order and commits one batch of rows at a time, so
-/// `db` must be a pool, not a transaction. To resume an interrupted backfill, pass the last key
-/// from [`on_progress`](Backfill::on_progress) to [`after`](Backfill::after).
+/// `db` must be a pool, not a transaction. To resume an interrupted backfill, pass the last
+/// [`Progress::checkpoint`] to [`resume_from`](Backfill::resume_from).
 ///
 /// A batch is limited by [`batch_size`](Backfill::batch_size) and by
 /// [`memory_budget`](Backfill::memory_budget), so large rows need no configuration.
@@ -156,6 +157,7 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     }
 
     /// Resumes the backfill after `key`, typically the [`Progress::last`] of an interrupted run.
+    /// Composite keys are compared in the order of the entity's fields.
     ///
     /// The backfill starts over if it cannot determine the position of the key. This happens in two
     /// cases:
@@ -165,7 +167,21 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     /// - On MySQL and MariaDB, no row has the key's `ENUM` or `SET` value any more.
     #[doc(alias = "resume")]
     pub fn after(mut self, key: PrimaryKeyOf<E>) -> Self {
-        self.scan.after = Some(key.into_value_tuple().into_iter().collect());
+        self.scan.emitted = Emitted {
+            by_fields: Some(key.into_value_tuple().into_iter().collect()),
+            by_index: None,
+        };
+        self
+    }
+
+    /// Resumes the backfill from the [`Progress::checkpoint`] of an interrupted run. This replaces
+    /// a key that was passed to [`after`](Self::after).
+    ///
+    /// The backfill starts over if the checkpoint is invalid or belongs to another entity, and in
+    /// the cases that `after` lists. It can also repeat rows if the primary key or the entity's
+    /// module has changed, or if JSON cannot represent the key exactly.
+    pub fn resume_from(mut self, checkpoint: &str) -> Self {
+        self.scan.emitted = Position::parse(Some(checkpoint)).emitted(self.scan.entity);
         self
     }
 
@@ -216,17 +232,22 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     #[doc(alias = "checkpoint")]
     pub fn on_progress(mut self, callback: impl FnMut(&Progress<E>) + Send + 'c) -> Self {
         self.on_progress = Box::new(callback);
+        self.scan.reports_key = true;
         self
     }
 
     async fn run(self) -> Result<u64, DbErr> {
         let mut on_progress = self.on_progress;
-        let mut on_batch = |rows: u64, last: Key| {
-            on_progress(&Progress {
-                rows,
-                last,
-                entity: PhantomData,
-            });
+        let mut on_batch = |rows: u64, emitted: Emitted| {
+            // The key is only absent if no callback is set.
+            if let Some(last) = emitted.by_fields.clone() {
+                on_progress(&Progress {
+                    rows,
+                    last,
+                    emitted,
+                    entity: PhantomData,
+                });
+            }
             std::future::ready(()).boxed()
         };
         self.scan.run(self.conn, &mut on_batch).await
@@ -258,6 +279,8 @@ pub struct Progress<E: EntityTrait> {
     #[derive_where(skip)]
     last: Key,
     #[derive_where(skip)]
+    emitted: Emitted,
+    #[derive_where(skip)]
     entity: PhantomData<fn() -> E>,
 }
 
@@ -267,11 +290,25 @@ impl<E: EntityTrait> Progress<E> {
         self.rows
     }
 
-    /// Returns the last primary key of the committed batch, in the database's sort order.
+    /// Returns a primary key up to which all rows were emitted, for [`Backfill::after`].
     ///
-    /// Store it to resume the backfill with [`Backfill::after`].
+    /// This is normally the last key of the committed batch. If the table's primary key has its
+    /// columns in a different order than the entity's fields, it stops advancing after the first
+    /// [`batch_size`](Backfill::batch_size) rows, and `after` repeats all later rows. Use
+    /// [`checkpoint`](Self::checkpoint) for such a table.
     pub fn last(&self) -> PrimaryKeyOf<E> {
         FromValueTuple::from_value_tuple(value_tuple(self.last.to_vec()))
+    }
+}
+
+impl<E: CapturedEntity> Progress<E> {
+    /// Returns the position after the committed batch, for [`Backfill::resume_from`].
+    ///
+    /// The text is opaque. It contains primary key values.
+    pub fn checkpoint(&self) -> String {
+        let mut position = Position::default();
+        position.set_current(E::captured(), &self.emitted);
+        position.to_text().unwrap_or_default()
     }
 }
 
@@ -280,8 +317,11 @@ pub(super) struct TableScan {
     entity: &'static AnyEntity,
     condition: Condition,
     pub(super) snapshot: Snapshot,
-    /// The key to resume after. `None` starts at the first row.
-    pub(super) after: Option<Key>,
+    /// The rows that earlier runs have emitted.
+    pub(super) emitted: Emitted,
+    /// Whether each batch must report a key in field order, for [`Progress::last`]. The first page
+    /// is then read in that order, even if this takes a scan of the table.
+    reports_key: bool,
     batch_size: usize,
     memory_budget: usize,
     /// `None` means no limit.
@@ -295,7 +335,8 @@ impl TableScan {
             entity,
             condition: Condition::all(),
             snapshot: Snapshot::default(),
-            after: None,
+            emitted: Emitted::default(),
+            reports_key: false,
             batch_size: 1_000,
             memory_budget: DEFAULT_MEMORY_BUDGET,
             rows_per_second: None,
@@ -305,12 +346,12 @@ impl TableScan {
     /// Emits the rows, and returns their number. Reads one page of keys at a time, and splits each
     /// page into batches that fit in the memory budget.
     ///
-    /// After each committed batch, awaits `on_batch` with the row count so far and the last key.
+    /// After each committed batch, awaits `on_batch` with the row count so far and the position.
     /// On a mock connection, emits nothing and returns 0.
     pub(super) async fn run<'f>(
         self,
         conn: Conn<'_>,
-        on_batch: &mut (dyn FnMut(u64, Key) -> BoxFuture<'f, ()> + Send),
+        on_batch: &mut (dyn FnMut(u64, Emitted) -> BoxFuture<'f, ()> + Send),
     ) -> Result<u64, DbErr> {
         let entity = self.entity;
         if conn.is_mock() {
@@ -332,13 +373,9 @@ impl TableScan {
             Some(rows_per_second) => self.batch_size.min(rows_per_second as usize),
             None => self.batch_size,
         };
-        let pager = Pager::new(conn, entity).await?;
-        // Start at the first row (`None`) if the resume key cannot be located. Emitting a row twice
-        // is better than skipping one.
-        let mut cursor = match &self.after {
-            Some(key) => pager.locate(key).await?,
-            None => None,
-        };
+        let mut emitted = self.emitted;
+        let (mut pass, mut index_pass) =
+            plan_passes(conn, entity, &mut emitted, self.reports_key).await?;
         let outbox = TableNames::of::<outbox::Entity>(conn.backend())
             .in_table(entity.outbox.table_ref.clone());
         let mut watches_nodes = is_interleaved(conn, &outbox).await?;
@@ -346,6 +383,7 @@ impl TableScan {
         let mut throttled_until = None;
         loop {
             let mut started_at = wait_for_rate_limit(throttled_until.take()).await;
+            let Pass { pager, cursor } = &pass;
             let page = pager
                 .page(&spec.condition, cursor.as_ref(), page_size)
                 .await?;
@@ -358,9 +396,10 @@ impl TableScan {
                     started_at = wait_for_rate_limit(throttled_until).await;
                 }
                 let rows =
-                    emit_batch(conn, &spec, &pager, cursor.as_ref(), key_count, batch).await?;
+                    emit_batch(conn, &spec, pager, cursor.as_ref(), key_count, batch).await?;
                 total_rows += rows as u64;
-                on_batch(total_rows, last_key).await;
+                emitted.advance(pager.order(), last_key);
+                on_batch(total_rows, emitted.clone()).await;
                 if watches_nodes && warn_of_other_nodes(conn, entity, &outbox, rows).await {
                     watches_nodes = false;
                 }
@@ -373,9 +412,64 @@ impl TableScan {
             if key_count < page_size {
                 return Ok(total_rows);
             }
-            cursor = page.end;
+            match index_pass.take() {
+                Some(next) => pass = next.skipping(page.end),
+                None => pass.cursor = page.end,
+            }
         }
     }
+}
+
+/// A pass over the table in one sort order.
+struct Pass<'c> {
+    pager: Pager<'c>,
+    /// `None` starts at the first row.
+    cursor: Option<Cursor>,
+}
+
+impl Pass<'_> {
+    /// Omits the rows up to `cursor` in field order.
+    fn skipping(mut self, cursor: Option<Cursor>) -> Self {
+        self.pager = self.pager.skipping(cursor);
+        self
+    }
+}
+
+/// Returns the pass that reads the first page, and any pass that replaces it afterwards.
+///
+/// Ignores a key of `emitted` that cannot be located, and removes one that belongs to another index
+/// order. Emitting a row twice is better than skipping one.
+async fn plan_passes<'c>(
+    conn: Conn<'c>,
+    entity: &'c AnyEntity,
+    emitted: &mut Emitted,
+    reports_key: bool,
+) -> Result<(Pass<'c>, Option<Pass<'c>>), DbErr> {
+    let pager = Pager::new(conn, entity).await?;
+    let index_pager = pager.in_index_order().await?;
+    let fastest = index_pager.as_ref().unwrap_or(&pager);
+    emitted
+        .by_index
+        .take_if(|(order, _)| order.as_slice() != fastest.order());
+    let cursor = match &emitted.by_fields {
+        Some(key) => fastest.locate(key).await?,
+        None => None,
+    };
+    let field_pass = Pass { pager, cursor };
+    let Some(pager) = index_pager else {
+        return Ok((field_pass, None));
+    };
+    let cursor = match &emitted.by_index {
+        Some((_, key)) => pager.locate(key).await?,
+        None => None,
+    };
+    let index_pass = Pass { pager, cursor };
+    // A run that resumes after a bare key must also advance that key, or repeatedly interrupted
+    // runs would never finish.
+    if reports_key && (emitted.by_fields.is_none() || emitted.by_index.is_none()) {
+        return Ok((field_pass, Some(index_pass)));
+    }
+    Ok((index_pass.skipping(field_pass.cursor), None))
 }
 
 /// Checks that `conn` is a pool on which the entity can be read and captured, and that the

@@ -13,6 +13,7 @@
 
 mod any_statement;
 pub(super) mod backfill;
+mod backfill_position;
 pub mod builders;
 mod counted;
 mod deleted_rows;

@@ -11,13 +11,11 @@ use futures_util::future::BoxFuture;
 use itertools::Itertools;
 use parking_lot::Mutex;
 use sea_orm::{Condition, DbErr};
-use serde::{Deserialize, Serialize};
 
 use super::backfill::TableScan;
+use super::backfill_position::{Emitted, Position, entity_id};
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::data::key::Key;
 use crate::capture::data::options::Code;
-use crate::capture::data::row::value_from_json;
 use crate::capture::data::row_change::Recipient;
 use crate::capture::data::table_name::TableName;
 use crate::capture::engine::find::paging::Pager;
@@ -26,7 +24,6 @@ use crate::capture::schema::registry;
 use crate::connection::Conn;
 use crate::error::{ConfigError, Error, is_unknown_table};
 use crate::event::topics::TopicFilter;
-use crate::json::write_value;
 
 /// The maximum number of snapshot topics that an error message lists.
 const MAX_LISTED_TOPICS: usize = 10;
@@ -75,19 +72,18 @@ pub(crate) async fn run<'f>(
             continue;
         }
         let mut scan = TableScan::new(entity);
-        scan.after = progress.resume_key(entity);
+        scan.emitted = progress.emitted(entity);
         scan.snapshot.recipient = Some(Recipient {
             subscription_id,
             topics: topics.clone(),
         });
-        let mut save = |_rows: u64, last: Key| {
-            progress.current = Some((id.clone(), key_texts(entity, &last)));
+        let mut save = |_rows: u64, emitted: Emitted| {
+            progress.set_current(entity, &emitted);
             *position.lock() = progress.to_text();
             after_batch()
         };
         scan.run(conn, &mut save).await.map_err(backfill_error)?;
-        progress.current = None;
-        progress.finished.push(id);
+        progress.finish(id);
         *position.lock() = progress.to_text();
     }
     report_missing_tables(&missing, entities.len())
@@ -155,7 +151,7 @@ fn no_match_message(outbox: &TableName) -> String {
 /// tables that the user has no privileges on.
 async fn table_exists(conn: Conn<'_>, entity: &AnyEntity) -> Result<bool, DbErr> {
     let pager = Pager::new(conn, entity).await?;
-    match pager.page(&Condition::all(), None, 1).await {
+    match pager.page(&Condition::all(), None, 0).await {
         Ok(_) => Ok(true),
         Err(error) if is_unknown_table(&error) => Ok(false),
         Err(error) => Err(error),
@@ -185,73 +181,4 @@ fn report_missing_tables(missing: &[&AnyEntity], matching: usize) -> Result<(), 
         );
     }
     Ok(())
-}
-
-/// The progress of a backfill, which is stored as JSON.
-#[derive(Debug, Default, Serialize, Deserialize)]
-struct Position {
-    /// The [ids](entity_id) of the entities whose rows have all been emitted.
-    finished: Vec<String>,
-    /// The id of the entity in progress, and its last emitted key as [`key_texts`] returns it.
-    current: Option<(String, Vec<String>)>,
-}
-
-impl Position {
-    /// Returns the start if `text` is absent or invalid.
-    fn parse(text: Option<&str>) -> Self {
-        text.and_then(|text| serde_json::from_str(text).ok())
-            .unwrap_or_default()
-    }
-
-    fn to_text(&self) -> Option<String> {
-        serde_json::to_string(self).ok()
-    }
-
-    /// Returns the key after which `entity` continues, or `None` to start at its first row.
-    fn resume_key(&self, entity: &AnyEntity) -> Option<Key> {
-        let (id, texts) = self.current.as_ref()?;
-        if *id != entity_id(entity) {
-            return None;
-        }
-        parse_key(entity, texts)
-    }
-}
-
-/// Identifies an entity across processes. The id includes the names and types of the key's columns,
-/// which determine the order of the rows.
-fn entity_id(entity: &AnyEntity) -> String {
-    let key = entity.key().map(|column| {
-        let value_type = column.kind.as_ref().map(|kind| &kind.element);
-        format!("{} {value_type:?}", column.name)
-    });
-    let key = key.format(", ");
-    format!("{} {} ({key})", entity.module, entity.table)
-}
-
-/// Returns the JSON of each value of `key`. The list is empty if that would not restore the key
-/// exactly, because resuming from a rounded key could skip rows.
-fn key_texts(entity: &AnyEntity, key: &Key) -> Vec<String> {
-    let texts = key.iter().map(|value| {
-        let mut text = String::new();
-        write_value(&mut text, value).ok().map(|()| text)
-    });
-    texts
-        .collect::<Option<Vec<String>>>()
-        .filter(|texts| parse_key(entity, texts).as_ref() == Some(key))
-        .unwrap_or_default()
-}
-
-/// Parses the result of [`key_texts`]. Returns `None` unless it is a whole key of the entity.
-fn parse_key(entity: &AnyEntity, texts: &[String]) -> Option<Key> {
-    if texts.len() != entity.key().len() {
-        return None;
-    }
-    entity
-        .key()
-        .zip(texts)
-        .map(|(column, text)| {
-            // No row sorts after NULL.
-            value_from_json(column, text, false).filter(|_| text.trim() != "null")
-        })
-        .collect()
 }

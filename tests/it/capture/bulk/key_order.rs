@@ -5,11 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use hare_seaorm::capture::backfill;
+use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::database::numbers;
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::sea_query::Expr;
 use sea_orm::{ColumnTrait, ConnectionTrait, QueryFilter};
+use sea_orm_migration::{MigrationTrait, MigratorTrait};
+use serde_json::{Value as Json, json};
 
 use crate::relay::cost::read_from_tables;
 
@@ -125,4 +128,116 @@ async fn a_large_write_sorts_its_rows_only_twice(t: TestDb) {
     scans.retain(|sql| sql.contains(r#""note" <>"#) && sql.contains("ORDER BY"));
     assert_eq!(scans.len(), 2);
     assert_eq!(t.count("hare_outbox").await, 10_002);
+}
+
+/// Returns the sorted ids of the events, and deletes the events.
+async fn take_ids(t: &TestDb) -> Vec<i32> {
+    let events = t.take_events().await;
+    let id =
+        |event: &hare_seaorm_tests::Event| event.payload["after"]["id"].as_i64().unwrap() as i32;
+    let mut ids: Vec<i32> = events.iter().map(id).collect();
+    ids.sort_unstable();
+    ids
+}
+
+/// Creates eight rows, and backfills them in the batches 1 2, 3 6, 4 7 and 5 8. Returns the
+/// checkpoint of each batch.
+async fn checkpoints(t: &TestDb) -> Vec<String> {
+    create(t, KEY, 8, 3).await;
+    let mut saved = Vec::new();
+    let run = backfill::<payment::Entity>(&t.db).batch_size(2);
+    run.on_progress(|progress| {
+        // After `(6, 0)`, an older version would skip the ids 4 and 5.
+        assert_eq!(progress.last(), (2, 2));
+        saved.push(progress.checkpoint());
+    })
+    .await
+    .unwrap();
+    assert_eq!(take_ids(t).await, [1, 2, 3, 4, 5, 6, 7, 8]);
+    saved
+}
+
+#[on_every_backend]
+async fn a_checkpoint_resumes_with_exactly_the_remaining_rows(t: TestDb) {
+    let remaining: [&[i32]; 4] = [&[3, 4, 5, 6, 7, 8], &[4, 5, 7, 8], &[5, 8], &[]];
+    let saved = checkpoints(&t).await;
+    assert_eq!(saved.len(), remaining.len());
+    let run = || backfill::<payment::Entity>(&t.db).batch_size(2);
+    for (checkpoint, ids) in saved.iter().zip(remaining) {
+        run()
+            .resume_from(checkpoint)
+            .on_progress(|_| {})
+            .await
+            .unwrap();
+        assert_eq!(take_ids(&t).await, ids);
+    }
+    assert_eq!(run().resume_from("invalid").await.unwrap(), 8);
+}
+
+#[on_every_backend]
+async fn a_key_resumes_in_field_order(t: TestDb) {
+    create(&t, KEY, 8, 3).await;
+    let run = || {
+        backfill::<payment::Entity>(&t.db)
+            .batch_size(2)
+            .after((2, 2))
+    };
+    run().await.unwrap();
+    assert_eq!(take_ids(&t).await, [3, 4, 5, 6, 7, 8]);
+    run()
+        .on_progress(|progress| assert_eq!(progress.last(), (4, 1)))
+        .await
+        .unwrap();
+    assert_eq!(take_ids(&t).await, [3, 4, 5, 6, 7, 8]);
+}
+
+#[on_backends(postgres)]
+async fn a_checkpoint_skips_no_row_after_the_primary_key_is_reordered(t: TestDb) {
+    let saved = checkpoints(&t).await;
+    t.execute("ALTER TABLE reordered DROP CONSTRAINT reordered_pkey, ADD PRIMARY KEY (id, day)")
+        .await;
+    backfill::<payment::Entity>(&t.db)
+        .resume_from(&saved[1])
+        .await
+        .unwrap();
+    assert_eq!(take_ids(&t).await, [3, 4, 5, 6, 7, 8]);
+}
+
+struct Subscribed;
+
+impl MigratorTrait for Subscribed {
+    fn migrations() -> Vec<Box<dyn MigrationTrait>> {
+        hare_seaorm_migration::all_migrations()
+    }
+}
+
+impl Subscribed {
+    async fn make(backend: Backend) -> TestDb {
+        TestDb::migrated::<Self>(backend).await
+    }
+}
+
+#[on_backends(sqlite)]
+async fn a_subscription_shares_its_position_with_older_versions(t: Subscribed) {
+    // A checkpoint has the format of `start_position`. Older versions use only two of its fields.
+    let new: Json = serde_json::from_str(&checkpoints(&t).await[1]).unwrap();
+    let old = json!({"finished": [], "current": new["current"]});
+    assert_eq!(old["current"][1], json!(["2", "2"]));
+
+    let search = MemoryDelivery::new();
+    let relay = || {
+        let subscription = Subscription::new("search", search.clone())
+            .topics(["reordered.*"])
+            .start_at(Start::Backfill);
+        OutboxRelay::with_subscriptions(t.db.clone()).subscribe(subscription)
+    };
+    relay().register_subscriptions().await.unwrap();
+    for (position, remaining) in [(old, 6), (new, 4)] {
+        t.execute(&format!(
+            "UPDATE hare_subscription SET is_started = FALSE, start_position = '{position}'"
+        ))
+        .await;
+        relay().flush(100).await.unwrap();
+        assert_eq!(search.take().len(), remaining, "{position}");
+    }
 }

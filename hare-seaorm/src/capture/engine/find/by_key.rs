@@ -113,7 +113,12 @@ pub(crate) async fn resolve_stored_keys(
     for key in read_by_keys(conn, entity, &keys, false, None).await?.keys() {
         missing.remove(key);
     }
-    let stored = Pager::new(conn, entity).await?.scan_for(missing).await?;
+    if missing.is_empty() {
+        return Ok(keys);
+    }
+    let pager = Pager::new(conn, entity).await?;
+    let pager = pager.in_index_order().await?.unwrap_or(pager);
+    let stored = pager.scan_for(missing).await?;
     // Two keys for the same value are equal even if their formats differ. `stored.get(key)`
     // therefore returns the scanned key, which has the row's format.
     let resolve = |key| stored.get(key).unwrap_or(key).clone();

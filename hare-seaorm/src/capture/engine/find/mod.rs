@@ -9,7 +9,7 @@
 //! - [`lock`] builds the locking SELECT, and [`reader`] decodes its rows.
 //! - [`keys`] builds conditions on primary keys, and [`by_key`] reads rows with them.
 //! - [`inserted`] finds the row of a generic insert.
-//! - [`paging`] pages through a table in primary key order.
+//! - [`paging`] pages through a table in primary key order, which [`index_order`] reads.
 //! - [`mysql`] keeps InnoDB from locking more rows than were requested.
 //!
 //! Invariant: only rows that the caller's statement would lock are locked. If there are more than a
@@ -17,6 +17,7 @@
 //! and `memory.rs`.
 
 mod by_key;
+mod index_order;
 mod inserted;
 pub(crate) mod keys;
 mod lock;
@@ -28,6 +29,7 @@ use sea_orm::sea_query::Expr;
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
 
 pub(crate) use self::by_key::{read_by_keys, resolve_stored_keys};
+use self::index_order::differing_index_order;
 pub(crate) use self::inserted::with_stored_json;
 use self::keys::{keys_per_chunk, order_by_key, reject_duplicate_keys};
 pub(crate) use self::lock::{LockFor, select_for_update};
@@ -137,18 +139,24 @@ impl RowLocker<'_> {
 
     /// Locks the matching rows that sort after the last of `keys`, a chunk at a time. Returns
     /// `keys` followed by the keys of the newly locked rows.
+    ///
+    /// If the index is not in field order, each page would scan the table, so one statement locks
+    /// all remaining rows. Paging in index order could deadlock with smaller writes, which do not
+    /// read the catalog and lock in field order.
     async fn lock_next_pages(
         &self,
         condition: Condition,
         mut keys: Vec<Key>,
     ) -> Result<Vec<Key>, DbErr> {
         let pager = Pager::new(self.reader.conn, self.reader.entity).await?;
+        let index_order = differing_index_order(self.reader.conn, self.reader.entity).await?;
+        let limit = index_order.is_none().then_some(self.chunk_size);
         while let Some(last) = keys.last() {
             let after_last = condition.clone().add(pager.sorts_after(&Cursor::at(last)));
             let page = self
-                .select(self.reader.keys_only(), after_last, Some(self.chunk_size))
+                .select(self.reader.keys_only(), after_last, limit)
                 .await?;
-            let is_last_page = page.len() < self.chunk_size;
+            let is_last_page = limit.is_none_or(|limit| page.len() < limit);
             keys.extend(into_keys(page));
             if is_last_page {
                 break;

@@ -6,15 +6,19 @@
 //! and compares them as text. PostgreSQL compares `citext` and `char(n)` with a `text` parameter as
 //! `text`. The entity does not show these types, so they are read from the catalog.
 //!
+//! A pager starts in field order. If the [index order](super::index_order) differs, each such page
+//! scans the table, so callers switch with [`Pager::in_index_order`].
+//!
 //! Invariant: the rows after a cursor are exactly those that sort after it. Tested in
 //! `tests/it/capture/bulk/paging.rs`.
 
 use std::collections::{HashMap, HashSet};
 
-use sea_orm::sea_query::{ArrayType, Expr, ExprTrait, Func, Query};
+use sea_orm::sea_query::{ArrayType, Expr, ExprTrait, Func, Order, Query};
 use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr, QueryResult, Statement, Value};
 
-use super::keys::{keys_per_chunk, order_by_key, scalar_or_tuple};
+use super::index_order::differing_index_order;
+use super::keys::{keys_per_chunk, scalar_or_tuple};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::key::Key;
@@ -26,8 +30,12 @@ use crate::store::table;
 pub(crate) struct Pager<'c> {
     conn: Conn<'c>,
     entity: &'c AnyEntity,
-    /// The primary key columns in key order, each with the comparison that it needs.
+    /// The primary key columns in field order, each with the comparison that it needs.
     columns: Vec<(&'c Column, Comparison)>,
+    /// The sort order, as indexes into `columns`.
+    order: Vec<usize>,
+    /// Pages omit the rows up to this position in field order.
+    skipped: Option<Cursor>,
 }
 
 impl<'c> Pager<'c> {
@@ -54,7 +62,33 @@ impl<'c> Pager<'c> {
             conn,
             entity,
             columns,
+            order: (0..entity.key().len()).collect(),
+            skipped: None,
         })
+    }
+
+    /// Returns a pager that sorts in index order, or `None` if that is the field order. Reads the
+    /// catalog if the key has several columns.
+    pub(crate) async fn in_index_order(&self) -> Result<Option<Self>, DbErr> {
+        let order = differing_index_order(self.conn, self.entity).await?;
+        Ok(order.map(|order| Self {
+            conn: self.conn,
+            entity: self.entity,
+            columns: self.columns.clone(),
+            order,
+            skipped: None,
+        }))
+    }
+
+    /// Omits the rows up to `cursor` in field order from every page.
+    pub(crate) fn skipping(mut self, cursor: Option<Cursor>) -> Self {
+        self.skipped = cursor;
+        self
+    }
+
+    /// Returns the positions of the key's fields, in the order in which this pager sorts by them.
+    pub(crate) fn order(&self) -> &[usize] {
+        &self.order
     }
 
     /// Returns the cursor for a key that was not read from its row.
@@ -98,7 +132,20 @@ impl<'c> Pager<'c> {
         }
         let after = after.map(|cursor| self.sorts_after(cursor));
         select.cond_where(Condition::all().add(condition.clone()).add_option(after));
-        order_by_key(self.entity, &mut select).limit(limit as u64);
+        if let Some(skipped) = &self.skipped {
+            // `COALESCE` hides the comparison from the planner. It could otherwise choose an index
+            // on the first field, and sort the remaining rows for every page.
+            let remaining = Expr::from(self.sorts_after_in(0..self.columns.len(), skipped));
+            select.and_where(
+                Func::cust("COALESCE")
+                    .args([remaining, Expr::cust("1 = 0")])
+                    .into(),
+            );
+        }
+        for &index in &self.order {
+            select.order_by_expr(self.columns[index].0.expr(), Order::Asc);
+        }
+        select.limit(limit as u64);
         let rows = self.conn.query_all(&select).await?;
         let keys = rows
             .iter()
@@ -137,7 +184,11 @@ impl<'c> Pager<'c> {
 
     /// Returns a condition that matches the rows that sort after `cursor`.
     pub(super) fn sorts_after(&self, cursor: &Cursor) -> Condition {
-        let parts = self.columns.iter().zip(&cursor.0);
+        self.sorts_after_in(self.order.iter().copied(), cursor)
+    }
+
+    fn sorts_after_in(&self, order: impl Iterator<Item = usize>, cursor: &Cursor) -> Condition {
+        let parts = order.map(|index| (&self.columns[index], &cursor.0[index]));
         if self.conn.backend() != DbBackend::MySql {
             let (columns, values) = parts
                 .map(|((column, comparison), value)| operands(column, comparison, value))
@@ -178,7 +229,7 @@ impl<'c> Pager<'c> {
     }
 }
 
-/// A position in the key order: the values that the key columns are compared with.
+/// The position of a row: the values that the key columns are compared with, in field order.
 #[derive(Debug, Clone)]
 pub(crate) struct Cursor(Vec<Value>);
 
@@ -191,7 +242,7 @@ impl Cursor {
     }
 }
 
-/// A page of keys, in primary key order.
+/// A page of keys, in the pager's order.
 #[derive(Debug)]
 pub(crate) struct Page {
     pub(crate) keys: Vec<Key>,
