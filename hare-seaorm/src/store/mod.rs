@@ -76,6 +76,7 @@ pub(crate) mod publish;
 pub(crate) mod rate_limit;
 pub(crate) mod report;
 mod retrying;
+pub(crate) mod returning;
 mod routes;
 mod run;
 pub(crate) mod sample;

@@ -7,6 +7,7 @@ use super::any_model::AnyModel;
 use super::value_kind::ValueKind;
 use crate::error::Error;
 use crate::json::JsonText;
+use crate::store::returning;
 
 /// A column of a captured entity, without the entity's Rust type.
 pub(crate) struct Column {
@@ -40,6 +41,11 @@ impl Column {
         self.kind.as_ref().is_some_and(ValueKind::is_nullable_json)
     }
 
+    /// Returns true if the field has a `select_as` attribute.
+    pub(crate) fn has_select_as(&self) -> bool {
+        self.select_expr() != self.typed.select_enum_as(self.expr())
+    }
+
     /// Returns the expression `table.column`, without a cast.
     pub(crate) fn expr(&self) -> Expr {
         Expr::col(self.reference.clone())
@@ -57,7 +63,13 @@ impl Column {
     }
 
     /// Returns the column for a `RETURNING` list, with any cast that the model needs to decode it.
+    /// The result has the column's name.
     pub(crate) fn returning_expr(&self, backend: DbBackend) -> Expr {
+        returning::named(self.unnamed_returning_expr(backend), self.name, backend)
+    }
+
+    /// Returns the column as SeaORM writes it in a `RETURNING` list, without an alias.
+    pub(crate) fn unnamed_returning_expr(&self, backend: DbBackend) -> Expr {
         self.cast_for_select(self.typed.returning_expr(backend))
     }
 

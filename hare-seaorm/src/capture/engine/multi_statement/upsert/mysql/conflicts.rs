@@ -10,7 +10,7 @@
 //! Each row goes into the short buffer `@hare_last`, which is flushed to `@hare_rows` when it is
 //! full. Both are binary, because text would be validated on every append.
 
-use sea_orm::sea_query::InsertStatement;
+use sea_orm::sea_query::{Expr, InsertStatement, MysqlQueryBuilder, Query};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, Statement};
 use serde_json::value::RawValue;
 
@@ -127,13 +127,18 @@ fn json_object<'c>(
     Some(mysql_json_object(&fields))
 }
 
-/// Returns SQL for the value of `column` in the conflicting row.
+/// Returns SQL for the value of `column` in the conflicting row, as the model reads it.
 fn existing_value(entity: &AnyEntity, column: &Column) -> String {
-    let value = format!(
+    let stored = format!(
         "{}.{}",
         backticked(&entity.table.table),
         backticked(column.name)
     );
+    // To get the expression as text, render it as a SELECT and remove the keyword.
+    let value = Query::select()
+        .expr(column.cast_for_select(Expr::cust(stored)))
+        .to_string(MysqlQueryBuilder)
+        .split_off("SELECT ".len());
     if column.is_nullable_json() {
         // Wrap the value in an array, which distinguishes the document `null` from SQL NULL.
         format!("CONCAT('[', CAST({value} AS CHAR), ']')")
