@@ -135,6 +135,7 @@ fn may_differ_on_sqlite(value: &Value) -> bool {
             | Value::Unsigned(_)
             | Value::BigUnsigned(_)
             | Value::String(_)
+            | Value::Enum(_)
             | Value::Bytes(_)
             | Value::Uuid(_)
     )

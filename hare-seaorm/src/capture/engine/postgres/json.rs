@@ -28,7 +28,7 @@ pub(crate) fn json_of(kind: &ValueKind, value: &str) -> Option<String> {
     match kind.element {
         // A string field must become a JSON string even if its column has another type, such as
         // `json`. Unlike a cast to `text`, `concat` keeps the trailing spaces of a `char(n)`.
-        ArrayType::String | ArrayType::Char => Some(format!(
+        ArrayType::String | ArrayType::Char | ArrayType::Enum(_) => Some(format!(
             "CASE WHEN {value} IS NOT NULL THEN concat({value}) END"
         )),
         _ => scalar_json(kind, value),
@@ -60,6 +60,8 @@ pub(crate) fn decodable_json_of(kind: &ValueKind, value: &str) -> String {
 pub(crate) fn is_short(kind: &ValueKind) -> bool {
     match kind.element {
         ArrayType::String | ArrayType::Char | ArrayType::Bytes | ArrayType::Json => false,
+        // A label can have 63 bytes.
+        ArrayType::Enum(_) => false,
         #[cfg(feature = "with-rust_decimal")]
         ArrayType::Decimal => false,
         #[cfg(feature = "with-bigdecimal")]
@@ -87,9 +89,13 @@ fn list_json(kind: &ValueKind, value: &str) -> Option<String> {
 fn scalar_json(kind: &ValueKind, value: &str) -> Option<String> {
     use ArrayType as Type;
     Some(match kind.element {
-        Type::Bool | Type::SmallInt | Type::Int | Type::BigInt | Type::String | Type::Char => {
-            value.to_owned()
-        }
+        Type::Bool
+        | Type::SmallInt
+        | Type::Int
+        | Type::BigInt
+        | Type::String
+        | Type::Char
+        | Type::Enum(_) => value.to_owned(),
         // The column is an `integer` or an `oid`. Without the cast, an `oid` becomes a JSON string.
         Type::Unsigned => format!("CAST({value} AS bigint)"),
         Type::Float => float(value, "[+]0[6-9]|[+]1[0-2]|-05"),
