@@ -23,9 +23,21 @@ pub struct ValueKind {
     pub may_be_null: bool,
     /// The column type that SeaORM infers from the field's type.
     pub column: ColumnType,
+    field_type: TypeId,
 }
 
 impl ValueKind {
+    /// Returns true if the field is a `T` or an SQL array of `T`, optional or not. This is false
+    /// for a custom type that wraps a `T`.
+    pub(crate) fn holds<T: 'static>(&self) -> bool {
+        let types = if self.is_list {
+            [TypeId::of::<Vec<T>>(), TypeId::of::<Option<Vec<T>>>()]
+        } else {
+            [TypeId::of::<T>(), TypeId::of::<Option<T>>()]
+        };
+        types.contains(&self.field_type)
+    }
+
     /// Returns true if the field is an `Option` that is stored as a single JSON document. For such
     /// a field, `null` in an event can mean either SQL NULL or the JSON document `null`.
     ///
@@ -56,6 +68,7 @@ pub fn value_kind<T: ValueType + 'static>() -> ValueKind {
         is_document: document_types.contains(&TypeId::of::<T>()),
         may_be_null: T::is_option(),
         column,
+        field_type: TypeId::of::<T>(),
     }
 }
 
