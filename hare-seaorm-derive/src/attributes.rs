@@ -21,7 +21,7 @@ const STRUCT_KEYS: [&str; 2] = ["capture", "crate"];
 /// The keys of `#[hare(...)]` on a field.
 const FIELD_KEYS: [&str; 3] = ["json_with", "renamed_from", "sensitive"];
 /// The keys inside `capture(...)`.
-const CAPTURE_KEYS: [&str; 28] = [
+const CAPTURE_KEYS: [&str; 30] = [
     "app",
     "envelope",
     "exclude",
@@ -32,6 +32,7 @@ const CAPTURE_KEYS: [&str; 28] = [
     "hooks",
     "name",
     "no_shadow",
+    "not_sensitive",
     "on_pool",
     "operation_format",
     "operations",
@@ -49,6 +50,7 @@ const CAPTURE_KEYS: [&str; 28] = [
     "topic",
     "topic_with",
     "triggers",
+    "uncaptured_columns",
     "unordered",
 ];
 /// Pairs of mutually exclusive capture keys. A sink receives changes instead of events, so `sink`
@@ -164,6 +166,8 @@ pub(crate) struct StructAttributes {
     pub(crate) name: Option<String>,
     pub(crate) renamed_from: Vec<LitStr>,
     pub(crate) removed_fields: Vec<LitStr>,
+    pub(crate) not_sensitive: Vec<Ident>,
+    pub(crate) uncaptured_columns: Vec<LitStr>,
     pub(crate) outbox: Option<Path>,
     pub(crate) outbox_columns: Vec<OutboxColumnEntry>,
     pub(crate) history: bool,
@@ -295,6 +299,8 @@ impl StructAttributes {
                     self.columns = ColumnSelection::Exclude(fields);
                 }
             }
+            "not_sensitive" => self.not_sensitive = key.idents("a, b")?,
+            "uncaptured_columns" => self.uncaptured_columns = key.strings("\"column\"")?,
             "profile" => self.profile = Some(key.path("Type")?),
             "topic" => {
                 let template = parse_template(key, TemplateKind::Topic)?;

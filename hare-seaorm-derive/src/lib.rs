@@ -97,6 +97,8 @@ mod template;
 /// | `payload = "..."` | Selects the row data: `"keys"`, `"after"` or `"before_and_after"`. | `"after"` |
 /// | `fields(a, b)` | Includes only these columns, in this order. | Every stored column that is not `sensitive` |
 /// | `exclude(a, b)` | Omits these columns. | None |
+/// | `not_sensitive(a, b)` | Stops `check` from warning that these look like secrets. | None |
+/// | `uncaptured_columns("a")` | Stops `check` from warning that these have no field. | None |
 /// | `envelope = "..."` | Formats the payload as the change itself (`"plain"`) or as a CloudEvents 1.0 event with the change in `data` (`"cloudevents"`). | `"plain"` |
 /// | `operation_format = "..."` | Spells the payload's `operation` as `update` (`"imperative"`) or, like hare-orm, as `updated` (`"past_tense"`). | `"imperative"` |
 /// | `extend = path` | Calls a function for each change, to add payload keys, headers and outbox columns. | None |

@@ -12,13 +12,13 @@ pub use crate::capture::declaration::template::{
     check_ordering_key, check_topic, ordering_key_pieces, topic_pieces,
 };
 pub use crate::capture::declaration::{
-    json_form, name_of_module, ordering_key_of, outbox_column, sensitive_key, topic_of,
+    json_form, name_of_module, ordering_key_of, outbox_column, topic_of,
 };
 pub use crate::capture::{
     AnyEntity, CaptureBehavior, CaptureProfile, CapturedChange, CapturedEntity, ChangeSink, Code,
-    Declaration, EnvelopeForm, Extensions, JsonForm, OnPool, OperationFormat, Operations, Payload,
-    Piece, ProfileFunctions, Registered, Strategy, builders, hooks, links, refused, value_kind,
-    write,
+    Coverage, Declaration, EnvelopeForm, Extensions, JsonForm, OnPool, OperationFormat, Operations,
+    Payload, Piece, ProfileFunctions, ProfileLists, Registered, Strategy, builders, hooks, links,
+    refused, value_kind, write,
 };
 pub use crate::connection::wrapper::{ConnectionWrapper, Wrapped};
 pub use crate::history::Entity as HistoryEntity;

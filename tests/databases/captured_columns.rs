@@ -1,7 +1,10 @@
 //! Which columns events contain: the lists of a profile, and the warnings of `check`.
 
-use hare_seaorm::capture::{Report, check_only};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm::capture::{
+    CaptureProfile, Entities, ProfileColumn, ProfileEntity, Report, backfill, check_only,
+};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+use sea_orm::Set;
 
 macro_rules! staff {
     ($module:ident, $($capture:tt)*) => {
@@ -56,4 +59,116 @@ async fn likely_secrets_and_uncaptured_columns_are_warnings(t: TestDb) {
     ];
     assert_warnings(&t, "Generated", &expected).await;
     assert_warnings(&t, "Keys", &[]).await;
+}
+
+macro_rules! profile {
+    ($profile:ty, $($constant:item)*) => {
+        impl CaptureProfile for $profile {
+            type Outbox = hare_seaorm::outbox::Entity;
+            type Functions = ();
+            $($constant)*
+        }
+    };
+}
+
+mod noted_outbox {
+    #[hare_seaorm::outbox_event(table_name = "noted_outbox")]
+    pub struct Model {
+        pub note: Option<String>,
+    }
+}
+
+staff!(
+    accepted,
+    not_sensitive(password_hash),
+    uncaptured_columns("email", "added")
+);
+staff!(
+    hidden,
+    profile = super::Shared,
+    payload = "before_and_after",
+    skip_unchanged
+);
+staff!(listed, profile = super::Shared, fields(id, password_hash));
+staff!(left_out, profile = super::Shared, operations(insert));
+staff!(
+    copied,
+    profile = super::Shared,
+    outbox = super::noted_outbox::Entity,
+    outbox_columns(note = password_hash)
+);
+staff!(mistaken, profile = Entity);
+
+pub struct Shared;
+
+profile! {
+    Shared,
+    const ENTITIES: Entities = Entities::Except(&[&left_out::Entity, &keys::Entity]);
+    const SENSITIVE: &[&dyn ProfileColumn] = &[
+        &hidden::Column::PasswordHash,
+        &listed::Column::PasswordHash,
+        &copied::Column::PasswordHash,
+        &generated::Column::PasswordHash,
+    ];
+    const UNCAPTURED_COLUMNS: &[(&dyn ProfileEntity, &str)] = &[(&hidden::Entity, "email")];
+}
+
+profile! {
+    mistaken::Entity,
+    const SENSITIVE: &[&dyn ProfileColumn] = &[&mistaken::Column::Id];
+    const UNCAPTURED_COLUMNS: &[(&dyn ProfileEntity, &str)] = &[(&mistaken::Entity, "emial")];
+}
+
+macro_rules! row {
+    ($module:ident, $id:literal, $hash:literal) => {
+        $module::ActiveModel {
+            id: Set($id),
+            password_hash: Set(Some($hash.to_owned())),
+            ..Default::default()
+        }
+    };
+}
+
+#[on_every_backend]
+async fn a_profile_keeps_columns_and_entities_out_of_events(t: TestDb) {
+    t.execute(CREATE_STAFF).await;
+    row!(hidden, 1, "hunter1").insert(&t.db).await.unwrap();
+    let row = row!(hidden, 1, "hunter2").update(&t.db).await.unwrap();
+    backfill::<hidden::Entity>(&t.db).await.unwrap();
+    row.delete(&t.db).await.unwrap();
+    row!(left_out, 2, "hunter3").insert(&t.db).await.unwrap();
+    let events = t.take_events().await;
+    assert_eq!(events.len(), 4);
+    assert_eq!(events[1].payload["changed"][0], "password_hash");
+    assert!(events.iter().all(|event| !event.text.contains("hunter")));
+
+    row!(listed, 3, "shown").insert(&t.db).await.unwrap();
+    assert_eq!(t.event().await.payload["after"]["password_hash"], "shown");
+
+    assert_warnings(&t, "Listed", &["although it is marked `sensitive`"]).await;
+    assert_warnings(&t, "Hidden", &["does not capture `added` of"]).await;
+    assert_warnings(&t, "LeftOut", &[]).await;
+    assert_warnings(&t, "Accepted", &[]).await;
+}
+
+#[on_backends(sqlite)]
+async fn mistakes_in_a_profile_are_errors(t: TestDb) {
+    t.execute(CREATE_STAFF).await;
+    for error in [
+        row!(mistaken, 1, "x").insert(&t.db).await.unwrap_err(),
+        row!(copied, 1, "x").insert(&t.db).await.unwrap_err(),
+    ] {
+        assert!(format!("{error:?}").contains("as `sensitive`"), "{error:?}");
+    }
+    let report = check_only(&t.db, |label| label.starts_with("staff."));
+    let problems = report.await.unwrap().problems().concat();
+    for part in [
+        "part of the primary key",
+        "`outbox_columns` copies it",
+        "no column `emial`",
+        "`staff.Generated` does not use the profile",
+        "`staff.Keys` does not use the profile",
+    ] {
+        assert!(problems.contains(part), "{part}: {problems}");
+    }
 }

@@ -15,6 +15,7 @@ mod deliveries;
 mod errors;
 mod existing_application;
 mod feed;
+mod generated;
 mod history;
 mod operating;
 mod pages;
@@ -25,6 +26,9 @@ mod triggers;
 
 use sea_orm::{ConnectOptions, Database, DatabaseConnection};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
+
+// The recipe for generated entities expects these modules in the crate's root.
+use self::generated::{capture, entity};
 
 struct Migrator;
 

@@ -279,8 +279,8 @@ def main():
     run("psql", "-qc", f"CREATE DATABASE {NAME}", POSTGRES)
     mariadb(f"CREATE DATABASE {NAME} CHARACTER SET utf8mb4")
     try:
-        table = "CREATE TABLE product (id serial PRIMARY KEY, name text NOT NULL)"
-        run("psql", "-qc", table, postgres)
+        schema = next(text for _, place, text in blocks() if place == "generated/schema.sql")
+        run("psql", "-qc", schema, postgres)
         clone = repository()
         prepare(packaged(), clone, postgres)
         run("cargo", "build", "--workspace", cwd=APPLICATIONS, RUSTFLAGS="-D warnings")

@@ -24,6 +24,7 @@ mod nested;
 mod options;
 mod partitions;
 mod privileges;
+mod profile_lists;
 mod programs;
 mod raw_sql;
 mod refusals;

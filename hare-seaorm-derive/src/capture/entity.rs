@@ -28,6 +28,8 @@ pub(super) struct CheckedEntity<'a> {
     pub(super) compared_columns: Vec<Column>,
     /// The entries of `outbox_columns(...)`.
     pub(super) copied_columns: Vec<CopiedColumn>,
+    /// The entries of `not_sensitive(...)`.
+    pub(super) not_sensitive: Vec<Column>,
     pub(super) app: ResolvedApp,
     pub(super) attributes: StructAttributes,
 }

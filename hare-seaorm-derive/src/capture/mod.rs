@@ -93,6 +93,12 @@ fn check_entity<'a>(
     let sources = copied.iter().map(|column| &column.source);
     let candidates = captured.iter().chain(sources);
     let compared = selection::compared_columns(candidates, &attributes.ignored, &fields, errors);
+    let not_sensitive = attributes
+        .not_sensitive
+        .iter()
+        .filter_map(|entry| errors.handle(selection::resolve_entry(entry, &fields)))
+        .flatten()
+        .collect();
     renames::check_labels(&attributes, errors);
     renames::check_fields(&attributes, &stored, errors);
     triggers::check_conflicts(&attributes, &selected, errors);
@@ -105,6 +111,7 @@ fn check_entity<'a>(
         selected_columns: selected,
         compared_columns: compared,
         copied_columns: copied,
+        not_sensitive,
         app,
         attributes,
     }

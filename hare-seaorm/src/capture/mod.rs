@@ -66,6 +66,7 @@ pub(crate) use schema::registration::all as all_captured;
 pub use crate::context::{ContextHeaders, with_context};
 pub use check::bypass::{Bypass, BypassDetector};
 pub use check::{Report, check, check_only};
+pub use data::coverage::{Entities, ProfileColumn, ProfileEntity};
 pub use data::operation::{Operation, Operations};
 pub use data::operation_format::OperationFormat;
 pub use data::options::{EnvelopeForm, OnPool, Payload, Strategy};
@@ -84,6 +85,7 @@ pub use sql::BypassKind;
 #[doc(hidden)]
 pub use {
     data::any_entity::AnyEntity,
+    data::coverage::{Coverage, ProfileLists},
     data::options::{Code, Piece},
     data::value_kind::value_kind,
     declaration::extension::refused,

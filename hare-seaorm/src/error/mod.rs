@@ -26,7 +26,7 @@ pub(crate) use self::database::{
     lacks_rowid, violated_key_ends_with,
 };
 use self::database::{is_lock_timeout, retry_reason, unknown_table_message};
-pub(crate) use self::missing_table::{SEARCH_PATH_HINT, migration_hint};
+pub(crate) use self::missing_table::{SEARCH_PATH_HINT, library_tables, migration_hint};
 use crate::logs::Chain;
 
 /// Returns true if the transaction that failed with `error` may succeed when it is run again.

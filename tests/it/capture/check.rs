@@ -46,8 +46,13 @@ checked!(
     "checked_accounted",
     outbox = hare_seaorm_tests::shop::outbox::accounts::Entity
 );
-checked!(child, "checked_child",);
-checked!(inserted, "checked_child", operations(insert));
+checked!(child, "checked_child", fields(id, name));
+checked!(
+    inserted,
+    "checked_child",
+    operations(insert),
+    fields(id, name)
+);
 checked!(one, "checked_shared",);
 checked!(other, "checked_shared",);
 

@@ -10,7 +10,9 @@ use quote::{format_ident, quote, quote_spanned};
 use syn::spanned::Spanned;
 use syn::{Ident, Path};
 
-use crate::attributes::{ChangeHandler, OPERATIONS, OrderingKeySource, TopicSource};
+use crate::attributes::{
+    ChangeHandler, ColumnSelection, OPERATIONS, OrderingKeySource, TopicSource,
+};
 use crate::capture::columns::Column;
 use crate::capture::entity::CheckedEntity;
 use crate::template::{self, Piece, Template, TemplateKind};
@@ -57,6 +59,7 @@ impl CheckedEntity<'_> {
         let selected = column_slice(&self.selected_columns);
         let json_with = self.json_with();
         let compared = self.compared();
+        let coverage = self.coverage();
         let outbox_columns = self.outbox_columns();
         let sensitive = column_slice(
             self.stored_columns
@@ -114,7 +117,7 @@ impl CheckedEntity<'_> {
                         compared: #compared,
                         outbox_columns: #outbox_columns,
                         sensitive: #sensitive,
-                        refusal: #private::sensitive_key::<Entity>(#sensitive),
+                        coverage: #coverage,
                         topic: #topic,
                         topic_with: #topic_with,
                         ordering_key: #ordering_key,
@@ -194,6 +197,23 @@ impl CheckedEntity<'_> {
         match &self.attributes.profile {
             Some(profile) if !history => quote!(<#profile as #private::CaptureProfile>::HISTORY),
             _ => quote!(#history),
+        }
+    }
+
+    /// Generates the `Coverage`. The library applies the profile's lists at run time.
+    fn coverage(&self) -> TokenStream {
+        let private = &self.private;
+        let profile = self.enum_option("ProfileLists", None, "LISTS", "EMPTY");
+        let lists_fields = matches!(self.attributes.columns, ColumnSelection::Fields(_));
+        let not_sensitive = self.not_sensitive.iter().map(|column| &column.field_name);
+        let uncaptured_columns = &self.attributes.uncaptured_columns;
+        quote! {
+            #private::Coverage {
+                profile: #profile,
+                lists_fields: #lists_fields,
+                not_sensitive: &[#(#not_sensitive),*],
+                uncaptured_columns: &[#(#uncaptured_columns),*],
+            }
         }
     }
 

@@ -34,6 +34,8 @@ impl Checker<'_> {
         self.check_shared_table(entity, entities);
         self.check_reused_label(entity, entities);
         self.check_sensitive_fields(entity);
+        self.check_profile_lists(entity, entities);
+        self.check_likely_secrets(entity);
         self.check_entity_table(entity).await
     }
 
@@ -117,6 +119,7 @@ impl Checker<'_> {
                 format_names(missing)
             ));
         }
+        self.check_uncaptured_columns(entity, &existing);
         for diversion in catalog::diversions(self.conn, table).await? {
             self.check_diversion(entity, &diversion);
         }

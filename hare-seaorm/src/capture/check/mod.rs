@@ -2,13 +2,14 @@
 //!
 //! The startup check verifies that the database has everything that the captured entities and their
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
-//! in [`entities`], [`deploys`], [`outbox_table`], [`server_writes`], [`mysql_keys`],
+//! in [`entities`], [`coverage`], [`deploys`], [`outbox_table`], [`server_writes`], [`mysql_keys`],
 //! [`plain_connection`], [`triggers`], [`nested_writes`], [`stored_values`] and [`settings`], and
 //! their catalog queries are in [`catalog`].
 
 pub(super) mod bypass;
 pub(super) mod catalog;
 mod checker;
+mod coverage;
 pub(super) mod deploys;
 mod entities;
 mod mysql_keys;
@@ -43,6 +44,9 @@ use crate::store::Store;
 /// [`outbox::set_wakeup`](crate::outbox::set_wakeup). It checks that:
 ///
 /// - each entity's table and columns exist;
+/// - each entity has a field for every column of its table;
+/// - events contain no column whose name suggests a secret, such as `password_hash`;
+/// - the library's own tables have no captured entity and no capture triggers;
 /// - each outbox table exists and has the required columns, unique keys and indexes;
 /// - `hare_history` meets the same requirements, if an entity uses the `history` option;
 /// - each outbox's wakeup works with this database;
@@ -103,10 +107,14 @@ pub async fn check_only<C: ConnectionTrait>(
     is_wanted: impl Fn(&str) -> bool + Send,
 ) -> Result<Report, Error> {
     let mut entities: Vec<&AnyEntity> = registry::all()
+        .chain(registry::on_library_tables())
         .filter(|entity| is_wanted(&entity.label))
         .collect();
     entities.sort_by(|a, b| (&a.label, &a.table).cmp(&(&b.label, &b.table)));
     let mut checker = Checker::new(Conn::new(db));
+    for entity in entities.extract_if(.., |entity| entity.is_library_table) {
+        checker.warn_of_library_table(entity);
+    }
     run_all_checks(&mut checker, &entities)
         .boxed()
         .await

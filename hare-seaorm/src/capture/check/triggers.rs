@@ -6,8 +6,8 @@ use sea_orm::{DbBackend, DbErr};
 
 use super::checker::Checker;
 use crate::capture::data::any_entity::AnyEntity;
-use crate::capture::triggers::duplicates;
 use crate::capture::triggers::status::Status;
+use crate::capture::triggers::{duplicates, unwanted};
 
 impl Checker<'_> {
     /// Reports missing, disabled and stale triggers, and duplicate events. Returns the entities
@@ -25,6 +25,9 @@ impl Checker<'_> {
             }
         }
         if self.conn.backend() == DbBackend::Postgres {
+            for warning in unwanted::warnings(self.conn, entities).await? {
+                self.report.add_warning(warning);
+            }
             for problem in duplicates::unmarked_writers(self.conn, entities).await? {
                 self.report.add_problem(problem);
             }

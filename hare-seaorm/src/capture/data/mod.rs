@@ -7,6 +7,7 @@ pub(crate) mod any_entity;
 pub(crate) mod any_model;
 pub(crate) mod any_outbox;
 pub(crate) mod column;
+pub(crate) mod coverage;
 pub(crate) mod key;
 pub(crate) mod operation;
 pub(crate) mod operation_format;

@@ -1,10 +1,10 @@
 //! Functions that the derive's generated code calls to build and run an entity's declaration.
 
-use sea_orm::{ColumnTrait, EntityTrait, IdenStatic, PrimaryKeyToColumn};
+use sea_orm::{ColumnTrait, EntityTrait, IdenStatic};
 use serde::Serialize;
 
 use crate::capture::data::outbox_column::OutboxColumn;
-use crate::error::{ConfigError, Error};
+use crate::error::Error;
 use crate::json::{JsonText, to_document};
 
 /// Returns the default name of an entity: the name of its module in `UpperCamelCase`.
@@ -21,28 +21,6 @@ pub fn name_of_module(module_path: &str) -> String {
         }
     }
     name
-}
-
-/// Returns an error if one of the `sensitive` columns is part of the primary key.
-///
-/// The check happens at run time because the derive cannot always see the primary key. An entity in
-/// SeaORM's expanded format declares it outside the `Model` struct.
-pub fn sensitive_key<E: EntityTrait>(
-    sensitive: &[(&'static str, E::Column)],
-) -> Option<ConfigError> {
-    for (field, column) in sensitive {
-        if E::PrimaryKey::from_column(*column).is_some() {
-            return Some(sensitive_key_error(field, E::default().table_name()));
-        }
-    }
-    None
-}
-
-fn sensitive_key_error(field: &str, table: &str) -> ConfigError {
-    ConfigError::new(format!(
-        "cannot mark `{field}` of the table `{table}` as `sensitive`: it is part of the primary \
-         key, which every event includes as `pk`"
-    ))
 }
 
 /// Describes an entry of `outbox_columns`, which copies `source` to the column `target` of the

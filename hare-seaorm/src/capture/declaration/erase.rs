@@ -17,6 +17,7 @@ use sea_orm::{
 
 use super::captured_change::CapturedChange;
 use super::extension::Extension;
+use super::restrictions::restrict;
 use super::{CapturedEntity, JsonForm};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::any_model::{AnyModel, EntityModel, expect_downcast};
@@ -69,7 +70,7 @@ impl AnyEntity {
         };
         let module = std::any::type_name::<E>();
         let label = declaration.label();
-        Self {
+        restrict(Self {
             id: TypeId::of::<E>(),
             module: module.strip_suffix("::Entity").unwrap_or(module),
             table: TableName::of::<E>(),
@@ -90,7 +91,10 @@ impl AnyEntity {
             name: declaration.name,
             payload: declaration.payload,
             operations: declaration.operations,
-            config_error: declaration.refusal,
+            coverage: declaration.coverage,
+            // `restrict` sets the next two.
+            is_library_table: false,
+            config_error: None,
             topic: declaration.topic,
             topic_with: erase_callback::<E, _>(declaration.topic_with),
             ordering_key: declaration.ordering_key,
@@ -104,7 +108,7 @@ impl AnyEntity {
 
             typed: const { &EntityAdapter::<E>(PhantomData) },
             columns: columns.0,
-        }
+        })
     }
 }
 

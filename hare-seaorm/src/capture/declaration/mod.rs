@@ -10,6 +10,7 @@ mod derive_support;
 mod erase;
 pub(crate) mod extension;
 pub(crate) mod profile;
+mod restrictions;
 pub(crate) mod sink;
 pub(crate) mod template;
 
@@ -20,10 +21,11 @@ use sea_orm::{ConnectionTrait, DbErr, EntityTrait};
 
 use self::captured_change::CapturedChange;
 pub use self::derive_support::{
-    json_form, name_of_module, ordering_key_of, outbox_column, sensitive_key, topic_of,
+    json_form, name_of_module, ordering_key_of, outbox_column, topic_of,
 };
 use self::extension::Extension;
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::coverage::Coverage;
 use crate::capture::data::operation::{Operation, Operations};
 use crate::capture::data::operation_format::OperationFormat;
 use crate::capture::data::options::{Code, EnvelopeForm, OnPool, Payload, Piece, Strategy};
@@ -31,7 +33,7 @@ use crate::capture::data::outbox_column::OutboxColumn;
 use crate::capture::data::row::Row;
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::value_kind::ValueKind;
-use crate::error::{ConfigError, Error};
+use crate::error::Error;
 use crate::json::JsonText;
 use crate::outbox::OutboxEntity;
 
@@ -181,9 +183,8 @@ pub struct Declaration<E: EntityTrait> {
     pub outbox_columns: Vec<OutboxColumn>,
     /// The fields that are marked `sensitive`, and their columns.
     pub sensitive: &'static [(&'static str, E::Column)],
-    /// An error in the options that the derive could not detect at compile time. If present,
-    /// captured writes fail with this error.
-    pub refusal: Option<ConfigError>,
+    /// The profile's lists, which further restrict `operations` and `held`, and related options.
+    pub coverage: Coverage,
     /// The topic template.
     pub topic: Cow<'static, [Piece]>,
     /// The function that computes the topic. It takes precedence over the template.

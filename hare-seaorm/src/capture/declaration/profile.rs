@@ -1,10 +1,15 @@
 //! Capture profiles: options and functions that several entities share.
 
-use sea_orm::ConnectionTrait;
+use std::any::TypeId;
+
+use sea_orm::{ColumnTrait, ConnectionTrait, IdenStatic};
 
 use super::CapturedEntity;
 use super::captured_change::CapturedChange;
 use super::extension::{BoxError, Extension};
+use crate::capture::data::coverage::{
+    Entities, ProfileColumn, ProfileEntity, ProfileLists, sealed,
+};
 use crate::capture::data::operation::Operations;
 use crate::capture::data::operation_format::OperationFormat;
 use crate::capture::data::options::{EnvelopeForm, OnPool, Payload, Strategy};
@@ -14,8 +19,12 @@ use crate::outbox::OutboxEntity;
 /// Capture options that several entities share.
 ///
 /// Select a profile with `#[hare(capture(profile = Shop))]`. An option that is set on the entity
-/// overrides the profile. `fields`, `exclude`, `sensitive`, `name`, `renamed_from`,
-/// `removed_fields`, `outbox_columns` and `sink` can only be set on the entity.
+/// overrides the profile. `fields`, `exclude`, `name`, `renamed_from`, `removed_fields`,
+/// `outbox_columns` and `sink` can only be set on the entity.
+///
+/// [`ENTITIES`](Self::ENTITIES) and [`SENSITIVE`](Self::SENSITIVE) configure generated entities
+/// from outside their files. They apply in addition to the entity's options, and only to entities
+/// that use this profile.
 ///
 /// The profile type must be at least as visible as the entities that use it. Otherwise, compilation
 /// fails with E0446.
@@ -132,6 +141,54 @@ pub trait CaptureProfile {
     ///
     /// It requires `type Functions = ()`. An entity can opt out with `triggers = false`.
     const TRIGGERS: bool = false;
+
+    /// The entities that produce events, such as `Entities::Only(&[&order::Entity])`. The default
+    /// is [`Entities::All`].
+    ///
+    /// The others behave as with an empty `operations()`. Their hooks run, and their cascades into
+    /// captured tables produce events.
+    const ENTITIES: Entities = Entities::All;
+
+    /// The columns to treat as `#[hare(sensitive)]`, such as `&[&user::Column::Password]`.
+    ///
+    /// If one is part of the primary key or a source of `outbox_columns`, captured writes of its
+    /// entity fail with [`Error::Config`].
+    const SENSITIVE: &'static [&'static dyn ProfileColumn] = &[];
+
+    /// The columns that [`check`](crate::capture::check()) accepts in events although their names
+    /// suggest a secret. A column that is also sensitive stays out of events.
+    const NOT_SENSITIVE: &'static [&'static dyn ProfileColumn] = &[];
+
+    /// The columns that [`check`](crate::capture::check()) accepts although their entity has no
+    /// field for them or ignores it, such as `&[(&film::Entity, "fulltext")]`.
+    ///
+    /// The check reports a problem if the table has no such column.
+    const UNCAPTURED_COLUMNS: &'static [(&'static dyn ProfileEntity, &'static str)] = &[];
+
+    /// The four lists as one value, which keeps the generated code small.
+    #[doc(hidden)]
+    const LISTS: ProfileLists = ProfileLists {
+        entities: Self::ENTITIES,
+        sensitive: Self::SENSITIVE,
+        not_sensitive: Self::NOT_SENSITIVE,
+        uncaptured_columns: Self::UNCAPTURED_COLUMNS,
+    };
+}
+
+impl<E: CapturedEntity> ProfileEntity for E {}
+
+impl<E: CapturedEntity> sealed::NamesEntity for E {
+    fn entity_id(&self) -> TypeId {
+        TypeId::of::<E>()
+    }
+}
+
+impl<C: ColumnTrait<EntityName: CapturedEntity>> ProfileColumn for C {}
+
+impl<C: ColumnTrait> sealed::NamesColumn for C {
+    fn column_id(&self) -> (TypeId, &'static str) {
+        (TypeId::of::<C::EntityName>(), IdenStatic::as_str(self))
+    }
 }
 
 /// Functions that customise the events of every entity that uses a [`CaptureProfile`].

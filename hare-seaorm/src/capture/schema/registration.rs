@@ -62,6 +62,15 @@ impl Registered {
 
 /// Returns every captured entity that is linked into this program.
 pub(crate) fn all() -> impl Iterator<Item = &'static AnyEntity> {
+    registered().filter(|entity| !entity.is_library_table)
+}
+
+/// Returns the entities that [`all`] omits, because they are declared on the library's tables.
+pub(crate) fn on_library_tables() -> impl Iterator<Item = &'static AnyEntity> {
+    registered().filter(|entity| entity.is_library_table)
+}
+
+fn registered() -> impl Iterator<Item = &'static AnyEntity> {
     let head = HEAD.get().copied();
     std::iter::successors(head, |entry| entry.next.get().copied()).map(|entry| (entry.entity)())
 }

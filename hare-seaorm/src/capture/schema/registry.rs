@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, EntityTrait, Statement, Value};
 
-pub(crate) use super::registration::all;
+pub(crate) use super::registration::{all, on_library_tables};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::{TableName, same_name};
 use crate::connection::Conn;

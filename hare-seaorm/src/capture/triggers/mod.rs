@@ -50,6 +50,7 @@ mod setup;
 #[cfg(test)]
 mod statement_text;
 pub(crate) mod status;
+pub(crate) mod unwanted;
 
 pub use self::session::{ORIGIN_HEADER, disable_for};
 pub use self::setup::{Setup, install, refresh, remove};

@@ -1,0 +1,194 @@
+//! Checks for tables and columns that are captured, or left out, by mistake.
+//!
+//! Tested in `tests/databases/captured_columns.rs` and `tests/triggers/library_tables.rs`.
+
+use sea_orm::sea_query::ArrayType;
+
+use super::checker::{Checker, format_names};
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::coverage::{Entities, columns_of};
+use crate::capture::data::options::Code;
+
+/// The endings of names that suggest a secret, in lower case and without separators.
+const SECRET_ENDINGS: [&str; 12] = [
+    "accesskey",
+    "apikey",
+    "encryptionkey",
+    "passphrase",
+    "passwd",
+    "password",
+    "privatekey",
+    "pwd",
+    "secret",
+    "secretkey",
+    "signingkey",
+    "token",
+];
+
+/// The words that can follow such an ending, as in `password_hash`.
+const STORED_FORMS: [&str; 6] = [
+    "ciphertext",
+    "digest",
+    "encrypted",
+    "hash",
+    "hashed",
+    "salt",
+];
+
+impl Checker<'_> {
+    /// Warns about an entity that is declared on one of the library's tables.
+    pub(super) fn warn_of_library_table(&mut self, entity: &AnyEntity) {
+        self.report.add_warning(format!(
+            "`{}` is not captured, because `{}` is one of the library's tables: remove \
+             `ChangeCapture`, or add the table to `--ignore-tables` of `sea-orm-cli`",
+            entity.label, entity.table
+        ));
+    }
+
+    /// Reports the entries of the profile of `entity` that fail to keep data of `entities` out of
+    /// events, because the listed entity has another profile or none.
+    pub(super) fn check_profile_lists(
+        &mut self,
+        entity: &AnyEntity,
+        entities: &[&'static AnyEntity],
+    ) {
+        let lists = entity.coverage.profile;
+        for other in entities.iter().filter(|other| other.operations.any()) {
+            let is_sensitive = |name: &str| {
+                let mut indexes = other.sensitive_indexes.iter();
+                indexes.any(|index| other.columns[*index].name == name)
+            };
+            let is_excepted =
+                matches!(lists.entities, Entities::Except(_)) && !lists.entities.contains(other.id);
+            if is_excepted
+                || !columns_of(other.id, lists.sensitive)
+                    .into_iter()
+                    .all(is_sensitive)
+            {
+                self.report.add_problem(format!(
+                    "`{}` does not use the profile that lists it in `ENTITIES` or `SENSITIVE`, so \
+                     the entry has no effect: set its `profile`, or move the entry",
+                    other.label
+                ));
+            }
+        }
+    }
+
+    /// Warns about each value in the events of `entity` whose name suggests a secret.
+    pub(super) fn check_likely_secrets(&mut self, entity: &AnyEntity) {
+        if !entity.operations.any() || entity.code == Code::Sink {
+            return;
+        }
+        let accepted = columns_of(entity.id, entity.coverage.profile.not_sensitive);
+        for (index, column) in entity.columns.iter().enumerate() {
+            let is_in_images = entity.has_images()
+                && entity.image_indexes.contains(&index)
+                && column.json_with.is_none();
+            let is_copied = entity
+                .copied_columns
+                .iter()
+                .any(|(_, source)| *source == index);
+            // Other checks report a sensitive column that is in events.
+            let is_reviewed = entity.sensitive_indexes.contains(&index)
+                || accepted.contains(&column.name)
+                || entity.coverage.not_sensitive.contains(&column.field);
+            let is_flag = matches!(&column.kind, Some(kind) if kind.element == ArrayType::Bool);
+            let is_suspect =
+                !is_flag && [column.field, column.name].into_iter().any(suggests_secret);
+            if is_suspect && !is_reviewed && (is_in_images || is_copied || column.is_key) {
+                let fix = if column.is_key {
+                    "give the table another primary key, or stop capturing it"
+                } else {
+                    "mark it `#[hare(sensitive)]`, or list it in the profile's `SENSITIVE`"
+                };
+                self.report.add_warning(format!(
+                    "the events of `{}` contain `{}`, which looks like a secret: {fix}; to publish \
+                     it, list it in `not_sensitive(...)` or the profile's `NOT_SENSITIVE`",
+                    entity.label, column.field
+                ));
+            }
+        }
+    }
+
+    /// Warns about the `existing` columns of the table that `entity` has no field for.
+    pub(super) fn check_uncaptured_columns(&mut self, entity: &AnyEntity, existing: &[String]) {
+        let AnyEntity {
+            label,
+            table,
+            coverage,
+            ..
+        } = entity;
+        let mut accepted = coverage.uncaptured_columns.to_vec();
+        for &(owner, name) in coverage.profile.uncaptured_columns {
+            if owner.entity_id() == entity.id {
+                accepted.push(name);
+            }
+        }
+        let unknown = self.missing_columns(existing, &accepted);
+        if !unknown.is_empty() {
+            self.report.add_problem(format!(
+                "the table `{table}` has no column {}, which `{label}` lists as uncaptured: \
+                 correct `uncaptured_columns(...)` or the profile's `UNCAPTURED_COLUMNS`",
+                format_names(unknown)
+            ));
+        }
+        // These entities do not promise whole rows.
+        if !entity.operations.any() || !entity.has_images() || coverage.lists_fields {
+            return;
+        }
+        let fields = entity.model_columns().map(|column| column.name);
+        let known: Vec<String> = fields.chain(accepted).map(str::to_owned).collect();
+        let existing: Vec<&str> = existing.iter().map(String::as_str).collect();
+        let uncaptured = self.missing_columns(&known, &existing);
+        if !uncaptured.is_empty() {
+            self.report.add_warning(format!(
+                "`{label}` does not capture {} of the table `{table}`, so events omit these values \
+                 and an undo cannot restore them: give each a field without `#[sea_orm(ignore)]`, \
+                 or list it in `uncaptured_columns(...)` or the profile's `UNCAPTURED_COLUMNS` \
+                 (see docs/reference/generated-entities.md)",
+                format_names(uncaptured)
+            ));
+        }
+    }
+}
+
+/// Returns true if a field or column called `name` probably holds a credential.
+fn suggests_secret(name: &str) -> bool {
+    let mut name = name.to_ascii_lowercase();
+    name.retain(|letter| letter.is_ascii_alphabetic());
+    let stem = STORED_FORMS
+        .into_iter()
+        .find_map(|form| name.strip_suffix(form))
+        .unwrap_or(&name);
+    SECRET_ENDINGS
+        .into_iter()
+        .any(|ending| stem.ends_with(ending))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_end_of_a_name_decides_whether_it_suggests_a_secret() {
+        for name in [
+            "password",
+            "PasswordHash",
+            "api_secret",
+            "API_KEY",
+            "reset_token_digest",
+        ] {
+            assert!(suggests_secret(name), "{name}");
+        }
+        for name in [
+            "password_changed_at",
+            "api_key_id",
+            "secretary",
+            "tokens",
+            "file_hash",
+            "key",
+        ] {
+            assert!(!suggests_secret(name), "{name}");
+        }
+    }
+}

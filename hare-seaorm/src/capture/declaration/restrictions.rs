@@ -1,0 +1,73 @@
+//! Applies the rules that the derive cannot, because it sees neither a profile's lists nor, in
+//! SeaORM's expanded format, the table and its primary key.
+//!
+//! Invariants:
+//! - A column in a profile's `SENSITIVE` is treated like a field with `#[hare(sensitive)]`. Tested
+//!   in `tests/databases/captured_columns.rs`.
+//! - The library's tables are never captured. Tested in `tests/triggers/library_tables.rs`.
+
+use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::coverage::{columns_of, is_library_table};
+use crate::capture::data::operation::Operations;
+use crate::error::ConfigError;
+
+/// Removes the operations and columns that `entity` must not capture.
+pub(super) fn restrict(mut entity: AnyEntity) -> AnyEntity {
+    add_sensitive_columns(&mut entity);
+    let has_column = |name: &str| entity.columns.iter().any(|column| column.name == name);
+    entity.is_library_table =
+        entity.table == entity.outbox.table || is_library_table(&entity.table.table, &has_column);
+    if entity.is_library_table || !entity.coverage.profile.entities.contains(entity.id) {
+        entity.operations = Operations {
+            insert: false,
+            update: false,
+            delete: false,
+        };
+        entity.has_triggers = false;
+    }
+    entity.config_error = refusal(&entity).map(ConfigError::new);
+    entity
+}
+
+fn add_sensitive_columns(entity: &mut AnyEntity) {
+    let listed = columns_of(entity.id, entity.coverage.profile.sensitive);
+    let sensitive = &mut entity.sensitive_indexes;
+    for (index, column) in entity.columns.iter().enumerate() {
+        if listed.contains(&column.name) && !sensitive.contains(&index) {
+            sensitive.push(index);
+        }
+    }
+    if !entity.coverage.lists_fields {
+        entity
+            .image_indexes
+            .retain(|index| !sensitive.contains(index));
+    }
+}
+
+/// Returns the reason why `entity` must not emit events, even in a backfill.
+fn refusal(entity: &AnyEntity) -> Option<String> {
+    let table = &entity.table.table;
+    if entity.is_library_table {
+        return Some(format!(
+            "`{table}` is one of the library's tables, which are never captured"
+        ));
+    }
+    entity.sensitive_indexes.iter().find_map(|index| {
+        let column = &entity.columns[*index];
+        let reason = if column.is_key {
+            "it is part of the primary key, which every event includes as `pk`"
+        } else if entity
+            .copied_columns
+            .iter()
+            .any(|(_, source)| source == index)
+        {
+            "`outbox_columns` copies it to every event"
+        } else {
+            return None;
+        };
+        Some(format!(
+            "cannot mark `{}` of the table `{table}` as `sensitive`: {reason}",
+            column.field
+        ))
+    })
+}
