@@ -127,7 +127,7 @@ async fn a_key_can_have_a_cast(t: TestDb) {
 async fn enqueue_returns_a_custom_column_with_a_cast(t: TestDb) {
     t.execute("ALTER TABLE hare_outbox ADD COLUMN shard int DEFAULT 7")
         .await;
-    let message = OutboxMessage::<cast_outbox::Entity>::for_outbox("t", &1).unwrap();
+    let message = OutboxMessage::for_outbox::<cast_outbox::Entity>("t", &1).unwrap();
     let event = outbox::enqueue(&t.db, message).await.unwrap().event;
     assert_eq!(event.shard.as_deref(), Some("7"));
 }

@@ -23,6 +23,11 @@ pub(crate) const SEARCH_PATH_HINT: &str =
 const CUSTOM_TABLE_HINT: &str =
     "run the migration that creates it (for a custom outbox, with `OutboxTable::create`)";
 
+/// Returns the names of the library's built-in tables.
+pub(crate) fn library_tables() -> impl Iterator<Item = &'static str> {
+    TABLES.into_iter().map(|(name, _)| name)
+}
+
 /// Returns the instruction to create `table`, which is an unqualified name.
 pub(crate) fn migration_hint(table: &str) -> String {
     match TABLES.iter().find(|(name, _)| *name == table) {

@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 use futures_util::FutureExt;
 use itertools::{Itertools, izip};
-use sea_orm::sea_query::{Expr, IntoValueTuple, Query, UnionType};
+use sea_orm::sea_query::{Expr, IntoValueTuple, OptionEnum, Query, UnionType};
 use sea_orm::{ConnectionTrait, PrimaryKeyTrait, Value};
 
 use super::change::Change;
@@ -229,6 +229,7 @@ impl<'c> KeySearch<'c> {
 fn words(value: &Value) -> Vec<String> {
     let text = match value {
         Value::String(Some(text)) => text.clone(),
+        Value::Enum(OptionEnum::Some(variant)) => variant.value.to_string(),
         Value::Uuid(Some(id)) => id.to_string(),
         Value::Int(Some(number)) => number.to_string(),
         Value::BigInt(Some(number)) => number.to_string(),

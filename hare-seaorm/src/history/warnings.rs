@@ -149,6 +149,15 @@ fn inexact_reason(
                  this column; add `history` to the capture options to detect such updates",
             )
         }
+        Operation::Update
+            if step
+                .change
+                .erased_fields
+                .iter()
+                .any(|field| field == column.field) =>
+        {
+            Some("the column was erased from the event, so a trigger's change to it is not undone")
+        }
         Operation::Update => {
             let cascades = |key: &ForeignKey| {
                 key.on_update == Action::Cascade

@@ -11,12 +11,13 @@ use sea_orm::sea_query::{
     Expr, ExprTrait, InsertStatement, LockType, OnConflict, Query, SimpleExpr, TableRef,
 };
 use sea_orm::{
-    ColumnTrait, ConnectionTrait, DbBackend, DbErr, FromQueryResult, Iterable, QueryFilter,
-    QueryResult, QueryTrait, Value,
+    ColumnTrait, ConnectionTrait, DbBackend, DbErr, FromQueryResult, IdenStatic, Iterable,
+    QueryFilter, QueryResult, QueryTrait, Value,
 };
 use uuid::Uuid;
 
 use super::clock::time_value;
+use super::returning;
 use crate::connection::Conn;
 use crate::error::{Error, is_duplicate, is_unknown_index, is_unmatched_sqlite_conflict_target};
 use crate::event::{OutboxEntity, OutboxEvent};
@@ -258,7 +259,10 @@ async fn execute_returning<O: OutboxEntity>(
         let first_sequence = conn.execute(&insert).await?.last_insert_id();
         return read_inserted::<O>(conn, events, first_sequence).await;
     }
-    let returned = |column: O::Column| column.select_as(column.into_returning_expr(conn.backend()));
+    let returned = |column: O::Column| {
+        let expr = column.select_as(column.into_returning_expr(conn.backend()));
+        returning::named(expr, column.as_str(), conn.backend())
+    };
     insert.returning(Query::returning().exprs(O::Column::iter().map(returned)));
     match conn.query_all(&insert).await {
         // SQLite checks the conflict target against the connection's cached schema, which may be

@@ -62,7 +62,7 @@ impl Index {
 }
 
 /// Returns the column names of a table or view. The list is empty if the table does not exist.
-pub(super) async fn columns(conn: Conn<'_>, table: &TableName) -> Result<Vec<String>, DbErr> {
+pub(crate) async fn columns(conn: Conn<'_>, table: &TableName) -> Result<Vec<String>, DbErr> {
     let sql = match conn.backend() {
         DbBackend::Postgres => {
             "SELECT a.attname::text FROM pg_catalog.pg_attribute a \
@@ -403,7 +403,7 @@ pub(super) async fn uses_statement_binlog(conn: Conn<'_>) -> Result<bool, DbErr>
 }
 
 /// Builds a statement with two parameters: the table's name and its schema, which may be null.
-fn table_query(conn: Conn<'_>, sql: &str, table: &TableName) -> Statement {
+pub(super) fn table_query(conn: Conn<'_>, sql: &str, table: &TableName) -> Statement {
     let values: [Value; 2] = [table.table.clone().into(), table.schema.clone().into()];
     Statement::from_sql_and_values(conn.backend(), sql, values)
 }

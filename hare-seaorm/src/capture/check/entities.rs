@@ -112,7 +112,9 @@ impl Checker<'_> {
         }
         let required: Vec<_> = entity.columns.iter().map(|column| column.name).collect();
         let missing = self.missing_columns(&existing, &required);
-        if !missing.is_empty() {
+        if missing.is_empty() {
+            self.check_field_types(entity).await?;
+        } else {
             self.report.add_problem(format!(
                 "the table `{table}` has no column {}, which `{label}` declares: run the \
                  application's migrations",

@@ -12,6 +12,7 @@ use sea_orm::{DbBackend, DbErr, QueryResult};
 
 use super::any_outbox::AnyOutbox;
 use super::column::Column;
+use super::coverage::Coverage;
 use super::key::{Key, stored_form};
 use super::operation::Operations;
 use super::operation_format::OperationFormat;
@@ -64,6 +65,9 @@ pub struct AnyEntity {
     pub(crate) removed_fields: &'static [&'static str],
     pub(crate) payload: Payload,
     pub(crate) operations: Operations,
+    pub(crate) coverage: Coverage,
+    /// Whether the table is a built-in table or an outbox. The registry omits such an entity.
+    pub(crate) is_library_table: bool,
     /// An error in the capture options that the derive could not detect at compile time.
     pub(crate) config_error: Option<ConfigError>,
     /// The topic template.

@@ -38,7 +38,8 @@ impl Emitted {
 pub(super) struct Position {
     /// The [ids](entity_id) of the entities whose rows have all been emitted.
     pub(super) finished: Vec<String>,
-    /// The id of the entity in progress, and its last key in field order as [`key_texts`] returns it.
+    /// The id of the entity in progress, and its last key in field order as [`key_texts`] returns
+    /// it.
     current: Option<(String, Vec<String>)>,
     /// The [`Emitted::by_index`] of the entity in progress.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -87,6 +87,12 @@ pub(super) fn remove(entity: &AnyEntity, table: &Table, lock_timeout: Duration) 
     block(&drop_functions(entity, table), lock_timeout)
 }
 
+/// Returns a script that drops `function`, which is quoted and qualified, and its triggers.
+pub(super) fn remove_function(function: &str, lock_timeout: Duration) -> String {
+    let step = format!("DROP FUNCTION IF EXISTS {function}() CASCADE;");
+    block(&step, lock_timeout)
+}
+
 /// Returns a script that installs `function`. It locks the table against writes only if the
 /// triggers themselves have to be created.
 pub(super) fn install(

@@ -10,6 +10,7 @@ use super::catalog::Table;
 use super::function::Function;
 use super::script;
 use super::status::{Status, refusal};
+use super::unwanted::LibraryTriggers;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::schema::registry;
 use crate::connection::{Conn, attribution};
@@ -61,7 +62,9 @@ pub struct Setup {
 
 /// The change to one table.
 struct Step {
-    entity: &'static AnyEntity,
+    /// The entity's label, or the name of a table of the library.
+    label: String,
+    table: String,
     script: String,
 }
 
@@ -94,6 +97,9 @@ impl Setup {
 
     /// Applies the change, and returns the labels of the entities whose triggers have changed.
     ///
+    /// Regardless of [`only`](Self::only), it also drops any capture triggers on the library's own
+    /// tables, and returns the names of those tables.
+    ///
     /// The role must own the tables. Each table changes atomically, and on a pool in its own
     /// transaction. It is safe to repeat the call, and to run it in several processes at once.
     ///
@@ -125,9 +131,9 @@ impl Setup {
     async fn apply(&self, conn: Conn<'_>) -> Result<Vec<String>, Error> {
         let mut changed = Vec::new();
         for step in self.plan(conn).await? {
-            let table = &step.entity.table;
+            let table = &step.table;
             match attribution::as_library(conn.execute_unprepared(&step.script)).await {
-                Ok(_) => changed.push(step.entity.label.clone()),
+                Ok(_) => changed.push(step.label),
                 Err(source) if is_retryable(&source) => {
                     return Err(Error::Retryable {
                         what: "changing capture triggers",
@@ -176,7 +182,7 @@ impl Setup {
         }
         // A renamed table goes first. It drops its old function, whose name a new table may need.
         tables.sort_by_key(|(_, table)| (table.function.is_some(), table.name.clone()));
-        let mut steps = Vec::new();
+        let mut steps = self.library_steps(conn).await?;
         for sharing in tables.chunk_by(|(_, a), (_, b)| a.name == b.name) {
             match self.step(sharing) {
                 Ok(step) => steps.extend(step),
@@ -187,12 +193,28 @@ impl Setup {
         Ok(steps)
     }
 
+    /// Plans the removal of triggers from the library's tables. It skips those that the role cannot
+    /// drop, so that `refresh` keeps working without privileges. `check` reports them.
+    async fn library_steps(&self, conn: Conn<'_>) -> Result<Vec<Step>, Error> {
+        let mut found = LibraryTriggers::find(conn)
+            .await
+            .map_err(|source| Error::database("reading capture triggers", source))?;
+        found.retain(|triggers| triggers.is_owned);
+        let steps = found.into_iter().map(|triggers| Step {
+            label: triggers.table.clone(),
+            table: triggers.table,
+            script: script::remove_function(&triggers.function, self.lock_timeout),
+        });
+        Ok(steps.collect())
+    }
+
     /// Plans the change to the table that all of `sharing` are declared on, or returns a problem.
     fn step(&self, sharing: &[(&'static AnyEntity, Table)]) -> Result<Option<Step>, String> {
         let (entity, table) = &sharing[0];
         if self.action == Action::Remove {
             return Ok(Some(Step {
-                entity,
+                label: entity.label.clone(),
+                table: entity.table.to_string(),
                 script: script::remove(entity, table, self.lock_timeout),
             }));
         }
@@ -209,7 +231,8 @@ impl Setup {
             Status::Working { warnings } if warnings.is_empty()
         );
         Ok((!is_current).then(|| Step {
-            entity,
+            label: entity.label.clone(),
+            table: entity.table.to_string(),
             script: script::install(entity, table, &function, self.lock_timeout),
         }))
     }

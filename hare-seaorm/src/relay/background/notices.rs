@@ -10,7 +10,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use super::monitor::log_failure;
-use crate::capture::triggers::status;
+use crate::capture::triggers::{status, unwanted};
 use crate::capture::{TableName, Writers};
 use crate::connection::Conn;
 use crate::event::topics::spelling::KnownTopics;
@@ -110,12 +110,20 @@ async fn log_sequence_findings(context: &RunContext) {
     }
 }
 
-/// Warns about missing, disabled or stale capture triggers.
+/// Warns about missing, disabled, stale or unwanted capture triggers.
 async fn log_trigger_findings(context: &RunContext, outbox: TypeId) {
     let store = &context.store;
-    for entity in status::entities_of(outbox, store.conn().backend()) {
+    let entities = status::entities_of(outbox, store.conn().backend());
+    for (index, entity) in entities.into_iter().enumerate() {
         let db = store.db().clone();
-        let findings = async move { status::findings(Conn::new(&db), entity).await };
+        let findings = async move {
+            let mut findings = status::findings(Conn::new(&db), entity).await?;
+            // Search the library's tables once, and only in a program that uses triggers.
+            if index == 0 {
+                findings.extend(unwanted::warnings(Conn::new(&db), &[]).await?);
+            }
+            Ok(findings)
+        };
         let Ok(findings) = store.run("reading capture triggers", findings).await else {
             return;
         };

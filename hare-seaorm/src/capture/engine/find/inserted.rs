@@ -8,6 +8,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, Order, Value};
 use super::by_key::resolve_stored_keys;
 use super::keys::matches_keys;
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::column::Column;
 use crate::capture::data::row::{Row, json_columns, select_rows};
 use crate::connection::Conn;
 use crate::error::lacks_rowid;
@@ -15,10 +16,13 @@ use crate::error::lacks_rowid;
 /// Reads the newly inserted `row` again to get the stored text of its JSON columns.
 ///
 /// A row that was built from a model holds only parsed documents, which may have lost precision.
-/// Returns `row` unchanged if the entity has no JSON columns or the row is not found.
+/// On SQLite, it also lacks its `select_as` fields, which SeaORM's `RETURNING` does not name.
+/// Returns `row` unchanged if the entity has no such columns or the row is not found.
 pub(crate) async fn with_stored_json(conn: Conn<'_>, row: Row) -> Result<Row, DbErr> {
     let entity = row.entity;
-    if json_columns(entity).next().is_none() {
+    let lacks_fields =
+        conn.backend() == DbBackend::Sqlite && entity.model_columns().any(Column::has_select_as);
+    if !lacks_fields && json_columns(entity).next().is_none() {
         return Ok(row);
     }
     let key = row.key();

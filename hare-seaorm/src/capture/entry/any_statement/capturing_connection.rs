@@ -167,11 +167,12 @@ fn check_returning(entity: &AnyEntity, write: &Write, backend: DbBackend) -> Res
         Write::Delete(statement) => returning_clause(statement, backend),
     };
     let with_enum_cast = |column: &Column| column.returning_enum_expr(backend);
+    let with_all_casts = |column: &Column| column.unnamed_returning_expr(backend);
     let supported = [
         // All columns.
-        entity.returning(backend, true),
+        Query::returning().exprs(entity.columns_to_read(true).map(with_all_casts)),
         // Only the primary key.
-        entity.returning(backend, false),
+        Query::returning().exprs(entity.columns_to_read(false).map(with_all_casts)),
         // All columns, with a cast only on enums.
         Query::returning().exprs(entity.columns.iter().map(with_enum_cast)),
     ];
