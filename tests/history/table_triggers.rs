@@ -163,3 +163,23 @@ async fn other_changes_of_a_time_are_conflicts(t: Items) {
         assert!(error.contains("changed again by event"), "{error}");
     }
 }
+
+#[on_every_backend]
+async fn a_sum_that_a_trigger_maintains_is_a_conflict(t: Items) {
+    for (id, value, is_counter) in [(1, "OLD.pos + 10", false), (2, "NEW.pos + 1", true)] {
+        set_trigger(&t, timings(&t)[0], "UPDATE", "pos", value).await;
+        add_item(&t.db, id, 0).await;
+        set_note(&t, "first").await;
+        set_note(&t, "first").await;
+        let result = history::undo(&changes(&t, id).await[1..2], &t.db).await;
+        assert_eq!(result.is_ok(), is_counter, "{value}: {result:?}");
+    }
+}
+
+#[on_every_backend]
+async fn a_stamp_between_two_changes_reveals_an_uncaptured_write(t: Items) {
+    add_stamped_item(&t, timings(&t)[0], 1).await;
+    t.execute("UPDATE cases_item SET pos = pos").await;
+    move_item(&t.db, 1, 1).await;
+    refused_undo(&t, &changes(&t, 1).await).await;
+}

@@ -1,6 +1,6 @@
 //! Triggers follow the entities and columns that a profile lists.
 
-use hare_seaorm::capture::{CaptureProfile, Entities, ProfileColumn, triggers};
+use hare_seaorm::capture::{CaptureProfile, Entities, ProfileColumn, backfill, triggers};
 use hare_seaorm_tests::{TestDb, on_backends};
 
 use crate::fixture::{entity, install, named};
@@ -41,6 +41,11 @@ async fn triggers_omit_sensitive_columns_and_unlisted_entities(t: TestDb) {
     // The table keeps its triggers, and now belongs to the unlisted entity.
     t.execute("ALTER TABLE keycard RENAME TO old_keycard").await;
     assert_finding(&t.db, "OldKeycard", "warning", "still produce events").await;
+    let error = backfill::<old_keycard::Entity>(&t.db).await.unwrap_err();
+    assert!(
+        error.to_string().contains("`ENTITIES` leaves it out"),
+        "{error}"
+    );
     for setup in [triggers::remove(), triggers::install()] {
         setup.only(named(&["OldKeycard"])).run(&t.db).await.unwrap();
         assert_healthy(&t.db, &["OldKeycard"]).await;

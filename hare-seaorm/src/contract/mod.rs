@@ -92,7 +92,8 @@ impl Contract {
 
     /// Adds the events of every captured entity in the program, including those from other crates.
     pub fn every_entity(mut self) -> Self {
-        self.entities.extend(all_captured());
+        self.entities
+            .extend(all_captured().filter(|entity| entity.is_selected()));
         self
     }
 

@@ -152,6 +152,7 @@ pub(super) async fn lock_and_check(
     conn: Conn<'_>,
     rows: &[ExpectedRow],
     undone_ids: &HashSet<Uuid>,
+    warnings: &mut UndoWarnings,
 ) -> Result<(), DbErr> {
     let mut locked_rows = HashMap::new();
     let unmoved = rows
@@ -173,6 +174,7 @@ pub(super) async fn lock_and_check(
     let later_changes = load_later_changes(conn, rows, undone_ids).await?;
     let mut current = CurrentRows {
         rows: locked_rows,
+        warnings,
         later: later_changes
             .iter()
             .map(|later| (later.row.id(), &later.change))
@@ -190,9 +192,9 @@ pub(super) async fn lock_and_check(
     for later in &later_changes {
         let row = later.row;
         if later.is_oldest_event_lost
+            || may_have_written_hidden_column(row, &later.change)
             || (current.differs_from(row) && !current.accept_stamps(conn, row).await?)
             || current.exact_values_differ_from(row)
-            || may_have_written_hidden_column(row, &later.change)
         {
             let reason = format!(
                 "the row was changed again by event {}; include that event in the undo",
@@ -344,6 +346,7 @@ struct CurrentRows<'r> {
     rows: HashMap<(TypeId, &'r str), Option<RecordedRow>>,
     /// The [later changes](LaterChange) of each row that has any.
     later: HashMap<(TypeId, &'r str), Vec<&'r Change>>,
+    warnings: &'r mut UndoWarnings,
 }
 
 impl<'r> CurrentRows<'r> {
@@ -370,6 +373,9 @@ impl<'r> CurrentRows<'r> {
         }
         for column in differing {
             current.copy_column(row, column);
+            // The row may be deleted next, and `check_restored` would then report nothing.
+            self.warnings
+                .add(entity, &expected.newest_change, column.field, OVERWRITTEN);
         }
         Ok(true)
     }

@@ -20,8 +20,8 @@ use crate::connection::{Conn, ExclusiveConn, attribution};
 use crate::error::ErrorClass;
 use crate::transaction::Savepoint;
 
-/// The smallest integer that is treated as a Unix time. In seconds, it is in September 2001.
-const MIN_UNIX_TIME: i64 = 1_000_000_000;
+/// How far a clock can be from this process's. It covers all time zones.
+const MAX_CLOCK_OFFSET_SECONDS: u64 = 24 * 60 * 60;
 
 /// A value that a stamp can have. `Null` precedes all others.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,6 +45,21 @@ impl StampValue {
         let (time, _) = NaiveDateTime::parse_and_remainder(&text, "%Y-%m-%d %H:%M:%S%.f").ok()?;
         Some(Self::Time(time))
     }
+
+    fn follows(self, previous: Self) -> bool {
+        matches!((previous, self), (Self::Integer(a), Self::Integer(b)) if a.checked_add(1) == Some(b))
+    }
+
+    /// Returns true if this can be the current time. An integer is a Unix time in any usual unit.
+    fn is_near_now(self) -> bool {
+        let now = chrono::Utc::now().timestamp();
+        let is_near = |seconds: i64| seconds.abs_diff(now) <= MAX_CLOCK_OFFSET_SECONDS;
+        match self {
+            Self::Null => false,
+            Self::Integer(value) => (0..4).any(|unit| is_near(value / 1_000_i64.pow(unit))),
+            Self::Time(time) => is_near(time.and_utc().timestamp()),
+        }
+    }
 }
 
 /// A column whose value has changed since an event recorded it.
@@ -55,36 +70,48 @@ pub(super) struct Candidate<'a> {
 
 impl Candidate<'_> {
     /// Returns true if the column behaved like a counter or a clock in the probe's two writes.
+    /// `was_assigned` means that a later write set only candidates, and this one among them.
     fn is_stamp(
         &self,
         current: &RecordedRow,
         probed: &[RecordedRow; 2],
-        later: &[&Change],
+        was_assigned: bool,
     ) -> bool {
         let values = [self.recorded, current, &probed[0], &probed[1]]
             .map(|row| StampValue::of(row, self.column));
         let [Some(recorded), Some(current), Some(first), Some(second)] = values else {
             return false;
         };
-        if second < StampValue::Integer(MIN_UNIX_TIME) {
-            return first < second;
+        // The trigger keeps explicit values, so the current one is the application's.
+        if first == recorded && was_assigned {
+            return false;
+        }
+        // A counter adds 1 to the old value or to the assigned one. A sum can add any amount.
+        if second.follows(first) || (first == second && first.follows(recorded)) {
+            return true;
+        }
+        if !second.is_near_now() {
+            return false;
         }
         if second != current {
             return second > current.max(recorded);
         }
         // Either the clock has not advanced, or a trigger protects a value that a user has set.
-        second != recorded && !later.iter().any(|change| self.is_assigned_by(change))
+        second != recorded && !was_assigned
     }
 
-    /// Returns true if this is the only column to which `change` assigned a new value.
-    fn is_assigned_by(&self, change: &Change) -> bool {
+    /// Returns true if `change` assigned a new value to this column, and to none outside `all`.
+    fn is_assigned_by(&self, change: &Change, all: &[Self]) -> bool {
         let assigned = change.changed.as_deref().unwrap_or_default();
-        let differences = change.differences();
-        differences
-            .iter()
-            .filter(|difference| assigned.contains(&difference.column))
-            .map(|difference| difference.column.as_str())
-            .eq([self.column.field])
+        let mut differences = change.differences();
+        differences.retain(|difference| assigned.contains(&difference.column));
+        let fields = || {
+            differences
+                .iter()
+                .map(|difference| difference.column.as_str())
+        };
+        fields().any(|field| field == self.column.field)
+            && fields().all(|field| all.iter().any(|other| other.column.field == field))
     }
 }
 
@@ -95,9 +122,6 @@ pub(super) fn may_be_stamp(row: &RecordedRow, column: &Column) -> bool {
 
 /// Returns true if all `candidates` are stamps of the locked row `current`. `later` are the row's
 /// later changes that are not undone.
-///
-/// After a result of false, the caller must refuse the undo without another write. A trigger that
-/// rejected the probe may have ended the transaction.
 pub(super) async fn are_stamps(
     conn: Conn<'_>,
     entity: &'static AnyEntity,
@@ -120,18 +144,19 @@ pub(super) async fn are_stamps(
     let writes = probe(exclusive.conn().inside_write(), entity, key, values);
     match attribution::as_library(writes).await {
         Ok(probed) => {
-            // `roll_back` requires a cause, which it only returns.
-            let _cause = savepoint.roll_back(DbErr::RecordNotUpdated).await;
-            Ok(candidates
-                .iter()
-                .all(|candidate| candidate.is_stamp(current, &probed, later)))
+            savepoint.discard().await?;
+            Ok(candidates.iter().all(|candidate| {
+                let was_assigned = later
+                    .iter()
+                    .any(|change| candidate.is_assigned_by(change, candidates));
+                candidate.is_stamp(current, &probed, was_assigned)
+            }))
         }
-        Err(error) => {
-            let is_retryable = ErrorClass::of(&error) == Some(ErrorClass::Retryable);
-            let error = savepoint.roll_back(error).await;
-            if is_retryable {
-                return Err(error);
-            }
+        Err(error) if ErrorClass::of(&error) == Some(ErrorClass::Retryable) => {
+            Err(savepoint.roll_back(error).await)
+        }
+        Err(_) => {
+            savepoint.discard().await?;
             // The error is not logged, because it may quote the row's values.
             tracing::debug!(
                 name: "hare.undo_probe_failed",

@@ -50,6 +50,9 @@ use crate::transaction::{Written, atomic};
 /// warning `hare.undo_inexact`. It does the same if a trigger overwrites a restored value, or if it
 /// may lose the value of a column that the entity does not have.
 ///
+/// If a row differs from its events only in times and integers, the undo tests for an `updated_at`
+/// trigger with two writes, which it rolls back. They run your triggers and capture callbacks.
+///
 /// ```
 /// # use hare_seaorm::capture::{ContextHeaders, with_context};
 /// # use hare_seaorm::history;
@@ -180,7 +183,13 @@ impl UndoPlan {
     async fn run(mut self, conn: Conn<'_>) -> Result<(), DbErr> {
         // Box the nested futures. Unboxed, they could make the caller's future type exceed the
         // compiler's recursion limit.
-        Box::pin(lock_and_check(conn, &self.expected, &self.event_ids)).await?;
+        Box::pin(lock_and_check(
+            conn,
+            &self.expected,
+            &self.event_ids,
+            &mut self.warnings,
+        ))
+        .await?;
         let foreign_keys = Box::pin(all_foreign_keys(conn)).await?;
         self.warnings
             .add_steps(&self.steps, &foreign_keys, conn.backend());
@@ -257,7 +266,12 @@ impl RowTracker {
                 && let Some(&index) = self.expected_indexes.get(row_id)
             {
                 let columns = after.differing_columns(next, decoded.entity);
-                if columns.iter().all(|column| may_be_stamp(after, column)) {
+                // If the event shows the stamp, only an uncaptured write explains another value.
+                let are_missed = decoded
+                    .before
+                    .as_ref()
+                    .is_some_and(|before| before.agrees_with(after, columns.iter().copied()));
+                if are_missed && columns.iter().all(|column| may_be_stamp(after, column)) {
                     self.expected[index].gaps.push(Gap {
                         change: Arc::clone(change),
                         row: after.clone(),

@@ -175,11 +175,7 @@ impl<'a> Savepoint<'a> {
             self.set_rollback_only(RollbackReason::ConcurrentWrite);
             return cause;
         }
-        let rollback = async {
-            self.execute("ROLLBACK TO").await?;
-            self.execute("RELEASE").await
-        };
-        if let Err(error) = rollback.await {
+        if let Err(error) = self.roll_back_and_release().await {
             tracing::error!(
                 name: "hare.savepoint_lost",
                 error = %Chain(&error),
@@ -188,6 +184,19 @@ impl<'a> Savepoint<'a> {
             self.set_rollback_only(RollbackReason::SavepointFailed);
         }
         cause
+    }
+
+    /// Undoes writes that were only a trial. A failure marks a [`crate::Transaction`]
+    /// rollback-only.
+    pub(crate) async fn discard(mut self) -> Result<(), DbErr> {
+        let result = self.roll_back_and_release().await;
+        self.is_armed = false;
+        result.inspect_err(|_| self.set_rollback_only(RollbackReason::SavepointFailed))
+    }
+
+    async fn roll_back_and_release(&self) -> Result<(), DbErr> {
+        self.execute("ROLLBACK TO").await?;
+        self.execute("RELEASE").await
     }
 
     /// Runs `<command> SAVEPOINT <name>`.

@@ -98,6 +98,10 @@ impl Checker<'_> {
             if is_suspect && !is_reviewed && (is_in_images || is_copied || column.is_key) {
                 let fix = if column.is_key {
                     "give the table another primary key, or stop capturing it"
+                } else if is_copied {
+                    "remove it from `outbox_columns`"
+                } else if entity.coverage.lists_fields {
+                    "remove it from `fields(...)`, or mask it with `json_with`"
                 } else {
                     "mark it `#[hare(sensitive)]`, or list it in the profile's `SENSITIVE`"
                 };

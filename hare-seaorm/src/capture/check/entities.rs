@@ -34,7 +34,6 @@ impl Checker<'_> {
         self.check_shared_table(entity, entities);
         self.check_reused_label(entity, entities);
         self.check_sensitive_fields(entity);
-        self.check_profile_lists(entity, entities);
         self.check_likely_secrets(entity);
         self.check_entity_table(entity).await
     }

@@ -201,6 +201,9 @@ impl Checker<'_> {
     }
 
     fn warn_undecodable(&mut self, entity: &AnyEntity, column: &Column, values: &str, fix: &str) {
+        if !entity.operations.any() {
+            return;
+        }
         self.report.add_warning(format!(
             "SeaORM cannot decode {values} in the column `{}` of `{}` into the field `{}`, so \
              captured writes of `{}` can fail: {fix}, or give the field and the column matching \

@@ -2,9 +2,9 @@
 //!
 //! The startup check verifies that the database has everything that the captured entities and their
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
-//! in [`entities`], [`coverage`], [`deploys`], [`outbox_table`], [`server_writes`], [`mysql_keys`],
-//! [`plain_connection`], [`triggers`], [`nested_writes`], [`stored_values`] and [`settings`], and
-//! their catalog queries are in [`catalog`].
+//! in [`entities`], [`coverage`], [`deploys`], [`field_types`], [`outbox_table`],
+//! [`server_writes`], [`mysql_keys`], [`plain_connection`], [`triggers`], [`nested_writes`],
+//! [`stored_values`] and [`settings`], and their catalog queries are in [`catalog`].
 
 pub(super) mod bypass;
 pub(super) mod catalog;
@@ -48,7 +48,8 @@ use crate::store::Store;
 /// - each entity has a field for every column of its table;
 /// - events contain no column whose name suggests a secret, such as `password_hash`;
 /// - the library's own tables have no captured entity and no capture triggers;
-/// - SeaORM can decode each field from the type of its column;
+/// - SeaORM can decode each field from the type of its column, except for fields with `select_as`
+///   or a custom type (on SQLite, only floats and decimals are checked);
 /// - each outbox table exists and has the required columns, unique keys and indexes;
 /// - `hare_history` meets the same requirements, if an entity uses the `history` option;
 /// - each outbox's wakeup works with this database;
@@ -175,6 +176,9 @@ async fn run_all_checks(
 ) -> Result<(), DbErr> {
     checker.check_driver();
     checker.check_labels(entities);
+    for owner in registry::all() {
+        checker.check_profile_lists(owner, entities);
+    }
     checker.check_outboxes(entities).await?;
     for entity in entities {
         checker.check_entity(entity, entities).await?;

@@ -97,6 +97,11 @@ impl AnyEntity {
         std::iter::once(&self.outbox).chain(&self.history)
     }
 
+    /// Returns false if the `ENTITIES` of its profile leaves the entity out.
+    pub(crate) fn is_selected(&self) -> bool {
+        self.coverage.profile.entities.contains(self.id)
+    }
+
     /// Returns the current label, and then the former ones.
     pub(crate) fn labels(&self) -> impl Iterator<Item = &String> {
         std::iter::once(&self.label).chain(&self.former_labels)

@@ -17,7 +17,7 @@ pub(super) fn restrict(mut entity: AnyEntity) -> AnyEntity {
     let has_column = |name: &str| entity.columns.iter().any(|column| column.name == name);
     entity.is_library_table =
         entity.table == entity.outbox.table || is_library_table(&entity.table.table, &has_column);
-    if entity.is_library_table || !entity.coverage.profile.entities.contains(entity.id) {
+    if entity.is_library_table || !entity.is_selected() {
         entity.operations = Operations {
             insert: false,
             update: false,

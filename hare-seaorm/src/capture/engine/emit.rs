@@ -144,6 +144,10 @@ pub(crate) fn build_events(
     entity: &'static AnyEntity,
     changes: &[RowChange<'_>],
 ) -> Result<EventBatch, Error> {
+    // A write checks only its own entity, and not those that its cascades reach.
+    if let Some(error) = entity.config_error.as_ref().filter(|_| !changes.is_empty()) {
+        return Err(error.clone().into());
+    }
     let occurred_at: DateTimeUtc = chrono::Utc::now();
     if entity.has_callbacks() {
         // Reject a MySQL zero date (`0000-00-00`). The entity's functions receive each row as a

@@ -96,7 +96,7 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 ///     .filter(loan::Column::Status.eq("open"))
 ///     .topic("search.loan")
 ///     .rows_per_second(2_000)
-///     .on_progress(|progress| println!("{} loans, up to {}", progress.rows(), progress.last()))
+///     .on_progress(|progress| println!("{} loans: {}", progress.rows(), progress.checkpoint()))
 ///     .await?;
 /// # Ok(())
 /// # }
@@ -116,7 +116,7 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 /// # Cancel safety
 ///
 /// If cancelled, the backfill stops at its next await point. It may already have emitted rows after
-/// the last reported key, and resuming from that key emits them again.
+/// the last checkpoint, and resuming from there emits them again.
 #[doc(
     alias = "snapshot",
     alias = "initial load",
@@ -495,6 +495,10 @@ fn check_preconditions(
     #[cfg(feature = "rbac")]
     conn.check_read_permission(&entity.table_ref)?;
     route::check_capture(conn, entity)?;
+    if !entity.is_selected() {
+        let reason = "its profile's `ENTITIES` leaves it out; list it there";
+        return Err(Error::cannot(format!("backfill `{}`", entity.label), reason).into());
+    }
     if let Some(topic) = topic {
         check_key("the topic", topic, true)?;
     }

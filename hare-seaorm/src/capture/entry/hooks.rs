@@ -53,7 +53,7 @@ use crate::capture::engine::cascade::find_dependent_rows;
 use crate::capture::engine::cascade::reached::existing_keys;
 use crate::capture::engine::emit::{EventBatch, build_events, write_events};
 use crate::capture::engine::find::keys::matches_keys;
-use crate::capture::engine::find::{LockFor, select_for_update, with_stored_json};
+use crate::capture::engine::find::{LockFor, select_for_update, with_stored_values};
 use crate::capture::engine::mark;
 use crate::capture::engine::route::{Route, route};
 use crate::capture::engine::run::{Handled, capture};
@@ -491,6 +491,6 @@ async fn build_event(conn: Conn<'_>, operation: Operation, row: Row) -> Result<E
         let keys = [row.key()];
         reject_replaced_zero(conn, entity, &keys).await?;
     }
-    let stored = with_stored_json(conn, row).await?;
+    let stored = with_stored_values(conn, row).await?;
     Ok(build_events(entity, &[RowChange::inserted(&stored)])?)
 }

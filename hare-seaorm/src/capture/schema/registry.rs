@@ -47,6 +47,11 @@ pub(crate) fn is_shared(entity: &AnyEntity) -> bool {
         .is_some_and(|table| table.entities.len() > 1)
 }
 
+/// Returns true if an entity on `table` sets `triggers`.
+pub(crate) fn wants_triggers(table: &TableName) -> bool {
+    all().any(|entity| entity.has_triggers && entity.table == *table)
+}
+
 /// A captured table that matches a name.
 #[derive(Clone, Copy)]
 pub(crate) enum TableMatch {

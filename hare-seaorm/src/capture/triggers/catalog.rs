@@ -7,6 +7,7 @@ use serde::Deserialize;
 use sha2::{Digest, Sha256};
 
 use crate::capture::data::any_entity::AnyEntity;
+use crate::capture::data::coverage::OUTBOX_SIGNATURE;
 use crate::capture::engine::trigger_event::Target;
 use crate::capture::sql::{MAX_IDENTIFIER_LEN, literal, quoted, quoted_table};
 use crate::connection::Conn;
@@ -94,6 +95,12 @@ impl InstalledTrigger {
 }
 
 impl Table {
+    pub(super) fn is_outbox(&self) -> bool {
+        OUTBOX_SIGNATURE
+            .into_iter()
+            .all(|name| self.column(name).is_some())
+    }
+
     /// Returns `None` if the entity's table does not exist.
     pub(super) async fn read(conn: Conn<'_>, entity: &AnyEntity) -> Result<Option<Self>, DbErr> {
         let target = Target::declared(entity);

@@ -46,8 +46,7 @@ pub(crate) async fn unmarked_writers(
         };
         let label = &entity.label;
         // If another entity of the table has the option, triggers with another label are its own.
-        let is_shared =
-            registry::all().any(|other| other.has_triggers && other.table == entity.table);
+        let is_shared = registry::wants_triggers(&entity.table);
         if !is_shared || body.contains(&literal(label)) {
             problems.push(format!(
                 "`{}` has capture triggers, but `{label}` does not set `triggers`, so its writes \

@@ -46,6 +46,9 @@ impl Function {
         if let Some(obstacle) = &table.obstacle {
             return Err(format!("`{}` {obstacle}: {OPT_OUT}", entity.table));
         }
+        if table.is_outbox() {
+            return Err(format!("`{}` is an outbox: {OPT_OUT}", entity.table));
+        }
         let columns = stored_columns(entity, table)?;
         let target = target(entity, table)?;
         let event = |operation, clauses: &str| {

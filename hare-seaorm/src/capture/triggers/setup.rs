@@ -168,6 +168,8 @@ impl Setup {
                 .map_err(|source| Error::database("reading capture triggers", source))?;
             let is_install = self.action == Action::Install;
             match table {
+                // `library_steps` drops its triggers.
+                Some(table) if self.action == Action::Refresh && table.is_outbox() => {}
                 Some(table) if is_install || table.was_installed() => tables.push((entity, table)),
                 None if is_install => {
                     let reason = format!(

@@ -80,8 +80,7 @@ pub(crate) async fn warnings(
         ));
     }
     for entity in entities {
-        let is_wanted = entity.coverage.profile.entities.contains(entity.id)
-            || registry::all().any(|other| other.has_triggers && other.table == entity.table);
+        let is_wanted = entity.is_selected() || registry::wants_triggers(&entity.table);
         if !is_wanted
             && let Some(table) = Table::read(conn, entity).await?
             && table.was_installed()

@@ -9,9 +9,12 @@ use std::any::TypeId;
 use std::convert::Infallible;
 use std::time::Duration;
 
+use futures_util::FutureExt;
+use sea_orm::DbBackend;
+
 use super::monitor::log_failure;
 use crate::capture::triggers::{status, unwanted};
-use crate::capture::{TableName, Writers};
+use crate::capture::{TableName, Writers, all_captured};
 use crate::connection::Conn;
 use crate::event::topics::spelling::KnownTopics;
 use crate::relay::options::DAY;
@@ -113,18 +116,20 @@ async fn log_sequence_findings(context: &RunContext) {
 /// Warns about missing, disabled, stale or unwanted capture triggers.
 async fn log_trigger_findings(context: &RunContext, outbox: TypeId) {
     let store = &context.store;
-    let entities = status::entities_of(outbox, store.conn().backend());
-    for (index, entity) in entities.into_iter().enumerate() {
+    let backend = store.conn().backend();
+    if backend != DbBackend::Postgres {
+        return;
+    }
+    let db = store.db().clone();
+    let writers = Vec::from_iter(all_captured().filter(|entity| entity.outbox.id == outbox));
+    let mut queries =
+        vec![async move { unwanted::warnings(Conn::new(&db), &writers).await }.boxed()];
+    for entity in status::entities_of(outbox, backend) {
         let db = store.db().clone();
-        let findings = async move {
-            let mut findings = status::findings(Conn::new(&db), entity).await?;
-            // Search the library's tables once, and only in a program that uses triggers.
-            if index == 0 {
-                findings.extend(unwanted::warnings(Conn::new(&db), &[]).await?);
-            }
-            Ok(findings)
-        };
-        let Ok(findings) = store.run("reading capture triggers", findings).await else {
+        queries.push(async move { status::findings(Conn::new(&db), entity).await }.boxed());
+    }
+    for query in queries {
+        let Ok(findings) = store.run("reading capture triggers", query).await else {
             return;
         };
         for problem in findings {

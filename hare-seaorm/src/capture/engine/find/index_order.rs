@@ -30,7 +30,7 @@ const SQLITE_INDEXES: &str = "SELECT l.seq, i.name \
 /// Returns the positions of the key's fields in index order. The index is the primary key, or else
 /// a unique index that starts with the key's columns.
 ///
-/// Returns `None` if that is the field order, or if there is no such index, as on a view. Runs no
+/// Returns `None` if one such index has the field order, or if there is none, as on a view. Runs no
 /// query for a key with one column.
 pub(super) async fn differing_index_order(
     conn: Conn<'_>,
@@ -47,10 +47,11 @@ pub(super) async fn differing_index_order(
             .key()
             .position(|column| same_name(column.name, name, conn.backend()))
     };
-    let order = indexes.iter().find_map(|columns| {
+    let orders = indexes.iter().filter_map(|columns| {
         let order: Option<Vec<usize>> = columns.get(..length)?.iter().map(position).collect();
         order.filter(|order| order.iter().all_unique())
     });
+    let order = orders.min_by_key(|order| !order.is_sorted());
     Ok(order.filter(|order| !order.is_sorted()))
 }
 

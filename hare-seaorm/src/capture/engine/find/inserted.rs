@@ -18,7 +18,7 @@ use crate::error::lacks_rowid;
 /// A row that was built from a model holds only parsed documents, which may have lost precision.
 /// On SQLite, it also lacks its `select_as` fields, which SeaORM's `RETURNING` does not name.
 /// Returns `row` unchanged if the entity has no such columns or the row is not found.
-pub(crate) async fn with_stored_json(conn: Conn<'_>, row: Row) -> Result<Row, DbErr> {
+pub(crate) async fn with_stored_values(conn: Conn<'_>, row: Row) -> Result<Row, DbErr> {
     let entity = row.entity;
     let lacks_fields =
         conn.backend() == DbBackend::Sqlite && entity.model_columns().any(Column::has_select_as);

@@ -30,7 +30,7 @@ use sea_orm::{Condition, ConnectionTrait, DbBackend, DbErr};
 
 pub(crate) use self::by_key::{read_by_keys, resolve_stored_keys};
 use self::index_order::differing_index_order;
-pub(crate) use self::inserted::with_stored_json;
+pub(crate) use self::inserted::with_stored_values;
 use self::keys::{keys_per_chunk, order_by_key, reject_duplicate_keys};
 pub(crate) use self::lock::{LockFor, select_for_update};
 use self::paging::{Cursor, Pager};
