@@ -1,7 +1,7 @@
 //! Undo on tables that have the application's own triggers, or more columns than their entity.
 
 use hare_seaorm::history::{self, Change};
-use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
+use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
 use sea_orm::TransactionTrait;
 use sea_orm::sea_query::Expr;
 
@@ -78,10 +78,10 @@ async fn columns_that_the_entity_lacks_are_reported(t: Items) {
     add_item(&t.db, 1, 0).await;
     move_item(&t.db, 1, 1).await;
     item::Entity::delete_many().exec(&t.db).await.unwrap();
-    for (change, expected) in changes(&t, 1).await.chunks(1).rev().zip([1, 0, 1]) {
+    for change in changes(&t, 1).await.chunks(1).rev() {
         history::undo(change, &t.db).await.unwrap();
-        assert_eq!(warnings(change[0].event_id, "`total`"), expected);
-        assert_eq!(warnings(change[0].event_id, "undo"), expected);
+        assert_eq!(warnings(change[0].event_id, "`total`"), 1);
+        assert_eq!(warnings(change[0].event_id, "undo"), 1);
     }
 }
 
@@ -182,4 +182,43 @@ async fn a_stamp_between_two_changes_reveals_an_uncaptured_write(t: Items) {
     t.execute("UPDATE cases_item SET pos = pos").await;
     move_item(&t.db, 1, 1).await;
     refused_undo(&t, &changes(&t, 1).await).await;
+}
+
+mod visit {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "stamped_visit")]
+    #[hare(capture(app = "stamped"))]
+    pub struct Model {
+        #[sea_orm(primary_key)]
+        pub id: i32,
+        pub began_at: DateTimeUtc,
+        pub ended_at: DateTimeUtc,
+    }
+
+    #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+    pub enum Relation {}
+}
+
+#[on_backends(sqlite)]
+async fn a_time_that_may_change_its_text_is_reported(t: Items) {
+    logs::listen();
+    t.execute(
+        "CREATE TABLE stamped_visit (id integer PRIMARY KEY,
+            began_at timestamp_text DEFAULT CURRENT_TIMESTAMP, ended_at timestamp_text);
+        INSERT INTO stamped_visit (ended_at) VALUES ('2026-01-01T00:00:00+00:00')",
+    )
+    .await;
+    visit::Entity::delete_many().exec(&t.db).await.unwrap();
+    let changes = history::of_id::<visit::Entity>(1, &t.db)
+        .await
+        .unwrap()
+        .changes;
+    history::undo(&changes, &t.db).await.unwrap();
+    assert_eq!(
+        ["`began_at`", "`ended_at`"].map(|name| warnings(changes[0].event_id, name)),
+        [1, 0]
+    );
 }

@@ -168,6 +168,9 @@ impl UndoPlan {
             let generated = unwritable.generated(decoded.entity);
             steps.extend(Step::reversing(decoded, generated, backend)?);
         }
+        for step in &steps {
+            warnings.add_reformatted(step, unwritable.reformatted(step.entity));
+        }
         Ok(Self {
             steps,
             expected: rows.expected,

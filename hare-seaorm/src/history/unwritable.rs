@@ -1,16 +1,18 @@
-//! The columns that an undo cannot write, according to the catalog.
+//! The columns that an undo cannot write, or not exactly, according to the catalog.
 
 use std::any::TypeId;
 use std::collections::HashMap;
 
 use itertools::Itertools;
-use sea_orm::DbErr;
+use sea_orm::sea_query::ArrayType;
+use sea_orm::{DbBackend, DbErr};
 
 use super::change::Change;
 use super::source::table_names;
 use super::step::column_named;
-use crate::capture::{AnyEntity, table_columns};
+use crate::capture::{AnyEntity, Column, table_columns};
 use crate::connection::Conn;
+use crate::json::has_time_of_day;
 use crate::store::history as store;
 
 /// The names of the columns that an undo cannot write, by entity.
@@ -18,6 +20,7 @@ use crate::store::history as store;
 pub(super) struct UnwritableColumns {
     generated: HashMap<TypeId, Vec<String>>,
     unmapped: HashMap<TypeId, Vec<String>>,
+    reformatted: HashMap<TypeId, Vec<&'static Column>>,
 }
 
 impl UnwritableColumns {
@@ -36,10 +39,25 @@ impl UnwritableColumns {
             unmapped.retain(|name| {
                 !generated.contains(name) && column_named(entity, name, conn.backend()).is_none()
             });
+            if conn.backend() == DbBackend::Sqlite && entity.model_columns().any(has_own_format) {
+                let names = store::sqlite_foreign_formats(conn, &names).await?;
+                let found = names
+                    .iter()
+                    .filter_map(|name| column_named(entity, name, conn.backend()));
+                columns.reformatted.insert(
+                    entity.id,
+                    found.filter(|column| has_own_format(column)).collect(),
+                );
+            }
             columns.generated.insert(entity.id, generated);
             columns.unmapped.insert(entity.id, unmapped);
         }
         Ok(columns)
+    }
+
+    /// Returns the time columns whose stored text may differ from what an undo writes.
+    pub(super) fn reformatted(&self, entity: &AnyEntity) -> &[&'static Column] {
+        self.reformatted.get(&entity.id).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the generated columns, which only the database can write.
@@ -51,4 +69,16 @@ impl UnwritableColumns {
     pub(super) fn unmapped(&self, entity: &AnyEntity) -> &[String] {
         self.unmapped.get(&entity.id).map_or(&[], Vec::as_slice)
     }
+}
+
+/// Returns true for a time that sqlx does not write in the format of
+/// [SQLite's functions](https://www.sqlite.org/lang_datefunc.html).
+fn has_own_format(column: &Column) -> bool {
+    column.kind.as_ref().is_some_and(|kind| {
+        has_time_of_day(&kind.element)
+            && !matches!(
+                kind.element,
+                ArrayType::ChronoTime | ArrayType::ChronoDateTime
+            )
+    })
 }

@@ -64,6 +64,9 @@ pub(super) const OVERWRITTEN: &str = "the database stored another value than the
 const UNMAPPED: &str = "the table has a column that the entity lacks or ignores, so events do not \
     record it; add a field for it";
 
+const REFORMATTED: &str = "SQLite stores a time as text, and the undo writes it in SeaORM's \
+    format; if it had another, such as that of `CURRENT_TIMESTAMP`, it now sorts differently";
+
 /// The values that one undo may not restore exactly.
 #[derive(Default)]
 pub(super) struct UndoWarnings {
@@ -84,12 +87,24 @@ impl UndoWarnings {
             .or_insert(change.event_id);
     }
 
-    /// Adds the `columns` that the entity lacks, unless the change is an update through the entity.
+    /// Adds the `columns` that the entity lacks. An update can set them too, by name, and its event
+    /// does not show that.
     pub(super) fn add_unmapped(&mut self, decoded: &DecodedChange, columns: &[String]) {
-        let change = &decoded.change;
-        if change.operation != Operation::Update || change.is_from_trigger() {
-            for column in columns {
-                self.add(decoded.entity, change, column, UNMAPPED);
+        for column in columns {
+            self.add(decoded.entity, &decoded.change, column, UNMAPPED);
+        }
+    }
+
+    /// Adds those of `columns` to which `step` writes a value.
+    pub(super) fn add_reformatted(&mut self, step: &Step, columns: &[&Column]) {
+        for column in columns {
+            if step.columns().contains(&column.name)
+                && step
+                    .to
+                    .json(column)
+                    .is_some_and(|json| json.get() != "null")
+            {
+                self.add(step.entity, &step.change, column.field, REFORMATTED);
             }
         }
     }

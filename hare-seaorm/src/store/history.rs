@@ -103,6 +103,20 @@ fn generated_columns_statement(names: &TableNames) -> Statement {
     statement!(names, template)
 }
 
+/// Returns the columns of a SQLite table that probably have values that SeaORM did not format:
+/// those with a default, and those without one of the `_text` types of SeaORM's migrations.
+pub(crate) async fn sqlite_foreign_formats(
+    conn: Conn<'_>,
+    names: &TableNames,
+) -> Result<Vec<String>, DbErr> {
+    let statement = statement!(
+        names,
+        "SELECT name FROM pragma_table_xinfo({table_name}, {schema_name})\
+         \nWHERE dflt_value IS NOT NULL OR lower(type) NOT GLOB '*_text'",
+    );
+    all(&conn, statement, |row| row.try_get("", "name")).await
+}
+
 /// Returns the schemas (on MySQL, the databases) that may be tenants sharing `outbox`. Each has a
 /// table with the same name as `table`, whose events may go to `outbox`.
 ///
