@@ -97,18 +97,20 @@ staff!(
     outbox = super::noted_outbox::Entity,
     outbox_columns(note = password_hash)
 );
+staff!(stray_column,);
+staff!(stray_entity,);
 staff!(mistaken, profile = Entity);
 
 pub struct Shared;
 
 profile! {
     Shared,
-    const ENTITIES: Entities = Entities::Except(&[&left_out::Entity, &keys::Entity]);
+    const ENTITIES: Entities = Entities::Except(&[&left_out::Entity, &stray_entity::Entity]);
     const SENSITIVE: &[&dyn ProfileColumn] = &[
         &hidden::Column::PasswordHash,
         &listed::Column::PasswordHash,
         &copied::Column::PasswordHash,
-        &generated::Column::PasswordHash,
+        &stray_column::Column::PasswordHash,
     ];
     const UNCAPTURED_COLUMNS: &[(&dyn ProfileEntity, &str)] = &[(&hidden::Entity, "email")];
 }
@@ -166,8 +168,8 @@ async fn mistakes_in_a_profile_are_errors(t: TestDb) {
         "part of the primary key",
         "`outbox_columns` copies it",
         "no column `emial`",
-        "`staff.Generated` does not use the profile",
-        "`staff.Keys` does not use the profile",
+        "`staff.StrayColumn` does not use the profile",
+        "`staff.StrayEntity` does not use the profile",
     ] {
         assert!(problems.contains(part), "{part}: {problems}");
     }

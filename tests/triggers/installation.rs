@@ -44,7 +44,8 @@ pub async fn findings(db: &DatabaseConnection, names: &[&str]) -> Vec<String> {
     ]
     .into_iter()
     .flat_map(|(level, texts)| texts.iter().map(move |text| format!("{level}: {text}")))
-    .filter(|text| text.contains("trigger"))
+    // A finding can name an entity's module, which is in the crate `triggers`.
+    .filter(|text| text.replace("<triggers::", "").contains("trigger"))
     .collect()
 }
 

@@ -58,7 +58,7 @@ pub(super) fn select_column(
     let is_zero = format!("MONTH({column_sql}) = 0 OR DAYOFMONTH({column_sql}) = 0");
     let date = format!("IF({is_zero}, {placeholder}, {column_sql})");
     let text = format!("IF({is_zero}, CAST({column_sql} AS CHAR), NULL)");
-    select.expr_as(Expr::cust(date), column.name);
+    select.expr_as(column.cast_for_select(Expr::cust(date)), column.name);
     select.expr_as(Expr::cust(text), text_alias(column));
 }
 
