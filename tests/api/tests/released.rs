@@ -15,7 +15,7 @@ const CRATES: [&str; 3] = ["hare-seaorm", "hare-seaorm-derive", "hare-seaorm-mig
 const BASELINES: &str = include_str!("../../released/baselines");
 
 /// Released signatures that are different today, each with the reason why no caller breaks.
-const CHANGED: [(&str, &str); 2] = [
+const CHANGED: [(&str, &str); 3] = [
     (
         "pub struct hare_seaorm::delivery::Receivers(_)",
         "its fields now have names, and were always private",
@@ -23,6 +23,11 @@ const CHANGED: [(&str, &str); 2] = [
     (
         "pub struct hare_seaorm::inbox::ChangeDelivery<M: hare_seaorm::outbox::OutboxEvent>",
         "the bound has moved to its methods",
+    ),
+    (
+        "impl<M: hare_seaorm::outbox::OutboxEvent> core::fmt::Debug for \
+         hare_seaorm::inbox::ChangeDelivery<M>",
+        "it is now implemented for every `M`",
     ),
 ];
 
