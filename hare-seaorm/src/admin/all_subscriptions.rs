@@ -140,7 +140,10 @@ impl AllSubscriptions {
     ) -> Result<Vec<DeadLetter>, Error> {
         let mut page: Vec<DeadLetter> = Vec::new();
         for queue in self.admin.queues().await? {
-            page.extend(queue.dead_letters().list(filter, limit, after).await?);
+            for mut letter in queue.dead_letters().list(filter, limit, after).await? {
+                letter.subscription = queue.subscription_name().map(str::to_owned);
+                page.push(letter);
+            }
             limit_page(&mut page, limit, |letter| letter.sequence);
         }
         Ok(page)

@@ -9,7 +9,9 @@ use uuid::Uuid;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DeadLetter {
-    /// The subscription in which the event is a dead letter, or `None` for the outbox table.
+    /// The subscription in which the event is a dead letter, in a list of
+    /// [all subscriptions](crate::admin::AllSubscriptions::list_dead_letters). It is `None` for the
+    /// outbox table, and in the list of a single queue.
     pub subscription: Option<String>,
     /// The event's sequence number, which is also the cursor for the next page.
     pub sequence: i64,

@@ -69,13 +69,8 @@ impl Store {
         }
         let columns = Fragment::text(DEAD_LETTER_COLUMNS);
         let statement = page_statement(&self.names, &columns, filter, after, limit);
-        let mut page = self
-            .all("listing dead letters", statement, read_dead_letter)
-            .await?;
-        for event in &mut page {
-            event.subscription = self.subscription_name().map(str::to_owned);
-        }
-        Ok(page)
+        self.all("listing dead letters", statement, read_dead_letter)
+            .await
     }
 
     /// Returns the full row of the dead letter that matches `filter`, which must contain a single
