@@ -6,6 +6,7 @@ use hare_seaorm::relay::Retention;
 use hare_seaorm::{CallableDelivery, MemoryDelivery, OutboxRelay, Start, Subscription, outbox};
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
+use sea_orm::sqlx::sqlite::{SqliteAutoVacuum, SqliteJournalMode};
 use sea_orm::{
     ConnectionTrait, Database, DatabaseConnection, DbErr, EntityTrait, TransactionTrait,
 };
@@ -122,6 +123,42 @@ async fn rollback_journal_and_in_memory_databases_are_protected_too(t: TestDb) {
         let running = relay.start().unwrap();
         write_until_delivered(&db, &delivery, 50).await;
         running.stop().await;
+    }
+}
+
+/// Returns a new pool of ten connections, each of which writes when it is opened.
+async fn auto_vacuum_pool(t: &TestDb) -> DatabaseConnection {
+    let mut options = sea_orm::ConnectOptions::new(t.url.replace("test.db", "vacuum.db"));
+    options.max_connections(10).map_sqlx_sqlite_opts(|sqlite| {
+        sqlite
+            .auto_vacuum(SqliteAutoVacuum::Incremental)
+            .journal_mode(SqliteJournalMode::Wal)
+    });
+    Database::connect(options).await.unwrap()
+}
+
+#[on_backends(sqlite)]
+async fn the_relay_opens_no_connection_beside_a_transaction(t: TestDb) {
+    let db = auto_vacuum_pool(&t).await;
+    hare_seaorm_tests::Migrator::up(&db, None).await.unwrap();
+    db.execute_unprepared(TEAM_TABLE).await.unwrap();
+    new_team(1, 0).insert(&db).await.unwrap();
+    for _ in 0..5 {
+        let db = auto_vacuum_pool(&t).await;
+        let (relay, delivery) = relay(&db);
+        let mut running = None;
+        for score in 0..6 {
+            let transaction = db.begin().await.unwrap();
+            read(&transaction).await.unwrap();
+            // The relay starts while the pool's only connection is in this transaction.
+            running.get_or_insert_with(|| relay.start().unwrap());
+            tokio::time::sleep(2 * POLL_INTERVAL).await;
+            new_team(1, score).update(&transaction).await.unwrap();
+            transaction.commit().await.unwrap();
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        within(delivery.wait_for(6)).await;
+        running.unwrap().stop().await;
     }
 }
 

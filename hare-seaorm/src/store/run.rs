@@ -318,7 +318,13 @@ impl Store {
         let db = self.db.clone();
         let outbox = self.outbox;
         let deadline = self.deadline.clone();
+        let pool = self.pool();
         let work = work.boxed();
+        let work = async move {
+            pool.reserve.before_reading(&pool.db).await?;
+            work.await
+        }
+        .boxed();
         let task =
             run_to_completion(
                 async move { Ok(supervise(&db, outbox, deadline, during, work).await) },

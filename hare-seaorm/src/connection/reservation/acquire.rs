@@ -16,6 +16,7 @@ use sea_orm::{ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbErr, T
 use tokio::sync::{Mutex as AsyncMutex, oneshot};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::fill::{IN_USE, NOT_OPENED, fill};
 use super::{IMMEDIATE_TRANSACTIONS, MAX_RESERVED_CONNECTIONS, Reservation};
 use crate::connection::per_pool::PerPool;
 use crate::connection::rollback::reopen_on_sqlite;
@@ -70,8 +71,6 @@ impl PoolState {
     }
 }
 
-const IN_USE: &str = "a connection stayed in use";
-
 /// Reserves the SQLite pool `db`. Returns `None` if that is not possible within `wait`.
 pub(super) async fn reserve(
     db: &DatabaseConnection,
@@ -95,15 +94,21 @@ pub(super) async fn reserve(
     if next_attempt_at.is_some_and(|next| Instant::now() < next) {
         return Ok(None);
     }
+    let max_hold = limit(pool, MAX_HOLD);
     let (connection, others) = loop {
-        let connection = db.begin().await?;
-        match attempt(pool, &connection).await {
-            Ok(others) => break (connection, others),
-            Err(reason) if next_attempt_at.is_some() || Instant::now() >= deadline => {
-                state.give_up(size, reason);
-                return Ok(None);
+        let reason = match fill(pool, limit(pool, ATTEMPT_TIMEOUT), max_hold).await {
+            Ok(()) => {
+                let connection = db.begin().await?;
+                match attempt(pool, &connection).await {
+                    Ok(others) => break (connection, others),
+                    Err(reason) => reason,
+                }
             }
-            Err(_) => drop(connection),
+            Err(reason) => reason,
+        };
+        if next_attempt_at.is_some() || Instant::now() >= deadline {
+            state.give_up(size, reason);
+            return Ok(None);
         }
         let is_early = started_at.elapsed() < wait / 4;
         sleep(if is_early {
@@ -115,7 +120,6 @@ pub(super) async fn reserve(
     };
     *state.next_attempt_at.lock() = None;
 
-    let max_hold = limit(pool, MAX_HOLD);
     let (guard, released) = oneshot::channel();
     tokio::spawn(async move {
         if timeout(max_hold, released).await.is_err() {
@@ -148,7 +152,7 @@ async fn attempt(
     for task in tasks {
         match timeout_at(deadline, task).await {
             Ok(Ok(Ok(connection))) => held.push(connection),
-            Ok(_) => return Err("a connection could not be opened"),
+            Ok(_) => return Err(NOT_OPENED),
             Err(_) => return Err(IN_USE),
         }
     }

@@ -12,6 +12,8 @@
 
 #[cfg(feature = "sqlx-sqlite")]
 mod acquire;
+#[cfg(feature = "sqlx-sqlite")]
+mod fill;
 
 use std::time::Duration;
 
@@ -61,6 +63,25 @@ impl Reserve {
             return futures_util::FutureExt::boxed(acquire::reserve(db, wait)).await;
         }
         Ok(None)
+    }
+
+    /// Keeps the next reads on `db` from opening a connection that writes as it opens.
+    ///
+    /// # Cancel safety
+    /// Like [`acquire`](Self::acquire), this method is not cancel safe.
+    #[cfg_attr(
+        not(feature = "sqlx-sqlite"),
+        expect(unused_variables, reason = "only SQLite pools are reserved")
+    )]
+    pub(crate) async fn before_reading(self, db: &DatabaseConnection) -> Result<(), DbErr> {
+        #[cfg(feature = "sqlx-sqlite")]
+        if sqlite_pool_size(db).is_some()
+            && fill::may_write_on_connect(db.get_sqlite_connection_pool())
+            && let Some(reservation) = self.acquire(db).await?
+        {
+            return reservation.run(|_| Box::pin(async { Ok(()) })).await;
+        }
+        Ok(())
     }
 }
 
