@@ -6,6 +6,7 @@ mod column_erasure;
 mod constraints;
 mod entities;
 mod erasure;
+mod erasure_races;
 mod forget;
 mod gaps;
 mod horizon;

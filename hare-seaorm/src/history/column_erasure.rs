@@ -14,6 +14,7 @@ use uuid::Uuid;
 use super::entity::Entity;
 use super::erase_options::EraseOptions;
 use super::erased_column::ErasedColumn;
+use super::erased_table::ErasedTable;
 use super::erasure::{erase_error, reference, remaining_columns};
 use super::image::parse_object;
 use super::renames::labels_of;
@@ -22,17 +23,15 @@ use super::source::{check_readable, check_tenants, table_names};
 use crate::capture::{self, AnyEntity, CapturedEntity, TableName};
 #[cfg(feature = "rbac")]
 use crate::capture::{Operation, check_permission, table_ref};
-use crate::connection::{Conn, Kind};
+use crate::connection::Conn;
 use crate::error::Error;
 use crate::store::attempts;
 use crate::store::conventions::backfill::BACKFILL_HEADER;
 use crate::store::history::{
-    self as store, Direction, ErasedEvent, EventFilter, EventSearch, StoredEvent,
+    self as store, Direction, ErasedEvent, EventFilter, EventSearch, ReadMode, StoredEvent,
 };
 use crate::store::publish::EventRef;
 use crate::store::subscriptions::erasure as deliveries;
-use crate::store::table::TableNames;
-use crate::transaction::{Written, atomic};
 
 /// The events that [`erase_column`] changed, and the places that can still hold the values.
 ///
@@ -221,12 +220,8 @@ async fn erase_in_table(
     column: &ErasedColumn,
     report: &mut ColumnErasureReport,
 ) -> Result<(), Error> {
-    let names = table_names(conn, table);
-    let is_history = *table == TableName::of::<Entity>();
-    let has_deliveries = !is_history
-        && deliveries::has_tables(conn, &names)
-            .await
-            .map_err(erase_error)?;
+    let mut target = ErasedTable::new(conn, table);
+    target.find_deliveries(conn).await.map_err(erase_error)?;
     let search = EventSearch {
         filter: EventFilter::Text {
             labels: column.labels.clone(),
@@ -238,30 +233,29 @@ async fn erase_in_table(
     };
     let mut scanner = Scanner::new(conn, table, search, store::MAX_LOCKED_EVENTS);
     while let Some(found) = scanner.next_events().await.map_err(erase_error)? {
-        let (mut events, mut erased) = with_column(found, column, report);
-        if !is_history && !events.is_empty() {
-            keep_delivered(conn, &names, has_deliveries, &mut events, report)
+        let (mut events, erased) = with_column(found, column, report);
+        if target.is_outbox && !events.is_empty() {
+            keep_delivered(conn, &target, &mut events, report)
                 .await
                 .map_err(erase_error)?;
-            if !has_deliveries {
-                deliveries::require_no_hidden_tables(conn, &names, &events).await?;
-            }
-            // The errors go first, because a repeated call skips the events that lack the column.
-            if has_deliveries {
-                deliveries::clear(conn, &names, "last_error", &events)
-                    .await
-                    .map_err(erase_error)?;
+            if !target.has_deliveries {
+                deliveries::require_no_hidden_tables(conn, &target.names, &events).await?;
             }
         }
-        erased.extend(events.iter().map(|event| event.id));
         attempts::remove(conn, &erased).await.map_err(erase_error)?;
-        let count = write(conn, &names, events, column)
-            .await
-            .map_err(erase_error)?;
-        if is_history {
-            report.history_events += count;
+        if events.is_empty() {
+            continue;
+        }
+        let column = column.clone();
+        let outcome = target.in_transaction(conn, move |conn, target| {
+            Box::pin(async move { rewrite(conn, &target, events, &column).await })
+        });
+        let Rewritten { changed, awaited } = outcome.await.map_err(erase_error)?;
+        report.undelivered += awaited;
+        if target.is_outbox {
+            report.outbox_events += changed;
         } else {
-            report.outbox_events += count;
+            report.history_events += changed;
         }
     }
     Ok(())
@@ -300,22 +294,22 @@ fn with_column(
 /// Removes the events that a consumer may still receive from `events`, and counts them in `report`.
 async fn keep_delivered(
     conn: Conn<'_>,
-    names: &TableNames,
-    has_deliveries: bool,
+    target: &ErasedTable,
     events: &mut Vec<EventRef>,
     report: &mut ColumnErasureReport,
 ) -> Result<(), DbErr> {
+    let names = &target.names;
     // A dispatch or a copy adds its rows before it ends, so those rows must be read last.
     let mut unpublished = store::unpublished(conn, names, events).await?;
     let mut is_dead_by_id: HashMap<Uuid, bool> = HashMap::new();
-    if has_deliveries {
+    if target.has_deliveries {
         if deliveries::copying_subscription(conn, names)
             .await?
             .is_some()
         {
             is_dead_by_id.extend(events.iter().map(|event| (event.id, false)));
         }
-        unpublished.extend(deliveries::unpublished(conn, names, events).await?);
+        unpublished.extend(deliveries::unpublished(conn, names, events, ReadMode::Snapshot).await?);
     }
     for event in unpublished {
         *is_dead_by_id.entry(event.id).or_default() |= event.is_dead;
@@ -327,39 +321,29 @@ async fn keep_delivered(
     Ok(())
 }
 
-/// Runs [`rewrite`] in the caller's transaction, or in a new one on a pool.
-async fn write(
-    conn: Conn<'_>,
-    names: &TableNames,
-    events: Vec<EventRef>,
-    column: &ErasedColumn,
-) -> Result<usize, DbErr> {
-    if events.is_empty() {
-        return Ok(0);
-    }
-    if !matches!(conn.kind(), Kind::Pool(_)) {
-        return rewrite(conn, names, &events, column).await;
-    }
-    let (names, column) = (names.clone(), column.clone());
-    atomic(conn, move |conn| {
-        Box::pin(async move {
-            let result = rewrite(conn, &names, &events, &column).await;
-            result.map(Written::without_events)
-        })
-    })
-    .await
+/// The numbers of events that [`rewrite`] has changed, and has left because they are queued again.
+struct Rewritten {
+    changed: usize,
+    awaited: usize,
 }
 
-/// Removes the column from `events`, and returns how many had it. They are read again with a lock,
-/// or this would write back what a concurrent erasure has removed.
+/// Removes the column and the recorded delivery errors from `events`, in a transaction.
 async fn rewrite(
     conn: Conn<'_>,
-    names: &TableNames,
-    events: &[EventRef],
+    target: &ErasedTable,
+    mut events: Vec<EventRef>,
     column: &ErasedColumn,
-) -> Result<usize, DbErr> {
+) -> Result<Rewritten, DbErr> {
+    let names = &target.names;
+    let locked = target.lock(conn, &events).await?;
+    events.retain(|event| !locked.awaited.contains(&event.id));
+    // The errors go first, because a repeated call skips the events that lack the column.
+    if target.has_deliveries {
+        deliveries::clear(conn, names, "last_error", &events).await?;
+    }
+    attempts::remove(conn, &events.iter().map(|event| event.id).collect_vec()).await?;
     let mut erased = Vec::new();
-    for event in store::lock_payloads(conn, names, events).await? {
+    for event in locked.delivered {
         let removal = column.remove_from(event.payload.as_str());
         if let Some(payload) = removal.and_then(|removal| removal.payload) {
             erased.push(ErasedEvent {
@@ -372,5 +356,8 @@ async fn rewrite(
     // The statement is padded with copies of the last payload, so put the smallest one last.
     erased.sort_by_key(|event| Reverse(event.payload.as_ref().map(String::len)));
     store::erase(conn, names, &erased, false).await?;
-    Ok(erased.len())
+    Ok(Rewritten {
+        changed: erased.len(),
+        awaited: locked.awaited.len(),
+    })
 }

@@ -11,15 +11,16 @@ use uuid::Uuid;
 use super::change::Change;
 use super::entity::{Column, Entity};
 use super::erase_options::{EraseOptions, ErasureReport};
+use super::erased_table::ErasedTable;
 use super::image::{Image, parse_object, to_json_text};
 use super::scanner::Scanner;
-use super::source::{check_tenants_of, table_names};
+use super::source::check_tenants_of;
 use super::subscriptions::{check_received, unlisted_snapshots};
 use super::warnings::warn_if_values_remain;
 #[cfg(feature = "rbac")]
 use crate::capture::check_permission;
 use crate::capture::{AnyEntity, Operation, TableName, table_ref};
-use crate::connection::{Conn, Kind};
+use crate::connection::Conn;
 use crate::error::Error;
 use crate::json::JsonText;
 use crate::store::attempts;
@@ -30,8 +31,6 @@ use crate::store::history::{
 };
 use crate::store::publish::EventRef;
 use crate::store::subscriptions::erasure as deliveries;
-use crate::store::table::TableNames;
-use crate::transaction::{Written, atomic};
 
 /// Permanently removes the column values from changes, for example to honour an erasure request
 /// (GDPR).
@@ -55,6 +54,8 @@ use crate::transaction::{Written, atomic};
 ///   new subscription is still copying the retained events. Nothing is erased.
 /// - [`Error::Config`] if the outbox has subscriptions whose tables the role cannot see. Nothing is
 ///   erased.
+/// - [`Error::Retryable`] if an event is queued again during the call, for example by a catch-up.
+///   That event keeps its values, but others may already be erased. Call it again.
 /// - [`Error::Database`] or [`Error::Retryable`] if a statement fails. Some changes may already be
 ///   erased. Call it again.
 ///
@@ -126,7 +127,7 @@ async fn erase_on(
         erasures.push(erasure);
     }
     for erasure in &erasures {
-        erasure.write(conn, options).await.map_err(erase_error)?;
+        erasure.write(conn, options).await?;
     }
     Ok(report(&erasures, changes, options))
 }
@@ -145,13 +146,22 @@ fn partial_row_error(model: &str, omitted: Uuid) -> Error {
     )
 }
 
+fn requeued_error(id: Uuid) -> Error {
+    Error::Retryable {
+        what: "erasing a history",
+        reason: format!(
+            "event {id} was queued again meanwhile, so it keeps its values; wait until it is \
+             delivered, and repeat the erasure"
+        ),
+        source: None,
+    }
+}
+
 /// The events to erase in one table.
 struct TableErasure<'t> {
     table: &'t TableName,
-    names: TableNames,
+    target: ErasedTable,
     events: Vec<StoredPayload>,
-    /// Whether the events may have rows in `hare_delivery`.
-    has_deliveries: bool,
 }
 
 impl<'t> TableErasure<'t> {
@@ -159,30 +169,26 @@ impl<'t> TableErasure<'t> {
     async fn load(conn: Conn<'_>, table: &'t TableName, ids: &[Uuid]) -> Result<Self, Error> {
         #[cfg(feature = "rbac")]
         check_permission(conn, &table_ref(table), Operation::Update).map_err(erase_error)?;
-        let names = table_names(conn, table);
-        let mut events = store::read_payloads(conn, &names, ids)
+        let mut target = ErasedTable::new(conn, table);
+        let mut events = store::read_payloads(conn, &target.names, ids)
             .await
             .map_err(erase_error)?;
         events.sort_by_key(|event| event.sequence);
         check_delivered(table, &events)?;
-        let is_outbox = *table != TableName::of::<Entity>();
-        let has_deliveries = !events.is_empty()
-            && is_outbox
-            && deliveries::has_tables(conn, &names)
-                .await
-                .map_err(erase_error)?;
+        if !events.is_empty() {
+            target.find_deliveries(conn).await.map_err(erase_error)?;
+        }
         let references = events.iter().map(reference).collect_vec();
         // A dispatch adds an event's rows before it publishes the event, so they are visible.
-        if has_deliveries {
-            check_received(conn, &names, &references).await?;
-        } else if is_outbox {
-            deliveries::require_no_hidden_tables(conn, &names, &references).await?;
+        if target.has_deliveries {
+            check_received(conn, &target.names, &references).await?;
+        } else if target.is_outbox {
+            deliveries::require_no_hidden_tables(conn, &target.names, &references).await?;
         }
         Ok(Self {
             table,
-            names,
+            target,
             events,
-            has_deliveries,
         })
     }
 
@@ -232,62 +238,76 @@ impl<'t> TableErasure<'t> {
 
     /// Erases the events. Their keys and headers go last, oldest event first, so that a caller can
     /// find the unfinished events again after a failure.
-    async fn write(&self, conn: Conn<'_>, options: &EraseOptions) -> Result<(), DbErr> {
+    async fn write(&self, conn: Conn<'_>, options: &EraseOptions) -> Result<(), Error> {
         let references = self.events.iter().map(reference).collect_vec();
-        if self.has_deliveries {
-            deliveries::clear(conn, &self.names, "last_error", &references).await?;
-            if options.erases_keys {
-                deliveries::clear(conn, &self.names, "ordering_key", &references).await?;
-            }
-        }
-        let ids = self.events.iter().map(|event| event.id).collect_vec();
-        attempts::remove(conn, &ids).await?;
-        if let Some(columns) = options.columns.get(self.table) {
-            let values = columns.clone().into_values();
-            store::overwrite_columns(conn, table_ref(self.table), &ids, &values).await?;
-        }
         // A mock has no result for a second read.
         if conn.is_mock() {
-            return store_erased(conn, &self.names, &self.events, options).await;
+            let result = async {
+                erase_copies(conn, self.table, &self.target, &references, options).await?;
+                store_erased(conn, &self.target, &self.events, options).await
+            };
+            return result.await.map_err(erase_error);
         }
         for chunk in references.chunks(store::MAX_LOCKED_EVENTS) {
-            if matches!(conn.kind(), Kind::Pool(_)) {
-                let (names, chunk, options) = (self.names.clone(), chunk.to_vec(), options.clone());
-                atomic(conn, move |conn| {
-                    Box::pin(async move {
-                        let result = rewrite(conn, &names, &chunk, &options).await;
-                        result.map(Written::without_events)
-                    })
-                })
-                .await?;
-            } else {
-                rewrite(conn, &self.names, chunk, options).await?;
+            let (table, chunk, options) = (self.table.clone(), chunk.to_vec(), options.clone());
+            let awaited = self.target.in_transaction(conn, move |conn, target| {
+                Box::pin(async move { rewrite(conn, &table, &target, &chunk, &options).await })
+            });
+            if let Some(id) = awaited.await.map_err(erase_error)? {
+                return Err(requeued_error(id));
             }
         }
         Ok(())
     }
 }
 
-/// Erases the payloads, headers and keys of `events`, in a transaction. They are read again with a
-/// lock, or this would write back what a concurrent erasure has removed.
+/// Erases `events`, in a transaction. If a consumer awaits one, returns its id and erases none.
 async fn rewrite(
     conn: Conn<'_>,
-    names: &TableNames,
+    table: &TableName,
+    target: &ErasedTable,
+    events: &[EventRef],
+    options: &EraseOptions,
+) -> Result<Option<Uuid>, DbErr> {
+    let locked = target.lock(conn, events).await?;
+    if locked.awaited.is_empty() {
+        erase_copies(conn, table, target, events, options).await?;
+        store_erased(conn, target, &locked.delivered, options).await?;
+    }
+    Ok(locked.awaited.first().copied())
+}
+
+/// Erases the values of `events` that other tables and custom columns hold.
+async fn erase_copies(
+    conn: Conn<'_>,
+    table: &TableName,
+    target: &ErasedTable,
     events: &[EventRef],
     options: &EraseOptions,
 ) -> Result<(), DbErr> {
-    let events = store::lock_payloads(conn, names, events).await?;
-    store_erased(conn, names, &events, options).await
+    if target.has_deliveries {
+        deliveries::clear(conn, &target.names, "last_error", events).await?;
+        if options.erases_keys {
+            deliveries::clear(conn, &target.names, "ordering_key", events).await?;
+        }
+    }
+    let ids = events.iter().map(|event| event.id).collect_vec();
+    attempts::remove(conn, &ids).await?;
+    if let Some(columns) = options.columns.get(table) {
+        let values = columns.clone().into_values();
+        store::overwrite_columns(conn, table_ref(table), &ids, &values).await?;
+    }
+    Ok(())
 }
 
 async fn store_erased(
     conn: Conn<'_>,
-    names: &TableNames,
+    target: &ErasedTable,
     events: &[StoredPayload],
     options: &EraseOptions,
 ) -> Result<(), DbErr> {
     let erased = Vec::from_iter(events.iter().map(|event| erased(event, options)));
-    store::erase(conn, names, &erased, options.erases_keys).await
+    store::erase(conn, &target.names, &erased, options.erases_keys).await
 }
 
 pub(super) fn reference(event: &StoredPayload) -> EventRef {

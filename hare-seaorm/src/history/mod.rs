@@ -112,6 +112,7 @@ mod difference;
 mod entity;
 mod erase_options;
 mod erased_column;
+mod erased_table;
 mod erasure;
 mod image;
 mod key_search;

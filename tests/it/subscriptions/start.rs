@@ -104,11 +104,10 @@ async fn an_interrupted_start_keeps_all_events_until_another_relay_completes_it(
     let mut seen = Seen::watch(&mut db);
     let crashing = retained_relay(&db, "mail", &mail);
     let second_page_read = async {
-        // The first page is read, locked except on SQLite, inserted and saved as the position.
+        // The first page is read, locked, read again, inserted and saved as the position.
         let statements = match t.backend {
-            Backend::Sqlite => 4,
-            Backend::Postgres => 5,
-            Backend::MariaDb | Backend::MySql => 6,
+            Backend::Sqlite | Backend::Postgres => 6,
+            Backend::MariaDb | Backend::MySql => 7,
         };
         for _ in 0..statements {
             seen.wait_for("copying retained events").await;

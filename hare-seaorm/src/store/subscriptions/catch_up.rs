@@ -114,7 +114,7 @@ async fn write(
     {
         return Ok(None);
     }
-    let query = with_label(DURING, events_statement(&names, &sequences));
+    let query = with_label(DURING, retained::events_statement(&names, &sequences));
     let events = all(db, query, retained::decode).await?;
     if events.len() < wanted || events.iter().any(|&(_, is_erased)| is_erased) {
         return Ok(Some(false));
@@ -170,15 +170,6 @@ fn page_statement(names: &TableNames, id: i64, before: i64) -> Statement {
     )
 }
 
-fn events_statement(names: &TableNames, sequences: &[i64]) -> Statement {
-    statement!(
-        names,
-        "SELECT {columns}\nFROM {outbox_table} AS o{by_primary} WHERE {is_listed}",
-        columns = retained::columns(names.backend),
-        is_listed = in_sequences(names.backend, "o.sequence", sequences),
-    )
-}
-
 /// Builds an `UPDATE` that locks the subscription, if it still has `revision`.
 fn guard_statement(names: &TableNames, id: i64, revision: i64) -> Statement {
     statement!(
@@ -214,7 +205,6 @@ mod tests {
         });
         vec![
             page_statement(names, 1, 9),
-            events_statement(names, &[1, 3]),
             guard_statement(names, 1, 2),
             delivered_statement(&queue, &[1, 3]),
         ]

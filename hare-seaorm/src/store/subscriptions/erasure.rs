@@ -11,7 +11,7 @@ use crate::connection::{CatalogScope, Conn};
 use crate::error::Error;
 use crate::store::conventions::backfill::BACKFILL_HEADER;
 use crate::store::conventions::dispatched;
-use crate::store::history::{STORED_EVENT_COLUMNS, StoredEvent, Unpublished};
+use crate::store::history::{ReadMode, STORED_EVENT_COLUMNS, StoredEvent, Unpublished};
 use crate::store::publish::{EventRef, RowFilter};
 use crate::store::run::{all, model};
 use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, number, padded, sql, statement, table_sql};
@@ -131,19 +131,44 @@ pub(crate) async fn unpublished(
     conn: Conn<'_>,
     names: &TableNames,
     events: &[EventRef],
+    mode: ReadMode,
 ) -> Result<Vec<Unpublished>, DbErr> {
-    all(&conn, unpublished_statement(names, events), model).await
+    all(&conn, unpublished_statement(names, events, mode), model).await
 }
 
-fn unpublished_statement(names: &TableNames, events: &[EventRef]) -> Statement {
+fn unpublished_statement(names: &TableNames, events: &[EventRef], mode: ReadMode) -> Statement {
+    let (join, lock) = match (names.backend, mode) {
+        // In the other order, the join would lock every subscription.
+        (DbBackend::MySql, ReadMode::LatestCommitted) => ("STRAIGHT_JOIN", "\nLOCK IN SHARE MODE"),
+        _ => ("JOIN", ""),
+    };
     statement!(
         names,
         "SELECT DISTINCT d.id, d.dead_lettered_at IS NOT NULL AS is_dead\
          \nFROM {delivery_table} AS d{by_primary}\
-         \nJOIN {subscription_table} AS s ON s.id = d.subscription_id\
-         \nWHERE {is_listed} AND d.published_at IS NULL AND s.outbox = {outbox_key}",
+         \n{join} {subscription_table} AS s ON s.id = d.subscription_id\
+         \nWHERE {is_listed} AND d.published_at IS NULL AND s.outbox = {outbox_key}{lock}",
+        join = Fragment::text(join),
         is_listed = RowFilter::ById(events).condition(names.backend, "d."),
+        lock = Fragment::text(lock),
     )
+}
+
+/// Returns true in a PostgreSQL transaction above READ COMMITTED. Unlike on MySQL, not even a
+/// locking read finds the rows that were inserted after its snapshot.
+pub(crate) async fn misses_later_commits(conn: Conn<'_>) -> Result<bool, DbErr> {
+    if conn.backend() != DbBackend::Postgres {
+        return Ok(false);
+    }
+    let sql = "SELECT 1 WHERE current_setting('transaction_isolation') NOT LIKE 'read %'";
+    let statement = Statement::from_string(DbBackend::Postgres, sql);
+    Ok(conn.query_one_raw(statement).await?.is_some())
+}
+
+/// Sets the isolation level of a PostgreSQL transaction that has run no query yet.
+pub(crate) async fn use_read_committed(conn: Conn<'_>) -> Result<(), DbErr> {
+    let sql = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED";
+    conn.execute_unprepared(sql).await.map(drop)
 }
 
 /// Sets a nullable `column` of `events` to `NULL` in every subscription.
@@ -224,7 +249,7 @@ mod tests {
             marker_statement(names),
             copying_statement(names),
             undelivered_statement(names, &events),
-            unpublished_statement(names, &events),
+            unpublished_statement(names, &events, ReadMode::LatestCommitted),
             clear_statement(names, "last_error", &events),
             backfill_events_statement(names, Some(&keys), 0),
             backfill_events_statement(names, None, 0),

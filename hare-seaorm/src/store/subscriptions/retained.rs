@@ -2,6 +2,9 @@
 //!
 //! Invariant: the saved position never passes a page whose rows were not stored, even if a failover
 //! loses commits. The position changes together with the rows, and only from its previous value.
+//!
+//! Invariant: no erased event is copied, even if it is erased after its page was read. Tested in
+//! `tests/history/erasure_races.rs`.
 
 use std::time::Duration;
 
@@ -20,8 +23,8 @@ use crate::json::JsonText;
 use crate::store::clock::time_value;
 use crate::store::conventions::erased::{is_erased, may_be_erased};
 use crate::store::conventions::{dispatched, expired};
-use crate::store::run::{Store, with_label};
-use crate::store::sql::{Fragment, inline_number, sql, statement, unindexed};
+use crate::store::run::{Store, all, with_label};
+use crate::store::sql::{Fragment, in_sequences, inline_number, sql, statement, unindexed};
 use crate::store::table::TableNames;
 
 const DURING: &str = Purpose::Retained.during();
@@ -137,22 +140,12 @@ impl Store {
     /// Stores the page or its first part, and returns the last sequence of that part.
     async fn store_page(&self, page: Page) -> Result<i64, Error> {
         let names = self.names.clone();
-        let end = if self.backend() == DbBackend::Sqlite {
-            let db = self.pool();
-            self.run(DURING, async move { write(&db, names, page).await })
-                .await?
-        } else {
-            self.in_transaction(DURING, move |transaction| {
-                let timeout = page.idle_timeout;
-                Box::pin(with_idle_timeout(
-                    transaction,
-                    timeout,
-                    write(transaction, names, page),
-                ))
-            })
-            .await?
-        };
-        end.ok_or_else(|| Error::Retryable {
+        let end = self.in_transaction(DURING, move |transaction| {
+            let timeout = page.idle_timeout;
+            let steps = write(transaction, names, page);
+            Box::pin(with_idle_timeout(transaction, timeout, steps))
+        });
+        end.await?.ok_or_else(|| Error::Retryable {
             what: DURING,
             reason: "another relay has taken over, or the saved position has changed".to_owned(),
             source: None,
@@ -169,8 +162,12 @@ async fn write(
     let id = page.subscription_id;
     let wanted = page.sequences.len();
     if wanted > 0 {
-        // The locks keep a cleanup that has already started from deleting the events.
-        if names.backend != DbBackend::Sqlite {
+        // The locks exclude erasures, and keep a cleanup that has already started from deleting the
+        // events.
+        if names.backend == DbBackend::Sqlite {
+            let lock = write_lock_statement(&names, id);
+            db.execute_raw(with_label(DURING, lock)).await?;
+        } else {
             lock_events(
                 db,
                 &names,
@@ -180,7 +177,11 @@ async fn write(
             )
             .await?;
         }
-        let rows = Vec::from_iter(page.sequences.iter().map(|&sequence| (id, sequence)));
+        let query = with_label(DURING, events_statement(&names, &page.sequences));
+        let mut events = all(db, query, decode).await?;
+        events.retain(|(_, is_erased)| !is_erased);
+        let mut rows = Vec::from_iter(events.iter().map(|(event, _)| (id, event.sequence)));
+        rows.sort_unstable();
         let insert = insert_statement(&names, &rows, Purpose::Retained);
         db.execute_raw(with_label(DURING, insert)).await?;
     }
@@ -263,6 +264,26 @@ fn retained_statement(
     )
 }
 
+/// Builds the query that reads locked events again, for [`decode`].
+pub(super) fn events_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+    statement!(
+        names,
+        "SELECT {columns}\nFROM {outbox_table} AS o{by_primary} WHERE {is_listed}",
+        columns = columns(names.backend),
+        is_listed = in_sequences(names.backend, "o.sequence", sequences),
+    )
+}
+
+/// Builds an `UPDATE` that only takes SQLite's write lock. A transaction that starts with a read
+/// [cannot wait for it](https://www.sqlite.org/lang_transaction.html).
+fn write_lock_statement(names: &TableNames, id: i64) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET revision = revision WHERE id = {id}",
+        id
+    )
+}
+
 fn advance_statement(names: &TableNames, id: i64, token: Uuid, from: &str, to: &str) -> Statement {
     statement!(
         names,
@@ -285,6 +306,8 @@ mod tests {
             first_statement(names, &condition),
             retained_statement(names, 0, 9, &condition),
             advance_statement(names, 1, Uuid::nil(), "", "9"),
+            events_statement(names, &[1, 3]),
+            write_lock_statement(names, 1),
         ]
     });
 }
