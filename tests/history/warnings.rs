@@ -4,11 +4,11 @@
 //! causes the same warning.
 
 use hare_seaorm::history::{self, PageOptions};
-use hare_seaorm_tests::on_backends;
+use hare_seaorm_tests::{Backend, on_backends};
 use sea_orm::Set;
 use sea_orm::sea_query::Expr;
 
-use crate::entities::warnings;
+use crate::entities::{Outboxes, replace_in_payloads, warnings};
 use crate::library::{Library, bale, cloud};
 use crate::logs;
 
@@ -71,5 +71,43 @@ async fn an_earlier_owner_of_a_key_is_reported(t: Library) {
         for model in ["archive.CloudLoan", "archive.Bale"] {
             assert_eq!(warnings(model, "earlier row"), expected, "{model}");
         }
+    }
+}
+
+mod gauge {
+    use sea_orm::entity::prelude::*;
+
+    #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
+    #[sea_orm(table_name = "cases_gauge")]
+    #[hare(capture(app = "cases", payload = "before_and_after"))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub id: i32,
+        #[sea_orm(select_as = "text")]
+        pub low: Option<String>,
+        #[sea_orm(select_as = "text")]
+        pub high: Option<String>,
+    }
+
+    #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+    pub enum Relation {}
+}
+
+#[on_backends(sqlite, postgres)]
+async fn select_as_fields_that_an_earlier_version_may_have_lost_are_reported(t: Outboxes) {
+    logs::listen();
+    t.create_table(gauge::Entity).await;
+    for is_lost in [false, true] {
+        t.execute("DELETE FROM cases_gauge; INSERT INTO cases_gauge VALUES (1, NULL, 'seven')")
+            .await;
+        gauge::Entity::delete_many().exec(&t.db).await.unwrap();
+        if is_lost {
+            replace_in_payloads(&t, "hare_outbox", r#""seven""#, "null").await;
+        }
+        let delete = history::Change::from_event(t.outbox().await.last().unwrap()).unwrap();
+        let id = delete.event_id;
+        history::undo(&[delete], &t.db).await.unwrap();
+        let is_reported = is_lost && t.backend == Backend::Sqlite;
+        assert_eq!(warnings(id, "`high`"), usize::from(is_reported));
     }
 }

@@ -67,6 +67,9 @@ const UNMAPPED: &str = "the table has a column that the entity lacks or ignores,
 const REFORMATTED: &str = "SQLite stores a time as text, and the undo writes it in SeaORM's \
     format; if it had another, such as that of `CURRENT_TIMESTAMP`, it now sorts differently";
 
+const LOST_CAST: &str = "on SQLite, earlier versions recorded every `select_as` field of a deleted \
+    row as null; if the event is that old, restore the value from a backup";
+
 /// The values that one undo may not restore exactly.
 #[derive(Default)]
 pub(super) struct UndoWarnings {
@@ -138,6 +141,21 @@ impl UndoWarnings {
     }
 }
 
+/// Returns true if `step` restores a `NULL` that may stand for a value of a `select_as` field.
+///
+/// Events do not record the library's version. One value in such a field shows that the event is
+/// correct, because the earlier versions lost all of them.
+fn may_be_lost_cast(step: &Step, column: &Column, backend: DbBackend) -> bool {
+    let is_null = |column: &Column| step.to.json(column).map(|json| json.get() == "null");
+    backend == DbBackend::Sqlite
+        && column.has_select_as()
+        && is_null(column) == Some(true)
+        && step
+            .entity
+            .model_columns()
+            .all(|other| !other.has_select_as() || is_null(other) != Some(false))
+}
+
 fn inexact_reason(
     step: &Step,
     column: &Column,
@@ -147,6 +165,9 @@ fn inexact_reason(
     let entity = step.entity;
     match step.operation {
         Operation::Insert => {
+            if may_be_lost_cast(step, column, backend) {
+                return Some(LOST_CAST);
+            }
             let is_missing = step.to.json(column).is_none()
                 && entity
                     .image_columns()
