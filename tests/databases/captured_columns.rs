@@ -6,6 +6,8 @@ use hare_seaorm::capture::{
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::Set;
 
+use crate::entities::{both_strategies, entity, on_every_write_path};
+
 macro_rules! staff {
     ($module:ident, $($capture:tt)*) => {
         mod $module {
@@ -173,4 +175,51 @@ async fn mistakes_in_a_profile_are_errors(t: TestDb) {
     ] {
         assert!(problems.contains(part), "{part}: {problems}");
     }
+}
+
+mod team {
+    super::both_strategies!("secret_team", [name = "SecretTeam"], {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub id: i32,
+    });
+}
+
+entity!(token, "secret_token", [name = "SecretToken", profile = Entity], {
+    #[sea_orm(primary_key, auto_increment = false)]
+    pub id: i32,
+    pub team_id: i32,
+});
+
+profile! {
+    token::Entity,
+    const SENSITIVE: &[&dyn ProfileColumn] = &[&token::Column::Id];
+}
+
+#[on_every_backend]
+async fn a_cascade_into_a_misconfigured_entity_fails_and_emits_nothing(t: TestDb) {
+    t.execute(
+        "CREATE TABLE secret_team (id INT PRIMARY KEY);
+        CREATE TABLE secret_token (id INT PRIMARY KEY, team_id INT NOT NULL,
+            FOREIGN KEY (team_id) REFERENCES secret_team (id) ON DELETE CASCADE);
+        INSERT INTO secret_team VALUES (1), (2);
+        INSERT INTO secret_token VALUES (4711, 1)",
+    )
+    .await;
+    let assert_refused = |result: Result<_, sea_orm::DbErr>| {
+        let error = format!("{result:?}");
+        assert!(error.contains("as `sensitive`"), "{error}");
+    };
+    on_every_write_path!(t, team, |db| {
+        assert_refused(Entity::delete_by_id(1).exec(db).await);
+    });
+    let db = hare_seaorm::Connection::new(t.db.clone());
+    let team = team::auto::ActiveModel { id: Set(1) };
+    assert_refused(sea_orm::ActiveModelTrait::delete(team, &db).await);
+    assert_eq!(t.count("secret_token").await, 1);
+    assert_eq!(t.count("hare_outbox").await, 0);
+
+    // This delete reaches none of the entity's rows.
+    let delete = team::auto::Entity::delete_by_id(2);
+    delete.exec(&t.db).await.unwrap();
+    assert_eq!(t.event().await.payload["pk"], 2);
 }
