@@ -14,6 +14,10 @@ use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::sql::{literal, regclass};
 use crate::connection::{Conn, MysqlIndex};
 
+/// The fixed OID of `pg_class`:
+/// <https://github.com/postgres/postgres/blob/master/src/include/catalog/pg_class.h>.
+const PG_CLASS_OID: u32 = 1259;
+
 /// Returns true if `cause` is a delete, or assigns a primary key or unique column of `entity`.
 ///
 /// Foreign keys normally reference primary key and unique columns. A result of false does not rule
@@ -49,8 +53,7 @@ pub(crate) async fn may_be_referenced(
 /// Returns true if a PostgreSQL foreign key may change other rows when `cause` is applied to the
 /// entity's table. The query evaluates [`no_cascade_condition`].
 ///
-/// Always returns true if the entity is on a view. [`no_cascade_condition`] would miss the foreign
-/// keys of the view's underlying table, so the query only matches real tables.
+/// Always returns true if the entity is on a view or a foreign table.
 async fn may_be_referenced_on_postgres(
     conn: Conn<'_>,
     entity: &AnyEntity,
@@ -169,6 +172,9 @@ pub(crate) async fn is_unreferenced_on_mysql(
 ///
 /// No foreign key can be added between the check and the write. PostgreSQL locks the written table
 /// before it evaluates the condition, and adding a foreign key needs a conflicting lock.
+///
+/// The condition is false for a view, whose foreign keys are those of its underlying table. A view
+/// can replace the table while the process runs, as in a rolling rename.
 pub(crate) fn no_cascade_condition(entity: &AnyEntity, cause: &ParentChange) -> Expr {
     // `c`, `n` and `d` stand for `CASCADE`, `SET NULL` and `SET DEFAULT`.
     let changes_children = match cause {
@@ -188,6 +194,8 @@ pub(crate) fn no_cascade_condition(entity: &AnyEntity, cause: &ParentChange) -> 
     // Keep `(SELECT CASE ...)` and `(SELECT k.confrelid ...)` as scalar subqueries, which force a
     // fast plan. With a bare array or a join in their place, PostgreSQL scans a small catalog and
     // computes the array of table OIDs again for every trigger.
+    //
+    // The test for a view reads only the catalog cache, which is cheaper than a subquery.
     let table = regclass(entity);
     Expr::cust(format!(
         "NOT EXISTS (SELECT FROM pg_catalog.pg_trigger t WHERE t.tgrelid = ANY (CAST((\
@@ -195,6 +203,8 @@ pub(crate) fn no_cascade_condition(entity: &AnyEntity, cause: &ParentChange) -> 
          THEN ARRAY(SELECT CAST(relid AS oid) FROM pg_catalog.pg_partition_tree({table})) END \
          || CAST({table} AS oid)) AS oid[])) \
          AND (SELECT k.confrelid = t.tgrelid AND {changes_children} \
-         FROM pg_catalog.pg_constraint k WHERE k.oid = t.tgconstraint))"
+         FROM pg_catalog.pg_constraint k WHERE k.oid = t.tgconstraint)) \
+         AND (pg_catalog.pg_relation_filenode({table}) IS NOT NULL \
+         OR (pg_catalog.pg_identify_object({PG_CLASS_OID}, {table}, 0)).type <> 'view')"
     ))
 }
