@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use hare_seaorm::capture::triggers;
 use hare_seaorm_tests::{Backend, Migrator, TestDb};
-use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr, TransactionTrait};
+use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr, Set, TransactionTrait};
 use sea_orm_migration::MigratorTrait;
 
 mod fine {
@@ -33,6 +33,11 @@ async fn raw_sql_is_captured_unless_the_triggers_are_switched_off() -> Result<()
     let db = t.db.clone();
     t.execute("CREATE TABLE fine (id int PRIMARY KEY, cents int); INSERT INTO fine VALUES (7, 2)")
         .await;
+    let txn = db.begin().await?;
+    Migrator::up(&txn, None).await?;
+    triggers::refresh().run(&txn).await?;
+    txn.commit().await?;
+
     Migrator::up(&db, None).await?;
     triggers::refresh().run(&db).await?;
 
@@ -56,5 +61,14 @@ async fn raw_sql_is_captured_unless_the_triggers_are_switched_off() -> Result<()
         r#"{"actor":"support","ticket":4711,"hare-outbox-origin":"trigger"}"#
     );
     assert_eq!(t.event().await.payload["before"]["cents"], 200);
+
+    let (_, sql) = page.rsplit_once("```sql").unwrap();
+    t.execute(sql.split_once("```").unwrap().0).await;
+    let fine = fine::ActiveModel {
+        id: Set(8),
+        cents: Set(50),
+    };
+    fine.insert(&db).await?;
+    assert_eq!(t.event().await.payload["after"]["cents"], 50);
     Ok(())
 }

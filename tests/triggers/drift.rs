@@ -2,7 +2,8 @@
 
 use hare_seaorm::Connection;
 use hare_seaorm::capture::triggers;
-use hare_seaorm_tests::{TestDb, on_backends};
+use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
+use hare_seaorm_tests::{Migrator, TestDb, on_backends};
 use sea_orm::sea_query::{Expr, OnConflict};
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DatabaseConnection, DbErr, EntityTrait, Set,
@@ -15,6 +16,7 @@ use crate::fixture::{CREATE_LOAN, entity, install, loan, named, payload, take, t
 use crate::installation::{
     CREATE_PARTITIONED_LOAN, CREATE_PERMIT, assert_finding, assert_healthy, refresh,
 };
+use crate::lending::{assert_events, trigger};
 
 entity!(card, "card", [triggers, strategy = "portable"], {
     #[sea_orm(primary_key, auto_increment = false)]
@@ -81,7 +83,7 @@ async fn install_loan(t: &TestDb) {
 }
 
 #[track_caller]
-fn assert_stale<T: std::fmt::Debug>(result: Result<T, DbErr>) {
+pub fn assert_stale<T: std::fmt::Debug>(result: Result<T, DbErr>) {
     let error = result.unwrap_err().to_string();
     for part in ["are stale", "triggers::refresh", "triggers = off"] {
         assert!(error.contains(part), "{error}");
@@ -229,6 +231,7 @@ macro_rules! write_on_every_path {
         ActiveModelTrait::delete(row(), &connection).await.unwrap();
     }};
 }
+pub(crate) use write_on_every_path;
 
 #[on_backends(postgres, postgres18)]
 async fn stale_triggers_do_not_affect_the_librarys_writes(t: TestDb) {
@@ -273,6 +276,61 @@ async fn stale_triggers_do_not_affect_the_librarys_writes(t: TestDb) {
             ]
         );
     }
+}
+
+#[on_backends(postgres, postgres18)]
+async fn a_nested_write_needs_a_refresh_in_the_transaction_of_the_migration(t: TestDb) {
+    let ddl = format!(
+        "CREATE TABLE loan (id int PRIMARY KEY, status varchar(80)); CREATE TABLE card (LIKE loan);
+         INSERT INTO loan VALUES (1, 'open'); {}",
+        trigger("AFTER INSERT ON card", UPDATE)
+    );
+    install(&t, &ddl, &["Loan", "Card"]).await;
+    let insert = async |id| {
+        let (id, status) = (Set(id), Set("open".to_owned()));
+        card::ActiveModel { id, status }.insert(&t.db).await
+    };
+    let retype = "ALTER TABLE loan ALTER status TYPE text";
+    migrate(&t.db, &[retype]).await.unwrap();
+    assert_stale(insert(1).await);
+    refresh(&t.db, &["Loan"]).await;
+    insert(1).await.unwrap();
+    assert_events(&t, "update Loan:1, *insert Card:1").await;
+
+    t.execute("DELETE FROM seaql_migrations").await;
+    let txn = t.db.begin().await.unwrap();
+    let up = <Steps as MigratorTrait>::up(&txn, None);
+    STEPS.scope(vec![RETYPE], up).await.unwrap();
+    let (inserted, ()) = tokio::join!(insert(2), async {
+        until_someone_waits_for_a_lock(&t).await;
+        let setup = triggers::refresh().only(named(&["Loan"]));
+        setup.run(&txn).await.unwrap();
+        txn.commit().await.unwrap();
+    });
+    inserted.unwrap();
+    assert_events(&t, "update Loan:1, *insert Card:2").await;
+}
+
+#[on_backends(postgres, postgres18)]
+async fn errors_name_remove_after_the_librarys_migrations_are_reverted(t: TestDb) {
+    install_loan(&t).await;
+    let (warm, fresh) = (t.another_pool(1).await, t.another_pool(1).await);
+    warm.execute_unprepared(UPDATE).await.unwrap();
+    Migrator::down(&t.db, None).await.unwrap();
+    let setup = triggers::refresh().only(named(&["Loan"]));
+    for error in [
+        warm.execute_unprepared(UPDATE).await.unwrap_err(),
+        fresh.execute_unprepared(UPDATE).await.unwrap_err(),
+        fresh.execute_unprepared("TRUNCATE loan").await.unwrap_err(),
+        setup.run(&t.db).await.unwrap_err().into(),
+    ] {
+        for part in ["hare_outbox", "is missing", "triggers::remove"] {
+            assert!(error.to_string().contains(part), "{error}");
+        }
+    }
+    let setup = triggers::remove().only(named(&["Loan"]));
+    assert_eq!(setup.run(&t.db).await.unwrap(), ["library.Loan"]);
+    warm.execute_unprepared(UPDATE).await.unwrap();
 }
 
 #[on_backends(postgres, postgres18)]

@@ -140,3 +140,45 @@ async fn refresh_gives_the_function_to_the_tables_new_owner(t: TestDb) {
     assert_eq!(take_summaries(&t).await, ["insert Loan:1", "delete Loan:1"]);
     owner.drop().await;
 }
+
+#[on_backends(postgres, postgres18)]
+async fn errors_name_the_schema_that_the_owner_cannot_use(t: TestDb) {
+    let owner = Role::new(&t).await;
+    let name = &owner.name;
+    let ddl = format!(
+        "CREATE SCHEMA types; CREATE TYPE types.tier AS ENUM ('red');
+         CREATE SCHEMA unused; CREATE TYPE unused.tier AS ENUM ('red');
+         CREATE SCHEMA app;
+         CREATE TABLE app.card (id serial PRIMARY KEY, status types.tier, other unused.tier);
+         ALTER TABLE app.card OWNER TO {name}; GRANT INSERT ON hare_outbox TO {name};
+         GRANT USAGE ON SCHEMA types, app TO {name}"
+    );
+    t.execute(&ddl).await;
+    for schema in ["types", "app"] {
+        // A new session, because a cached plan has already resolved the names.
+        let db = t.another_pool(1).await;
+        let path = "SET search_path = app, public";
+        db.execute_unprepared(path).await.unwrap();
+        let setups = [triggers::install(), triggers::refresh()].map(|s| s.only(named(&["Card"])));
+        setups[0].run(&db).await.unwrap();
+        t.execute(&format!("REVOKE USAGE ON SCHEMA {schema} FROM {name}"))
+            .await;
+        let grant = format!(r#"GRANT USAGE ON SCHEMA "{schema}" TO "{name}""#);
+        let insert = "INSERT INTO card DEFAULT VALUES";
+        let error = db.execute_unprepared(insert).await.unwrap_err();
+        assert!(
+            error.to_string().contains(&grant.replace('"', "")),
+            "{error}"
+        );
+        assert_finding(&db, "Card", "problem", &grant).await;
+        for setup in setups {
+            let error = setup.run(&db).await.unwrap_err();
+            assert!(error.to_string().contains(&grant), "{error}");
+        }
+        t.execute(&grant).await;
+        assert_healthy(&db, &["Card"]).await;
+        db.execute_unprepared(insert).await.unwrap();
+        assert_eq!(take(&t).await.len(), 1);
+    }
+    owner.drop().await;
+}

@@ -29,10 +29,27 @@ async fn released_triggers_understand_the_librarys_settings(t: TestDb) {
     assert_eq!(headers(&t.outbox().await[2])["actor"], 7);
     assert_events(&t, "*insert Loan:1, *insert Loan:2, insert Loan:3").await;
 
-    refresh(&t.db, &["Loan"]).await;
+    assert_finding(&t.db, "Loan", "warning", "another version of the library").await;
+    assert_eq!(refresh(&t.db, &["Loan"]).await, ["library.Loan"]);
     assert_healthy(&t.db, &["Loan"]).await;
     let removed = triggers::remove().only(named(&["Loan"])).run(&t.db).await;
     assert_eq!(removed.unwrap(), ["library.Loan"]);
+}
+
+#[on_backends(postgres)]
+async fn released_triggers_are_stale_if_the_entity_or_its_table_differs(t: TestDb) {
+    t.execute(CREATE_LOAN).await;
+    for (current, former) in [
+        ("library.loan.inserted", "loans"),
+        ("library.loan.updated", "loans"),
+        ("library.loan.deleted", "loans"),
+        ("THEN 'status'", "THEN 'state'"),
+        (r#""pg_catalog"."text""#, r#""pg_catalog"."varchar""#),
+    ] {
+        t.execute(&include_str!("released.sql").replace(current, former))
+            .await;
+        assert_finding(&t.db, "Loan", "problem", "are stale").await;
+    }
 }
 
 #[on_backends(postgres, postgres18)]

@@ -10,9 +10,7 @@ use crate::installation::{
     CREATE_PARTITIONED_LOAN, CREATE_PERMIT, assert_finding, assert_healthy, findings, permit,
     refresh,
 };
-
-#[path = "../transports/logs.rs"]
-mod logs;
+use crate::logs;
 
 entity!(fine, "fine", [triggers], {
     #[sea_orm(primary_key, auto_increment = false)]
@@ -105,6 +103,36 @@ async fn a_starting_relay_logs_damaged_triggers_and_delivers() {
         setup.run(&t.db).await.unwrap();
     }
     assert_eq!(relay_warnings(&t).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn refresh_names_an_entity_that_was_added_after_the_installation() {
+    let t = TestDb::new(Backend::Postgres).await;
+    install(&t, CREATE_LOAN, &["Loan"]).await;
+    t.execute(CREATE_PERMIT).await;
+    // The table of `Card` is in another database.
+    let names = ["Loan", "Permit", "Card"];
+    logs::listen();
+    assert!(refresh(&t.db, &names).await.is_empty());
+    let setup = triggers::refresh().only(named(&names));
+    assert_eq!(setup.sql(&t.db).await.unwrap(), "");
+    let lines = logs::containing("hare.triggers_skipped");
+    assert_eq!(lines.len(), 2, "{lines:?}");
+    for line in lines {
+        assert!(
+            line.contains("`library.Permit` are not installed"),
+            "{line}"
+        );
+        assert!(line.contains("triggers::install"), "{line}");
+    }
+
+    let setup = triggers::install().only(named(&names[..2]));
+    assert_eq!(setup.run(&t.db).await.unwrap(), ["library.Permit"]);
+    logs::listen();
+    assert!(refresh(&t.db, &names).await.is_empty());
+    assert_eq!(logs::containing("hare.triggers_skipped"), [""; 0]);
+    t.execute("INSERT INTO permit VALUES (1)").await;
+    assert_eq!(take(&t).await.len(), 1);
 }
 
 /// Gives all events one time, so that a slow machine cannot affect the search for duplicates.

@@ -345,6 +345,9 @@ impl OutboxTable {
 
     /// Drops the table, including all of its events.
     ///
+    /// Capture triggers that write to the table stay in place, and make raw SQL on their tables
+    /// fail. Remove them with `hare_seaorm::capture::triggers::remove`.
+    ///
     /// # Errors
     ///
     /// Returns the database error if a statement fails.

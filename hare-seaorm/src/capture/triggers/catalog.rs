@@ -1,14 +1,18 @@
-//! Reads an entity's table, outboxes and installed triggers from the catalog, in one query.
+//! Reads an entity's table, outboxes and installed triggers from the catalog.
+//!
+//! It takes one query, unless the table has been replaced.
 
 use std::collections::BTreeMap;
 
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 
+use super::view::table_behind;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::coverage::OUTBOX_SIGNATURE;
 use crate::capture::engine::trigger_event::Target;
+use crate::capture::schema::registry;
 use crate::capture::sql::{MAX_IDENTIFIER_LEN, literal, quoted, quoted_table};
 use crate::connection::Conn;
 
@@ -20,9 +24,12 @@ pub(super) const ROW_TRIGGER: &str = "0_hare";
 pub(super) struct Table {
     /// Quoted and qualified.
     pub(super) name: String,
-    schema: String,
+    pub(super) schema: String,
     columns: BTreeMap<String, StoredColumn>,
     pub(super) owner: String,
+    /// The schemas on which the owner lacks `USAGE`, among those of the table and all column types.
+    pub(super) denied_schemas: Vec<String>,
+    is_view: bool,
     /// Why triggers cannot see all writes, as the predicate of a sentence.
     pub(super) obstacle: Option<String>,
     /// The outbox and then the history table, if they exist.
@@ -35,11 +42,57 @@ pub(super) struct Table {
     pub(super) new_partitions: Vec<String>,
     /// Whether a setting of the current session keeps the triggers from writing events.
     pub(super) is_switched_off: bool,
+    /// The table that this [view](super::view) stands for, if that has capture triggers.
+    #[serde(skip)]
+    pub(super) viewed: Option<ViewedTable>,
+    /// The tables that had this name before, and still call its function although no entity needs
+    /// that. Quoted and qualified.
+    #[serde(skip)]
+    pub(super) predecessors: Vec<String>,
+}
+
+/// A table with capture triggers, which an entity writes through a view.
+#[derive(FromQueryResult)]
+pub(super) struct ViewedTable {
+    /// Quoted and qualified.
+    pub(super) name: String,
+    /// The name as the session would write it.
+    pub(super) short_name: String,
+    /// The bits of `pg_trigger.tgtype` of its row trigger.
+    pub(super) kind: i16,
+    /// Whether the row trigger is enabled, also on all partitions.
+    pub(super) is_enabled: bool,
+    pub(super) function_body: String,
+}
+
+impl ViewedTable {
+    async fn read(conn: Conn<'_>, view: &Table) -> Result<Option<Self>, DbErr> {
+        let sql = format!(
+            "SELECT format('%I.%I', n.nspname, c.relname) AS name, \
+               CAST(CAST(c.oid AS regclass) AS text) AS short_name, \
+               t.tgtype AS kind, f.prosrc AS function_body, \
+               NOT EXISTS (SELECT FROM pg_catalog.pg_trigger p \
+                 WHERE p.tgname = t.tgname AND p.tgenabled NOT IN ('O', 'A') \
+                   AND p.tgrelid = ANY (c.oid \
+                     || ARRAY(SELECT CAST(relid AS oid) FROM pg_partition_tree(c.oid)))) \
+               AS is_enabled \
+             FROM pg_catalog.pg_trigger t \
+             JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid \
+             JOIN pg_catalog.pg_class c ON c.oid = t.tgrelid \
+             JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace \
+             WHERE t.tgrelid = {} AND t.tgname = '{ROW_TRIGGER}' AND t.tgparentid = 0 \
+               AND starts_with(f.proname, 'hare_capture_')",
+            table_behind("to_regclass($1)")
+        );
+        let query = Statement::from_sql_and_values(DbBackend::Postgres, sql, [(&view.name).into()]);
+        let row = conn.query_one_raw(query).await?;
+        row.map(|row| Self::from_query_result(&row, "")).transpose()
+    }
 }
 
 #[derive(Deserialize)]
 pub(super) struct StoredColumn {
-    type_schema: String,
+    pub(super) type_schema: String,
     type_name: String,
     /// Whether the column is a string or an enum, whose text does not depend on settings.
     pub(super) is_text: bool,
@@ -61,6 +114,7 @@ impl StoredColumn {
 pub(super) struct Outbox {
     /// Quoted and qualified.
     pub(super) name: String,
+    pub(super) schema: String,
     pub(super) columns: BTreeMap<String, StoredColumn>,
     /// Whether the owner of the captured table can insert.
     pub(super) is_writable: bool,
@@ -115,8 +169,42 @@ impl Table {
         let Some(row) = conn.query_one_raw(query).await? else {
             return Ok(None);
         };
-        serde_json::from_str(&row.try_get_by_index::<String>(0)?)
-            .map_err(|error| DbErr::Json(error.to_string()))
+        let mut table: Self = serde_json::from_str(&row.try_get_by_index::<String>(0)?)
+            .map_err(|error| DbErr::Json(error.to_string()))?;
+        if table.is_view {
+            table.viewed = ViewedTable::read(conn, &table).await?;
+        }
+        let function = table.qualified_function(entity);
+        let calls_function = |trigger: &InstalledTrigger| trigger.qualified_function() == function;
+        if table.function.is_some() && !table.root_triggers().any(calls_function) {
+            table.predecessors = table.read_predecessors(conn, &function).await?;
+        }
+        Ok(Some(table))
+    }
+
+    /// Searches only this table's schema. A table in another one may belong to another tenant.
+    async fn read_predecessors(
+        &self,
+        conn: Conn<'_>,
+        function: &str,
+    ) -> Result<Vec<String>, DbErr> {
+        let sql = format!(
+            "SELECT CAST(c.relname AS text) FROM pg_catalog.pg_trigger t \
+             JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid \
+             JOIN pg_catalog.pg_class c ON c.oid = t.tgrelid AND c.relnamespace = f.pronamespace \
+             WHERE f.oid = to_regprocedure($1) AND t.tgname = '{ROW_TRIGGER}' \
+               AND t.tgparentid = 0 ORDER BY 1"
+        );
+        let function = format!("{function}()");
+        let query = Statement::from_sql_and_values(DbBackend::Postgres, sql, [function.into()]);
+        let mut names = Vec::new();
+        for row in conn.query_all_raw(query).await? {
+            let name: String = row.try_get_by_index(0)?;
+            if !registry::all().any(|other| other.has_triggers && other.table.table == name) {
+                names.push(qualified(&self.schema, &name));
+            }
+        }
+        Ok(names)
     }
 
     /// Returns the column that `name` refers to in SQL, which truncates a long name.

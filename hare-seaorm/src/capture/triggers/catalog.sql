@@ -28,6 +28,13 @@ SELECT CAST(json_build_object(
   'schema', r.nspname,
   'columns', r.columns,
   'owner', pg_get_userbyid(r.relowner),
+  'denied_schemas', ARRAY(
+    SELECT n.nspname FROM pg_catalog.pg_namespace n
+    WHERE n.nspname = ANY (r.nspname || ARRAY(SELECT CAST(value ->> 'type_schema' AS name)
+        FROM relation o, json_each(o.columns)))
+      AND NOT has_schema_privilege(r.relowner, n.oid, 'USAGE')
+    ORDER BY 1),
+  'is_view', r.relkind = 'v',
   'obstacle', CASE
     WHEN r.relkind NOT IN ('r', 'p') THEN 'is a view or a foreign table'
     WHEN r.relispartition THEN 'is a partition of another table'
@@ -35,7 +42,7 @@ SELECT CAST(json_build_object(
     WHEN r.relkind = 'r' AND EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhparent = r.oid)
       THEN 'has inheritance children, which do not inherit triggers' END,
   'outboxes', ARRAY(
-    SELECT json_build_object('name', o.name, 'columns', o.columns,
+    SELECT json_build_object('name', o.name, 'schema', o.nspname, 'columns', o.columns,
       'is_writable', has_schema_privilege(r.relowner, o.relnamespace, 'USAGE')
         AND has_any_column_privilege(r.relowner, o.oid, 'INSERT'),
       'is_readable', has_table_privilege(o.oid, 'SELECT'))

@@ -7,8 +7,9 @@ use itertools::Itertools;
 use sea_orm::DbBackend;
 use sea_orm::sea_query::ArrayType;
 
-use super::catalog::{StoredColumn, Table};
+use super::catalog::{Outbox, StoredColumn, Table};
 use super::session::{CONTEXT, HEADERS, ORIGIN_HEADER, RESERVED_PREFIX, SWITCH};
+use super::view::table_behind;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::column::Column;
 use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
@@ -22,6 +23,10 @@ use crate::capture::sql::{is_select, literal, quoted};
 pub(super) const VARIABLES: &str = "hare_headers text; hare_changed json; hare_now timestamptz; \
     hare_occurred_at text; hare_random text; hare_id_high text; hare_id_low bigint;";
 
+/// Identifies the version of the SQL that is the same for all entities. Raise the number when you
+/// change that SQL. The first released function has no such comment.
+const REVISION: &str = "-- Revision 2.";
+
 /// Separates [`Function::logic`] from the notification in the function's body.
 const WAKEUP_COMMENT: &str = "\n  -- Wakeup\n";
 
@@ -29,8 +34,10 @@ const END: &str = "  RETURN NULL;\nEND\n";
 
 /// The trigger function that an entity needs for the current state of its table.
 pub(super) struct Function {
-    /// The start of the body. An installed function that starts differently is stale.
+    /// The start of the body. An installed function that starts differently needs a refresh.
     pub(super) logic: String,
+    /// The parts of `logic` that depend on the entity and its table.
+    entity_parts: [String; 6],
     /// The statement that wakes the relays, or an empty string.
     pub(super) notification: String,
     /// Further `SET` clauses for `CREATE FUNCTION`.
@@ -51,6 +58,7 @@ impl Function {
         }
         let columns = stored_columns(entity, table)?;
         let target = target(entity, table)?;
+        let schemas = schemas(entity, table, &columns)?;
         let event = |operation, clauses: &str| {
             insert_event(entity, &target, operation, clauses)
                 .ok_or_else(|| format!("only Rust can encode its events: {OPT_OUT}"))
@@ -75,6 +83,10 @@ impl Function {
                 format!("CASE WHEN {} THEN {field} END", differs(column))
             })
             .join(", ");
+        let key_differs = entity.key().map(differs).join(" OR ");
+        let insert = if_captured(Insert)?;
+        let update = if_captured(Update)?;
+        let delete = if_captured(Delete)?;
         let logic = format!(
             include_str!("function.sql"),
             ANNOUNCED_ROWS = ANNOUNCED_ROWS,
@@ -83,21 +95,32 @@ impl Function {
             MARK = MARK,
             ORIGIN_HEADER = ORIGIN_HEADER,
             RESERVED_PREFIX = RESERVED_PREFIX,
+            REVISION = REVISION,
             STATEMENT_ID = STATEMENT_ID,
             SWITCH = SWITCH,
             VARIABLES = VARIABLES,
-            prepare = prepare_row(entity, table, &columns),
+            table_behind_relation = table_behind("hare_relation"),
+            prepare = prepare_row(entity, table, &columns, &schemas),
             changed_fields = changed_fields,
-            key_differs = entity.key().map(differs).join(" OR "),
-            insert = if_captured(Insert)?,
-            update = if_captured(Update)?,
-            delete = if_captured(Delete)?,
+            key_differs = key_differs,
+            insert = insert,
+            update = update,
+            delete = delete,
         );
+        let entity_parts = [
+            format!(":= {};", row_check(&table.regclass(), &columns)),
+            format!("ARRAY[{changed_fields}]"),
+            format!("IF {key_differs} THEN"),
+            format!("{insert};"),
+            format!("{update};"),
+            format!("{delete};"),
+        ];
         let no_rows = format!(" FROM {0} AS old, {0} AS new WHERE false", table.name);
         // A process that only migrates may have no wakeup, and must not remove the application's.
         let installed = table.function.as_ref().map(|old| split_body(&old.body).1);
         Ok(Self {
             logic,
+            entity_parts,
             notification: notification(entity)
                 .unwrap_or_else(|| installed.unwrap_or_default().to_owned()),
             settings: settings(&columns),
@@ -108,6 +131,17 @@ impl Function {
     pub(super) fn body(&self) -> String {
         [&self.logic, WAKEUP_COMMENT, &self.notification, END].concat()
     }
+
+    /// Returns true if another version of the library generated `logic` for the same entity and
+    /// table. Such a function writes the same events.
+    pub(super) fn is_other_revision(&self, logic: &str) -> bool {
+        !logic.contains(REVISION) && self.entity_parts.iter().all(|part| logic.contains(part))
+    }
+}
+
+/// Returns true if the function with `body` accepts the marks of a [view](super::view).
+pub(super) fn recognises_views(body: &str) -> bool {
+    body.contains("\n-- Revision ")
 }
 
 /// Returns the logic and the notification of a [`Function::body`].
@@ -174,9 +208,14 @@ fn stored_columns<'a>(entity: &'a AnyEntity, table: &'a Table) -> Result<Columns
 fn target(entity: &AnyEntity, table: &Table) -> Result<Target, String> {
     if table.outboxes.len() < entity.outboxes().count() {
         let mut names = entity.outboxes().map(|outbox| &outbox.table);
+        let alternative = if table.was_installed() {
+            "; to stop capturing instead, run `capture::triggers::remove`"
+        } else {
+            ""
+        };
         return Err(format!(
-            "`{}` is missing: first run `hare_seaorm_migration::all_migrations()`, or the migration \
-             of a custom outbox",
+            "`{}` is missing: first run `hare_seaorm_migration::all_migrations()`, or the \
+             migration of a custom outbox{alternative}",
             names.join("` or `")
         ));
     }
@@ -200,6 +239,36 @@ fn target(entity: &AnyEntity, table: &Table) -> Result<Target, String> {
     })
 }
 
+/// Returns the schemas of the tables and types that the function names, or the missing grant if the
+/// table's owner cannot use one.
+fn schemas<'a>(
+    entity: &AnyEntity,
+    table: &'a Table,
+    columns: &Columns<'a>,
+) -> Result<Vec<&'a str>, String> {
+    let copied = entity
+        .outbox_columns()
+        .filter_map(|(column, _)| table.outboxes.first()?.columns.get(column.name));
+    let types = columns.iter().map(|(_, stored)| *stored).chain(copied);
+    let schemas = types
+        .map(|stored| stored.type_schema.as_str())
+        .chain([table.schema.as_str()])
+        .chain(table.outboxes.iter().map(|outbox| outbox.schema.as_str()))
+        .unique()
+        .collect_vec();
+    let denied = table.denied_schemas.iter();
+    let denied = denied.filter(|name| schemas.contains(&name.as_str()));
+    let denied = denied.map(|name| quoted(name)).join(", ");
+    if denied.is_empty() {
+        return Ok(schemas);
+    }
+    Err(format!(
+        "triggers run as the table's owner, who cannot use the schema of the table or of a \
+         column's type: run `GRANT USAGE ON SCHEMA {denied} TO {}`",
+        quoted(&table.owner)
+    ))
+}
+
 /// Returns a condition that holds if an update changed the column's bytes. Unlike
 /// `IS DISTINCT FROM`, it needs no equality operator and ignores collations.
 fn differs(column: &Column) -> String {
@@ -207,26 +276,62 @@ fn differs(column: &Column) -> String {
     format!("NOT record_image_eq(ROW(old.{name}), ROW(new.{name}))")
 }
 
-/// Returns statements that fail unless the row has the expected table, columns and types, and that
-/// then generate the event's time and its version 7 UUID.
-///
-/// The check of the table also stops a role that was granted `EXECUTE` from attaching the function
-/// to its own table. The `EXCEPTION` block writes nothing, so it consumes no transaction ID.
-fn prepare_row(entity: &AnyEntity, table: &Table, columns: &Columns<'_>) -> String {
+/// Returns a condition that holds if the row belongs to `table`, which is SQL for an OID, and has
+/// the expected columns and types.
+fn row_check(table: &str, columns: &Columns<'_>) -> String {
     let checks = columns.iter().map(|(column, stored)| {
         let (name, expected) = (quoted(column.name), literal(&stored.qualified_type()));
         format!("pg_typeof(old.{name}) = CAST({expected} AS regtype)")
     });
+    format!("hare_table = {table} AND {}", checks.format(" AND "))
+}
+
+/// Returns statements that fail unless the row passes the [`row_check`] and the outboxes exist, and
+/// that then generate the event's time and its version 7 UUID. The table's name can also belong to
+/// a [view](super::view) of it.
+///
+/// The check of the table also stops a role that was granted `EXECUTE` from attaching the function
+/// to its own table. The `EXCEPTION` block writes nothing, so it consumes no transaction ID.
+fn prepare_row(
+    entity: &AnyEntity,
+    table: &Table,
+    columns: &Columns<'_>,
+    schemas: &[&str],
+) -> String {
+    let label = &entity.label;
+    let outbox_checks = table.outboxes.iter().map(|Outbox { name, .. }| {
+        let message = literal(&format!(
+            "the capture triggers of `{label}` cannot write events, because {name} is missing: run \
+             its migration, run `hare_seaorm::capture::triggers::refresh` if it has moved, or stop \
+             capturing with `hare_seaorm::capture::triggers::remove`"
+        ));
+        format!(
+            "IF hare_is_valid AND to_regclass({}) IS NULL THEN
+        RAISE object_not_in_prerequisite_state USING MESSAGE = {message};
+      END IF;",
+            literal(name)
+        )
+    });
+    let denied = literal(&format!(
+        "the capture triggers of `{label}` run as the table's owner, who cannot use the schema of \
+         a table or type: run `GRANT USAGE ON SCHEMA "
+    ));
     let message = literal(&format!(
-        "the capture triggers of `{}` are stale, because its table has changed: run \
+        "the capture triggers of `{label}` are stale, because its table has changed: run \
          `hare_seaorm::capture::triggers::refresh`, or write without events after \
-         `SET LOCAL {SWITCH} = off`",
-        entity.label
+         `SET LOCAL {SWITCH} = off`"
     ));
     format!(
         "BEGIN
-      hare_is_valid := hare_table = {regclass} AND {checks};
-    EXCEPTION WHEN syntax_error_or_access_rule_violation OR invalid_schema_name THEN
+      hare_is_valid := {table_check};
+      IF NOT hare_is_valid THEN hare_is_valid := {view_check}; END IF;
+      {outbox_checks}
+    EXCEPTION WHEN insufficient_privilege THEN
+      RAISE insufficient_privilege USING MESSAGE = concat({denied},
+        (SELECT string_agg(quote_ident(nspname), ', ') FROM pg_namespace
+          WHERE nspname IN ({schemas}) AND NOT has_schema_privilege(oid, 'USAGE')),
+        ' TO ', quote_ident(current_user), '`');
+    WHEN syntax_error_or_access_rule_violation OR invalid_schema_name THEN
       hare_is_valid := false;
     END;
     IF hare_is_valid IS NOT TRUE THEN
@@ -238,8 +343,10 @@ fn prepare_row(entity: &AnyEntity, table: &Table, columns: &Columns<'_>) -> Stri
     hare_id_high := lpad(to_hex(CAST(floor(date_part('epoch', hare_now) * 1000) AS bigint)),
       12, '0') || '7' || left(hare_random, 3);
     hare_id_low := CAST(CAST('x8' || right(hare_random, 15) AS bit(64)) AS bigint);",
-        regclass = table.regclass(),
-        checks = checks.format(" AND "),
+        outbox_checks = outbox_checks.format("\n      "),
+        table_check = row_check(&table.regclass(), columns),
+        view_check = row_check(&table_behind(&table.regclass()), columns),
+        schemas = schemas.iter().map(|name| literal(name)).format(", "),
         time = utc_date_time("hare_now"),
     )
 }

@@ -1,9 +1,13 @@
 
 #variable_conflict use_variable
+{REVISION}
 DECLARE
   hare_table oid := coalesce(CAST(pg_partition_root(TG_RELID) AS oid), TG_RELID);
   hare_mark text := current_setting('{MARK}', true);
   hare_announced text := current_setting('{ANNOUNCED_ROWS}', true);
+  hare_marked oid[];
+  hare_relation oid;
+  hare_view oid;
   hare_entry text;
   hare_leaf regclass;
   hare_is_valid boolean;
@@ -11,12 +15,33 @@ DECLARE
 BEGIN
   -- Depth 1 covers the client's statement and its cascades, but not the writes of other triggers.
   IF pg_trigger_depth() = 1 AND left(hare_mark, 16) = {STATEMENT_ID} THEN
-    IF hare_table = ANY (CAST(substr(hare_mark, 17) AS oid[])) THEN RETURN NULL; END IF;
+    hare_marked := CAST(substr(hare_mark, 17) AS oid[]);
+    IF hare_table = ANY (hare_marked) THEN RETURN NULL; END IF;
+  END IF;
+  -- During a rolling rename, an old process marks or announces a view of this table.
+  IF hare_marked IS NOT NULL OR (hare_announced <> '' AND pg_trigger_depth() = 1
+    AND strpos(hare_announced, concat(':', hare_table, ':')) = 0) THEN
+    FOR hare_relation IN SELECT unnest(hare_marked)
+      UNION SELECT CAST(entry[1] AS oid) FROM regexp_matches(hare_announced, '[0-9]+', 'g') AS entry
+    LOOP
+      IF {table_behind_relation} = hare_table THEN
+        IF hare_relation = ANY (hare_marked) THEN RETURN NULL; END IF;
+        hare_view := hare_relation;
+      ELSIF current_setting('transaction_isolation') NOT LIKE 'read %'
+        AND pg_relation_filenode(hare_relation) IS NULL
+        AND pg_table_is_visible(hare_relation) IS NOT NULL
+        AND NOT EXISTS (SELECT FROM pg_class WHERE oid = hare_relation) THEN
+        -- The relation exists and may be a view, but the snapshot does not show its definition.
+        RAISE serialization_failure USING MESSAGE = format(
+          'cannot capture a write to %I, because %s was created after the transaction began: '
+          'retry the transaction', TG_TABLE_NAME, CAST(hare_relation AS regclass));
+      END IF;
+    END LOOP;
   END IF;
   -- Only a statement in SeaORM's format can belong to a generic write.
   IF hare_announced <> '' AND pg_trigger_depth() = 1
     AND current_query() LIKE ANY (ARRAY['%INSERT INTO "% RETURNING %', '%DELETE FROM "%$1%']) THEN
-    hare_entry := concat(':', hare_table, ':', lower(TG_OP), ';');
+    hare_entry := concat(':', coalesce(hare_view, hare_table), ':', lower(TG_OP), ';');
     IF TG_LEVEL = 'STATEMENT' THEN
       -- SeaORM calls no after-hook for a row of VALUES that was not inserted, so remove its entry
       -- here. Each inserted row has added a `+`. Further entries belong to concurrent writes.

@@ -8,7 +8,7 @@
 //! use hare_seaorm::capture::triggers;
 //!
 //! # async fn start(db: sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
-//! // Once, after every process that writes the tables has the option:
+//! // For each new entity, after every process that writes its table has the option:
 //! triggers::install().run(&db).await?;
 //!
 //! // After every `Migrator::up`:
@@ -51,6 +51,7 @@ mod setup;
 mod statement_text;
 pub(crate) mod status;
 pub(crate) mod unwanted;
+mod view;
 
 pub use self::session::{ORIGIN_HEADER, disable_for};
 pub use self::setup::{Setup, install, refresh, remove};

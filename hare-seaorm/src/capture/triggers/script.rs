@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use itertools::Itertools;
 
-use super::catalog::{ROW_TRIGGER, Table};
+use super::catalog::{ROW_TRIGGER, Table, ViewedTable};
 use super::function::{Function, VARIABLES};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::mark::{self, ANNOUNCED_ROWS, MARK};
@@ -82,9 +82,15 @@ pub(super) fn is_complete(entity: &AnyEntity, table: &Table) -> bool {
     table.function.is_some() && installed.sorted().eq(needed)
 }
 
-/// Returns a script that drops the table's function, and with it all its triggers.
+/// Returns true if the row trigger of `viewed` fires for every operation that `entity` captures.
+pub(super) fn covers_operations(entity: &AnyEntity, view: &Table, viewed: &ViewedTable) -> bool {
+    let needed = i16::from(triggers(entity, view)[0].kind);
+    viewed.kind & needed == needed
+}
+
+/// Returns a script that drops the table's triggers and their function.
 pub(super) fn remove(entity: &AnyEntity, table: &Table, lock_timeout: Duration) -> String {
-    block(&drop_functions(entity, table), lock_timeout)
+    block(&drop_triggers(entity, table), lock_timeout)
 }
 
 /// Returns a script that drops `function`, which is quoted and qualified, and its triggers.
@@ -104,7 +110,7 @@ pub(super) fn install(
     let name = format!("{}()", table.qualified_function(entity));
     let mut steps = vec![create_function(&name, function), secure(&name, table)];
     if !is_complete(entity, table) || table.triggers.iter().any(|trigger| !trigger.is_enabled) {
-        steps.insert(0, drop_functions(entity, table));
+        steps.insert(0, drop_triggers(entity, table));
         steps.extend(triggers(entity, table).iter().map(|trigger| {
             let (trigger, definition) = (trigger.name, &trigger.definition);
             format!("CREATE TRIGGER \"{trigger}\" {definition} EXECUTE FUNCTION {name};")
@@ -117,24 +123,48 @@ pub(super) fn install(
     block(&steps.join("\n"), lock_timeout)
 }
 
-/// Also drops the function that a renamed table had under its former name, and the trigger that a
-/// detached partition has kept.
+/// Drops the triggers of the table, of its predecessors and of the table that it is a view of, and
+/// frees the name of its function.
 ///
-/// The script looks that function up when it runs. If two tables have swapped names, an earlier
-/// script has already reused the function's name.
-fn drop_functions(entity: &AnyEntity, table: &Table) -> String {
+/// Their functions are dropped too, such as the one that a renamed table had under its former name.
+/// That also removes the trigger that a detached partition has kept. The script looks the functions
+/// up when it runs, because an earlier script may have renamed one.
+///
+/// A function stays if another table calls it, as in a cloned schema, because `CASCADE` would
+/// silently end that table's capture. It also stays if it is named after another table, whose
+/// triggers a refresh restores only while the function exists. The table's own function is renamed
+/// in the first case, or a refresh would undo a removal. Tested in `tests/triggers/tenants.rs`.
+fn drop_triggers(entity: &AnyEntity, table: &Table) -> String {
+    let viewed = table.viewed.iter().map(|viewed| &viewed.name);
+    let tables = itertools::chain!([&table.name], &table.predecessors, viewed)
+        .map(|name| format!("to_regclass({})", literal(name)))
+        .join(", ");
+    let function = literal(&format!("{}()", table.qualified_function(entity)));
     format!(
-        "FOR hare_name IN SELECT CAST(tgfoid AS regprocedure) FROM pg_trigger
-  JOIN pg_proc ON pg_proc.oid = tgfoid AND starts_with(proname, 'hare_capture_')
-  WHERE tgrelid = to_regclass({literal}) AND tgname = '{ROW_TRIGGER}' AND tgparentid = 0
+        "hare_tables := array_remove(ARRAY[{tables}], NULL);
+FOR hare_name IN SELECT id FROM (SELECT to_regprocedure({function})
+  UNION SELECT CAST(f.oid AS regprocedure) FROM pg_trigger
+    JOIN pg_proc f ON f.oid = tgfoid AND starts_with(proname, 'hare_capture_')
+    WHERE tgrelid = ANY (hare_tables) AND tgname = '{ROW_TRIGGER}' AND tgparentid = 0
+      AND NOT EXISTS (SELECT FROM pg_class c WHERE relnamespace = pronamespace
+        AND relname = substr(proname, length('hare_capture_') + 1) AND relkind IN ('r', 'p')
+        AND c.oid <> ALL (hare_tables))) AS candidate (id)
+  WHERE id IS NOT NULL AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgfoid = id
+    AND tgtype & {ROW} <> 0 AND tgparentid = 0 AND tgrelid <> ALL (hare_tables))
 LOOP
   EXECUTE format('DROP FUNCTION %s CASCADE', hare_name);
 END LOOP;
-DROP FUNCTION IF EXISTS {function}() CASCADE;
-DROP TRIGGER IF EXISTS \"0_hare_truncate\" ON {name};",
-        literal = literal(&table.name),
-        function = table.qualified_function(entity),
-        name = table.name
+FOR hare_name IN SELECT format('%I ON %s', tgname, CAST(tgrelid AS regclass)) FROM pg_trigger
+  JOIN pg_proc f ON f.oid = tgfoid AND starts_with(proname, 'hare_capture_')
+  WHERE starts_with(tgname, '{ROW_TRIGGER}') AND tgparentid = 0 AND tgrelid = ANY (hare_tables
+    || ARRAY(SELECT relid FROM unnest(hare_tables) AS root, pg_partition_tree(root)))
+LOOP
+  EXECUTE format('DROP TRIGGER IF EXISTS %s', hare_name);
+END LOOP;
+IF to_regprocedure({function}) IS NOT NULL THEN
+  EXECUTE format('ALTER FUNCTION %s RENAME TO hare_capture_former_%s', {function},
+    CAST(to_regprocedure({function}) AS oid));
+END IF;"
     )
 }
 
@@ -200,6 +230,7 @@ DECLARE
   hare_timeout text := current_setting('lock_timeout');
   hare_messages text := current_setting('client_min_messages');
   hare_name text;
+  hare_tables regclass[];
   {VARIABLES}
 BEGIN
 SET LOCAL search_path = pg_catalog, pg_temp;

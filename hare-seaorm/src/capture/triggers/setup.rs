@@ -9,7 +9,7 @@ use sea_orm::{ConnectionTrait, DbBackend};
 use super::catalog::Table;
 use super::function::Function;
 use super::script;
-use super::status::{Status, refusal};
+use super::status::{Status, behind_view, not_installed, refusal};
 use super::unwanted::LibraryTriggers;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::schema::registry;
@@ -19,7 +19,7 @@ use crate::error::{ConfigError, Error, is_retryable};
 /// Installs the triggers of every entity that sets `triggers`, and refreshes existing ones.
 ///
 /// First deploy the option to every process that writes these entities. The writes of a process
-/// without it get two events.
+/// without it get two events. Run it again whenever another entity gets the option.
 pub fn install() -> Setup {
     Setup::new(Action::Install)
 }
@@ -28,14 +28,15 @@ pub fn install() -> Setup {
 /// `Migrator::up`.
 ///
 /// It also restores triggers that were dropped or disabled, but installs none for an entity that
-/// never had them. If the triggers are current, it blocks no write and needs no privilege.
+/// never had them. It logs `hare.triggers_skipped` for each such entity, which needs [`install`].
+/// If the triggers are current, it blocks no write and needs no privilege.
 pub fn refresh() -> Setup {
     Setup::new(Action::Refresh)
 }
 
 /// Removes the triggers from the tables of all captured entities, with or without the option.
 ///
-/// Run it before you deploy a version that lacks the option.
+/// Run it before you deploy a version that lacks the option, or revert the outbox's migration.
 #[doc(alias = "uninstall")]
 pub fn remove() -> Setup {
     Setup::new(Action::Remove)
@@ -170,7 +171,17 @@ impl Setup {
             match table {
                 // `library_steps` drops its triggers.
                 Some(table) if self.action == Action::Refresh && table.is_outbox() => {}
+                Some(table) if self.action == Action::Remove => {
+                    if table.was_installed() || (entity.has_triggers && table.viewed.is_some()) {
+                        tables.push((entity, table));
+                    }
+                }
+                Some(Table {
+                    viewed: Some(viewed),
+                    ..
+                }) => log_skipped(entity, &behind_view(entity, &viewed)),
                 Some(table) if is_install || table.was_installed() => tables.push((entity, table)),
+                Some(_) => log_skipped(entity, &not_installed(entity)),
                 None if is_install => {
                     let reason = format!(
                         "`{}` is missing: run the application's migrations first, or exclude the \
@@ -179,7 +190,7 @@ impl Setup {
                     );
                     problems.push(refusal(entity, &reason));
                 }
-                _ => {}
+                None => {}
             }
         }
         // A renamed table goes first. It drops its old function, whose name a new table may need.
@@ -238,4 +249,12 @@ impl Setup {
             script: script::install(entity, table, &function, self.lock_timeout),
         }))
     }
+}
+
+fn log_skipped(entity: &AnyEntity, problem: &str) {
+    tracing::warn!(
+        name: "hare.triggers_skipped",
+        model = entity.label, problem,
+        "the capture triggers of an entity were neither installed nor refreshed"
+    );
 }

@@ -4,9 +4,9 @@ use std::any::TypeId;
 
 use sea_orm::{DbBackend, DbErr};
 
-use super::catalog::Table;
-use super::function::{Function, check_declaration, split_body};
-use super::script::is_complete;
+use super::catalog::{Table, ViewedTable};
+use super::function::{Function, check_declaration, recognises_views, split_body};
+use super::script::{covers_operations, is_complete};
 use super::session::SWITCH;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::schema::registry;
@@ -16,7 +16,7 @@ const REFRESH: &str = "run `capture::triggers::refresh`";
 
 /// The state of an entity's triggers. Each message names the fix.
 pub(crate) enum Status {
-    /// The triggers are enabled and current.
+    /// The triggers are enabled, and write an event for every change.
     Working { warnings: Vec<String> },
     /// There are no triggers, as during a rollout or on another database.
     Absent(String),
@@ -43,9 +43,10 @@ impl Status {
         let Some(table) = Table::read(conn, entity).await? else {
             return Ok(Self::not_installed(entity));
         };
-        let status = match Function::new(entity, &table) {
-            Ok(function) => Self::of(entity, &table, &function),
-            Err(reason) => Self::Broken(refusal(entity, &reason)),
+        let status = match (&table.viewed, Function::new(entity, &table)) {
+            (Some(viewed), _) => Self::of_view(entity, &table, viewed),
+            (None, Ok(function)) => Self::of(entity, &table, &function),
+            (None, Err(reason)) => Self::Broken(refusal(entity, &reason)),
         };
         Ok(match status {
             Self::Working { .. } | Self::Stale(_) if table.is_switched_off => {
@@ -59,10 +60,26 @@ impl Status {
     }
 
     fn not_installed(entity: &AnyEntity) -> Self {
-        Self::Absent(format!(
-            "the capture triggers of `{}` are not installed, so raw SQL produces no events: run \
-             `capture::triggers::install` once every process has the `triggers` option",
-            entity.label
+        Self::Absent(not_installed(entity))
+    }
+
+    /// The triggers of `viewed` may be those of a newer entity, so their events are not compared.
+    fn of_view(entity: &AnyEntity, view: &Table, viewed: &ViewedTable) -> Self {
+        let state = if !viewed.is_enabled {
+            "are disabled"
+        } else if !recognises_views(&viewed.function_body) {
+            "are too old for that"
+        } else if !covers_operations(entity, view, viewed) {
+            "capture fewer operations"
+        } else {
+            let warnings = vec![behind_view(entity, viewed)];
+            return Self::Working { warnings };
+        };
+        let name = &viewed.short_name;
+        Self::Broken(format!(
+            "`{}` of `{}` is a view of `{name}`, whose capture triggers {state}: {REFRESH} in a \
+             process whose entity is on `{name}` and captures the same operations",
+            entity.table, entity.label
         ))
     }
 
@@ -87,10 +104,14 @@ impl Status {
             return Self::Broken(message("are missing, so raw SQL can lack events"));
         }
         let (logic, notification) = split_body(&installed.body);
-        if logic != needed.logic || !installed.is_secured {
+        let is_other_revision = needed.is_other_revision(logic);
+        if (logic != needed.logic && !is_other_revision) || !installed.is_secured {
             return Self::Stale(stale);
         }
         let mut warnings = Vec::new();
+        if is_other_revision {
+            warnings.push(message("were installed by another version of the library"));
+        }
         if entity.operations.delete && !table.new_partitions.is_empty() {
             let names = table.new_partitions.join("`, `");
             warnings.push(message(&format!(
@@ -107,6 +128,23 @@ impl Status {
         }
         Self::Working { warnings }
     }
+}
+
+pub(super) fn not_installed(entity: &AnyEntity) -> String {
+    format!(
+        "the capture triggers of `{}` are not installed, so raw SQL produces no events: run \
+         `capture::triggers::install` once every process has the `triggers` option",
+        entity.label
+    )
+}
+
+pub(super) fn behind_view(entity: &AnyEntity, viewed: &ViewedTable) -> String {
+    let name = &viewed.short_name;
+    format!(
+        "`{}` of `{}` is a view of `{name}`, whose capture triggers this process can neither \
+         verify nor refresh: finish the rename by declaring the entity on `{name}`",
+        entity.table, entity.label
+    )
 }
 
 pub(super) fn refusal(entity: &AnyEntity, reason: &str) -> String {
