@@ -7,6 +7,10 @@
     reason = "a test may panic, and print measurements"
 )]
 
+#[path = "../it/relay/logs.rs"]
+#[expect(dead_code, reason = "shared with tests that read more fields")]
+mod logs;
+
 mod binary_log;
 mod captured_columns;
 mod collations;
@@ -23,6 +27,7 @@ mod pgbouncer;
 mod pool;
 mod poolers;
 mod rights;
+mod row_security;
 mod select_as;
 mod server_settings;
 mod tables;

@@ -40,6 +40,7 @@ impl OutboxAdmin {
     /// This method is cancel safe. It only reads.
     pub async fn audit_log_status(&self) -> Result<AuditLogStatus, Error> {
         let (store, topics) = self.outbox.checked_store()?;
+        store.require_queue(&[]).await?;
         let topics = store.recorded_by_topic(&topics).await?;
         let mut total = RecordedChanges::default();
         for changes in topics.values() {

@@ -171,6 +171,7 @@ impl OutboxAdmin {
     #[doc(alias = "lag", alias = "queue depth", alias = "health check")]
     pub async fn status(&self) -> Result<OutboxStatus, Error> {
         let (store, topics) = self.outbox.checked_store()?;
+        store.require_queue(&[]).await?;
         let backlogs = store.backlog_by_topic(&topics).await?;
         self.outbox.warn_about_subscriptions().await;
         // Take the total's `oldest_pending_age` from the topic whose first due event has the lowest

@@ -14,6 +14,7 @@ use crate::error::{ConfigError, Error};
 use crate::outbox::topics::{MAX_TOPIC_CHARS, TopicPattern, parse_patterns};
 use crate::relay::require_outbox_name;
 use crate::store::operations::{Action, Hold, NewHold};
+use crate::store::row_security::{Command, Table};
 
 /// An active pause, returned by [`OutboxAdmin::pauses`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -159,6 +160,9 @@ impl OutboxAdmin {
     /// privilege to read it.
     pub(crate) async fn stored_pauses(&self) -> Result<Vec<TopicPause>, Error> {
         let store = self.store()?;
+        store
+            .require_rows(&[(Table::Operation, Command::Select)])
+            .await?;
         let holds = match store.name_in_operations().await? {
             Some(outbox_name) => store.active_holds(&outbox_name).await?,
             None => Vec::new(),

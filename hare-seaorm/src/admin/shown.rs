@@ -108,6 +108,7 @@ impl OutboxAdmin {
     #[doc(alias = "describe", alias = "inspect", alias = "stuck")]
     pub async fn show(&self, id: Uuid) -> Result<Option<ShownEvent>, Error> {
         let store = self.store()?;
+        store.require_queue(&[]).await?;
         let Some((event, now)) = store.find_event::<outbox::Model>(id).await? else {
             return Ok(None);
         };

@@ -13,6 +13,7 @@ use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns, quote};
 use crate::relay::{Scope, is_inside_delivery};
 use crate::store::Store;
 use crate::store::operations::Action;
+use crate::store::row_security::{Command, Table};
 use crate::store::subscriptions::InFlight;
 
 /// How long a transaction that dispatches events may be idle before the server ends it.
@@ -42,7 +43,7 @@ impl OutboxAdmin {
     ) -> Result<u64, Error> {
         let topics: Vec<String> = patterns.into_iter().map(Into::into).collect();
         ConfigError::check(definition_problems(name, &topics))?;
-        let (store, set) = self.stored_subscriptions().await?;
+        let (store, set) = self.subscriptions_to_change().await?;
         let stored = set.require(name)?;
         set.require_no_switch_back()?;
         // The copy would keep adding events of the old topics.
@@ -91,7 +92,7 @@ impl OutboxAdmin {
     /// with their events.
     #[doc(alias = "unsubscribe", alias = "delete_subscription")]
     pub async fn remove_subscription(&self, name: &str) -> Result<u64, Error> {
-        let (store, set) = self.stored_subscriptions().await?;
+        let (store, set) = self.subscriptions_to_change().await?;
         let stored = set.require(name)?;
         store.remove_subscription(&set, stored).await?;
         self.outbox.wake_relays().await;
@@ -123,7 +124,7 @@ impl OutboxAdmin {
         if let Some(problem) = name_problem(to) {
             return Err(refusal(to, &problem));
         }
-        let (store, set) = self.stored_subscriptions().await?;
+        let (store, set) = self.subscriptions_to_change().await?;
         if set.known_as(from).is_some_and(|stored| *stored.name == *to) {
             return Ok(false);
         }
@@ -162,7 +163,7 @@ impl OutboxAdmin {
     #[doc(alias = "rollback")]
     pub async fn switch_back(&self) -> Result<u64, Error> {
         self.require_table().await?;
-        let (store, set) = self.stored_subscriptions().await?;
+        let (store, set) = self.subscriptions_to_change().await?;
         if set.list.is_empty() {
             return Ok(0);
         }
@@ -177,6 +178,20 @@ impl OutboxAdmin {
         let store = self.store()?.for_outbox();
         store.require_subscription_tables().await?;
         let set = store.subscriptions().await?;
+        let needs = [Table::Outbox, Table::Subscription, Table::Delivery];
+        store
+            .require_rows(&needs.map(|table| (table, Command::Update)))
+            .await?;
+        Ok((store, set))
+    }
+
+    /// Like [`stored_subscriptions`](Self::stored_subscriptions), for a change that deletes rows.
+    async fn subscriptions_to_change(&self) -> Result<(Store, SubscriptionSet), Error> {
+        let (store, set) = self.stored_subscriptions().await?;
+        let needs = [Table::Subscription, Table::Delivery];
+        store
+            .require_rows(&needs.map(|table| (table, Command::Delete)))
+            .await?;
         Ok((store, set))
     }
 

@@ -10,6 +10,7 @@ use crate::error::Error;
 use crate::event::subscription::{Start, StoredSubscription};
 use crate::event::topics::quote_list;
 use crate::relay::Scope;
+use crate::store::row_security::READ_SUBSCRIPTIONS;
 use crate::store::survey::Survey;
 
 /// A stored subscription and its backlog, returned by [`OutboxAdmin::subscriptions`].
@@ -60,6 +61,7 @@ impl OutboxAdmin {
         }
         let set = store.subscriptions().await?;
         let backlogs = store.subscription_backlogs().await?;
+        store.require_rows(&READ_SUBSCRIPTIONS).await?;
         let status = |stored: &StoredSubscription| {
             let backlog = backlogs.get(&stored.id)?;
             Some(SubscriptionStatus {
@@ -137,6 +139,11 @@ impl OutboxAdmin {
         const DAY: Duration = Duration::from_secs(24 * 60 * 60);
         let store = self.store()?;
         if !store.has_subscription_tables().await? {
+            return Ok(());
+        }
+        // The report already has a warning about hidden subscriptions.
+        let policies = store.policies(&READ_SUBSCRIPTIONS).await?;
+        if policies.require(&READ_SUBSCRIPTIONS).is_err() {
             return Ok(());
         }
         let set = store.subscriptions().await?;

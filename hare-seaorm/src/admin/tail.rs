@@ -124,6 +124,7 @@ impl<'r> Tail<'r> {
         // events.
         let (cursor, events) = match &self.cursor {
             None => {
+                store.require_queue(&[]).await?;
                 self.watches_deletions_since = Some(store.current_time().await?);
                 read_initial_events(&store, &options, self.initial_events).await?
             }

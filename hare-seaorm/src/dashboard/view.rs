@@ -12,6 +12,7 @@ use crate::admin::logins::without_logins;
 use crate::error::Error;
 use crate::event::subscription::SubscriptionRef;
 use crate::logs::Chain;
+use crate::store::row_security::READ_SUBSCRIPTIONS;
 
 /// The parameter that selects a subscription by name.
 const SUBSCRIPTION: &str = "subscription";
@@ -84,12 +85,14 @@ impl View<'_> {
             self.admin = self.admin.subscription(name).await?;
         }
         let store = self.admin.store()?;
+        store.require_queue(&[]).await?;
         if let Some(subscription) = store.subscription() {
             self.scope = Scope::Subscription(subscription.clone());
         } else if !self.admin.is_audit_log()
             && store.has_subscription_tables().await?
             && store.has_subscriptions().await?
         {
+            store.require_rows(&READ_SUBSCRIPTIONS).await?;
             self.scope = Scope::AllSubscriptions;
         }
         Ok(())

@@ -269,7 +269,8 @@ impl<M: OutboxEvent> Reader<'_, M> {
         }
     }
 
-    /// Fails if a check is due and a switchover has made the server a replica.
+    /// Fails if a check is due and a switchover has made the server a replica, or row-level
+    /// security has hidden the outbox.
     async fn check_primary(&mut self) -> Result<(), Error> {
         if self.primary_checked_at.elapsed() < REPLICA_CHECK_INTERVAL {
             return Ok(());
@@ -282,6 +283,7 @@ impl<M: OutboxEvent> Reader<'_, M> {
             close_idle_connections(settings.store.db(), Duration::from_secs(1)).await;
             return Err(replica_error());
         }
+        settings.store.require_queue(&[]).await?;
         self.primary_checked_at = Instant::now();
         Ok(())
     }
@@ -305,6 +307,7 @@ async fn start(store: &Store) -> Result<Cursor, Error> {
     if store.is_replica().await? {
         return Err(replica_error());
     }
+    store.require_queue(&[]).await?;
     match Cursor::start(store, GRACE).await {
         // Name the migrations if the table is missing.
         Err(Error::Database { during, source }) => {

@@ -19,7 +19,7 @@ use super::erasure::{erase_error, reference, remaining_columns};
 use super::image::parse_object;
 use super::renames::labels_of;
 use super::scanner::Scanner;
-use super::source::{check_readable, check_tenants, table_names};
+use super::source::{check_erasable, check_readable, check_source, table_names};
 use crate::capture::{self, AnyEntity, CapturedEntity, TableName};
 #[cfg(feature = "rbac")]
 use crate::capture::{Operation, check_permission, table_ref};
@@ -143,7 +143,8 @@ async fn erase_on(
         #[cfg(feature = "rbac")]
         check_permission(conn, &table_ref(table), Operation::Update).map_err(erase_error)?;
         check_labels(entity, &column.labels, table)?;
-        check_tenants(conn, entity, table).await?;
+        check_source(conn, entity, table).await?;
+        check_erasable(conn, table).await?;
     }
     for table in tables {
         erase_in_table(conn, table, &column, &mut report).await?;

@@ -14,7 +14,7 @@ use super::erase_options::{EraseOptions, ErasureReport};
 use super::erased_table::ErasedTable;
 use super::image::{Image, parse_object, to_json_text};
 use super::scanner::Scanner;
-use super::source::check_tenants_of;
+use super::source::{check_erasable, check_sources};
 use super::subscriptions::{check_received, unlisted_snapshots};
 use super::warnings::warn_if_values_remain;
 #[cfg(feature = "rbac")]
@@ -103,7 +103,7 @@ async fn erase_on(
     options: &EraseOptions,
 ) -> Result<ErasureReport, Error> {
     options.check(conn.backend() == DbBackend::Postgres)?;
-    check_tenants_of(conn, changes).await?;
+    check_sources(conn, changes).await?;
     let snapshots = if options.keeps_values {
         Vec::new()
     } else {
@@ -169,6 +169,7 @@ impl<'t> TableErasure<'t> {
     async fn load(conn: Conn<'_>, table: &'t TableName, ids: &[Uuid]) -> Result<Self, Error> {
         #[cfg(feature = "rbac")]
         check_permission(conn, &table_ref(table), Operation::Update).map_err(erase_error)?;
+        check_erasable(conn, table).await?;
         let mut target = ErasedTable::new(conn, table);
         let mut events = store::read_payloads(conn, &target.names, ids)
             .await

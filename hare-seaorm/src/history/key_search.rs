@@ -18,7 +18,7 @@ use super::read::{
 };
 use super::renames::{labels_of, oldest_events};
 use super::scanner::Scanner;
-use super::source::{check_readable, check_tenants, read_error};
+use super::source::{check_readable, check_source, read_error};
 use super::timeline::RowState;
 use super::warnings::{UNKNOWN_FORMER_KEY, warn_incomplete};
 use crate::capture::{AnyEntity, CapturedEntity, Key, Operation, TableName};
@@ -66,7 +66,7 @@ async fn load(conn: Conn<'_>, entity: &'static AnyEntity, key: Key) -> Result<Ve
     for outbox in entity.outboxes().collect_vec() {
         let table = &outbox.table;
         check_readable(conn, table)?;
-        check_tenants(conn, entity, table).await?;
+        check_source(conn, entity, table).await?;
         changes.extend(
             KeySearch {
                 conn,

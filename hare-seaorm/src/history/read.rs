@@ -24,7 +24,8 @@ use super::renames::{
     find_undeclared_label, has_former_template, labels_of, oldest_events, topics_of,
 };
 use super::source::{
-    check_readable, check_tenants, check_tenants_of, history_table, read_error, table_names,
+    check_readable, check_source, check_sources, check_visible, history_table, read_error,
+    table_names,
 };
 use super::timeline::{History, RowState};
 use super::warnings::{EARLIER_OWNER, FORMER_TEMPLATE, UNREADABLE_ROW, warn_incomplete};
@@ -37,6 +38,7 @@ use crate::error::Error;
 use crate::json::JsonText;
 use crate::store::history::{self as store, EventKey, ReadMode};
 use crate::store::horizon::{self, Horizon};
+use crate::store::row_security::Command;
 
 /// Loads the history of a row from the events that are still stored.
 ///
@@ -138,7 +140,7 @@ async fn load_with_header(
             .filter(|change| has_header(change, name, &value));
         changes.extend(matching);
     }
-    check_tenants_of(conn, &changes).await?;
+    check_sources(conn, &changes).await?;
     let mut changes = sort_changes(conn, changes).await.map_err(read_error)?;
     keep_times_monotonic_per_row(&mut changes);
     Ok(changes)
@@ -158,6 +160,7 @@ pub(super) async fn event_tables(conn: Conn<'_>) -> Result<Vec<&'static TableNam
             .await
             .map_err(read_error)?
         {
+            check_visible(conn, table, Command::Select).await?;
             existing.push(table);
         }
     }
@@ -216,7 +219,7 @@ async fn load_changes_and_state(
     key: &Key,
 ) -> Result<(Vec<Change>, RowState), Error> {
     let mut changes = load_row_changes(conn, entity, key).await?;
-    check_tenants(conn, entity, history_table(entity)).await?;
+    check_source(conn, entity, history_table(entity)).await?;
     let CurrentRow {
         mut state,
         stored_key,

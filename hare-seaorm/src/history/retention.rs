@@ -6,12 +6,13 @@ use futures_util::FutureExt;
 use sea_orm::ConnectionTrait;
 
 use super::entity::Entity;
-use super::source::table_names;
+use super::source::{check_visible, table_names};
 use crate::capture::TableName;
 #[cfg(feature = "rbac")]
 use crate::capture::{Operation, check_permission, table_ref};
 use crate::connection::Conn;
 use crate::error::Error;
+use crate::store::row_security::Command;
 use crate::store::{history as store, horizon};
 
 /// How many events a cleanup reads at a time.
@@ -42,6 +43,7 @@ async fn cleanup_on(conn: Conn<'_>, older_than: Duration) -> Result<u64, Error> 
     let table = TableName::of::<Entity>();
     #[cfg(feature = "rbac")]
     check_permission(conn, &table_ref(&table), Operation::Delete).map_err(cleanup_error)?;
+    check_visible(conn, &table, Command::Delete).await?;
     let names = table_names(conn, &table);
     let mut deleted = 0;
     let mut after_sequence = 0;

@@ -4,11 +4,13 @@ use itertools::Itertools;
 use sea_orm::DbErr;
 
 use super::change::Change;
+use super::entity::Entity;
 use crate::capture::{self, AnyEntity, TableName, table_ref};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::outbox;
 use crate::store::history as store;
+use crate::store::row_security::{self, Command, READ_SUBSCRIPTIONS, Table};
 use crate::store::table::TableNames;
 
 /// Wraps a database error that occurred while reading a history.
@@ -37,11 +39,58 @@ pub(super) fn check_readable(conn: Conn<'_>, table: &TableName) -> Result<(), Er
     Ok(())
 }
 
+/// Fails if row-level security hides the events of `table` from `command`.
+pub(super) async fn check_visible(
+    conn: Conn<'_>,
+    table: &TableName,
+    command: Command,
+) -> Result<(), Error> {
+    let names = table_names(conn, table);
+    row_security::require_rows(conn, &names, &[(Table::Outbox, command)]).await
+}
+
+/// Fails if row-level security would make an erasure in `table` skip an event, or overlook a
+/// subscription that still needs one.
+pub(super) async fn check_erasable(conn: Conn<'_>, table: &TableName) -> Result<(), Error> {
+    let is_history = *table == TableName::of::<Entity>();
+    let tables: &[_] = if is_history {
+        &[Table::Outbox]
+    } else {
+        &[Table::Outbox, Table::Subscription, Table::Delivery]
+    };
+    let policies = row_security::policies(conn, &table_names(conn, table), tables)
+        .await
+        .map_err(read_error)?;
+    policies.require_updatable(Table::Outbox)?;
+    if !is_history {
+        policies.require(&READ_SUBSCRIPTIONS)?;
+        policies.require_updatable(Table::Delivery)?;
+        if let Err(problem) = policies.require(&[(Table::Attempt, Command::Delete)]) {
+            tracing::warn!(
+                name: "hare.attempts_not_erased",
+                "the erased events' delivery errors remain until you fix this and repeat the \
+                 erasure: {problem}"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Fails unless the events that `conn` finds in `table` are the entity's history.
+pub(super) async fn check_source(
+    conn: Conn<'_>,
+    entity: &AnyEntity,
+    table: &TableName,
+) -> Result<(), Error> {
+    check_visible(conn, table, Command::Select).await?;
+    check_tenants(conn, entity, table).await
+}
+
 /// Fails if several tenants may write this entity's events to `outbox`.
 ///
 /// A *tenant* is a schema with its own copy of the entity's table. Events do not record their
 /// schema, so one tenant could read, undo or erase another's changes.
-pub(super) async fn check_tenants(
+async fn check_tenants(
     conn: Conn<'_>,
     entity: &AnyEntity,
     outbox: &TableName,
@@ -81,15 +130,15 @@ pub(super) async fn check_tenants(
     ))
 }
 
-/// Runs [`check_tenants`] for each entity and table that these changes come from.
-pub(super) async fn check_tenants_of(conn: Conn<'_>, changes: &[Change]) -> Result<(), Error> {
+/// Runs [`check_source`] for each entity and table that these changes come from.
+pub(super) async fn check_sources(conn: Conn<'_>, changes: &[Change]) -> Result<(), Error> {
     let distinct = changes
         .iter()
         .unique_by(|change| (&change.model, &change.location.outbox))
         .collect_vec();
     for change in distinct {
         if let Some(entity) = change.entity() {
-            check_tenants(conn, entity, &change.location.outbox).await?;
+            check_source(conn, entity, &change.location.outbox).await?;
         }
     }
     Ok(())

@@ -253,7 +253,8 @@ impl<E: CapturedEntity> History<E> {
                 "earlier events were deleted; `capture(history)` keeps them after delivery"
             }
             Horizon::Unreadable => {
-                "this role cannot check for deleted events; grant it SELECT on `hare_horizon`"
+                "this role cannot check for deleted events; grant it SELECT on `hare_horizon`, \
+                 and a policy if the table has row-level security"
             }
             Horizon::None => {
                 "the row has no earlier events; they were deleted, or the row predates its \

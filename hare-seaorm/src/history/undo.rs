@@ -24,7 +24,7 @@ use super::conflicts::{
 use super::decoded_change::DecodedChange;
 use super::keys::key_text;
 use super::recorded::RecordedRow;
-use super::source::check_tenants_of;
+use super::source::check_sources;
 use super::stamps::may_be_stamp;
 use super::step::Step;
 use super::undo_errors::undo_error;
@@ -105,7 +105,7 @@ async fn undo_on(conn: Conn<'_>, changes: &[Change]) -> Result<(), DbErr> {
         return Ok(());
     }
     let changes = Box::pin(use_history_copies(conn, changes)).await?;
-    check_tenants_of(conn, &changes).await.map_err(undo_error)?;
+    check_sources(conn, &changes).await.map_err(undo_error)?;
     let changes = sort_changes(conn, changes).await?;
     let unwritable = UnwritableColumns::load(conn, &changes).await?;
     let plan = UndoPlan::new(changes, unwritable, conn.backend()).map_err(undo_error)?;

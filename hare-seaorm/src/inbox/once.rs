@@ -13,6 +13,8 @@ use crate::connection::{Conn, Kind, check_driver, run_to_completion};
 use crate::error::{Error, ErrorClass};
 use crate::outbox::check_key;
 use crate::store::inbox::{self, CleanupFilter};
+use crate::store::row_security::{Command, Table, require_rows};
+use crate::store::table::TableNames;
 
 /// Deduplicates events by storing the ids that a consumer has processed.
 ///
@@ -275,6 +277,9 @@ impl Inbox {
             .boxed()
             .await
             .map_err(|source| Error::database("looking up a received event", source))?;
+        if !lookup.is_processed {
+            require_ids(Conn::new(db), &[Command::Select]).await?;
+        }
         // An unprocessed event counts as missed only if the inbox still has an id that was
         // processed before the event was written. Without such an id, the event may predate this
         // consumer, or a cleanup may have deleted the event's id.
@@ -315,6 +320,7 @@ impl Inbox {
         db: &DatabaseConnection,
         retention: Duration,
     ) -> Result<u64, Error> {
+        require_ids(Conn::new(db), &[Command::Update, Command::Delete]).await?;
         let mut deleted = 0;
         let mut cursor = None;
         loop {
@@ -337,6 +343,13 @@ impl Inbox {
             }
         }
     }
+}
+
+/// Fails if row-level security hides the inbox's ids from one of `commands`.
+async fn require_ids(conn: Conn<'_>, commands: &[Command]) -> Result<(), Error> {
+    let names = TableNames::of::<crate::outbox::Entity>(conn.backend());
+    let needs = Vec::from_iter(commands.iter().map(|&command| (Table::Inbox, command)));
+    require_rows(conn, &names, &needs).await
 }
 
 /// Returns the creation time that a UUIDv7 encodes, or `None` if `id` is not a UUIDv7.

@@ -20,6 +20,7 @@ use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 use super::clock::time_value;
 use super::conventions::{dispatched, expired};
 use super::horizon::{TopicTimes, add_events, event_columns};
+use super::row_security::{Command, Need, READ_SUBSCRIPTIONS, Table};
 use super::run::{Store, count, sequence};
 use super::sql::{Fragment, in_sequences, max_list_len, number, sql, statement, unindexed};
 use super::subscriptions::{is_unneeded, nobody_is_copying};
@@ -95,6 +96,9 @@ impl Store {
         let protection = self.protection(filter).await?;
         let statement = select_batch_statement(&self.names, filter, protection, start, limit);
         let rows = self.rows(DURING, statement).await?;
+        let needs = self.cleanup_needs(protection);
+        let policies = self.policies(&needs).await?;
+        policies.require(&needs)?;
         if rows.is_empty() {
             return Ok(BatchOutcome {
                 deleted: 0,
@@ -111,6 +115,10 @@ impl Store {
                 deleted: 0,
                 next: Some(start),
             });
+        }
+        if protection == Protection::Subscriptions {
+            self.require_no_hidden_subscriber(&policies, &sorted_sequences(&rows)?)
+                .await?;
         }
         let is_full = rows.len() as u64 == limit;
         // Find the latest time at which a row entered its final state. A timestamp that cannot be
@@ -171,6 +179,7 @@ impl Store {
         let subscriptions = self
             .subscriptions_with_dead_letters(filter.older_than)
             .await?;
+        self.require_rows(&READ_SUBSCRIPTIONS).await?;
         let to_store = |subscription| self.for_subscription(subscription);
         Ok(subscriptions.into_iter().map(to_store).collect())
     }
@@ -186,6 +195,18 @@ impl Store {
         })
     }
 
+    fn cleanup_needs(&self, protection: Protection) -> Vec<Need> {
+        // `FOR UPDATE` applies the policies for `UPDATE`.
+        let mut needs = self.queue_needs(&[Command::Update, Command::Delete]);
+        if protection == Protection::Subscriptions {
+            needs.extend([
+                (Table::Subscription, Command::Select),
+                (Table::Delivery, Command::Delete),
+            ]);
+        }
+        needs
+    }
+
     /// Returns whether a cleanup deletes nothing, because a subscription is to copy the events.
     pub(crate) async fn is_cleanup_suspended(&self, filter: &CleanupFilter) -> Result<bool, Error> {
         let condition = nobody_is_copying(&self.names);
@@ -196,7 +217,9 @@ impl Store {
 
     /// Counts the events that a cleanup with this filter would delete. Takes no locks.
     pub(crate) async fn count_old(&self, filter: &CleanupFilter) -> Result<u64, Error> {
-        let statement = count_statement(&self.names, filter, self.protection(filter).await?);
+        let protection = self.protection(filter).await?;
+        self.require_rows(&self.cleanup_needs(protection)).await?;
+        let statement = count_statement(&self.names, filter, protection);
         self.one("counting old events", statement, |row| count(row, "old"))
             .await
     }

@@ -24,6 +24,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::clock::time_value;
 use super::conventions::future_horizon::is_ahead;
+use super::row_security::{self, Command, Table};
 use super::run::Store;
 use super::sql::{Fragment, MAX_CHUNK_ROWS, in_sequences, max_list_len, padded, sql, statement};
 use super::table::{TableNames, quoted, table_ref};
@@ -43,7 +44,7 @@ pub(crate) enum Horizon {
     /// Events created up to and including this time may have been deleted. The time can be in the
     /// future, because a relay that deletes events on delivery raises the horizon in advance.
     At(DateTimeUtc),
-    /// The role may not read the table.
+    /// The role may not read the table, or row-level security hides its rows.
     Unreadable,
 }
 
@@ -203,6 +204,8 @@ struct Location {
     /// `can_write` are true, and the statement is attempted.
     can_read: bool,
     can_write: bool,
+    /// Whether row-level security applies to the role.
+    is_protected: bool,
 }
 
 impl Location {
@@ -220,6 +223,7 @@ impl Location {
             },
             can_read: true,
             can_write: true,
+            is_protected: false,
         }
     }
 
@@ -230,6 +234,7 @@ impl Location {
         Ok(Self {
             can_read: row.try_get("", "can_read")?,
             can_write: row.try_get("", "can_write")?,
+            is_protected: row.try_get("", "is_protected")?,
             ..Self::new(DbBackend::Postgres, Some(schema), &outbox)
         })
     }
@@ -267,7 +272,7 @@ impl Executor<'_> {
         let mut was_read = false;
         let mut was_denied = false;
         for location in self.locations(names).await? {
-            if !location.can_read {
+            if !location.can_read || location.is_protected && self.is_hidden(names).await? {
                 return Ok(None);
             }
             match self.rows(statement(&location)).await {
@@ -283,6 +288,19 @@ impl Executor<'_> {
             }
         }
         Ok((was_read || !was_denied).then_some(found))
+    }
+
+    /// Returns whether row-level security hides horizons from the role.
+    async fn is_hidden(self, names: &TableNames) -> Result<bool, Error> {
+        let needs = [(Table::Horizon, Command::Select)];
+        let required = match self {
+            Self::Store(store) => store.require_rows(&needs).await,
+            Self::Caller(conn) => row_security::require_rows(conn, names, &needs).await,
+        };
+        match required {
+            Err(Error::Config(_)) => Ok(true),
+            result => result.map(|()| false),
+        }
     }
 
     /// Reads the topics and times of these events, and raises the horizon to cover them.
@@ -424,7 +442,7 @@ fn locations_statement(names: &TableNames) -> Statement {
         "SELECT hn.nspname::text AS horizon_schema,\
          \n  CASE WHEN h.relnamespace = o.relnamespace THEN o.relname::text\
          \n    ELSE n.nspname || '.' || o.relname END AS outbox,\
-         \n  has_table_privilege(h.oid, 'SELECT') AS can_read,\
+         \n  has_table_privilege(h.oid, 'SELECT') AS can_read, row_security_active(h.oid) AS is_protected,\
          \n  has_table_privilege(h.oid, 'INSERT') AND has_table_privilege(h.oid, 'UPDATE') AS can_write\
          \nFROM pg_catalog.pg_class AS o JOIN pg_catalog.pg_namespace AS n ON n.oid = o.relnamespace\
          \nJOIN pg_catalog.pg_class AS h\

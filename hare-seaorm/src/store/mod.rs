@@ -78,6 +78,7 @@ pub(crate) mod report;
 mod retrying;
 pub(crate) mod returning;
 mod routes;
+pub(crate) mod row_security;
 mod run;
 pub(crate) mod sample;
 #[cfg(feature = "dashboard")]

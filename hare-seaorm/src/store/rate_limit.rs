@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use sea_orm::{DbBackend, FromQueryResult, Statement};
 
+use super::row_security::{Command, Table};
 use super::run::{Store, model};
 use super::sql::{Fragment, statement, table_sql};
 use super::table::TableNames;
@@ -108,6 +109,9 @@ impl Store {
                 Err(error) => return Err(error),
             }
         }
+        // A hidden bucket loses every round.
+        self.require_rows(&[(Table::RateLimit, Command::Update)])
+            .await?;
         Ok(Grant::Wait(CONTENTION_WAIT))
     }
 

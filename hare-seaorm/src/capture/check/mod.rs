@@ -2,7 +2,7 @@
 //!
 //! The startup check verifies that the database has everything that the captured entities and their
 //! outboxes need. It only reads. This file has the check's entry points. The individual checks are
-//! in [`entities`], [`coverage`], [`deploys`], [`field_types`], [`outbox_table`],
+//! in [`entities`], [`coverage`], [`deploys`], [`exposure`], [`field_types`], [`outbox_table`],
 //! [`server_writes`], [`mysql_keys`], [`plain_connection`], [`triggers`], [`nested_writes`],
 //! [`stored_values`] and [`settings`], and their catalog queries are in [`catalog`].
 
@@ -12,6 +12,7 @@ mod checker;
 mod coverage;
 pub(super) mod deploys;
 mod entities;
+mod exposure;
 mod field_types;
 mod mysql_keys;
 mod nested_writes;
@@ -54,6 +55,8 @@ use crate::store::Store;
 /// - `hare_history` meets the same requirements, if an entity uses the `history` option;
 /// - each outbox's wakeup works with this database;
 /// - each outbox numbers its events in increasing order;
+/// - row-level security hides none of the library's rows from this role;
+/// - the library's tables are not open to a role that an entity's row-level security restricts;
 /// - entities of different tables that share an outbox have different names;
 /// - no foreign key cascades from an uncaptured table into a captured one;
 /// - no trigger or rule can divert rows from a captured table;
@@ -201,6 +204,7 @@ async fn run_all_checks(
         checker.check_view(entity, &keys).await?;
         checker.note_row_security(entity, &keys).await?;
     }
+    checker.check_exposure(entities).await?;
     checker.note_catalog_snapshot().await?;
     checker.check_rollback_on_timeout().await?;
     checker.check_binlog_format().await?;

@@ -1,4 +1,4 @@
-//! Checks outbox tables: their columns, format, indexes and sequence, and the outbox's wakeup.
+//! Checks outbox tables: their columns, format, indexes, sequence and policies, and their wakeups.
 //!
 //! A table's *format* is its schema version. An outbox's *wakeup* notifies relays of new events.
 //!
@@ -15,6 +15,7 @@ use crate::capture::data::table_name::TableName;
 use crate::error::migration_hint;
 use crate::outbox;
 use crate::store::layout::{NeededIndex, needed_indexes};
+use crate::store::row_security::{self, Finding};
 use crate::store::table::{TableNames, table_ref};
 use crate::store::{format, sequence};
 
@@ -71,6 +72,7 @@ impl Checker<'_> {
         let is_complete = self.report.problems().len() == problems;
         self.check_indexes(table, &outbox.conflict_columns).await?;
         self.check_sequence(table).await?;
+        self.check_policies(table).await?;
         // On PostgreSQL, a query on a missing column would abort the caller's transaction.
         if is_complete {
             self.check_deploys(table, entities).await;
@@ -98,6 +100,7 @@ impl Checker<'_> {
         };
         let indexes = self.check_indexes(table, conflict_columns).await?;
         self.check_sequence(table).await?;
+        self.check_policies(table).await?;
         let backend = self.conn.backend();
         let has_unique_key = indexes
             .iter()
@@ -203,11 +206,28 @@ impl Checker<'_> {
         ));
     }
 
+    /// Warns if row-level security hides rows of the table, or of those that go with it. That is not
+    /// a problem, because a role that only writes events needs to see none.
+    async fn check_policies(&mut self, table: &TableName) -> Result<(), DbErr> {
+        let policies = row_security::policies(self.conn, &self.names_of(table), &[]).await?;
+        for finding in policies.findings(table.table != "hare_history") {
+            match finding {
+                Finding::Warning(warning) => self.report.add_warning(warning),
+                Finding::Note(note) => self.report.add_note(note),
+            }
+        }
+        Ok(())
+    }
+
+    fn names_of(&self, table: &TableName) -> TableNames {
+        let table = table_ref(table.schema.clone(), table.table.clone());
+        TableNames::of::<outbox::Entity>(self.conn.backend()).in_table(table)
+    }
+
     /// Checks that the database assigns the table's `sequence` values in increasing order.
     async fn check_sequence(&mut self, table: &TableName) -> Result<(), DbErr> {
         let conn = self.conn;
-        let table = table_ref(table.schema.clone(), table.table.clone());
-        let names = TableNames::of::<outbox::Entity>(conn.backend()).in_table(table);
+        let names = self.names_of(table);
         let query = |statement| async move { conn.query_all_raw(statement).await };
         let findings = sequence::inspect(&names, query).await?;
         for problem in findings.problems {

@@ -19,7 +19,7 @@ use crate::history::change_order::compare_across_outboxes;
 use crate::history::entity::Entity;
 use crate::history::read::{event_tables, has_header, keep_times_monotonic_per_row};
 use crate::history::scanner::Scanner;
-use crate::history::source::{check_tenants_of, read_error, table_names};
+use crate::history::source::{check_sources, read_error, table_names};
 use crate::json::JsonText;
 use crate::store::history::{self as store, Direction, EventFilter, EventSearch};
 use crate::store::table::TableNames;
@@ -113,7 +113,7 @@ async fn load(
         .map_err(read_error)?;
 
     let mut changes = page.changes;
-    check_tenants_of(conn, &changes).await?;
+    check_sources(conn, &changes).await?;
     keep_times_monotonic_per_row(&mut changes);
     let after: BTreeMap<String, i64> = scans
         .iter()

@@ -23,7 +23,7 @@ use crate::history::keys::key_text;
 use crate::history::read::{
     check_earlier_events, keep_time_monotonic, load_current_row, load_horizon,
 };
-use crate::history::source::{check_readable, check_tenants, history_table};
+use crate::history::source::{check_readable, check_source, history_table};
 use crate::history::timeline::{History, RowState};
 use crate::store::horizon::Horizon;
 
@@ -238,7 +238,7 @@ async fn read_window(
         None => first_path(conn, entity, key).await?,
         Some(position) => resumed_path(conn, entity, key, position).await?,
     };
-    check_tenants(conn, entity, history_table(entity)).await?;
+    check_source(conn, entity, history_table(entity)).await?;
 
     let mut following = fill(conn, &mut page, &mut path, options).await?;
     let mut current = RowState::Unknown;

@@ -11,6 +11,7 @@ use crate::relay::shared::context::RunContext;
 use crate::relay::shared::state::{QueueState, QueueStates, RelayState};
 use crate::relay::shared::telemetry;
 use crate::store::Store;
+use crate::store::row_security::READ_SUBSCRIPTIONS;
 
 pub(in crate::relay) const HEALTH_INTERVAL: Duration = Duration::from_secs(5);
 const BACKLOG_INTERVAL: Duration = Duration::from_secs(30);
@@ -60,8 +61,10 @@ pub(in crate::relay) async fn backlog(
     topics: &TopicFilter,
     state: &RelayState,
 ) -> Result<Backlog, Error> {
+    store.require_queue(&[]).await?;
     let mut total = store.backlog(topics).await?;
     if let QueueStates::Subscriptions(_) = state.queues {
+        store.require_rows(&READ_SUBSCRIPTIONS).await?;
         for backlog in store.subscription_backlogs().await?.into_values() {
             total.pending += backlog.pending;
             total.dead_lettered += backlog.dead_lettered;
@@ -78,7 +81,10 @@ async fn update_backlogs(context: &RunContext, queue: &QueueState) -> Result<(),
         .map(|pipeline| pipeline.topics_within(&TopicFilter::default()))
         .collect();
     let store = context.store.for_background();
-    let backlogs = store.receiver_backlogs(&context.topics, &receivers).await;
+    let backlogs = match context.require_rows().await {
+        Ok(()) => store.receiver_backlogs(&context.topics, &receivers).await,
+        Err(hidden) => Err(hidden),
+    };
     for (index, pipeline) in pipelines.iter().enumerate() {
         // After a failure the lag is unknown. An old value would look like a current one.
         pipeline.status.lock().backlog = backlogs.as_ref().ok().map(|backlogs| backlogs[index]);

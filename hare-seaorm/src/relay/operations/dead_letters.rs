@@ -13,6 +13,7 @@ use crate::relay::options::check;
 use crate::store::Store;
 use crate::store::dead_letters::{FailedEvent, FailedEventFilter, FailureState};
 use crate::store::operations::Action;
+use crate::store::row_security::Command;
 use crate::wakeup::SignalBatch;
 
 /// The maximum number of events that one statement retries or deletes.
@@ -192,6 +193,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         self.options.check(self.wakeup_problems())?;
         let wakeups = self.wakeups();
         let store = &self.store();
+        store.require_queue(&[Command::Update]).await?;
         let state = selection.state;
         let mut retried = 0;
         let mut signals = SignalBatch::default();
@@ -211,6 +213,9 @@ impl<E: OutboxEntity> OutboxHandle<E> {
     /// number of deleted events.
     pub(crate) async fn remove_failed(&self, selection: FailedEventFilter) -> Result<u64, Error> {
         let store = &self.store();
+        store
+            .require_queue(&[Command::Update, Command::Delete])
+            .await?;
         let mut removed = 0;
         let remove =
             |events: Vec<FailedEvent>| async move { store.remove_dead_letters(&events).await };
@@ -229,7 +234,9 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         let problem = check("`limit`", limit, 1..=MAX_PAGE_SIZE);
         let selection = self.selection(FailureState::Retrying, filter, problem)?;
         let after = after.unwrap_or(i64::MIN);
-        self.store().list_retrying(&selection, after, limit).await
+        let store = self.store();
+        store.require_queue(&[]).await?;
+        store.list_retrying(&selection, after, limit).await
     }
 
     /// See [`RetryingEvents::dead_letter`](crate::admin::RetryingEvents::dead_letter).
@@ -250,6 +257,7 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         description: String,
     ) -> Result<u64, Error> {
         let store = &self.store();
+        store.require_queue(&[Command::Update]).await?;
         let mut total = 0;
         let change = |events: Vec<FailedEvent>| async move { store.dead_letter(&events).await };
         let result = in_batches(store, &selection, change, |changed, _| total += changed).await;
@@ -319,6 +327,7 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
             .selection(FailureState::DeadLettered, filter, problem)?;
         let after = after.unwrap_or(i64::MIN);
         let store = self.outbox.store();
+        store.require_queue(&[]).await?;
         let page = store.list_dead_letters(&selection, after, limit).await?;
         self.outbox.warn_about_subscriptions().await;
         Ok(page)
@@ -341,7 +350,9 @@ impl<E: OutboxEntity> DeadLetters<'_, E> {
             &DeadLetterFilter::all().ids([id]),
             None,
         )?;
-        let letter: Option<E::Model> = self.outbox.store().find_dead_letter(&selection).await?;
+        let store = self.outbox.store();
+        store.require_queue(&[]).await?;
+        let letter: Option<E::Model> = store.find_dead_letter(&selection).await?;
         self.outbox.warn_about_subscriptions().await;
         Ok(letter)
     }

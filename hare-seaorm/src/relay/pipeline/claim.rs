@@ -68,6 +68,9 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             .format_checked
             .get_or_try_init(check);
         batches.drive_during(format_checked).await?;
+        batches
+            .drive_during(self.queue.context.require_rows())
+            .await?;
         batches.drive_during(self.recheck_subscriptions()).await?;
         let topics = batches.drive_during(self.unpaused_topics()).await?;
         let mut step = ClaimStep::IDLE;
@@ -316,7 +319,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             let events = claim.claimed.rows.len();
             let ownership = claim.claimed.ownership;
             let checked = batches
-                .drive_during(self.require_no_subscriptions(ownership))
+                .drive_during(self.require_deliverable(&claim.claimed))
                 .await;
             if checked.is_err() || ownership == Ownership::Withdrawn {
                 let token = claim.request.lease.token;

@@ -9,7 +9,7 @@ use super::Pipeline;
 use crate::error::{ConfigError, Error};
 use crate::outbox::OutboxEntity;
 use crate::relay::shared::state::SubscriptionCheck;
-use crate::store::claim::Ownership;
+use crate::store::claim::{Claimed, Ownership};
 
 impl<E: OutboxEntity> Pipeline<'_, E> {
     /// Repeats the last check if it failed, so that no events are claimed in vain.
@@ -21,8 +21,18 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             .await
     }
 
+    /// Fails if the claimed events must be released instead of delivered.
+    pub(super) async fn require_deliverable(&self, claimed: &Claimed) -> Result<(), Error> {
+        // A hidden event would become a dead letter, like one that was deleted.
+        if claimed.lacks_events() {
+            let policies = self.queue.store.policies(&[]).await?;
+            policies.require_queued_events()?;
+        }
+        self.require_no_subscriptions(claimed.ownership).await
+    }
+
     /// Fails if the outbox has subscriptions, from which this relay would take events away.
-    pub(super) async fn require_no_subscriptions(&self, ownership: Ownership) -> Result<(), Error> {
+    async fn require_no_subscriptions(&self, ownership: Ownership) -> Result<(), Error> {
         let store = &self.queue.store;
         let has_tables = match ownership {
             Ownership::Certain | Ownership::Withdrawn => return Ok(()),

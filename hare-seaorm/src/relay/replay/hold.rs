@@ -10,6 +10,7 @@ use crate::relay::limits::pauses::MAX_CACHE_AGE;
 use crate::relay::operations::outbox_handle::OutboxHandle;
 use crate::store::Store;
 use crate::store::operations::{Action, NewHold, OutboxName};
+use crate::store::row_security::{Command, Table};
 
 /// How long a hold lasts unless the replay renews it.
 const HOLD_DURATION: Duration = Duration::from_secs(60);
@@ -22,6 +23,9 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(HOLD_DURATION.as_secs() /
 /// # Errors
 /// Returns [`Error::Config`] if that table is missing or cannot be read by this role.
 pub(crate) async fn require_outbox_name(store: &Store) -> Result<OutboxName, Error> {
+    store
+        .require_rows(&[(Table::Operation, Command::Update)])
+        .await?;
     let name = store.name_in_operations().await?;
     name.ok_or_else(|| {
         ConfigError::new(

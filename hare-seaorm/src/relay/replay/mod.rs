@@ -257,6 +257,7 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
     ) -> Result<(), Error> {
         let outbox = &self.relay.outbox;
         let store = outbox.store();
+        store.require_queue(&[]).await?;
         let options = &outbox.options;
         self.filter.topics = options.topics.filter();
         let replay_id = Uuid::now_v7();

@@ -10,6 +10,7 @@ use super::health::HealthSource;
 use super::state::{QueueStates, RelayState};
 use super::telemetry;
 use crate::delivery::{DeliveryError, OutboxDelivery, StopSignal};
+use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::TopicFilter;
@@ -20,6 +21,7 @@ use crate::relay::observer::{self, RelayObserver, Report};
 use crate::relay::options::RelayOptions;
 use crate::store::Store;
 use crate::store::deadline::{Deadline, STOP_GRACE};
+use crate::store::row_security::{Command, Table};
 
 /// A relay with validated options, for one call of `start`, `run_until`, `poll_once` or `flush`.
 pub(in crate::relay) struct RunContext {
@@ -36,6 +38,8 @@ pub(in crate::relay) struct RunContext {
     /// Whether individual calls run in separate tasks. Only `start` sets this, because the other
     /// methods keep their caller's task-local values.
     pub(in crate::relay) spawns_calls: bool,
+    /// Whether a topic has a retention of zero.
+    deletes_on_delivery: bool,
     /// The longest `delivery_timeout` of the relay and its queues.
     longest_timeout: parking_lot::Mutex<Duration>,
     /// The lock makes pipelines call the observer one at a time.
@@ -71,6 +75,7 @@ impl RunContext {
             turns: Turns::new(store.db().get_database_backend()),
             pace: Pace::default(),
             spawns_calls: false,
+            deletes_on_delivery: !options.retentions.zero_retention_topics().is_empty(),
             longest_timeout: options.delivery_timeout.into(),
             store: store.with_deadline(deadline),
             topics: options.topics.filter(),
@@ -80,6 +85,23 @@ impl RunContext {
             sending: watch::Sender::new(()),
             drained,
         }
+    }
+
+    /// Fails if row-level security keeps the relay from claiming or settling events.
+    pub(in crate::relay) async fn require_rows(&self) -> Result<(), Error> {
+        let needs: &[_] = match self.state.queues {
+            QueueStates::Subscriptions(_) => &[
+                (Table::Outbox, Command::Update),
+                (Table::Subscription, Command::Update),
+                (Table::Delivery, Command::Update),
+            ],
+            QueueStates::Direct(_) if self.deletes_on_delivery => &[
+                (Table::Outbox, Command::Update),
+                (Table::Outbox, Command::Delete),
+            ],
+            QueueStates::Direct(_) => &[(Table::Outbox, Command::Update)],
+        };
+        self.state.policy_check.require(&self.store, needs).await
     }
 
     /// Makes a graceful shutdown wait for sends with this timeout.

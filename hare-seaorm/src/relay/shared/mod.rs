@@ -6,5 +6,6 @@ pub(super) mod demand;
 pub(super) mod health;
 mod horizon;
 pub(super) mod queue;
+mod row_security;
 pub(super) mod state;
 pub(super) mod telemetry;

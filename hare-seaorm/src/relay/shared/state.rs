@@ -10,6 +10,7 @@ use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use super::horizon::HorizonCache;
+use super::row_security::PolicyCheck;
 use crate::delivery::{ReceiverSpec, Receivers};
 use crate::error::ConfigError;
 use crate::event::subscription::{NewSubscription, SubscriptionSet};
@@ -32,6 +33,7 @@ pub(in crate::relay) struct RelayState {
     pub(in crate::relay) runs: AtomicUsize,
     /// Set once the outbox table is known to have a supported format.
     pub(in crate::relay) format_checked: OnceCell<()>,
+    pub(super) policy_check: PolicyCheck,
     /// Whether `hare_attempt` is known to exist. Until then, each batch with a failure looks it up.
     pub(in crate::relay) has_attempts_table: AtomicBool,
     /// Set once the relay has checked whether it lacks the privilege to read pauses.
@@ -54,6 +56,7 @@ impl RelayState {
             queues,
             runs: AtomicUsize::default(),
             format_checked: OnceCell::new(),
+            policy_check: PolicyCheck::default(),
             has_attempts_table: AtomicBool::default(),
             pause_access_checked: OnceCell::new(),
             has_checked_rules: AtomicBool::default(),

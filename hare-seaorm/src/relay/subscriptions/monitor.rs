@@ -26,10 +26,9 @@ pub(in crate::relay) async fn monitor(
     context: &RunContext,
     states: &SubscriptionStates,
 ) -> Infallible {
-    let background = context.store.for_background();
     tokio::select! {
         never = record_serving(&context.store, states) => never,
-        never = measure(&background, states) => never,
+        never = measure(context, states) => never,
     }
 }
 
@@ -49,7 +48,8 @@ async fn record_serving(store: &Store, states: &SubscriptionStates) -> Infallibl
     }
 }
 
-async fn measure(store: &Store, states: &SubscriptionStates) -> Infallible {
+async fn measure(context: &RunContext, states: &SubscriptionStates) -> Infallible {
+    let store = &context.store.for_background();
     let clock = store.clock();
     let mut next_search_at = clock.monotonic();
     let mut next_measurement_at = next_search_at + HEALTH_INTERVAL;
@@ -58,7 +58,7 @@ async fn measure(store: &Store, states: &SubscriptionStates) -> Infallible {
         clock.wait_until(next_measurement_at).await;
         let now = clock.monotonic();
         let started_at = std::time::Instant::now();
-        let mut result = update_backlogs(store, states).await;
+        let mut result = update_backlogs(context, states).await;
         next_measurement_at = now + HEALTH_INTERVAL.max(measurement_interval(started_at.elapsed()));
         if result.is_ok() && now >= next_search_at {
             next_search_at = now + BYPASS_INTERVAL;
@@ -72,7 +72,9 @@ async fn measure(store: &Store, states: &SubscriptionStates) -> Infallible {
 }
 
 /// Measures the subscriptions. Each lags at least as much as dispatching does.
-async fn backlogs(store: &Store) -> Result<HashMap<i64, SubscriptionBacklog>, Error> {
+async fn backlogs(context: &RunContext) -> Result<HashMap<i64, SubscriptionBacklog>, Error> {
+    context.require_rows().await?;
+    let store = context.store.for_background();
     let undispatched = store.backlog(&TopicFilter::default()).await?;
     let mut backlogs = store.subscription_backlogs().await?;
     for backlog in backlogs.values_mut() {
@@ -81,8 +83,9 @@ async fn backlogs(store: &Store) -> Result<HashMap<i64, SubscriptionBacklog>, Er
     Ok(backlogs)
 }
 
-async fn update_backlogs(store: &Store, states: &SubscriptionStates) -> Result<(), Error> {
-    let backlogs = backlogs(store).await;
+async fn update_backlogs(context: &RunContext, states: &SubscriptionStates) -> Result<(), Error> {
+    let store = &context.store;
+    let backlogs = backlogs(context).await;
     let set = Arc::clone(&states.set.lock());
     for (id, entry) in states.entries.lock().iter_mut() {
         let was_unserved = entry.is_unserved();

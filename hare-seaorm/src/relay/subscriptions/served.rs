@@ -77,6 +77,7 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
             .format_checked
             .get_or_try_init(check)
             .await?;
+        self.context.require_rows().await?;
         // During a switch back, no dispatch runs that would notice a change.
         let mut is_current = self.states.registration.lock().await.confirmed_at.is_some()
             && self.set().require_no_switch_back().is_ok();

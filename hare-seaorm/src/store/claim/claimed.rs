@@ -34,7 +34,7 @@ pub(crate) enum Ownership {
     #[default]
     Certain,
     /// They are from an outbox that has a `hare_subscription` table. If the claim has read that
-    /// table, the outbox also has a subscription.
+    /// table, the outbox also has a subscription, or row-level security may hide one.
     TablesExist,
     /// They are from an outbox that has had subscriptions, whose tables may be hidden or dropped.
     TablesMayExist,
@@ -79,6 +79,11 @@ impl Claimed {
             scanned_to,
             ownership,
         })
+    }
+
+    /// Returns whether a subscription's row has no event that the role can see.
+    pub(crate) fn lacks_events(&self) -> bool {
+        self.rows.iter().any(|row| row.payload_bytes == 0)
     }
 
     pub(crate) fn sequences(&self) -> Vec<i64> {

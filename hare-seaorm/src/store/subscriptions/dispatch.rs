@@ -33,10 +33,12 @@ use super::rows::{
     Candidate, DeliveryKey, Purpose, batch_size, candidate_columns, insert, lock_events,
     with_idle_timeout,
 };
+use crate::connection::Conn;
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
 use crate::store::conventions::dispatched;
 use crate::store::floor::{Floor, QueueId};
+use crate::store::row_security::{Command, Table, require_rows, subscriptions_are_protected};
 use crate::store::run::{Store, all, with_label};
 use crate::store::settle::unpublished;
 use crate::store::sql::{Fragment, in_sequences, inline_number, sql, statement, table_sql};
@@ -166,6 +168,12 @@ async fn dispatch(
     let front = read_front(db, names).await?;
     let confirmed_at = front.first().map(|row| row.try_get("", "hare_now"));
     let confirmed_at = confirmed_at.transpose()?.unwrap_or_default();
+    let is_protected = names.backend == DbBackend::Postgres
+        && front
+            .first()
+            .map(|row| row.try_get("", "is_protected"))
+            .transpose()?
+            == Some(true);
     for row in front {
         if row.try_get::<i64>("", "revision")? != revision {
             return Ok(None);
@@ -179,6 +187,11 @@ async fn dispatch(
             confirmed_at,
             ..Dispatched::default()
         }));
+    }
+    if is_protected {
+        // The revision does not cover hidden subscriptions.
+        let needs = [(Table::Subscription, Command::Select)];
+        require_rows(Conn::new(db), names, &needs).await?;
     }
     let (mut sequences, rows, unsubscribed_topics) = fan_out(&events, set);
     let recipients = rows.iter().map(|&(id, _)| id).collect();
@@ -416,11 +429,19 @@ fn front_statement(names: &TableNames) -> Statement {
         range(scheduled, sorted()),
         range(dead, sorted()),
     ];
+    let is_protected = match names.backend {
+        DbBackend::Postgres => sql!(
+            ", {it} AS is_protected",
+            it = subscriptions_are_protected(names)
+        ),
+        _ => Fragment::default(),
+    };
     statement!(
         names,
-        "SELECT r.revision, {now} AS hare_now, f.sequence, f.id, f.topic, f.headers\
+        "SELECT r.revision, {now} AS hare_now, f.sequence, f.id, f.topic, f.headers{is_protected}\
          \nFROM ({revision}) AS r LEFT JOIN (\n  {ranges}\n) AS f ON 1 = 1\
          \nORDER BY f.sequence LIMIT {limit}",
+        is_protected,
         revision = revision_query(names),
         ranges = Fragment::joined("\n  UNION ALL\n  ", ranges),
         limit,

@@ -20,6 +20,7 @@ use crate::event::topics::{TopicPattern, parse_patterns};
 use crate::store::conventions::subscription::{
     CHANGE, FORMER_NAME, is_switching_back, not_switching_back_condition, started_at,
 };
+use crate::store::row_security::{Command, Table, subscriptions_are_protected};
 use crate::store::run::Store;
 use crate::store::sql::{Fragment, statement, table_sql};
 use crate::store::table::TableNames;
@@ -33,13 +34,20 @@ impl Store {
     pub(crate) async fn subscriptions(&self) -> Result<SubscriptionSet, Error> {
         const DURING: &str = "reading subscriptions";
         let rows = self.rows(DURING, list_statement(&self.names)).await?;
+        self.require_rows(&[(Table::Subscription, Command::Select)])
+            .await?;
         decode_set(&rows).map_err(|error| Error::database(DURING, error))
     }
 
     /// Returns whether this outbox has a subscription. Their tables must exist.
     pub(crate) async fn has_subscriptions(&self) -> Result<bool, Error> {
         let statement = any_statement(&self.names);
-        self.exists("looking for subscriptions", statement).await
+        let exists = self.exists("looking for subscriptions", statement).await?;
+        if !exists {
+            self.require_rows(&[(Table::Subscription, Command::Select)])
+                .await?;
+        }
+        Ok(exists)
     }
 
     /// Returns the subscription that has the name `name`, or had it before a rename.
@@ -212,12 +220,18 @@ fn any_subscription(names: &TableNames) -> Fragment {
     )
 }
 
-/// Returns an expression that is 1 if the outbox has a subscription, and otherwise 0.
+/// Returns an expression that is 1 if the outbox has a subscription or row-level security may hide
+/// one, and otherwise 0.
 pub(in crate::store) fn subscription_marker(names: &TableNames) -> Fragment {
+    let template = match names.backend {
+        DbBackend::Postgres => "CASE WHEN EXISTS ({any}) OR {is_protected} THEN 1 ELSE 0 END",
+        _ => "CASE WHEN EXISTS ({any}) THEN 1 ELSE 0 END",
+    };
     table_sql!(
         names,
-        "CASE WHEN EXISTS ({any}) THEN 1 ELSE 0 END",
+        template,
         any = any_subscription(names),
+        is_protected = subscriptions_are_protected(names),
     )
 }
 

@@ -111,6 +111,7 @@ impl Store {
             condition,
             mut after,
         } = selection;
+        self.require_queue(&[]).await?;
         let last = self.newest_sequence().await?;
         loop {
             let statement =

@@ -12,11 +12,29 @@
 use sea_orm::{ConnectionTrait, DbBackend, Statement};
 
 use crate::error::Error;
+use crate::store::row_security::{Policies, Table};
 use crate::store::run::{Store, with_label};
 use crate::store::sql::{Fragment, in_sequences, statement, table_sql, unindexed};
 use crate::store::table::TableNames;
 
 impl Store {
+    /// Fails if one of these events is undelivered in a subscription that `policies` may hide, which
+    /// [`is_unneeded`] would take for a removed one.
+    pub(in crate::store) async fn require_no_hidden_subscriber(
+        &self,
+        policies: &Policies,
+        sequences: &[i64],
+    ) -> Result<(), Error> {
+        let Err(hidden) = policies.require_all_rows(Table::Subscription) else {
+            return Ok(());
+        };
+        let statement = unknown_subscriber_statement(&self.names, sequences);
+        if self.exists("looking for subscriptions", statement).await? {
+            return Err(hidden.into());
+        }
+        Ok(())
+    }
+
     /// Runs `delete`, which deletes some of the events `sequences`, and returns their number. In
     /// the same transaction, deletes those events' rows in `hare_delivery`.
     pub(in crate::store) async fn delete_with_deliveries(
@@ -66,6 +84,16 @@ pub(in crate::store) fn nobody_is_copying(names: &TableNames) -> Fragment {
     )
 }
 
+/// Builds a query for an undelivered row with one of these sequences and no visible subscription.
+fn unknown_subscriber_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+    statement!(
+        names,
+        "SELECT 1 AS one FROM {delivery_table} AS d WHERE {is_listed} AND d.published_at IS NULL\
+         \n  AND (SELECT s.id FROM {subscription_table} AS s WHERE s.id = d.subscription_id) IS NULL LIMIT 1",
+        is_listed = in_sequences(names.backend, "d.sequence", sequences),
+    )
+}
+
 /// Builds the `DELETE` of the rows with these sequences whose events no longer exist. It keeps the
 /// rows of other outboxes, which have the same sequences.
 fn orphans_statement(names: &TableNames, sequences: &[i64]) -> Statement {
@@ -90,6 +118,7 @@ mod tests {
     reviewed_sql!(|names| vec![
         is_unneeded(names).into_statement(names.backend),
         nobody_is_copying(names).into_statement(names.backend),
+        unknown_subscriber_statement(names, &[1, 3]),
         orphans_statement(names, &[1, 3]),
     ]);
 }

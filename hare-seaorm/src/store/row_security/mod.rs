@@ -1,0 +1,99 @@
+//! Keeps PostgreSQL's [row-level security] on the library's tables from hiding rows unnoticed.
+//!
+//! A policy filters the rows of a `SELECT`, `UPDATE` or `DELETE` without an error, so an operation
+//! states which commands it needs, and this module compares that with the role's policies.
+//!
+//! Invariant: no operation takes hidden rows for missing ones. The exception is a policy that
+//! admits a part of the outbox, which divides it between tenants on purpose. Tested in
+//! `tests/databases/row_security/`.
+//!
+//! [row-level security]: https://www.postgresql.org/docs/current/ddl-rowsecurity.html
+
+mod catalog;
+mod policies;
+
+use futures_util::FutureExt;
+use sea_orm::{DbBackend, DbErr};
+
+use self::catalog::DURING;
+pub(crate) use self::policies::{Command, Finding, Need, Policies, Table};
+use super::run::Store;
+use super::sql::{Fragment, sql};
+use super::table::{SUBSCRIPTION_TABLE, TableNames};
+use crate::connection::Conn;
+use crate::error::Error;
+
+/// What an operation needs to read all subscriptions and their queues.
+pub(crate) const READ_SUBSCRIPTIONS: [Need; 2] = [
+    (Table::Subscription, Command::Select),
+    (Table::Delivery, Command::Select),
+];
+
+/// Returns the policies that apply on the caller's connection. It aborts a transaction only if a
+/// read of one of the tables that the caller is `about_to_read` would.
+pub(crate) async fn policies(
+    conn: Conn<'_>,
+    names: &TableNames,
+    about_to_read: &[Table],
+) -> Result<Policies, DbErr> {
+    catalog::load(conn, names, about_to_read).boxed().await
+}
+
+/// Like [`Store::require_rows`], on the caller's connection.
+pub(crate) async fn require_rows(
+    conn: Conn<'_>,
+    names: &TableNames,
+    needs: &[Need],
+) -> Result<(), Error> {
+    let policies = policies(conn, names, &tables_of(needs)).await;
+    let policies = policies.map_err(|source| Error::database(DURING, source))?;
+    Ok(policies.require(needs)?)
+}
+
+/// Returns the condition that policies apply to `hare_subscription`, which must exist. With it, a
+/// frequent statement on PostgreSQL needs no further query while there are none.
+pub(super) fn subscriptions_are_protected(names: &TableNames) -> Fragment {
+    let name = names.sibling_name(SUBSCRIPTION_TABLE);
+    sql!("row_security_active({name})", name)
+}
+
+fn tables_of(needs: &[Need]) -> Vec<Table> {
+    needs.iter().map(|&(table, _)| table).collect()
+}
+
+impl Store {
+    /// Returns the policies that apply to this store's role, which is about to read the tables of
+    /// `needs`.
+    pub(crate) async fn policies(&self, needs: &[Need]) -> Result<Policies, Error> {
+        if self.backend() != DbBackend::Postgres {
+            return Ok(Policies::default());
+        }
+        let (db, names, tables) = (self.db().clone(), self.names.clone(), tables_of(needs));
+        let load = async move { policies(Conn::new(&db), &names, &tables).await };
+        self.run(DURING, load).await
+    }
+
+    /// Fails with [`Error::Config`] if row-level security hides the rows that an operation needs.
+    ///
+    /// An operation that draws a conclusion from an absent row calls this after its query, because
+    /// an unused table passes the check.
+    pub(crate) async fn require_rows(&self, needs: &[Need]) -> Result<(), Error> {
+        Ok(self.policies(needs).await?.require(needs)?)
+    }
+
+    /// Like [`require_rows`](Self::require_rows), for an operation that reads this store's queue and
+    /// its events, and runs `writes` on the queue.
+    pub(crate) async fn require_queue(&self, writes: &[Command]) -> Result<(), Error> {
+        self.require_rows(&self.queue_needs(writes)).await
+    }
+
+    pub(super) fn queue_needs(&self, writes: &[Command]) -> Vec<Need> {
+        let queue = match self.subscription() {
+            Some(_) => Table::Delivery,
+            None => Table::Outbox,
+        };
+        let mut needs = vec![(Table::Outbox, Command::Select), (queue, Command::Select)];
+        needs.extend(writes.iter().map(|&command| (queue, command)));
+        needs
+    }
+}
