@@ -1,6 +1,7 @@
 //! A new subscription starts from now or from the retained events. Removing one is explicit.
 
-use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 
 use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::relay::ReceiverState;
@@ -14,7 +15,7 @@ use super::fixtures::{
     taken_by_key, write_bulk,
 };
 use crate::relay::bench::{
-    MINUTE, Seen, at, message, relay, write, write_and_wake, write_keys, write_messages,
+    MINUTE, at, is_for, message, relay, write, write_and_wake, write_keys, write_messages,
 };
 use crate::relay::logs;
 
@@ -101,23 +102,30 @@ async fn an_interrupted_start_keeps_all_events_until_another_relay_completes_it(
     let mut written = write_history(&t).await;
     let mail = MemoryDelivery::new();
     let mut db = t.another_pool(2).await;
-    let mut seen = Seen::watch(&mut db);
-    let crashing = retained_relay(&db, "mail", &mail);
-    let second_page_read = async {
-        // The first page is read, locked, read again, inserted and saved as the position.
-        let statements = match t.backend {
-            Backend::Sqlite | Backend::Postgres => 6,
-            Backend::MariaDb | Backend::MySql => 7,
-        };
-        for _ in 0..statements {
-            seen.wait_for("copying retained events").await;
-        }
+    // The first page is read, locked, read again, inserted and saved as the position.
+    let second_page_read = match t.backend {
+        Backend::Sqlite | Backend::Postgres => 6,
+        Backend::MariaDb | Backend::MySql => 7,
     };
+    let statements = AtomicUsize::new(1);
+    let (reached, mut has_reached) = tokio::sync::watch::channel(false);
+    let (crashed, has_crashed) = std::sync::mpsc::channel::<()>();
+    let has_crashed = Mutex::new(has_crashed);
+    db.set_metric_callback(move |info| {
+        if is_for(&info.statement.sql, "copying retained events")
+            && statements.fetch_add(1, Ordering::Relaxed) == second_page_read
+        {
+            reached.send_replace(true);
+            // Hold the result back, or the relay could go on to store the page.
+            tokio::task::block_in_place(|| has_crashed.lock().unwrap().recv()).unwrap_err();
+        }
+    });
+    let crashing = retained_relay(&db, "mail", &mail);
     tokio::select! {
-        biased;
-        () = second_page_read => {}
+        _ = within(has_reached.changed()) => {}
         outcome = crashing.poll_once() => panic!("the start was not interrupted: {outcome:?}"),
     }
+    drop(crashed);
     assert_eq!(t.count("hare_delivery").await, 3);
 
     written.push(write(&t, "mail", Some("k")).await);
