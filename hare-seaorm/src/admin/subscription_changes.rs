@@ -167,6 +167,8 @@ impl OutboxAdmin {
         if set.list.is_empty() {
             return Ok(0);
         }
+        // The events of other tenants would stay in the queues of the removed subscriptions.
+        store.policies().await?.require_all_rows(Table::Outbox)?;
         check_switch_back(&store, &set).await?;
         let returned = store.switch_back(&set, IDLE_TIMEOUT).await?;
         self.outbox.wake_relays().await;

@@ -142,7 +142,7 @@ impl OutboxAdmin {
             return Ok(());
         }
         // The report already has a warning about hidden subscriptions.
-        let policies = store.policies(&READ_SUBSCRIPTIONS).await?;
+        let policies = store.policies().await?;
         if policies.require(&READ_SUBSCRIPTIONS).is_err() {
             return Ok(());
         }

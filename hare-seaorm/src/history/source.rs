@@ -53,12 +53,7 @@ pub(super) async fn check_visible(
 /// subscription that still needs one.
 pub(super) async fn check_erasable(conn: Conn<'_>, table: &TableName) -> Result<(), Error> {
     let is_history = *table == TableName::of::<Entity>();
-    let tables: &[_] = if is_history {
-        &[Table::Outbox]
-    } else {
-        &[Table::Outbox, Table::Subscription, Table::Delivery]
-    };
-    let policies = row_security::policies(conn, &table_names(conn, table), tables)
+    let policies = row_security::policies(conn, &table_names(conn, table))
         .await
         .map_err(read_error)?;
     policies.require_updatable(Table::Outbox)?;

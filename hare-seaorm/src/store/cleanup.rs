@@ -96,9 +96,8 @@ impl Store {
         let protection = self.protection(filter).await?;
         let statement = select_batch_statement(&self.names, filter, protection, start, limit);
         let rows = self.rows(DURING, statement).await?;
-        let needs = self.cleanup_needs(protection);
-        let policies = self.policies(&needs).await?;
-        policies.require(&needs)?;
+        let policies = self.policies().await?;
+        policies.require(&self.cleanup_needs(protection))?;
         if rows.is_empty() {
             return Ok(BatchOutcome {
                 deleted: 0,

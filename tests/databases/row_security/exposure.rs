@@ -112,3 +112,24 @@ async fn a_publicly_readable_entity_does_not_excuse_forged_events(t: Payroll) {
     assert!(!can(&anon, FORGE).await);
     anon.drop().await;
 }
+
+#[on_backends(postgres)]
+async fn a_role_without_privileges_on_the_entity_is_reported_for_its_default_grants(t: Payroll) {
+    let anon = granted_role(&t).await;
+    let name = &anon.name;
+    protect(&t, "payslip", &[]).await;
+    t.execute(&format!(
+        "ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO {name}; \
+         REVOKE ALL ON payslip FROM {name}"
+    ))
+    .await;
+    apply_fix(&t).await;
+    assert!(!can(&anon, FORGE).await);
+
+    protect(&t, "hare_outbox", &[]).await;
+    t.execute(&format!("GRANT ALL ON hare_outbox TO {name}"))
+        .await;
+    apply_fix(&t).await;
+    assert!(!can(&anon, "TRUNCATE hare_outbox").await);
+    anon.drop().await;
+}

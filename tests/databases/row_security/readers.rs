@@ -182,3 +182,21 @@ async fn a_policy_that_fails_outside_a_request_does_not_fail_the_check(t: Payrol
     transaction.rollback().await.unwrap();
     role.drop().await;
 }
+
+#[on_backends(postgres)]
+async fn policies_are_evaluated_in_a_transaction(t: Payroll) {
+    let role = granted_role(&t).await;
+    pay(&t.db, 1).await;
+    flush(&direct(&t.db)).await.unwrap();
+    let history = history::of_id::<payslip::Entity>(1, &t.db).await.unwrap();
+    let select = format!("FOR SELECT USING (current_user = '{}')", role.name);
+    for (updater, is_allowed) in [("nobody", false), (&role.name, true)] {
+        let update = format!("FOR UPDATE USING (current_user = '{updater}')");
+        protect(&t, "hare_history", &[&select, &update]).await;
+        let transaction = role.db.begin().await.unwrap();
+        let erased = history::erase(&history.changes, &transaction).await;
+        transaction.commit().await.unwrap();
+        assert_eq!(erased.is_ok(), is_allowed, "{erased:?}");
+    }
+    role.drop().await;
+}

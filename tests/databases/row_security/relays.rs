@@ -67,6 +67,7 @@ async fn a_relay_refuses_policies_that_let_it_claim_or_settle_nothing(t: Payroll
         &["USING (false)"],
         &["TO pg_monitor USING (true)"],
         &["USING (current_user = 'service_role')"],
+        &["USING (current_user IN (SELECT employee FROM payslip))"],
         &["USING (true)", "AS RESTRICTIVE USING (false)"],
         &["AS RESTRICTIVE USING (true)"],
     ] {
@@ -146,7 +147,12 @@ async fn no_event_is_dispatched_past_a_hidden_subscription(t: Payroll) {
     flush(&relay).await.unwrap();
     admin(&t.db).create_subscription("mail").await.unwrap();
     write(&t, &["a"]).await;
-    for policies in [&[][..], &["USING (name = 'search')"]] {
+    for policies in [
+        &[][..],
+        &["USING (name = 'search')"],
+        &["USING (outbox = 'hare_outbox' AND name = 'search')"],
+        &["USING (outbox = 'billing_outbox')"],
+    ] {
         protect(&t, "hare_subscription", policies).await;
         assert_hidden(flush(&relay).await, "hare_subscription");
     }
@@ -304,6 +310,7 @@ async fn the_manuals_tenant_policies_let_tenants_share_a_subscription(t: Payroll
         assert!(report.problems().is_empty(), "{report}");
         assert!(report.warnings().is_empty(), "{report}");
         assert_eq!(clean_up(&tenant.db).await.unwrap(), 1);
+        assert_hidden(admin(&tenant.db).switch_back().await, "hare_outbox");
         tenant.drop().await;
     }
 }
@@ -318,5 +325,32 @@ async fn subscriptions_can_be_divided_by_outbox(t: Payroll) {
     write(&t, &["a"]).await;
     assert_eq!(flush(&subscriber(&role.db, "search")).await.unwrap(), 1);
     assert_eq!(clean_up(&role.db).await.unwrap(), 1);
+    protect(&t, "hare_delivery", &["USING (published_at IS NOT NULL)"]).await;
+    assert_hidden(clean_up(&role.db).await, "hare_delivery");
+    role.drop().await;
+}
+
+#[on_backends(postgres)]
+async fn a_policy_that_only_the_server_can_evaluate_stops_no_relay(t: Payroll) {
+    let role = granted_role(&t).await;
+    t.execute(
+        "CREATE SCHEMA private; \
+         CREATE FUNCTION private.is_relay() RETURNS boolean LANGUAGE sql AS 'SELECT true'",
+    )
+    .await;
+    for policies in [
+        &["USING (private.is_relay())"][..],
+        &[
+            "USING (true)",
+            "USING (current_setting('app.role') = 'admin')",
+        ],
+    ] {
+        for table in TABLES {
+            protect(&t, table, policies).await;
+        }
+        write(&t, &["a"]).await;
+        assert_eq!(flush(&subscriber(&role.db, "search")).await.unwrap(), 1);
+        assert_eq!(clean_up(&role.db).await.unwrap(), 1);
+    }
     role.drop().await;
 }

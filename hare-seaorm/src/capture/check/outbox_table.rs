@@ -206,10 +206,10 @@ impl Checker<'_> {
         ));
     }
 
-    /// Warns if row-level security hides rows of the table, or of those that go with it. That is not
-    /// a problem, because a role that only writes events needs to see none.
+    /// Warns if row-level security hides rows of the table, or of those that go with it. That is
+    /// not a problem, because a role that only writes events needs to see none.
     async fn check_policies(&mut self, table: &TableName) -> Result<(), DbErr> {
-        let policies = row_security::policies(self.conn, &self.names_of(table), &[]).await?;
+        let policies = row_security::policies(self.conn, &self.names_of(table)).await?;
         for finding in policies.findings(table.table != "hare_history") {
             match finding {
                 Finding::Warning(warning) => self.report.add_warning(warning),

@@ -25,7 +25,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
     pub(super) async fn require_deliverable(&self, claimed: &Claimed) -> Result<(), Error> {
         // A hidden event would become a dead letter, like one that was deleted.
         if claimed.lacks_events() {
-            let policies = self.queue.store.policies(&[]).await?;
+            let policies = self.queue.store.policies().await?;
             policies.require_queued_events()?;
         }
         self.require_no_subscriptions(claimed.ownership).await

@@ -28,7 +28,7 @@ impl PolicyCheck {
         if self.valid_until.lock().is_some_and(|until| now < until) {
             return Ok(());
         }
-        let policies = store.policies(needs).await?;
+        let policies = store.policies().await?;
         for finding in policies.findings(true) {
             self.log(store.outbox(), &finding);
         }

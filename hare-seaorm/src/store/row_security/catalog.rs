@@ -8,6 +8,7 @@ use crate::logs::Chain;
 use crate::store::run::{all, model, with_label};
 use crate::store::sql::{Fragment, inline_number, sql, statement};
 use crate::store::table::TableNames;
+use crate::transaction::{Written, atomic};
 
 pub(super) const DURING: &str = "checking row-level security";
 
@@ -27,20 +28,12 @@ struct Row {
     command: Option<String>,
     is_permissive: Option<bool>,
     condition: Option<String>,
-    reads_columns: Option<bool>,
-    reads_outbox_column: bool,
+    /// The columns of its own table that the policy reads, separated by commas, or `*` for all.
+    columns: Option<String>,
 }
 
 /// Returns the policies on the outbox `names` and on the tables that go with it.
-///
-/// A condition that reads no column, such as `current_user = 'relay'`, is evaluated. That can fail
-/// and abort a transaction, so in one it is only done for the `SELECT` policies of the tables that
-/// the caller is `about_to_read`.
-pub(super) async fn load(
-    conn: Conn<'_>,
-    names: &TableNames,
-    about_to_read: &[Table],
-) -> Result<Policies, DbErr> {
+pub(super) async fn load(conn: Conn<'_>, names: &TableNames) -> Result<Policies, DbErr> {
     if names.backend != DbBackend::Postgres || conn.is_mock() {
         return Ok(Policies::default());
     }
@@ -54,7 +47,7 @@ pub(super) async fn load(
         if row.is_unused && kind != Table::Outbox {
             continue;
         }
-        let policy = policy(conn, &row, about_to_read.contains(&kind)).await?;
+        let policy = policy(conn, names, kind, &row).await;
         match tables.last_mut().filter(|table| table.name == row.name) {
             Some(table) => table.policies.extend(policy),
             None => tables.push(table(kind, row, policy)),
@@ -79,40 +72,61 @@ fn table(kind: Table, row: Row, policy: Option<Policy>) -> ProtectedTable {
     }
 }
 
-async fn policy(conn: Conn<'_>, row: &Row, will_be_read: bool) -> Result<Option<Policy>, DbErr> {
-    let (Some(name), Some(text)) = (&row.policy, &row.condition) else {
-        return Ok(None);
-    };
-    let command = match row.command.as_deref() {
-        Some("r") => Some(Command::Select),
-        Some("w") => Some(Command::Update),
-        Some("d") => Some(Command::Delete),
+async fn policy(conn: Conn<'_>, names: &TableNames, kind: Table, row: &Row) -> Option<Policy> {
+    let (name, text) = row.policy.as_ref().zip(row.condition.as_ref())?;
+    let columns = row.columns.as_deref();
+    let value = match (text.parse(), kind, columns) {
+        (Ok(value), ..) => Some(value),
+        _ if !row.can_select => None,
+        (_, _, None) => evaluate(conn, names, text).await,
+        // The policy shows either all of this outbox's subscriptions or none.
+        (_, Table::Subscription, Some("outbox")) => {
+            evaluate(conn, names, text).await.filter(|admits| !admits)
+        }
         _ => None,
     };
-    let will_run = will_be_read && matches!(command, None | Some(Command::Select));
-    let value = match text.parse() {
-        Ok(value) => Some(value),
-        Err(_) if row.reads_columns == Some(true) || !row.can_select => None,
-        Err(_) if will_run => Some(evaluate(conn, text).await?),
-        Err(_) if matches!(conn.kind(), Kind::Pool(_)) => {
-            evaluate(conn, text).await.inspect_err(log_failure).ok()
-        }
-        Err(_) => None,
+    let outbox_column = match kind {
+        Table::Delivery => "subscription_id",
+        _ => "outbox",
     };
-    Ok(Some(Policy {
+    Some(Policy {
         name: name.clone(),
-        command,
+        command: match row.command.as_deref() {
+            Some("r") => Some(Command::Select),
+            Some("w") => Some(Command::Update),
+            Some("d") => Some(Command::Delete),
+            _ => None,
+        },
         is_permissive: row.is_permissive == Some(true),
         condition: value.map_or_else(|| Condition::PerRow(text.clone()), Condition::Constant),
-        reads_outbox_column: row.reads_outbox_column,
-    }))
+        is_by_outbox: columns == Some(outbox_column),
+    })
 }
 
-/// Evaluates a policy's condition, with the same privileges as the server would.
-async fn evaluate(conn: Conn<'_>, condition: &str) -> Result<bool, DbErr> {
-    let query = Statement::from_string(DbBackend::Postgres, format!("SELECT WHERE {condition}"));
-    let row = conn.query_one_raw(with_label(DURING, query)).await?;
-    Ok(row.is_some())
+/// Evaluates a condition that is the same for all rows of this outbox, such as
+/// `current_user = 'relay'`.
+///
+/// Returns `None` after an error, which does not abort a transaction. The policy may work all the
+/// same: the server skips it if another admits every row, and needs no `USAGE` on its schemas.
+async fn evaluate(conn: Conn<'_>, names: &TableNames, condition: &str) -> Option<bool> {
+    let query = statement!(
+        names,
+        "SELECT FROM (SELECT {outbox_key} AS outbox) AS hare_subscription WHERE {condition}",
+        condition = Fragment::text(condition),
+    );
+    let query = with_label(DURING, query);
+    let row = match conn.kind() {
+        Kind::Pool(_) => conn.query_one_raw(query).await,
+        _ => {
+            atomic(conn, |conn| {
+                Box::pin(
+                    async move { conn.query_one_raw(query).await.map(Written::without_events) },
+                )
+            })
+            .await
+        }
+    };
+    row.inspect_err(log_failure).ok().map(|row| row.is_some())
 }
 
 fn log_failure(error: &DbErr) {
@@ -124,9 +138,13 @@ fn log_failure(error: &DbErr) {
 }
 
 /// Builds the query for the tables on which row-level security applies to the role, and for their
-/// [policies](https://www.postgresql.org/docs/current/catalog-pg-policy.html) with a `USING` clause.
+/// [policies] that have a `USING` clause.
 ///
-/// A table whose file is empty has no rows to hide. A `VAR` node is a reference to a column.
+/// A table whose file is empty has no rows to hide. A policy depends on each column that it reads,
+/// but a reference to a whole row shows only in its parse tree, as column 0. The dependencies also
+/// cover `WITH CHECK`, so they count only if `USING` refers to a column at all.
+///
+/// [policies]: https://www.postgresql.org/docs/current/catalog-pg-policy.html
 fn policies_statement(names: &TableNames) -> Statement {
     let mut tables = Vec::new();
     for (kind, table) in Table::ALL.into_iter().enumerate() {
@@ -156,9 +174,11 @@ fn policies_statement(names: &TableNames) -> Statement {
          \n  has_any_column_privilege(c.oid, 'SELECT') AS can_select, has_any_column_privilege(c.oid, 'UPDATE') AS can_update,\
          \n  has_table_privilege(c.oid, 'DELETE') AS can_delete,\
          \n  CAST(p.polname AS text) AS policy, CAST(p.polcmd AS text) AS command, p.polpermissive AS is_permissive,\
-         \n  pg_get_expr(p.polqual, c.oid) AS condition, strpos(CAST(p.polqual AS text), chr(123) || 'VAR ') > 0 AS reads_columns,\
-         \n  EXISTS (SELECT FROM pg_catalog.pg_depend AS d JOIN pg_catalog.pg_attribute AS a ON a.attrelid = d.refobjid AND a.attnum = d.refobjsubid\
-         \n    WHERE d.classid = p.tableoid AND d.objid = p.oid AND a.attrelid = c.oid AND a.attname = 'outbox') AS reads_outbox_column\
+         \n  pg_get_expr(p.polqual, c.oid) AS condition,\
+         \n  CASE WHEN strpos(CAST(p.polqual AS text), ':varattno 0 ') > 0 THEN '*' WHEN strpos(CAST(p.polqual AS text), ':varattno ') > 0 THEN (\
+         \n    SELECT string_agg(DISTINCT CAST(a.attname AS text), ',') FROM pg_catalog.pg_depend AS d\
+         \n    JOIN pg_catalog.pg_attribute AS a ON a.attrelid = d.refobjid AND a.attnum = d.refobjsubid\
+         \n    WHERE d.classid = p.tableoid AND d.objid = p.oid AND a.attrelid = c.oid) END AS columns\
          \nFROM (VALUES {tables}) AS t (kind, name, is_sibling)\
          \nJOIN pg_catalog.pg_class AS c ON c.oid = to_regclass(t.name) AND c.relrowsecurity AND row_security_active(c.oid)\
          \n  AND (NOT t.is_sibling OR c.relnamespace = (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass({quoted_name})))\

@@ -3,8 +3,8 @@
 //! A policy filters the rows of a `SELECT`, `UPDATE` or `DELETE` without an error, so an operation
 //! states which commands it needs, and this module compares that with the role's policies.
 //!
-//! Invariant: no operation takes hidden rows for missing ones. The exception is a policy that
-//! admits a part of the outbox, which divides it between tenants on purpose. Tested in
+//! Invariant: no operation takes hidden rows for missing ones without reporting it. A relay only
+//! warns about hidden pauses, and about policies that divide the outbox between tenants. Tested in
 //! `tests/databases/row_security/`.
 //!
 //! [row-level security]: https://www.postgresql.org/docs/current/ddl-rowsecurity.html
@@ -29,14 +29,9 @@ pub(crate) const READ_SUBSCRIPTIONS: [Need; 2] = [
     (Table::Delivery, Command::Select),
 ];
 
-/// Returns the policies that apply on the caller's connection. It aborts a transaction only if a
-/// read of one of the tables that the caller is `about_to_read` would.
-pub(crate) async fn policies(
-    conn: Conn<'_>,
-    names: &TableNames,
-    about_to_read: &[Table],
-) -> Result<Policies, DbErr> {
-    catalog::load(conn, names, about_to_read).boxed().await
+/// Returns the policies that apply on the caller's connection.
+pub(crate) async fn policies(conn: Conn<'_>, names: &TableNames) -> Result<Policies, DbErr> {
+    catalog::load(conn, names).boxed().await
 }
 
 /// Like [`Store::require_rows`], on the caller's connection.
@@ -45,7 +40,7 @@ pub(crate) async fn require_rows(
     names: &TableNames,
     needs: &[Need],
 ) -> Result<(), Error> {
-    let policies = policies(conn, names, &tables_of(needs)).await;
+    let policies = policies(conn, names).await;
     let policies = policies.map_err(|source| Error::database(DURING, source))?;
     Ok(policies.require(needs)?)
 }
@@ -57,19 +52,14 @@ pub(super) fn subscriptions_are_protected(names: &TableNames) -> Fragment {
     sql!("row_security_active({name})", name)
 }
 
-fn tables_of(needs: &[Need]) -> Vec<Table> {
-    needs.iter().map(|&(table, _)| table).collect()
-}
-
 impl Store {
-    /// Returns the policies that apply to this store's role, which is about to read the tables of
-    /// `needs`.
-    pub(crate) async fn policies(&self, needs: &[Need]) -> Result<Policies, Error> {
+    /// Returns the policies that apply to this store's role.
+    pub(crate) async fn policies(&self) -> Result<Policies, Error> {
         if self.backend() != DbBackend::Postgres {
             return Ok(Policies::default());
         }
-        let (db, names, tables) = (self.db().clone(), self.names.clone(), tables_of(needs));
-        let load = async move { policies(Conn::new(&db), &names, &tables).await };
+        let (db, names) = (self.db().clone(), self.names.clone());
+        let load = async move { policies(Conn::new(&db), &names).await };
         self.run(DURING, load).await
     }
 
@@ -78,11 +68,11 @@ impl Store {
     /// An operation that draws a conclusion from an absent row calls this after its query, because
     /// an unused table passes the check.
     pub(crate) async fn require_rows(&self, needs: &[Need]) -> Result<(), Error> {
-        Ok(self.policies(needs).await?.require(needs)?)
+        Ok(self.policies().await?.require(needs)?)
     }
 
-    /// Like [`require_rows`](Self::require_rows), for an operation that reads this store's queue and
-    /// its events, and runs `writes` on the queue.
+    /// Like [`require_rows`](Self::require_rows), for an operation that reads this store's queue
+    /// and its events, and runs `writes` on the queue.
     pub(crate) async fn require_queue(&self, writes: &[Command]) -> Result<(), Error> {
         self.require_rows(&self.queue_needs(writes)).await
     }

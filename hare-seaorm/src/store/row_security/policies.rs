@@ -94,7 +94,8 @@ pub(super) struct Policy {
     pub(super) command: Option<Command>,
     pub(super) is_permissive: bool,
     pub(super) condition: Condition,
-    pub(super) reads_outbox_column: bool,
+    /// Whether the condition reads only the column that tells the rows of outboxes apart.
+    pub(super) is_by_outbox: bool,
 }
 
 /// The rows that a role's policies admit for one command.
@@ -294,14 +295,12 @@ impl Policies {
     /// Returns whether the policies give each outbox's rows to its own roles. `hare_delivery` has
     /// no `outbox` column, and follows its subscriptions.
     fn is_divided_by_outbox(&self, kind: Table) -> bool {
-        let kind = match kind {
-            Table::Delivery => Table::Subscription,
-            kind => kind,
-        };
         let mut policies = self
             .of_kind(kind)
             .flat_map(|table| table.policies_for(Command::Select));
-        policies.any(|policy| policy.reads_outbox_column)
+        let is_divided = self.visible(kind) != Admitted::Everything
+            && policies.all(|it| it.is_by_outbox || matches!(it.condition, Condition::Constant(_)));
+        is_divided && (kind != Table::Delivery || self.is_divided_by_outbox(Table::Subscription))
     }
 
     fn visible(&self, kind: Table) -> Admitted<'_> {

@@ -18,8 +18,8 @@ use crate::store::sql::{Fragment, in_sequences, statement, table_sql, unindexed}
 use crate::store::table::TableNames;
 
 impl Store {
-    /// Fails if one of these events is undelivered in a subscription that `policies` may hide, which
-    /// [`is_unneeded`] would take for a removed one.
+    /// Fails if one of these events is undelivered in a subscription that `policies` may hide,
+    /// which [`is_unneeded`] would take for a removed one.
     pub(in crate::store) async fn require_no_hidden_subscriber(
         &self,
         policies: &Policies,
