@@ -172,7 +172,8 @@ impl Setup {
                 // `library_steps` drops its triggers.
                 Some(table) if self.action == Action::Refresh && table.is_outbox() => {}
                 Some(table) if self.action == Action::Remove => {
-                    if table.was_installed() || (entity.has_triggers && table.viewed.is_some()) {
+                    let is_renamed = entity.has_triggers && table.viewed.is_some();
+                    if table.was_installed() || is_renamed {
                         tables.push((entity, table));
                     }
                 }
