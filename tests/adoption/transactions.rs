@@ -143,23 +143,26 @@ async fn the_relay_opens_no_connection_beside_a_transaction(t: TestDb) {
     hare_seaorm_tests::Migrator::up(&db, None).await.unwrap();
     db.execute_unprepared(TEAM_TABLE).await.unwrap();
     new_team(1, 0).insert(&db).await.unwrap();
-    for _ in 0..5 {
-        let db = auto_vacuum_pool(&t).await;
-        let (relay, delivery) = relay(&db);
-        let mut running = None;
-        for score in 0..6 {
-            let transaction = db.begin().await.unwrap();
-            read(&transaction).await.unwrap();
-            // The relay starts while the pool's only connection is in this transaction.
-            running.get_or_insert_with(|| relay.start().unwrap());
-            tokio::time::sleep(2 * POLL_INTERVAL).await;
-            new_team(1, score).update(&transaction).await.unwrap();
-            transaction.commit().await.unwrap();
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-        within(delivery.wait_for(6)).await;
-        running.unwrap().stop().await;
+    db.close().await.unwrap();
+
+    let db = auto_vacuum_pool(&t).await;
+    let (relay, delivery) = relay(&db);
+    let pool = db.get_sqlite_connection_pool();
+    let transaction = db.begin().await.unwrap();
+    read(&transaction).await.unwrap();
+    let size = pool.size();
+    let running = relay.start().unwrap();
+    // The transaction lasts for several polls.
+    tokio::time::sleep(10 * POLL_INTERVAL).await;
+    assert_eq!(pool.size(), size);
+    new_team(1, 1).update(&transaction).await.unwrap();
+    transaction.commit().await.unwrap();
+    for events in 2..=20 {
+        within(delivery.wait_for(events)).await;
+        read_then_write(&db).await.unwrap();
     }
+    assert_eq!(pool.size(), 10);
+    running.stop().await;
 }
 
 #[on_backends(sqlite)]

@@ -16,7 +16,7 @@ use sea_orm::{ConnectionTrait, DatabaseConnection, DatabaseTransaction, DbErr, T
 use tokio::sync::{Mutex as AsyncMutex, oneshot};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::fill::{IN_USE, NOT_OPENED, fill};
+use super::fill::{IN_USE, NOT_OPENED, OVERTAKEN, fill, may_write_on_connect};
 use super::{IMMEDIATE_TRANSACTIONS, MAX_RESERVED_CONNECTIONS, Reservation};
 use crate::connection::per_pool::PerPool;
 use crate::connection::rollback::reopen_on_sqlite;
@@ -106,6 +106,9 @@ pub(super) async fn reserve(
             }
             Err(reason) => reason,
         };
+        if reason == OVERTAKEN && may_write_on_connect(pool) {
+            state.warn_once(size, reason);
+        }
         if next_attempt_at.is_some() || Instant::now() >= deadline {
             state.give_up(size, reason);
             return Ok(None);

@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 pub(super) const IN_USE: &str = "a connection stayed in use";
 pub(super) const NOT_OPENED: &str = "a connection could not be opened";
+pub(super) const OVERTAKEN: &str = "the application opened a connection at the same time";
 
 /// The interval between attempts to take the connections that are in use.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
@@ -53,15 +54,21 @@ pub(super) async fn fill(
         }
         sleep(POLL_INTERVAL).await;
     };
-    // The first poll of `acquire` takes a slot of the pool and opens the file. The pragmas run in a
-    // later one, so nothing is written if the application takes a slot first.
+    // The first poll of `acquire` takes a slot of the pool and starts to open the file. The pragmas
+    // wait for a later poll, so nothing is written if the application takes a slot first. The
+    // exception is a first poll that is preempted until the file is open. sqlx has no way to take
+    // a slot without connecting.
     let mut opening = Vec::new();
     for taken in size + 1..=max_size {
+        // After the last poll, the pool is full whoever took its last slot.
+        if pool.size() != taken - 1 {
+            return Err(OVERTAKEN);
+        }
         let mut connection = Box::pin(maybe_done(pool.acquire()));
         unconstrained(connection.as_mut()).now_or_never();
         opening.push(connection);
         if pool.size() != taken {
-            return Err(IN_USE);
+            return Err(OVERTAKEN);
         }
     }
     // Connections that open at once would wait for each other's write lock.
