@@ -60,7 +60,7 @@ pub(super) async fn fill(
     // a slot without connecting.
     let mut opening = Vec::new();
     for taken in size + 1..=max_size {
-        // After the last poll, the pool is full whoever took its last slot.
+        // The check after the poll cannot detect that the application took the last slot.
         if pool.size() != taken - 1 {
             return Err(OVERTAKEN);
         }

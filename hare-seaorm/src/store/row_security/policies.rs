@@ -94,7 +94,7 @@ pub(super) struct Policy {
     pub(super) command: Option<Command>,
     pub(super) is_permissive: bool,
     pub(super) condition: Condition,
-    /// Whether the condition reads only the column that tells the rows of outboxes apart.
+    /// Whether the condition reads only the column that identifies a row's outbox.
     pub(super) is_by_outbox: bool,
 }
 
