@@ -10,16 +10,19 @@
 )]
 
 mod capturing;
+mod causes;
 mod custom_events;
 mod deliveries;
 mod errors;
 mod existing_application;
 mod feed;
 mod generated;
+mod handlers;
 mod history;
 mod operating;
 mod pages;
 mod relay;
+mod scheduling;
 mod subscriptions;
 mod testing;
 mod triggers;

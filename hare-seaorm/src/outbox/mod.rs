@@ -8,6 +8,7 @@
 
 pub(crate) mod after_commit;
 mod columns;
+mod custom_event;
 mod enqueue;
 mod enqueued;
 mod entity;
@@ -18,6 +19,7 @@ mod validation;
 pub use crate::event::{Backlog, DeadLetter, OutboxEntity, OutboxEvent, Status};
 pub(crate) use crate::event::{Headers, backlog, listed, topics};
 pub(crate) use columns::{CustomColumns, MANAGED_COLUMN_REASON};
+pub use custom_event::CustomEvent;
 pub use enqueue::{enqueue, enqueue_many};
 pub use enqueued::Enqueued;
 pub use entity::{ActiveModel, Column, Entity, Model, PrimaryKey, Relation, set_wakeup};

@@ -17,6 +17,7 @@
 //! | `poll` | `poll_once` and `flush` |
 //! | `monitor` | Measures lag, and reports unserved subscriptions and bypassed events |
 
+mod causes;
 mod changes;
 mod declarations;
 mod dispatcher;

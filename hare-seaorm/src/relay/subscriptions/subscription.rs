@@ -189,7 +189,7 @@ impl<M: OutboxEvent> Subscription<M> {
         self
     }
 
-    fn with(mut self, change: impl Fn(&mut RelayOptions) + Send + Sync + 'static) -> Self {
+    pub(super) fn with(mut self, change: impl Fn(&mut RelayOptions) + Send + Sync + 'static) -> Self {
         self.overrides.push(Box::new(change));
         self
     }

@@ -1,0 +1,1 @@
+//! The options of a subscription for the events that its handler writes.

@@ -1,0 +1,1 @@
+//! The causes of the events that handlers write, and loops.

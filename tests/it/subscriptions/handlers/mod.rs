@@ -1,0 +1,1 @@
+//! Typed handlers, with state, conditions and the inbox.
