@@ -245,6 +245,16 @@ pub trait OutboxDelivery<M: OutboxEvent = outbox::Model>: Send + Sync + 'static 
         None
     }
 
+    /// Returns `true` if [`deliver`](Self::deliver) would accept `event` without sending it, as a
+    /// handler does if its condition is not met. Such an event uses no rate limit.
+    ///
+    /// The relay still passes the event to the delivery, so the answer must depend only on `event`.
+    #[doc(hidden)]
+    fn skips_without_sending(&self, event: &M) -> bool {
+        let _ = event;
+        false
+    }
+
     /// Returns the memory address of the delivery, which serves as its identity.
     ///
     /// An `Arc` returns the address of the delivery inside it, so all its clones count as the same
@@ -293,6 +303,9 @@ impl<M: OutboxEvent, D: OutboxDelivery<M> + ?Sized> OutboxDelivery<M> for Arc<D>
     }
     fn receiver_of(&self, topic: &str) -> Option<u64> {
         (**self).receiver_of(topic)
+    }
+    fn skips_without_sending(&self, event: &M) -> bool {
+        (**self).skips_without_sending(event)
     }
     fn address(&self) -> usize {
         (**self).address()

@@ -432,6 +432,12 @@ impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
         self.delivery.receiver_of(topic)
     }
 
+    fn skips_without_sending(&self, event: &M) -> bool {
+        // The delivery must judge the same copy that it gets for the send.
+        let event = self.header_filter.apply_to_event(event);
+        event.is_ok_and(|event| self.delivery.skips_without_sending(&event))
+    }
+
     async fn close(&self) -> Result<(), DeliveryError> {
         self.delivery.close().await
     }

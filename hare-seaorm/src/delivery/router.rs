@@ -389,6 +389,11 @@ impl<M: OutboxEvent> OutboxDelivery<M> for TopicRouter<M> {
         Some(BuildHasherDefault::<DefaultHasher>::new().hash_one((delivery_index, destination)))
     }
 
+    fn skips_without_sending(&self, event: &M) -> bool {
+        self.delivery_index(event.topic())
+            .is_some_and(|index| self.deliveries[index].skips_without_sending(event))
+    }
+
     fn report_column(&self) -> Option<&str> {
         self.report_columns().first().copied()
     }
