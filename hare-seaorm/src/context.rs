@@ -1,19 +1,91 @@
 //! Context headers, such as the actor, tenant or trace, that are added to every event written
-//! inside [`with_context`].
+//! inside [`with_context`], and the [`Cause`] of the events that a handler writes.
 //!
-//! The headers are stored in a task-local. A write on a pool runs in a spawned task, so it uses
+//! Both are stored in a task-local. A write on a pool runs in a spawned task, so it uses
 //! [`inherit_context`] to pass them on.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use sea_orm::prelude::DateTimeUtc;
 use serde::Serialize;
+use serde_json::value::RawValue;
+use uuid::Uuid;
 
 use crate::error::Error;
 use crate::event::Headers;
+use crate::event::cause::{self, CAUSE_DEPTH_HEADER, CAUSE_ID_HEADER, is_cause_header};
+use crate::json::JsonText;
 
 tokio::task_local! {
-    /// The merged headers of all enclosing `with_context` calls.
-    static CONTEXT: Arc<Headers>;
+    static CONTEXT: Arc<Context>;
+}
+
+#[derive(Clone, Default)]
+struct Context {
+    /// The merged headers of all enclosing `with_context` calls, and those that a handler inherits.
+    headers: Headers,
+    /// The event whose handler is running.
+    cause: Option<Arc<Cause>>,
+}
+
+impl Context {
+    fn current() -> Arc<Self> {
+        CONTEXT.try_with(Arc::clone).unwrap_or_default()
+    }
+}
+
+/// An event that is being handled, as the cause of the events that its handler writes.
+#[derive(Debug)]
+pub(crate) struct Cause {
+    pub(crate) id: Uuid,
+    /// The depth of this event. Its effects are one deeper.
+    pub(crate) depth: u32,
+    inherited: Headers,
+    has_effects: AtomicBool,
+}
+
+impl Cause {
+    /// Describes a stored event. Its effects inherit those of its `headers` that `names` lists.
+    pub(crate) fn new(id: Uuid, headers: &JsonText, names: &[String]) -> Self {
+        let mut inherited = Headers::default();
+        if !names.is_empty() {
+            // Headers that are not a JSON object have nothing to inherit.
+            let stored: BTreeMap<String, &RawValue> =
+                serde_json::from_str(headers.as_str()).unwrap_or_default();
+            for (name, value) in stored {
+                if names.iter().any(|other| other.eq_ignore_ascii_case(&name)) {
+                    inherited.set_json(name, value.get().to_owned());
+                }
+            }
+        }
+        Self {
+            id,
+            depth: cause::depth(headers),
+            inherited,
+            has_effects: AtomicBool::new(false),
+        }
+    }
+
+    /// Returns whether the handler has started a write that continues the chain.
+    pub(crate) fn has_effects(&self) -> bool {
+        self.has_effects.load(Ordering::Relaxed)
+    }
+
+    /// Counts an effect, and returns its depth.
+    fn next_depth(&self) -> u32 {
+        self.has_effects.store(true, Ordering::Relaxed);
+        self.depth.saturating_add(1)
+    }
+
+    /// Sets the cause headers of an effect. They replace any that the handler has copied from the
+    /// event that it received, which would keep the depth of a loop constant.
+    fn stamp(&self, headers: &mut Headers, depth: u32) {
+        headers.retain(|name| !is_cause_header(name));
+        headers.set_string(CAUSE_ID_HEADER, &self.id.to_string());
+        headers.set_json(CAUSE_DEPTH_HEADER.to_owned(), depth.to_string());
+    }
 }
 
 /// A set of event headers for [`with_context`].
@@ -59,6 +131,9 @@ impl ContextHeaders {
 /// 4. The current span. With the `tracing-context` Cargo feature, the library adds its
 ///    `traceparent` and `tracestate` automatically.
 ///
+/// In a handler, the headers of [`inherit_headers`](crate::Subscription::inherit_headers) act as an
+/// outer context. The library also adds [the cause](crate::relay::CAUSE_ID_HEADER) there.
+///
 /// A task started with `tokio::spawn` does not inherit the context, so call `with_context` again in
 /// that task.
 ///
@@ -91,11 +166,32 @@ impl ContextHeaders {
 #[doc(alias = "metadata", alias = "correlation id", alias = "request id")]
 #[doc(alias = "actor", alias = "tenant", alias = "traceparent")]
 pub async fn with_context<F: Future>(headers: ContextHeaders, work: F) -> F::Output {
-    let mut merged = CONTEXT
-        .try_with(|outer| Headers::clone(outer))
-        .unwrap_or_default();
-    merged.extend(&headers.0);
-    CONTEXT.scope(Arc::new(merged), work).await
+    let mut context = Context::current();
+    Arc::make_mut(&mut context).headers.extend(&headers.0);
+    CONTEXT.scope(context, work).await
+}
+
+/// Wraps `work`, the call of a handler, so that the events that it writes have `cause`.
+pub(crate) fn with_cause<F: Future>(
+    cause: Option<Arc<Cause>>,
+    work: F,
+) -> impl Future<Output = F::Output> {
+    CONTEXT.scope(context_with(cause), work)
+}
+
+fn context_with(cause: Option<Arc<Cause>>) -> Arc<Context> {
+    let mut context = Context::current();
+    // A delivery that wraps the handler may have overridden an inherited header in the meantime.
+    let is_new = |cause: &Arc<Cause>| {
+        let current = context.cause.as_ref();
+        current.is_none_or(|current| !Arc::ptr_eq(current, cause))
+    };
+    if let Some(cause) = cause.filter(is_new) {
+        let context = Arc::make_mut(&mut context);
+        context.headers.extend(&cause.inherited);
+        context.cause = Some(cause);
+    }
+    context
 }
 
 /// Wraps `work` so that it runs with the caller's context headers, even in another task.
@@ -112,13 +208,45 @@ pub(crate) fn inherit_context<F: Future>(work: F) -> impl Future<Output = F::Out
 }
 
 /// Returns the headers to add to an event written by the current task: the trace headers of the
-/// current span, overridden by the context headers.
+/// current span, overridden by the context headers, and the cause.
 pub(crate) fn headers() -> Headers {
-    let mut headers = trace_headers();
-    // Ignore the error. `try_with` fails only outside `with_context`, where there are no context
-    // headers to add.
-    let _ = CONTEXT.try_with(|context| headers.extend(context));
+    let mut headers = headers_without_cause();
+    add_cause(&mut headers);
     headers
+}
+
+/// Like [`headers`], for a custom event whose `own` headers override those of the context.
+///
+/// An event that is due in the future restarts the depth, because a reminder that schedules its
+/// successor is not a loop.
+pub(crate) fn message_headers(own: &Headers, not_before: Option<DateTimeUtc>) -> Headers {
+    let mut headers = headers_without_cause();
+    headers.extend(own);
+    if let Some(cause) = current_cause() {
+        let is_scheduled = not_before.is_some_and(|time| time > chrono::Utc::now());
+        let depth = if is_scheduled { 0 } else { cause.next_depth() };
+        cause.stamp(&mut headers, depth);
+    }
+    headers
+}
+
+pub(crate) fn headers_without_cause() -> Headers {
+    let mut headers = trace_headers();
+    // Ignore the error. `try_with` fails only outside a context, where there are no context headers
+    // to add.
+    let _ = CONTEXT.try_with(|context| headers.extend(&context.headers));
+    headers
+}
+
+/// Adds the cause headers if the current task runs a handler.
+pub(crate) fn add_cause(headers: &mut Headers) {
+    if let Some(cause) = current_cause() {
+        cause.stamp(headers, cause.next_depth());
+    }
+}
+
+fn current_cause() -> Option<Arc<Cause>> {
+    CONTEXT.try_with(|context| context.cause.clone()).ok()?
 }
 
 /// Returns the W3C `traceparent` and `tracestate` headers of the current span

@@ -12,6 +12,7 @@ use tracing::Instrument;
 
 use super::batch::{DeliveryResult, fail_all};
 use super::{BatchLimits, DeliveryError, OutboxDelivery, StopSignal, panic_text, span};
+use crate::context::with_cause;
 use crate::outbox::OutboxEvent;
 
 /// Runs [`deliver_batch`] in a `hare.deliver_batch` span.
@@ -29,7 +30,13 @@ pub(crate) async fn deliver_traced_batch<M: OutboxEvent>(
 ) -> Vec<DeliveryResult> {
     let batch_span = span::for_batch(events);
     let control = limits.send_control();
-    let results = deliver_batch(delivery, events, limits)
+    // A single event is also the cause in a custom `deliver_batch`. In a larger batch, only
+    // `deliver_one_by_one` knows which event is being handled.
+    let cause = match events {
+        [event] => limits.cause(event),
+        _ => None,
+    };
+    let results = with_cause(cause, deliver_batch(delivery, events, limits))
         .instrument(batch_span.clone())
         .await;
     span::record_results(&batch_span, &results);

@@ -13,6 +13,7 @@ use serde_json::value::RawValue;
 
 use super::DeliveryError;
 use crate::event::abbreviate;
+use crate::event::cause::is_cause_header;
 use crate::json::JsonText;
 use crate::outbox::OutboxEvent;
 
@@ -44,16 +45,15 @@ impl HeaderFilter {
         let Some(allowed) = &self.allowed else {
             return true;
         };
-        let has_library_prefix = name
-            .get(..LIBRARY_PREFIX.len())
-            .is_some_and(|prefix| prefix.eq_ignore_ascii_case(LIBRARY_PREFIX));
-        has_library_prefix || allowed.iter().any(|other| other.eq_ignore_ascii_case(name))
+        has_library_prefix(name) || allowed.iter().any(|other| other.eq_ignore_ascii_case(name))
     }
 
     /// Returns one message for each invalid name in the list.
     pub(crate) fn problems(&self) -> Vec<String> {
         let names = self.allowed.iter().flatten();
-        names.filter_map(|name| name_problem(name)).collect()
+        names
+            .filter_map(|name| Some(about_name("forward_headers", name, name_problem(name)?)))
+            .collect()
     }
 
     /// Returns the allowed members of `headers`, with their values unchanged. The result is
@@ -116,11 +116,29 @@ pub(super) fn parse_headers(
         .map_err(|_| DeliveryError::failed("the event's stored headers are not a JSON object"))
 }
 
-/// Returns a message if `name` is not valid in a list.
+fn has_library_prefix(name: &str) -> bool {
+    name.get(..LIBRARY_PREFIX.len())
+        .is_some_and(|prefix| prefix.eq_ignore_ascii_case(LIBRARY_PREFIX))
+}
+
+/// Returns a message if `name` is not valid in `inherit_headers`.
+pub(crate) fn inherited_name_problem(name: &str) -> Option<String> {
+    let is_reserved = has_library_prefix(name) || is_cause_header(name);
+    let reserved = is_reserved.then_some("is reserved for the library's own headers: remove it");
+    let problem = name_problem(name).or(reserved)?;
+    Some(about_name("inherit_headers", name, problem))
+}
+
+fn about_name(option: &str, name: &str, problem: &str) -> String {
+    let name = abbreviate(name);
+    format!("the name `{}` in `{option}` {problem}", name.escape_debug())
+}
+
+/// Returns the reason if `name` is not valid in a list.
 ///
 /// An event can have a header with any non-empty name. The other names that are rejected here are
 /// far more likely to be mistakes, which would drop the intended header without notice.
-fn name_problem(name: &str) -> Option<String> {
+fn name_problem(name: &str) -> Option<&'static str> {
     let problem = if name.is_empty() {
         "is empty: remove it"
     } else if name.contains(char::is_control) {
@@ -134,10 +152,7 @@ fn name_problem(name: &str) -> Option<String> {
     } else {
         return None;
     };
-    Some(format!(
-        "the name `{}` in `forward_headers` {problem}",
-        abbreviate(name).escape_debug()
-    ))
+    Some(problem)
 }
 
 #[cfg(test)]

@@ -35,6 +35,7 @@ use crate::outbox::OutboxEvent;
 /// - A name must match in full, ignoring ASCII case. It is compared with the event's header before
 ///   the transport encodes that.
 /// - The library's headers are always sent, and so is any header that starts with `hare-outbox-`.
+/// - The [cause](crate::relay::CAUSE_ID_HEADER) and its depth are sent only if they are listed.
 /// - An empty list, such as `Vec::<String>::new()`, sends no other header of the event.
 /// - A second call replaces the list.
 /// - [`check`](super::OutboxDelivery::check) rejects a name that is empty, starts or ends with

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::DeliveryError;
 use super::gate::BatchPermit;
 use super::stop::StopSignal;
+use crate::context::Cause;
 use crate::outbox::OutboxEvent;
 
 /// The concurrency limit, timeout and shutdown state for one call of
@@ -35,13 +36,18 @@ pub struct BatchLimits {
     control: Option<Arc<dyn SendControl>>,
 }
 
-/// Lets the caller of a delivery stop sends that have not started yet.
+/// Lets the caller of a delivery stop sends that have not started yet, and give each its cause.
 pub(crate) trait SendControl: std::fmt::Debug + Send + Sync {
     /// Returns `true` if the send of this event may start.
     ///
     /// After returning `false` for a sequence, it must not return `true` for that sequence during
     /// the same call of the delivery.
     fn may_start(&self, sequence: i64) -> bool;
+
+    /// Returns the event as the cause of those that its send writes.
+    fn cause(&self, _sequence: i64) -> Option<Arc<Cause>> {
+        None
+    }
 
     /// Reports a failed send while the rest of its batch is still being sent.
     fn send_failed(&self, sequence: i64, topic: &str, error: &DeliveryError);
@@ -128,6 +134,10 @@ impl BatchLimits {
         if let Some(control) = &self.control {
             control.send_failed(event.sequence(), event.topic(), error);
         }
+    }
+
+    pub(super) fn cause(&self, event: &impl OutboxEvent) -> Option<Arc<Cause>> {
+        self.control.as_ref()?.cause(event.sequence())
     }
 
     pub(super) fn send_control(&self) -> Option<Arc<dyn SendControl>> {

@@ -144,6 +144,9 @@ pub trait OutboxDelivery<M: OutboxEvent = outbox::Model>: Send + Sync + 'static 
     /// `limits.concurrency` calls in flight. A call that panics or exceeds `limits.timeout` fails
     /// only its own event. An event is not sent if [`BatchLimits::may_start`] returns `false` for
     /// it.
+    ///
+    /// The events that such a call writes get a [cause](crate::relay::CAUSE_ID_HEADER). If you
+    /// override this method, they get one only in a batch of one event.
     async fn deliver_batch(
         &self,
         events: &[M],
@@ -248,7 +251,8 @@ pub trait OutboxDelivery<M: OutboxEvent = outbox::Model>: Send + Sync + 'static 
     /// Returns `true` if [`deliver`](Self::deliver) would accept `event` without sending it, as a
     /// handler does if its condition is not met. Such an event uses no rate limit.
     ///
-    /// The relay still passes the event to the delivery, so the answer must depend only on `event`.
+    /// The relay records the event as delivered without a call. `deliver` must still skip it,
+    /// because a custom wrapper does not forward this method.
     #[doc(hidden)]
     fn skips_without_sending(&self, event: &M) -> bool {
         let _ = event;

@@ -10,6 +10,7 @@ use tracing::Instrument;
 
 use super::batch::{DeliveryResult, in_order};
 use super::{BatchLimits, DeliveryError, panic_text, span};
+use crate::context::with_cause;
 use crate::outbox::OutboxEvent;
 
 /// A function that sends one event.
@@ -75,7 +76,8 @@ async fn send_event<'a, M: OutboxEvent>(
 ) -> DeliveryResult {
     limits.check_may_start(event)?;
     let event_span = span::for_event(event);
-    let result = send_within(deliver, event, limits.timeout)
+    let sending = send_within(deliver, event, limits.timeout);
+    let result = with_cause(limits.cause(event), sending)
         .instrument(event_span.clone())
         .await;
     if let Err(error) = &result {

@@ -433,9 +433,11 @@ impl<M: OutboxEvent> OutboxDelivery<M> for Receiver<M> {
     }
 
     fn skips_without_sending(&self, event: &M) -> bool {
-        // The delivery must judge the same copy that it gets for the send.
-        let event = self.header_filter.apply_to_event(event);
-        event.is_ok_and(|event| self.delivery.skips_without_sending(&event))
+        let skips = |event: &M| self.delivery.skips_without_sending(event);
+        // The filtered copy decides, but most deliveries skip nothing and need no copy.
+        skips(event)
+            && (self.header_filter.apply_to_event(event))
+                .is_ok_and(|copy| matches!(copy, Cow::Borrowed(_)) || skips(&copy))
     }
 
     async fn close(&self) -> Result<(), DeliveryError> {

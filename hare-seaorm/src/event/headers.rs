@@ -34,7 +34,6 @@ impl Headers {
     }
 
     /// Sets a header to a string value, without validating the name.
-    #[cfg(feature = "tracing-context")]
     pub(crate) fn set_string(&mut self, name: &str, text: &str) {
         let mut value = String::new();
         write_string(&mut value, text);
@@ -42,7 +41,7 @@ impl Headers {
     }
 
     /// Sets a header to `value`, which must be JSON text, and moves the header to the end.
-    fn set_json(&mut self, name: String, value: String) {
+    pub(crate) fn set_json(&mut self, name: String, value: String) {
         self.0.retain(|(existing, _)| *existing != name);
         self.0.push((name, value));
     }

@@ -3,6 +3,7 @@
 //! The SQL that writes and queries events is in [`store`](crate::store).
 
 pub(crate) mod backlog;
+pub(crate) mod cause;
 mod columns;
 mod dead_letter;
 pub(crate) mod glob;

@@ -52,6 +52,7 @@ use crate::event::subscription::about_subscription;
 use crate::outbox::{self, Backlog, OutboxEntity};
 use crate::wakeup::OutboxWakeup;
 
+pub use crate::event::cause::{CAUSE_DEPTH_HEADER, CAUSE_ID_HEADER};
 pub use crate::event::subscription::Start;
 use background::monitor;
 pub use batch::marks::{PREVIOUS_HEADER, REPLAY_HEADER};

@@ -84,12 +84,15 @@ impl RawContext {
         if !*IS_USED || !is_exclusive || conn.backend() != DbBackend::Postgres || conn.is_mock() {
             return None;
         }
-        let mut headers = context::headers();
+        let mut headers = context::headers_without_cause();
         headers.retain(|name| !name.to_ascii_lowercase().starts_with(RESERVED_PREFIX));
         let mentions = |keyword| words(sql).any(|word| word.eq_ignore_ascii_case(keyword));
         if headers.is_empty() || !words(sql).any(may_write) {
-            mentions("rollback").then_some(Self::ClearOnly)
-        } else if !words(sql).next().is_some_and(may_write)
+            return mentions("rollback").then_some(Self::ClearOnly);
+        }
+        // Every handler has a cause, so the cause alone must not cost two more statements.
+        context::add_cause(&mut headers);
+        if !words(sql).next().is_some_and(may_write)
             && (mentions("lock") || mentions("transaction"))
         {
             Some(Self::Literal(headers.to_json()))

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use sha2::{Digest, Sha256};
 
 use crate::delivery::{DeliveryError, HeaderNames, REPLAY_ID_HEADER, deduplication_id};
+use crate::event::cause::is_cause_header;
 use crate::outbox::OutboxEvent;
 
 /// The maximum number of attributes in a message. SNS accepts more, but then does not deliver the
@@ -83,7 +84,13 @@ fn group_id(key: &str) -> String {
 /// Each header normally becomes one attribute. That is not possible if there are too many headers,
 /// or if a header is not a valid attribute. All headers are then sent as a JSON object in an
 /// attribute named `json_name`. As many valid headers as fit are also sent as separate attributes.
-fn to_attributes(headers: Vec<(String, String)>, json_name: &str) -> Vec<(String, String)> {
+///
+/// The cause headers are omitted if there are too many headers. The application has not set them,
+/// so they must not displace an attribute on which an SNS subscription filters.
+fn to_attributes(mut headers: Vec<(String, String)>, json_name: &str) -> Vec<(String, String)> {
+    if headers.len() > MAX_ATTRIBUTES {
+        headers.retain(|(name, _)| !is_cause_header(name));
+    }
     let is_valid = |(name, value): &(String, String)| {
         is_valid_attribute_name(name) && !value.is_empty() && value.chars().all(is_allowed_char)
     };
@@ -180,6 +187,15 @@ mod tests {
         assert_eq!(sent.len(), 10);
         assert_eq!(sent[0], many[11]);
         assert_eq!(sent[9].0, "all");
+    }
+
+    #[test]
+    fn the_cause_displaces_no_other_attribute() {
+        let cause = headers(&[("hare-cause-depth", "1"), ("hare-cause-id", "7")]);
+        let own: Vec<_> = (0..9).map(|n| (format!("a{n}"), "1".to_owned())).collect();
+        let fitting = [&own[..8], &cause].concat();
+        assert_eq!(to_attributes(fitting.clone(), "all"), fitting);
+        assert_eq!(to_attributes([&own[..], &cause].concat(), "all"), own);
     }
 
     #[test]

@@ -6,6 +6,8 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 
 use super::outcomes::Outcomes;
+use crate::delivery::DeliveryError;
+use crate::outbox::OutboxEvent;
 use crate::store::claim::DecodedRow;
 
 /// Events that must be delivered in this order. An event without a key has a lane to itself.
@@ -45,6 +47,23 @@ pub(in crate::relay) fn arrange<M>(
     }
     lanes.retain(|lane| !lane.is_empty());
     (lanes, outcomes)
+}
+
+/// Ends `lane` before the event at `position`, which cannot be sent. That event fails with `error`
+/// if it is the head, and is released otherwise. The events after it are released.
+pub(in crate::relay) fn fail_at<M: OutboxEvent>(
+    lane: &mut Lane<M>,
+    position: usize,
+    error: DeliveryError,
+    outcomes: &mut Outcomes<M>,
+) {
+    let mut rest = lane.split_off(position);
+    if position == 0
+        && let Some(head) = rest.pop_front()
+    {
+        outcomes.failed.push((head, error));
+    }
+    outcomes.release(rest);
 }
 
 #[cfg(test)]

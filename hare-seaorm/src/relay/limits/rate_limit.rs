@@ -13,9 +13,13 @@ const ACCUMULATION_TIME: Duration = Duration::from_millis(20);
 
 /// Returns the most events that a limited receiver claims at once: its burst, or the events of one
 /// second. It would otherwise hold leases on events that it cannot send for a long time.
-pub(in crate::relay) fn max_batch_size(limit: RateLimit) -> usize {
+///
+/// Skipped events need no token. If the last batch had `skipped` of them, the next can be twice as
+/// large. That size is a power of two, because it is part of the SQL text.
+pub(in crate::relay) fn max_batch_size(limit: RateLimit, skipped: usize) -> usize {
     let per_second = Duration::from_secs(1).as_nanos() / limit.interval().as_nanos().max(1);
-    usize::try_from(per_second.max(limit.burst.into())).unwrap_or(usize::MAX)
+    let sendable = usize::try_from(per_second.max(limit.burst.into())).unwrap_or(usize::MAX);
+    sendable.max((2 * skipped).next_power_of_two())
 }
 
 /// Takes up to `wanted` tokens, or returns how long to wait before trying again.
@@ -50,8 +54,14 @@ mod tests {
 
     #[test]
     fn a_batch_holds_the_burst_or_the_events_of_one_second() {
-        assert_eq!(max_batch_size(per_second(50, 1)), 50);
-        assert_eq!(max_batch_size(per_second(5, 20)), 20);
+        assert_eq!(max_batch_size(per_second(50, 1), 0), 50);
+        assert_eq!(max_batch_size(per_second(5, 20), 0), 20);
+    }
+
+    #[test]
+    fn skipped_events_make_room_in_the_next_batch() {
+        let sizes = [0, 1, 2, 3, 64].map(|skipped| max_batch_size(per_second(1, 1), skipped));
+        assert_eq!(sizes, [1, 2, 4, 8, 128]);
     }
 
     #[test]

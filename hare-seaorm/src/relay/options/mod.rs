@@ -13,6 +13,7 @@ use std::time::Duration;
 use super::OutboxRelay;
 use super::observer::RelayObserver;
 use crate::connection::reservation::Reserve;
+use crate::delivery::header_filter::inherited_name_problem;
 use crate::error::ConfigError;
 use crate::event::DEFAULT_MEMORY_BUDGET;
 use crate::outbox::OutboxEntity;
@@ -48,6 +49,10 @@ pub(super) struct RelayOptions {
     pub(super) reserves_pool: bool,
     /// Whether `abandon_topics` was given a pattern, which a direct relay warns about.
     pub(super) abandons_topics: bool,
+    /// The headers that a handler's events inherit. Only a subscription can list any.
+    pub(super) inherited_headers: Vec<String>,
+    /// The depth beyond which an event becomes a dead letter. Only a subscription can set it.
+    pub(super) max_depth: Option<u32>,
 }
 
 /// Returns a relay name made of the host name, the process id and a random suffix.
@@ -142,6 +147,8 @@ impl RelayOptions {
         problems.extend(self.topics.parse().err().unwrap_or_default());
         problems.extend(self.dead_letter_policies.problems());
         problems.extend(self.retentions.problems());
+        let inherited = self.inherited_headers.iter();
+        problems.extend(inherited.filter_map(|name| inherited_name_problem(name)));
         problems
     }
 }
@@ -182,6 +189,8 @@ impl Default for RelayOptions {
             previous_events: false,
             reserves_pool: true,
             abandons_topics: false,
+            inherited_headers: Vec::new(),
+            max_depth: None,
         }
     }
 }

@@ -6,6 +6,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures_util::FutureExt;
 use futures_util::future::join;
@@ -23,13 +24,16 @@ use super::{Driver, Pipeline};
 use crate::delivery::{DeliveryError, panic_text};
 use crate::error::Error;
 use crate::outbox::{OutboxEntity, OutboxEvent};
-use crate::relay::batch::lane::{Lane, arrange};
+use crate::relay::batch::causes::{Causes, remove_too_deep};
+use crate::relay::batch::lane::{Lane, arrange, fail_at};
 use crate::relay::batch::lease::Leases;
 use crate::relay::batch::marks::{set_previous_headers, warn_if_not_retained};
 use crate::relay::batch::outcomes::Outcomes;
+use crate::relay::batch::skipped::Skipped;
 use crate::relay::batch::suspects::Isolation;
 use crate::relay::limits::breaker::Destination;
 use crate::relay::limits::memory::BatchMemory;
+use crate::relay::shared::queue::Queue;
 use crate::relay::shared::state::PipelineState;
 use crate::store::claim::{Claimed, ClaimedRow};
 use crate::store::deadline::STOP_GRACE;
@@ -267,6 +271,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         FollowUp::Claim
     }
 
+    /// Prepares the sends of a batch. Events that cannot be sent move from `lanes` to `outcomes`.
     fn control(
         &self,
         leases: &Arc<Leases>,
@@ -274,7 +279,13 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         lanes: &mut [Lane<E::Model>],
         outcomes: &mut Outcomes<E::Model>,
     ) -> Arc<BatchControl> {
-        let store = &self.queue.store;
+        let Queue { store, options, .. } = self.queue;
+        let skipped = Skipped::find(&*self.queue.delivery, lanes);
+        let last_skipped = &self.state.last_skipped;
+        last_skipped.store(skipped.count(), Ordering::Relaxed);
+        if let Some(max_depth) = options.max_depth {
+            remove_too_deep(max_depth, &skipped, lanes, outcomes);
+        }
         let mut destinations = self.find_destinations(lanes, outcomes);
         if probe.is_some_and(|probe| probe.destination.is_none()) {
             // The result must apply to the circuit that is being probed.
@@ -286,6 +297,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             pipeline: Arc::clone(&self.state),
             leases: Arc::clone(leases),
             destinations,
+            causes: Causes::of(lanes.iter().flatten(), options),
+            skipped,
             is_probe: probe.is_some(),
             sends: Mutex::default(),
         })
@@ -324,6 +337,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             } else {
                 sender.send_in_rounds(lanes).await
             };
+            let warned_at = &self.queue.state.loop_warned_at;
+            sender.control.causes.warn_of_loop(store, warned_at);
             if is_contended {
                 sender.settle_early();
             }
@@ -378,15 +393,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
                         destinations.extend(destination.map(|id| (event.sequence(), id)))
                     }
                     Err(panic) => {
-                        let mut rest = lane.split_off(position);
-                        if position == 0
-                            && let Some(head) = rest.pop_front()
-                        {
-                            outcomes
-                                .failed
-                                .push((head, DeliveryError::failed(panic_text(&*panic))));
-                        }
-                        outcomes.release(rest);
+                        let error = DeliveryError::failed(panic_text(&*panic));
+                        fail_at(lane, position, error, outcomes);
                         break;
                     }
                 }

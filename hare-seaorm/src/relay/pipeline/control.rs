@@ -6,9 +6,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::context::Cause;
 use crate::delivery::{DeliveryError, SendControl};
+use crate::relay::batch::causes::Causes;
 use crate::relay::batch::lease::Leases;
 use crate::relay::batch::outcomes::loggable_text;
+use crate::relay::batch::skipped::Skipped;
 use crate::relay::limits::breaker::{Destination, Outage, Recovery};
 use crate::relay::shared::state::PipelineState;
 use crate::store::clock::Clock;
@@ -22,6 +25,8 @@ pub(super) struct BatchControl {
     pub(super) leases: Arc<Leases>,
     /// The destination of each event that has one, by sequence.
     pub(super) destinations: HashMap<i64, u64>,
+    pub(super) causes: Causes,
+    pub(super) skipped: Skipped,
     pub(super) is_probe: bool,
     pub(super) sends: Mutex<SendLog>,
 }
@@ -153,6 +158,10 @@ impl SendControl for BatchControl {
             sends.refused.insert(sequence);
         }
         !sends.refused.contains(&sequence)
+    }
+
+    fn cause(&self, sequence: i64) -> Option<Arc<Cause>> {
+        self.causes.get(sequence)
     }
 
     fn call_aborted(&self, sequence: i64) {

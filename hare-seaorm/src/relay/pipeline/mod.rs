@@ -25,6 +25,7 @@ mod wait;
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
@@ -255,6 +256,7 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
         // The limit depends on what the other pipelines hold.
         let mut limits = Limits {
             max_bytes: self.memory.limit(),
+            batch_size: self.batch_size(),
             ..self.limits
         };
         let mut load = batches.load();
@@ -265,6 +267,16 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
             load.draining_batches = self.gate.draining_calls();
         }
         self.planner().capacity(&limits, load)
+    }
+
+    /// Returns the relay's batch size, or less if a rate limit would keep such a batch waiting.
+    fn batch_size(&self) -> usize {
+        let size = self.limits.batch_size;
+        let skipped = self.state.last_skipped.load(Ordering::Relaxed);
+        let rate_limit = self.state.receiver.rate_limit;
+        rate_limit.map_or(size, |limit| {
+            size.min(rate_limit::max_batch_size(limit, skipped))
+        })
     }
 
     /// Returns the time until which the rate limit or the circuit breaker forbids any claim.
@@ -307,11 +319,8 @@ impl<'r, E: OutboxEntity> Pipeline<'r, E> {
 fn limits_of<E: OutboxEntity>(queue: &Queue<'_, E>, state: &PipelineState) -> Limits {
     let options = &queue.options;
     let receiver = &state.receiver;
-    let rate_limited_size = receiver
-        .rate_limit
-        .map_or(usize::MAX, rate_limit::max_batch_size);
     Limits {
-        batch_size: options.batch_size.min(rate_limited_size),
+        batch_size: options.batch_size,
         concurrency: receiver.concurrency.unwrap_or(options.concurrency),
         lane_length: options.lane_length(),
         lanes_may_grow: options.lanes_may_grow() && queue.delivery.keeps_key_order(),

@@ -5,6 +5,7 @@ use super::in_flight::InFlightBatches;
 use crate::error::Error;
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::TopicFilter;
+use crate::relay::planner::Limits;
 use crate::relay::planner::{ParkingPass, PassResult};
 use crate::store::claim::Scan;
 use crate::store::waiting::{DueRange, ParkedPage};
@@ -24,9 +25,11 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
     ) -> Result<(), Error> {
         let store = &self.queue.store;
         let mut scan_started_at = self.now();
-        let pass = self
-            .planner()
-            .parking_pass(&self.limits, scan, scan_started_at);
+        let limits = Limits {
+            batch_size: self.batch_size(),
+            ..self.limits
+        };
+        let pass = self.planner().parking_pass(&limits, scan, scan_started_at);
         let Some(pass) = pass else {
             return Ok(());
         };

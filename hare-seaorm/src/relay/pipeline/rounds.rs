@@ -35,6 +35,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
     async fn send_rounds(&mut self, lanes: &mut [LockedLane<E::Model>]) -> Result<(), Error> {
         let keeps_key_order = self.pipeline.queue.delivery.keeps_key_order();
         let lane_depth = if keeps_key_order { usize::MAX } else { 1 };
+        self.deliver_skipped(lanes);
         while lanes.iter().any(|lane| !lane.events.is_empty()) {
             // Other batches do not wait for a probe, so it takes no permit.
             let permit = if self.control.is_probe {
@@ -61,6 +62,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
                 break;
             }
             self.send_round(lanes, round, permit).await;
+            self.deliver_skipped(lanes);
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ use crate::delivery::{
     deliver_traced_batch,
 };
 use crate::outbox::{OutboxEntity, OutboxEvent};
-use crate::relay::batch::key_locks::ContendedLane;
+use crate::relay::batch::key_locks::{ContendedLane, LockedLane};
 use crate::relay::batch::lane::Lane;
 use crate::relay::batch::outcomes::{Outcomes, storable_text};
 use crate::relay::batch::suspects::SendLock;
@@ -107,6 +107,16 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             // The receiver outlives the sender.
             drop(self.early_outcomes.send(std::mem::take(self.outcomes)));
         }
+    }
+
+    /// Records the skipped events at the start of each lane as delivered, and returns their number.
+    pub(super) fn deliver_skipped(&mut self, lanes: &mut [LockedLane<E::Model>]) -> usize {
+        let delivered = &mut self.outcomes.delivered;
+        let earlier = delivered.len();
+        for lane in lanes {
+            delivered.extend(self.control.skipped.take_leading(&mut lane.events));
+        }
+        delivered.len() - earlier
     }
 
     /// Releases the unsent rest of a lane.

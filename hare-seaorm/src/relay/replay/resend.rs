@@ -8,12 +8,15 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use crate::context::Cause;
 use crate::delivery::{
     BatchLimits, DeliveryError, MAX_RETRY_AFTER, SendControl, deliver_traced_batch,
 };
 use crate::error::Error;
 use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
+use crate::relay::batch::causes::Causes;
+use crate::relay::batch::skipped::is_skipped;
 use crate::relay::limits::breaker::{Destination, OutageMasking};
 use crate::relay::limits::rate_limit::take_tokens;
 use crate::relay::operations::outbox_handle::OutboxHandle;
@@ -65,6 +68,8 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
     /// events have then been delivered.
     pub(in crate::relay) async fn send(mut self, events: Vec<E::Model>) -> Result<(), Error> {
         self.remaining = events;
+        let delivery = &*self.consumer.delivery;
+        self.remaining.retain(|event| !is_skipped(delivery, event));
         while !self.remaining.is_empty() {
             let mut round = self.next_round();
             let token_wait = self.apply_rate_limits(&mut round).await?;
@@ -159,11 +164,14 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
     /// Sends a round and returns its failures. Events that were rightly not sent are put back.
     async fn send_round(&mut self, round: Vec<E::Model>) -> Vec<(E::Model, DeliveryError)> {
         let delivery = &*self.consumer.delivery;
-        let control = Arc::new(OutageControl::default());
+        let control = Arc::new(RoundControl {
+            outages: Mutex::default(),
+            causes: Causes::of(&round, self.options),
+        });
         if !self.masking.is_active() {
             let destination =
                 |event: &E::Model| (event.sequence(), delivery.receiver_of(event.topic()));
-            control.0.lock().destinations = round.iter().map(destination).collect();
+            control.outages.lock().destinations = round.iter().map(destination).collect();
         }
         let limits = BatchLimits::new(self.concurrency(&round), self.options.delivery_timeout)
             .with_send_control(Arc::clone(&control) as Arc<dyn SendControl>);
@@ -183,7 +191,7 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
                 failures.push((event, error));
             }
         }
-        let reported = std::mem::take(&mut control.0.lock().reported);
+        let reported = std::mem::take(&mut control.outages.lock().reported);
         self.apply_reported_outages(failures, &reported)
     }
 
@@ -270,9 +278,13 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
     }
 }
 
-/// Stops the sends of a round to a destination that has reported an outage.
-#[derive(Debug, Default)]
-struct OutageControl(Mutex<Outages>);
+/// Gives the sends of a round their causes, and stops those to a destination that has reported an
+/// outage.
+#[derive(Debug)]
+struct RoundControl {
+    outages: Mutex<Outages>,
+    causes: Causes,
+}
 
 #[derive(Debug, Default)]
 struct Outages {
@@ -283,18 +295,22 @@ struct Outages {
     reported: HashMap<i64, Duration>,
 }
 
-impl SendControl for OutageControl {
+impl SendControl for RoundControl {
     fn may_start(&self, sequence: i64) -> bool {
-        let outages = self.0.lock();
+        let outages = self.outages.lock();
         let destination = outages.destinations.get(&sequence);
         destination.is_none_or(|destination| !outages.unavailable.contains(destination))
+    }
+
+    fn cause(&self, sequence: i64) -> Option<Arc<Cause>> {
+        self.causes.get(sequence)
     }
 
     fn send_failed(&self, sequence: i64, _topic: &str, error: &DeliveryError) {
         if !error.stops_sends() {
             return;
         }
-        let mut outages = self.0.lock();
+        let mut outages = self.outages.lock();
         let wait = error.wait().unwrap_or_default();
         outages.reported.insert(sequence, wait);
         if let Some(&destination) = outages.destinations.get(&sequence) {

@@ -88,6 +88,8 @@ pub(in crate::relay) struct QueueState {
     /// Only for the queue of a direct relay.
     pub(in crate::relay) subscription_check: Mutex<SubscriptionCheck>,
     pub(in crate::relay) pauses: PauseCache,
+    /// When the relay last warned that a handler of this queue may be in a loop.
+    pub(in crate::relay) loop_warned_at: Mutex<Option<Instant>>,
 }
 
 impl QueueState {
@@ -187,6 +189,8 @@ pub(in crate::relay) struct PipelineState {
     pub(in crate::relay) suspects: Suspects,
     pub(in crate::relay) status: Mutex<PipelineStatus>,
     pub(in crate::relay) outage_masking: OutageMasking,
+    /// The number of events that the delivery skipped in the latest batch.
+    pub(in crate::relay) last_skipped: AtomicUsize,
 }
 
 impl PipelineState {
@@ -198,6 +202,7 @@ impl PipelineState {
             suspects: Suspects::default(),
             status: Mutex::default(),
             outage_masking: OutageMasking::default(),
+            last_skipped: AtomicUsize::default(),
         }
     }
 

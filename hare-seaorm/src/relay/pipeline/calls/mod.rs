@@ -83,11 +83,14 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
     /// If cancelled, the calls in flight are cancelled too. Their events are delivered again.
     pub(super) async fn send_as_calls(
         &mut self,
-        lanes: Vec<LockedLane<E::Model>>,
+        mut lanes: Vec<LockedLane<E::Model>>,
         held_work: Option<HeldWorkGuard<'_>>,
         claims_continue: bool,
     ) -> Result<(), Error> {
         let now = Instant::now();
+        let skipped = self.deliver_skipped(&mut lanes);
+        self.pipeline.slots.record_skipped(skipped, now);
+        lanes.retain(|lane| !lane.events.is_empty());
         let mut calls = Calls {
             held: HeldWork {
                 events: lanes.iter().map(|lane| lane.events.len()).sum(),
@@ -222,6 +225,7 @@ impl<E: OutboxEntity> Calls<'_, '_, E> {
             event,
             result,
             number,
+            skipped,
             ..
         } = call;
         match result {
@@ -232,7 +236,12 @@ impl<E: OutboxEntity> Calls<'_, '_, E> {
             }),
             result => self.sender.record_result(event, result, false),
         }
-        self.held.events -= 1;
+        self.held.events -= 1 + skipped.len();
+        self.sender
+            .pipeline
+            .slots
+            .record_skipped(skipped.len(), now);
+        self.sender.outcomes.delivered.extend(skipped);
         self.release(call.rest);
     }
 

@@ -43,6 +43,8 @@ pub(super) struct EndedCall<M> {
     pub(super) number: u64,
     /// Includes the wait for a thread.
     pub(super) duration: Duration,
+    /// The skipped events that directly follow a delivered event. They count as delivered too.
+    pub(super) skipped: Vec<M>,
     /// The rest of the lane, if the lane ends here.
     pub(super) rest: Option<LockedLane<M>>,
 }
@@ -104,8 +106,12 @@ impl<M: OutboxEvent> CallQueue<M> {
                 state.new_workers -= 1;
                 self.start_call(&mut state)
             };
-            while let Some((number, event, lane)) = next.take() {
+            while let Some((number, event, mut lane)) = next.take() {
                 let result = self.send(&event).await;
+                let skipped = match result {
+                    Ok(_) => self.control.skipped.take_leading(&mut lane.events),
+                    Err(_) => Vec::new(),
+                };
                 let mut state = self.state.lock();
                 let now = Instant::now();
                 let rest = if result.is_err() || state.is_closed || lane.events.is_empty() {
@@ -120,6 +126,7 @@ impl<M: OutboxEvent> CallQueue<M> {
                     result,
                     number,
                     duration,
+                    skipped,
                     rest,
                 });
                 if now < ends_at {

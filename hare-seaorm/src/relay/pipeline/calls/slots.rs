@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::iter::from_fn;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedSemaphorePermit, Semaphore, watch};
@@ -109,6 +110,13 @@ impl CallSlots {
         if call.result.is_ok() {
             let last = state.last_accepted.entry(destination).or_default();
             *last = call.number.max(*last);
+        }
+    }
+
+    /// Counts skipped events as instant calls, so that their backlog is claimed in full batches.
+    pub(super) fn record_skipped(&self, events: usize, now: Instant) {
+        for _ in 0..events {
+            self.state.lock().times.record(Duration::ZERO, now);
         }
     }
 
