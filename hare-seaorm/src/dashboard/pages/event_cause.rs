@@ -1,0 +1,63 @@
+//! The section of an event's page that links to the event whose handler wrote it.
+
+use uuid::Uuid;
+
+use crate::admin::OutboxAdmin;
+use crate::dashboard::html::{Html, html};
+use crate::dashboard::outbox::Outbox;
+use crate::dashboard::params::query_link;
+use crate::dashboard::view::View;
+use crate::error::Error;
+use crate::event::cause::{CAUSE_ID_HEADER, parse_header};
+use crate::logs::Chain;
+use crate::outbox;
+
+/// Renders the cause of `event`. Returns `None` if its headers have no valid cause.
+///
+/// A handler can write to any outbox, so the cause can be in any table of the dashboard.
+pub(super) async fn section(view: &View<'_>, event: &outbox::Model) -> Option<Html> {
+    let id: Uuid = parse_header(&event.headers, CAUSE_ID_HEADER)?;
+    let id_text = id.to_string();
+    let mut outboxes: Vec<(&Outbox, OutboxAdmin)> = view
+        .outboxes
+        .iter()
+        .map(|outbox| (outbox, view.admin.clone().table(&outbox.table)))
+        .collect();
+    // The audit log can have a copy of the cause, but only an outbox shows its deliveries.
+    outboxes
+        .sort_by_key(|(outbox, admin)| (admin.is_audit_log(), outbox.table != view.outbox.table));
+    let mut absence = "It has been deleted, or is in an outbox that this dashboard does not show.";
+    for (outbox, admin) in outboxes {
+        match topic_of(&admin, id).await {
+            Ok(Some(topic)) => {
+                return Some(html!(
+                    "<section><h2>Cause</h2><p>Written by a handler of <a href=\"{}\">{}</a>.</p></section>",
+                    query_link([("outbox", outbox.table.as_str()), ("event", &id_text)]),
+                    topic
+                ));
+            }
+            Ok(None) => {}
+            Err(error) => {
+                tracing::warn!(
+                    name: "hare.cause_not_read",
+                    outbox = outbox.table, error = %Chain(&error),
+                    "the dashboard failed to look up the cause of an event"
+                );
+                absence = "It could not be looked up. The application's log has the error.";
+            }
+        }
+    }
+    Some(html!(
+        "<section><h2>Cause</h2><p>Written by a handler of the event <code>{}</code>.</p>\
+         <p class=\"soft\">{}</p></section>",
+        id_text,
+        absence
+    ))
+}
+
+async fn topic_of(admin: &OutboxAdmin, id: Uuid) -> Result<Option<String>, Error> {
+    // The selected subscription need not have received the cause.
+    let store = admin.store()?.for_outbox();
+    let found = store.find_event::<outbox::Model>(id).await?;
+    Ok(found.map(|(event, _)| event.topic))
+}
