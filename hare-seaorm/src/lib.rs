@@ -68,6 +68,7 @@
 //! | Define a custom outbox table with extra columns | [`outbox_event`], [`outbox::OutboxEntity`] |
 //! | Deliver events and route them by topic | [`OutboxRelay`], [`delivery`], [`TopicRouter`] |
 //! | Deliver each event to several consumers | [`Subscription`] |
+//! | Handle changes and custom events with typed functions | [`Subscription::typed`], [`Subscription::once`], [`EntityChange`], [`PartialChange`], [`Event`] |
 //! | Stream events to every process, for server-sent events and caches | [`LiveFeed`], [`feed`] |
 //! | Consume events: verify signatures, parse changes, deduplicate | [`inbox`] |
 //! | Publish JSON Schemas and AsyncAPI documents for consumers | [`contract`] |
@@ -181,15 +182,19 @@ pub use delivery::SnsDelivery;
 pub use delivery::SqsDelivery;
 #[cfg(feature = "webhook")]
 pub use delivery::WebhookDelivery;
-pub use delivery::{CallableDelivery, MemoryDelivery, OutboxDelivery, Receiver, TopicRouter};
+pub use delivery::{
+    CallableDelivery, DeliveryError, MemoryDelivery, OutboxDelivery, Receiver, TopicRouter,
+};
 pub use error::{Cause, ConfigError, Error, is_retryable};
 pub use feed::LiveFeed;
 #[cfg(feature = "macros")]
 pub use hare_seaorm_derive::{ChangeCapture, behavior, outbox_event};
-pub use outbox::OutboxMessage;
+pub use inbox::{EntityChange, Event, PartialChange};
 pub use outbox::after_commit::signal_after_commit;
+pub use outbox::{CustomEvent, OutboxMessage};
 pub use relay::{
-    DeadLetterPolicy, OutboxRelay, PollOutcome, RelayHandle, RelayObserver, Start, Subscription,
+    DeadLetterFilter, DeadLetterPolicy, OutboxRelay, PollOutcome, RelayHandle, RelayObserver,
+    Retention, Start, Subscription,
 };
 #[cfg(feature = "taskiq")]
 pub use taskiq::TaskiqDelivery;

@@ -237,7 +237,7 @@ fn parse_member<V: DeserializeOwned>(key: &str, raw: &RawValue) -> serde_json::R
 }
 
 /// Returns serde's error message without the offending value, which must stay out of logs.
-fn redacted_message(error: &serde_json::Error) -> String {
+pub(super) fn redacted_message(error: &serde_json::Error) -> String {
     let text = error.to_string();
     for prefix in ["invalid type: ", "invalid value: ", "unknown variant "] {
         if text.starts_with(prefix) {

@@ -1,6 +1,6 @@
 //! A delivery that calls an async function with the decoded changes of one entity.
 
-use std::any::Any;
+use std::any::{Any, TypeId};
 use std::collections::BTreeSet;
 use std::error::Error as StdError;
 use std::sync::Arc;
@@ -13,10 +13,12 @@ use sea_orm::{ColumnTrait, EntityTrait, TryIntoModel, Value};
 use serde::de::IgnoredAny;
 
 use super::change::ReceivedChange;
-use super::entity_change::{DEPLOY_WRITER, EntityChange, can_hold, declaration_problem, has_label};
+use super::conditions::{Conditions, Subject, Transition};
+use super::decode::{DEPLOY_WRITER, as_field, has_label, omission, read_change, sink_problem};
+use super::entity_change::{EntityChange, model_problem};
 use super::label::label_of;
 use super::upcast::Upcasts;
-use crate::capture::{AnyEntity, CapturedEntity, all_captured};
+use crate::capture::{AnyEntity, CapturedEntity, Operation, all_captured};
 use crate::delivery::{DeliveryError, OutboxDelivery, Receipt, call_result};
 use crate::error::ConfigError;
 use crate::outbox::topics::quote;
@@ -25,8 +27,23 @@ use crate::outbox::{self, OutboxEvent};
 type BoxError = Box<dyn StdError + Send + Sync>;
 
 /// Decodes an event and calls the handler.
-type Call<M> =
+pub(super) type Call<M> =
     dyn Fn(M, Arc<Upcasts>) -> BoxFuture<'static, Result<Receipt, DeliveryError>> + Send + Sync;
+
+/// The type of the rows that a handler takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rows {
+    Models,
+    ActiveModels,
+}
+
+/// How a delivery treats an event that it does not fail.
+enum Action {
+    Call,
+    Skip,
+    /// Skips a change with this label, which no entity declares.
+    SkipUnknown(String),
+}
 
 /// The maximum number of unknown labels that one delivery warns about.
 const MAX_REPORTED_LABELS: usize = 1_000;
@@ -79,7 +96,7 @@ mod sealed {
 /// A delivery that calls an async function with each change of one entity, as an [`EntityChange`].
 ///
 /// Use it with a direct relay or as a route of a [`TopicRouter`](crate::TopicRouter). For a
-/// subscription, use [`Subscription::for_changes`](crate::Subscription::for_changes).
+/// subscription, use [`Subscription::typed`](crate::Subscription::typed).
 ///
 /// The function's result is treated as that of a [`CallableDelivery`](crate::CallableDelivery). An
 /// event that cannot be decoded counts as a failed attempt, without a call. It is retried, because
@@ -114,15 +131,16 @@ mod sealed {
 #[doc(alias = "typed handler")]
 #[derive_where(Debug, Clone)]
 pub struct ChangeDelivery<M = outbox::Model> {
-    entity: &'static AnyEntity,
+    subject: Subject,
+    rows: Rows,
     skips_other_events: bool,
     is_strict: bool,
-    /// The name of the subscription that `for_changes` has created it for.
+    /// The name of the subscription that it was created for.
     subscription: Option<String>,
     #[derive_where(skip(Debug))]
     upcasts: Arc<Upcasts>,
     #[derive_where(skip(Debug))]
-    can_hold: fn(&str, &Value) -> bool,
+    conditions: Conditions,
     #[derive_where(skip(Debug))]
     call: Arc<Call<M>>,
     #[derive_where(skip(Debug))]
@@ -147,14 +165,23 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
             };
             called.map(call_result).boxed()
         };
+        Self::calling::<E>(Arc::new(call), Rows::Models)
+    }
+
+    pub(super) fn calling<E: CapturedEntity>(call: Arc<Call<M>>, rows: Rows) -> Self {
         Self {
-            entity: E::captured(),
+            subject: Subject {
+                entity: E::captured(),
+                column_type: TypeId::of::<E::Column>(),
+                as_field: as_field::<E>,
+            },
+            rows,
             skips_other_events: false,
             is_strict: false,
             subscription: None,
             upcasts: Arc::default(),
-            can_hold: can_hold::<E>,
-            call: Arc::new(call),
+            conditions: Conditions::default(),
+            call,
             reported_labels: Arc::default(),
         }
     }
@@ -205,9 +232,49 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
         self.skip_other_events()
     }
 
+    pub(crate) fn skip_unknown_labels(mut self) -> Self {
+        self.is_strict = false;
+        self
+    }
+
+    pub(crate) fn on(mut self, operation: Operation) -> Self {
+        self.conditions.operations.push(operation);
+        self
+    }
+
+    pub(crate) fn when_becomes(mut self, column: impl ColumnTrait, value: Value) -> Self {
+        let transition = Transition::new(column, value);
+        self.conditions.transitions.push(transition);
+        self
+    }
+
+    pub(crate) fn has_conditions(&self) -> bool {
+        !self.conditions.is_empty()
+    }
+
+    pub(crate) fn entity(&self) -> &'static AnyEntity {
+        self.subject.entity
+    }
+
+    fn action(&self, event: &M) -> Result<Action, DeliveryError> {
+        let label = label_of(event.payload().as_str());
+        if !label
+            .as_ref()
+            .is_some_and(|label| has_label(self.entity(), label))
+        {
+            return self.skip(event, label).map_err(DeliveryError::failed);
+        }
+        let is_match = self.conditions.is_empty()
+            || read_change(self.entity(), event, &self.upcasts, |envelope| {
+                self.conditions.matches(&self.subject, envelope)
+            })
+            .map_err(DeliveryError::failed)?;
+        Ok(if is_match { Action::Call } else { Action::Skip })
+    }
+
     /// Skips or fails an event that is not a change of the entity.
-    fn skip(&self, event: &M, label: Option<String>) -> Result<(), String> {
-        let own = &self.entity.label;
+    fn skip(&self, event: &M, label: Option<String>) -> Result<Action, String> {
+        let own = &self.entity().label;
         // A custom event can have the members that `label_of` looks for.
         let unknown = label.filter(|label| {
             !all_captured().any(|entity| has_label(entity, label))
@@ -222,7 +289,9 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
                  belongs to `{own}`, add the label to `renamed_from`; {DEPLOY_WRITER}; if another \
                  service wrote it, {}",
                 quote(&label),
-                if self.is_strict {
+                if self.subscription.is_some() {
+                    "call `skip_unknown_labels`"
+                } else if self.is_strict {
                     "remove `strict`"
                 } else {
                     "call `skip_other_events`"
@@ -232,12 +301,26 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
                 "the event is not a change of `{own}`: route its topic to another delivery, or \
                  call `skip_other_events`"
             )),
-            Some(label) => {
-                self.warn_of_label(event, &label);
-                Ok(())
-            }
-            None => Ok(()),
+            Some(label) => Ok(Action::SkipUnknown(label)),
+            None => Ok(Action::Skip),
         }
+    }
+
+    /// Returns the reason why a `default_value` cannot be used, if there is one.
+    fn default_problem(&self, name: &str, value: &Value) -> Option<String> {
+        if (self.subject.as_field)(name, value.clone()).is_none() {
+            return Some(format!(
+                "the `default_value` for `{name}` fits no field of that name: pass a column of \
+                 this entity and a value of exactly its type, such as `0_i64`"
+            ));
+        }
+        let entity = self.entity();
+        let column = entity.model_columns().find(|column| column.name == name)?;
+        let reason = omission(entity, column).filter(|_| self.rows == Rows::ActiveModels)?;
+        Some(format!(
+            "the field `{}` {reason}, so it is always `NotSet`: remove its `default_value`",
+            column.field
+        ))
     }
 
     fn warn_of_label(&self, event: &M, label: &str) {
@@ -251,7 +334,7 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
         let selection = subscription.map(|name| format!(".subscription({name:?}).await?"));
         tracing::warn!(
             name: "hare.unknown_label_skipped",
-            subscription, entity = self.entity.label, label, sequence = event.sequence(),
+            subscription, entity = self.entity().label, label, sequence = event.sequence(),
             "skipping the changes with a label that no entity of this process declares; unless \
              they belong to another service, deploy a version that has the label or lists it in \
              `renamed_from`, and recover them with `relay{}.replay().hold_new_events().await`",
@@ -263,15 +346,19 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for ChangeDelivery<M> {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
-        match label_of(event.payload().as_str()) {
-            Some(label) if has_label(self.entity, &label) => {
-                (self.call)(event.clone(), Arc::clone(&self.upcasts)).await
-            }
-            label => {
-                self.skip(event, label).map_err(DeliveryError::failed)?;
-                Ok(Receipt::default())
-            }
+        match self.action(event)? {
+            Action::Call => return (self.call)(event.clone(), Arc::clone(&self.upcasts)).await,
+            Action::SkipUnknown(label) => self.warn_of_label(event, &label),
+            Action::Skip => {}
         }
+        Ok(Receipt::default())
+    }
+
+    fn skips_without_sending(&self, event: &M) -> bool {
+        matches!(
+            self.action(event),
+            Ok(Action::Skip | Action::SkipUnknown(_))
+        )
     }
 
     fn sends_individually(&self) -> bool {
@@ -279,19 +366,17 @@ impl<M: OutboxEvent> OutboxDelivery<M> for ChangeDelivery<M> {
     }
 
     fn check(&self) -> Result<(), ConfigError> {
-        let label = &self.entity.label;
+        let (entity, label) = (self.entity(), &self.entity().label);
         let defaults = self.upcasts.defaults.iter();
-        let invalid = defaults.filter(|(column, value)| !(self.can_hold)(column, value));
-        let problems = invalid.map(|(column, _)| {
-            format!(
-                "the `default_value` for `{column}` fits no field of that name: pass a column of \
-                 this entity and a value of exactly its type, such as `0_i64`"
-            )
-        });
-        ConfigError::check(
-            problems
-                .chain(declaration_problem(self.entity))
-                .map(|problem| format!("cannot decode the changes of `{label}`: {problem}")),
-        )
+        let declaration = sink_problem(entity)
+            .or_else(|| model_problem(entity).filter(|_| self.rows == Rows::Models));
+        let decoding = defaults
+            .filter_map(|(name, value)| self.default_problem(name, value))
+            .chain(declaration)
+            .map(|problem| format!("cannot decode the changes of `{label}`: {problem}"));
+        let conditions = self.conditions.problems(&self.subject).into_iter();
+        let conditions =
+            conditions.map(|problem| format!("cannot select the changes of `{label}`: {problem}"));
+        ConfigError::check(decoding.chain(conditions))
     }
 }

@@ -1,34 +1,24 @@
 //! Decodes a captured change into the model of its entity.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Deref;
 
-use itertools::Itertools;
-use sea_orm::sea_query::{ColumnType, FromValueTuple};
-use sea_orm::{
-    ActiveModelTrait, EntityTrait, IdenStatic, Iterable, PrimaryKeyTrait, TryIntoModel, Value,
-};
-use serde_json::value::RawValue;
+use sea_orm::sea_query::ColumnType;
+use sea_orm::{ActiveModelTrait, EntityTrait, TryIntoModel};
 
-use super::change::{Members, ReceivedChange};
-use super::upcast::Upcasts;
-use crate::capture::{
-    AnyEntity, CapturedEntity, Code, Column, EXACT, Operation, Payload, value_from_json,
-    value_tuple,
+use super::change::ReceivedChange;
+use super::decode::{
+    DEPLOY_WRITER, EventOf, Field, Image, PrimaryKeyOf, erased, is_optional, misfit, no_row,
+    omission, read_change, set, typed_column,
 };
+use super::upcast::Upcasts;
+use crate::capture::{AnyEntity, CapturedEntity, Column, value_from_json};
 use crate::error::Error;
 use crate::outbox::OutboxEvent;
 
-/// The model of the outbox that stores the events of the entity `E`.
-type EventOf<E> = <<E as CapturedEntity>::Outbox as EntityTrait>::Model;
-
-/// The type of an entity's primary key.
-type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::ValueType;
-
 /// A captured change of the entity `E`, with its rows decoded as `E::Model`.
 ///
-/// The handlers of [`Subscription::for_changes`](crate::Subscription::for_changes) and
+/// [Typed handlers](crate::Subscription::typed) and the handler of a
 /// [`ChangeDelivery`](super::ChangeDelivery) receive it. It dereferences to [`ReceivedChange`],
 /// which has the operation, the changed fields and the extensions. The model does not need
 /// `Deserialize`.
@@ -37,8 +27,8 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 ///
 /// A model needs all its fields, so events must either contain the whole row or, with
 /// `payload = "keys"`, none of it. A relay does not start if the entity omits a field (`sensitive`,
-/// `exclude`, `fields`), uses `json_with` or has a vector column. For such an entity, parse the
-/// payload as a [`ReceivedChange`] of your own struct.
+/// `exclude`, `fields`), uses `json_with` or has a vector column. For such an entity, use
+/// [`PartialChange`](super::PartialChange).
 ///
 /// # Schema changes
 ///
@@ -80,80 +70,31 @@ impl<E: CapturedEntity> EntityChange<E> {
         EventOf<E>: OutboxEvent,
         E::ActiveModel: TryIntoModel<E::Model>,
     {
-        let id = event.id();
-        let payload = event.payload().parse::<ReceivedChange<Members>>();
-        payload
-            .map_err(|error| format!("it is not a captured change ({error})"))
-            .and_then(|change| Self::decode(change, event, upcasts))
-            .map_err(|reason| {
-                let label = &E::captured().label;
-                Error::cannot(
-                    format!("decode event {id} as a change of `{label}`"),
-                    reason,
-                )
-            })
-    }
-
-    fn decode(
-        mut change: ReceivedChange<Members>,
-        event: EventOf<E>,
-        upcasts: &Upcasts,
-    ) -> Result<Self, String>
-    where
-        E::ActiveModel: TryIntoModel<E::Model>,
-    {
         let entity = E::captured();
-        if !has_label(entity, &change.model) {
-            return Err(format!("it is a change of `{}`", change.model));
-        }
-        if let Some(problem) = declaration_problem(entity) {
-            return Err(problem);
-        }
-        let exact = change.extension::<BTreeMap<String, Members>>(EXACT);
-        let mut exact = exact
-            .map_err(|error| error.to_string())?
-            .unwrap_or_default();
-        let erased = change.erased_fields();
         let mut missing_fields = Vec::new();
-        let mut decode = |image: Option<&mut Members>, side: &str| {
-            let Some(image) = image.filter(|_| entity.payload != Payload::Keys) else {
-                return Ok(None);
-            };
-            let mut exact = exact.remove(side).unwrap_or_default();
-            use_current_names(entity, image);
-            use_current_names(entity, &mut exact);
-            upcasts.rewrite(image, &mut exact)?;
-            check_not_erased(entity, image, &erased)?;
-            decode_row::<E>(image, &exact, upcasts, &mut missing_fields).map(Some)
-        };
-        let before = decode(change.before.as_mut(), "before")?;
-        let after = decode(change.after.as_mut(), "after")?;
-        let key = match change.row().filter(|_| !upcasts.functions.is_empty()) {
-            // The functions may have converted the key, and they do not get the envelope's `pk`.
-            Some(row) if entity.payload != Payload::Keys => decode_key::<E>(row)?,
-            _ if entity.payload == Payload::Keys => decode_key::<E>(&key_members(entity, &change)?)
-                .map_err(|_| format!("its primary key does not fit the model; {USE_OWN_STRUCT}"))?,
-            _ => decode_key::<E>(&key_members(entity, &change)?)?,
-        };
-        // A handler may take an absent `after` for a delete.
-        let has_row = match change.operation {
-            Operation::Delete => before.is_some(),
-            Operation::Insert | Operation::Update => after.is_some(),
-        };
-        if !has_row && entity.payload != Payload::Keys {
-            return Err(format!(
-                "it has no row, because it was erased or written with `payload = \"keys\"`; \
-                 {USE_OWN_STRUCT}"
-            ));
-        }
-        change.model.clone_from(&entity.label);
-        for name in change.changed.iter_mut().flatten() {
-            if let Some(column) = column_of_field(entity, name) {
-                column.field.clone_into(name);
+        let (key, change) = read_change(entity, &event, upcasts, |mut envelope| {
+            if let Some(problem) = model_problem(entity) {
+                return Err(problem);
             }
-        }
+            let lacks_row = envelope.lacks_row();
+            let (before, after) = (envelope.take_before()?, envelope.take_after()?);
+            let mut decode = |image: &Option<Image<'_>>| match image {
+                Some(image) => decode_row::<E>(image, &mut missing_fields).map(Some),
+                None => Ok(None),
+            };
+            let rows = (decode(&before)?, decode(&after)?);
+            let key = envelope.key::<E>(after.as_ref().or(before.as_ref()))?;
+            // A handler may take an absent `after` for a delete.
+            if lacks_row {
+                return Err(format!(
+                    "it has no row, because it was erased or written with `payload = \"keys\"`; \
+                     {USE_PARTIAL}"
+                ));
+            }
+            Ok((key, envelope.with_rows(rows.0, rows.1)))
+        })?;
         Ok(Self {
-            change: change.with_rows(before, after),
+            change,
             key,
             missing_fields,
             event,
@@ -171,6 +112,15 @@ impl<E: CapturedEntity> EntityChange<E> {
     /// Returns the row after the change, or `None` for a delete and with `payload = "keys"`.
     pub fn after(&self) -> Option<&E::Model> {
         self.change.after.as_ref()
+    }
+
+    /// Returns the row after the change, or the row before it for a delete.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Unsupported`] if the entity has `payload = "keys"`.
+    pub fn try_row(&self) -> Result<&E::Model, Error> {
+        self.change.row().ok_or_else(|| no_row(E::captured()))
     }
 
     /// Returns the row's primary key, which is a tuple if the key is composite.
@@ -212,159 +162,50 @@ impl<E: CapturedEntity> fmt::Debug for EntityChange<E> {
     }
 }
 
-const USE_OWN_STRUCT: &str = "parse the payload as a `ReceivedChange` of your own struct instead";
+const USE_PARTIAL: &str =
+    "use `PartialChange` instead of `EntityChange`, for example with `Subscription::typed`";
 
-/// The fix for an event of a later version, which looks like one of an earlier version.
-pub(super) const DEPLOY_WRITER: &str = "if a newer version wrote the event, deploy that version";
-
-/// Returns true if `label` is the entity's current label or a former one.
-pub(super) fn has_label(entity: &AnyEntity, label: &str) -> bool {
-    entity.label == label || entity.former_labels.iter().any(|former| former == label)
-}
-
-/// Returns the reason why no event of the entity can be decoded into its model, if there is one.
-pub(super) fn declaration_problem(entity: &AnyEntity) -> Option<String> {
-    if entity.code == Code::Sink {
-        return Some("the entity has a `sink`, so it writes no events; remove it".to_owned());
-    }
-    if entity.payload == Payload::Keys {
+/// Returns the reason why the entity's events do not have a whole model, if there is one.
+pub(super) fn model_problem(entity: &AnyEntity) -> Option<String> {
+    if !entity.has_images() {
         return None;
     }
     entity.model_columns().find_map(|column| {
         let column_type = column.kind.as_ref().map(|kind| &kind.column);
-        let reason = if !entity.image_columns().any(|held| held.name == column.name) {
-            "is omitted from events (`sensitive`, `exclude` or `fields`)"
-        } else if column.json_with.is_some() {
-            "has a custom JSON form (`json_with`)"
-        } else if matches!(column_type, Some(ColumnType::Vector(_))) {
-            "is a vector"
-        } else {
-            return None;
-        };
+        let is_vector = matches!(column_type, Some(ColumnType::Vector(_)));
+        let reason = omission(entity, column).or(is_vector.then_some("is a vector"))?;
         Some(format!(
-            "the field `{}` {reason}, so no model can be built; {USE_OWN_STRUCT}",
+            "the field `{}` {reason}, so no model can be built; {USE_PARTIAL}",
             column.field
         ))
     })
 }
 
-/// Returns the column that has the field `name`, or else one that formerly had it.
-fn column_of_field<'e>(entity: &'e AnyEntity, name: &str) -> Option<&'e Column> {
-    let was_named = |column: &&Column| column.former_fields.contains(&name);
-    let current = entity.model_columns().find(|column| column.field == name);
-    current.or_else(|| entity.model_columns().find(was_named))
-}
-
-/// Renames the members that have a former name of a field, unless the current name is present too.
-fn use_current_names(entity: &AnyEntity, members: &mut Members) {
-    for column in entity.model_columns() {
-        for &former in column.former_fields {
-            if !members.contains_key(column.field)
-                && column_of_field(entity, former).is_some_and(|own| own.name == column.name)
-                && let Some(json) = members.remove(former)
-            {
-                members.insert(column.field.to_owned(), json);
-            }
-        }
-    }
-}
-
-/// Returns the fields of the envelope's `pk`, which is an object if the key is composite.
-fn key_members(entity: &AnyEntity, change: &ReceivedChange<Members>) -> Result<Members, String> {
-    let members = match entity.key().exactly_one().ok() {
-        Some(column) => change
-            .pk::<Box<RawValue>>()
-            .map(|json| Members::from([(column.field.to_owned(), json)])),
-        None => change.pk::<Members>(),
-    };
-    let mut members = members
-        .map_err(|error| format!("its primary key has other fields ({error}); {USE_OWN_STRUCT}"))?;
-    use_current_names(entity, &mut members);
-    Ok(members)
-}
-
-fn decode_key<E: CapturedEntity>(members: &Members) -> Result<PrimaryKeyOf<E>, String> {
-    // `from_value_tuple` panics on a value that does not fit, so each is first set on a row.
-    let mut row = <E::ActiveModel as ActiveModelTrait>::default();
-    let mut values = Vec::new();
-    for column in E::captured().key() {
-        let field = column.field;
-        let json = members.get(field).ok_or_else(|| {
-            format!("it lacks the key field `{field}`; add it in `upcast`, or {USE_OWN_STRUCT}")
-        })?;
-        let value = value_from_json(column, json.get(), false);
-        set::<E>(&mut row, column, value.clone())?;
-        values.extend(value);
-    }
-    Ok(FromValueTuple::from_value_tuple(value_tuple(values)))
-}
-
-/// Decodes the envelope's `before` or `after`, and adds the fields that it lacks to
-/// `missing_fields`. `exact` has the values that `image` cannot represent.
+/// Decodes a row, and adds the fields that it lacks to `missing_fields`.
 fn decode_row<E: CapturedEntity>(
-    image: &Members,
-    exact: &Members,
-    upcasts: &Upcasts,
+    image: &Image<'_>,
     missing_fields: &mut Vec<&'static str>,
 ) -> Result<E::Model, String>
 where
     E::ActiveModel: TryIntoModel<E::Model>,
 {
-    let entity = E::captured();
     let mut row = <E::ActiveModel as ActiveModelTrait>::default();
-    for column in entity.model_columns() {
-        let is_optional = column.kind.as_ref().is_some_and(|kind| kind.may_be_null);
-        let value = match (exact.get(column.field), image.get(column.field)) {
-            // An exact `null` is the JSON document `null`.
-            (Some(json), _) => value_from_json(column, json.get(), false),
-            (None, Some(json)) => value_from_json(column, json.get(), is_optional),
-            (None, None) => {
-                check_not_renamed(entity, image, column)?;
-                if !missing_fields.contains(&column.field) {
-                    missing_fields.push(column.field);
-                }
-                match upcasts.defaults.get(column.name) {
-                    Some(default) => Some(default.clone()),
-                    None if is_optional => value_from_json(column, "null", true),
-                    None => return Err(missing_field::<E>(column)),
-                }
+    for column in E::captured().model_columns() {
+        let field = image.field(column)?;
+        if matches!(field, Field::Missing(_)) && !missing_fields.contains(&column.field) {
+            missing_fields.push(column.field);
+        }
+        let value = match field {
+            Field::Present(value) | Field::Missing(Some(value)) => value,
+            Field::Missing(None) if is_optional(column) => {
+                value_from_json(column, "null", true).ok_or_else(|| misfit(column))?
             }
+            Field::Missing(None) => return Err(missing_field::<E>(column)),
+            Field::Erased => return Err(format!("{}, or {USE_PARTIAL}", erased(column))),
         };
         set::<E>(&mut row, column, value)?;
     }
     row.try_into_model().map_err(|error| error.to_string())
-}
-
-/// Fails if `image` lacks an `erased` field of the model. Neither `None` nor a default may replace
-/// it, because the row had a value of its own.
-fn check_not_erased(entity: &AnyEntity, image: &Members, erased: &[String]) -> Result<(), String> {
-    let mut columns = erased
-        .iter()
-        .filter_map(|name| column_of_field(entity, name));
-    match columns.find(|column| !image.contains_key(column.field)) {
-        Some(column) => Err(format!(
-            "the field `{}` has been erased from it; set a non-null placeholder in `upcast`, or \
-             {USE_OWN_STRUCT}",
-            column.field
-        )),
-        None => Ok(()),
-    }
-}
-
-/// Fails if `image` may have the value of the missing `column` under another name.
-fn check_not_renamed(entity: &AnyEntity, image: &Members, column: &Column) -> Result<(), String> {
-    let is_unknown = |name: &&str| {
-        column_of_field(entity, name).is_none() && !entity.removed_fields.contains(name)
-    };
-    match image.keys().map(String::as_str).find(is_unknown) {
-        Some(unknown) => Err(format!(
-            "it has the unknown field `{unknown}` and lacks `{}`; if the field was renamed, add \
-             `#[hare(renamed_from(\"{unknown}\"))]` to it, and otherwise list it in \
-             `removed_fields`; {DEPLOY_WRITER}",
-            column.field
-        )),
-        None => Ok(()),
-    }
 }
 
 fn missing_field<E: EntityTrait>(column: &Column) -> String {
@@ -375,33 +216,4 @@ fn missing_field<E: EntityTrait>(column: &Column) -> String {
         column.field,
         variant.unwrap_or_default()
     )
-}
-
-fn typed_column<E: EntityTrait>(name: &str) -> Option<E::Column> {
-    E::Column::iter().find(|typed| typed.as_str() == name)
-}
-
-/// Returns whether `E` has the column `name`, and its field can hold `value`.
-pub(super) fn can_hold<E: EntityTrait>(name: &str, value: &Value) -> bool {
-    let mut row = <E::ActiveModel as ActiveModelTrait>::default();
-    typed_column::<E>(name).is_some_and(|typed| row.try_set(typed, value.clone()).is_ok())
-}
-
-/// Sets the field of `column`. Fails if there is no value, or if the field cannot hold it.
-fn set<E: EntityTrait>(
-    row: &mut E::ActiveModel,
-    column: &Column,
-    value: Option<Value>,
-) -> Result<(), String> {
-    // SeaORM's error is dropped, because it may quote the value.
-    if let Some((typed, value)) = typed_column::<E>(column.name).zip(value)
-        && row.try_set(typed, value).is_ok()
-    {
-        return Ok(());
-    }
-    Err(format!(
-        "the field `{}` cannot hold the event's value; convert it with `.upcast(...)` on the \
-         subscription or `ChangeDelivery`; {DEPLOY_WRITER}",
-        column.field
-    ))
 }

@@ -8,10 +8,13 @@
 //!    through a broker do not need it.
 //! 2. [`ReceivedChange`] deserialises a captured change into the consumer's own type. For custom
 //!    events, use serde directly. A consumer that has the producer's entity can use
-//!    [`EntityChange`] and [`ChangeDelivery`] instead.
+//!    [`EntityChange`], [`PartialChange`] and [`ChangeDelivery`] instead.
 //! 3. [`Inbox::process_once`] runs your handler only for event ids that it has not seen. The id
 //!    commits together with the handler's writes, so neither a duplicate nor a crash can repeat or
 //!    lose them.
+//!
+//! A consumer in the relay's process gets the last two from
+//! [`Subscription::once`](crate::Subscription::once).
 //!
 //! Acknowledge an event only after these steps succeed. On an error, reject the event so that it is
 //! delivered again.
@@ -82,17 +85,29 @@
 
 mod change;
 mod change_delivery;
+mod conditions;
 mod connection;
+mod custom_event;
+mod decode;
 mod entity_change;
+mod event_delivery;
+mod handler;
 mod label;
 mod once;
+mod partial_change;
+mod subscription_inbox;
 mod upcast;
 mod webhook;
 
 pub use change::ReceivedChange;
 pub use change_delivery::{ChangeDelivery, ChangeHandler};
 pub use connection::InboxConnection;
+pub use custom_event::Event;
 pub use entity_change::EntityChange;
+pub(crate) use handler::{Handled, HandlerDelivery, call_handler};
+pub use handler::{Handler, HandlerInput, HandlerResult};
 pub(crate) use label::label_of;
 pub use once::{Inbox, Processed};
+pub use partial_change::PartialChange;
+pub(crate) use subscription_inbox::SubscriptionInbox;
 pub use webhook::{WebhookError, WebhookVerifier};

@@ -1,6 +1,7 @@
 //! [`Inbox`], which processes each event once per consumer by committing the event's id together
 //! with the handler's writes.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -73,6 +74,8 @@ use crate::store::table::TableNames;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Inbox {
     consumer: String,
+    /// The consumer's other names, under which each id is stored too.
+    aliases: Vec<String>,
 }
 
 /// The outcome of [`Inbox::process_once`].
@@ -101,7 +104,28 @@ impl Inbox {
     pub fn new(consumer: impl Into<String>) -> Self {
         Self {
             consumer: consumer.into(),
+            aliases: Vec::new(),
         }
+    }
+
+    pub(super) fn with_aliases(mut self, aliases: &[String]) -> Self {
+        self.aliases = aliases.to_vec();
+        self
+    }
+
+    /// Returns all names, sorted so that every process locks their rows in the same order.
+    fn names(&self) -> BTreeSet<&String> {
+        self.aliases.iter().chain([&self.consumer]).collect()
+    }
+
+    /// Stores `event_id` under each name. Returns false as soon as one already has it.
+    async fn add(&self, conn: Conn<'_>, event_id: &str) -> Result<bool, DbErr> {
+        for name in self.names() {
+            if !inbox::add(conn, name, event_id).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Runs the handler `work`, unless this consumer has already processed the event.
@@ -195,7 +219,7 @@ impl Inbox {
         let mut attempt = 1;
         loop {
             let scope = db.open().await?;
-            let added = inbox::add(Conn::new(scope.transaction()), &self.consumer, event_id).await;
+            let added = self.add(Conn::new(scope.transaction()), event_id).await;
             let error = match added {
                 Ok(true) => return Ok(Some(scope)),
                 Ok(false) => {
@@ -294,7 +318,8 @@ impl Inbox {
     /// dead letter may wait before it is retried. Several weeks of ids cost little.
     ///
     /// Age is measured by the database clock. Nothing is deleted automatically, so call this
-    /// periodically, for example once a day.
+    /// periodically, for example once a day. For a [`once`](crate::Subscription::once) handler, set
+    /// [`Retention::inbox`](crate::Retention::inbox) instead.
     ///
     /// ```no_run
     /// # async fn clean(db: &sea_orm::DatabaseConnection) -> Result<(), hare_seaorm::Error> {
@@ -322,25 +347,37 @@ impl Inbox {
     ) -> Result<u64, Error> {
         require_ids(Conn::new(db), &[Command::Update, Command::Delete]).await?;
         let mut deleted = 0;
-        let mut cursor = None;
-        loop {
-            let db = db.clone();
-            let consumer = self.consumer.clone();
-            let batch = run_to_completion(async move {
-                let filter = CleanupFilter {
-                    consumer: &consumer,
-                    older_than: retention,
-                    from: cursor,
-                };
-                inbox::delete(db, filter, CLEANUP_BATCH_SIZE).await
-            })
-            .await
-            .map_err(|source| Error::database("cleaning up the inbox", source))?;
-            deleted += batch.deleted;
-            cursor = batch.next;
-            if cursor.is_none() {
-                return Ok(deleted);
-            }
+        for name in self.names() {
+            deleted += delete_old_ids(db, name, retention).await?;
+        }
+        Ok(deleted)
+    }
+}
+
+async fn delete_old_ids(
+    db: &DatabaseConnection,
+    consumer: &str,
+    retention: Duration,
+) -> Result<u64, Error> {
+    let mut deleted = 0;
+    let mut cursor = None;
+    loop {
+        let db = db.clone();
+        let consumer = consumer.to_owned();
+        let batch = run_to_completion(async move {
+            let filter = CleanupFilter {
+                consumer: &consumer,
+                older_than: retention,
+                from: cursor,
+            };
+            inbox::delete(db, filter, CLEANUP_BATCH_SIZE).await
+        })
+        .await
+        .map_err(|source| Error::database("cleaning up the inbox", source))?;
+        deleted += batch.deleted;
+        cursor = batch.next;
+        if cursor.is_none() {
+            return Ok(deleted);
         }
     }
 }

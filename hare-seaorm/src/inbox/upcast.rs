@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use derive_where::derive_where;
 use sea_orm::Value;
 use serde_json::Value as Json;
 use serde_json::value::to_raw_value;
@@ -11,9 +12,12 @@ use super::change::Members;
 
 type Upcast = Arc<dyn Fn(&mut Json) + Send + Sync>;
 
-/// The arguments of a delivery's `upcast` and `default_value` calls.
+/// The arguments of a delivery's `upcast` and `default_value` calls. It is public only because a
+/// sealed trait names it.
 #[derive(Clone, Default)]
-pub(super) struct Upcasts {
+#[derive_where(Debug)]
+#[derive_where(skip_inner)]
+pub struct Upcasts {
     pub(super) functions: Vec<Upcast>,
     /// The values of fields that an event lacks, by column name.
     pub(super) defaults: BTreeMap<&'static str, Value>,

@@ -150,8 +150,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// This method is cancel safe. It only reads.
     pub async fn subscription(&self, name: &str) -> Result<Self, Error> {
         let declarations = self.checked_declarations()?;
-        let (consumer, options) = declarations.consumer(name, &self.outbox.options)?;
-        let stored = self.outbox.store().require_subscription(name).await?;
+        let (store, options) = (self.outbox.store(), &self.outbox.options);
+        let (consumer, options, stored) = declarations.consumer(name, options, &store).await?;
         let scope = Scope::Subscription(stored.reference());
         let mut outbox = self.outbox.with_scope(scope);
         outbox.options = options;

@@ -177,7 +177,7 @@ async fn an_entity_with_a_sensitive_field_is_rejected_at_the_start(t: Notebook) 
     let relay = OutboxRelay::with_subscriptions(t.db.clone()).subscribe(subscription);
     let error = relay.poll_once().await.unwrap_err().to_string();
     assert!(
-        error.contains("`password` is omitted") && error.contains("`ReceivedChange`"),
+        error.contains("`password` is omitted") && error.contains("`PartialChange`"),
         "{error}"
     );
 }

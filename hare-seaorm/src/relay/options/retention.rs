@@ -9,7 +9,7 @@ use std::time::Duration;
 use itertools::Itertools;
 
 use crate::event::topics::rules::Rules;
-use crate::outbox::topics::{TopicFilter, TopicPattern};
+use crate::outbox::topics::{TopicFilter, TopicPattern, parse_patterns};
 use crate::store::cleanup::{CleanupFilter, FinalState};
 
 /// How long delivered events and dead letters stay in the outbox.
@@ -24,6 +24,7 @@ use crate::store::cleanup::{CleanupFilter, FinalState};
 pub struct Retention {
     published: Option<Duration>,
     dead_lettered: Option<Duration>,
+    inbox: Option<Duration>,
 }
 
 impl Retention {
@@ -50,6 +51,20 @@ impl Retention {
     /// events of its ordering key.
     pub fn dead_lettered(mut self, keep: Duration) -> Self {
         self.dead_lettered = Some(keep);
+        self
+    }
+
+    /// Sets how long the inboxes of the relay's [`once`](crate::Subscription::once) handlers keep
+    /// the id of a processed event. By default they keep it forever.
+    ///
+    /// A handler runs again if an event is redelivered or replayed after its id was deleted. The
+    /// period must therefore be greater than zero, and at least the [`published`](Self::published)
+    /// period of the handlers' topics. It applies to all topics, so pass it to
+    /// [`retention`](crate::OutboxRelay::retention) and not to `topic_retention`.
+    ///
+    /// A running relay deletes old ids every ten minutes. It does not clean other inboxes.
+    pub fn inbox(mut self, keep: Duration) -> Self {
+        self.inbox = Some(keep);
         self
     }
 
@@ -87,8 +102,55 @@ impl Retentions {
                      it to keep dead letters forever"
                 )
             });
-            invalid.into_iter().chain(zero)
+            let inbox = match retention.inbox {
+                Some(_) if pattern != "*" => Some(format!(
+                    "the retention for `{pattern}` sets `inbox`, which applies to all topics: move \
+                     it to `retention`"
+                )),
+                Some(keep) if keep.is_zero() => Some(
+                    "the inbox retention is zero: it must be greater than zero; omit it to keep \
+                     ids forever"
+                        .to_owned(),
+                ),
+                _ => None,
+            };
+            invalid.into_iter().chain(zero).chain(inbox)
         })
+    }
+
+    /// Returns how long inboxes keep their ids, or `None` if they keep them forever.
+    pub(in crate::relay) fn inbox(&self) -> Option<Duration> {
+        let (_, default) = self.0.iter().find(|(pattern, _)| pattern == "*")?;
+        default.inbox
+    }
+
+    /// Returns a message if an event of `topics` can be replayed after its id has left an inbox.
+    pub(in crate::relay) fn inbox_problem(&self, topics: &[String]) -> Option<String> {
+        let inbox = self.inbox()?;
+        let all = self.parsed();
+        let topics = parse_patterns("topics", topics).ok()?;
+        let applies = |pattern: &TopicPattern, topic: &TopicPattern| {
+            let is_replaced = all
+                .iter()
+                .any(|(other, _)| other != pattern && pattern.covers(other) && other.covers(topic));
+            topic.covers(pattern) || pattern.covers(topic) && !is_replaced
+        };
+        let (pattern, _) = all.iter().find(|(pattern, retention)| {
+            retention.published.is_none_or(|keep| keep > inbox)
+                && topics.iter().any(|topic| applies(pattern, topic))
+        })?;
+        Some(format!(
+            "the inbox retention is {inbox:?}, but the delivered events of `{pattern}` are kept \
+             longer, so a replay could run the handler twice: raise or remove `inbox`, or set a \
+             shorter `published`"
+        ))
+    }
+
+    fn parsed(&self) -> Vec<(TopicPattern, Retention)> {
+        let parse = |(pattern, retention): &(String, Retention)| {
+            Some((TopicPattern::parse(pattern).ok()?, *retention))
+        };
+        self.0.iter().filter_map(parse).collect()
     }
 
     pub(in crate::relay) fn rules(&self) -> Rules {
@@ -116,10 +178,7 @@ impl Retentions {
         &self,
         relay_topics: &TopicFilter,
     ) -> Vec<CleanupFilter> {
-        let parse = |(pattern, retention): &(String, Retention)| {
-            Some((TopicPattern::parse(pattern).ok()?, *retention))
-        };
-        let all: Vec<_> = self.0.iter().filter_map(parse).collect();
+        let all = self.parsed();
         let filters = all.iter().flat_map(|(pattern, retention)| {
             let more_specific = all.iter().map(|(other, _)| other);
             let more_specific =
@@ -234,6 +293,35 @@ mod tests {
         let filters = only_dead.cleanup_filters(&TopicFilter::default());
         assert!(matches!(&filters[..], [filter] if filter.state == FinalState::DeadLettered));
         assert!(days(&only_dead, "a").is_empty() && days(&only_dead, "b").is_empty());
+    }
+
+    #[test]
+    fn an_inbox_must_outlast_the_events_of_its_topics() {
+        let retentions = retentions(&[
+            ("*", Retention::new().inbox(30 * DAY)),
+            ("shop.*", published(30)),
+            ("shop.invoice.*", published(31)),
+        ]);
+        let problem = |topic: &str| retentions.inbox_problem(&[topic.to_owned()]);
+        assert_eq!(problem("shop.order.*"), None);
+        for (topic, pattern) in [
+            ("mail", "`*`"),
+            ("shop.*", "`shop.invoice.*`"),
+            ("shop.invoice.paid", "`shop.invoice.*`"),
+        ] {
+            assert!(problem(topic).unwrap().contains(pattern), "{topic}");
+        }
+    }
+
+    #[test]
+    fn an_inbox_retention_is_positive_and_for_all_topics() {
+        let problems = |pattern, keep| {
+            let given = retentions(&[(pattern, Retention::new().inbox(keep))]);
+            given.problems().join("\n")
+        };
+        assert_eq!(problems("*", DAY), "");
+        assert!(problems("*", Duration::ZERO).contains("is zero"));
+        assert!(problems("a.*", DAY).contains("move it to `retention`"));
     }
 
     #[test]

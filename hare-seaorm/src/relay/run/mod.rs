@@ -124,6 +124,12 @@ impl<E: OutboxEntity> Run<E> {
                     .boxed(),
             );
         }
+        if let Mode::Subscriptions(all) = &self.mode {
+            tasks.push(
+                self.restart_after_panics(|| subscriptions::clean_inboxes(context, all).boxed())
+                    .boxed(),
+            );
+        }
         if telemetry::IS_ENABLED {
             tasks.push(
                 self.restart_after_panics(|| monitor::export_health(context).boxed())

@@ -1,16 +1,17 @@
-//! A subscription to the decoded changes of one entity.
+//! A subscription to the decoded changes of one entity, and the options for decoding events.
 
-use itertools::Itertools;
 use sea_orm::{ColumnTrait, EntityTrait, TryIntoModel, Value};
 
 use super::subscription::Subscription;
-use crate::capture::{AnyEntity, CapturedEntity, topics_for_label};
-use crate::inbox::{ChangeDelivery, ChangeHandler};
+use crate::capture::CapturedEntity;
+use crate::inbox::{ChangeDelivery, ChangeHandler, HandlerDelivery};
 use crate::outbox::OutboxEvent;
 
 impl<M: OutboxEvent> Subscription<M> {
     /// Creates a subscription that calls `handler` with each change of the entity `E`, as an
     /// [`EntityChange`](crate::inbox::EntityChange).
+    ///
+    /// Prefer [`typed`](Self::typed), which also takes other arguments and is strict by default.
     ///
     /// ```no_run
     /// # mod ticket {
@@ -55,9 +56,7 @@ impl<M: OutboxEvent> Subscription<M> {
     /// entities on these topics are skipped. Call [`strict`](Self::strict), unless another service
     /// writes changes to the same topics.
     ///
-    /// See [`ChangeDelivery`] for how errors are treated. A function of
-    /// [`serve_subscriptions`](crate::OutboxRelay::serve_subscriptions) must not set topics, so it
-    /// passes that delivery to [`new`](Self::new) instead.
+    /// See [`ChangeDelivery`] for how errors are treated.
     #[doc(alias = "typed handler")]
     pub fn for_changes<E>(name: impl Into<String>, handler: impl ChangeHandler<E>) -> Self
     where
@@ -65,29 +64,38 @@ impl<M: OutboxEvent> Subscription<M> {
         E::Outbox: EntityTrait<Model = M>,
         E::ActiveModel: TryIntoModel<E::Model>,
     {
-        let name = name.into();
-        let delivery = ChangeDelivery::<M>::new::<E>(handler).for_subscription(&name);
-        let mut subscription = Self::new(name, delivery.clone());
-        subscription.changes = Some(delivery);
-        subscription.topics(topic_patterns(E::captured()))
+        let delivery = ChangeDelivery::<M>::new::<E>(handler);
+        Self::with_handler(name.into(), HandlerDelivery::Changes(delivery))
     }
 
-    /// Makes [`for_changes`](Self::for_changes) fail each change whose label, such as `shop.Order`,
-    /// no entity of this process declares.
+    /// Fails each change whose label, such as `shop.Order`, no entity of this process declares.
+    /// This is the default for every handler except that of [`for_changes`](Self::for_changes).
     ///
     /// Another version of the application may have written the change under an earlier or later
     /// name of the entity. The event is retried, so that a process that can read it gets it. This
     /// applies only to events of the subscription's topics, and default topics change with the
     /// label.
     ///
-    /// By default such a change counts as delivered, because it may belong to another service. The
-    /// relay then logs the warning `hare.unknown_label_skipped` once per label.
+    /// [`skip_unknown_labels`](Self::skip_unknown_labels) is the opposite.
     pub fn strict(self) -> Self {
-        self.with_changes("strict", ChangeDelivery::strict)
+        match self.handler {
+            // Such a handler skips no event.
+            Some(HandlerDelivery::Events(_)) => self,
+            _ => self.with_changes("strict", ChangeDelivery::strict),
+        }
     }
 
-    /// Sets the value that [`for_changes`](Self::for_changes) gives a field if an event lacks it,
-    /// as in `default_value(order::Column::Currency, "EUR")`.
+    /// Counts a change whose label no entity of this process declares as delivered, instead of
+    /// [failing it](Self::strict). Call it if another service writes changes to the same topics.
+    ///
+    /// The relay logs the warning `hare.unknown_label_skipped` once per label.
+    #[doc(alias = "lenient")]
+    pub fn skip_unknown_labels(self) -> Self {
+        self.with_changes("skip_unknown_labels", ChangeDelivery::skip_unknown_labels)
+    }
+
+    /// Sets the value that a handler of changes gets for a field if an event lacks it, as in
+    /// `default_value(order::Column::Currency, "EUR")`.
     ///
     /// Pass the value that your migration gave the existing rows. The library never assumes the
     /// column's default, which may differ. The relay does not start if the value has another type
@@ -98,7 +106,8 @@ impl<M: OutboxEvent> Subscription<M> {
         })
     }
 
-    /// Rewrites the JSON of each row before [`for_changes`](Self::for_changes) decodes it.
+    /// Rewrites the JSON of each row, or the payload of an [`Event`](crate::Event), before it is
+    /// decoded for the handler.
     ///
     /// ```
     /// # use hare_seaorm::Subscription;
@@ -117,23 +126,15 @@ impl<M: OutboxEvent> Subscription<M> {
     /// stays missing if it is `null` afterwards, because `&mut row["name"]` alone inserts a `null`.
     ///
     /// Several functions run in the order in which they were added, and before any
-    /// [`default_value`](Self::default_value) applies.
+    /// [`default_value`](Self::default_value) or condition applies. They can run several times for
+    /// one event.
     #[doc(alias = "schema evolution", alias = "migrate", alias = "transform")]
     pub fn upcast(self, rewrite: impl Fn(&mut serde_json::Value) + Send + Sync + 'static) -> Self {
-        self.with_changes("upcast", |changes| changes.upcast(rewrite))
+        match self.handler.clone() {
+            Some(HandlerDelivery::Events(events)) if events.topic.is_some() => {
+                self.set_handler(HandlerDelivery::Events(events.upcast(rewrite)))
+            }
+            _ => self.with_changes("upcast", |changes| changes.upcast(rewrite)),
+        }
     }
-}
-
-/// Returns patterns that match every topic of the entity's events.
-fn topic_patterns(entity: &AnyEntity) -> Vec<String> {
-    entity
-        .labels()
-        .flat_map(|label| topics_for_label(entity, label).unwrap_or_else(|| vec!["*".to_owned()]))
-        // A pattern cannot contain these characters literally, so match the text before them.
-        .map(|topic| match topic.split_once(['*', '?']) {
-            Some((prefix, _)) => format!("{prefix}*"),
-            None => topic,
-        })
-        .unique()
-        .collect()
 }

@@ -1,26 +1,30 @@
 //! The subscriptions that a relay serves.
 
+use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use derive_where::derive_where;
 use futures_util::future::join_all;
 use itertools::Itertools;
+use parking_lot::Mutex;
 
 use super::subscription::{Definition, Subscription};
 use crate::capture::{TableName, subscription_backfill};
-use crate::error::{ConfigError, panic_message};
+use crate::error::{ConfigError, Error, panic_message};
 use crate::event::subscription::{
     Start, StoredSubscription, SubscriptionSet, abandoned_problems, about_subscription,
 };
 use crate::event::topics::rules::Rules;
 use crate::event::topics::set::TopicSet;
+use crate::inbox::SubscriptionInbox;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::{TopicPattern, quote};
 use crate::relay::options::RelayOptions;
 use crate::relay::options::topics::Topics;
 use crate::relay::shared::context::RunContext;
 use crate::relay::shared::queue::Consumer;
+use crate::store::Store;
 
 /// Defines a stored subscription, given its name.
 pub(in crate::relay) type Factory<M> = Arc<dyn Fn(&str) -> Subscription<M> + Send + Sync>;
@@ -31,6 +35,8 @@ pub(in crate::relay) struct Declarations<M> {
     pub(super) fixed: Vec<Arc<Definition<M>>>,
     /// Each factory with the pattern of the names that it serves.
     factories: Vec<(String, Factory<M>)>,
+    /// The inboxes of the subscriptions that the factories have defined, by name.
+    run_time_inboxes: Arc<Mutex<HashMap<String, Arc<SubscriptionInbox>>>>,
     /// The topics of direct relays that need no subscription.
     pub(in crate::relay) abandoned: Vec<String>,
 }
@@ -193,29 +199,65 @@ impl<M: OutboxEvent> Declarations<M> {
                 panic_message(&*panic)
             ))
         })?;
-        let definition = Definition::from(subscription);
-        if definition.name != name || definition.topics.is_some() || definition.start.is_some() {
+        let sets_stored_options = subscription.sets_stored_options();
+        let mut definition = Definition::from(subscription);
+        // The stored topics replace those of a typed handler.
+        definition.topics = None;
+        if definition.name != name || sets_stored_options {
             return Err(error(
                 "the function of `serve_subscriptions` changed its name, topics or start: use the \
                  given name, and set the rest in `create_subscription`",
             ));
         }
         ConfigError::check(definition.problems(options))?;
+        if let Some(inbox) = definition.inbox.clone() {
+            self.run_time_inboxes.lock().insert(name.to_owned(), inbox);
+        }
         Ok(Arc::new(definition))
     }
 
-    /// Returns a new consumer for the subscription `name`, and its options.
+    /// Returns the subscriptions of `set` that have a `once` handler here, with their inboxes. A
+    /// run-time subscription is included once it has been defined.
+    pub(super) fn inboxes<'s>(
+        &self,
+        set: &'s SubscriptionSet,
+    ) -> Vec<(&'s StoredSubscription, Arc<SubscriptionInbox>)> {
+        let mut run_time = self.run_time_inboxes.lock();
+        run_time.retain(|name, _| set.named(name).is_some());
+        let inbox = |stored: &StoredSubscription| match self.declared(stored) {
+            Some(definition) => definition.inbox.clone(),
+            None => run_time.get(&*stored.name).cloned(),
+        };
+        let all = set.list.iter();
+        all.filter_map(|stored| Some((stored, inbox(stored)?)))
+            .collect()
+    }
+
+    /// Fails if the inbox table of a declared `once` handler is missing.
+    pub(super) async fn require_inboxes(&self) -> Result<(), Error> {
+        for definition in &self.fixed {
+            if let Some(inbox) = &definition.inbox {
+                inbox.require_table().await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a new consumer for the subscription `name`, its options and its stored row.
     ///
     /// # Errors
-    /// Fails like [`define`](Self::define).
-    pub(in crate::relay) fn consumer(
+    /// Fails like [`define`](Self::define), or if the subscription cannot be loaded.
+    pub(in crate::relay) async fn consumer(
         &self,
         name: &str,
         options: &RelayOptions,
-    ) -> Result<(Consumer<M>, RelayOptions), ConfigError> {
+        store: &Store,
+    ) -> Result<(Consumer<M>, RelayOptions, StoredSubscription), Error> {
         let definition = self.define(name, options)?;
+        let stored = store.require_subscription(name).await?;
+        definition.follow(&stored);
         let consumer = Consumer::new(Arc::clone(&definition.delivery));
-        Ok((consumer, definition.options(options)))
+        Ok((consumer, definition.options(options), stored))
     }
 
     /// Returns the subscription that the declaration `name` serves.

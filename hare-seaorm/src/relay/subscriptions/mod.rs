@@ -7,7 +7,10 @@
 //! | Module | Job |
 //! |---|---|
 //! | `subscription` | The public builder |
-//! | `changes` | `Subscription::for_changes` |
+//! | `handlers` | Its constructors for typed handlers |
+//! | `changes` | `Subscription::for_changes`, and the options for decoding |
+//! | `conditions` | The options that select changes |
+//! | `causes` | The options for the events that a handler writes |
 //! | `declarations` | The subscriptions that a relay serves |
 //! | `registration` | Stores them in the database, at first and after a restore |
 //! | `served` | Follows the stored subscriptions, and creates their queues |
@@ -16,11 +19,15 @@
 //! | `tasks` | Runs the pipelines and starts that a round has begun |
 //! | `poll` | `poll_once` and `flush` |
 //! | `monitor` | Measures lag, and reports unserved subscriptions and bypassed events |
+//! | `inboxes` | Cleans the inboxes of `once` handlers |
 
 mod causes;
 mod changes;
+mod conditions;
 mod declarations;
 mod dispatcher;
+mod handlers;
+mod inboxes;
 mod monitor;
 mod poll;
 mod registration;
@@ -31,6 +38,7 @@ mod tasks;
 
 pub(super) use declarations::Declarations;
 pub(super) use dispatcher::Dispatcher;
+pub(super) use inboxes::clean_inboxes;
 pub(super) use monitor::monitor;
 pub(super) use poll::poll;
 pub(super) use served::{Subscriptions, register};

@@ -301,6 +301,7 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
                 return None;
             }
         };
+        definition.follow(stored);
         let delivery = Arc::clone(&definition.delivery);
         let new_state = || {
             let receivers = delivery.receivers();
@@ -326,6 +327,7 @@ pub(in crate::relay) async fn register<M: OutboxEvent>(
     store: &Store,
     options: &RelayOptions,
 ) -> Result<(), Error> {
+    declarations.require_inboxes().boxed().await?;
     let registrar = Registrar {
         declarations,
         store,

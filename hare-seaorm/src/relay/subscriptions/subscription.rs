@@ -4,10 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use derive_where::derive_where;
+use itertools::Itertools;
 
+use crate::capture::{AnyEntity, topics_for_label};
 use crate::delivery::{OutboxDelivery, Receiver};
-use crate::event::subscription::{NewSubscription, Start, about_subscription, definition_problems};
-use crate::inbox::ChangeDelivery;
+use crate::event::subscription::{
+    NewSubscription, Start, StoredSubscription, about_subscription, definition_problems,
+};
+use crate::inbox::{ChangeDelivery, HandlerDelivery, SubscriptionInbox};
 use crate::outbox::{self, OutboxEvent};
 use crate::relay::options::RelayOptions;
 use crate::relay::options::policy::DeadLetterPolicy;
@@ -40,6 +44,9 @@ type Override = Box<dyn Fn(&mut RelayOptions) + Send + Sync>;
 /// # }
 /// ```
 ///
+/// To call an async function with decoded events, use [`typed`](Self::typed),
+/// [`with_state`](Self::with_state) or [`once`](Self::once).
+///
 /// A subscription is stored in the database, in the tables of
 /// `hare_seaorm_migration::all_migrations()`. It keeps collecting events while no relay
 /// serves it, until it is [removed](crate::admin::OutboxAdmin::remove_subscription).
@@ -55,8 +62,9 @@ pub struct Subscription<M = outbox::Model> {
     start: Option<Start>,
     #[derive_where(skip)]
     overrides: Vec<Override>,
-    /// A copy of the receiver's delivery, if `for_changes` has created it.
-    pub(super) changes: Option<ChangeDelivery<M>>,
+    /// A copy of the receiver's delivery, if it calls a typed handler.
+    pub(super) handler: Option<HandlerDelivery<M>>,
+    pub(super) inbox: Option<Arc<SubscriptionInbox>>,
     /// An option for changes that was set on another kind of subscription.
     misplaced_option: Option<&'static str>,
 }
@@ -74,7 +82,8 @@ impl<M: OutboxEvent> Subscription<M> {
             topics: None,
             start: None,
             overrides: Vec::new(),
-            changes: None,
+            handler: None,
+            inbox: None,
             misplaced_option: None,
         }
     }
@@ -92,6 +101,10 @@ impl<M: OutboxEvent> Subscription<M> {
     #[doc(alias = "filter")]
     pub fn topics<T: Into<String>>(mut self, patterns: impl IntoIterator<Item = T>) -> Self {
         self.topics = Some(patterns.into_iter().map(Into::into).collect());
+        if let Some(HandlerDelivery::Events(mut events)) = self.handler.clone() {
+            events.has_listed_topics = true;
+            return self.set_handler(HandlerDelivery::Events(events));
+        }
         self
     }
 
@@ -175,24 +188,77 @@ impl<M: OutboxEvent> Subscription<M> {
         })
     }
 
-    /// Applies `option` to the delivery of `for_changes`.
+    pub(super) fn with_handler(name: String, handler: HandlerDelivery<M>) -> Self {
+        let (mut subscription, handler) = match handler {
+            HandlerDelivery::Changes(changes) => {
+                let changes = changes.for_subscription(&name);
+                (
+                    Self::new(name, changes.clone()),
+                    HandlerDelivery::Changes(changes),
+                )
+            }
+            HandlerDelivery::Events(ref events) => (Self::new(name, events.clone()), handler),
+        };
+        subscription.handler = Some(handler);
+        subscription
+    }
+
+    pub(super) fn set_handler(mut self, handler: HandlerDelivery<M>) -> Self {
+        match handler.clone() {
+            HandlerDelivery::Changes(changes) => self.receiver.set_delivery(changes),
+            HandlerDelivery::Events(events) => self.receiver.set_delivery(events),
+        }
+        self.handler = Some(handler);
+        self
+    }
+
+    /// Applies `option` to the delivery of a handler of changes.
     pub(super) fn with_changes(
         mut self,
         option: &'static str,
         apply: impl FnOnce(ChangeDelivery<M>) -> ChangeDelivery<M>,
     ) -> Self {
-        self.changes = self.changes.map(apply);
-        match &self.changes {
-            Some(delivery) => self.receiver.set_delivery(delivery.clone()),
-            None => self.misplaced_option = Some(option),
+        if let Some(HandlerDelivery::Changes(changes)) = self.handler.clone() {
+            return self.set_handler(HandlerDelivery::Changes(apply(changes)));
         }
+        self.misplaced_option = Some(option);
         self
     }
 
-    pub(super) fn with(mut self, change: impl Fn(&mut RelayOptions) + Send + Sync + 'static) -> Self {
+    /// Returns whether the application has set the topics or the start.
+    pub(super) fn sets_stored_options(&self) -> bool {
+        self.topics.is_some() || self.start.is_some()
+    }
+
+    /// Returns the topics that the handler's argument selects.
+    fn handler_topics(&self) -> Option<Vec<String>> {
+        match self.handler.as_ref()? {
+            HandlerDelivery::Changes(changes) => Some(topic_patterns(changes.entity())),
+            HandlerDelivery::Events(events) => Some(vec![events.topic?.to_owned()]),
+        }
+    }
+
+    pub(super) fn with(
+        mut self,
+        change: impl Fn(&mut RelayOptions) + Send + Sync + 'static,
+    ) -> Self {
         self.overrides.push(Box::new(change));
         self
     }
+}
+
+/// Returns patterns that match every topic of the entity's events.
+fn topic_patterns(entity: &AnyEntity) -> Vec<String> {
+    entity
+        .labels()
+        .flat_map(|label| topics_for_label(entity, label).unwrap_or_else(|| vec!["*".to_owned()]))
+        // A pattern cannot contain these characters literally, so match the text before them.
+        .map(|topic| match topic.split_once(['*', '?']) {
+            Some((prefix, _)) => format!("{prefix}*"),
+            None => topic,
+        })
+        .unique()
+        .collect()
 }
 
 /// A finished [`Subscription`].
@@ -201,16 +267,24 @@ pub(super) struct Definition<M> {
     pub(super) delivery: Arc<dyn OutboxDelivery<M>>,
     pub(super) topics: Option<Vec<String>>,
     pub(super) start: Option<Start>,
+    pub(super) inbox: Option<Arc<SubscriptionInbox>>,
+    has_conditions: bool,
     overrides: Vec<Override>,
     misplaced_option: Option<&'static str>,
 }
 
 impl<M: OutboxEvent> From<Subscription<M>> for Definition<M> {
     fn from(subscription: Subscription<M>) -> Self {
+        let handler_topics = subscription.handler_topics();
         Self {
+            has_conditions: matches!(
+                &subscription.handler,
+                Some(HandlerDelivery::Changes(changes)) if changes.has_conditions()
+            ),
+            inbox: subscription.inbox,
             name: subscription.name,
             delivery: Arc::new(subscription.receiver),
-            topics: subscription.topics,
+            topics: subscription.topics.or(handler_topics),
             start: subscription.start,
             overrides: subscription.overrides,
             misplaced_option: subscription.misplaced_option,
@@ -226,6 +300,13 @@ impl<M: OutboxEvent> Definition<M> {
             name: self.name.clone(),
             topics: self.topics.clone().unwrap_or_else(|| vec!["*".to_owned()]),
             start: self.start.unwrap_or_default(),
+        }
+    }
+
+    /// Tells the inbox the names of the stored subscription. Call it before delivering an event.
+    pub(super) fn follow(&self, stored: &StoredSubscription) {
+        if let Some(inbox) = &self.inbox {
+            inbox.follow(stored);
         }
     }
 
@@ -260,10 +341,20 @@ impl<M: OutboxEvent> Definition<M> {
         }));
         own.extend(self.misplaced_option.map(|option| {
             format!(
-                "`{option}` applies only to `Subscription::for_changes`: remove it, or call it on \
-                 the `ChangeDelivery`"
+                "`{option}` applies only to a handler of `EntityChange` or `PartialChange`: remove \
+                 it, or create the subscription with `Subscription::typed` and such a handler"
             )
         }));
+        if self.has_conditions && self.start == Some(Start::Backfill) {
+            own.push(
+                "a snapshot matches no condition, so the handler would get nothing from \
+                 `Start::Backfill`: remove it, or remove the conditions and test `is_snapshot`"
+                    .to_owned(),
+            );
+        }
+        if self.inbox.is_some() {
+            own.extend(relay.retentions.inbox_problem(&self.to_new().topics));
+        }
         let mut problems = definition_problems(&self.name, &self.to_new().topics);
         if problems.is_empty()
             && let Err(error) = self.delivery.check()

@@ -1,0 +1,178 @@
+//! The conditions that select the changes for a handler.
+//!
+//! Invariant: a change is skipped or matched only if the event proves it. Otherwise the attempt
+//! fails. Tested in `tests/it/subscriptions/handlers/conditions.rs`.
+
+use std::any::TypeId;
+
+use sea_orm::{ColumnTrait, Value};
+
+use super::decode::{AsField, DEPLOY_WRITER, Envelope, Field, Image, erased, misfit, omission};
+use crate::capture::{AnyEntity, Column, Operation, Payload};
+
+/// The arguments of a subscription's `on_insert`, `on_update`, `on_delete` and `when_becomes`.
+///
+/// A change must match one of the operations and one of the transitions. An empty list allows all.
+#[derive(Clone, Default)]
+pub(super) struct Conditions {
+    pub(super) operations: Vec<Operation>,
+    pub(super) transitions: Vec<Transition>,
+}
+
+/// Matches if a column has a value after the change, and did not have it before.
+#[derive(Clone)]
+pub(super) struct Transition {
+    column: &'static str,
+    column_type: TypeId,
+    value: Value,
+}
+
+impl Transition {
+    pub(super) fn new<C: ColumnTrait>(column: C, value: Value) -> Self {
+        Self {
+            column: column.as_str(),
+            column_type: TypeId::of::<C>(),
+            value,
+        }
+    }
+}
+
+/// The entity whose changes a handler takes, without its Rust type.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Subject {
+    pub(super) entity: &'static AnyEntity,
+    /// The type of its `Column` enum.
+    pub(super) column_type: TypeId,
+    pub(super) as_field: AsField,
+}
+
+impl Subject {
+    /// Returns the column of `transition`, and its value as the field holds it.
+    fn resolve(&self, transition: &Transition) -> Result<(&'static Column, Value), String> {
+        let name = transition.column;
+        let problem = |reason: &str| format!("`when_becomes` cannot compare `{name}`: {reason}");
+        let mut columns = self.entity.model_columns();
+        let column = columns
+            .find(|column| column.name == name && transition.column_type == self.column_type)
+            .ok_or_else(|| problem("it is not a field of this entity; pass one of its columns"))?;
+        if let Some(reason) = omission(self.entity, column) {
+            return Err(problem(&format!("it {reason}; compare another column")));
+        }
+        let value = (self.as_field)(name, transition.value.clone()).ok_or_else(|| {
+            problem("the value does not fit the field; pass exactly its type, such as `0_i64`")
+        })?;
+        Ok((column, value))
+    }
+
+    /// Returns the value of `column` in `image`, as the field holds it.
+    fn read(&self, image: &Image<'_>, column: &Column) -> Result<Value, String> {
+        match image.field(column)? {
+            Field::Present(value) | Field::Missing(Some(value)) => {
+                (self.as_field)(column.name, value).ok_or_else(|| misfit(column))
+            }
+            Field::Erased => Err(erased(column)),
+            Field::Missing(None) => Err(format!(
+                "it lacks the field `{}`, which `when_becomes` compares; add a `default_value` \
+                 for it; {DEPLOY_WRITER}",
+                column.field
+            )),
+        }
+    }
+}
+
+impl Conditions {
+    pub(super) fn is_empty(&self) -> bool {
+        self.operations.is_empty() && self.transitions.is_empty()
+    }
+
+    fn allows(&self, operation: Operation) -> bool {
+        self.operations.is_empty() || self.operations.contains(&operation)
+    }
+
+    /// Returns whether the change matches. There must be a condition. Decodes only the compared
+    /// fields, and those of `before` only if `after` has the value.
+    pub(super) fn matches(
+        &self,
+        subject: &Subject,
+        mut envelope: Envelope<'_>,
+    ) -> Result<bool, String> {
+        let operation = envelope.change.operation;
+        if envelope.change.is_snapshot || !self.allows(operation) {
+            return Ok(false);
+        }
+        if self.transitions.is_empty() {
+            return Ok(true);
+        }
+        if operation == Operation::Delete {
+            return Ok(false);
+        }
+        let after = envelope.take_after()?.ok_or_else(|| lacks_side("after"))?;
+        let mut reached = Vec::new();
+        for transition in &self.transitions {
+            let (column, value) = subject.resolve(transition)?;
+            if subject.read(&after, column)? == value {
+                reached.push((column, value));
+            }
+        }
+        if reached.is_empty() || operation == Operation::Insert {
+            return Ok(!reached.is_empty());
+        }
+        let before = envelope
+            .take_before()?
+            .ok_or_else(|| lacks_side("before"))?;
+        for (column, value) in reached {
+            if subject.read(&before, column)? != value {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns a message for each condition that the entity's events cannot answer, or never match.
+    pub(super) fn problems(&self, subject: &Subject) -> Vec<String> {
+        let entity = subject.entity;
+        let mut problems = Vec::new();
+        for &operation in &self.operations {
+            if !entity.operations.contains(operation) {
+                problems.push(format!(
+                    "`on_{operation}` never matches, because the entity does not capture this \
+                     operation: add it to `operations`, or remove the condition"
+                ));
+            }
+        }
+        if self.transitions.is_empty() {
+            return problems;
+        }
+        let gets = |operation| self.allows(operation) && entity.operations.contains(operation);
+        if self.operations.contains(&Operation::Delete)
+            || !gets(Operation::Insert) && !gets(Operation::Update)
+        {
+            problems.push(
+                "`when_becomes` matches only inserts and updates, so the handler gets no delete: \
+                 use another subscription for deletes"
+                    .to_owned(),
+            );
+        }
+        if !entity.has_images()
+            || gets(Operation::Update) && entity.payload != Payload::BeforeAndAfter
+        {
+            problems.push(
+                "`when_becomes` needs the row before and after an update: add \
+                 `payload = \"before_and_after\"` to the entity's capture options"
+                    .to_owned(),
+            );
+        } else {
+            let resolved = self.transitions.iter().map(|own| subject.resolve(own));
+            problems.extend(resolved.filter_map(Result::err));
+        }
+        problems
+    }
+}
+
+fn lacks_side(side: &str) -> String {
+    format!(
+        "`when_becomes` needs its `{side}` row, but it was erased or written without \
+         `payload = \"before_and_after\"`; handle it with a version that lacks the condition, or \
+         dead-letter it"
+    )
+}

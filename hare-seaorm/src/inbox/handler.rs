@@ -1,0 +1,224 @@
+//! The functions that a typed subscription accepts, and the types of their last argument.
+
+use std::any::Any;
+use std::error::Error as StdError;
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use sea_orm::TryIntoModel;
+use serde::de::DeserializeOwned;
+
+use self::sealed::{Decode, IntoReceipt, Invoke};
+use super::change_delivery::{Call, ChangeDelivery, Rows};
+use super::custom_event::Event;
+use super::decode::EventOf;
+use super::entity_change::EntityChange;
+use super::event_delivery::EventDelivery;
+use super::partial_change::PartialChange;
+use super::upcast::Upcasts;
+use crate::capture::CapturedEntity;
+use crate::delivery::{DeliveryError, Receipt, call_result};
+use crate::error::Error;
+use crate::outbox::{CustomEvent, OutboxEvent};
+
+/// An async function or closure with the arguments `Args`, which is a tuple.
+///
+/// Its future must be `Send`, and return a [`HandlerResult`]. It is cloned for each call, so a
+/// closure can use the values that it captures without cloning them itself. The arguments of a
+/// closure need type annotations.
+///
+/// This trait is sealed.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not a handler with the arguments `{Args}`",
+    label = "expected an async function",
+    note = "`typed` takes `async fn(Input)`, and `with_state` takes `async fn(State, Input)`",
+    note = "`once` takes `async fn(&Transaction, Input)`, and `once_with_state` takes \
+            `async fn(State, &Transaction, Input)`",
+    note = "for a delivery, use `Subscription::new`"
+)]
+pub trait Handler<Args>: Invoke<Args> + Clone + Send + Sync + 'static {}
+
+macro_rules! impl_handler {
+    ($($argument:ident: $Argument:ident),+) => {
+        impl<F, Called, $($Argument),+> Handler<($($Argument,)+)> for F
+        where
+            F: FnOnce($($Argument),+) -> Called + Clone + Send + Sync + 'static,
+            Called: Future<Output: HandlerResult> + Send,
+        {
+        }
+
+        impl<F, Called, $($Argument),+> Invoke<($($Argument,)+)> for F
+        where
+            F: FnOnce($($Argument),+) -> Called,
+            Called: Future<Output: HandlerResult> + Send,
+        {
+            type Future = Called;
+
+            fn invoke(self, ($($argument,)+): ($($Argument,)+)) -> Called {
+                self($($argument),+)
+            }
+        }
+    };
+}
+
+impl_handler!(input: I);
+impl_handler!(first: A, input: I);
+impl_handler!(first: A, second: B, input: I);
+
+/// The return type of a [`Handler`]: a `Result` whose error converts to a boxed error.
+///
+/// The relay treats it as the result of a [`CallableDelivery`](crate::CallableDelivery). This trait
+/// is sealed.
+#[diagnostic::on_unimplemented(
+    message = "a handler cannot return `{Self}`",
+    note = "return a `Result`, such as `Result<(), DeliveryError>` or \
+            `Result<(), Box<dyn Error + Send + Sync>>`"
+)]
+pub trait HandlerResult: IntoReceipt {}
+
+impl<T: Any, X: Into<Box<dyn StdError + Send + Sync>> + 'static> HandlerResult for Result<T, X> {}
+
+impl<T: Any, X: Into<Box<dyn StdError + Send + Sync>> + 'static> IntoReceipt for Result<T, X> {
+    fn into_receipt(self) -> Result<Receipt, DeliveryError> {
+        call_result(self)
+    }
+}
+
+/// The last argument of a [`Handler`], which selects its topics and how events are decoded.
+///
+/// | Type | Topics |
+/// |---|---|
+/// | [`EntityChange<E>`], [`PartialChange<E>`] | Those of the entity `E` |
+/// | [`Event<T>`] | [`T::TOPIC`](CustomEvent::TOPIC) |
+/// | The outbox's model `M` | All |
+///
+/// This trait is sealed.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be the last argument of a handler",
+    note = "take `EntityChange<my::Entity>`, `PartialChange<my::Entity>`, `outbox::Model`, or \
+            `Event<T>` with `T: CustomEvent + Deserialize`",
+    note = "for a custom outbox, take its model or `Event<T, my_outbox::Model>`"
+)]
+pub trait HandlerInput<M>: Decode<M> + Send + 'static {}
+
+impl<E> HandlerInput<EventOf<E>> for EntityChange<E>
+where
+    E: CapturedEntity,
+    E::ActiveModel: TryIntoModel<E::Model>,
+    Self: Send,
+{
+}
+
+impl<E> Decode<EventOf<E>> for EntityChange<E>
+where
+    E: CapturedEntity,
+    E::ActiveModel: TryIntoModel<E::Model>,
+{
+    fn decode(event: EventOf<E>, upcasts: &Upcasts) -> Result<Self, Error> {
+        Self::with_upcasts(event, upcasts)
+    }
+
+    fn delivery(call: Arc<Call<EventOf<E>>>) -> HandlerDelivery<EventOf<E>> {
+        HandlerDelivery::Changes(ChangeDelivery::calling::<E>(call, Rows::Models))
+    }
+}
+
+impl<E: CapturedEntity> HandlerInput<EventOf<E>> for PartialChange<E> where Self: Send {}
+
+impl<E: CapturedEntity> Decode<EventOf<E>> for PartialChange<E> {
+    fn decode(event: EventOf<E>, upcasts: &Upcasts) -> Result<Self, Error> {
+        Self::with_upcasts(event, upcasts)
+    }
+
+    fn delivery(call: Arc<Call<EventOf<E>>>) -> HandlerDelivery<EventOf<E>> {
+        HandlerDelivery::Changes(ChangeDelivery::calling::<E>(call, Rows::ActiveModels))
+    }
+}
+
+impl<T, M> HandlerInput<M> for Event<T, M>
+where
+    T: CustomEvent + DeserializeOwned + Send + 'static,
+    M: OutboxEvent,
+{
+}
+
+impl<T: CustomEvent + DeserializeOwned, M: OutboxEvent> Decode<M> for Event<T, M> {
+    fn decode(event: M, upcasts: &Upcasts) -> Result<Self, Error> {
+        Self::with_upcasts(event, upcasts)
+    }
+
+    fn delivery(call: Arc<Call<M>>) -> HandlerDelivery<M> {
+        HandlerDelivery::Events(EventDelivery::new(call, Some(T::TOPIC)))
+    }
+}
+
+#[diagnostic::do_not_recommend]
+impl<M: OutboxEvent> HandlerInput<M> for M {}
+
+impl<M: OutboxEvent> Decode<M> for M {
+    fn decode(event: M, _: &Upcasts) -> Result<Self, Error> {
+        Ok(event)
+    }
+
+    fn delivery(call: Arc<Call<M>>) -> HandlerDelivery<M> {
+        HandlerDelivery::Events(EventDelivery::new(call, None))
+    }
+}
+
+/// The delivery of a typed subscription. It is public only because a sealed trait names it.
+#[derive_where::derive_where(Debug, Clone)]
+pub enum HandlerDelivery<M> {
+    Changes(ChangeDelivery<M>),
+    Events(EventDelivery<M>),
+}
+
+impl<M: OutboxEvent> HandlerDelivery<M> {
+    /// Creates a delivery that decodes each event, and passes the result and its id to `handle`.
+    pub(crate) fn new<I: HandlerInput<M>>(
+        handle: impl Fn(I, uuid::Uuid) -> Handled<'static> + Send + Sync + 'static,
+    ) -> Self {
+        I::delivery(Arc::new(move |event: M, upcasts: Arc<Upcasts>| {
+            let id = event.id();
+            match I::decode(event, &upcasts) {
+                Ok(input) => handle(input, id),
+                Err(error) => std::future::ready(Err(DeliveryError::failed(error))).boxed(),
+            }
+        }))
+    }
+}
+
+/// A call of a handler.
+pub(crate) type Handled<'a> = BoxFuture<'a, Result<Receipt, DeliveryError>>;
+
+/// Calls a clone of `handler`.
+pub(crate) fn call_handler<'a, Args: 'a>(
+    handler: &impl Handler<Args>,
+    arguments: Args,
+) -> Handled<'a> {
+    let called = handler.clone().invoke(arguments);
+    async move { called.await.into_receipt() }.boxed()
+}
+
+mod sealed {
+    use super::{
+        Arc, Call, DeliveryError, Error, HandlerDelivery, HandlerResult, Receipt, Upcasts,
+    };
+
+    pub trait Invoke<Args> {
+        type Future: Future<Output: HandlerResult> + Send;
+
+        fn invoke(self, arguments: Args) -> Self::Future;
+    }
+
+    pub trait IntoReceipt {
+        fn into_receipt(self) -> Result<Receipt, DeliveryError>;
+    }
+
+    pub trait Decode<M>: Sized {
+        fn decode(event: M, upcasts: &Upcasts) -> Result<Self, Error>;
+
+        /// Returns the delivery that selects the events for `call`.
+        fn delivery(call: Arc<Call<M>>) -> HandlerDelivery<M>;
+    }
+}

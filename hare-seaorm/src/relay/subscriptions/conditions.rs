@@ -1,0 +1,51 @@
+//! The conditions of a subscription to changes.
+
+use sea_orm::{ColumnTrait, Value};
+
+use super::subscription::Subscription;
+use crate::capture::Operation;
+use crate::outbox::OutboxEvent;
+
+/// Conditions select the changes that reach a handler of [`EntityChange`](crate::EntityChange) or
+/// [`PartialChange`](crate::PartialChange).
+///
+/// A change must match one of the `on_*` conditions, if there are any, and one of the
+/// `when_becomes` conditions, if there are any. Any other change counts as delivered, and uses
+/// neither the rate limit nor the inbox. Replays apply the conditions too.
+///
+/// A snapshot matches no condition. The relay does not start if a subscription with a condition has
+/// [`Start::Backfill`](crate::Start::Backfill), or if the entity's events cannot answer it.
+impl<M: OutboxEvent> Subscription<M> {
+    /// Calls the handler for inserts. The snapshots of a backfill do not count as inserts.
+    #[doc(alias = "filter", alias = "condition", alias = "created")]
+    pub fn on_insert(self) -> Self {
+        self.with_changes("on_insert", |changes| changes.on(Operation::Insert))
+    }
+
+    /// Calls the handler for updates, even for those that change no value.
+    pub fn on_update(self) -> Self {
+        self.with_changes("on_update", |changes| changes.on(Operation::Update))
+    }
+
+    /// Calls the handler for deletes.
+    pub fn on_delete(self) -> Self {
+        self.with_changes("on_delete", |changes| changes.on(Operation::Delete))
+    }
+
+    /// Calls the handler when `column` gets `value`, as in
+    /// `when_becomes(order::Column::Status, Status::Paid)`.
+    ///
+    /// An update matches if the row had another value before it, and so does an insert with the
+    /// value. Add [`on_update`](Self::on_update) to leave out inserts. The value must have the type
+    /// of the field.
+    ///
+    /// Updates need `payload = "before_and_after"`. An older event that lacks a compared value is a
+    /// failed attempt. A [`default_value`](Self::default_value) or an [`upcast`](Self::upcast) can
+    /// supply a missing field.
+    #[doc(alias = "transition", alias = "changed to")]
+    pub fn when_becomes(self, column: impl ColumnTrait, value: impl Into<Value>) -> Self {
+        self.with_changes("when_becomes", |changes| {
+            changes.when_becomes(column, value.into())
+        })
+    }
+}

@@ -1,0 +1,153 @@
+//! The constructors of subscriptions that call a typed handler.
+
+use std::sync::Arc;
+
+use super::subscription::Subscription;
+use crate::connection::{Connection, Transaction};
+use crate::inbox::{
+    Handled, Handler, HandlerDelivery, HandlerInput, SubscriptionInbox, call_handler,
+};
+use crate::outbox::OutboxEvent;
+
+impl<M: OutboxEvent> Subscription<M> {
+    /// Creates a subscription that calls an async function with each decoded event.
+    ///
+    /// The function's [argument](HandlerInput) selects the topics and the decoding:
+    /// [`EntityChange<E>`](crate::EntityChange), [`PartialChange<E>`](crate::PartialChange),
+    /// [`Event<T>`](crate::Event) or the outbox's model.
+    ///
+    /// ```
+    /// # mod ticket {
+    /// # use hare_seaorm::ChangeCapture;
+    /// # use sea_orm::entity::prelude::*;
+    /// # #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    /// # #[sea_orm(table_name = "ticket")]
+    /// # #[hare(capture(app = "desk"))]
+    /// # pub struct Model {
+    /// #     #[sea_orm(primary_key)]
+    /// #     pub id: i32,
+    /// #     pub title: String,
+    /// # }
+    /// # #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+    /// # pub enum Relation {}
+    /// # }
+    /// use hare_seaorm::{EntityChange, Error, Subscription};
+    ///
+    /// async fn announce(change: EntityChange<ticket::Entity>) -> Result<(), Error> {
+    ///     println!("new ticket: {}", change.try_row()?.title);
+    ///     Ok(())
+    /// }
+    ///
+    /// let subscription = Subscription::typed("announce", announce).on_insert();
+    /// ```
+    ///
+    /// The function's result is treated as that of a [`CallableDelivery`](crate::CallableDelivery).
+    /// An event that cannot be decoded counts as a failed attempt, without a call.
+    ///
+    /// A handler of changes skips custom events and the changes of other entities on its topics,
+    /// and is [`strict`](Self::strict). It has all topics if its entity uses `topic_with`. A
+    /// handler of `Event<T>` also decodes the [`topics`](Self::topics) that you list as `T`.
+    #[doc(alias = "handler", alias = "worker")]
+    pub fn typed<I: HandlerInput<M>>(name: impl Into<String>, handler: impl Handler<(I,)>) -> Self {
+        let delivery = HandlerDelivery::new(move |input, _| call_handler(&handler, (input,)));
+        Self::with_handler(name.into(), delivery).strict()
+    }
+
+    /// Like [`typed`](Self::typed), but the function first takes a clone of `state`.
+    ///
+    /// ```
+    /// use hare_seaorm::{Subscription, outbox};
+    /// use sea_orm::{DatabaseConnection, DbErr};
+    ///
+    /// async fn archive(db: DatabaseConnection, event: outbox::Model) -> Result<(), DbErr> {
+    ///     db.ping().await
+    /// }
+    ///
+    /// # fn subscription(db: DatabaseConnection) -> Subscription {
+    /// Subscription::with_state("archive", db, archive)
+    /// # }
+    /// ```
+    pub fn with_state<S, I>(
+        name: impl Into<String>,
+        state: S,
+        handler: impl Handler<(S, I)>,
+    ) -> Self
+    where
+        S: Clone + Send + Sync + 'static,
+        I: HandlerInput<M>,
+    {
+        let delivery =
+            HandlerDelivery::new(move |input, _| call_handler(&handler, (state.clone(), input)));
+        Self::with_handler(name.into(), delivery).strict()
+    }
+
+    /// Like [`typed`](Self::typed), but runs the function in a transaction on `db`, at most once
+    /// successfully per event.
+    ///
+    /// ```
+    /// use hare_seaorm::{Subscription, Transaction, outbox};
+    /// use sea_orm::{ConnectionTrait, DatabaseConnection, DbErr};
+    ///
+    /// async fn count(txn: &Transaction, event: outbox::Model) -> Result<(), DbErr> {
+    ///     txn.execute_unprepared("UPDATE totals SET events = events + 1").await?;
+    ///     Ok(())
+    /// }
+    ///
+    /// # fn subscription(db: DatabaseConnection) -> Subscription {
+    /// Subscription::once("totals", db, count)
+    /// # }
+    /// ```
+    ///
+    /// The event's id and the function's writes commit together, as in
+    /// [`Inbox::process_once`](crate::inbox::Inbox::process_once). If the function fails, both are
+    /// rolled back. A duplicate or replayed event counts as delivered, without a call. Effects
+    /// outside the transaction, such as an email, can still be repeated.
+    ///
+    /// The inbox has the name of the subscription, and keeps its ids after a
+    /// [rename](crate::admin::OutboxAdmin::rename_subscription). They are kept forever, unless the
+    /// relay has a [`Retention::inbox`](crate::Retention::inbox).
+    ///
+    /// A closure must be an async closure: `async |txn: &Transaction, event: outbox::Model| ...`.
+    #[doc(alias = "inbox", alias = "exactly once", alias = "idempotent")]
+    pub fn once<I: HandlerInput<M>>(
+        name: impl Into<String>,
+        db: impl Into<Connection>,
+        handler: impl for<'t> Handler<(&'t Transaction, I)>,
+    ) -> Self {
+        Self::with_inbox(name.into(), db.into(), move |transaction, input| {
+            call_handler(&handler, (transaction, input))
+        })
+    }
+
+    /// Like [`once`](Self::once), but the function first takes a clone of `state`.
+    pub fn once_with_state<S, I>(
+        name: impl Into<String>,
+        db: impl Into<Connection>,
+        state: S,
+        handler: impl for<'t> Handler<(S, &'t Transaction, I)>,
+    ) -> Self
+    where
+        S: Clone + Send + Sync + 'static,
+        I: HandlerInput<M>,
+    {
+        Self::with_inbox(name.into(), db.into(), move |transaction, input| {
+            call_handler(&handler, (state.clone(), transaction, input))
+        })
+    }
+
+    fn with_inbox<I: HandlerInput<M>>(
+        name: String,
+        db: Connection,
+        handle: impl Fn(&Transaction, I) -> Handled<'_> + Send + Sync + 'static,
+    ) -> Self {
+        let inbox = Arc::new(SubscriptionInbox::new(db, name.clone()));
+        let (own_inbox, handle) = (Arc::clone(&inbox), Arc::new(handle));
+        let delivery = HandlerDelivery::new(move |input: I, id| {
+            let handle = Arc::clone(&handle);
+            own_inbox.process(id, Box::new(move |transaction| handle(transaction, input)))
+        });
+        let mut subscription = Self::with_handler(name, delivery).strict();
+        subscription.inbox = Some(inbox);
+        subscription
+    }
+}
