@@ -1,1 +1,7 @@
 //! Typed handlers, with state, conditions and the inbox.
+
+mod conditions;
+mod custom_events;
+mod fixtures;
+mod once;
+mod partial;
