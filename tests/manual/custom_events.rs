@@ -52,12 +52,13 @@ mod create_billing_outbox {
     }
 }
 
-use std::time::Duration;
-
 use hare_seaorm::capture::CapturedEntity;
-use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, outbox, testing};
+use hare_seaorm::{
+    CustomEvent, MemoryDelivery, OutboxMessage, OutboxRelay, Subscription, outbox, testing,
+};
 use sea_orm::{ConnectionTrait, DatabaseConnection, IntoActiveModel, Schema, Set};
 use sea_orm_migration::{MigrationTrait, SchemaManager};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 type BoxError = Box<dyn std::error::Error>;
@@ -79,13 +80,13 @@ async fn pay(db: &DatabaseConnection, order: order::Model) -> Result<(), BoxErro
     Ok(())
 }
 
-async fn remind(db: &DatabaseConnection) -> Result<(), BoxError> {
-    let tomorrow = chrono::Utc::now() + Duration::from_secs(24 * 60 * 60);
-    let reminder = OutboxMessage::new("mail.reminder", &json!({"to": "ada@example.com"}))?
-        .not_before(tomorrow)
-        .max_attempts(3);
-    outbox::enqueue(db, reminder).await?;
-    Ok(())
+#[derive(Serialize, Deserialize)]
+struct Receipt {
+    order_id: i32,
+}
+
+impl CustomEvent for Receipt {
+    const TOPIC: &'static str = "mail.receipt";
 }
 
 async fn bill(db: &DatabaseConnection) -> Result<(), BoxError> {
@@ -111,18 +112,36 @@ async fn a_custom_event_shares_the_ordering_key_of_its_row() -> Result<(), BoxEr
     .insert(&db)
     .await?;
     pay(&db, order).await?;
-    remind(&db).await?;
     let events = testing::written(&db).await;
     assert_eq!(
         events.topics(),
         [
             "shop.order.inserted",
             "shop.order.updated",
-            "shop.order.paid",
-            "mail.reminder"
+            "shop.order.paid"
         ]
     );
     assert_eq!(events[2].ordering_key, events[1].ordering_key);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_type_states_the_topic_of_its_events() -> Result<(), BoxError> {
+    let db = super::database().await;
+    testing::written(&db).await.assert_none(Receipt::TOPIC);
+
+    let message = Receipt { order_id: 7 }.to_message()?.max_attempts(3);
+    outbox::enqueue(&db, message).await?;
+
+    let receipt = testing::written(&db).await.assert_one_of::<Receipt>();
+    assert_eq!(receipt.order_id, 7);
+
+    let mail = Subscription::new("mail", MemoryDelivery::new());
+    let relay = OutboxRelay::with_subscriptions(db.clone()).subscribe(mail);
+    relay.flush(10).await?;
+    let mail = testing::subscription(&db, "mail").await;
+    assert_eq!(mail.delivered.assert_one_of::<Receipt>().order_id, 7);
+    assert!(mail.pending.all_of::<Receipt>().is_empty());
     Ok(())
 }
 
@@ -137,5 +156,10 @@ async fn a_custom_outbox_has_its_own_relay() -> Result<(), BoxError> {
     let relay = OutboxRelay::for_outbox::<billing_outbox::Entity>(db.clone(), delivery.clone());
     relay.poll_once().await?;
     assert_eq!(delivery.events()[0].tenant_id, 12);
+
+    let message = Receipt { order_id: 7 }.to_message_for::<billing_outbox::Entity>()?;
+    outbox::enqueue(&db, message.set(billing_outbox::Column::TenantId, 12)).await?;
+    let events = testing::written_to::<billing_outbox::Entity, _>(&db).await;
+    assert_eq!(events.assert_one_of::<Receipt>().order_id, 7);
     Ok(())
 }

@@ -42,7 +42,7 @@ mod custom;
 mod message;
 mod reference;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use itertools::Itertools;
 use serde_json::{Map, Value as Json, json};
@@ -50,6 +50,7 @@ use serde_json::{Map, Value as Json, json};
 use crate::capture::triggers::ORIGIN_HEADER;
 use crate::capture::{AnyEntity, CapturedEntity, all_captured};
 use crate::delivery::HeaderNames;
+use crate::outbox::CustomEvent;
 use crate::relay::PREVIOUS_HEADER;
 use message::{Channel, JSON_CONTENT_TYPE, Message};
 use reference::{
@@ -66,6 +67,8 @@ pub struct Contract {
     headers: HeaderNames,
     entities: Vec<&'static AnyEntity>,
     include_snapshots: bool,
+    /// The topics of the custom events whose payloads are not described.
+    custom_topics: BTreeSet<&'static str>,
     #[cfg(feature = "schemars")]
     custom_events: custom::CustomEvents,
 }
@@ -79,6 +82,7 @@ impl Contract {
             headers: HeaderNames::default(),
             entities: Vec::new(),
             include_snapshots: false,
+            custom_topics: BTreeSet::new(),
             #[cfg(feature = "schemars")]
             custom_events: custom::CustomEvents::default(),
         }
@@ -101,6 +105,37 @@ impl Contract {
     /// existing rows.
     pub fn snapshots(mut self) -> Self {
         self.include_snapshots = true;
+        self
+    }
+
+    /// Adds the [`CustomEvent`] `T`, with its topic and the schema of its payload.
+    ///
+    /// This is [`event`](Self::event) with the topic `T::TOPIC`.
+    #[cfg(feature = "schemars")]
+    pub fn custom_event<T: CustomEvent + schemars::JsonSchema>(self) -> Self {
+        self.event::<T>(T::TOPIC)
+    }
+
+    /// Adds the topic of the [`CustomEvent`] `T`, with a schema that allows any payload.
+    ///
+    /// The contract then detects that the topic was renamed or removed, but no change to the
+    /// payload. To describe that too, enable the `schemars` feature and call `custom_event`.
+    ///
+    /// ```
+    /// use hare_seaorm::CustomEvent;
+    /// use hare_seaorm::contract::Contract;
+    ///
+    /// struct Overdue {}
+    ///
+    /// impl CustomEvent for Overdue {
+    ///     const TOPIC: &'static str = "library.loan.overdue";
+    /// }
+    ///
+    /// let contract = Contract::new("library", "1.4.0").custom_topic::<Overdue>();
+    /// assert!(contract.schemas().contains_key("library.loan.overdue"));
+    /// ```
+    pub fn custom_topic<T: CustomEvent>(mut self) -> Self {
+        self.custom_topics.insert(T::TOPIC);
         self
     }
 
@@ -273,6 +308,25 @@ impl Contract {
         }
         #[cfg(feature = "schemars")]
         self.custom_events.append_to(&mut messages, &mut schemas);
+        for topic in &self.custom_topics {
+            let channel = Channel::Topic((*topic).to_owned());
+            // An alternative that allows any payload would make the topic's schema useless.
+            if messages.iter().all(|other| other.channel != channel) {
+                let is_taken = |id: &str| messages.iter().any(|other| other.id == id);
+                // The id matches that of `event`, so that adding a schema later breaks nothing.
+                let id = if is_taken(topic) {
+                    unique_id(topic, is_taken)
+                } else {
+                    (*topic).to_owned()
+                };
+                messages.push(Message {
+                    id,
+                    title: (*topic).to_owned(),
+                    channel,
+                    payload: json!({}),
+                });
+            }
+        }
         messages.sort_by(|a, b| a.id.cmp(&b.id));
         messages.dedup_by(|a, b| a.id == b.id);
         (messages, schemas)
@@ -399,6 +453,43 @@ mod tests {
             once.clone().entity::<book::Entity>().async_api(),
             once.async_api()
         );
+    }
+
+    #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+    #[derive(serde::Serialize)]
+    struct Overdue {
+        days: u16,
+    }
+
+    impl CustomEvent for Overdue {
+        const TOPIC: &'static str = "loan/overdue";
+    }
+
+    #[test]
+    fn a_custom_topic_is_listed_and_its_removal_is_breaking() {
+        let listed = contract().custom_topic::<Overdue>();
+        assert_eq!(Vec::from_iter(listed.schemas().keys()), ["loan/overdue"]);
+        let document = listed.async_api();
+        assert_eq!(listed.breaks(&document), [""; 0]);
+        let breaks = contract().breaks(&document);
+        assert!(
+            matches!(&breaks[..], [only] if only.contains("loan/overdue")),
+            "{breaks:?}"
+        );
+    }
+
+    #[cfg(feature = "schemars")]
+    #[test]
+    fn a_custom_event_adds_a_schema_to_its_topic() {
+        let described = contract().custom_event::<Overdue>();
+        let document = described.async_api();
+        assert_eq!(described.schemas()["loan/overdue"]["required"][0], "days");
+        let both = described.clone().custom_topic::<Overdue>();
+        assert_eq!(both.async_api(), document);
+
+        let listed = contract().custom_topic::<Overdue>();
+        assert_eq!(described.breaks(&listed.async_api()), [""; 0]);
+        assert_ne!(listed.breaks(&document), [""; 0]);
     }
 
     #[test]

@@ -5,10 +5,11 @@ use std::ops::Deref;
 
 use sea_orm::ConnectionTrait;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::outbox::topics::TopicPattern;
-use crate::outbox::{self, OutboxEntity, OutboxEvent};
+use crate::outbox::{self, CustomEvent, OutboxEntity, OutboxEvent};
 
 /// Returns the events in the built-in outbox, in sequence order.
 ///
@@ -118,6 +119,63 @@ impl<M: OutboxEvent> Events<M> {
                 more + 1
             ),
         }
+    }
+
+    /// Asserts that exactly one event has the topic of `T`, and returns its payload.
+    ///
+    /// ```
+    /// use hare_seaorm::CustomEvent;
+    /// use hare_seaorm::testing::{self, Events};
+    ///
+    /// #[derive(serde::Serialize, serde::Deserialize)]
+    /// struct Receipt {
+    ///     order_id: i32,
+    /// }
+    ///
+    /// impl CustomEvent for Receipt {
+    ///     const TOPIC: &'static str = "mail.receipt";
+    /// }
+    ///
+    /// let events = Events::from(vec![testing::event(Receipt::TOPIC, &Receipt { order_id: 7 })]);
+    /// assert_eq!(events.assert_one_of::<Receipt>().order_id, 7);
+    /// ```
+    ///
+    /// # Panics
+    ///
+    /// Panics if no event has the topic, if more than one does, or if the payload is not a `T`.
+    #[track_caller]
+    pub fn assert_one_of<T: CustomEvent + DeserializeOwned>(&self) -> T {
+        let mut payloads = self.all_of::<T>();
+        assert!(
+            payloads.len() == 1,
+            "expected one event `{}`, found {} among {self:?}",
+            T::TOPIC,
+            payloads.len()
+        );
+        payloads.remove(0)
+    }
+
+    /// Returns the payloads of the events that have the topic of `T`, in order.
+    ///
+    /// # Panics
+    ///
+    /// Panics if one of these payloads is not a `T`.
+    #[track_caller]
+    pub fn all_of<T: CustomEvent + DeserializeOwned>(&self) -> Vec<T> {
+        let mut payloads = Vec::new();
+        // A closure would hide the caller's location from the panic.
+        for event in self.0.iter().filter(|event| event.topic() == T::TOPIC) {
+            let json = event.payload().as_str();
+            match serde_json::from_str(json) {
+                Ok(payload) => payloads.push(payload),
+                Err(error) => panic!(
+                    "the event `{}` with {json} is not a `{}`: {error}",
+                    T::TOPIC,
+                    std::any::type_name::<T>()
+                ),
+            }
+        }
+        payloads
     }
 
     /// Asserts that no event matches `topic`, an exact topic or a prefix pattern such as `mail.*`.
@@ -249,6 +307,43 @@ mod tests {
                 "expected one event `shop.paid` with {part}, found 0 "
             )));
         }
+    }
+
+    #[derive(Debug, PartialEq, serde::Deserialize)]
+    struct Paid {
+        id: i32,
+    }
+
+    impl CustomEvent for Paid {
+        const TOPIC: &'static str = "shop.paid";
+    }
+
+    #[test]
+    fn a_custom_event_is_found_by_its_type() {
+        let paid = |id: i32| event("shop.paid", &json!({"id": id}));
+        let other = event("shop.paid.late", &5);
+        let one = Events::from(vec![other.clone(), paid(1)]);
+        assert_eq!(one.assert_one_of::<Paid>(), Paid { id: 1 });
+
+        let two = Events::from(vec![paid(2), paid(1)]);
+        assert_eq!(two.all_of::<Paid>(), [Paid { id: 2 }, Paid { id: 1 }]);
+        for (events, count) in [(two, 2), (Events::from(vec![other]), 0)] {
+            assert_eq!(
+                panic_message(|| _ = events.assert_one_of::<Paid>()),
+                format!("expected one event `shop.paid`, found {count} among {events:?}")
+            );
+        }
+    }
+
+    #[test]
+    fn a_payload_of_another_type_fails_the_assertion() {
+        let events = Events::from(vec![event("shop.paid", &json!({"order": 1}))]);
+        let message = panic_message(|| _ = events.all_of::<Paid>());
+        assert!(
+            message.starts_with("the event `shop.paid` with {\"order\":1} is not a `")
+                && message.contains("Paid`: missing field `id`"),
+            "{message}"
+        );
     }
 
     #[test]
