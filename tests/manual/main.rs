@@ -24,6 +24,7 @@ mod pages;
 mod relay;
 mod scheduling;
 mod subscriptions;
+mod tenants;
 mod testing;
 mod triggers;
 

@@ -63,6 +63,7 @@ mod single;
 mod sink;
 mod statements;
 mod stored_keys;
+mod tenants;
 mod types;
 mod unchanged;
 mod with;

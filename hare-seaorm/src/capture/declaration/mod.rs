@@ -13,6 +13,7 @@ pub(crate) mod profile;
 mod restrictions;
 pub(crate) mod sink;
 pub(crate) mod template;
+pub(crate) mod tenant;
 
 use std::borrow::Cow;
 

@@ -14,7 +14,6 @@ use sha2::{Digest, Sha256};
 use super::envelope::SNAPSHOT;
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::key::Key;
-use crate::capture::data::operation::Operation;
 use crate::capture::data::options::Piece;
 use crate::capture::data::row_change::RowChange;
 use crate::capture::data::typed_entity::AnyChange;
@@ -24,6 +23,9 @@ use crate::outbox::{MAX_KEY_CHARS, check_key};
 
 /// The ordering key template of the copies in `hare_history`: `{label}:{pk}`.
 pub(crate) const HISTORY_KEY: [Piece; 3] = [Piece::Label, Piece::Text(":"), Piece::PrimaryKey];
+
+/// The texts of the `{operation}` placeholder.
+pub(crate) const OPERATION_TEXTS: [&str; 4] = ["inserted", "updated", "deleted", SNAPSHOT];
 
 /// The number of characters that [`shorten`] keeps from a long key. The rest of the limit is for
 /// the suffix that it appends: `#` and a hash of 64 hex digits.
@@ -115,7 +117,7 @@ impl RowChange<'_> {
     pub(super) fn key_text(&self) -> Result<String, Error> {
         self.key
             .iter()
-            .map(key_value_text)
+            .map(|value| value_text(value, "the primary key"))
             .process_results(|mut parts| parts.join(":"))
     }
 }
@@ -142,13 +144,8 @@ pub(crate) fn topics_for_label(entity: &AnyEntity, label: &str) -> Option<Vec<St
     if entity.topic_with.is_some() {
         return None;
     }
-    let topics = [Operation::Insert, Operation::Update, Operation::Delete]
-        .into_iter()
-        .map(Operation::past_tense)
-        .chain([SNAPSHOT])
-        .map(|operation| topic_for_label(entity, label, operation))
-        .collect();
-    Some(topics)
+    let topics = OPERATION_TEXTS.map(|operation| topic_for_label(entity, label, operation));
+    Some(topics.into())
 }
 
 /// Returns the ordering key that `history` searches for to find the events of one row.
@@ -215,13 +212,14 @@ fn split_label<'l>(current_app: &'l str, label: &'l str) -> (&'l str, &'l str) {
     }
 }
 
-/// Formats one value of a primary key as JSON, except that a string is not quoted or escaped.
-fn key_value_text(value: &Value) -> Result<String, Error> {
+/// Formats a value as JSON, except that a string is not quoted or escaped. `what` describes the
+/// value in an error message.
+pub(crate) fn value_text(value: &Value, what: &str) -> Result<String, Error> {
     if let Value::String(Some(text)) = value {
         return Ok(text.clone());
     }
     let mut json = String::new();
-    write_value(&mut json, value).map_err(|error| error.into_validation("the primary key"))?;
+    write_value(&mut json, value).map_err(|error| error.into_validation(what))?;
     if json.starts_with('"') {
         json = serde_json::from_str(&json).unwrap_or(json);
     }
