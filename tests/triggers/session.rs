@@ -3,7 +3,8 @@
 use futures_util::future::join_all;
 use hare_seaorm::capture::triggers::{ORIGIN_HEADER, disable_for};
 use hare_seaorm::capture::{ContextHeaders, with_context};
-use hare_seaorm::{Connection, Error, begin};
+use hare_seaorm::relay::{CAUSE_DEPTH_HEADER, CAUSE_ID_HEADER};
+use hare_seaorm::{CallableDelivery, Connection, Error, OutboxMessage, OutboxRelay, begin, outbox};
 use hare_seaorm_tests::gate::drop_after;
 use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::{TestDb, on_backends, within};
@@ -208,6 +209,34 @@ async fn raw_sql_without_a_context_or_on_a_pool_runs_no_extra_statement(t: TestD
     assert_eq!(statements.take(), [insert(1).sql, insert(2).sql]);
     txn.commit().await.unwrap();
     assert_eq!(take_users(&t).await, ["1", "2"]);
+}
+
+#[on_backends(postgres)]
+async fn a_handlers_raw_sql_gets_the_cause_only_if_that_needs_no_extra_statement(t: TestDb) {
+    install(&t, CREATE_LOAN, &["Loan"]).await;
+    let mut db = t.another_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    let handler = CallableDelivery::new(move |_: outbox::Model| {
+        let db = db.clone();
+        async move {
+            let txn = begin(&db).await?;
+            txn.execute_raw(insert(1)).await?;
+            as_user("a", txn.execute_raw(insert(2))).await?;
+            txn.commit().await
+        }
+    });
+    let message = OutboxMessage::new("order", "body").unwrap();
+    let cause = outbox::enqueue(&t.db, message).await.unwrap().event;
+    let relay = OutboxRelay::new(t.db.clone(), handler).topics(["order"]);
+    assert_eq!(relay.flush(10).await.unwrap().delivered, 1);
+
+    let mut statements = statements.take();
+    statements.retain(|sql| sql.contains("hare_seaorm.context") || sql.starts_with("INSERT"));
+    assert_eq!((statements.len(), &statements[0]), (4, &insert(1).sql));
+    let events = take(&t).await;
+    assert!(headers(&events[1])[CAUSE_ID_HEADER].is_null());
+    assert_eq!(headers(&events[2])[CAUSE_ID_HEADER], cause.id.to_string());
+    assert_eq!(headers(&events[2])[CAUSE_DEPTH_HEADER], 1);
 }
 
 #[on_backends(postgres, postgres18)]
