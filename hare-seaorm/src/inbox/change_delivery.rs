@@ -41,8 +41,6 @@ pub(super) enum Rows {
 enum Action {
     Call,
     Skip,
-    /// Skips a change with this label, which no entity declares.
-    SkipUnknown(String),
 }
 
 /// The maximum number of unknown labels that one delivery warns about.
@@ -301,7 +299,11 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
                 "the event is not a change of `{own}`: route its topic to another delivery, or \
                  call `skip_other_events`"
             )),
-            Some(label) => Ok(Action::SkipUnknown(label)),
+            // Warn here and not in `deliver`, which a replay does not call for a skipped event.
+            Some(label) => {
+                self.warn_of_label(event, &label);
+                Ok(Action::Skip)
+            }
             None => Ok(Action::Skip),
         }
     }
@@ -347,18 +349,13 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
 impl<M: OutboxEvent> OutboxDelivery<M> for ChangeDelivery<M> {
     async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
         match self.action(event)? {
-            Action::Call => return (self.call)(event.clone(), Arc::clone(&self.upcasts)).await,
-            Action::SkipUnknown(label) => self.warn_of_label(event, &label),
-            Action::Skip => {}
+            Action::Call => (self.call)(event.clone(), Arc::clone(&self.upcasts)).await,
+            Action::Skip => Ok(Receipt::default()),
         }
-        Ok(Receipt::default())
     }
 
     fn skips_without_sending(&self, event: &M) -> bool {
-        matches!(
-            self.action(event),
-            Ok(Action::Skip | Action::SkipUnknown(_))
-        )
+        matches!(self.action(event), Ok(Action::Skip))
     }
 
     fn sends_individually(&self) -> bool {
