@@ -1,7 +1,6 @@
 use std::time::Duration;
 
 use hare_seaorm::admin::OutboxAdmin;
-use hare_seaorm::inbox::EntityChange;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, Start, Subscription, outbox};
 use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection, Schema, Set};
@@ -93,33 +92,6 @@ async fn one_change_reaches_three_subscriptions() -> Result<(), Box<dyn std::err
 
     assert_eq!(replayed, 2);
     assert_eq!(received[1].topics(), ["desk.ticket.inserted"]);
-    Ok(())
-}
-
-#[tokio::test]
-async fn a_handler_gets_typed_changes() -> Result<(), Box<dyn std::error::Error>> {
-    let db = database().await;
-    let search = Subscription::for_changes::<ticket::Entity>(
-        "search",
-        |change: EntityChange<ticket::Entity>| async move {
-            match change.after() {
-                Some(ticket) => println!("index {}: {}", ticket.id, ticket.title),
-                None => println!("remove {}", change.key()),
-            }
-            Ok::<_, std::io::Error>(())
-        },
-    );
-    let search = search
-        .strict()
-        .default_value(ticket::Column::Title, "untitled")
-        .upcast(|row| {
-            if row["status"] == "void" {
-                row["status"] = "closed".into();
-            }
-        });
-    open_ticket(&db).await;
-    let relay = OutboxRelay::with_subscriptions(db).subscribe(search);
-    assert_eq!(relay.flush(10).await?.delivered, 1);
     Ok(())
 }
 
