@@ -217,18 +217,28 @@ async fn a_failed_renewal_is_retried(t: TestDb) {
 #[on_every_backend]
 async fn an_event_whose_lease_has_expired_is_not_sent(t: TestDb) {
     let [_, behind, free] = write_keys(&t, ["a", "a", ""]).await;
-    let pool = t.another_pool(1).await;
     let (delivery, mut sends) = manual_delivery();
-    let (relay, clock) = relay_with_clock(&pool, delivery);
+    let (relay, clock) = relay_with_clock(&t.db, delivery);
     let relay = relay.lease(3 * MINUTE).concurrency(1);
     let polling = tokio::spawn(async move { relay.poll_once().await });
     let send = sends.next().await;
-    // No connection is left for a renewal.
-    let held = sea_orm::TransactionTrait::begin(&pool).await.unwrap();
+    // A late renewal would make the lease valid again, so every renewal must fail.
+    t.execute(match t.backend {
+        Backend::Postgres => {
+            "ALTER TABLE hare_outbox ADD CONSTRAINT no_renewal CHECK (lease_until IS NULL) NOT VALID"
+        }
+        Backend::MariaDb | Backend::MySql => {
+            "CREATE TRIGGER no_renewal BEFORE UPDATE ON hare_outbox FOR EACH ROW \
+             IF NEW.lease_until IS NOT NULL THEN SIGNAL SQLSTATE '45000'; END IF"
+        }
+        Backend::Sqlite => {
+            "CREATE TRIGGER no_renewal BEFORE UPDATE ON hare_outbox \
+             WHEN NEW.lease_until IS NOT NULL BEGIN SELECT RAISE(ABORT, 'no renewal'); END"
+        }
+    })
+    .await;
     clock.advance(4 * MINUTE);
     send.answer.send(Ok(())).unwrap();
-    tokio::task::yield_now().await;
-    held.rollback().await.unwrap();
     let outcome = within(polling).await.unwrap().unwrap();
     assert_eq!((outcome.delivered, outcome.released), (1, 2));
     for sequence in [behind, free] {
