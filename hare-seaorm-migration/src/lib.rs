@@ -32,6 +32,7 @@
 //! | [`inbox_migrations`] | `hare_inbox` | Deduplication in consumers |
 //! | [`rate_limit_migrations`] | `hare_rate_limit` | Receivers and subscriptions with a rate limit |
 //! | [`subscription_migrations`] | `hare_subscription`, `hare_delivery` | Subscriptions |
+//! | [`schedule_migrations`] | `hare_schedule` | Cancelling and replacing scheduled events |
 //!
 //! # Compatibility
 //!
@@ -56,6 +57,7 @@ mod m20261226_000001_hare_create_horizon;
 mod m20261226_000002_hare_create_history_horizon;
 mod m20261227_000001_hare_create_rate_limit;
 mod m20261227_000002_hare_create_subscription;
+mod m20261230_000001_hare_create_schedule;
 mod outbox_table;
 
 use sea_orm_migration::MigrationTrait;
@@ -87,6 +89,7 @@ pub fn all_migrations() -> Vec<Box<dyn MigrationTrait>> {
         history_migrations(),
         rate_limit_migrations(),
         subscription_migrations(),
+        schedule_migrations(),
     ];
     lists.into_iter().flatten().collect()
 }
@@ -199,4 +202,14 @@ pub fn subscription_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![Box::new(
         m20261227_000002_hare_create_subscription::Migration,
     )]
+}
+
+/// Returns the migrations for the table `hare_schedule`.
+///
+/// It stores the schedule keys of all outboxes in the default schema. Only applications that cancel
+/// or replace scheduled events need it, so [`migrations`] does not include it.
+#[doc(alias = "reminder", alias = "debounce")]
+#[must_use]
+pub fn schedule_migrations() -> Vec<Box<dyn MigrationTrait>> {
+    vec![Box::new(m20261230_000001_hare_create_schedule::Migration)]
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use hare_seaorm_migration::{
     OutboxTable, history_migrations, inbox_migrations, migrations, previous_event_migrations,
-    rate_limit_migrations, subscription_migrations,
+    rate_limit_migrations, schedule_migrations, subscription_migrations,
 };
 use sea_orm_migration::prelude::*;
 use sea_orm_migration::sea_orm::{
@@ -59,6 +59,7 @@ async fn statements(backend: DbBackend, version: &str) -> String {
         history_migrations(),
         rate_limit_migrations(),
         subscription_migrations(),
+        schedule_migrations(),
     ];
     for migration in all.iter().flatten() {
         let db = server(backend, version, migration.name().contains("_drop_"));

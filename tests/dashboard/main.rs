@@ -3,6 +3,7 @@
 
 mod audit_log;
 mod browser;
+mod causes;
 mod changes;
 mod failures;
 mod mounting;
@@ -10,5 +11,6 @@ mod page_size;
 mod pages;
 mod retrying;
 mod round_trips;
+mod scheduling;
 mod site;
 mod subscriptions;

@@ -2,7 +2,7 @@
 
 use hare_seaorm_migration::{
     OutboxTable, all_migrations, history_migrations, inbox_migrations, migrations,
-    operation_migrations, previous_event_migrations, rate_limit_migrations,
+    operation_migrations, previous_event_migrations, rate_limit_migrations, schedule_migrations,
     subscription_migrations,
 };
 use hare_seaorm_tests::{Empty, TestDb, on_backends, on_every_backend};
@@ -33,11 +33,12 @@ fn combinations() -> Vec<Vec<List>> {
         vec![migrations as List],
         vec![migrations as List, previous_event_migrations],
     ];
-    let independent: [List; 4] = [
+    let independent: [List; 5] = [
         history_migrations,
         inbox_migrations,
         rate_limit_migrations,
         subscription_migrations,
+        schedule_migrations,
     ];
     for list in independent {
         let mut extended = combinations.clone();

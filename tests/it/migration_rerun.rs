@@ -2,7 +2,7 @@
 
 use hare_seaorm_migration::{
     OutboxTable, history_migrations, inbox_migrations, migrations, previous_event_migrations,
-    rate_limit_migrations, subscription_migrations,
+    rate_limit_migrations, schedule_migrations, subscription_migrations,
 };
 use hare_seaorm_tests::{Backend, Empty, Migrator, TestDb, on_backends, on_every_backend};
 use sea_orm::ConnectionTrait;
@@ -76,6 +76,7 @@ async fn every_migration_can_run_twice_in_both_directions(t: Empty) {
         history_migrations(),
         rate_limit_migrations(),
         subscription_migrations(),
+        schedule_migrations(),
     ];
     let mut applied = Vec::new();
     for migration in all.iter().flatten() {

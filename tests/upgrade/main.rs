@@ -16,6 +16,7 @@ mod names;
 mod operations;
 mod pauses;
 mod rate_limits;
+mod scheduling;
 #[path = "../released/src/shipping.rs"]
 #[expect(
     elided_lifetimes_in_paths,

@@ -1,6 +1,7 @@
 //! [`OutboxTable`], which creates, alters and drops the built-in and custom outbox tables.
 
 mod layout;
+mod schedule;
 mod subscriptions;
 mod validation;
 

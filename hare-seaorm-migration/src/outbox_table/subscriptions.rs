@@ -89,7 +89,11 @@ impl OutboxTable {
             .await
     }
 
-    fn sibling<'a>(&'a self, manager: &'a SchemaManager<'_>, name: &'a str) -> TableDdl<'a> {
+    pub(super) fn sibling<'a>(
+        &'a self,
+        manager: &'a SchemaManager<'_>,
+        name: &'a str,
+    ) -> TableDdl<'a> {
         TableDdl::new(manager, self.schema.as_deref(), name)
     }
 }

@@ -30,6 +30,7 @@ mod pauses;
 mod queues;
 mod receiver;
 mod retrying;
+mod schedule;
 #[cfg(feature = "dashboard")]
 pub(crate) mod search;
 mod shown;

@@ -289,6 +289,7 @@ impl View<'_> {
                 "Deleted {}",
                 pluralize(count, "dead letter", "dead letters")
             ),
+            "cancel" => "Scheduled event cancelled".to_owned(),
             "pause" => "Topic paused. Relays stop claiming its events within a second".to_owned(),
             "resume" if count == 0 => "The topic was not paused".to_owned(),
             "resume" => "Topic resumed".to_owned(),

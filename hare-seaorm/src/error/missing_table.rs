@@ -4,7 +4,7 @@
 //! failed. Tested in `tests/it/missing_tables.rs`.
 
 /// The library's tables, each with the smallest list of migrations that creates it.
-const TABLES: [(&str, &str); 9] = [
+const TABLES: [(&str, &str); 10] = [
     ("hare_attempt", "operation_migrations"),
     ("hare_delivery", "subscription_migrations"),
     ("hare_history", "history_migrations"),
@@ -13,6 +13,7 @@ const TABLES: [(&str, &str); 9] = [
     ("hare_operation", "operation_migrations"),
     ("hare_outbox", "migrations"),
     ("hare_rate_limit", "rate_limit_migrations"),
+    ("hare_schedule", "schedule_migrations"),
     ("hare_subscription", "subscription_migrations"),
 ];
 

@@ -9,19 +9,16 @@ use super::after_commit::signal;
 use super::enqueued::Enqueued;
 use super::idempotency::{self, DURING};
 use super::message::OutboxMessage;
+use super::retry::retry_on_conflict;
+use super::schedule;
+use super::validation::check_connection;
 use crate::connection::reservation::Reserve;
-use crate::connection::{
-    Conn, Kind, check_driver, in_new_transaction, run_to_completion, unknown_connection,
-};
+use crate::connection::{Conn, Kind, in_new_transaction, run_to_completion};
 use crate::error::Error;
 use crate::event::{OutboxEntity, OutboxEvent};
 use crate::store::insert::NewEvent;
 use crate::transaction::{Written, atomic};
 use crate::wakeup::{OutboxWakeup, SignalBatch};
-
-/// The maximum number of attempts per call. It ends the retries if a conflict never clears, for
-/// example because the idempotency key belongs to a row that this session cannot see.
-const MAX_ATTEMPTS: usize = 32;
 
 /// Writes a custom event to the outbox.
 ///
@@ -41,6 +38,12 @@ const MAX_ATTEMPTS: usize = 32;
 /// If retention deletes the event that holds the key during the call, the call retries. On a pool
 /// it also retries after a deadlock or a serialization failure.
 ///
+/// # Schedule keys
+///
+/// A message with a [schedule key](OutboxMessage::schedule_key) replaces the previous event with
+/// that key, and [`Enqueued::replaced`] has the outcome. The call then runs like [`enqueue_many`],
+/// and can also return the errors of [`cancel`](super::cancel()).
+///
 /// # Wakeups
 ///
 /// On a pool, the call wakes relays immediately. In a [`Transaction`](crate::Transaction), relays
@@ -58,6 +61,7 @@ const MAX_ATTEMPTS: usize = 32;
 /// - the topic or a key is empty or longer than 255 characters;
 /// - the id is not a UUIDv7;
 /// - `not_before` or `max_attempts` is out of range;
+/// - the message has a schedule key, but no `not_before`;
 /// - the message sets a built-in column, or sets a custom column to a value of the wrong type;
 /// - any text contains a NUL character, on PostgreSQL.
 ///
@@ -98,10 +102,15 @@ async fn enqueue_on<E: OutboxEntity>(
     conn: Conn<'_>,
     message: OutboxMessage<E>,
 ) -> Result<Enqueued<E::Model>, Error> {
-    let PreparedMessages { events, wakeups } = PreparedMessages::new(conn, [message])?;
-    let events = Arc::new(events);
-    let mut written = retry_on_conflict(conn, || write_one::<E>(conn, Arc::clone(&events))).await?;
-    signal(conn, signals_for(&written, &wakeups)).await?;
+    let prepared = PreparedMessages::new(conn, [message])?;
+    let mut written = if prepared.has_schedule_keys() {
+        write_many::<E>(conn, prepared).boxed().await?
+    } else {
+        let events = Arc::new(prepared.events);
+        let written = retry_on_conflict(conn, || write_one::<E>(conn, Arc::clone(&events))).await?;
+        signal(conn, signals_for(&written, &prepared.wakeups)).await?;
+        written
+    };
     written
         .pop()
         .ok_or_else(|| Error::database(DURING, DbErr::RecordNotInserted))
@@ -139,44 +148,6 @@ async fn write_one<E: OutboxEntity>(
         .await
     };
     written.map_err(|source| Error::database(DURING, source))
-}
-
-/// Runs `attempt` up to [`MAX_ATTEMPTS`] times, until it no longer conflicts with another session.
-///
-/// On any connection, it is retried if the event that held an idempotency key was deleted
-/// concurrently. On a PostgreSQL or MySQL pool, it is also retried after a deadlock or a
-/// serialization failure.
-///
-/// `attempt` must write nothing when it fails, because it may be run again.
-async fn retry_on_conflict<T, F>(conn: Conn<'_>, attempt: impl Fn() -> F) -> Result<T, Error>
-where
-    F: Future<Output = Result<T, Error>>,
-{
-    // After a deadlock or a serialization failure, the whole transaction must be run again. The
-    // library can do that only on a pool, where it controls the transaction. A busy SQLite file is
-    // not retried, because the caller has already waited for the full timeout.
-    let can_retry_transaction =
-        matches!(conn.kind(), Kind::Pool(_)) && conn.backend() != DbBackend::Sqlite;
-    // `is_retryable` also accepts a lock timeout, which is an `Error::Database`. Exclude it,
-    // because the caller has already waited for the full timeout.
-    let is_conflict = |error: &Error| {
-        error.is_retryable()
-            && matches!(
-                error,
-                Error::Retryable {
-                    source: Some(_),
-                    ..
-                } | Error::Integrity { .. }
-            )
-    };
-    for _ in 1..MAX_ATTEMPTS {
-        match attempt().await {
-            Err(error) if idempotency::is_holder_deleted(&error) => {}
-            Err(error) if can_retry_transaction && is_conflict(&error) => {}
-            outcome => return outcome,
-        }
-    }
-    attempt().await
 }
 
 /// Writes several custom events atomically, and returns one result per message, in the same order.
@@ -251,7 +222,11 @@ async fn write_many<E: OutboxEntity>(
         let prepared = Arc::clone(&prepared);
         atomic(conn, move |conn| {
             Box::pin(async move {
-                let value = idempotency::write::<E>(conn, &prepared.events).await?;
+                let value = if prepared.has_schedule_keys() {
+                    schedule::write::<E>(conn, &prepared.events, &prepared.schedule_keys).await?
+                } else {
+                    idempotency::write::<E>(conn, &prepared.events).await?
+                };
                 let signals = signals_for(&value, &prepared.wakeups);
                 Ok(Written { value, signals })
             })
@@ -267,6 +242,8 @@ struct PreparedMessages {
     events: Vec<NewEvent>,
     /// The wakeup to signal for the event at the same index, if there is one.
     wakeups: Vec<Option<Arc<dyn OutboxWakeup>>>,
+    /// The schedule key of the event at the same index, if it has one.
+    schedule_keys: Vec<Option<String>>,
 }
 
 impl PreparedMessages {
@@ -275,10 +252,7 @@ impl PreparedMessages {
         conn: Conn<'_>,
         messages: impl IntoIterator<Item = OutboxMessage<E>>,
     ) -> Result<Self, Error> {
-        if let Kind::Unknown(type_name) = conn.kind() {
-            return Err(unknown_connection(type_name));
-        }
-        check_driver(conn.backend())?;
+        check_connection(conn)?;
         let mut prepared = Self::default();
         for message in messages {
             let wakeup = message.wakeup_or_default();
@@ -286,9 +260,16 @@ impl PreparedMessages {
                 wakeup.check(conn.backend())?;
             }
             prepared.wakeups.push(wakeup);
+            prepared
+                .schedule_keys
+                .push(message.checked_schedule_key(conn.backend())?);
             prepared.events.push(message.into_event(conn.backend())?);
         }
         Ok(prepared)
+    }
+
+    fn has_schedule_keys(&self) -> bool {
+        self.schedule_keys.iter().any(Option::is_some)
     }
 }
 

@@ -1,5 +1,7 @@
 //! The result of enqueueing a message.
 
+use crate::store::schedule::Cancellation;
+
 /// The result of enqueueing one message with [`enqueue`](super::enqueue()) or
 /// [`enqueue_many`](super::enqueue_many()).
 #[derive(Debug, Clone, PartialEq)]
@@ -12,4 +14,9 @@ pub struct Enqueued<M> {
     /// If false, the idempotency key was already in use, and `event` is the existing event,
     /// unchanged.
     pub is_new: bool,
+    /// What happened to the previous event with the message's
+    /// [schedule key](super::OutboxMessage::schedule_key).
+    ///
+    /// It is [`NotFound`](Cancellation::NotFound) without such a key, and for a duplicate.
+    pub replaced: Cancellation,
 }

@@ -66,6 +66,7 @@ struct Draft {
     ordering_key: Option<String>,
     idempotency_key: Option<String>,
     not_before: Option<DateTimeUtc>,
+    schedule_key: Option<String>,
     max_attempts: Option<u32>,
     custom_columns: CustomColumns,
     wakeup: Option<Arc<dyn OutboxWakeup>>,
@@ -166,6 +167,20 @@ impl<E: OutboxEntity> OutboxMessage<E> {
         self
     }
 
+    /// Sets the key by which this event can be [cancelled](super::cancel()) or replaced.
+    ///
+    /// Enqueueing the message cancels the previous event with this key, unless a relay has claimed
+    /// that event. The new event is written in either case, with an id of its own. A duplicate of an
+    /// [idempotency key](Self::idempotency_key) is not written, and replaces nothing.
+    ///
+    /// The message needs [`not_before`](Self::not_before). The key must have 1 to 255 characters,
+    /// and is stored in the table `hare_schedule` of `hare_seaorm_migration::all_migrations()`.
+    #[doc(alias = "job_key", alias = "debounce", alias = "reschedule")]
+    pub fn schedule_key(mut self, key: impl Into<String>) -> Self {
+        self.draft.schedule_key = Some(key.into());
+        self
+    }
+
     /// Sets the number of failed attempts after which this event becomes a dead letter.
     ///
     /// It overrides the relay's
@@ -222,6 +237,21 @@ impl<E: OutboxEntity> OutboxMessage<E> {
         self.draft.wakeup.clone().or_else(E::wakeup)
     }
 
+    /// Validates the schedule key, and returns it.
+    pub(super) fn checked_schedule_key(&self, backend: DbBackend) -> Result<Option<String>, Error> {
+        let Some(key) = &self.draft.schedule_key else {
+            return Ok(None);
+        };
+        check_key("the schedule key", key, backend == DbBackend::Postgres)?;
+        if self.draft.not_before.is_none() {
+            return Err(Error::validation(
+                "the schedule key",
+                "the message has no due time; set `not_before`, or remove the key",
+            ));
+        }
+        Ok(Some(key.clone()))
+    }
+
     /// Runs every check that needs no query, and converts the message into an event to insert.
     ///
     /// The event gets the headers of the current context. The message's headers override them.
@@ -241,8 +271,7 @@ impl<E: OutboxEntity> OutboxMessage<E> {
         draft
             .custom_columns
             .check(reject_nul, built_in_column_reason)?;
-        let mut headers = context::headers();
-        headers.extend(&draft.headers);
+        let mut headers = context::message_headers(&draft.headers, draft.not_before);
         let id = draft.id.unwrap_or_else(Uuid::now_v7);
         if looks_erased(&draft.payload) {
             headers.set(NOT_ERASED_HEADER, &id)?;

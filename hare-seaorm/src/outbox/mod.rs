@@ -1,7 +1,8 @@
 //! The outbox table, and functions for writing custom events to it.
 //!
 //! To write a custom event, build an [`OutboxMessage`] and pass it to [`enqueue()`] or
-//! [`enqueue_many()`]. Captured writes insert their events automatically.
+//! [`enqueue_many()`]. Captured writes insert their events automatically. [`cancel()`] withdraws a
+//! scheduled event.
 //!
 //! [`Entity`] and [`Model`] are the SeaORM entity of the built-in table `hare_outbox`, which you
 //! can query like any other. For custom outbox tables, see [`OutboxEntity`].
@@ -14,14 +15,18 @@ mod enqueued;
 mod entity;
 mod idempotency;
 mod message;
+mod retry;
+mod schedule;
 mod validation;
 
 pub use crate::event::{Backlog, DeadLetter, OutboxEntity, OutboxEvent, Status};
 pub(crate) use crate::event::{Headers, backlog, listed, topics};
+pub use crate::store::schedule::Cancellation;
 pub(crate) use columns::{CustomColumns, MANAGED_COLUMN_REASON};
 pub use custom_event::CustomEvent;
 pub use enqueue::{enqueue, enqueue_many};
 pub use enqueued::Enqueued;
 pub use entity::{ActiveModel, Column, Entity, Model, PrimaryKey, Relation, set_wakeup};
 pub use message::OutboxMessage;
+pub use schedule::{cancel, cancel_for_outbox};
 pub(crate) use validation::{MAX_KEY_CHARS, check_id, check_key, reject_nul_in};

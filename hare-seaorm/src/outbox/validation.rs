@@ -9,6 +9,7 @@ use sea_orm::IdenStatic;
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
+use crate::connection::{Conn, Kind, check_driver, unknown_connection};
 use crate::error::{ConfigError, Error};
 use crate::event::{OutboxEntity, abbreviate};
 use crate::json::contains_nul;
@@ -21,6 +22,14 @@ pub(crate) const MAX_KEY_CHARS: usize = 255;
 /// The reason in the validation error for text that contains a NUL character.
 pub(super) const NUL_REASON: &str =
     "it contains a NUL character, which PostgreSQL cannot store in text";
+
+/// Returns an error if the library cannot write events on `conn`.
+pub(super) fn check_connection(conn: Conn<'_>) -> Result<(), Error> {
+    if let Kind::Unknown(type_name) = conn.kind() {
+        return Err(unknown_connection(type_name));
+    }
+    Ok(check_driver(conn.backend())?)
+}
 
 /// Returns an error if the JSON text contains a NUL character, which PostgreSQL does not support.
 pub(crate) fn reject_nul_in(what: &str, json: &str) -> Result<(), Error> {

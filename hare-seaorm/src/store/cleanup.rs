@@ -22,12 +22,14 @@ use super::conventions::{dispatched, expired};
 use super::horizon::{TopicTimes, add_events, event_columns};
 use super::row_security::{Command, Need, READ_SUBSCRIPTIONS, Table};
 use super::run::{Store, count, sequence};
+use super::schedule::may_have_keys;
 use super::sql::{Fragment, in_sequences, max_list_len, number, sql, statement, unindexed};
 use super::subscriptions::{is_unneeded, nobody_is_copying};
 use super::table::TableNames;
 use super::topics::{and_all_filters, and_topics};
 use crate::error::Error;
 use crate::event::topics::TopicFilter;
+use crate::logs::Chain;
 
 const DURING: &str = "cleaning up";
 
@@ -77,6 +79,16 @@ enum Protection {
     Subscriptions,
 }
 
+impl Protection {
+    fn new(may_be_needed: bool) -> Self {
+        if may_be_needed {
+            Self::Subscriptions
+        } else {
+            Self::None
+        }
+    }
+}
+
 /// The result of deleting one batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct BatchOutcome {
@@ -87,13 +99,40 @@ pub(crate) struct BatchOutcome {
 
 impl Store {
     /// Deletes up to `limit` events that match `filter`, oldest first, beginning at `start`.
+    ///
+    /// The first batch of a full cleanup of published events also prunes the schedule keys.
     pub(crate) async fn delete_old(
         &self,
         filter: &CleanupFilter,
         start: BatchStart,
         limit: u64,
     ) -> Result<BatchOutcome, Error> {
-        let protection = self.protection(filter).await?;
+        if start != BatchStart::Oldest || !self.deletes_published_events(filter) {
+            let protection = self.protection(filter).await?;
+            return self.delete_batch(filter, protection, start, limit).await;
+        }
+        let (has_tables, has_keys) = self
+            .has_subscription_tables_and(may_have_keys(&self.names))
+            .await?;
+        let protection = Protection::new(has_tables);
+        let outcome = self.delete_batch(filter, protection, start, limit).await?;
+        if has_keys && let Err(error) = self.prune_schedule_keys().await {
+            tracing::warn!(
+                name: "hare.schedule_keys_not_pruned",
+                outbox = self.outbox(), error = %Chain(&error),
+                "failed to remove the schedule keys of deleted events, so `hare_schedule` grows"
+            );
+        }
+        Ok(outcome)
+    }
+
+    async fn delete_batch(
+        &self,
+        filter: &CleanupFilter,
+        protection: Protection,
+        start: BatchStart,
+        limit: u64,
+    ) -> Result<BatchOutcome, Error> {
         let statement = select_batch_statement(&self.names, filter, protection, start, limit);
         let rows = self.rows(DURING, statement).await?;
         let policies = self.policies().await?;
@@ -184,14 +223,13 @@ impl Store {
     }
 
     async fn protection(&self, filter: &CleanupFilter) -> Result<Protection, Error> {
-        let may_be_needed = filter.state == FinalState::Published
-            && self.subscription().is_none()
-            && self.has_subscription_tables().await?;
-        Ok(if may_be_needed {
-            Protection::Subscriptions
-        } else {
-            Protection::None
-        })
+        Ok(Protection::new(
+            self.deletes_published_events(filter) && self.has_subscription_tables().await?,
+        ))
+    }
+
+    fn deletes_published_events(&self, filter: &CleanupFilter) -> bool {
+        filter.state == FinalState::Published && self.subscription().is_none()
     }
 
     fn cleanup_needs(&self, protection: Protection) -> Vec<Need> {

@@ -4,7 +4,8 @@
 //! `history` reads the horizon to determine how far back the stored events are complete.
 //!
 //! Invariant: the horizon of an event's topic is raised to the event's `created_at` before the
-//! event is deleted, and a horizon never moves back. Tested in `tests/history/horizon.rs`.
+//! event is deleted, and a horizon never moves back. Tested in `tests/history/horizon.rs`. The
+//! [cancellation](super::schedule) of a scheduled event raises it only if the event may be a change.
 //!
 //! Each write is one autocommit upsert with sorted keys, so concurrent writes cannot deadlock and
 //! a relay that hangs holds no lock.
@@ -94,6 +95,18 @@ pub(crate) async fn record(
 ) -> Result<(), DbErr> {
     Executor::Caller(conn)
         .record(names, sequences)
+        .await
+        .map_err(into_db_error)
+}
+
+/// Like [`record`], for a caller that has already read the events.
+pub(super) async fn raise(
+    conn: Conn<'_>,
+    names: &TableNames,
+    times: &TopicTimes,
+) -> Result<(), DbErr> {
+    Executor::Caller(conn)
+        .raise(names, times)
         .await
         .map_err(into_db_error)
 }

@@ -81,6 +81,7 @@ mod routes;
 pub(crate) mod row_security;
 mod run;
 pub(crate) mod sample;
+pub(crate) mod schedule;
 #[cfg(feature = "dashboard")]
 pub(crate) mod search;
 pub(crate) mod sequence;

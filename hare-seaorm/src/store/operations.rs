@@ -54,6 +54,8 @@ pub(crate) enum Action {
     Delete,
     /// Retrying events become dead letters. The dashboard of version 0.1.1 shows the stored name.
     DeadLetter,
+    /// A scheduled event is cancelled. The dashboard of version 0.1.1 shows the stored name.
+    Cancel,
 }
 
 impl Action {
@@ -65,6 +67,7 @@ impl Action {
             Self::Retry => "retry",
             Self::Delete => "delete",
             Self::DeadLetter => "dead_letter",
+            Self::Cancel => "cancel",
         }
     }
 }

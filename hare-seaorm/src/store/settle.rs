@@ -52,6 +52,11 @@ pub(crate) struct Deferral {
 /// The `SET` assignment that undoes a claim's increment of `claims`.
 const UNCOUNT_CLAIM: &str = "claims = CASE WHEN claims > 0 THEN claims - 1 ELSE 0 END, ";
 
+/// Like [`UNCOUNT_CLAIM`], but a scheduled event without an outcome keeps a count of one. A released
+/// event may have been sent, and a [cancellation](super::schedule) has no other sign of that.
+const UNCOUNT_LATER_CLAIM: &str = "claims = CASE WHEN claims > 1 THEN claims - 1\
+    \n  WHEN next_attempt_at IS NOT NULL AND last_error IS NULL THEN claims ELSE 0 END, ";
+
 /// The `SET` assignments that clear an event's lease.
 pub(super) const CLEAR_LEASE: &str = "lease_token = NULL, lease_until = NULL, leased_by = NULL";
 
@@ -300,7 +305,7 @@ fn release_statement(
     claim_count: ClaimCount,
 ) -> Statement {
     let claims = match claim_count {
-        ClaimCount::Decrement => UNCOUNT_CLAIM,
+        ClaimCount::Decrement => UNCOUNT_LATER_CLAIM,
         ClaimCount::Keep => "",
     };
     statement!(

@@ -69,6 +69,7 @@ pub(super) const COMMON_PARTS: &[&str] = &[
     "p_scope",
     "parked",
     "quoted_name",
+    "schedule_table",
     "schema_name",
     "scope",
     "subscription_table",

@@ -23,12 +23,14 @@ use super::clock::{Clock, interval_value};
 use super::conventions::parked;
 use super::conventions::subscription::{CHANGES_SUFFIX, NAMES_SUFFIX};
 use super::floor::Floor;
-use super::sql::{COMMON_PARTS, Fragment, and_without_scan, number, sql};
+use super::sql::{COMMON_PARTS, Fragment, and_without_scan, number, sql, table_sql};
+use crate::error::{ConfigError, migration_hint};
 use crate::event::OutboxEntity;
 use crate::event::subscription::SubscriptionRef;
 
 pub(super) const SUBSCRIPTION_TABLE: &str = "hare_subscription";
 pub(super) const DELIVERY_TABLE: &str = "hare_delivery";
+pub(super) const SCHEDULE_TABLE: &str = "hare_schedule";
 
 /// The columns of an outbox that `hare_delivery` has too.
 const DELIVERY_COLUMNS: [&str; 16] = [
@@ -133,6 +135,7 @@ impl TableNames {
             ("table" | "outbox_table", _) => Fragment::text(&self.table),
             ("subscription_table", _) => self.sibling(SUBSCRIPTION_TABLE),
             ("delivery_table", _) => self.sibling(DELIVERY_TABLE),
+            ("schedule_table", _) => self.sibling(SCHEDULE_TABLE),
             ("outbox_key", _) => self.outbox_key(""),
             // The keys of the records that `conventions::subscription` describes.
             ("changes_key", _) => self.outbox_key(CHANGES_SUFFIX),
@@ -241,6 +244,43 @@ impl TableNames {
             self.backend,
             table_ref(self.schema.clone(), table.to_owned()),
         )
+    }
+
+    /// Returns an expression that is 1 if the outbox's schema has `table`, and otherwise 0.
+    pub(super) fn sibling_marker(&self, table: &'static str) -> Fragment {
+        let template = match self.backend {
+            DbBackend::Postgres => {
+                // The search path may find the table of another schema, whose outbox has the same
+                // name.
+                "(SELECT CASE WHEN to_regclass({name}) IS NULL THEN 0\
+                 \n    WHEN (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass({name}))\
+                 \n      = (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass({quoted_name})) THEN 1 ELSE 0 END)"
+            }
+            DbBackend::MySql => {
+                "(SELECT COUNT(*) FROM information_schema.tables\
+                 \n    WHERE table_schema = COALESCE({schema_name}, DATABASE()) AND table_name = '{sibling}')"
+            }
+            _ => "(SELECT COUNT(*) FROM {catalog} WHERE type = 'table' AND name = '{sibling}')",
+        };
+        table_sql!(
+            self,
+            template,
+            sibling = Fragment::text(table),
+            name = self.sibling_name(table),
+            catalog = self.sibling("sqlite_master"),
+        )
+    }
+
+    /// Returns the error for a `table` that the outbox's schema lacks. `method` creates it there.
+    pub(super) fn missing_sibling(&self, table: &str, method: &str) -> ConfigError {
+        let fix = match self.schema {
+            None => migration_hint(table),
+            Some(_) => format!("run a migration that calls `{method}`"),
+        };
+        let table = self.sibling_name(table);
+        ConfigError::new(format!(
+            "the table {table} was not found in the outbox's schema: {fix}"
+        ))
     }
 
     fn sibling(&self, table: &str) -> Fragment {

@@ -365,7 +365,7 @@ impl Seen {
     }
 
     /// Removes and returns the statements that have been recorded so far.
-    pub(super) fn drain(&mut self) -> Vec<String> {
+    pub(crate) fn drain(&mut self) -> Vec<String> {
         std::iter::from_fn(|| self.0.try_recv().ok()).collect()
     }
 }

@@ -3,12 +3,13 @@
 use hare_seaorm_tests::{Backend, TestDb};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
-pub(super) const TABLES: [&str; 5] = [
+pub(super) const TABLES: [&str; 6] = [
     "hare_outbox",
     "hare_delivery",
     "hare_subscription",
     "hare_operation",
     "hare_horizon",
+    "hare_schedule",
 ];
 
 /// Copies of the [`TABLES`] in the same database.

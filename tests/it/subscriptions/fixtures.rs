@@ -10,7 +10,9 @@ use hare_seaorm::outbox::{DeadLetter, Model};
 use hare_seaorm::relay::{DeadLetterFilter, ReceiverHealth, RelayHealth};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, MemoryDelivery, OutboxRelay, PollOutcome, Subscription};
-use hare_seaorm_migration::{migrations, rate_limit_migrations, subscription_migrations};
+use hare_seaorm_migration::{
+    migrations, rate_limit_migrations, schedule_migrations, subscription_migrations,
+};
 use hare_seaorm_tests::{Backend, TestDb, numbers, within};
 use sea_orm::DatabaseConnection;
 use sea_orm_migration::{MigrationTrait, MigratorTrait, SchemaManager};
@@ -19,7 +21,8 @@ use crate::relay::bench::{MINUTE, SECOND, message, sequences, write_messages};
 
 pub(super) const HOUR: Duration = Duration::from_secs(60 * 60);
 
-/// A fixture for the test macros: a database with the tables of subscriptions and rate limits.
+/// A fixture for the test macros: a database with the tables of subscriptions, rate limits and
+/// schedule keys.
 pub(super) struct Migrated;
 
 impl Migrated {
@@ -34,6 +37,7 @@ impl MigratorTrait for Migrated {
             migrations(),
             subscription_migrations(),
             rate_limit_migrations(),
+            schedule_migrations(),
         ];
         lists.into_iter().flatten().collect()
     }

@@ -32,6 +32,8 @@ mod restores;
 mod retention;
 mod rules;
 mod run_time;
+mod scheduling;
+mod skipped;
 mod start;
 mod switching;
 mod switching_back;

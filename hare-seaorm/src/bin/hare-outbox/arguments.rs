@@ -135,6 +135,13 @@ pub(crate) enum Command {
         #[command(flatten)]
         filter: TopicOptions,
     },
+    /// Cancel a scheduled event by its schedule key
+    ///
+    /// The event is deleted, also from every subscription, unless a relay has claimed it.
+    Cancel {
+        /// Schedule key (case-sensitive)
+        key: String,
+    },
     /// Send delivered events to a broker again
     ///
     /// Only events that are still in the outbox table can be replayed. Erased events are skipped.
@@ -213,7 +220,7 @@ impl Command {
                 "`subscriptions` takes the name as an argument\n\
                  hint: see `hare-outbox subscriptions --help`"
             }
-            Self::Serve { .. } | Self::Check => {
+            Self::Serve { .. } | Self::Check | Self::Cancel { .. } => {
                 "this command covers the whole outbox\nhint: omit --subscription"
             }
             _ => return None,

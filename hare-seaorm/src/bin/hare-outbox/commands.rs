@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use hare_seaorm::__private::{each_subscription, require_table};
 use hare_seaorm::admin::{AllSubscriptions, OutboxAdmin, TopicPause};
-use hare_seaorm::outbox;
+use hare_seaorm::outbox::{self, Cancellation};
 use hare_seaorm::relay::{Cleanup, DeadLetterFilter};
 use hare_seaorm::{Error, ListenNotifyWakeup, OutboxWakeup};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -226,6 +226,7 @@ impl Session {
                 filter,
             } => self.tail(&filter.topics, lines, no_follow, payload).await,
             Command::Retry { filter } => self.retry(&filter.topics).await,
+            Command::Cancel { key } => self.cancel(&key).await,
             Command::Replay(options) => self.replay(&options).await,
             Command::Pause {
                 topic,
@@ -433,6 +434,31 @@ impl Session {
         }
         self.warn_about_unknown_topics(&[topic]).await;
         Ok(Outcome::Success)
+    }
+
+    /// Cancels a scheduled event. Fails unless it has done so.
+    async fn cancel(&self, key: &str) -> Result<Outcome, BoxError> {
+        let result = self
+            .with_wakeup(&[], async |admin| admin.cancel_scheduled(key).await)
+            .await?;
+        let name = sanitize(key);
+        let problem = match result {
+            Cancellation::Cancelled => {
+                let message = format!("Cancelled the event with the schedule key `{name}`");
+                self.output.print_result("cancelled", key, &message)?;
+                return Ok(Outcome::Success);
+            }
+            Cancellation::NotFound => format!(
+                "no event has the schedule key `{name}`\n\
+                 hint: the event may already have been cancelled, or delivered and deleted"
+            ),
+            Cancellation::TooLate => format!(
+                "too late to cancel `{name}`: a relay has claimed the event, and may have sent it\n\
+                 hint: if it keeps failing, use `hare-outbox retrying dead-letter`"
+            ),
+        };
+        write_stderr(&format!("error: {problem}\n"));
+        Ok(Outcome::Unsuccessful)
     }
 
     /// Ends the pauses of exactly `topic`. If there is no such pause, prints an error and suggests

@@ -1,14 +1,15 @@
-//! The detail page of one event: its delivery status, subscriptions, payload, timeline and headers,
-//! and the other events with its ordering key.
+//! The detail page of one event: its delivery status, subscriptions, payload, timeline, cause
+//! and headers, and the other events with its ordering key.
 
 use axum::http::StatusCode;
 use chrono::Utc;
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
+use super::event_cancellation;
 use super::delivery_status::{UndeliveredEvent, explain_status};
-use super::event_subscriptions;
 use super::events::{dispatched_chip, event_row, status_chip};
+use super::{event_cause, event_subscriptions};
 use crate::admin::logins::without_logins;
 use crate::admin::{ShownEvent, WaitsFor};
 use crate::dashboard::format::{
@@ -52,6 +53,8 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let event = &shown.event;
     let now = Utc::now();
     let same_key_events = same_key_section(view, event, now).await?;
+    let cause = event_cause::section(view, event).await;
+    let schedule = event_cancellation::section(view, &shown).await?;
     let chip = if is_dispatched(event.leased_by.as_deref()) {
         dispatched_chip()
     } else {
@@ -63,16 +66,18 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
             .iter()
             .any(|state| state.status != Status::Published);
     let body = html!(
-        "<div id=\"event\"{}><div class=\"title\"><h1>{}</h1>{}</div>{}{}<div class=\"sides\"><div>{}</div><div>{}{}</div></div>{}</div>",
+        "<div id=\"event\"{}><div class=\"title\"><h1>{}</h1>{}</div>{}{}{}<div class=\"sides\"><div>{}</div><div>{}{}{}</div></div>{}</div>",
         // `data-live` makes the page refresh itself. Set it only for an undelivered event, whose
         // status can still change.
         is_undelivered.then(|| html!(" data-live")),
         event.topic,
         chip,
         status_section(view, &shown, now),
+        schedule,
         event_subscriptions::section(view, &shown, now),
         payload_section(event),
         timeline_section(&shown, now),
+        cause,
         metadata_sections(event),
         same_key_events
     );

@@ -82,6 +82,7 @@ fn describe_action(operation: &Operation) -> Html {
         "replay" => html!("Replayed <code>{}</code>", topic),
         "retry" => html!("Retried {}", events),
         "dead_letter" => html!("Dead-lettered {}", events),
+        "cancel" => html!("Cancelled {}", events),
         "delete" => html!("Deleted {}", events),
         other => html!("{} <code>{}</code>", other, topic),
     }

@@ -30,6 +30,7 @@ use crate::inbox::ReceivedChange;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::store::Store;
 use crate::store::conventions::backfill::backfill_recipient;
+use crate::store::conventions::dispatched::has_marker;
 use crate::store::conventions::erased::is_erased;
 use crate::store::conventions::last_error::has_been_postponed;
 use crate::store::conventions::parked::is_parked_until;
@@ -324,8 +325,8 @@ impl<'r, E: OutboxEntity> Replay<'r, E> {
     }
 }
 
-/// Removes the events that were dispatched early and are still not due, and the later events of
-/// their keys. `keys` collects those keys from batch to batch.
+/// Removes the dispatched events that are not due yet or can still be cancelled, and the later
+/// events of their keys. `keys` collects those keys from batch to batch.
 async fn remove_waiting<M: OutboxEvent>(
     store: &Store,
     batch: &mut Vec<M>,
@@ -342,10 +343,13 @@ async fn remove_waiting<M: OutboxEvent>(
         Some(_) => Some(store.current_time().await?),
         None => None,
     };
+    let is_scheduled = |event: &&M| event.next_attempt_at().is_some() && has_marker(*event);
+    let scheduled = Vec::from_iter(batch.iter().filter(is_scheduled).map(M::sequence));
+    let cancellable = store.cancellable(&scheduled).await?;
     let length = batch.len();
     let sequence = batch.last().map(OutboxEvent::sequence);
     batch.retain(|event| {
-        let is_due = not_before(event) <= now;
+        let is_due = not_before(event) <= now && !cancellable.contains(&event.sequence());
         if !is_due {
             keys.extend(event.ordering_key().map(str::to_owned));
         }
@@ -355,7 +359,7 @@ async fn remove_waiting<M: OutboxEvent>(
         tracing::info!(
             name: "hare.replay_withheld",
             outbox = store.outbox(), events = length - batch.len(), sequence,
-            "the replay left out events that are not due yet, and the later events of their keys"
+            "the replay left out events that are still scheduled, and the later events of their keys"
         );
     }
     Ok(())

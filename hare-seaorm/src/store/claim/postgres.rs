@@ -5,6 +5,9 @@
 //! [asynchronous commit](https://www.postgresql.org/docs/current/wal-async-commit.html), so it does
 //! not wait for the WAL flush. If the server crashes, it may lose recent leases. Their events are
 //! then delivered again, as if the relay had crashed.
+//!
+//! The first claim of a scheduled event does wait, because a lost lease would let a
+//! [cancellation](crate::store::schedule) report that the event was never sent.
 
 use sea_orm::{DbErr, QueryResult, Statement};
 
@@ -81,7 +84,9 @@ fn leasing(parts: &Parts<'_>) -> Fragment {
     let output = sql!(
         "{columns},\
          \n  (SELECT COUNT(*) FROM heads AS h) AS hare_heads,\
-         \n  (SELECT CASE WHEN COUNT(*) = {heads} THEN MAX(r.sequence) END FROM ready AS r) AS hare_reached",
+         \n  (SELECT CASE WHEN COUNT(*) = {heads} THEN MAX(r.sequence) END FROM ready AS r) AS hare_reached,\
+         \n  CASE WHEN o.next_attempt_at IS NOT NULL AND o.last_error IS NULL\
+         \n    THEN set_config('synchronous_commit', NULL, true) END AS hare_flush",
         columns = parts.claimed_columns(),
         heads = inline_number(parts.request.scan.heads),
     );

@@ -3,6 +3,11 @@
 //! A direct relay clears the column when it publishes an event. A published event without the
 //! marker has therefore been delivered by such a relay.
 
+use std::str::FromStr;
+
+use sea_orm::EntityTrait;
+
+use crate::event::OutboxEvent;
 use crate::store::sql::{Fragment, sql};
 
 /// The `leased_by` of a dispatched event.
@@ -12,6 +17,12 @@ pub(crate) const MARKER: &str = "hare:dispatched";
 #[cfg(feature = "dashboard")]
 pub(crate) fn is_dispatched(leased_by: Option<&str>) -> bool {
     leased_by == Some(MARKER)
+}
+
+/// Returns whether `event` has been dispatched.
+pub(crate) fn has_marker<M: OutboxEvent>(event: &M) -> bool {
+    let column = <M::Entity as EntityTrait>::Column::from_str("leased_by");
+    column.is_ok_and(|column| event.get(column) == MARKER.into())
 }
 
 /// Returns the condition that the event `o` has been dispatched. The condition can be null, so use

@@ -7,7 +7,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::records::conflict;
 use super::retained;
-use super::rows::{Purpose, batch_size, insert_statement, lock_events, with_idle_timeout};
+use super::rows::{Purpose, batch_size, insert_statement, lock_first_events, with_idle_timeout};
 use crate::error::Error;
 use crate::event::subscription::StoredSubscription;
 use crate::store::conventions::expired;
@@ -105,7 +105,7 @@ async fn write(
     let wanted = sequences.len();
     // The locks exclude cleanups and erasures. On SQLite, the guard's write lock does.
     if names.backend != DbBackend::Sqlite {
-        lock_events(db, &names, &mut sequences, Purpose::Retained, idle_timeout).await?;
+        lock_first_events(db, &names, &mut sequences, idle_timeout).await?;
     }
     if execute(guard_statement(&names, stored.id, stored.revision))
         .await?

@@ -10,10 +10,10 @@
 //! may have made them pending again since.
 //!
 //! Invariant: an event's rows never become visible before those of an earlier event of its key. A
-//! dispatch takes the first unpublished events, whatever their state, and skips none. It waits for
-//! another dispatch that has locked some of them. A dispatch that starts at the
-//! [floor](crate::store::floor) checks each key for an event below it, and starts again from the
-//! front if there is one.
+//! dispatch takes the first unpublished events, whatever their state. It waits for another dispatch
+//! that has locked some of them, or [skips](super::selection) whole keys. A dispatch that starts at
+//! the [floor](crate::store::floor) checks each key for an event below it, and starts again from
+//! the front if there is one.
 //!
 //! On SQLite the steps run without a transaction, which would block all writers while a delivery
 //! blocks the relay's thread. That is safe, because rows are added before their events are
@@ -21,18 +21,19 @@
 //!
 //! Tested in `tests/it/subscriptions/` and `tests/faults/`.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
+use tokio::time::Instant;
 
 use super::registry::revision_query;
 use super::rows::{
-    Candidate, DeliveryKey, Purpose, batch_size, candidate_columns, insert, lock_events,
-    with_idle_timeout,
+    DeliveryKey, Purpose, batch_size, candidate_columns, insert, lock_events, with_idle_timeout,
 };
+use super::selection::{FrontEvent, Selection, locks, select};
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
@@ -41,7 +42,9 @@ use crate::store::floor::{Floor, QueueId};
 use crate::store::row_security::{Command, Table, require_rows, subscriptions_are_protected};
 use crate::store::run::{Store, all, with_label};
 use crate::store::settle::unpublished;
-use crate::store::sql::{Fragment, in_sequences, inline_number, sql, statement, table_sql};
+use crate::store::sql::{
+    Fragment, and_from_sequence, in_sequences, inline_number, sql, statement, table_sql,
+};
 use crate::store::table::TableNames;
 use crate::store::waiting::{DueRange, head_of_key};
 
@@ -49,6 +52,9 @@ const DURING: &str = Purpose::Dispatch.during();
 
 /// The number of rows after which a dispatch takes no further event.
 const MAX_ROWS: usize = 10_000;
+
+/// How long [`Store::dispatch_until`] waits before it tries a skipped event again.
+const SKIP_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The settings of a dispatch.
 #[derive(Debug, Clone, Copy)]
@@ -76,6 +82,8 @@ pub(crate) struct Dispatched {
     pub(crate) continues_after: Option<i64>,
     /// The sequences of the first and the last event.
     range: Option<(i64, i64)>,
+    /// The sequence of the first event that was left for a later dispatch.
+    first_skipped: Option<i64>,
 }
 
 impl Store {
@@ -88,8 +96,34 @@ impl Store {
         set: &Arc<SubscriptionSet>,
         options: DispatchOptions,
     ) -> Result<Option<Dispatched>, Error> {
+        let Some(mut total) = self.dispatch_page(set, options, None).await? else {
+            return Ok(None);
+        };
+        // Skipped events must not keep those behind them from being dispatched.
+        while total.first_skipped.is_some()
+            && total.events < batch_size(&self.names) / 2
+            && let Some(after) = total.continues_after
+        {
+            let Some(page) = self.dispatch_page(set, options, Some(after + 1)).await? else {
+                return Ok(None);
+            };
+            total.events += page.events;
+            total.recipients.extend(page.recipients);
+            total.unsubscribed_topics.extend(page.unsubscribed_topics);
+            total.continues_after = page.continues_after;
+        }
+        Ok(Some(total))
+    }
+
+    /// Dispatches one batch, from the sequence `from` or else from the front.
+    async fn dispatch_page(
+        &self,
+        set: &Arc<SubscriptionSet>,
+        options: DispatchOptions,
+        from: Option<i64>,
+    ) -> Result<Option<Dispatched>, Error> {
         let mut names = self.names.clone();
-        if options.starts_at_floor {
+        if options.starts_at_floor && from.is_none() {
             names.floor = self
                 .floors()
                 .get(QueueId::Outbox)
@@ -98,11 +132,11 @@ impl Store {
         let set = Arc::clone(set);
         if self.backend() == DbBackend::Sqlite {
             let db = self.pool();
-            let steps = async move { dispatch(&db, &names, &set, options).await };
+            let steps = async move { dispatch(&db, &names, &set, options, from).await };
             return self.run(DURING, steps).await;
         }
         let dispatching = self.in_transaction(DURING, move |transaction| {
-            Box::pin(async move { dispatch(transaction, &names, &set, options).await })
+            Box::pin(async move { dispatch(transaction, &names, &set, options, from).await })
         });
         let dispatched = dispatching.await?;
         if let Some(dispatched) = &dispatched
@@ -147,8 +181,18 @@ impl Store {
             starts_at_floor: false,
             idle_timeout,
         };
+        let mut skipped_since = None;
         while let Some(dispatched) = self.dispatch(set, options).await? {
-            if dispatched.continues_after.is_none_or(|end| end >= last) {
+            if dispatched.first_skipped.is_some_and(|first| first <= last) {
+                if skipped_since.get_or_insert_with(Instant::now).elapsed() > idle_timeout {
+                    return Err(Error::Retryable {
+                        what: DURING,
+                        reason: "an open transaction is cancelling a scheduled event".to_owned(),
+                        source: None,
+                    });
+                }
+                tokio::time::sleep(SKIP_INTERVAL).await;
+            } else if dispatched.continues_after.is_none_or(|end| end >= last) {
                 return Ok(true);
             }
         }
@@ -162,10 +206,11 @@ async fn dispatch(
     names: &TableNames,
     set: &SubscriptionSet,
     options: DispatchOptions,
+    from: Option<i64>,
 ) -> Result<Option<Dispatched>, DbErr> {
     let revision = set.revision();
     let mut events = Vec::new();
-    let front = read_front(db, names).await?;
+    let (front, blocked_keys) = read_front(db, names, from).await?;
     let confirmed_at = front.first().map(|row| row.try_get("", "hare_now"));
     let confirmed_at = confirmed_at.transpose()?.unwrap_or_default();
     let is_protected = names.backend == DbBackend::Postgres
@@ -179,7 +224,7 @@ async fn dispatch(
             return Ok(None);
         }
         if row.try_get::<Option<i64>>("", "sequence")?.is_some() {
-            events.push(Candidate::decode(&row)?);
+            events.push(FrontEvent::decode(&row)?);
         }
     }
     if events.is_empty() || (set.list.is_empty() && !options.without_subscriptions) {
@@ -193,65 +238,81 @@ async fn dispatch(
         let needs = [(Table::Subscription, Command::Select)];
         require_rows(Conn::new(db), names, &needs).await?;
     }
-    let (mut sequences, rows, unsubscribed_topics) = fan_out(&events, set);
+    let (length, rows, unsubscribed_topics) = fan_out(&events, set);
     let recipients = rows.iter().map(|&(id, _)| id).collect();
+    let blocked_keys = blocked_keys.iter().map(String::as_str).collect();
+    let timeout = options.idle_timeout;
     let write = write(
         db,
         names,
-        &mut sequences,
+        &events[..length],
+        blocked_keys,
         rows,
         revision,
-        options.idle_timeout,
+        timeout,
     );
-    let is_current = with_idle_timeout(db, options.idle_timeout, write).await?;
-    let has_more = sequences.len() < events.len() || events.len() == batch_size(names);
-    Ok(is_current.then(|| Dispatched {
-        events: sequences.len(),
-        confirmed_at,
-        recipients,
-        unsubscribed_topics,
-        continues_after: sequences.last().copied().filter(|_| has_more),
-        range: sequences.first().copied().zip(sequences.last().copied()),
-    }))
+    let selection = with_idle_timeout(db, timeout, write).await?;
+    Ok(selection.map(
+        |Selection {
+             sequences,
+             length,
+             first_skipped,
+         }| {
+            let has_more = length < events.len() || events.len() == batch_size(names);
+            let last = events[..length].last().filter(|_| has_more);
+            Dispatched {
+                events: sequences.len(),
+                confirmed_at,
+                recipients,
+                unsubscribed_topics,
+                continues_after: last.map(|event| event.candidate.sequence),
+                range: sequences.first().copied().zip(sequences.last().copied()),
+                first_skipped,
+            }
+        },
+    ))
 }
 
-/// Runs [`front_statement`] from the floor, or from the front if the floor hides an earlier event
-/// of one of the keys.
+/// Runs [`front_statement`] from the sequence `from`, and also returns the keys that have an
+/// earlier event. Without `from`, it starts at the floor, or at the front if the floor hides an
+/// earlier event of one of the keys.
 ///
 /// The check can use a later snapshot. If an earlier event has been published in between, its rows
 /// are already visible.
 async fn read_front(
     db: &impl ConnectionTrait,
     names: &TableNames,
-) -> Result<Vec<QueryResult>, DbErr> {
+    from: Option<i64>,
+) -> Result<(Vec<QueryResult>, Vec<String>), DbErr> {
     let query = |statement| db.query_all_raw(with_label(DURING, statement));
-    let front = query(front_statement(names)).await?;
-    let Some(floor) = &names.floor else {
-        return Ok(front);
+    let front = query(front_statement(names, from)).await?;
+    let Some(start) = from.or(names.floor.as_ref().map(|floor| floor.from)) else {
+        return Ok((front, Vec::new()));
     };
     let mut sequences = Vec::new();
     for row in &front {
         sequences.extend(row.try_get::<Option<i64>>("", "sequence")?);
     }
     if sequences.is_empty() {
-        return Ok(front);
+        return Ok((front, Vec::new()));
     }
-    let hidden = query(hidden_head_statement(names, &sequences, floor.from)).await?;
-    if hidden.is_empty() {
-        return Ok(front);
+    let hidden = with_label(DURING, hidden_keys_statement(names, &sequences, start));
+    let hidden_keys = all(db, hidden, |row| row.try_get("", "ordering_key")).await?;
+    if hidden_keys.is_empty() || from.is_some() {
+        return Ok((front, hidden_keys));
     }
     let mut names = names.clone();
     names.floor = None;
-    query(front_statement(&names)).await
+    Ok((query(front_statement(&names, None)).await?, Vec::new()))
 }
 
-/// Builds a query that returns a row if the key of one of these events has its head below `floor`.
-fn hidden_head_statement(names: &TableNames, sequences: &[i64], floor: i64) -> Statement {
+/// Builds the query for the keys of these events that have their heads below `floor`.
+fn hidden_keys_statement(names: &TableNames, sequences: &[i64], floor: i64) -> Statement {
     // The inner limit cannot remove a row. It keeps the planner from moving the lookup into the
     // subquery, where it would run for each event of a key.
     statement!(
         names,
-        "SELECT 1 AS one FROM (\
+        "SELECT k.ordering_key FROM (\
          \n  SELECT DISTINCT o.ordering_key FROM {outbox_table} AS o{by_primary}\
          \n  WHERE {is_listed}{without_scan} LIMIT {limit}\
          \n) AS k WHERE CASE WHEN k.ordering_key IS NOT NULL THEN ({head}) END < {floor}",
@@ -262,22 +323,19 @@ fn hidden_head_statement(names: &TableNames, sequences: &[i64], floor: i64) -> S
     )
 }
 
-/// Returns the sequences of the first events whose rows fit into one dispatch, those rows, and the
-/// topics without a subscription.
-fn fan_out(
-    events: &[Candidate],
-    set: &SubscriptionSet,
-) -> (Vec<i64>, Vec<DeliveryKey>, Vec<String>) {
+/// Returns the number of events whose rows fit into one dispatch, those rows, and the topics
+/// without a subscription.
+fn fan_out(events: &[FrontEvent], set: &SubscriptionSet) -> (usize, Vec<DeliveryKey>, Vec<String>) {
     let mut by_topic: HashMap<&str, Vec<i64>> = HashMap::new();
-    let mut sequences = Vec::new();
+    let mut length = 0;
     let mut rows = Vec::new();
-    for event in events {
+    for event in events.iter().map(|event| &event.candidate) {
         let matching = by_topic
             .entry(&event.topic)
             .or_insert_with(|| set.matching(&event.topic).collect());
         let recipients = matching.iter().filter(|&&id| event.is_addressed_to(id));
         rows.extend(recipients.map(|&id| (id, event.sequence)));
-        sequences.push(event.sequence);
+        length += 1;
         if rows.len() >= MAX_ROWS {
             break;
         }
@@ -286,38 +344,40 @@ fn fan_out(
     rows.sort_unstable();
     by_topic.retain(|_, matching| matching.is_empty());
     (
-        sequences,
+        length,
         rows,
         by_topic.into_keys().map(str::to_owned).collect(),
     )
 }
 
-/// Inserts `rows` and publishes the events, except for those that another relay has dispatched.
+/// Locks `events`, inserts the `rows` of those that it can take, and publishes them, except for
+/// those that another relay has dispatched.
 ///
-/// It truncates `sequences` before an event that a writer has locked. It publishes nothing and
-/// returns false if the subscriptions no longer have `revision`.
+/// It publishes nothing and returns `None` if the subscriptions no longer have `revision`.
 async fn write(
     db: &impl ConnectionTrait,
     names: &TableNames,
-    sequences: &mut Vec<i64>,
+    events: &[FrontEvent],
+    blocked_keys: HashSet<&str>,
     mut rows: Vec<DeliveryKey>,
     revision: i64,
     idle_timeout: Duration,
-) -> Result<bool, DbErr> {
-    let is_sqlite = names.backend == DbBackend::Sqlite;
-    let mut pending = sequences.clone();
+) -> Result<Option<Selection>, DbErr> {
+    let backend = names.backend;
+    let is_sqlite = backend == DbBackend::Sqlite;
+    let mut locked = HashMap::new();
     if !is_sqlite {
-        let locked = lock_events(db, names, sequences, Purpose::Dispatch, idle_timeout).await?;
-        if locked.iter().any(|event| event.revision != revision) {
-            return Ok(false);
+        let locks = locks(backend, events);
+        locked = lock_events(db, names, locks, Purpose::Dispatch, idle_timeout).await?;
+        if locked.values().any(|event| event.revision != revision) {
+            return Ok(None);
         }
-        pending = locked
-            .iter()
-            .filter(|event| event.is_pending)
-            .map(|event| event.sequence)
-            .collect();
-        rows.retain(|(_, sequence)| pending.binary_search(sequence).is_ok());
     }
+    let is_locked = |sequence| is_sqlite || locked.contains_key(&sequence);
+    let selection = select(backend, events, is_locked, blocked_keys);
+    let mut pending = selection.sequences.clone();
+    pending.retain(|sequence| is_sqlite || locked.get(sequence).is_some_and(|it| it.is_pending));
+    rows.retain(|(_, sequence)| pending.binary_search(sequence).is_ok());
     let mut published = 0;
     for statement in write_statements(names, &pending, &rows, revision) {
         published = db
@@ -326,10 +386,12 @@ async fn write(
             .rows_affected();
     }
     if is_sqlite && published == 0 {
-        let query = with_label(DURING, revision_query(names).into_statement(names.backend));
-        return Ok(all(db, query, |row| row.try_get::<i64>("", "revision")).await? == [revision]);
+        let query = with_label(DURING, revision_query(names).into_statement(backend));
+        if all(db, query, |row| row.try_get::<i64>("", "revision")).await? != [revision] {
+            return Ok(None);
+        }
     }
-    Ok(true)
+    Ok(Some(selection))
 }
 
 /// Builds the statements that insert `rows` and then publish the events. PostgreSQL does both in
@@ -372,53 +434,55 @@ fn write_statements(
     )
 }
 
-/// Builds the query for the first unpublished events, and the revision of the subscriptions. If
-/// there is no such event, it returns one row with only the revision.
-fn front_statement(names: &TableNames) -> Statement {
+/// Builds the query for the first unpublished events from the sequence `from`, and the revision of
+/// the subscriptions. If there is no such event, it returns one row with only the revision.
+fn front_statement(names: &TableNames, from: Option<i64>) -> Statement {
     let limit = inline_number(batch_size(names));
     let range = |source: &'static str, order: Fragment| {
         table_sql!(
             names,
-            "SELECT * FROM (SELECT {columns}\n    FROM {source}\n    ORDER BY {order} LIMIT {limit}) AS w",
+            "SELECT * FROM (SELECT {columns}, o.ordering_key, o.next_attempt_at IS NOT NULL AS has_due_time\
+             \n    FROM {source}\n    ORDER BY {order} LIMIT {limit}) AS w",
             columns = candidate_columns(names.backend),
             source = table_sql!(
                 names,
                 source,
-                is_immediate = DueRange::Immediate.condition(names)
+                is_immediate = DueRange::Immediate.condition(names),
+                from = and_from_sequence(names.backend, from),
             ),
             order,
             limit,
         )
     };
     let immediate = "{outbox_table} AS o{in_queue_order}\
-        \n    WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {is_immediate}";
+        \n    WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND {is_immediate}{from}";
     let scheduled = match names.backend {
         // The inner order selects the index of pending events. With statistics of an idle outbox,
         // PostgreSQL would otherwise read all unpublished events from the lane index.
         DbBackend::Postgres => {
             "(SELECT o.* FROM {outbox_table} AS o{in_queue_order}\
-             \n      WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.next_attempt_at IS NOT NULL\
+             \n      WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.next_attempt_at IS NOT NULL{from}\
              \n      ORDER BY o.next_attempt_at, o.sequence OFFSET 0) AS o"
         }
         _ => {
             "{outbox_table} AS o{in_queue_order}\
-             \n    WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.next_attempt_at IS NOT NULL"
+             \n    WHERE o.published_at IS NULL AND o.dead_lettered_at IS NULL AND o.next_attempt_at IS NOT NULL{from}"
         }
     };
     let dead = match names.backend {
         DbBackend::MySql => {
-            "{outbox_table} AS o{in_queue_order} WHERE o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL"
+            "{outbox_table} AS o{in_queue_order} WHERE o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL{from}"
         }
         // `num_nulls` leaves only the index of dead letters. For an outbox without statistics,
         // PostgreSQL assumes that `IS NOT NULL` matches most rows, and would scan the table and
         // JIT-compile every dispatch. It assumes that a range matches few.
         DbBackend::Postgres => {
             "(SELECT o.* FROM {outbox_table} AS o{in_queue_order}\
-             \n      WHERE o.dead_lettered_at BETWEEN '-infinity' AND 'infinity' AND num_nulls(o.published_at) = 1\
+             \n      WHERE o.dead_lettered_at BETWEEN '-infinity' AND 'infinity' AND num_nulls(o.published_at) = 1{from}\
              \n      ORDER BY o.dead_lettered_at OFFSET 0) AS o"
         }
         _ => {
-            "{outbox_table} AS o WHERE o.dead_lettered_at IS NOT NULL AND CASE WHEN o.published_at IS NULL THEN true END"
+            "{outbox_table} AS o WHERE o.dead_lettered_at IS NOT NULL AND CASE WHEN o.published_at IS NULL THEN true END{from}"
         }
     };
     // No index has the last two ranges in sequence order. They are normally empty, because events
@@ -438,7 +502,7 @@ fn front_statement(names: &TableNames) -> Statement {
     };
     statement!(
         names,
-        "SELECT r.revision, {now} AS hare_now, f.sequence, f.id, f.topic, f.headers{is_protected}\
+        "SELECT r.revision, {now} AS hare_now, f.sequence, f.id, f.topic, f.headers, f.ordering_key, f.has_due_time{is_protected}\
          \nFROM ({revision}) AS r LEFT JOIN (\n  {ranges}\n) AS f ON 1 = 1\
          \nORDER BY f.sequence LIMIT {limit}",
         is_protected,
@@ -467,8 +531,8 @@ mod tests {
 
     reviewed_sql!(|names| [
         vec![
-            front_statement(names),
-            hidden_head_statement(names, &[8, 10], 7)
+            front_statement(names, None),
+            hidden_keys_statement(names, &[8, 10], 7)
         ],
         write_statements(names, &[1, 3], &[(7, 1)], 5)
     ]

@@ -14,6 +14,7 @@
 //! | `direct_topics` | Find the topics that a first subscription would take from direct relays |
 //! | `switch_back` | Return undelivered events to the outbox |
 //! | `dispatch` | Copy events from the outbox to `hare_delivery` |
+//! | `selection` | Choose the events that a dispatch locks and takes |
 //! | `retained` | Copy retained events to a new or restored subscription |
 //! | `catch_up` | Find and add the retained events that a subscription has missed |
 //! | `rows` | Insert rows into `hare_delivery`, for those three |
@@ -36,6 +37,7 @@ mod registry;
 mod retained;
 mod retention;
 mod rows;
+mod selection;
 mod start;
 mod switch_back;
 mod tables;

@@ -13,7 +13,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::rows::{
-    Candidate, Purpose, batch_size, candidate_columns, insert_statement, lock_events,
+    Candidate, Purpose, batch_size, candidate_columns, insert_statement, lock_first_events,
     with_idle_timeout,
 };
 use crate::error::Error;
@@ -169,14 +169,7 @@ async fn write(
             let lock = write_lock_statement(&names, id);
             db.execute_raw(with_label(DURING, lock)).await?;
         } else {
-            lock_events(
-                db,
-                &names,
-                &mut page.sequences,
-                Purpose::Retained,
-                page.idle_timeout,
-            )
-            .await?;
+            lock_first_events(db, &names, &mut page.sequences, page.idle_timeout).await?;
         }
         let query = with_label(DURING, events_statement(&names, &page.sequences));
         let mut events = all(db, query, decode).await?;

@@ -1,5 +1,6 @@
 //! Adds rows to `hare_delivery`, for a dispatch or for a subscription's retained events.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use itertools::Itertools;
@@ -10,7 +11,7 @@ use super::registry::revision_query;
 use crate::store::conventions::backfill::{BACKFILL_HEADER, backfill_recipient};
 use crate::store::conventions::last_error::postponed_condition;
 use crate::store::run::{all, model, sequence, with_label};
-use crate::store::sql::{Fragment, in_sequences, max_list_len, sql, statement, table_sql};
+use crate::store::sql::{Fragment, in_sequences, max_list_len, sql, table_sql, unindexed};
 use crate::store::table::TableNames;
 
 /// The maximum number of events in one transaction.
@@ -93,7 +94,7 @@ pub(super) type DeliveryKey = (i64, i64);
 /// Their only portable limit is
 /// [`wait_timeout`](https://dev.mysql.com/doc/refman/8.4/en/server-system-variables.html#sysvar_wait_timeout),
 /// which applies to the whole session. This function therefore ends the transaction itself, and
-/// then restores the setting. On PostgreSQL, [`lock_statement`] sets the limit.
+/// then restores the setting. On PostgreSQL, [`lock_query`] sets the limit.
 pub(super) async fn with_idle_timeout<T>(
     db: &impl ConnectionTrait,
     timeout: Duration,
@@ -147,54 +148,111 @@ pub(super) struct LockedEvent {
 
 /// Locks at least the first of `sequences`, which are in ascending order, and truncates the list
 /// before the first event that it could not lock. Not for SQLite.
-///
-/// On MariaDB and MySQL, a writer that repeats an idempotency key
-/// [locks its event](https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html). This function
-/// therefore waits there only while it holds no lock, or it could deadlock that writer.
-pub(super) async fn lock_events(
+pub(super) async fn lock_first_events(
     db: &impl ConnectionTrait,
     names: &TableNames,
     sequences: &mut Vec<i64>,
+    idle_timeout: Duration,
+) -> Result<(), DbErr> {
+    let is_listed = |sequences| in_sequences(names.backend, "o.sequence", sequences);
+    let (first, rest) = sequences.split_at(1);
+    let (awaited, attempted) = match names.backend {
+        _ if rest.is_empty() => (is_listed(first), None),
+        DbBackend::MySql => (is_listed(first), Some(is_listed(rest))),
+        _ => {
+            let is_awaited = sql!(
+                "o.sequence = {first} OR o.next_attempt_at IS NULL",
+                first = first[0]
+            );
+            let select = |template: &'static str| {
+                let condition = unindexed(names.backend, &sql!(template, is_awaited));
+                Fragment::joined(" AND ", [is_listed(sequences), condition])
+            };
+            (select("{is_awaited}"), Some(select("NOT ({is_awaited})")))
+        }
+    };
+    let locks = Locks {
+        awaited: Some(awaited),
+        attempted,
+    };
+    let locked = lock_events(db, names, locks, Purpose::Retained, idle_timeout).await?;
+    let locked = rest
+        .iter()
+        .take_while(|sequence| locked.contains_key(sequence));
+    sequences.truncate(1 + locked.count());
+    Ok(())
+}
+
+/// The conditions on the events `o` to lock.
+///
+/// A relay must not wait for a writer while it holds a lock, or it could deadlock that writer. A
+/// [cancellation](crate::store::schedule) locks an event that has a due time. On MariaDB and MySQL,
+/// a writer that repeats an idempotency key
+/// [locks any event](https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html).
+pub(super) struct Locks {
+    /// The events to wait for, which are locked first.
+    pub(super) awaited: Option<Fragment>,
+    /// The events to skip if they are locked.
+    pub(super) attempted: Option<Fragment>,
+}
+
+/// Locks events, and returns them by sequence. Not for SQLite.
+pub(super) async fn lock_events(
+    db: &impl ConnectionTrait,
+    names: &TableNames,
+    locks: Locks,
     purpose: Purpose,
     idle_timeout: Duration,
-) -> Result<Vec<LockedEvent>, DbErr> {
-    let lock = |sequences: &[i64], clause: &str| {
-        let mut statement = lock_statement(names, sequences, purpose, idle_timeout);
-        statement.sql += clause;
-        all(
-            db,
-            with_label(purpose.during(), statement),
-            model::<LockedEvent>,
-        )
-    };
-    if names.backend != DbBackend::MySql || sequences.len() == 1 {
-        return lock(sequences, "").await;
+) -> Result<HashMap<i64, LockedEvent>, DbErr> {
+    let mut locked = HashMap::new();
+    for statement in lock_statements(names, locks, purpose, idle_timeout) {
+        let statement = with_label(purpose.during(), statement);
+        let events = all(db, statement, model::<LockedEvent>).await?;
+        locked.extend(events.into_iter().map(|event| (event.sequence, event)));
     }
-    let mut locked = lock(&sequences[..1], "").await?;
-    let mut length = 1;
-    for event in lock(&sequences[1..], " SKIP LOCKED").await? {
-        if event.sequence != sequences[length] {
-            break;
-        }
-        locked.push(event);
-        length += 1;
-    }
-    sequences.truncate(length);
     Ok(locked)
 }
 
-/// Builds the query that locks events in sequence order.
+/// Builds the queries of [`lock_events`]. PostgreSQL needs only one.
+fn lock_statements(
+    names: &TableNames,
+    locks: Locks,
+    purpose: Purpose,
+    idle_timeout: Duration,
+) -> Vec<Statement> {
+    let query = |condition| lock_query(names, &condition, purpose, idle_timeout);
+    let awaited = locks.awaited.map(query);
+    let attempted = locks
+        .attempted
+        .map(|condition| sql!("{lock} SKIP LOCKED", lock = query(condition)));
+    let queries = match (awaited, attempted) {
+        (Some(awaited), Some(attempted)) if names.backend == DbBackend::Postgres => vec![sql!(
+            "WITH awaited AS MATERIALIZED (\n{awaited}\n), attempted AS MATERIALIZED (\n{attempted}\n)\
+             \nSELECT * FROM awaited UNION ALL SELECT * FROM attempted",
+            awaited,
+            attempted,
+        )],
+        (awaited, attempted) => Vec::from_iter(awaited.into_iter().chain(attempted)),
+    };
+    Vec::from_iter(
+        queries
+            .into_iter()
+            .map(|query| query.into_statement(names.backend)),
+    )
+}
+
+/// Builds the query that locks the events that match `condition`, in sequence order.
 ///
 /// On PostgreSQL it also changes settings for the rest of the transaction. A dispatch
 /// [commits asynchronously](https://www.postgresql.org/docs/current/wal-async-commit.html), because
 /// it is simply repeated if a crash undoes it. Sequential scans are disabled, because a plan that
 /// was made for an empty outbox would read the whole table for each row.
-fn lock_statement(
+fn lock_query(
     names: &TableNames,
-    sequences: &[i64],
+    condition: &Fragment,
     purpose: Purpose,
     idle_timeout: Duration,
-) -> Statement {
+) -> Fragment {
     let clauses = match names.backend {
         DbBackend::Postgres => {
             "\n  AND (SELECT set_config('idle_in_transaction_session_timeout', {timeout}, true)\
@@ -203,12 +261,12 @@ fn lock_statement(
         }
         _ => "\nORDER BY o.sequence FOR UPDATE",
     };
-    statement!(
+    table_sql!(
         names,
         "SELECT o.sequence, o.published_at IS NULL AS is_pending, ({revision}) AS revision\
-         \nFROM {outbox_table} AS o{by_primary} WHERE {is_listed}{clauses}",
+         \nFROM {outbox_table} AS o{by_primary} WHERE {condition}{clauses}",
         revision = revision_query(names),
-        is_listed = in_sequences(names.backend, "o.sequence", sequences),
+        condition,
         clauses = sql!(
             clauses,
             timeout = idle_timeout.as_millis().to_string(),
@@ -229,7 +287,24 @@ pub(super) fn insert_statement(
     rows: &[DeliveryKey],
     purpose: Purpose,
 ) -> Statement {
-    insert(names, rows, purpose).into_statement(names.backend)
+    let insert = insert(names, rows, purpose);
+    if names.backend != DbBackend::Postgres || rows.is_empty() {
+        return insert.into_statement(names.backend);
+    }
+    // A cancellation above READ COMMITTED cannot see the new rows. This update makes it fail
+    // instead of missing them.
+    let sequences = Vec::from_iter(rows.iter().map(|row| row.1));
+    let is_scheduled = Fragment::text("o.next_attempt_at IS NOT NULL AND o.last_error IS NULL");
+    let statement = table_sql!(
+        names,
+        "WITH touched AS (\
+         \n  UPDATE {outbox_table} AS o SET claims = claims WHERE {is_listed} AND {is_scheduled}\
+         \n)\n{insert}",
+        is_listed = in_sequences(names.backend, "o.sequence", &sequences),
+        is_scheduled = unindexed(names.backend, &is_scheduled),
+        insert,
+    );
+    statement.into_statement(names.backend)
 }
 
 /// Like [`insert_statement`], for use inside another statement.
@@ -323,12 +398,13 @@ mod tests {
             Purpose::Dispatch,
         )];
         if names.backend != DbBackend::Sqlite {
-            statements.push(lock_statement(
-                names,
-                &[1, 3],
-                Purpose::Dispatch,
-                Duration::from_secs(10),
-            ));
+            let is_listed = |sequences| Some(in_sequences(names.backend, "o.sequence", sequences));
+            let locks = Locks {
+                awaited: is_listed(&[1]),
+                attempted: is_listed(&[3, 5]),
+            };
+            let timeout = Duration::from_secs(10);
+            statements.extend(lock_statements(names, locks, Purpose::Dispatch, timeout));
         }
         statements
     });

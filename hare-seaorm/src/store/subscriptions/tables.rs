@@ -8,7 +8,7 @@
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 
-use crate::error::{ConfigError, Error, is_denied, is_unknown_table, migration_hint};
+use crate::error::{ConfigError, Error, is_denied, is_unknown_table};
 use crate::store::conventions::dispatched;
 use crate::store::run::{Store, with_label};
 use crate::store::sql::{Fragment, sql, statement, table_sql};
@@ -31,14 +31,40 @@ impl Store {
         self.look_for_tables(Fragment::text("TRUE")).await
     }
 
+    /// Like [`has_subscription_tables`](Self::has_subscription_tables), but also evaluates the
+    /// condition `other` in the same statement.
+    pub(in crate::store) async fn has_subscription_tables_and(
+        &self,
+        other: Fragment,
+    ) -> Result<(bool, bool), Error> {
+        let statement = statement!(
+            self.names,
+            "SELECT {marker} AS found, ({other}) IS TRUE AS other",
+            marker = subscription_table_marker(&self.names),
+            other,
+        );
+        let (found, other) = self
+            .one(DURING, statement, |row| {
+                Ok((row.try_get("", "found")?, row.try_get("", "other")?))
+            })
+            .await?;
+        let evidence = is_dispatching(&self.names);
+        Ok((self.confirm_marker(found, evidence).await?, other))
+    }
+
     async fn look_for_tables(&self, evidence: Fragment) -> Result<bool, Error> {
         let statement = statement!(
             self.names,
             "SELECT {marker} AS found",
             marker = subscription_table_marker(&self.names),
         );
-        let found = self.one(DURING, statement, |row| row.try_get::<i32>("", "found"));
-        let is_found = found.await? == 1;
+        let found = self.one(DURING, statement, |row| row.try_get("", "found"));
+        self.confirm_marker(found.await?, evidence).await
+    }
+
+    /// Returns whether `marker` has found the tables. Fails if they may be hidden instead.
+    async fn confirm_marker(&self, marker: i32, evidence: Fragment) -> Result<bool, Error> {
+        let is_found = marker == 1;
         if !is_found && self.backend() == DbBackend::MySql {
             let db = self.pool();
             let names = self.names.clone();
@@ -55,42 +81,18 @@ impl Store {
         if self.has_subscription_tables().await? {
             return Ok(());
         }
-        let fix = match self.names.schema {
-            None => migration_hint(SUBSCRIPTION_TABLE),
-            Some(_) => {
-                "run a migration that calls `OutboxTable::create_subscription_tables`".into()
-            }
-        };
-        let table = self.names.sibling_name(SUBSCRIPTION_TABLE);
-        Err(ConfigError::new(format!(
-            "the table {table} was not found in the outbox's schema: {fix}"
-        ))
-        .into())
+        let method = "OutboxTable::create_subscription_tables";
+        Err(self
+            .names
+            .missing_sibling(SUBSCRIPTION_TABLE, method)
+            .into())
     }
 }
 
 /// Returns an expression that is 1 if the outbox's schema has `hare_subscription`, and otherwise 0.
 /// The migration creates that table last, so `hare_delivery` then exists too.
 pub(in crate::store) fn subscription_table_marker(names: &TableNames) -> Fragment {
-    let template = match names.backend {
-        DbBackend::Postgres => {
-            // The search path may find the table of another schema, whose outbox has the same name.
-            "(SELECT CASE WHEN to_regclass({name}) IS NULL THEN 0\
-             \n    WHEN (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass({name}))\
-             \n      = (SELECT relnamespace FROM pg_catalog.pg_class WHERE oid = to_regclass({quoted_name})) THEN 1 ELSE 0 END)"
-        }
-        DbBackend::MySql => {
-            "(SELECT COUNT(*) FROM information_schema.tables\
-             \n    WHERE table_schema = COALESCE({schema_name}, DATABASE()) AND table_name = 'hare_subscription')"
-        }
-        _ => "(SELECT COUNT(*) FROM {catalog} WHERE type = 'table' AND name = 'hare_subscription')",
-    };
-    table_sql!(
-        names,
-        template,
-        name = names.sibling_name(SUBSCRIPTION_TABLE),
-        catalog = Fragment::text(names.sibling_name("sqlite_master")),
-    )
+    names.sibling_marker(SUBSCRIPTION_TABLE)
 }
 
 /// Like [`subscription_table_marker`], but 2 if the table may be hidden from the role.

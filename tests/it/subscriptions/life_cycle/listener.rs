@@ -1,5 +1,6 @@
 //! A client of the live feed that reconnects from time to time with its last position.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -47,8 +48,14 @@ impl Client {
     }
 
     /// Reads up to the event `newest`, which was written after connecting. Returns whether there
-    /// was a notice. Without one, the client must have received every event once and in order.
-    pub(super) async fn read_until(&mut self, mut listener: Listener, newest: u32) -> bool {
+    /// was a notice. Without one, the client must have received every event that is not
+    /// `cancelled`, once and in order.
+    pub(super) async fn read_until(
+        &mut self,
+        mut listener: Listener,
+        newest: u32,
+        cancelled: &BTreeSet<u32>,
+    ) -> bool {
         let mut received = Vec::new();
         let mut has_notice = false;
         let position = loop {
@@ -68,7 +75,8 @@ impl Client {
         };
         if !has_notice {
             assert!(!self.needs_notice, "the restore caused no notice");
-            self.unseen.retain(|&number| number != newest);
+            self.unseen
+                .retain(|&number| number != newest && !cancelled.contains(&number));
             assert_eq!(received, self.unseen, "the events of the feed");
         }
         *self = Self {

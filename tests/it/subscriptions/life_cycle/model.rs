@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hare_seaorm::outbox::Cancellation;
+
 pub(super) type Topics = BTreeSet<&'static str>;
 
 /// The state of each event in a queue, by the event's number.
@@ -51,6 +53,9 @@ pub(super) struct Database {
     /// The events that have not been dispatched, including those that a direct relay has delivered.
     pub(super) outbox: Queue,
     pub(super) subscriptions: Vec<Subscription>,
+    /// The latest event of each schedule key.
+    pub(super) schedule: BTreeMap<&'static str, u32>,
+    pub(super) cancelled: BTreeSet<u32>,
 }
 
 impl Database {
@@ -221,13 +226,43 @@ impl Database {
             event.is_expired = event.key.is_some();
         }
         for number in &deleted {
-            self.events.remove(number);
-            self.outbox.remove(number);
-            for subscription in &mut self.subscriptions {
-                subscription.queue.remove(number);
-            }
+            self.delete(*number);
         }
         deleted
+    }
+
+    fn delete(&mut self, number: u32) {
+        self.events.remove(&number);
+        self.outbox.remove(&number);
+        for subscription in &mut self.subscriptions {
+            subscription.queue.remove(&number);
+        }
+    }
+
+    /// Checks the `result` of cancelling `key`, and applies it. If the event is due and pending
+    /// everywhere, a relay may or may not have claimed it together with an earlier event.
+    pub(super) fn cancel(&mut self, key: &str, day: u32, result: Cancellation) {
+        let Some(&number) = self.schedule.get(key) else {
+            return assert_eq!(result, Cancellation::NotFound);
+        };
+        let Some(event) = self.events.get(&number) else {
+            return assert_ne!(result, Cancellation::Cancelled);
+        };
+        let queues = self.subscriptions.iter().map(|one| &one.queue);
+        let has_outcome = queues
+            .chain([&self.outbox])
+            .any(|queue| queue.get(&number).is_some_and(|it| *it != State::Pending));
+        assert_ne!(result, Cancellation::NotFound);
+        if has_outcome {
+            assert_eq!(result, Cancellation::TooLate);
+        } else if event.due > day {
+            assert_eq!(result, Cancellation::Cancelled);
+        }
+        if result == Cancellation::Cancelled {
+            self.delete(number);
+            self.schedule.remove(key);
+            self.cancelled.insert(number);
+        }
     }
 
     /// Returns the events that a replay of a subscription, or of the whole outbox, sends.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::delivery::{DeliveryError, Receipt};
-use hare_seaorm::outbox::Model;
+use hare_seaorm::outbox::{self, Cancellation, Model};
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, OutboxDelivery, OutboxMessage, OutboxRelay, Start, Subscription};
@@ -22,8 +22,9 @@ use crate::relay::bench::{SECOND, at, relay, write_messages};
 use crate::subscriptions::backup::Backup;
 use crate::subscriptions::fixtures::{HOUR, admin, assert_error, empty_relay, flush, permanent};
 
-const STEPS: usize = 18;
+const STEPS: usize = 22;
 const TOPICS: [&str; 3] = ["a", "b", "c"];
+const SCHEDULE_KEYS: [&str; 2] = ["p", "q"];
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The name of a consumer, and the key and number of an event that it has received.
@@ -155,7 +156,7 @@ impl<'t> Program<'t> {
         // Relays cache the absence of pauses for a second.
         self.clock.advance(2 * SECOND);
         let subscription = self.pick(self.model.subscriptions.len());
-        match (self.random.random_range(0..100), subscription) {
+        match (self.random.random_range(0..122), subscription) {
             (0..20, _) => self.flush_any().await,
             (20..28, _) => self.deploy().await,
             (28..34, _) => self.create().await,
@@ -172,41 +173,80 @@ impl<'t> Program<'t> {
             (71..75, _) => self.restore().await,
             (75..78, _) => self.next_day(),
             (78..85, _) => self.listen().await,
+            (100..117, _) => self.schedule().await,
+            (117.., _) => self.cancel_all().await,
             _ => self.write(3).await,
         }
     }
 
     async fn write(&mut self, count: usize) {
-        let mut messages = Vec::new();
-        for _ in 0..count {
-            let number = self.next_number();
-            let event = Event {
-                topic: TOPICS.choose(&mut self.random).unwrap(),
-                key: *[None, Some("x"), Some("y")]
-                    .choose(&mut self.random)
-                    .unwrap(),
-                due: self.day + u32::from(self.random.random_bool(0.1)),
-                is_expired: false,
-            };
-            self.log("write", &(number, event));
-            let mut message = OutboxMessage::new(event.topic, &number).unwrap();
-            if let Some(key) = event.key {
-                message = message.ordering_key(key);
-            }
-            if event.due > self.day {
-                message = message.not_before(chrono::Utc::now() + self.day * DAY + HOUR);
-            }
-            messages.push(message);
-            self.model.events.insert(number, event);
-            self.model.outbox.insert(number, State::Pending);
-            self.client.record_write(number);
-        }
+        let messages = Vec::from_iter((0..count).map(|_| self.new_message(0.1)));
         let first = write_messages(self.t, messages).await[0];
-        // The feed cannot tell deleted events from those that were written a few seconds later.
+        self.backdate(first).await;
+    }
+
+    /// Adds an event to the model, which is due tomorrow with the probability `of_delay`.
+    fn new_message(&mut self, of_delay: f64) -> OutboxMessage {
+        let number = self.next_number();
+        let event = Event {
+            topic: TOPICS.choose(&mut self.random).unwrap(),
+            key: *[None, Some("x"), Some("y")]
+                .choose(&mut self.random)
+                .unwrap(),
+            due: self.day + u32::from(self.random.random_bool(of_delay)),
+            is_expired: false,
+        };
+        self.log("write", &(number, event));
+        let mut message = OutboxMessage::new(event.topic, &number).unwrap();
+        if let Some(key) = event.key {
+            message = message.ordering_key(key);
+        }
+        if event.due > self.day {
+            message = message.not_before(chrono::Utc::now() + self.day * DAY + HOUR);
+        }
+        self.model.events.insert(number, event);
+        self.model.outbox.insert(number, State::Pending);
+        self.client.record_write(number);
+        message
+    }
+
+    /// The feed cannot tell deleted events from those that were written a few seconds later.
+    async fn backdate(&self, first: i64) {
         let created_at = at(self.t, 60.0 * f64::from(self.last_number) - 36_000.0);
         let backdate =
             format!("UPDATE hare_outbox SET created_at = {created_at} WHERE sequence >= {first}");
         self.t.execute(&backdate).await;
+    }
+
+    /// Schedules an event for now or tomorrow, which replaces the previous one of its key.
+    async fn schedule(&mut self) {
+        let key = *SCHEDULE_KEYS.choose(&mut self.random).unwrap();
+        let mut message = self.new_message(0.7).schedule_key(key);
+        if self.model.events[&self.last_number].due == self.day {
+            message = message.not_before(chrono::Utc::now());
+        }
+        let written = outbox::enqueue(&self.t.db, message).await.unwrap();
+        self.backdate(written.event.sequence).await;
+        self.record_cancellation("replace", key, written.replaced);
+        self.model.schedule.insert(key, self.last_number);
+    }
+
+    async fn cancel_all(&mut self) {
+        for key in SCHEDULE_KEYS {
+            let result = outbox::cancel(&self.t.db, key).await.unwrap();
+            self.record_cancellation("cancel", key, result);
+        }
+    }
+
+    fn record_cancellation(&mut self, step: &'static str, key: &str, result: Cancellation) {
+        self.log(step, &(key, result));
+        let total = match result {
+            Cancellation::Cancelled => "cancelled",
+            Cancellation::NotFound => "not found",
+            Cancellation::TooLate => "too late",
+        };
+        *self.totals.entry(total).or_default() += 1;
+        self.model.cancel(key, self.day, result);
     }
 
     fn next_day(&mut self) {
@@ -435,6 +475,10 @@ impl<'t> Program<'t> {
     }
 
     async fn replay(&mut self, index: Option<usize>) {
+        if index.is_none() {
+            // This replay leaves out cancellable events, which the model cannot always identify.
+            self.cancel_all().await;
+        }
         let relay = self
             .handle("replay", index)
             .await
@@ -493,7 +537,11 @@ impl<'t> Program<'t> {
         self.log("listen", &());
         let listener = self.client.connect(self.t).await;
         self.write(1).await;
-        if self.client.read_until(listener, self.last_number).await {
+        if self
+            .client
+            .read_until(listener, self.last_number, &self.model.cancelled)
+            .await
+        {
             self.log("notice", &());
         }
     }

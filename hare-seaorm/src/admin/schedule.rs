@@ -1,0 +1,69 @@
+//! Cancels scheduled events on behalf of an operator.
+
+use sea_orm::DbBackend;
+use uuid::Uuid;
+
+use super::OutboxAdmin;
+use crate::error::{ConfigError, Error};
+use crate::outbox::{Cancellation, check_key};
+use crate::relay::Scope;
+use crate::store::operations::Action;
+
+impl OutboxAdmin {
+    /// Cancels the event with this [schedule key](crate::OutboxMessage::schedule_key), like
+    /// [`outbox::cancel`](crate::outbox::cancel).
+    ///
+    /// The action is recorded in the audit log of operator actions if the handle has an
+    /// [operator name](Self::operator). An event outside the handle's [topics](Self::topics) counts
+    /// as not found.
+    ///
+    /// # Errors
+    /// Returns [`Error::Config`] if the handle has selected a subscription, because a cancellation
+    /// applies to all. Otherwise returns the errors of [`outbox::cancel`](crate::outbox::cancel).
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the event may still be cancelled, without an audit log entry.
+    pub async fn cancel_scheduled(&self, key: &str) -> Result<Cancellation, Error> {
+        if self.outbox.subscription_name().is_some() {
+            let problem = "a scheduled event cannot be cancelled in one subscription: call \
+                           `cancel_scheduled` on the whole outbox";
+            return Err(ConfigError::new(problem).into());
+        }
+        let is_postgres = self.db.get_database_backend() == DbBackend::Postgres;
+        check_key("the schedule key", key, is_postgres)?;
+        let (store, topics) = self.outbox.checked_store()?;
+        // The application may replace the event between the lookup and the cancellation.
+        while let Some(event) = store.scheduled_event(key).await? {
+            let topic = event.topic.as_deref();
+            if topic.is_some_and(|topic| !topics.includes(topic)) {
+                break;
+            }
+            match self.cancel_event(key, event.id, topic).await? {
+                Cancellation::NotFound => {}
+                result => return Ok(result),
+            }
+        }
+        Ok(Cancellation::NotFound)
+    }
+
+    /// Cancels the event `id` in all subscriptions, if `key` still refers to it.
+    pub(crate) async fn cancel_event(
+        &self,
+        key: &str,
+        id: Uuid,
+        topic: Option<&str>,
+    ) -> Result<Cancellation, Error> {
+        let outbox = self.outbox.with_scope(Scope::Outbox);
+        let (store, _) = outbox.checked_store()?;
+        let result = store.cancel_scheduled(key, id).await?;
+        if result == Cancellation::Cancelled {
+            let topic = topic.unwrap_or_default();
+            let description = format!("the event {id} (topic {topic}, schedule key {key})");
+            outbox
+                .record_operation(Action::Cancel, description, 1)
+                .await;
+            outbox.wake_relays().await;
+        }
+        Ok(result)
+    }
+}

@@ -1,0 +1,94 @@
+//! Cancelling a scheduled event: its section of the event page, the confirmation and the action.
+
+use axum::http::StatusCode;
+use uuid::Uuid;
+
+use crate::admin::ShownEvent;
+use crate::dashboard::html::{Html, html};
+use crate::dashboard::payload::payload_summary;
+use crate::dashboard::view::{Reply, Tab, View};
+use crate::error::Error;
+use crate::outbox::{self, Cancellation, Status};
+use crate::store::conventions::dispatched::is_dispatched;
+use crate::store::publish::EventRef;
+
+/// Returns the schedule key of an event that may still be cancellable.
+async fn schedule_key(view: &View<'_>, shown: &ShownEvent) -> Result<Option<String>, Error> {
+    let event = &shown.event;
+    let is_pending = |status, attempts| status == Status::Pending && attempts == 0;
+    let may_be_unclaimed = event.next_attempt_at.is_some()
+        && (is_pending(shown.status, event.attempts) || is_dispatched(event.leased_by.as_deref()))
+        && (shown.subscriptions.iter()).all(|state| is_pending(state.status, state.attempts));
+    if !may_be_unclaimed {
+        return Ok(None);
+    }
+    let store = view.admin.store()?;
+    store.schedule_key_of(EventRef::of(event)).await
+}
+
+/// Renders the event's schedule key, with a button to cancel it.
+pub(super) async fn section(view: &View<'_>, shown: &ShownEvent) -> Result<Option<Html>, Error> {
+    let id = shown.event.id.to_string();
+    Ok(schedule_key(view, shown).await?.map(|key| {
+        html!(
+            "<section class=\"why\"><h2>Schedule</h2><p>This event has the schedule key \
+             <code>{}</code>. It can be cancelled until a relay claims it.</p>\
+             <div class=\"acts\">{}</div></section>",
+            key,
+            view.action_button("Cancel event\u{2026}", &[("act", "cancel"), ("event", &id)])
+        )
+    }))
+}
+
+/// Returns the event in the `event` parameter and its schedule key, if it may be cancellable.
+async fn selection(view: &View<'_>) -> Result<Option<(outbox::Model, String)>, Error> {
+    let Some(id) = view.params.get_parsed::<Uuid>("event") else {
+        return Ok(None);
+    };
+    let Some(shown) = view.admin.show(id).await? else {
+        return Ok(None);
+    };
+    let key = schedule_key(view, &shown).await?;
+    Ok(key.map(|key| (shown.event, key)))
+}
+
+/// Returns the page that asks the operator to confirm the cancellation.
+pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
+    let Some((event, key)) = selection(view).await? else {
+        return Ok(not_cancelled(view));
+    };
+    let id = event.id.to_string();
+    let body = html!(
+        "<section class=\"message\"><h1>Cancel this scheduled event?</h1>\
+         <div><b>{}</b> <span class=\"soft\">{}</span><br>{}</div>\
+         <p>This cannot be undone. The event is deleted, also from every subscription, and is never \
+         delivered.</p><form method=\"post\">{}<button class=\"danger\">Cancel event</button>\
+         <a class=\"button\" href=\"{}\">Keep event</a></form></section>",
+        event.topic,
+        key,
+        payload_summary(Some(event.payload.as_str())),
+        view.hidden_fields(&[("act", "cancel"), ("event", &id)]),
+        view.link([("event", id.as_str())])
+    );
+    Ok(view.page(Tab::None, "Cancel a scheduled event", body))
+}
+
+/// Cancels the event, and redirects to the list of events.
+pub(super) async fn perform(view: &View<'_>) -> Result<Reply, Error> {
+    if let Some((event, key)) = selection(view).await? {
+        let result = view.admin.cancel_event(&key, event.id, Some(&event.topic));
+        if result.await? == Cancellation::Cancelled {
+            return Ok(Reply::Redirect(view.events_link([("done", "cancel-1")])));
+        }
+    }
+    Ok(not_cancelled(view))
+}
+
+fn not_cancelled(view: &View<'_>) -> Reply {
+    view.error_page(
+        StatusCode::CONFLICT,
+        "The event cannot be cancelled",
+        "A relay may have sent it, it has been cancelled or replaced, or it has no schedule key. \
+         Nothing was changed.",
+    )
+}

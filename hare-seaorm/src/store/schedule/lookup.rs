@@ -1,0 +1,162 @@
+//! Finds schedule keys and their events, for operators and replays.
+
+use std::collections::HashSet;
+
+use sea_orm::{DbBackend, FromQueryResult, Statement};
+use uuid::Uuid;
+
+use super::cancel::{Cancellation, has_no_claim};
+use super::keys::{Schedule, is_key};
+use crate::connection::Conn;
+use crate::error::Error;
+#[cfg(any(test, feature = "dashboard"))]
+use crate::store::publish::EventRef;
+use crate::store::run::{Store, model, sequence};
+use crate::store::sql::{Fragment, in_sequences, max_list_len, statement, table_sql};
+use crate::store::table::{SCHEDULE_TABLE, TableNames};
+
+const DURING: &str = "looking for scheduled events";
+
+/// The event that a schedule key refers to.
+#[derive(Debug, FromQueryResult)]
+pub(crate) struct ScheduledEvent {
+    pub(crate) id: Uuid,
+    /// `None` if the event has been deleted.
+    pub(crate) topic: Option<String>,
+}
+
+impl Store {
+    /// Returns the event of `key`. Takes no locks.
+    pub(crate) async fn scheduled_event(&self, key: &str) -> Result<Option<ScheduledEvent>, Error> {
+        self.optional(DURING, event_statement(&self.names, key), model)
+            .await
+    }
+
+    /// Cancels the event of `key` in a transaction of its own. The result is `NotFound` if the key
+    /// no longer refers to the event `id`.
+    pub(crate) async fn cancel_scheduled(
+        &self,
+        key: &str,
+        id: Uuid,
+    ) -> Result<Cancellation, Error> {
+        let (names, key) = (self.names.clone(), key.to_owned());
+        self.in_transaction("cancelling a scheduled event", move |transaction| {
+            Box::pin(async move {
+                let schedule = Schedule::new(Conn::new(transaction), &names).await;
+                let event = schedule.lock(&key).await?;
+                if event.is_some_and(|event| event.id != id) {
+                    return Ok(Cancellation::NotFound);
+                }
+                Ok(schedule.cancel_and_remove(&key, event).await?.0)
+            })
+        })
+        .await
+    }
+
+    /// Returns the schedule key that refers to `event`, if this role can read one.
+    #[cfg(feature = "dashboard")]
+    pub(crate) async fn schedule_key_of(&self, event: EventRef) -> Result<Option<String>, Error> {
+        if !self.has_schedule_table().await? {
+            return Ok(None);
+        }
+        let statement = key_statement(&self.names, event);
+        self.optional(DURING, statement, |row| row.try_get("", "schedule_key"))
+            .await
+    }
+
+    /// Returns those of the dispatched events `sequences` that a cancellation can still delete.
+    pub(crate) async fn cancellable(&self, sequences: &[i64]) -> Result<HashSet<i64>, Error> {
+        let mut found = HashSet::new();
+        if !sequences.is_empty()
+            && self.has_schedule_table().await?
+            && self.has_subscription_tables().await?
+        {
+            for chunk in sequences.chunks(max_list_len(self.backend())) {
+                let statement = cancellable_statement(&self.names, chunk);
+                found.extend(self.all(DURING, statement, sequence).await?);
+            }
+        }
+        Ok(found)
+    }
+
+    async fn has_schedule_table(&self) -> Result<bool, Error> {
+        let can_read = can_use(&self.names, "SELECT");
+        let statement = statement!(self.names, "SELECT ({can_read}) AS found", can_read);
+        self.one(DURING, statement, |row| row.try_get("", "found"))
+            .await
+    }
+}
+
+/// Returns the condition that the outbox's schema has `hare_schedule`, and that the role has
+/// `privilege` on it. The catalog of MySQL shows the table to a role with any privilege.
+pub(super) fn can_use(names: &TableNames, privilege: &'static str) -> Fragment {
+    let template = match names.backend {
+        DbBackend::Postgres => {
+            "{has_table} = 1 AND has_table_privilege(to_regclass({name}), '{privilege}')"
+        }
+        _ => "{has_table} = 1",
+    };
+    table_sql!(
+        names,
+        template,
+        has_table = names.sibling_marker(SCHEDULE_TABLE),
+        name = names.sibling_name(SCHEDULE_TABLE),
+        privilege = Fragment::text(privilege),
+    )
+}
+
+/// Returns a subquery for the topic of the event that the key `k` refers to.
+pub(super) fn topic_of_event(names: &TableNames) -> Fragment {
+    table_sql!(
+        names,
+        "(SELECT o.topic FROM {outbox_table} AS o{by_primary} WHERE o.sequence = k.sequence AND o.id = k.event_id)",
+    )
+}
+
+fn event_statement(names: &TableNames, key: &str) -> Statement {
+    statement!(
+        names,
+        "SELECT k.event_id AS id, {topic} AS topic\nFROM {schedule_table} AS k WHERE {is_key}",
+        topic = topic_of_event(names),
+        is_key = is_key(names, key),
+    )
+}
+
+#[cfg(any(test, feature = "dashboard"))]
+fn key_statement(names: &TableNames, event: EventRef) -> Statement {
+    statement!(
+        names,
+        "SELECT schedule_key FROM {schedule_table}\
+         \nWHERE outbox = {outbox_key} AND sequence = {sequence} AND event_id = {id}",
+        sequence = event.sequence,
+        id = event.id,
+    )
+}
+
+/// Builds the query for the events with a key whose rows in `hare_delivery` are all unclaimed.
+fn cancellable_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+    statement!(
+        names,
+        "SELECT k.sequence FROM {schedule_table} AS k WHERE k.outbox = {outbox_key} AND {is_listed}\
+         \n  AND (SELECT MIN(CASE WHEN d.published_at IS NULL AND {has_no_claim} THEN 1 ELSE 0 END)\
+         \n    FROM {delivery_table} AS d WHERE d.sequence = k.sequence AND d.id = k.event_id) = 1",
+        is_listed = in_sequences(names.backend, "k.sequence", sequences),
+        has_no_claim = has_no_claim("d"),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const EVENT: EventRef = EventRef {
+        sequence: 7,
+        id: Uuid::nil(),
+    };
+
+    reviewed_sql!(|names| vec![
+        event_statement(names, "a"),
+        key_statement(names, EVENT),
+        cancellable_statement(names, &[1, 3]),
+    ]);
+}

@@ -1,0 +1,143 @@
+//! Removes the schedule keys whose events have been deleted.
+//!
+//! Invariant: pruning waits for no lock, so it cannot deadlock a writer that holds several keys.
+
+use sea_orm::{ConnectionTrait, DbBackend, Statement};
+
+use super::lookup::{can_use, topic_of_event};
+use crate::error::Error;
+use crate::store::row_security::Table;
+use crate::store::run::{Store, all, sequence, with_label};
+use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, inline_number, padded, statement, table_sql};
+use crate::store::table::{SCHEDULE_TABLE, TableNames};
+
+const DURING: &str = "pruning schedule keys";
+
+/// The number of keys that one query checks.
+const PAGE_SIZE: usize = 4_096;
+
+impl Store {
+    /// Removes the keys whose events no longer exist.
+    pub(in crate::store) async fn prune_schedule_keys(&self) -> Result<(), Error> {
+        // A hidden event would look deleted.
+        let policies = self.policies().await?;
+        if policies.require_all_rows(Table::Outbox).is_err() {
+            return Ok(());
+        }
+        let mut after = Some(i64::MIN);
+        while let Some(from) = after {
+            let page = self.all(DURING, page_statement(&self.names, from), |row| {
+                let stale_key: Option<String> = row.try_get("", "stale_key")?;
+                Ok((sequence(row)?, stale_key))
+            });
+            let page = page.await?;
+            after = page.get(PAGE_SIZE - 1).map(|(sequence, _)| *sequence);
+            let stale = Vec::from_iter(page.into_iter().filter_map(|(_, key)| key));
+            for keys in stale.chunks(MAX_CHUNK_ROWS) {
+                self.remove_stale_keys(keys).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes those of `keys` that are not locked, and have not been given a new event.
+    async fn remove_stale_keys(&self, keys: &[String]) -> Result<(), Error> {
+        let (names, keys) = (self.names.clone(), keys.to_vec());
+        self.in_transaction(DURING, move |transaction| {
+            Box::pin(async move {
+                let mut keys = keys;
+                if names.backend != DbBackend::Sqlite {
+                    let lock = with_label(DURING, lock_statement(&names, &keys));
+                    keys = all(transaction, lock, |row| row.try_get("", "schedule_key")).await?;
+                }
+                if !keys.is_empty() {
+                    let delete = with_label(DURING, delete_statement(&names, &keys));
+                    transaction.execute_raw(delete).await?;
+                }
+                Ok(())
+            })
+        })
+        .await
+    }
+}
+
+/// Returns a condition on the catalog that `hare_schedule` has had rows, and that the role may
+/// delete them. An application without schedule keys thus runs no statement on that table.
+///
+/// MySQL [caches] its estimate for a day, which only delays pruning.
+///
+/// [caches]: https://dev.mysql.com/doc/refman/8.4/en/information-schema-tables-table.html
+pub(in crate::store) fn may_have_keys(names: &TableNames) -> Fragment {
+    let template = match names.backend {
+        DbBackend::Postgres => "{can_delete} AND pg_relation_size(to_regclass({name})) > 0",
+        DbBackend::MySql => {
+            "(SELECT MAX(table_rows) FROM information_schema.tables\
+             \n    WHERE table_schema = COALESCE({schema_name}, DATABASE()) AND table_name = 'hare_schedule') > 0"
+        }
+        _ => "EXISTS (SELECT 1 FROM {counters} WHERE name = 'hare_schedule')",
+    };
+    table_sql!(
+        names,
+        template,
+        can_delete = can_use(names, "DELETE"),
+        name = names.sibling_name(SCHEDULE_TABLE),
+        counters = Fragment::text(names.sibling_name("sqlite_sequence")),
+    )
+}
+
+/// Builds the query for the next keys. `stale_key` is null if the key's event exists.
+fn page_statement(names: &TableNames, after: i64) -> Statement {
+    statement!(
+        names,
+        "SELECT k.sequence, CASE WHEN {topic} IS NULL THEN k.schedule_key END AS stale_key\
+         \nFROM {schedule_table} AS k WHERE k.outbox = {outbox_key} AND k.sequence > {after}\
+         \nORDER BY k.sequence LIMIT {limit}",
+        topic = topic_of_event(names),
+        after,
+        limit = inline_number(PAGE_SIZE),
+    )
+}
+
+fn is_listed(names: &TableNames, keys: &[String]) -> Fragment {
+    let keys = padded(keys);
+    table_sql!(
+        names,
+        "k.outbox = {outbox_key} AND k.schedule_key IN ({keys})",
+        keys
+    )
+}
+
+fn lock_statement(names: &TableNames, keys: &[String]) -> Statement {
+    statement!(
+        names,
+        "SELECT k.schedule_key FROM {schedule_table} AS k{by_primary} WHERE {is_listed}\
+         \nFOR UPDATE SKIP LOCKED",
+        is_listed = is_listed(names, keys),
+    )
+}
+
+fn delete_statement(names: &TableNames, keys: &[String]) -> Statement {
+    let delete = match names.backend {
+        DbBackend::MySql => "{by_key_is_safe}DELETE k FROM {schedule_table} AS k{by_primary}",
+        _ => "DELETE FROM {schedule_table} AS k",
+    };
+    statement!(
+        names,
+        "{delete} WHERE {is_listed}\n  AND {topic} IS NULL",
+        delete = table_sql!(names, delete),
+        is_listed = is_listed(names, keys),
+        topic = topic_of_event(names),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    reviewed_sql!(|names| vec![
+        may_have_keys(names).into_statement(names.backend),
+        page_statement(names, 0),
+        lock_statement(names, &["a".to_owned()]),
+        delete_statement(names, &["a".to_owned()]),
+    ]);
+}

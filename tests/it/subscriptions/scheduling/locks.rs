@@ -1,0 +1,154 @@
+//! An open cancellation beside relays and other writers. SQLite has only one writer at a time.
+
+use std::time::Duration;
+
+use hare_seaorm::outbox::Cancellation::{Cancelled, NotFound, TooLate};
+use hare_seaorm::{MemoryDelivery, Start, Subscription, outbox};
+use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
+use hare_seaorm_tests::{Backend, on_backends, within};
+use sea_orm::{ConnectionTrait, DatabaseTransaction, IsolationLevel, TransactionTrait};
+
+use super::{MODES, Mode, Setup, cancel, overdue, reminder, schedule};
+use crate::relay::bench::write;
+use crate::subscriptions::fixtures::{HOUR, Migrated, empty_relay, flush, write_bulk};
+
+const NOW: Duration = Duration::ZERO;
+
+/// Begins a REPEATABLE READ transaction, and takes its snapshot.
+async fn snapshot(db: &sea_orm::DatabaseConnection) -> DatabaseTransaction {
+    let level = Some(IsolationLevel::RepeatableRead);
+    let txn = db.begin_with_config(level, None).await.unwrap();
+    let read = txn.execute_unprepared("SELECT COUNT(*) FROM hare_outbox");
+    read.await.unwrap();
+    txn
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn an_open_cancellation_delays_only_its_own_key(t: Migrated) {
+    for (mode, is_dispatched) in [(MODES[0], false), (MODES[1], false), (MODES[1], true)] {
+        let setup = Setup::new(&t, mode).await;
+        schedule(&t.db, reminder("a").ordering_key("k")).await;
+        if is_dispatched {
+            setup.assert_sends(NOW, &[]).await;
+        }
+        let txn = t.db.begin().await.unwrap();
+        assert_eq!(cancel(&txn, "a").await, Cancelled);
+        assert_eq!(cancel(&txn, "unused").await, NotFound);
+
+        let follower = write(&t, "other", Some("k")).await;
+        let free = write(&t, "other", Some("free")).await;
+        let due = schedule(&t.db, overdue("b")).await.event.sequence;
+        setup.assert_sends(2 * HOUR, &[free, due]).await;
+        txn.commit().await.unwrap();
+        setup.assert_sends(NOW, &[follower]).await;
+    }
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_dispatch_passes_more_than_a_batch_of_blocked_events(t: Migrated) {
+    let setup = Setup::new(&t, Mode::Subscriptions).await;
+    schedule(&t.db, reminder("a").ordering_key("0")).await;
+    let txn = t.db.begin().await.unwrap();
+    assert_eq!(cancel(&txn, "a").await, Cancelled);
+    write_bulk(&t, 1_100, 1).await;
+    t.execute("UPDATE hare_outbox SET ordering_key = '0' WHERE sequence > 1")
+        .await;
+    let free = write(&t, "other", Some("free")).await;
+    setup.assert_sends(NOW, &[free]).await;
+    assert_eq!(t.count("hare_delivery").await, 2);
+    txn.rollback().await.unwrap();
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_relay_that_acts_after_the_snapshot_causes_no_wrong_result(t: Migrated) {
+    let setup = Setup::new(&t, Mode::Subscriptions).await;
+    schedule(&t.db, overdue("sent")).await;
+    schedule(&t.db, reminder("dispatched")).await;
+    let txn = snapshot(&t.db).await;
+    assert_eq!(flush(&setup.relay).await.delivered, 2);
+    for receiver in &setup.receivers {
+        receiver.take();
+    }
+
+    assert_eq!(cancel(&txn, "sent").await, TooLate);
+    if t.backend == Backend::Postgres {
+        // The transaction can neither see nor delete the new rows.
+        let error = outbox::cancel(&txn, "dispatched").await.unwrap_err();
+        assert!(error.is_retryable(), "{error}");
+        txn.commit().await.unwrap();
+        assert_eq!(cancel(&t.db, "dispatched").await, Cancelled);
+    } else {
+        schedule(&t.db, reminder("new")).await;
+        setup.assert_sends(NOW, &[]).await;
+        assert_eq!(cancel(&txn, "dispatched").await, Cancelled);
+        assert_eq!(cancel(&txn, "new").await, Cancelled);
+        let other = write(&t, "other", None).await;
+        setup.assert_sends(NOW, &[other]).await;
+        txn.commit().await.unwrap();
+    }
+    setup.assert_sends(2 * HOUR, &[]).await;
+    let undelivered = "hare_delivery WHERE published_at IS NULL";
+    assert_eq!(t.count(undelivered).await, 0);
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_subscription_that_starts_after_the_snapshot_is_not_missed(t: Migrated) {
+    let setup = Setup::new(&t, Mode::Subscriptions).await;
+    schedule(&t.db, reminder("a")).await;
+    setup.assert_sends(NOW, &[]).await;
+    let txn = snapshot(&t.db).await;
+    let late = Subscription::new("late", MemoryDelivery::new()).start_at(Start::Retained);
+    flush(&empty_relay(&t.db).subscribe(late)).await;
+    assert_eq!(t.count("hare_delivery").await, 3);
+
+    let result = outbox::cancel(&txn, "a").await;
+    txn.commit().await.unwrap();
+    if t.backend == Backend::Postgres {
+        assert!(result.unwrap_err().is_retryable());
+        assert_eq!(cancel(&t.db, "a").await, Cancelled);
+    } else {
+        assert_eq!(result.unwrap(), Cancelled);
+    }
+    assert_eq!(t.count("hare_delivery").await, 0);
+}
+
+#[on_backends(postgres, mariadb, mysql)]
+async fn a_cancellation_waits_for_the_transaction_that_schedules_its_key(t: Migrated) {
+    let txn = t.db.begin().await.unwrap();
+    schedule(&txn, reminder("a")).await;
+    let db = t.db.clone();
+    let cancelling = tokio::spawn(async move { cancel(&db, "a").await });
+    until_someone_waits_for_a_lock(&t).await;
+    txn.commit().await.unwrap();
+    assert_eq!(within(cancelling).await.unwrap(), Cancelled);
+    assert_eq!(t.count("hare_outbox").await, 0);
+}
+
+#[on_backends(postgres)]
+async fn the_first_claim_of_a_scheduled_event_survives_a_crash(t: Migrated) {
+    t.execute(
+        "CREATE TABLE seen (topic text, setting text); \
+         CREATE FUNCTION record() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
+           INSERT INTO seen VALUES (NEW.topic, current_setting('synchronous_commit')); \
+           RETURN NULL; END $$; \
+         CREATE CONSTRAINT TRIGGER record AFTER UPDATE ON hare_outbox INITIALLY DEFERRED \
+           FOR EACH ROW WHEN (NEW.lease_token IS NOT NULL) EXECUTE FUNCTION record()",
+    )
+    .await;
+    let rows = t.rows("SELECT current_database()::text").await;
+    let name: String = rows[0].try_get_by_index(0).unwrap();
+    t.execute(&format!(
+        "ALTER DATABASE {name} SET synchronous_commit = local"
+    ))
+    .await;
+    let db = sea_orm::Database::connect(&t.url).await.unwrap();
+    let relay = crate::relay::bench::relay(&db, MemoryDelivery::new());
+    write(&t, "other", None).await;
+    flush(&relay).await;
+    schedule(&t.db, overdue("a")).await;
+    flush(&relay).await;
+    for seen in ["'other', 'off'", "'reminder', 'local'"] {
+        let claims = format!("seen WHERE (topic, setting) = ({seen})");
+        assert_eq!(t.count(&claims).await, 1, "{seen}");
+    }
+}

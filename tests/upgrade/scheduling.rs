@@ -1,0 +1,75 @@
+//! Adding `hare_schedule` to the database of each baseline, and cancelling beside its relays.
+
+use hare_seaorm::admin::OutboxAdmin;
+use hare_seaorm::outbox::{self, Cancellation};
+use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay};
+use hare_seaorm_migration::{schedule_migrations, subscription_migrations};
+use hare_seaorm_tests::{TestDb, on_every_backend};
+use sea_orm_migration::SchemaManager;
+
+use crate::baseline::{Baseline, EveryDump};
+use crate::rate_limits::row_counts;
+
+async fn migrate(t: &TestDb) {
+    for migration in schedule_migrations() {
+        migration.up(&SchemaManager::new(&t.db)).await.unwrap();
+    }
+}
+
+/// Returns a message with the ordering key `k`.
+fn message(topic: &str) -> OutboxMessage {
+    OutboxMessage::new(topic, "body").unwrap().ordering_key("k")
+}
+
+fn reminder(topic: &str, hours: i64) -> OutboxMessage {
+    let due = chrono::Utc::now() + chrono::TimeDelta::hours(hours);
+    message(topic).not_before(due).schedule_key("a")
+}
+
+#[on_every_backend]
+async fn the_migration_keeps_the_stored_data(dumps: EveryDump) {
+    for t in dumps {
+        let (events, counts) = (t.outbox().await, row_counts(&t).await);
+        migrate(&t).await;
+        outbox::enqueue(&t.db, reminder("new", -1)).await.unwrap();
+        let result = outbox::cancel(&t.db, "a").await.unwrap();
+        assert_eq!(result, Cancellation::Cancelled);
+        assert_eq!((t.outbox().await, row_counts(&t).await), (events, counts));
+        // Each dump has six events that are due.
+        let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
+        assert_eq!(relay.flush(1_000).await.unwrap().delivered, 6);
+    }
+}
+
+#[on_every_backend]
+async fn a_released_relay_sends_only_the_replacement(t: TestDb) {
+    for baseline in Baseline::programs_since("e9e1b68") {
+        for command in ["relay", "subscribe"] {
+            let t = t.twin().await;
+            migrate(&t).await;
+            if command == "subscribe" {
+                for migration in subscription_migrations() {
+                    migration.up(&SchemaManager::new(&t.db)).await.unwrap();
+                }
+                let admin = OutboxAdmin::new(t.db.clone());
+                admin.create_subscription("search").await.unwrap();
+            }
+            let free = OutboxMessage::new("free", "body").unwrap();
+            let messages = [reminder("first", 1), message("follower"), free];
+            outbox::enqueue_many(&t.db, messages).await.unwrap();
+            let mut old_relay = baseline.start(command, &t);
+            assert!(old_relay.line().await.starts_with("free "));
+            assert!(old_relay.end().await.is_empty());
+
+            let second = outbox::enqueue(&t.db, reminder("second", -1)).await;
+            assert_eq!(second.unwrap().replaced, Cancellation::Cancelled);
+            let mut old_relay = baseline.start(command, &t);
+            for topic in ["follower ", "second "] {
+                assert!(old_relay.line().await.starts_with(topic), "{baseline:?}");
+            }
+            assert!(old_relay.end().await.is_empty());
+            let result = outbox::cancel(&t.db, "a").await.unwrap();
+            assert_eq!(result, Cancellation::TooLate);
+        }
+    }
+}
