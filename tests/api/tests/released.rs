@@ -31,6 +31,28 @@ const CHANGED: [(&str, &str); 3] = [
     ),
 ];
 
+/// Released structs that the crate's root now exports too. Listings name a type by its shortest
+/// path, except where they declare it.
+const EXPORTED_FROM_ROOT: [(&str, &str); 4] = [
+    ("delivery", "DeliveryError"),
+    ("inbox", "EntityChange"),
+    ("relay", "DeadLetterFilter"),
+    ("relay", "Retention"),
+];
+
+/// Returns a released line as a listing shows it today. A declaration keeps its path, which callers
+/// may use.
+fn with_shortest_paths(line: &str) -> String {
+    let mut line = line.to_owned();
+    for (module, name) in EXPORTED_FROM_ROOT {
+        let path = format!("hare_seaorm::{module}::{name}");
+        if !line.contains(&format!("pub struct {path}")) {
+            line = line.replace(&path, &format!("hare_seaorm::{name}"));
+        }
+    }
+    line
+}
+
 fn rustdoc_json(target: &Path, name: &str) -> PathBuf {
     target.join("doc").join(name.replace('-', "_") + ".json")
 }
@@ -110,8 +132,11 @@ fn every_released_item_and_feature_still_exists() {
     let mut missing = Vec::new();
     for name in CRATES {
         let offered = offered(&workspace(), &target(), name);
-        let is_missing =
-            |line: &&str| !offered.contains(*line) && !CHANGED.iter().any(|(old, _)| old == line);
+        let is_missing = |line: &&str| {
+            !offered.contains(*line)
+                && !offered.contains(&with_shortest_paths(line))
+                && !CHANGED.iter().any(|(old, _)| old == line)
+        };
         for baseline in BASELINES.lines() {
             let released = std::fs::read_to_string(listing(baseline, name)).unwrap();
             let lines = released.lines().filter(is_missing);
