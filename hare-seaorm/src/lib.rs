@@ -191,7 +191,7 @@ pub use feed::LiveFeed;
 pub use hare_seaorm_derive::{ChangeCapture, behavior, outbox_event};
 pub use inbox::{EntityChange, Event, PartialChange};
 pub use outbox::after_commit::signal_after_commit;
-pub use outbox::{CustomEvent, OutboxMessage};
+pub use outbox::{Cancellation, CustomEvent, OutboxMessage};
 pub use relay::{
     DeadLetterFilter, DeadLetterPolicy, OutboxRelay, PollOutcome, RelayHandle, RelayObserver,
     Retention, Start, Subscription,
