@@ -22,6 +22,7 @@ POSTGRES = os.environ.get("HARE_TEST_POSTGRES_URL", "postgres://postgres@127.0.0
 GUIDE_PORT = "3000"
 GUIDE_URL = "postgres://postgres@localhost/lending"
 BLOCK = re.compile(r"<!-- guide: ([^\n]+) -->\n```\w+\n(.*?)```", re.DOTALL)
+SUBSCRIPTIONS = {"billing", "mail", "remind", "search", "welcome"}
 TIMEOUT_SECONDS = 60
 
 
@@ -135,7 +136,7 @@ class Project:
                 while True:
                     head, body = shell(script, self.folder).split("\n\n")
                     names = {receiver["name"] for receiver in json.loads(body)["receivers"]}
-                    if head.startswith("HTTP/1.1 200") and names == {"billing", "mail", "search"}:
+                    if head.startswith("HTTP/1.1 200") and names == SUBSCRIPTIONS:
                         break
                     time.sleep(0.1)
 
