@@ -2,25 +2,21 @@
 
 use std::time::Duration;
 
-use hare_seaorm::inbox::EntityChange;
-use hare_seaorm::{Error, OutboxRelay, RelayHandle, Start, Subscription, WebhookDelivery};
+use hare_seaorm::{
+    EntityChange, Error, OutboxRelay, RelayHandle, Start, Subscription, WebhookDelivery,
+};
 use sea_orm::DatabaseConnection;
-use serde::Deserialize;
+use serde_json::Value;
 
 use crate::{console, search, ticket};
 
 /// Stores the subscriptions in the database, and starts the relay that serves them.
 pub async fn start(db: &DatabaseConnection, partner_url: String) -> Result<RelayHandle, Error> {
-    let index_db = db.clone();
-    let index =
-        move |change: EntityChange<ticket::Entity>| search::update(index_db.clone(), change);
-    let search = Subscription::for_changes::<ticket::Entity>("search", index)
-        .strict()
+    let search = Subscription::with_state("search", db.clone(), search::update)
         .start_at(Start::Backfill)
         .retry_base(Duration::from_millis(200));
 
-    let mail = Subscription::for_changes::<ticket::Entity>("mail", send_mail)
-        .strict()
+    let mail = Subscription::typed("mail", send_mail)
         .rate_limit(5, Duration::from_secs(1))
         .burst(1);
 
@@ -37,15 +33,10 @@ pub async fn start(db: &DatabaseConnection, partner_url: String) -> Result<Relay
     Ok(relay.start()?)
 }
 
-#[derive(Deserialize)]
-struct Headers {
-    user: Option<String>,
-}
-
 /// Prints a mail instead of sending it.
 async fn send_mail(change: EntityChange<ticket::Entity>) -> serde_json::Result<()> {
-    let headers: Headers = change.event().headers.parse()?;
-    let user = headers.user.as_deref().unwrap_or("unknown");
+    let headers: Value = change.event().headers.parse()?;
+    let user = headers["user"].as_str().unwrap_or("unknown");
     let operation = change.operation.past_tense();
     console::print(format!(
         "mail: ticket {} {operation} by {user}",

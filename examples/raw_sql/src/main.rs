@@ -11,8 +11,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use hare_seaorm::capture::triggers;
-use hare_seaorm::inbox::EntityChange;
-use hare_seaorm::{ListenNotifyWakeup, OutboxRelay, Subscription, outbox};
+use hare_seaorm::{EntityChange, ListenNotifyWakeup, OutboxRelay, Subscription, outbox};
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, Schema, Set};
 use sea_orm_migration::{MigrationTrait, MigratorTrait};
 
@@ -64,9 +63,8 @@ async fn print_change(change: EntityChange<loan::Entity>) -> serde_json::Result<
 
 /// Inserts a loan, and runs the subscriber until Ctrl-C.
 async fn serve(db: DatabaseConnection) -> Result<(), Box<dyn Error>> {
-    let subscription = Subscription::for_changes::<loan::Entity>("console", print_change).strict();
     let relay = OutboxRelay::with_subscriptions(db.clone())
-        .subscribe(subscription)
+        .subscribe(Subscription::typed("console", print_change))
         // This shows that delivery does not wait for a poll. Keep the default in production.
         .poll_interval(Duration::from_secs(3600));
     relay.register_subscriptions().await?;
